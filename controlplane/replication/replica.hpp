@@ -29,7 +29,7 @@ struct ReplicaConfig {
   std::array<std::uint8_t, 16> sum_key{};  // random key of the sums over this router's claims
   // The first change after a pause is sent at once. Later changes are collected for this long.
   std::uint64_t batch_ns = kNsPerMs;
-  std::uint64_t batch_per_peer_ns = 50'000;  // for each connected peer; the longer time applies
+  std::uint64_t batch_per_peer_ns = 70'000;  // for each connected peer; the longer time applies
   std::uint64_t beat_ns = 5 * kNsPerSecond;
   // Until this monotonic time, the other routers keep this router's earlier claims. A router that
   // started without its old store needs this, because it does not know all its agents yet.

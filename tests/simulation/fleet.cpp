@@ -171,7 +171,8 @@ void Fleet::start(std::uint32_t router, const std::vector<controlplane::Agent>& 
   ReplicaConfig config{.router = router_id(router), .epoch = node.epoch};
   store(config.sum_key.data(), key);
   // Each router sends to all others, though only the replicas are here.
-  config.batch_ns = std::max<std::uint64_t>(kNsPerMs, 50'000 * (config_.routers - 1));
+  config.batch_ns =
+      std::max<std::uint64_t>(kNsPerMs, ReplicaConfig{}.batch_per_peer_ns * (config_.routers - 1));
   node.replica = std::make_unique<Replica>(config, *node.log, *node.table, node);
   node.versions.clear();
   node.remember_version();
