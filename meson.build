@@ -21,7 +21,10 @@ add_project_arguments(cpp.get_supported_arguments(
   '-Wshadow', '-Wconversion', '-Wno-sign-conversion', '-Wnon-virtual-dtor', '-Woverloaded-virtual',
   '-Wimplicit-fallthrough', '-Wno-missing-field-initializers'), language: 'cpp')
 if cpp.get_id() == 'gcc'
-  add_project_arguments('-Wno-interference-size', language: 'cpp')
+  # In a group of files (see `grouped`) gcc takes each .cpp for a header, and warns of its unnamed namespace.
+  add_project_arguments('-Wno-interference-size', '-Wno-subobject-linkage', language: 'cpp')
+  # No other library replaces our functions, so they may be inlined in position-independent code, too.
+  add_project_arguments('-fno-semantic-interposition', language: 'cpp')
 endif
 if get_option('buildtype') == 'debug'
   add_project_arguments('-DSLUICE_DEBUG=1', language: 'cpp')
@@ -37,12 +40,10 @@ endif
 
 sluice_inc = include_directories('include', '.')
 
-# Most of the compile time goes into headers (gRPC, asio, fmt), so libraries off the message path compile their files
-# in groups: a name in an anonymous namespace is therefore used once in such a library. A build with -Dgrouped=false
-# compiles each file alone and notices a missing include.
-grouped = ['unity=' + (get_option('grouped') ? 'on' : 'off'), 'unity_size=16']
-# In a group gcc takes each .cpp for a header, and warns of its unnamed namespace.
-grouped_args = cpp.get_supported_arguments('-Wno-subobject-linkage')
+# Most of the compile time goes into headers (gRPC, asio, fmt, DPDK), so libraries compile their files in groups: a name
+# in an anonymous namespace is therefore used once in a library. A build with -Dgrouped=false compiles each file alone
+# and notices a missing include.
+grouped = ['unity=' + (get_option('grouped') ? 'on' : 'off'), 'unity_size=32']
 # What starts the programs and answers commands is fast anyway; optimising it little saves a fifth of its compile time.
 seldom_run = get_option('optimization') == '3' ? ['optimization=1'] : []
 

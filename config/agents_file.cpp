@@ -100,7 +100,7 @@ class LineParser {
   bool wrong(std::string_view column, const std::string& message) {
     ++mistakes_;
     const auto place = static_cast<std::uint32_t>(column.data() - line_.data() + 1);
-    const std::string what = column.empty() ? message : config::quoted(column) + " " + message;
+    const std::string what = column.empty() ? message : config::cited(column) + " " + message;
     report_.add_in(filename_, {number_, place}, what);
     return false;
   }

@@ -63,14 +63,14 @@ class InterfaceChecks {
     if (name.size() > kMaxInterfaceBytes) {
       wrong(where,
             fmt::format("port {}, {}: the interface name is {} bytes long; Linux allows at most {}",
-                        ports_[i].name, config::quoted(ports_[i].device), name.size(),
+                        ports_[i].name, config::cited(ports_[i].device), name.size(),
                         kMaxInterfaceBytes));
     }
     for (std::size_t j = 0; j < i && !name.empty(); ++j) {
       if (interface_of(ports_[j]) != name) continue;
       if (shares_by_queue(ports_[i]) && shares_by_queue(ports_[j])) continue;
       wrong(where, fmt::format("interface {} is already used by ports[{}]; must be unique",
-                               config::quoted(name), j));
+                               config::cited(name), j));
       break;
     }
   }
@@ -84,7 +84,7 @@ class InterfaceChecks {
     for (std::size_t j = 0; j < ports_.size() && !name.empty(); ++j) {
       if (interface_of(ports_[j]) != name) continue;
       wrong(where, fmt::format("{} is the interface that ports[{}].device {}; choose another name",
-                               config::quoted(name), j,
+                               config::cited(name), j,
                                ports_[j].device.starts_with(kTap) ? "creates" : "uses"));
     }
   }

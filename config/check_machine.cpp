@@ -96,9 +96,9 @@ class MachineChecks {
       wrong(where,
             itself
                 ? fmt::format("{} exists but is not a directory; choose another path, or remove it",
-                              config::quoted(part))
+                              config::cited(part))
                 : fmt::format("{} cannot be created: {} is not a directory; choose another path",
-                              config::quoted(folder), config::quoted(part)));
+                              config::cited(folder), config::cited(part)));
       return false;
     }
     const int error = type ? why_not_writable(part, W_OK | X_OK) : unseen;
@@ -111,8 +111,8 @@ class MachineChecks {
                                    : "start the program as another user, or make this user the "
                                      "owner of the directory: install -d -o USER -m 0755 " +
                                          folder;
-    wrong(where, fmt::format("{} cannot be {}: {}: {}; {}", config::quoted(folder),
-                             itself ? "written" : "created", config::quoted(part),
+    wrong(where, fmt::format("{} cannot be {}: {}: {}; {}", config::cited(folder),
+                             itself ? "written" : "created", config::cited(part),
                              std::strerror(error), remedy));
     return false;
   }
@@ -125,7 +125,7 @@ class MachineChecks {
     wrong({"cluster", "keys-file"},
           fmt::format("{} does not exist; create it with `sluice cluster init`, copy it from "
                       "another router, or, for tests only, set cluster.encryption: false",
-                      config::quoted(cluster.keys_file)));
+                      config::cited(cluster.keys_file)));
   }
 
   void check_keys() {
@@ -147,11 +147,11 @@ class MachineChecks {
     if (socket && *socket != S_IFSOCK) {
       wrong({"api", "socket"},
             fmt::format("{} exists but is not a socket; choose another path, or remove it",
-                        config::quoted(config_.api.socket)));
+                        config::cited(config_.api.socket)));
     }
     if (!config_.api.group.empty() && !is_group(config_.api.group)) {
       wrong({"api", "group"},
-            fmt::format("group {} does not exist", config::quoted(config_.api.group)));
+            fmt::format("group {} does not exist", config::cited(config_.api.group)));
     }
   }
 
@@ -166,12 +166,12 @@ class MachineChecks {
     if (file.empty()) return;
     const auto type = type_of(file);
     if (type && (*type == S_IFDIR || *type == S_IFSOCK)) {
-      return wrong({"log", "file"}, fmt::format("{} is a {}; must be a file", config::quoted(file),
+      return wrong({"log", "file"}, fmt::format("{} is a {}; must be a file", config::cited(file),
                                                 *type == S_IFDIR ? "directory" : "socket"));
     }
     const auto folder = std::filesystem::path(file).parent_path().string();
     if (type || is_made(folder) || !is_missing(folder)) return check_log_access(type.has_value());
-    wrong({"log", "file"}, fmt::format("the directory {} does not exist", config::quoted(folder)));
+    wrong({"log", "file"}, fmt::format("the directory {} does not exist", config::cited(folder)));
   }
 
   void check_log_access(bool there) {
@@ -183,7 +183,7 @@ class MachineChecks {
     wrong(
         {"log", "file"},
         fmt::format("{} cannot be written: {}; give this user access to it, or choose another path",
-                    config::quoted(file), std::strerror(error)));
+                    config::cited(file), std::strerror(error)));
   }
 
   const Node& document_;
@@ -211,7 +211,7 @@ void warn_of_readers(const Node& document, Report& report, const Steps& where,
   report.warn(mark_of(document, where), text_of(where),
               fmt::format("{} contains a secret, but other users can read or write it (mode "
                           "{:04o}); run chmod 600 {}",
-                          config::quoted(file), about.st_mode & 07777, file));
+                          config::cited(file), about.st_mode & 07777, file));
 }
 
 void check_machine(const Node& document, Report& report, const Config& config, Files files) {

@@ -82,7 +82,7 @@ class Checks {
       for (std::size_t j = 0; j < i && !value.empty(); ++j) {
         if (config_.ports[j].*member != value) continue;
         wrong({"ports", i, key}, fmt::format("{} is already used by ports[{}]; must be unique",
-                                             config::quoted(value), j));
+                                             config::cited(value), j));
         break;
       }
     }
@@ -110,7 +110,7 @@ class Checks {
     if (to.empty() || std::ranges::find(config_.ports, to, &Port::name) != config_.ports.end())
       return;
     wrong({"ports", i, "latency-probes-to"},
-          fmt::format("there is no port {} in ports", config::quoted(to)));
+          fmt::format("there is no port {} in ports", config::cited(to)));
   }
 
   void check_port_workers(std::size_t i) {
@@ -205,7 +205,7 @@ class Checks {
       }
       if (const auto [at, fresh] = names.emplace(tenant.name, i); !fresh && !tenant.name.empty()) {
         wrong({"tenants", i, "name"}, fmt::format("{} is already the name of tenants[{}]",
-                                                  config::quoted(tenant.name), at->second));
+                                                  config::cited(tenant.name), at->second));
       }
       if (!tenant.token_key.empty() && !tenant.token_key_file.empty()) {
         wrong({"tenants", i, "token-key-file"},
@@ -283,7 +283,7 @@ class Checks {
       const Peer& peer = config_.peers[i];
       if (const auto [at, fresh] = names.emplace(peer.name, i); !fresh && !peer.name.empty()) {
         wrong({"peers", i, "name"}, fmt::format("{} is already the name of peers[{}]",
-                                                config::quoted(peer.name), at->second));
+                                                config::cited(peer.name), at->second));
       }
       if (!peer.name.empty() && peer.name == config_.router.name) {
         wrong({"peers", i, "name"}, "is this router's own name");
@@ -383,7 +383,7 @@ class Checks {
     const auto check = [&](const std::string& path, const Steps& where) {
       if (path.size() <= kMaxSocketBytes) return;
       wrong(where, fmt::format("the socket path {} has {} bytes; the limit is {}",
-                               config::quoted(path), path.size(), kMaxSocketBytes));
+                               config::cited(path), path.size(), kMaxSocketBytes));
     };
     check(link_socket(config_), {"router", "run-dir"});
     // The default path is shorter than the path of the dataplane's socket, which has already been
@@ -395,7 +395,7 @@ class Checks {
                                                    : Steps{"router", "run-dir"},
             fmt::format("the socket path {} contains '{}', which the sluice command cannot use; "
                         "choose another path",
-                        config::quoted(config_.api.socket), config_.api.socket[at]));
+                        config::cited(config_.api.socket), config_.api.socket[at]));
     }
     if (same_path(config_.api.socket, link_socket(config_))) {
       wrong({"api", "socket"}, "is the dataplane's socket; choose another path");

@@ -25,7 +25,7 @@ void refuse_unknown(const Path& path, Report& report, const Node& map, const Key
     const auto meant = nearest_key(child.key, known);
     const std::string hint = meant.empty() ? fmt::format("known keys: {}", fmt::join(known, ", "))
                                            : fmt::format("did you mean '{}'?", meant);
-    const std::string name = config::quoted(child.key);
+    const std::string name = config::cited(child.key);
     const std::string_view bare = std::string_view(name).substr(1, name.size() - 2);
     report.add(child.key_mark, path.in(bare), fmt::format("{}{}", kUnknownKey, hint));
   }

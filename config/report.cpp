@@ -63,7 +63,7 @@ std::string to_string(const Diagnostic& diagnostic) {
   return text += ": " + diagnostic.message;
 }
 
-std::string quoted(std::string_view text) {
+std::string cited(std::string_view text) {
   std::string shown = "'";
   std::size_t at = 0;
   while (at < text.size()) {

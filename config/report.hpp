@@ -62,6 +62,6 @@ class Report {
 };
 
 // Formats a piece of the input for a message: in quotes, without control characters, shortened.
-std::string quoted(std::string_view text);
+std::string cited(std::string_view text);
 
 }  // namespace sluice::config

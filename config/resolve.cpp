@@ -30,13 +30,13 @@ void name_of_host(const Node& document, Report& report, Router& router) {
                   fmt::format("the host was renamed to {}; the router is still called {}, but will "
                               "take the new name when it restarts, and its cluster will then treat "
                               "it as a different router; to keep the old name, set router.name",
-                              config::quoted(renamed), config::quoted(host)));
+                              config::cited(renamed), config::cited(host)));
     }
     return;
   }
   report.add(mark_of(document, {"router"}), "router.name",
              fmt::format("is missing, and the host's name, {}, is not a valid default; must be {}",
-                         config::quoted(host), kPlainName.allowed));
+                         config::cited(host), kPlainName.allowed));
 }
 
 void resolve_ports(const Node& document, Config& config) {

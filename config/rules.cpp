@@ -40,7 +40,7 @@ class RuleChecks {
 
   void check_names(const ContentRule& rule) {
     if (!names_.insert(rule.name).second) {
-      wrong("name", fmt::format("{} is already the name of another rule", quoted(rule.name)));
+      wrong("name", fmt::format("{} is already the name of another rule", cited(rule.name)));
     }
     if (!tenants_.contains(rule.tenant)) {
       wrong("tenant",

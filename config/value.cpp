@@ -79,7 +79,7 @@ const std::string* scalar(const Place& place, const Node& node, const std::strin
 
 void refuse(const Place& place, const Node& node, const std::string& wanted) {
   place.wrong(node.mark,
-              fmt::format("{} is not allowed; must be {}", config::quoted(node.text), wanted));
+              fmt::format("{} is not allowed; must be {}", config::cited(node.text), wanted));
 }
 
 std::string number_allowed(const Rule& rule) {

@@ -22,4 +22,4 @@ subdir('cli')
 
 sluice_controlplane = executable('sluice-controlplane', 'main.cpp', dependencies: controlplane_app_dep,
   cpp_args: '-DSLUICE_VERSION="' + meson.project_version() + '"',
-  install: true, install_dir: get_option('sbindir'))
+  override_options: seldom_run, install: true, install_dir: get_option('sbindir'))

@@ -10,7 +10,7 @@ subdir('app')
 
 sluice_dataplane = executable('sluice-dataplane', 'main.cpp', dependencies: app_dep,
   cpp_args: '-DSLUICE_VERSION="' + meson.project_version() + '"',
-  install: true, install_dir: get_option('sbindir'))
+  override_options: seldom_run, install: true, install_dir: get_option('sbindir'))
 
 # Beside the dataplane, which starts it.
 sluice_rules = executable('sluice-rules', 'rules/program/program.cpp', 'rules/program/restrict.cpp',

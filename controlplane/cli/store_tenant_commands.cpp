@@ -36,7 +36,7 @@ std::string render_usage(const api::StoreUsage& r, const Paint& paint) {
   return table.empty() ? "the store has no data for any tenant\n" : table.text(paint);
 }
 
-std::string render_deleted(const api::TenantDeleted& r, const Paint& paint) {
+std::string render_deletion(const api::TenantDeleted& r, const Paint& paint) {
   std::string text =
       fmt::format("tenant {}: {} removed, {} deleted\n", r.tenant(), counted(r.agents(), "agent"),
                   counted(r.records(), "other record"));
@@ -135,8 +135,8 @@ Outcome store_delete(Context& c) {
   api::DeleteTenantRequest request;
   request.set_tenant(tenant_of(c));
   request.set_confirmed(c.args.has("yes"));
-  return outcome_of(
-      follow<api::DeleteTenantReply>(c, request, {"deleting", "entry", "entries"}, render_deleted));
+  return outcome_of(follow<api::DeleteTenantReply>(c, request, {"deleting", "entry", "entries"},
+                                                   render_deletion));
 }
 
 }  // namespace sluice::cli

@@ -1,6 +1,6 @@
 # Commits, confirmations and rollbacks of the configuration file.
 committer_lib = static_library('sluice_committer', 'committer.cpp',
-  dependencies: [config_dep, process_dep, fmt_dep, spdlog_dep])
+  dependencies: [config_dep, process_dep, fmt_dep, spdlog_dep], override_options: seldom_run)
 committer_dep = declare_dependency(link_with: committer_lib, dependencies: [config_dep, process_dep])
 
 # Brings a configuration into effect in the subsystems and in the ports of the dataplane.

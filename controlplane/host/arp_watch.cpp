@@ -17,7 +17,7 @@ namespace sluice::controlplane {
 
 namespace {
 
-constexpr int kReadAtOnce = 64;
+constexpr int kQuestionsAtOnce = 64;
 
 }  // namespace
 
@@ -55,7 +55,7 @@ void ArpWatch::wait() {
 }
 
 void ArpWatch::read() {
-  for (int i = 0; i < kReadAtOnce; ++i) {
+  for (int i = 0; i < kQuestionsAtOnce; ++i) {
     std::array<std::uint8_t, 128> packet;
     sockaddr_ll from{};
     socklen_t from_bytes = sizeof from;

@@ -2,5 +2,5 @@
 # one by one, because linux/if.h and net/if.h exclude each other.
 host_lib = static_library('sluice_host',
   'arp_watch.cpp', 'host.cpp', 'interfaces.cpp', 'messages.cpp', 'netlink.cpp', 'refusals.cpp',
-  dependencies: [contracts_dep, asio_dep, fmt_dep, mnl_dep])
+  dependencies: [contracts_dep, asio_dep, fmt_dep, mnl_dep], override_options: grouped)
 host_dep = declare_dependency(link_with: host_lib, dependencies: [contracts_dep, asio_dep, fmt_dep, mnl_dep])

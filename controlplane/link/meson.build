@@ -4,5 +4,5 @@ link_lib = static_library('sluice_link',
   'applied_waiters.cpp', 'events.cpp', 'full_tables.cpp', 'handshake.cpp', 'link.cpp', 'link_starter.cpp',
   'port_links.cpp', 'session.cpp', 'validate.cpp',
   dependencies: link_deps,
-  override_options: grouped, cpp_args: grouped_args)
+  override_options: grouped)
 link_dep = declare_dependency(link_with: link_lib, dependencies: link_deps)

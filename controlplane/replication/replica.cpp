@@ -14,7 +14,7 @@ constexpr std::size_t kMostUrgentBytes = std::size_t{64} << 20;
 constexpr int kMostWays = 64;
 constexpr std::size_t kMostTenantBytes = kMostFrameBytes - 16'384;  // leaves room for the ways
 
-std::unexpected<Error> bad(std::string text) {
+std::unexpected<Error> violation(std::string text) {
   return fail(ErrorCode::kCorrupt, std::move(text), ErrorSource::kRemote);
 }
 
@@ -74,7 +74,7 @@ Status Replica::receive(std::uint32_t number, std::string_view bytes, controlpla
 Status Replica::handle(std::uint32_t number, const Frame& frame) {
   Peer& peer = *peers_[number];
   if (frame.has_hello()) return greet(number, frame.hello());
-  if (!peer.greeted) return bad("the first frame is not a Hello message");
+  if (!peer.greeted) return violation("the first frame is not a Hello message");
   const auto apply = [&peer](const auto& body) -> Status {
     if (auto ok = check(body); !ok) return ok;
     return peer.mirror.receive(body);
@@ -132,16 +132,16 @@ Status Replica::greet(std::uint32_t number, const Hello& hello) {
   if (auto ok = check(hello); !ok) return ok;
   const auto epoch = hello.epoch();
   if (hello.from() != as_text(peer.router))
-    return bad("received a Hello message that names another router as its sender");
+    return violation("received a Hello message that names another router as its sender");
   if (hello.to() != as_text(config_.router))
-    return bad("received a Hello message that is addressed to another router");
+    return violation("received a Hello message that is addressed to another router");
   if (peer.greeted && epoch != peer.mirror.stream_epoch())
-    return bad("received a second Hello message, whose epoch differs from the first");
+    return violation("received a second Hello message, whose epoch differs from the first");
   const bool knows_us = hello.have_epoch() == config_.epoch;
   if (knows_us && hello.have_version() > log_.version()) {
-    return bad("the router claims to have version " + std::to_string(hello.have_version()) +
-               " of this router's agents, but the latest version is " +
-               std::to_string(log_.version()));
+    return violation("the router claims to have version " + std::to_string(hello.have_version()) +
+                     " of this router's agents, but the latest version is " +
+                     std::to_string(log_.version()));
   }
   if (!std::exchange(peer.greeted, true)) {
     const bool with_offers = hello.newest() >= kOffersProtocol;

@@ -5,6 +5,6 @@ apply_lib = static_library('apply',
   'link_judge.cpp', 'link_prober.cpp', 'link_server.cpp', 'link_socket.cpp', 'object_intake.cpp', 'object_loader.cpp',
   'rule_intake.cpp', 'small_state.cpp', 'status_memory.cpp', 'transmitter.cpp',
   dependencies: [table_dep, pipeline_dep, rule_program_dep, contracts_dep, dpdk_dep, fmt_dep, spdlog_dep, threads_dep],
-  override_options: grouped, cpp_args: grouped_args)
+  override_options: grouped)
 apply_dep = declare_dependency(link_with: apply_lib,
   dependencies: [table_dep, pipeline_dep, rule_program_dep, contracts_dep, dpdk_dep, fmt_dep, spdlog_dep, threads_dep])
