@@ -10,6 +10,8 @@
 
 #include "dataplane/pipeline/columns.hpp"
 #include "dataplane/pipeline/parse.hpp"
+#include "dataplane/table/route_cache.hpp"
+#include "sluice/base/bit_set.hpp"
 #include "sluice/base/cacheline.hpp"
 #include "sluice/base/ids.hpp"
 #include "sluice/route/action.hpp"
@@ -55,24 +57,23 @@ struct alignas(kCacheLineBytes) Batch {
   std::uint64_t padded = 0;   // bit per message whose frame may be longer than its datagram
   std::uint64_t traced = 0;   // bit per message that is being traced
   std::uint64_t refused = 0;  // bit per message that a content rule refuses; see `refusal`
+  bool as_expected = false;   // every frame is a plain message: see expect_plain()
   // Whether some message is for a capability. If so, ids of capabilities are replaced by their keys
   // (capability_keys.hpp), and the fields at the end are used.
   bool keyed = false;
   // The elements from `count` up to the next multiple of eight may be read, but have no meaning.
   std::array<rte_mbuf*, kMaxBurst> frame;
-  std::array<std::uint8_t*, kMaxBurst> start;  // of the frame's data
+  std::array<std::uint8_t*, kMaxBurst> start;           // of the frame's data
+  std::array<const std::uint8_t*, kMaxBurst> envelope;  // where it starts
   std::array<Layout, kMaxBurst> layout;
   std::array<DropReason, kMaxBurst> refusal;
   // The destination ids. If sources are checked, each destination id is followed by its source id,
   // so that one lookup reads both from consecutive memory.
   alignas(kCacheLineBytes) std::array<Id, 2 * kMaxBurst> id;
   alignas(kCacheLineBytes) std::array<Action, 2 * kMaxBurst> action;
-  // The places of the routes' copies in the route cache. Not set while the cache rests, or if
-  // `keyed`.
-  std::array<std::uint32_t, 2 * kMaxBurst> place;
+  std::array<RouteCache::Lookup, 2 * kMaxBurst / Routes::kMaxBurst> lookup;  // of the ids
   std::array<const Adjacency*, 2 * kMaxBurst> adjacency;  // by the actions' index
 
-  std::array<const std::uint8_t*, kMaxBurst> envelope;  // where it starts
   std::uint64_t to_one = 0;                     // bit per message for one member of a capability
   std::array<Action, kMaxBurst> route;          // before select() replaced a group by its member
   std::array<std::uint32_t, kMaxBurst> member;  // chosen by select(), or kNobody

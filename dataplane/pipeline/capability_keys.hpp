@@ -12,50 +12,62 @@
 
 namespace sluice::dataplane {
 
-// Returns the secret for a message that arrived on an edge port, perhaps from another router.
-inline const Id& secret_for(const Burst& burst, const std::uint8_t* frame,
-                            const Parsed& parsed) noexcept {
-  const Message message = read_message(frame, parsed, burst.ingress);
-  return was_forwarded(*burst.state, message) ? burst.state->secrets.trunk
-                                              : burst.state->secrets.edge;
-}
-
-// Does the same as route_key(), with one load and one store of the id.
-inline void replace_by_key(Id& id, std::uint16_t tenant_raw, __m128i secret) noexcept {
-  auto* at = reinterpret_cast<__m128i*>(id.bytes.data());
-  const __m128i key = _mm_xor_si128(_mm_loadu_si128(at), secret);
-  _mm_storeu_si128(at, _mm_xor_si128(key, _mm_cvtsi32_si128(tenant_raw)));
-}
 inline __m128i as_vector(const Id& id) noexcept {
   return _mm_loadu_si128(reinterpret_cast<const __m128i*>(id.bytes.data()));
 }
 
+// Returns a bit for each of these messages of an edge port that another router has forwarded.
+inline std::uint64_t find_forwarded(const Batch& batch, const Burst& burst,
+                                    std::uint64_t messages) noexcept {
+  constexpr Parsed kPlain{.kind = FrameKind::kMessage,
+                          .has_envelope = true,
+                          .l2_bytes = sizeof(EthernetHeader),
+                          .l3_bytes = sizeof(Ipv4Header)};
+  std::uint64_t forwarded = 0;
+  each_bit(messages, [&](std::size_t i) {
+    const std::uint16_t udp_port = load<Big16>(batch.envelope[i] - sizeof(UdpHeader)).get();
+    if (!is_port_of_router(*burst.state, udp_port)) return;
+    const Parsed parsed = batch.as_expected ? kPlain : batch.layout[i].parsed();
+    const Message message = read_message(batch.start[i], parsed, burst.ingress);
+    forwarded |= std::uint64_t{was_forwarded(*burst.state, message)} << i;
+  });
+  return forwarded;
+}
+
+// Does the same as route_key() for the destinations of these messages.
+template <unsigned kStride>
+inline void write_keys(Batch& batch, std::uint64_t messages, const Id& secret) noexcept {
+  const __m128i mask = as_vector(secret);
+  each_bit(messages, [&](std::size_t i) {
+    const std::uint8_t* envelope = batch.envelope[i];
+    const __m128i id = _mm_loadu_si128(
+        reinterpret_cast<const __m128i*>(envelope + offsetof(Envelope, destination)));
+    const __m128i tenant = _mm_loadu_si16(envelope + offsetof(Envelope, tenant));
+    _mm_storeu_si128(reinterpret_cast<__m128i*>(&batch.id[kStride * i]),
+                     _mm_xor_si128(_mm_xor_si128(id, mask), tenant));
+  });
+}
+
+// Returns a bit for each message whose destination was replaced.
 template <bool kGuard>
-inline void use_capability_keys(Lane& lane, const Burst& burst) noexcept {
+inline std::uint64_t use_capability_keys(Batch& batch, const Burst& burst) noexcept {
   constexpr unsigned kStride = kGuard ? 2 : 1;
-  constexpr std::uint8_t kFlags = message_flag::kCapability | message_flag::kAllMembers;
-  Batch& batch = lane.batch;
-  const CapabilitySecrets& secrets = burst.state->secrets;
-  const __m128i usual = as_vector(burst.trunk ? secrets.trunk : secrets.edge);
-  const bool has_peers = !burst.trunk && burst.state->peers->size() != 0;
-  const unsigned count = batch.count;
-  std::uint64_t to_one = 0;
-  for (unsigned i = 0; i < count; ++i) {
-    const std::uint8_t* frame = frame_start(*batch.frame[i]);
-    const std::uint8_t* envelope = frame + batch.layout[i].envelope_offset();
-    batch.envelope[i] = envelope;
-    const std::uint8_t flags = envelope[offsetof(Envelope, flags)];
-    if ((flags & message_flag::kCapability) == 0) continue;
-    to_one |= static_cast<std::uint64_t>((flags & kFlags) == message_flag::kCapability) << i;
-    __m128i secret = usual;
-    if (has_peers &&
-        is_port_of_router(*burst.state, load<Big16>(envelope - sizeof(UdpHeader)).get())) {
-      secret = as_vector(secret_for(burst, frame, batch.layout[i].parsed()));
-    }
-    replace_by_key(batch.id[i * kStride],
-                   load<std::uint16_t>(envelope + offsetof(Envelope, tenant)), secret);
+  static_assert(offsetof(Envelope, flags) == 2);
+  std::uint64_t to_agents = ~first_bits(batch.count);
+  std::uint64_t not_to_all = 0;
+  for (unsigned first = 0; first < batch.count; first += kRows) {
+    const Words flags = load_columns(&batch.envelope[first], 0).at[0] >> 16;
+    to_agents |= std::uint64_t{rows_of_zeros(flags & message_flag::kCapability)} << first;
+    not_to_all |= std::uint64_t{rows_of_zeros(flags & message_flag::kAllMembers)} << first;
   }
-  batch.to_one = to_one;
+  const std::uint64_t keyed = ~to_agents;
+  batch.to_one = keyed & not_to_all;
+  std::uint64_t forwarded = burst.trunk ? keyed : 0;
+  if (!burst.trunk && burst.state->peers->size() != 0)
+    forwarded = find_forwarded(batch, burst, keyed);
+  write_keys<kStride>(batch, keyed & ~forwarded, burst.state->secrets.edge);
+  write_keys<kStride>(batch, forwarded, burst.state->secrets.trunk);
+  return keyed;
 }
 
 }  // namespace sluice::dataplane

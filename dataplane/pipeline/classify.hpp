@@ -1,13 +1,18 @@
-// Pass A: sorts the frames of a burst into messages (added to the batch, with their ids gathered
-// for one lookup), frames for the kernel, and frames to drop. Most frames are plain and are
-// recognised eight at a time (match_plain.hpp). parse() handles every other frame. Worker only.
+// Pass A: sorts the frames of a burst into messages, which stay in the batch, frames for the
+// kernel, and frames to drop. Most frames are plain and are recognised eight at a time
+// (match_plain.hpp). parse() handles every other frame. Worker only.
 #pragma once
 
 #include "dataplane/pipeline/lane.hpp"
 
 namespace sluice::dataplane {
 
-// Takes 1 to kMaxBurst frames, all from the port burst.ingress.
-void classify(Lane& lane, const Burst& burst, rte_mbuf* const* frames, unsigned n) noexcept;
+// Puts 1 to kMaxBurst frames into the batch as if each was a plain message, and prefetches their
+// headers. Fills up the last group of eight rows with the first frame.
+void expect_plain(Batch& batch, rte_mbuf* const* frames, unsigned n) noexcept;
+
+// Checks the frames of the batch, which are all from the port burst.ingress. Clears
+// Batch::as_expected if a frame is not plain.
+void classify(Lane& lane, const Burst& burst) noexcept;
 
 }  // namespace sluice::dataplane

@@ -91,6 +91,7 @@ struct Lane {
   // may have been freed. Reset regularly, because a new snapshot can get the same address.
   const void* adopted_state = nullptr;
   std::array<PlainPattern, kMaxPorts> plain_pattern;
+  std::uint32_t plain_ports = UINT32_MAX;  // bit per port whose last burst had only plain frames
   // The fast path writes to this memory in place of a frame that it cannot handle.
   alignas(kCacheLineBytes) std::array<std::uint8_t, 2 * kCacheLineBytes> no_frame;
   bool notices_allowed = false;
@@ -104,6 +105,7 @@ struct Lane {
   RouteCache route_cache;
   NodeArray<GroupCursors> group_cursors;  // by group index
   Turns turns;
+  QuickRandom candidates;  // for the second member of the policy kLeast
   Copies group_copies;
   std::uint32_t slots_left = kMostSearched;  // see Draws
   TraceRecorder trace;

@@ -37,7 +37,6 @@ struct PlainFrames {
   unsigned rows;    // bit per frame that is plain
   unsigned padded;  // bit per plain frame with more bytes than its datagram
   Words udp_bytes;
-  Words start;  // of the envelope: version and length, type, flags, class and lifetime
 };
 
 inline PlainPattern::PlainPattern(std::span<const IpAddress> local, const MacAddress& mac,
@@ -108,7 +107,7 @@ inline PlainFrames match_plain(const std::uint8_t* const* frames, Words bytes,
   const Words lifetime = udp.at[3] >> 24 & 31;
   if (rows_of_zeros(lifetime) != kAllRows) wrong |= expired_rows(frames, lifetime, now_ns);
   const unsigned rows = rows_of_zeros(wrong);
-  return {rows, rows & ~rows_of_zeros(padding), udp_bytes, udp.at[3]};
+  return {rows, rows & ~rows_of_zeros(padding), udp_bytes};
 }
 
 }  // namespace sluice::dataplane

@@ -1,9 +1,13 @@
 // Pass B of the pipeline: hashes and looks up all ids of a burst together, then prefetches the
-// adjacencies of the routes found. Worker only.
+// adjacencies of the routes found. It has two halves, so that other work can be done while the
+// table's memory loads. Worker only.
 #pragma once
 
 #include <algorithm>
+#include <cstddef>
+#include <cstring>
 
+#include "dataplane/pipeline/capability_keys.hpp"
 #include "dataplane/pipeline/lane.hpp"
 
 namespace sluice::dataplane {
@@ -26,22 +30,56 @@ inline void find_adjacencies(Lane& lane) noexcept {
     batch.adjacency[i] = batch.adjacency[0];
 }
 
+// Moves each bit i below 32 to bit 2 i.
+constexpr std::uint64_t at_even_bits(std::uint64_t bits) noexcept {
+  bits &= 0xffffffff;
+  bits = (bits | bits << 16) & 0x0000ffff0000ffff;
+  bits = (bits | bits << 8) & 0x00ff00ff00ff00ff;
+  bits = (bits | bits << 4) & 0x0f0f0f0f0f0f0f0f;
+  bits = (bits | bits << 2) & 0x3333333333333333;
+  return (bits | bits << 1) & 0x5555555555555555;
+}
+
+// Gathers the ids of the batch, and begins to load their routes. Reads only envelopes and changes
+// no frame, so it may run before the frames are classified.
 template <bool kGuard>
-inline void resolve(Lane& lane, const Burst& burst) noexcept {
+inline void begin_resolve(Lane& lane, const Burst& burst) noexcept {
+  constexpr unsigned kStride = kGuard ? 2 : 1;
+  static_assert(offsetof(Envelope, source) == offsetof(Envelope, destination) + sizeof(Id));
+  Batch& batch = lane.batch;
+  const unsigned count = batch.count;
+  std::uint8_t flags = 0;
+  for (unsigned first = 0; first < count; first += kRows) {
+    for (std::size_t i = first; i < first + std::size_t{kRows}; ++i) {
+      const std::uint8_t* envelope = batch.envelope[i];
+      flags |= envelope[offsetof(Envelope, flags)];
+      std::memcpy(&batch.id[kStride * i], envelope + offsetof(Envelope, destination),
+                  kStride * sizeof(Id));
+    }
+  }
+  batch.keyed = (flags & message_flag::kCapability) != 0 && burst.state->keyed_groups;
+  std::uint64_t keys = batch.keyed ? use_capability_keys<kGuard>(batch, burst) : 0;
+  if (burst.routes == nullptr) [[unlikely]]
+    return;
+  const unsigned ids = kStride * count;
+  for (unsigned done = 0; done < ids; done += Routes::kMaxBurst, keys >>= 32) {
+    lane.route_cache.begin(*burst.routes, &batch.id[done], std::min(ids - done, Routes::kMaxBurst),
+                           kGuard && keys != 0 ? at_even_bits(keys) : keys,
+                           batch.lookup[done / Routes::kMaxBurst]);
+  }
+}
+
+template <bool kGuard>
+inline void finish_resolve(Lane& lane, const Burst& burst) noexcept {
   Batch& batch = lane.batch;
   const unsigned ids = kGuard ? 2 * batch.count : batch.count;
   if (burst.routes == nullptr) [[unlikely]] {
     std::fill_n(batch.action.begin(), ids, Action{});
     return;
   }
-  for (unsigned done = 0; done < ids; done += RouteTable::kMaxBurst) {
-    const unsigned n = std::min(ids - done, RouteTable::kMaxBurst);
-    const Id* wanted = &batch.id[done];
-    if (batch.keyed) {
-      lane.route_cache.look_up(*burst.routes, wanted, n, &batch.action[done]);
-    } else {
-      lane.route_cache.look_up(*burst.routes, wanted, &batch.place[done], n, &batch.action[done]);
-    }
+  for (unsigned done = 0; done < ids; done += Routes::kMaxBurst) {
+    lane.route_cache.finish(*burst.routes, &batch.id[done], batch.lookup[done / Routes::kMaxBurst],
+                            &batch.action[done]);
   }
   // If the burst is keyed, select() must run first, because an action may refer to a group.
   if (!batch.keyed) find_adjacencies<kGuard>(lane);

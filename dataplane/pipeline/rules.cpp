@@ -47,8 +47,7 @@ std::uint64_t find_ruled(const Batch& batch, const RuleSet& rules) noexcept {
   std::uint64_t ruled = 0;
   for (unsigned i = 0; any != 0 && i < count; ++i)
     ruled |= static_cast<std::uint64_t>(has_rules(i)) << i;
-  const std::uint64_t all =
-      count == kMaxBurst ? ~std::uint64_t{0} : (std::uint64_t{1} << count) - 1;
+  const std::uint64_t all = first_bits(count);
   ruled &= batch.plain;
   for (std::uint64_t others = all & ~batch.plain; others != 0; others &= others - 1) {
     const auto i = static_cast<unsigned>(std::countr_zero(others));

@@ -1,9 +1,9 @@
 // Runs the pipeline over one burst: pass A classifies, pass B resolves, pass C polices, rewrites
-// and sends. If a message is for a capability, its member is chosen between B and C. The stages are
+// and sends. B usually begins before A. If a message is for a capability, its member is chosen
+// between B and C. The stages are
 // inline functions in their own headers; only this file defines their order. Worker only.
 #pragma once
 
-#include "dataplane/pipeline/capability_keys.hpp"
 #include "dataplane/pipeline/classify.hpp"
 #include "dataplane/pipeline/forward.hpp"
 #include "dataplane/pipeline/peer_life.hpp"
@@ -39,9 +39,25 @@ inline void police_rewrite_egress(Lane& lane, const Burst& burst) noexcept {
   lane.tally.of(FrameRole::kForwarded) += count - way.not_sent;
 }
 
+// If the port's last burst had only plain frames, this one probably has, too. Its look-ups then
+// begin first, and the table's memory loads while the frames are classified.
+template <bool kGuard>
+inline void classify_and_begin_resolve(Lane& lane, const Burst& burst, rte_mbuf** frames,
+                                       unsigned n) noexcept {
+  const std::uint32_t port = 1U << burst.ingress;
+  const bool early = (lane.plain_ports & port) != 0;
+  expect_plain(lane.batch, frames, n);
+  if (early) begin_resolve<kGuard>(lane, burst);
+  classify(lane, burst);
+  if (early && lane.batch.as_expected) [[likely]]
+    return;
+  lane.plain_ports = lane.batch.as_expected ? lane.plain_ports | port : lane.plain_ports & ~port;
+  begin_resolve<kGuard>(lane, burst);
+}
+
 template <bool kGuard>
 inline void run_burst(Lane& lane, const Burst& burst, rte_mbuf** frames, unsigned n) noexcept {
-  classify(lane, burst, frames, n);
+  classify_and_begin_resolve<kGuard>(lane, burst, frames, n);
   // Every frame that is not for the kernel counts as a message, even if it is too malformed to be
   // recognised as one.
   const unsigned messages = n - lane.for_host_count;
@@ -52,13 +68,11 @@ inline void run_burst(Lane& lane, const Burst& burst, rte_mbuf** frames, unsigne
   // Traced messages use the general path, because it records their steps. If there is no route
   // table, all messages use the general path.
   lane.batch.plain = burst.routes == nullptr ? 0 : lane.batch.plain & ~lane.batch.traced;
-  if (lane.batch.keyed) [[unlikely]]
-    use_capability_keys<kGuard>(lane, burst);
-  resolve<kGuard>(lane, burst);
+  finish_resolve<kGuard>(lane, burst);
   lane.batch.refused = 0;
   if (burst.rules != nullptr) [[unlikely]]
     apply_rules(lane, burst);
-  if (lane.batch.keyed) [[unlikely]] {
+  if (lane.batch.keyed) {
     select<kGuard>(lane);
     find_adjacencies<kGuard>(lane);
   }

@@ -7,162 +7,162 @@
 // prefetches what the next step reads, for all messages.
 #pragma once
 
-#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 
 #include "dataplane/pipeline/choose.hpp"
+#include "dataplane/pipeline/plain_routes.hpp"
 #include "dataplane/pipeline/verdicts.hpp"
+#include "sluice/base/bit_set.hpp"
 #include "sluice/base/prefetch.hpp"
 
 namespace sluice::dataplane {
 
-// The messages of a burst with the same policy, by their position in the batch. Not in bytes: after
-// each store of one, the compiler would load all pointers again.
-struct Picks {
-  unsigned count;
-  std::array<std::uint16_t, kMaxBurst + 1> at;  // the last one is only written
-};
-using PicksByPolicy = std::array<Picks, kMaxMemberPolicy + 1>;
-static_assert(std::size(PicksByPolicy{}) == 4);
+// For each policy, a bit for each message to one member of a group that has it.
+using MessagesByPolicy = std::array<std::uint64_t, kMaxMemberPolicy + 1>;
 
-template <unsigned kStride>
-inline void sort_by_policy(Lane& lane, PicksByPolicy& picks) noexcept {
-  Batch& batch = lane.batch;
-  const GroupSlots& groups = lane.config.tables->group_slots;
-  const unsigned count = batch.count;
-  for (unsigned i = 0; i < count; ++i)
-    batch.route[i] = batch.action[i * kStride];
-  std::fill_n(batch.member.begin(), count, kNobody);
-  // One register holds 16 bits for each policy, which is faster than counters in memory.
-  std::uint64_t counts = 0;
-  for (std::uint64_t left = batch.to_one; left != 0; left &= left - 1) {
-    const auto i = static_cast<unsigned>(std::countr_zero(left));
-    const Action route = batch.route[i];
-    const unsigned policy = route.udp_port() & kMaxMemberPolicy;
-    picks[policy].at[counts >> 16 * policy & 0xff] = static_cast<std::uint16_t>(i);
-    counts += static_cast<std::uint64_t>(route.kind() == ActionKind::kGroup) << 16 * policy;
-    prefetch_near(is_sticky(static_cast<GroupPolicy>(policy)) ? groups.head_line(route.index())
-                                                              : lane.turns.line(route.index()));
+template <bool kGuard>
+inline MessagesByPolicy sort_by_policy(Batch& batch) noexcept {
+  constexpr auto kGroup = static_cast<std::uint32_t>(ActionKind::kGroup);
+  MessagesByPolicy messages{};
+  for (unsigned first = 0; first < batch.count; first += kRows) {
+    const Action* actions = &batch.action[kGuard ? 2 * first : first];
+    std::array<Action, kRows> routes;
+    for (std::size_t row = 0; row < kRows; ++row)
+      routes[row] = actions[kGuard ? 2 * row : row];
+    store(&batch.route[first], routes);
+    static_assert(kNobody == 0);
+    store(&batch.member[first], Words{});
+    // A group's route has its policy where that of an agent has the UDP port.
+    const Words kind_and_policy =
+        RouteWords<kGuard>(actions).to.low & (15 | kMaxMemberPolicy << 24);
+    for (std::uint32_t policy = 0; policy < messages.size(); ++policy) {
+      const unsigned rows = rows_of_zeros(kind_and_policy ^ (kGroup | policy << 24));
+      messages[policy] |= std::uint64_t{rows} << first;
+    }
   }
-  for (Picks& same : picks) {
-    same.count = counts & 0xff;
-    counts >>= 16;
-  }
+  for (std::uint64_t& same : messages)
+    same &= batch.to_one;
+  return messages;
 }
 
-// With `kJump`, the turns of a group go on anywhere after each line of slots.
-template <bool kJump>
-inline void choose_in_turn(Lane& lane, const Picks& picks) noexcept {
-  Batch& batch = lane.batch;
+// Calls chosen(i, turn, member) with the next member of each message's group, if it has any.
+template <class Chosen>
+[[gnu::always_inline]] inline void take_turns(Lane& lane, std::uint64_t messages,
+                                              const Chosen& chosen) noexcept {
+  const Batch& batch = lane.batch;
   Turns& turns = lane.turns;
-  const MemberTable& members = lane.config.tables->members;
-  std::array<std::uint32_t, kMaxBurst> missing;
-  std::array<std::uint32_t, kMaxBurst + 1> used_up;  // the last one is only written
-  unsigned missing_count = 0;
-  unsigned used_up_count = 0;
-  for (unsigned k = 0; k < picks.count; ++k) {
-    const unsigned i = picks.at[k];
+  const Turns::Lines lines = turns.lines();
+  std::uint64_t missing = 0;
+  std::uint64_t used_up = 0;
+  each_bit(messages, [&](std::size_t i) {
     const std::uint32_t group = batch.route[i].index();
-    if (!turns.is_filled(group)) [[unlikely]] {
+    if (!lines.is_filled(group)) [[unlikely]] {
       prefetch_near(turns.next_slots(group));
-      missing[missing_count++] = i;
-      continue;
+      missing |= std::uint64_t{1} << i;
+      return;
     }
-    bool is_used_up = false;
-    const std::uint32_t member = turns.next_filled(group, is_used_up);
+    Turn& turn = lines.of(group);
+    const std::uint32_t member = turn.take();
+    used_up |= std::uint64_t{turn.used / Turn::kAhead} << i;
+    chosen(i, turn, member);
+  });
+  each_bit(used_up, [&](std::size_t i) { turns.refill_later(batch.route[i].index()); });
+  each_bit(missing, [&](std::size_t i) {
+    const std::uint32_t group = batch.route[i].index();
+    const std::uint32_t member = turns.next(group);
+    if (member != kNobody) chosen(i, lines.of(group), member);
+  });
+}
+
+inline void choose_in_turn(Lane& lane, std::uint64_t messages) noexcept {
+  Batch& batch = lane.batch;
+  const MemberTable::View members = lane.config.tables->members.view();
+  take_turns(lane, messages, [&](std::size_t i, const Turn&, std::uint32_t member) {
     batch.member[i] = member;
     members.prefetch(member);
-    used_up[used_up_count] = group;
-    used_up_count += static_cast<unsigned>(is_used_up);
-  }
-  for (unsigned k = 0; k < used_up_count; ++k) {
-    if constexpr (kJump) turns.jump(used_up[k]);
-    turns.refill_later(used_up[k]);
-  }
-  for (unsigned k = 0; k < missing_count; ++k) {
-    const unsigned i = missing[k];
-    batch.member[i] = turns.next(batch.route[i].index());
-    members.prefetch(batch.member[i]);
-  }
+  });
 }
 
-// Sends each message to the less busy of two members: the next one in turn, and one chosen at
-// random. With more candidates, all messages between two load reports would go to the same member.
-inline void choose_less_busy(Lane& lane, const Picks& picks) noexcept {
+// Sends each message to the less busy of two members: the next one in turn, and a random one of
+// those that were read with it. With more candidates, all messages between two load reports would
+// go to the same member.
+inline void choose_less_busy(Lane& lane, std::uint64_t messages) noexcept {
   Batch& batch = lane.batch;
-  const MemberTable& members = lane.config.tables->members;
-  std::array<std::uint32_t, kMaxBurst> other;
-  choose_in_turn<true>(lane, picks);
-  for (unsigned k = 0; k < picks.count; ++k) {
-    const unsigned i = picks.at[k];
-    other[k] = lane.turns.another(batch.route[i].index());
-    members.prefetch_load(batch.member[i]);
-    members.prefetch_load(other[k]);
-    members.prefetch(other[k]);
-  }
-  for (unsigned k = 0; k < picks.count; ++k) {
-    std::uint32_t& member = batch.member[picks.at[k]];
-    member = members.load(other[k]) < members.load(member) ? other[k] : member;
-  }
+  const MemberTable::View members = lane.config.tables->members.view();
+  std::uint64_t random = lane.candidates.next();
+  random ^= random >> 32;  // makes the low bits as good as the high ones
+  take_turns(lane, messages, [&](std::size_t i, const Turn& turn, std::uint32_t next) {
+    const std::uint32_t other = turn.number(std::rotr(random, static_cast<int>(i)) % Turn::kAhead);
+    const std::uint32_t member = members.load(other) < members.load(next) ? other : next;
+    batch.member[i] = member;
+    members.prefetch(member);
+  });
 }
 
-inline void choose_by_key(Lane& lane, const Picks& picks, GroupPolicy policy) noexcept {
+template <GroupPolicy kPolicy>
+inline void choose_by_key(Lane& lane, std::uint64_t messages) noexcept {
   Batch& batch = lane.batch;
-  const Tables& tables = *lane.config.tables;
-  std::array<std::uint32_t, kMaxBurst> slot;
-  for (unsigned k = 0; k < picks.count; ++k) {
-    const unsigned i = picks.at[k];
-    const SlotRange range = tables.group_slots.slots(batch.route[i].index());
+  const GroupSlots& groups = lane.config.tables->group_slots;
+  const MemberTable::View members = lane.config.tables->members.view();
+  std::array<std::uint32_t, kMaxBurst> slots;
+  std::uint64_t empty = 0;  // groups without slots; slot 0 may belong to another group
+  each_bit(messages, [&](std::size_t i) {
+    const SlotRange range = groups.slots(batch.route[i].index());
     const std::uint64_t key = sticky_key(batch.envelope[i]);
-    slot[k] = range.first + slot_of_key(policy, key, range.count);
-    prefetch_near(tables.group_slots.slot_line(slot[k]));
-    // A group without slots has no member; slot 0 may belong to another group.
-    batch.member[i] = range.count;
-  }
-  for (unsigned k = 0; k < picks.count; ++k) {
-    std::uint32_t& member = batch.member[picks.at[k]];
-    member = member == 0 ? kNobody : tables.group_slots.member(slot[k]);
-    tables.members.prefetch(member);
-  }
+    slots[i] = range.first + slot_of_key(kPolicy, key, range.count);
+    prefetch_far(groups.slot_line(slots[i]));
+    if (range.count == 0) [[unlikely]]
+      empty |= std::uint64_t{1} << i;
+  });
+  each_bit(messages & ~empty, [&](std::size_t i) {
+    batch.member[i] = groups.member(slots[i]);
+    members.prefetch(batch.member[i]);
+  });
 }
 
+// Replaces the actions of groups by those of their chosen members. forward_plain() refuses a member
+// that cannot be used; one that may be the sender is sorted out here.
 template <unsigned kStride>
-inline void follow_members(Lane& lane, const Picks& picks) noexcept {
+inline void follow_members(Lane& lane, std::uint64_t messages) noexcept {
   Batch& batch = lane.batch;
-  const Tables& tables = *lane.config.tables;
-  std::uint64_t general = 0;
-  for (unsigned k = 0; k < picks.count; ++k) {
-    const unsigned i = picks.at[k];
-    const Action action = tables.members.at(batch.member[i]);
-    const std::uint8_t last = batch.envelope[i][offsetof(Envelope, source) + sizeof(Id) - 1];
-    const auto fits = static_cast<unsigned>(action.kind() == ActionKind::kAdjacency) &
-                      static_cast<unsigned>(action.sync_id() != last);
-    general |= std::uint64_t{fits ^ 1} << i;
+  const MemberTable::View members = lane.config.tables->members.view();
+  each_bit(messages, [&](std::size_t i) {
+    const Action action = members.at(batch.member[i]);
     batch.action[i * kStride] = action;
-  }
-  batch.plain &= ~general;
+    const std::uint8_t last = batch.envelope[i][offsetof(Envelope, source) + sizeof(Id) - 1];
+    if (action.sync_id() == last) [[unlikely]]
+      batch.plain &= ~(std::uint64_t{1} << i);
+  });
 }
 
 template <bool kGuard>
 inline void select(Lane& lane) noexcept {
-  constexpr unsigned kStride = kGuard ? 2 : 1;
+  const Batch& batch = lane.batch;
+  const MessagesByPolicy messages = sort_by_policy<kGuard>(lane.batch);
+  const auto of = [&](GroupPolicy policy) { return messages[std::to_underlying(policy)]; };
+  const std::uint64_t in_turn = of(GroupPolicy::kRoundRobin);
+  const std::uint64_t less_busy = of(GroupPolicy::kLeast);
+  const std::uint64_t by_hash = of(GroupPolicy::kHash);
+  const std::uint64_t by_range = of(GroupPolicy::kRange);
+  const Turns::Lines lines = lane.turns.lines();
+  const GroupSlots& groups = lane.config.tables->group_slots;
+  each_bit(in_turn | less_busy,
+           [&](std::size_t i) { prefetch_far(&lines.of(batch.route[i].index())); });
+  each_bit(by_hash | by_range,
+           [&](std::size_t i) { prefetch_near(groups.head_line(batch.route[i].index())); });
   lane.turns.refill_used_up();
-  PicksByPolicy picks;
-  sort_by_policy<kStride>(lane, picks);
-  const auto of = [&](GroupPolicy policy) -> const Picks& {
-    return picks[static_cast<std::size_t>(policy)];
-  };
-  choose_in_turn<false>(lane, of(GroupPolicy::kRoundRobin));
-  if (of(GroupPolicy::kLeast).count != 0) choose_less_busy(lane, of(GroupPolicy::kLeast));
-  for (const GroupPolicy policy : {GroupPolicy::kHash, GroupPolicy::kRange})
-    if (of(policy).count != 0) choose_by_key(lane, of(policy), policy);
-  for (std::size_t policy = 0; policy < picks.size(); ++policy) {
-    if (picks[policy].count == 0) continue;
-    follow_members<kStride>(lane, picks[policy]);
-    link::add(lane.config.counters->chosen[policy], picks[policy].count);
+  if (in_turn != 0) choose_in_turn(lane, in_turn);
+  if (less_busy != 0) choose_less_busy(lane, less_busy);
+  if (by_hash != 0) choose_by_key<GroupPolicy::kHash>(lane, by_hash);
+  if (by_range != 0) choose_by_key<GroupPolicy::kRange>(lane, by_range);
+  follow_members<kGuard ? 2 : 1>(lane, in_turn | by_hash | less_busy | by_range);
+  for (std::size_t policy = 0; policy < messages.size(); ++policy) {
+    if (messages[policy] != 0)
+      link::add(lane.config.counters->chosen[policy], std::popcount(messages[policy]));
   }
 }
 

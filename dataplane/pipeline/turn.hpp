@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <utility>
@@ -38,6 +39,8 @@ struct alignas(kCacheLineBytes) Turn {
   std::uint32_t number(unsigned i) const noexcept {
     return sluice::load<std::uint32_t>(at(i)) & (kMaxMembers - 1);
   }
+  // Returns the next number; `used` must be below kAhead.
+  std::uint32_t take() noexcept { return number(used++); }
   // Set the numbers in ascending order, then `used`: each call also overwrites the next byte.
   void set_number(unsigned i, std::uint32_t member) noexcept {
     store(const_cast<std::uint8_t*>(at(i)), member);
@@ -50,46 +53,51 @@ struct alignas(kCacheLineBytes) Turn {
 };
 static_assert(sizeof(Turn) == kCachedTurnBytes);
 
+// Random numbers, of which only the high bits are good.
+class QuickRandom {
+ public:
+  explicit QuickRandom(std::uint64_t seed) noexcept : state_(seed * kMultiplier) {}
+  std::uint64_t next() noexcept { return state_ = state_ * kMultiplier + 1442695040888963407; }
+
+ private:
+  static constexpr std::uint64_t kMultiplier = 6364136223846793005;  // Knuth, MMIX
+  std::uint64_t state_;
+};
+
 class Turns {
  public:
   // `worker` makes workers begin with different members.
   Turns(NodeArray<Turn> turns, const GroupSlots& slots, unsigned worker) noexcept
-      : turns_(std::move(turns)), slots_(&slots), random_((worker + 1) * kMultiplier) {}
+      : turns_(std::move(turns)), slots_(&slots), random_(worker + 1) {}
 
   static Result<NodeArray<Turn>> allocate(int numa_node) {
     return NodeArray<Turn>::create(kMaxGroups, numa_node);
   }
 
-  const void* line(std::uint32_t group) const noexcept { return &turns_[group]; }
+  // The lines of all groups, as a value that a loop can keep in registers.
+  struct Lines {
+    Turn* turns;
+    const std::atomic<std::uint32_t>* versions;
+
+    Turn& of(std::uint32_t group) const noexcept { return turns[group]; }
+    // Returns whether the line has a next member. Acquire: see GroupSlots::version().
+    bool is_filled(std::uint32_t group) const noexcept {
+      const Turn& turn = turns[group];
+      return turn.used < Turn::kAhead &&
+             turn.version == versions[group].load(std::memory_order_acquire);
+    }
+  };
+  Lines lines() noexcept { return {&turns_[0], slots_->versions()}; }
   const void* next_slots(std::uint32_t group) const noexcept {
     const Turn& turn = turns_[group];
     return slots_->slot_line(turn.first + turn.position);
   }
 
-  // Returns whether next() can answer from the line of the group.
-  bool is_filled(std::uint32_t group) const noexcept {
-    const Turn& turn = turns_[group];
-    return turn.used < Turn::kAhead && turn.version == slots_->version(group);
-  }
-
   // Returns the number of the next member, or kNobody if the group has none.
   std::uint32_t next(std::uint32_t group) noexcept {
     Turn& turn = turns_[group];
-    if (!is_filled(group) && !refill(turn, group)) return kNobody;
-    return turn.number(turn.used++);
-  }
-  // Like next(), but only if is_filled() returns true. Afterwards, `used_up` tells whether next()
-  // will read slots.
-  std::uint32_t next_filled(std::uint32_t group, bool& used_up) noexcept {
-    Turn& turn = turns_[group];
-    const std::uint32_t at = turn.used;
-    turn.used = at + 1;
-    used_up = at + 1 == Turn::kAhead;
-    return turn.number(at);
-  }
-  // Returns one of the members that were read together with the last one that next() returned.
-  std::uint32_t another(std::uint32_t group) noexcept {
-    return turns_[group].number(static_cast<unsigned>(random() >> 60));
+    if (!lines().is_filled(group) && !refill(turn, group)) return kNobody;
+    return turn.take();
   }
   // Prefetches the slots that come next for a group whose line is used up. They are seldom in a
   // cache if there are many groups, so refill_used_up() reads them only before the next burst.
@@ -98,6 +106,7 @@ class Turns {
     if (used_up_count_ == kMostUsedUp) return;  // next() will read them
     used_up_[used_up_count_++] = group;
     prefetch_far(next_slots(group));
+    prefetch_far(slots_->head_line(group));
   }
   void refill_used_up() noexcept {
     for (unsigned k = 0; k < used_up_count_; ++k) {
@@ -107,21 +116,7 @@ class Turns {
     used_up_count_ = 0;
   }
 
-  // Makes next() continue at a random place in the group when it reads slots again.
-  void jump(std::uint32_t group) noexcept {
-    const std::uint32_t count = slots_->slots(group).count;
-    if (count < Turn::kAhead) return;  // the line has all members
-    // Each line has the same chance, so that the members in the last one, which may not be full,
-    // get as many messages as the others.
-    const std::uint32_t lines = (count + Turn::kAhead - 1) / Turn::kAhead;
-    turns_[group].position = part_of(random(), lines) * Turn::kAhead;
-  }
-
  private:
-  static constexpr std::uint64_t kMultiplier = 6364136223846793005;  // Knuth, MMIX
-
-  std::uint64_t random() noexcept { return random_ = random_ * kMultiplier + 1442695040888963407; }
-
   // Reads the rest of one cache line of slots, or a smaller group in a circle. Returns false if the
   // group has no slots.
   bool refill(Turn& turn, std::uint32_t group) noexcept {
@@ -130,16 +125,24 @@ class Turns {
     const SlotRange range = slots_->slots(group);
     turn.used = Turn::kAhead;
     if (range.count == 0) return false;
-    if (fresh) turn.position = part_of(random(), range.count);
+    if (fresh) turn.position = part_of(random_.next(), range.count);
     if (turn.position >= range.count) turn.position = 0;
     turn.first = range.first;
     if (turn.position % Turn::kAhead == 0 && range.count - turn.position >= Turn::kAhead) {
       read_line(turn, range.first + turn.position);
-      turn.used = 0;
-      turn.position += Turn::kAhead;
-      if (turn.position >= range.count) turn.position = 0;
-      return true;
+    } else {
+      read_rest(turn, range);
     }
+    if (range.count >= Turn::kAhead && slots_->policy(group) == GroupPolicy::kLeast) {
+      // Goes on at a random line. Each has the same chance, so that the members in the last one,
+      // which may not be full, get as many messages as the others.
+      const std::uint32_t lines = (range.count + Turn::kAhead - 1) / Turn::kAhead;
+      turn.position = part_of(random_.next(), lines) * Turn::kAhead;
+    }
+    if (turn.position >= range.count) turn.position = 0;
+    return true;
+  }
+  void read_rest(Turn& turn, const SlotRange& range) const noexcept {
     const bool small = range.count < Turn::kAhead;
     const std::uint32_t begin = small ? 0 : turn.position;
     const std::uint32_t end = std::min((turn.position | (Turn::kAhead - 1)) + 1, range.count);
@@ -148,8 +151,8 @@ class Turns {
       turn.set_number(i, slots_->member(range.first + at));
       at = at + 1 < end ? at + 1 : begin;
     };
-    // If there are fewer than kAhead new members, the first elements repeat others, for use by
-    // another().
+    // If there are fewer than kAhead new members, the first elements repeat others, as
+    // second candidates of the policy kLeast.
     const unsigned spare = small ? 0 : Turn::kAhead - (end - turn.position);
     for (unsigned i = 0; i < spare; ++i)
       put(i);
@@ -157,8 +160,7 @@ class Turns {
     for (unsigned i = spare; i < Turn::kAhead; ++i)
       put(i);
     turn.used = spare;
-    turn.position = small ? at : end == range.count ? 0 : end;
-    return true;
+    turn.position = small ? at : end;
   }
   // Reads a whole cache line of slots: each four numbers become three words.
   void read_line(Turn& turn, std::uint32_t slot) const noexcept {
@@ -170,11 +172,13 @@ class Turns {
       store(to + 4, second >> 8 | third << 16);
       store(to + 8, third >> 16 | slots_->member(slot + i + 3) << 8);
     }
+    turn.used = 0;
+    turn.position += Turn::kAhead;
   }
 
   NodeArray<Turn> turns_;
   const GroupSlots* slots_;
-  std::uint64_t random_;
+  QuickRandom random_;
   std::array<std::uint32_t, kMostUsedUp> used_up_{};
   unsigned used_up_count_ = 0;
 };

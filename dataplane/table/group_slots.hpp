@@ -69,6 +69,8 @@ class GroupSlots {
   std::uint32_t version(std::uint32_t group) const noexcept {
     return memory_.versions[group].load(std::memory_order_acquire);
   }
+  // The versions of all groups, for a loop that keeps their address in a register.
+  const std::atomic<std::uint32_t>* versions() const noexcept { return &memory_.versions[0]; }
   // Returns the number of a member, or kNobody.
   std::uint32_t member(std::uint32_t slot) const noexcept {
     return memory_.slots[slot].load(std::memory_order_relaxed);

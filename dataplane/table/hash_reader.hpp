@@ -11,6 +11,7 @@
 
 #include <emmintrin.h>
 
+#include <array>
 #include <bit>
 #include <cstddef>
 #include <cstdint>
@@ -34,6 +35,8 @@ struct rte_hash;
 namespace sluice::dataplane {
 
 class HashReader {
+  struct Entry;
+
  public:
   static constexpr unsigned kMaxBurst = 64;
 
@@ -43,15 +46,24 @@ class HashReader {
   // allocates and frees a small table.
   static std::optional<HashReader> attach(const rte_hash* table, std::uint32_t entries);
 
+  // The entries in which locate() expects the ids of a burst.
+  struct Located {
+    std::array<const Entry*, kMaxBurst> entries;
+    std::uint32_t moves_before;
+  };
   // Finds the actions of ids[0..n), n <= kMaxBurst. The kind is kNone if the id is not in the
   // table. `hashes` must be the hashes that were given to the library at insertion.
   void find(const Id* ids, const std::uint32_t* hashes, unsigned n, Action* out) const noexcept {
-    if (distance_ == Distance::kFar) return find_at<Distance::kFar>(ids, hashes, n, out);
-    find_at<Distance::kNear>(ids, hashes, n, out);
+    Located located;
+    locate(hashes, n, false, located);
+    read(ids, hashes, n, located, out);
   }
-  // Like find(), with prefetching that suits the table's distance from the core (cache or memory).
-  template <Distance kDistance>
-  void find_at(const Id* ids, const std::uint32_t* hashes, unsigned n, Action* out) const noexcept;
+  // The same in two steps, without a quiescent report between them: locate() reads the buckets and
+  // prefetches the entries. `crowded`: many ids are in their second bucket, so both are prefetched.
+  void locate(const std::uint32_t* hashes, unsigned n, bool crowded,
+              Located& located) const noexcept;
+  void read(const Id* ids, const std::uint32_t* hashes, unsigned n, const Located& located,
+            Action* out) const noexcept;
   Action find(const Id& id, std::uint32_t hash) const noexcept;
 
   // For the writer: gives access to all places in the buckets, one by one. at_place() returns false
@@ -122,7 +134,9 @@ class HashReader {
   // the release store with which the library replaces a value.
   static std::uint64_t value_if_same(const Entry& entry, const Id& id) noexcept {
     const std::uint64_t value = __atomic_load_n(&entry.value, __ATOMIC_ACQUIRE);
-    return value & -static_cast<std::uint64_t>(same(entry.key, id));
+    if (!same(entry.key, id)) [[unlikely]]
+      return 0;
+    return value;
   }
   std::uint64_t find_in(const Bucket& bucket, const Id& id, std::uint32_t hash) const noexcept;
   void settle(const Id* ids, const std::uint32_t* hashes, std::uint64_t missed,
@@ -132,44 +146,50 @@ class HashReader {
   const Entry* entries_ = nullptr;
   const std::uint32_t* moves_ = nullptr;
   std::uint32_t mask_ = 0;
-  Distance distance_ = Distance::kNear;
 };
 
-// Three passes (buckets, entries, comparison), so that the cache lines of all ids load at the same
+// Each pass prefetches what the next one reads, so that the cache lines of all ids load at the same
 // time. Branches depend on the table's content only through the number of ids that are not in their
 // first bucket.
-template <Distance kDistance>
-inline void HashReader::find_at(const Id* ids, const std::uint32_t* hashes, unsigned n,
-                                Action* out) const noexcept {
+inline void HashReader::locate(const std::uint32_t* hashes, unsigned n, bool crowded,
+                               Located& located) const noexcept {
   const HashReader table = *this;  // kept in registers; acquire loads would force rereading it
-  const Entry* entries[kMaxBurst];
+  auto& entries = located.entries;
   std::uint8_t elsewhere[kMaxBurst];
   unsigned others = 0;
-  const std::uint32_t moves_before = table.moves();
+  located.moves_before = table.moves();
   for (unsigned i = 0; i < n; ++i)
-    prefetch<kDistance>(&table.first_bucket(hashes[i]));
+    prefetch_far(&table.first_bucket(hashes[i]));
+  for (unsigned i = 0; crowded && i < n; ++i)
+    prefetch_far(&table.second_bucket(hashes[i]));
   for (unsigned i = 0; i < n; ++i) {
     const std::uint32_t index = first_match(table.first_bucket(hashes[i]), hashes[i]);
     entries[i] = table.entries_ + index;
-    prefetch<kDistance>(entries[i]);
+    prefetch_far(entries[i]);
     elsewhere[others] = static_cast<std::uint8_t>(i);
     others += static_cast<unsigned>(index == 0);
   }
   for (unsigned k = 0; k < others; ++k)
-    prefetch<kDistance>(&table.second_bucket(hashes[elsewhere[k]]));
+    prefetch_near(&table.second_bucket(hashes[elsewhere[k]]));
   for (unsigned k = 0; k < others; ++k) {
     const unsigned i = elsewhere[k];
     entries[i] = table.entries_ + first_match(table.second_bucket(hashes[i]), hashes[i]);
-    prefetch<kDistance>(entries[i]);
+    prefetch_far(entries[i]);
   }
+}
+
+inline void HashReader::read(const Id* ids, const std::uint32_t* hashes, unsigned n,
+                             const Located& located, Action* out) const noexcept {
   std::uint64_t missed = 0;
-  for (unsigned i = 0; i < n; ++i) {
-    const std::uint64_t value = value_if_same(*entries[i], ids[i]);
+#pragma GCC unroll 4
+  for (std::size_t i = 0; i < n; ++i) {
+    const std::uint64_t value = value_if_same(*located.entries[i], ids[i]);
     out[i] = Action::from_bits(value);
-    missed |= static_cast<std::uint64_t>(value == 0) << i;
+    if (value == 0) [[unlikely]]
+      missed |= std::uint64_t{1} << i;
   }
   if (missed != 0) [[unlikely]]
-    table.settle(ids, hashes, missed, moves_before, out);
+    settle(ids, hashes, missed, located.moves_before, out);
 }
 
 }  // namespace sluice::dataplane

@@ -34,24 +34,12 @@ class ImageTable {
   // pilots, fetch() prefetches the records, and read() reads them one by one. Do other work between
   // the passes while the memory loads.
   void locate(const Hash128* hashes, unsigned n, std::uint32_t* at) const noexcept {
-    if (distance_ == Distance::kFar) return locate_at<Distance::kFar>(hashes, n, at);
-    locate_at<Distance::kNear>(hashes, n, at);
+    view_.function().locate<Distance::kFar>(hashes, n, at);
   }
   void fetch(const Hash128* hashes, unsigned n, std::uint32_t* at) const noexcept {
-    if (distance_ == Distance::kFar) return fetch_at<Distance::kFar>(hashes, n, at);
-    fetch_at<Distance::kNear>(hashes, n, at);
-  }
-  // The same steps as above, with prefetching that suits the image's distance from the core (cache
-  // or memory).
-  template <Distance kDistance>
-  void locate_at(const Hash128* hashes, unsigned n, std::uint32_t* at) const noexcept {
-    view_.function().locate<kDistance>(hashes, n, at);
-  }
-  template <Distance kDistance>
-  void fetch_at(const Hash128* hashes, unsigned n, std::uint32_t* at) const noexcept {
     view_.function().slots(hashes, at, n, [&](unsigned i, std::uint32_t slot) {
       at[i] = slot;
-      view_.prefetch<kDistance>(slot);
+      view_.prefetch<Distance::kFar>(slot);
     });
   }
   // Does not branch on whether the key was found, nor on the action: both depend on the traffic, so
@@ -70,10 +58,7 @@ class ImageTable {
 
  private:
   ImageTable(std::shared_ptr<LoadedImage> loaded, NodeArray<std::uint32_t> low_bits)
-      : view_(loaded->view),
-        low_bits_(std::move(low_bits)),
-        distance_(distance_of(view_.header().total_bytes)),
-        loaded_(std::move(loaded)) {}
+      : view_(loaded->view), low_bits_(std::move(low_bits)), loaded_(std::move(loaded)) {}
 
   // Replaces the position in the dictionary by the slot of the adjacency. Kind and index are the
   // low 24 bits of an action. The loader has checked that the index of an adjacency is in the
@@ -88,7 +73,6 @@ class ImageTable {
 
   index::RouteImageView view_;
   NodeArray<std::uint32_t> low_bits_;  // kind and slot by dictionary position; never empty
-  Distance distance_;                  // distance of pilots and records
   // The members below are used only by the manager thread.
   std::shared_ptr<LoadedImage> loaded_;
   std::vector<std::uint32_t> slots_;

@@ -46,20 +46,28 @@ class MemberTable {
   static Result<Memory> allocate(std::size_t capacity, int numa_node);
   MemberTable(Memory memory, std::size_t capacity, Readers& readers);
 
-  // For readers. Returns the action of a member, whose number may be any that a slot had since the
-  // last quiescent report. If the kind is kAdjacency or kGroup, the member can be chosen. Instead
-  // of a sync id, the action has the last byte of the member's id.
-  Action at(std::uint32_t member) const noexcept {
-    // Acquire: pairs with the release store in store(), so that the id is the member's.
-    return Action::from_bits(memory_.actions[member].load(std::memory_order_acquire));
-  }
-  // Returns how busy the member is by its own measure, 0 to 255.
-  std::uint8_t load(std::uint32_t member) const noexcept {
-    return memory_.loads[member].load(std::memory_order_relaxed);
-  }
+  // For readers: the table as a value that a loop can keep in registers. The number of a member may
+  // be any that a slot had since the last quiescent report.
+  struct View {
+    const std::atomic<std::uint64_t>* actions;
+    const std::atomic<std::uint8_t>* loads;
+
+    // If the kind is kAdjacency or kGroup, the member can be chosen. Instead of a sync id, the
+    // action has the last byte of the member's id.
+    Action at(std::uint32_t member) const noexcept {
+      // Acquire: pairs with the release store in store(), so that the id is the member's.
+      return Action::from_bits(actions[member].load(std::memory_order_acquire));
+    }
+    // Returns how busy the member is by its own measure, 0 to 255.
+    std::uint8_t load(std::uint32_t member) const noexcept {
+      return loads[member].load(std::memory_order_relaxed);
+    }
+    void prefetch(std::uint32_t member) const noexcept { prefetch_far(&actions[member]); }
+  };
+  View view() const noexcept { return {&memory_.actions[0], &memory_.loads[0]}; }
+  Action at(std::uint32_t member) const noexcept { return view().at(member); }
+  std::uint8_t load(std::uint32_t member) const noexcept { return view().load(member); }
   const Id& id(std::uint32_t member) const noexcept { return memory_.ids[member]; }
-  void prefetch(std::uint32_t member) const noexcept { prefetch_near(&memory_.actions[member]); }
-  void prefetch_load(std::uint32_t member) const noexcept { prefetch_near(&memory_.loads[member]); }
 
   // The functions below are for the writer. Change actions only through Tables, which counts the
   // references to adjacencies and groups.

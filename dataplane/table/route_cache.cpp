@@ -1,32 +1,70 @@
 #include "dataplane/table/route_cache.hpp"
 
-#include "sluice/base/scratch.hpp"
+#include "sluice/base/prefetch.hpp"
 
 namespace sluice::dataplane {
 
-void RouteCache::look_up_missed(const Routes& routes, const Id* ids, unsigned n,
+void RouteCache::Trial::count(unsigned asked, unsigned missed) noexcept {
+  asked_ += asked;
+  missed_ += missed;
+  if (asked_ < kLength) return;
+  const bool useless = filled_ && missed_ > asked_ / kMostMissed;
+  if (useless) resting_ = kRest;
+  restart();
+  filled_ = !useless;
+}
+
+void RouteCache::Trial::restart() noexcept {
+  filled_ = false;
+  asked_ = missed_ = 0;
+}
+
+void RouteCache::begin_cached(const Routes& routes, const Id* ids, Lookup& lookup) const noexcept {
+  const Set* sets = &sets_[0];
+  each_bit(lookup.cached, [&](std::size_t i) {
+    lookup.sets[i] = &sets[set_of(RouteChanges::part_of(ids[i]))];
+    prefetch_far(lookup.sets[i]);
+  });
+  unsigned others = 0;
+  each_bit(first_bits(lookup.count) & ~lookup.cached,
+           [&](std::size_t i) { lookup.others.at[others++] = ids[i]; });
+  if (others != 0) routes.begin(lookup.others.at, others, lookup.in_tables);
+}
+
+void RouteCache::finish_cached(const Routes& routes, const Id* ids, const Lookup& lookup,
+                               Action* out) noexcept {
+  const auto asked = static_cast<unsigned>(std::popcount(lookup.cached));
+  if (asked != lookup.count) {
+    Scratch<Action, Routes::kMaxBurst> found;
+    routes.finish(lookup.others.at, lookup.count - asked, lookup.in_tables, found.at);
+    const Action* next = found.at;
+    each_bit(first_bits(lookup.count) & ~lookup.cached, [&](std::size_t i) { out[i] = *next++; });
+  }
+  const __m256i salt = salt_vector();
+  std::uint64_t missed = 0;
+  each_bit(lookup.cached, [&](std::size_t i) {
+    const std::uint64_t action = find(*lookup.sets[i], ids[i], salt);
+    out[i] = Action::from_bits(action);
+    missed |= std::uint64_t{action == 0} << i;
+  });
+  if (missed != 0) look_up_missed(routes, ids, missed, out);
+  (lookup.only_keys ? keys_ : all_).count(asked, static_cast<unsigned>(std::popcount(missed)));
+  if (!lookup.only_keys) keys_.restart();  // copies for agents may have replaced those for keys
+}
+
+void RouteCache::look_up_missed(const Routes& routes, const Id* ids, std::uint64_t missed,
                                 Action* out) noexcept {
-  std::array<std::uint8_t, Routes::kMaxBurst> missed;
   Scratch<Id, Routes::kMaxBurst> some;
   Scratch<Action, Routes::kMaxBurst> found;
   unsigned count = 0;
-  for (unsigned i = 0; i < n; ++i) {
-    some.at[count] = ids[i];
-    missed[count] = static_cast<std::uint8_t>(i);
-    count += out[i].kind() == ActionKind::kNone ? 1 : 0;
-  }
+  each_bit(missed, [&](std::size_t i) { some.at[count++] = ids[i]; });
   routes.lookup_burst(some.at, count, found.at);
-  for (unsigned k = 0; k < count; ++k) {
-    out[missed[k]] = found.at[k];
-    const ActionKind kind = found.at[k].kind();
-    if (kind == ActionKind::kAdjacency || kind == ActionKind::kGroup) keep(some.at[k], found.at[k]);
-  }
-  missed_ += count;
-  if (asked_ < kTrial) return;
-  const bool useless = filled_ && missed_ > asked_ / kMostMissed;
-  if (useless) resting_ = kRest;
-  filled_ = !useless;
-  asked_ = missed_ = 0;
+  const Action* next = found.at;
+  each_bit(missed, [&](std::size_t i) {
+    out[i] = *next++;
+    const ActionKind kind = out[i].kind();
+    if (kind == ActionKind::kAdjacency || kind == ActionKind::kGroup) keep(ids[i], out[i]);
+  });
 }
 
 void RouteCache::keep(const Id& id, Action action) noexcept {
@@ -48,8 +86,8 @@ void RouteCache::forget_changed(const RouteChanges& changes, std::uint64_t count
   all = all || changes.count() - seen_ >= RouteChanges::kKept;
   if (all) {
     salt_ = salt_ * 6364136223846793005 + 1442695040888963407;  // Knuth, MMIX
-    filled_ = false;  // missing copies do not make the cache useless
-    asked_ = missed_ = 0;
+    all_.restart();
+    keys_.restart();
   }
   seen_ = count;
 }

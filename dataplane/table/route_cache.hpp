@@ -2,7 +2,8 @@
 // copy is found with one access to a cache line of the worker's own, which usually is in the
 // second-level cache, and without the keyed hash of the tables. Copies of changed routes are
 // forgotten before the next burst. If the traffic goes to so many agents that few copies are used
-// again, the cache is switched off for a while ("rests"). Worker only; created on the main thread.
+// again, the cache is switched off for a while ("rests"). It then still serves the keys
+// of capabilities, of which there are usually far fewer. Worker only; created on the main thread.
 #pragma once
 
 #include <immintrin.h>
@@ -15,9 +16,10 @@
 #include "dataplane/table/node_array.hpp"
 #include "dataplane/table/route_changes.hpp"
 #include "dataplane/table/routes.hpp"
+#include "sluice/base/bit_set.hpp"
 #include "sluice/base/cacheline.hpp"
 #include "sluice/base/ids.hpp"
-#include "sluice/base/prefetch.hpp"
+#include "sluice/base/scratch.hpp"
 #include "sluice/route/worker_caches.hpp"
 
 namespace sluice::dataplane {
@@ -43,49 +45,69 @@ class RouteCache {
   // Forgets the copies of changed routes. Call before each burst, and before the pointer to the
   // routes is loaded.
   void follow(const RouteChanges& changes) noexcept {
-    if (resting_ != 0) --resting_;
+    all_.count_burst();
+    keys_.count_burst();
     const std::uint64_t count = changes.count();
     if (count != seen_) [[unlikely]]
       forget_changed(changes, count);
   }
 
-  // Whether the cache rests. While it does, look_up() needs no places. A rest ends only in
-  // follow().
-  bool resting() const noexcept { return resting_ != 0; }
-  // Returns where a copy of the id's route would be, and prefetches it.
-  std::uint32_t prefetch(const Id& id) const noexcept {
-    const std::uint32_t place = set_of(RouteChanges::part_of(id));
-    prefetch_near(&sets_[place]);
-    return place;
+  // Whether the cache rests for agents. A rest ends only in follow().
+  bool resting() const noexcept { return all_.resting(); }
+
+  // A look-up of a burst between begin() and finish().
+  struct Lookup {
+    unsigned count;
+    bool only_keys;
+    std::uint64_t cached;  // bit per id that is looked for in the cache
+    std::array<const Set*, Routes::kMaxBurst> sets;
+    Scratch<Id, Routes::kMaxBurst> others;  // the ids without a bit, if some have one
+    Routes::Lookup in_tables;
+  };
+  // Like Routes::begin() and finish(). `keys` has a bit for each id that is a capability's key.
+  void begin(const Routes& routes, const Id* ids, unsigned n, std::uint64_t keys,
+             Lookup& lookup) const noexcept {
+    lookup.count = n;
+    lookup.only_keys = resting();
+    lookup.cached = !resting() ? first_bits(n) : keys_.resting() ? 0 : keys;
+    if (lookup.cached == 0) return routes.begin(ids, n, lookup.in_tables);
+    begin_cached(routes, ids, lookup);
   }
-  // Like Routes::lookup_burst(). `places` are those that prefetch() has returned for the ids.
-  void look_up(const Routes& routes, const Id* ids, const std::uint32_t* places, unsigned n,
-               Action* out) noexcept {
-    if (resting()) return routes.lookup_burst(ids, n, out);
-    const __m256i salt = salt_vector();
-    unsigned missed = 0;
-    for (unsigned i = 0; i < n; ++i) {
-      const std::uint64_t action = find(sets_[places[i]], ids[i], salt);
-      out[i] = Action::from_bits(action);
-      missed += action == 0 ? 1 : 0;
-    }
-    asked_ += n;
-    if (missed != 0) look_up_missed(routes, ids, n, out);
+  void finish(const Routes& routes, const Id* ids, const Lookup& lookup, Action* out) noexcept {
+    if (lookup.cached == 0) return routes.finish(ids, lookup.count, lookup.in_tables, out);
+    finish_cached(routes, ids, lookup, out);
   }
-  void look_up(const Routes& routes, const Id* ids, unsigned n, Action* out) noexcept {
-    std::array<std::uint32_t, Routes::kMaxBurst> places;
-    for (unsigned i = 0; i < n && !resting(); ++i)
-      places[i] = prefetch(ids[i]);
-    look_up(routes, ids, places.data(), n, out);
+  // Like Routes::lookup_burst().
+  void look_up(const Routes& routes, const Id* ids, unsigned n, Action* out,
+               std::uint64_t keys = 0) noexcept {
+    Lookup lookup;
+    begin(routes, ids, n, keys, lookup);
+    finish(routes, ids, lookup, out);
   }
 
  private:
-  // Number of look-ups that fill the cache before its hits are counted. If more than one in
-  // kMostMissed then misses, the cache rests for kRest bursts: single misses each wait for the
-  // table's memory, which costs more than the hits save.
-  static constexpr std::uint32_t kTrial = 1 << 15;
-  static constexpr std::uint32_t kMostMissed = 32;
-  static constexpr std::uint32_t kRest = 1 << 17;
+  // Finds out whether the cache pays for some kind of ids, and makes it rest if not.
+  class Trial {
+   public:
+    bool resting() const noexcept { return resting_ != 0; }
+    void count_burst() noexcept { resting_ -= resting() ? 1 : 0; }
+    void count(unsigned asked, unsigned missed) noexcept;
+    // Call this when all copies are forgotten: their absence does not make the cache useless.
+    void restart() noexcept;
+
+   private:
+    // Number of look-ups that fill the cache before its hits are counted. If more than one in
+    // kMostMissed then misses, the cache rests for kRest bursts: single misses each wait for the
+    // table's memory, which costs more than the hits save.
+    static constexpr std::uint32_t kLength = 1 << 15;
+    static constexpr std::uint32_t kMostMissed = 32;
+    static constexpr std::uint32_t kRest = 1 << 17;
+
+    std::uint32_t asked_ = 0;
+    std::uint32_t missed_ = 0;
+    bool filled_ = false;
+    std::uint32_t resting_ = 0;  // bursts until the next trial
+  };
 
   static constexpr unsigned kSetBits = std::countr_zero(kSets);
   static std::uint32_t set_of(std::uint32_t part) noexcept { return part >> (32 - kSetBits); }
@@ -103,7 +125,11 @@ class RouteCache {
     const auto halves = static_cast<unsigned>(_mm256_movemask_pd(_mm256_castsi256_pd(same)));
     return set.action[kAction[halves]];
   }
-  void look_up_missed(const Routes& routes, const Id* ids, unsigned n, Action* out) noexcept;
+  void begin_cached(const Routes& routes, const Id* ids, Lookup& lookup) const noexcept;
+  void finish_cached(const Routes& routes, const Id* ids, const Lookup& lookup,
+                     Action* out) noexcept;
+  void look_up_missed(const Routes& routes, const Id* ids, std::uint64_t missed,
+                      Action* out) noexcept;
   void keep(const Id& id, Action action) noexcept;
   void forget_changed(const RouteChanges& changes, std::uint64_t count) noexcept;
 
@@ -111,10 +137,8 @@ class RouteCache {
   std::uint64_t seen_ = 0;  // number of changes that were noted before the last burst
   std::uint64_t salt_;      // a new one makes all copies invalid
   std::uint32_t next_way_ = 0;
-  std::uint32_t asked_ = 0;
-  std::uint32_t missed_ = 0;
-  bool filled_ = false;
-  std::uint32_t resting_ = 0;  // bursts until the next trial
+  Trial all_;   // ids of any kind
+  Trial keys_;  // keys of capabilities, while all_ rests
 };
 
 }  // namespace sluice::dataplane

@@ -134,7 +134,30 @@ void RouteTable::lookup_hashed(const Id* ids, const std::uint32_t* signatures, u
                                Action* out) const noexcept {
   if (!reader_) [[unlikely]]
     return find_by_library(ids, signatures, n, out);
-  reader_->find(ids, signatures, n, out);
+  HashReader::Located located;
+  locate(signatures, n, located);
+  read(ids, signatures, n, located, out);
+}
+
+void RouteTable::locate(const std::uint32_t* signatures, unsigned n,
+                        HashReader::Located& located) const noexcept {
+  if (reader_) reader_->locate(signatures, n, crowded_.load(std::memory_order_relaxed), located);
+}
+
+void RouteTable::read(const Id* ids, const std::uint32_t* signatures, unsigned n,
+                      const HashReader::Located& located, Action* out) const noexcept {
+  if (!reader_) [[unlikely]]
+    return find_by_library(ids, signatures, n, out);
+  reader_->read(ids, signatures, n, located, out);
+}
+
+// When more than seven of eight places are in use, so many ids are in their second bucket that
+// waiting for it costs more than fetching it for all.
+void RouteTable::set_size(std::size_t size) noexcept {
+  size_ = size;
+  const bool crowded = size > places(capacity_) / 8 * 7;
+  if (crowded_.load(std::memory_order_relaxed) != crowded)
+    crowded_.store(crowded, std::memory_order_relaxed);
 }
 
 void RouteTable::find_by_library(const Id* ids, const std::uint32_t* signatures, unsigned n,
@@ -200,7 +223,7 @@ RouteChange RouteTable::store(const Id& id, std::uint32_t signature, Action acti
     --of_sync_id_[previous.sync_id()];
     return {RouteOutcome::kReplaced, previous};
   }
-  ++size_;
+  set_size(size_ + 1);
   return {RouteOutcome::kInserted, Action{}};
 }
 
@@ -212,7 +235,7 @@ Action RouteTable::erase(const Id& id) {
   assert(position >= 0);
   grace_.push_back({readers_.start(), position});
   --of_sync_id_[previous.sync_id()];
-  --size_;
+  set_size(size_ - 1);
   return previous;
 }
 

@@ -5,6 +5,7 @@
 // next quiescent report (readers.hpp). Needs an initialised EAL.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -57,10 +58,12 @@ class RouteTable {
   // For readers. out[i] is the action of ids[i]; its kind is kNone if the id is not in the table. n
   // is 1 to kMaxBurst.
   void lookup_burst(const Id* ids, unsigned n, Action* out) const noexcept;
-  // Like lookup_burst(), for callers that know the ids' signatures (Hash128::signature() under
-  // key()).
-  void lookup_hashed(const Id* ids, const std::uint32_t* signatures, unsigned n,
-                     Action* out) const noexcept;
+  // The same in two steps, for callers that know the ids' signatures (Hash128::signature() under
+  // key()). Do other work between them while the memory loads, but make no quiescent report.
+  void locate(const std::uint32_t* signatures, unsigned n,
+              HashReader::Located& located) const noexcept;
+  void read(const Id* ids, const std::uint32_t* signatures, unsigned n,
+            const HashReader::Located& located, Action* out) const noexcept;
 
   // For the writer. Sets routes in order; n is 1 to kMaxBurst. A burst costs much less per route
   // than single calls, because the table's cache lines are fetched for all routes at once. Returns
@@ -144,12 +147,16 @@ class RouteTable {
   bool next(std::uint32_t& cursor, Id& id, Action& action) const noexcept;
   RouteChange store(const Id& id, std::uint32_t signature, Action action, Action previous);
   Action find(const Id& id, std::uint32_t signature) const noexcept;
+  void lookup_hashed(const Id* ids, const std::uint32_t* signatures, unsigned n,
+                     Action* out) const noexcept;
+  void set_size(std::size_t size) noexcept;
   void find_by_library(const Id* ids, const std::uint32_t* signatures, unsigned n,
                        Action* out) const noexcept;
 
   IdHasher hasher_;
   rte_hash* hash_ = nullptr;
   std::optional<HashReader> reader_;
+  std::atomic<bool> crowded_ = false;  // only a hint: see HashReader::locate()
   // The members below are used only by the writer.
   alignas(64) std::size_t capacity_;
   std::size_t size_ = 0;

@@ -1,57 +1,49 @@
 #include "dataplane/table/routes.hpp"
 
+#include <bit>
+
 namespace sluice::dataplane {
 
-void Routes::lookup_delta(const Id* ids, const Hash128* hashes, unsigned n,
-                          Action* out) const noexcept {
-  std::uint32_t signatures[kMaxBurst]{};
+// With an image, the pilots load while the filter is asked. Ids that are in the delta are looked up
+// in the image, too: the delta is small, and a branch on its content could not be predicted.
+void Routes::begin(const Id* ids, unsigned n, Lookup& lookup) const noexcept {
+  if (image_ == nullptr) {
+    hasher().burst32(ids, lookup.signatures.data(), n);
+    return delta_->locate(lookup.signatures.data(), n, lookup.in_delta);
+  }
+  const Hash128* hashes = lookup.hashes.at;
+  hasher().burst(ids, lookup.hashes.at, n);
+  image_->locate(hashes, n, lookup.records.data());
+  std::uint64_t recent = 0;
   for (unsigned i = 0; i < n; ++i)
-    signatures[i] = hashes[i].signature();
-  delta_->lookup_hashed(ids, signatures, n, out);
-}
-
-// Looks up all ids in delta and image, with the same hashes. The image's pilots load while the
-// delta is searched, and the records for all ids load before the first one is read. Ids that were
-// found in the delta are looked up in the image, too: the delta is small, and a branch on its
-// content could not be predicted.
-void Routes::lookup_both(const Id* ids, const Hash128* hashes, unsigned n,
-                         Action* out) const noexcept {
-  std::uint32_t at[kMaxBurst];
-  image_->locate(hashes, n, at);
-  if (filter_ != nullptr) {
-    lookup_filtered(ids, hashes, n, out);
-  } else {
-    lookup_delta(ids, hashes, n, out);
-  }
-  image_->fetch(hashes, n, at);
-  for (unsigned i = 0; i < n; ++i) {
-    const std::uint64_t recent = out[i].bits();
-    const std::uint64_t said = image_->read(at[i], hashes[i]).bits();
-    out[i] = Action::from_bits(recent | (recent != 0 ? 0 : said));
-  }
-}
-
-// Looks up ids in the delta, but only those that pass the filter, in one burst.
-void Routes::lookup_filtered(const Id* ids, const Hash128* hashes, unsigned n,
-                             Action* out) const noexcept {
-  std::uint8_t asked[kMaxBurst];
+    recent |= std::uint64_t{filter_ == nullptr || filter_->may_have(hashes[i])} << i;
+  image_->fetch(hashes, n, lookup.records.data());
   unsigned count = 0;
-  for (unsigned i = 0; i < n; ++i) {
-    out[i] = Action{};
-    asked[count] = static_cast<std::uint8_t>(i);
-    count += filter_->may_have(hashes[i]) ? 1 : 0;
+  for (; recent != 0; recent &= recent - 1, ++count) {
+    const int i = std::countr_zero(recent);
+    lookup.recent[count] = static_cast<std::uint8_t>(i);
+    lookup.signatures[count] = hashes[i].signature();
   }
+  lookup.recent_count = count;
+  if (count != 0) delta_->locate(lookup.signatures.data(), count, lookup.in_delta);
+}
+
+void Routes::finish(const Id* ids, unsigned n, const Lookup& lookup, Action* out) const noexcept {
+  if (image_ == nullptr)
+    return delta_->read(ids, lookup.signatures.data(), n, lookup.in_delta, out);
+  for (unsigned i = 0; i < n; ++i)
+    out[i] = image_->read(lookup.records[i], lookup.hashes.at[i]);
+  const unsigned count = lookup.recent_count;
   if (count == 0) return;
   Scratch<Id, kMaxBurst> some;
-  std::uint32_t signatures[kMaxBurst];
   Scratch<Action, kMaxBurst> found;
-  for (unsigned k = 0; k < count; ++k) {
-    some.at[k] = ids[asked[k]];
-    signatures[k] = hashes[asked[k]].signature();
-  }
-  delta_->lookup_hashed(some.at, signatures, count, found.at);
   for (unsigned k = 0; k < count; ++k)
-    out[asked[k]] = found.at[k];
+    some.at[k] = ids[lookup.recent[k]];
+  delta_->read(some.at, lookup.signatures.data(), count, lookup.in_delta, found.at);
+  for (unsigned k = 0; k < count; ++k) {
+    Action& action = out[lookup.recent[k]];
+    action = found.at[k].bits() != 0 ? found.at[k] : action;
+  }
 }
 
 }  // namespace sluice::dataplane

@@ -5,6 +5,9 @@
 // described in route_table.hpp.
 #pragma once
 
+#include <array>
+#include <cstdint>
+
 #include "dataplane/table/delta_filter.hpp"
 #include "dataplane/table/image_table.hpp"
 #include "dataplane/table/route_table.hpp"
@@ -22,14 +25,29 @@ class Routes {
   Routes(const RouteTable& delta, const ImageTable* image, const DeltaFilter* filter) noexcept
       : delta_(&delta), image_(image), filter_(filter) {}
 
+  // A look-up of a burst between begin() and finish().
+  struct Lookup {
+    Scratch<Hash128, kMaxBurst> hashes;            // only with an image
+    std::array<std::uint32_t, kMaxBurst> records;  // of the image
+    // The ids that the delta may contain: their signatures and, with an image, their positions.
+    std::array<std::uint32_t, kMaxBurst> signatures;
+    std::array<std::uint8_t, kMaxBurst> recent;
+    unsigned recent_count;
+    HashReader::Located in_delta;
+  };
+
   // For readers. out[i] has kind kNone or kDeleted if there is no route for ids[i]; n is 1 to
   // kMaxBurst.
   void lookup_burst(const Id* ids, unsigned n, Action* out) const noexcept {
     if (image_ == nullptr) return delta_->lookup_burst(ids, n, out);
-    Scratch<Hash128, kMaxBurst> hashes;
-    hasher().burst(ids, hashes.at, n);
-    lookup_both(ids, hashes.at, n, out);
+    Lookup lookup;
+    begin(ids, n, lookup);
+    finish(ids, n, lookup, out);
   }
+  // The same in two steps, for the same ids. Do other work between them while the memory loads.
+  void begin(const Id* ids, unsigned n, Lookup& lookup) const noexcept;
+  void finish(const Id* ids, unsigned n, const Lookup& lookup, Action* out) const noexcept;
+
   const IdHasher& hasher() const noexcept { return delta_->hasher(); }
   Action find(const Id& id) const noexcept {
     const Action recent = delta_->find(id);
@@ -40,11 +58,6 @@ class Routes {
   const DeltaFilter* filter() const noexcept { return filter_; }
 
  private:
-  void lookup_both(const Id* ids, const Hash128* hashes, unsigned n, Action* out) const noexcept;
-  void lookup_delta(const Id* ids, const Hash128* hashes, unsigned n, Action* out) const noexcept;
-  void lookup_filtered(const Id* ids, const Hash128* hashes, unsigned n,
-                       Action* out) const noexcept;
-
   const RouteTable* delta_;
   const ImageTable* image_;
   const DeltaFilter* filter_;

@@ -99,9 +99,9 @@ Stages run_stages(BenchWorld& world, const Setting& setting, std::uint64_t messa
         rte_eth_rx_burst(0, 0, frames.data(), static_cast<std::uint16_t>(setting.burst));
     const std::uint64_t t1 = rte_rdtsc();
     const Burst burst = begin_burst(*lane, 0, t1, Arrival::kQueue);
-    classify(*lane, burst, frames.data(), n);
+    classify_and_begin_resolve<kGuard>(*lane, burst, frames.data(), n);
     const std::uint64_t t2 = rte_rdtsc();
-    resolve<kGuard>(*lane, burst);
+    finish_resolve<kGuard>(*lane, burst);
     const std::uint64_t t3 = rte_rdtsc();
     police_rewrite_egress<kGuard>(*lane, burst);
     const std::uint64_t t4 = rte_rdtsc();

@@ -23,7 +23,7 @@ void set_up(World& world) {
   world.add_group(kCapability, GroupPolicy::kRoundRobin, {kReceiver});
 }
 
-Bytes any_message(std::mt19937& random) {
+Bytes any_message(std::mt19937& random, bool plain = false) {
   const auto one_in = [&](unsigned n) { return random() % n == 0; };
   Packet packet = World::message(kSender, World::agent_id(kReceiver), random() % 200);
   packet.envelope.sequence.set(static_cast<std::uint32_t>(random()));
@@ -34,7 +34,7 @@ Bytes any_message(std::mt19937& random) {
   packet.envelope.destination = World::agent_id(receivers[random() % 4]);
   if (one_in(10)) packet.envelope.destination = Id{{1, 2, 3}};  // nobody
   if (one_in(10)) packet.envelope.source = World::agent_id(kTagged);
-  if (one_in(10)) packet.envelope.hop_limit = 0;
+  if (!plain && one_in(10)) packet.envelope.hop_limit = 0;
   if (one_in(10)) {
     packet.envelope.destination = kCapability;
     packet.envelope.flags = message_flag::kCapability;
@@ -73,6 +73,46 @@ TEST(Burst, DoesWhatItsMessagesDoOneByOne) {
     ASSERT_EQ(together.counters, alone.counters) << "round " << round;
     ASSERT_TRUE(together == alone) << "round " << round;
   }
+}
+
+// Sends so many messages from unknown agents that the route cache rests.
+void tire_cache(World& world) {
+  Packet packet = World::message(kSender, World::agent_id(kReceiver));
+  for (std::uint32_t number = 0; number < 40'000;) {
+    std::vector<Bytes> frames(64);
+    for (Bytes& frame : frames) {
+      store(packet.envelope.source.bytes.data() + 4, ++number);
+      frame = build(packet);
+    }
+    world.receive(0, frames);
+  }
+  ASSERT_TRUE(world.outputs().empty());
+}
+
+// Look-ups begin before the frames are classified, unless the last burst had a frame that is not
+// plain. They use the cache for all ids, or only for capabilities.
+TEST(Burst, DoesTheSameAfterAnyOtherAndWhileTheCacheRests) {
+  const auto outputs_of = [](bool rests, std::size_t burst) {
+    World world;
+    set_up(world);
+    if (rests) tire_cache(world);
+    std::mt19937 random(2);
+    std::vector<std::vector<Output>> outputs;
+    for (unsigned round = 0; round < 200; ++round) {
+      std::vector<Bytes> frames(1 + random() % (kTxRoom - 2));
+      const bool all_plain = random() % 3 != 0;
+      for (Bytes& frame : frames)
+        frame = any_message(random, all_plain);
+      for (std::size_t at = 0; at < frames.size(); at += burst)
+        world.receive(0, {&frames[at], &frames[at] + std::min(burst, frames.size() - at)});
+      outputs.push_back(world.outputs());
+    }
+    EXPECT_TRUE(world.balanced());
+    return outputs;
+  };
+  const auto wanted = outputs_of(false, 1);
+  EXPECT_TRUE(outputs_of(false, kTxRoom) == wanted);
+  EXPECT_TRUE(outputs_of(true, kTxRoom) == wanted);
 }
 
 }  // namespace

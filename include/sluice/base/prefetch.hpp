@@ -3,8 +3,6 @@
 // drops calls to it that it does not inline.
 #pragma once
 
-#include <cstddef>
-
 namespace sluice {
 
 // Where most of the data lies before it is prefetched: in a cache or in memory.
@@ -16,12 +14,6 @@ enum class Distance : bool {
   // take one or two more.
   kFar,
 };
-
-// Returns the distance of a table that lookups access at random: kFar if the table is larger than a
-// typical third-level cache.
-constexpr Distance distance_of(std::size_t bytes) noexcept {
-  return bytes > std::size_t{32} << 20 ? Distance::kFar : Distance::kNear;
-}
 
 template <Distance kDistance>
 inline void prefetch(const void* at) noexcept {

@@ -26,7 +26,9 @@ struct Model {
   std::array<std::vector<std::uint32_t>, kGroups> slots;
   std::uint32_t next_agent = 1;
 
-  Model() {
+  GroupPolicy policy;
+
+  explicit Model(GroupPolicy of_all = GroupPolicy::kRoundRobin) : policy(of_all) {
     for (std::uint32_t group = 0; group < kGroups; ++group)
       define(group);
   }
@@ -37,7 +39,7 @@ struct Model {
   }
   void define(std::uint32_t group) {
     ASSERT_EQ(groups.find_or_allocate(id(group + 1)), group);
-    ASSERT_TRUE(groups.define(group, {.room = kRoom}, 1));
+    ASSERT_TRUE(groups.define(group, {.policy = policy, .room = kRoom}, 1));
     for (std::uint32_t at = 0; at < slots[group].size(); ++at)
       ASSERT_TRUE(groups.write(group, at, std::span(&slots[group][at], 1)));
     ASSERT_TRUE(groups.set_count(group, static_cast<std::uint32_t>(slots[group].size())));
@@ -92,23 +94,21 @@ TEST(Turns, EverySlotHasItsTurn) {
     EXPECT_EQ(served.size(), count);
     for (const auto& [member, times] : served)
       EXPECT_EQ(times, 3u) << member << " of " << count;
-    for (int i = 0; i < 20; ++i)
-      EXPECT_TRUE(served.contains(turns.another(0))) << "of " << count;
+    for (unsigned i = 0; i < Turn::kAhead; ++i)  // the second candidates of kLeast
+      EXPECT_TRUE(served.contains(turns.lines().of(0).number(i))) << "of " << count;
   }
 }
 
 // The less busy of two is chosen from all members alike, however few there are.
 TEST(Turns, AJumpLeavesNobodyOutInASmallGroup) {
   constexpr unsigned kCount = 10;
-  Model model;
+  Model model(GroupPolicy::kLeast);
   while (model.slots[0].size() < kCount)
     model.join(0);
   Turns turns = turns_of(model.groups);
   std::map<std::uint32_t, unsigned> served;
-  for (unsigned i = 0; i < 16 * kCount; ++i) {
+  for (unsigned i = 0; i < 16 * kCount; ++i)
     ++served[turns.next(0)];
-    if (i % Turn::kAhead == Turn::kAhead - 1) turns.jump(0);
-  }
   for (const auto& [member, times] : served)
     EXPECT_EQ(times, 16u) << member;
 }
@@ -117,15 +117,13 @@ TEST(Turns, AJumpLeavesNobodyOutInASmallGroup) {
 TEST(Turns, JumpsLeadToAllMembersOfALargerGroupAlike) {
   constexpr unsigned kCount = 20;
   constexpr unsigned kTimes = 1000;
-  Model model;
+  Model model(GroupPolicy::kLeast);
   while (model.slots[0].size() < kCount)
     model.join(0);
   Turns turns = turns_of(model.groups);
   std::map<std::uint32_t, unsigned> served;
-  for (unsigned i = 0; i < kTimes * kCount; ++i) {
-    if (!turns.is_filled(0)) turns.jump(0);
+  for (unsigned i = 0; i < kTimes * kCount; ++i)
     ++served[turns.next(0)];
-  }
   EXPECT_EQ(served.size(), kCount);
   for (const auto& [member, times] : served)
     EXPECT_NEAR(times, kTimes, kTimes / 5) << member;
@@ -139,13 +137,11 @@ TEST(Turns, ALineThatIsRefilledEarlyLeadsToTheSameMembers) {
   Turns turns = turns_of(model.groups, 3);
   Turns early = turns_of(model.groups, 3);
   for (unsigned i = 0; i < 3 * kRoom; ++i) {
-    bool used_up = false;
-    const std::uint32_t member = early.is_filled(0) ? early.next_filled(0, used_up) : early.next(0);
-    EXPECT_EQ(member, turns.next(0)) << i;
-    if (!used_up) continue;
+    EXPECT_EQ(early.next(0), turns.next(0)) << i;
+    if (early.lines().is_filled(0)) continue;
     early.refill_later(0);
     early.refill_used_up();
-    EXPECT_TRUE(early.is_filled(0));
+    EXPECT_TRUE(early.lines().is_filled(0));
   }
 }
 

@@ -60,11 +60,12 @@ class HashReaderTest : public ::testing::Test {
     rte_hash_lookup_with_hash_data(table_.get(), &id, hash, &value);
     return Action::from_bits(reinterpret_cast<std::uintptr_t>(value));
   }
-  // Alternates between prefetching for near and for far tables.
+  // Alternates between prefetching one bucket and both.
   void find_by_turns(const Id* ids, const std::uint32_t* hashes, unsigned n, Action* out) {
-    far_ = !far_;
-    if (far_) return reader_->find_at<Distance::kFar>(ids, hashes, n, out);
-    reader_->find_at<Distance::kNear>(ids, hashes, n, out);
+    crowded_ = !crowded_;
+    HashReader::Located located;
+    reader_->locate(hashes, n, crowded_, located);
+    reader_->read(ids, hashes, n, located, out);
   }
   // Compares the reader with the library, in bursts of every size and one by one.
   unsigned expect_agreement(const std::vector<Id>& ids, const std::vector<std::uint32_t>& hashes) {
@@ -88,7 +89,7 @@ class HashReaderTest : public ::testing::Test {
 
   Hash table_;
   std::optional<HashReader> reader_;
-  bool far_ = false;
+  bool crowded_ = false;
 };
 
 // The hashes are from a small set, so that many ids share both buckets and the signature.

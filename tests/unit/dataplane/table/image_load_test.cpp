@@ -263,10 +263,6 @@ TEST_F(ImageTableTest, BurstsSayWhatSingleLookUpsSay) {
     image->fetch(hashes.data(), n, at);
     for (unsigned i = 0; i < n; ++i)
       ASSERT_EQ(image->read(at[i], hashes[i]), image->find(hashes[i])) << n << " " << i;
-    std::uint32_t far[index::kMaxPhfBurst];
-    image->locate_at<Distance::kFar>(hashes.data(), n, far);
-    image->fetch_at<Distance::kFar>(hashes.data(), n, far);
-    ASSERT_TRUE(std::equal(at, at + n, far)) << n;
   }
 }
 

@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include <numeric>
+#include <random>
 #include <vector>
 
 #include "dataplane/table/tables.hpp"
@@ -34,17 +36,34 @@ class RouteCacheTest : public ::testing::Test {
     ASSERT_NE(change.outcome, RouteOutcome::kFull);
   }
   // As a worker does for each burst.
-  std::vector<Action> look_up(const std::vector<std::uint32_t>& agents) {
+  std::vector<Action> look_up(const std::vector<std::uint32_t>& agents, std::uint64_t keys = 0) {
     cache_.follow(tables_->changes);
     std::vector<Id> ids;
     for (const std::uint32_t agent : agents)
       ids.push_back(id_of(agent));
     std::vector<Action> found(ids.size());
     const Routes& routes = *tables_->routes.load();
-    cache_.look_up(routes, ids.data(), static_cast<unsigned>(ids.size()), found.data());
+    cache_.look_up(routes, ids.data(), static_cast<unsigned>(ids.size()), found.data(), keys);
     return found;
   }
   std::uint16_t port_of(std::uint32_t agent) { return look_up({agent})[0].udp_port(); }
+  // Asks for ids that have no route, so that no copy is of use.
+  void miss(std::uint64_t keys) {
+    std::vector<std::uint32_t> agents(64);
+    for (std::uint32_t first = kRoutes; first < kRoutes + 70'000; first += 64) {
+      std::iota(agents.begin(), agents.end(), first);
+      look_up(agents, keys);
+    }
+  }
+  // Whether a look-up is answered by a copy, which an empty table cannot do.
+  bool has_copy(std::uint32_t agent, bool is_key) {
+    const auto empty = *Tables::create({.routes = 16, .adjacencies = 16});
+    EXPECT_TRUE(empty->set_hash_key(HashKey{{1}}));
+    const Id id = id_of(agent);
+    Action found;
+    cache_.look_up(*empty->routes.load(), &id, 1, &found, is_key ? 1 : 0);
+    return found.kind() != ActionKind::kNone;
+  }
 
   std::unique_ptr<Tables> tables_ = *Tables::create({.routes = 2 * kRoutes, .adjacencies = 16});
   std::uint32_t slot_ = *tables_->adjacencies.find_or_allocate(AdjacencyKey{.port = 1});
@@ -98,6 +117,61 @@ TEST_F(RouteCacheTest, ForgetsRoutesThatAnOldSyncLeft) {
   }
   EXPECT_EQ(look_up({5})[0].kind(), ActionKind::kNone);
   EXPECT_EQ(port_of(6), 1000);
+}
+
+TEST_F(RouteCacheTest, RestsForAgentsFirstAndThenForKeys) {
+  look_up({5});
+  EXPECT_TRUE(has_copy(5, false));
+  miss(0);
+  ASSERT_TRUE(cache_.resting());
+  look_up({5, 6}, 0b10);
+  EXPECT_FALSE(has_copy(5, false));
+  EXPECT_TRUE(has_copy(6, true));
+  miss(UINT64_MAX);
+  EXPECT_FALSE(has_copy(6, true));
+  EXPECT_EQ(look_up({6}, 1)[0].udp_port(), 1000);
+}
+
+TEST_F(RouteCacheTest, KeysGetANewTrialAfterThatOfAgents) {
+  const auto use_keys = [&] {
+    std::vector<std::uint32_t> keys(50);
+    for (std::uint32_t first = 0; first < 100'000; first += 50) {
+      std::iota(keys.begin(), keys.end(), first % 10'000);
+      look_up(keys, first_bits(50));
+    }
+  };
+  miss(0);
+  use_keys();
+  while (cache_.resting())
+    cache_.follow(tables_->changes);
+  for (std::uint32_t agent = 0; agent < 5000; ++agent) {  // loses half of the keys' copies
+    set(agent, 2000);
+    cache_.follow(tables_->changes);
+  }
+  miss(0);
+  ASSERT_TRUE(cache_.resting());
+  use_keys();
+  look_up({7}, 1);
+  EXPECT_TRUE(has_copy(7, true));
+}
+
+TEST_F(RouteCacheTest, KeysAmongAgentsGetTheirPresentRoutesWhileItRests) {
+  constexpr std::uint32_t kFew = 200;
+  miss(0);
+  std::mt19937_64 random(1);
+  std::vector<std::uint16_t> ports(kFew, 1000);
+  for (int round = 0; round < 500; ++round) {
+    const auto changed = static_cast<std::uint32_t>(random() % kFew);
+    set(changed, ports[changed] = static_cast<std::uint16_t>(2000 + round));
+    std::vector<std::uint32_t> agents(1 + random() % 64);
+    for (std::uint32_t& agent : agents)
+      agent = random() % 16 == 0 ? kRoutes : static_cast<std::uint32_t>(random() % kFew);
+    const std::uint64_t all = first_bits(static_cast<unsigned>(agents.size()));
+    const auto found = look_up(agents, round % 8 == 0 ? all : random() & all);
+    for (std::size_t i = 0; i < agents.size(); ++i)
+      ASSERT_EQ(found[i].udp_port(), agents[i] == kRoutes ? 0 : ports[agents[i]]) << round;
+  }
+  EXPECT_TRUE(cache_.resting());
 }
 
 }  // namespace
