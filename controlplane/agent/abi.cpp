@@ -91,6 +91,7 @@ std::optional<T> whole(const T* given, std::string_view name, sluice_error* erro
              ", does not support; update the library");
     return std::nullopt;
   }
+  if (known == sizeof(T)) return *given;
   T all{};
   std::memcpy(&all, given, known);
   return all;
@@ -178,7 +179,7 @@ std::uint64_t deadline_of(int timeout_ms) noexcept {
   return timeout_ms == 0 ? 0 : monotonic_ns() + static_cast<std::uint64_t>(timeout_ms) * kNsPerMs;
 }
 
-int tell_event(const sluice_agent& agent, std::optional<Event> event, sluice_event& to) noexcept {
+int tell_event(const sluice_agent& agent, std::optional<Event>&& event, sluice_event& to) noexcept {
   if (!event) return agent.core->is_usable() ? 0 : kFailed;
   to = {};
   to.kind = event->kind;

@@ -1,16 +1,18 @@
 # The agents' library: static for the `sluice` command and tests, shared for programs. Needs neither DPDK nor gRPC, nor
 # the generated messages: option agent-only builds it by itself.
+# gcc would clear and copy each message's structures with string instructions, which take longer to start than a call.
+agent_args = ['-fvisibility=hidden'] + cpp.get_supported_arguments('-mstringop-strategy=libcall')
 agent_engine_lib = static_library('sluice-agent-engine',
   'engine/blocks.cpp', 'engine/calls.cpp', 'engine/compression.cpp', 'engine/control.cpp', 'engine/engine.cpp',
   'engine/output.cpp', 'engine/parts.cpp', 'engine/receive.cpp', 'engine/replies.cpp', 'engine/sender.cpp',
-  dependencies: [contracts_dep, zstd_dep], cpp_args: '-fvisibility=hidden', override_options: grouped)
+  dependencies: [contracts_dep, zstd_dep], cpp_args: agent_args, override_options: grouped)
 agent_engine_dep = declare_dependency(link_with: agent_engine_lib, dependencies: [contracts_dep, zstd_dep])
 
 agent_lib = static_library('sluice-agent',
   'abi.cpp', 'io/bulk.cpp', 'io/core.cpp', 'io/links.cpp', 'io/parts.cpp', 'io/reading.cpp', 'io/sealer.cpp',
-  'local/attachment.cpp', 'local/framing.cpp',
+  'io/waiting.cpp', 'local/attachment.cpp', 'local/framing.cpp',
   'session/identity.cpp', 'session/session.cpp',
-  cpp_args: ['-fvisibility=hidden', '-DSLUICE_VERSION="' + meson.project_version() + '"'],
+  cpp_args: agent_args + ['-DSLUICE_VERSION="' + meson.project_version() + '"'],
   dependencies: [agent_engine_dep, crypto_dep, threads_dep], override_options: grouped)
 agent_dep = declare_dependency(link_with: agent_lib, dependencies: [agent_engine_dep, crypto_dep, threads_dep])
 

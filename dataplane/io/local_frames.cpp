@@ -85,6 +85,7 @@ std::uint16_t LocalPort::receive_from(Program& program, rte_mbuf** frames,
   for (; looked < most; ++looked) {
     const auto frame = program.from.next();
     if (!frame) break;
+    program.from.prefetch_next(frame->size());
     rte_mbuf* copy = ::rte_pktmbuf_alloc(options_.pool);
     if (copy == nullptr) continue;  // as if it had been lost
     auto* data = rte_pktmbuf_mtod(copy, std::uint8_t*);
@@ -165,6 +166,7 @@ void LocalPort::copy_to(Program& program, const rte_mbuf& frame) noexcept {
     lost_.store(lost_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
     return;
   }
+  program.to.prepare_following(frame.pkt_len);
   for (const rte_mbuf* part = &frame; part != nullptr; part = part->next) {
     std::memcpy(place, rte_pktmbuf_mtod(part, const std::byte*), part->data_len);
     place += part->data_len;

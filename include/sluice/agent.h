@@ -92,7 +92,8 @@ enum sluice_flag {
   SLUICE_REPEATABLE = 32,   /* call: the request may be handled twice, which makes it faster */
   SLUICE_DONT_WAIT = 64,    /* fail with SLUICE_WOULD_BLOCK instead of waiting for room */
   SLUICE_AWAITED = 128,     /* call: sluice_wait() returns its events */
-  SLUICE_MORE = 256         /* call: the data is the first part; sluice_write() adds the others */
+  SLUICE_MORE = 256,        /* call: the data is the first part; sluice_write() adds the others */
+  SLUICE_BATCH = 512        /* call: may wait a moment, to be sent together with the next calls */
 };
 
 /* A received message. The program owns it, and must free it with sluice_free(). A zero byte, which
@@ -173,7 +174,9 @@ SLUICE_API int sluice_send(sluice_agent* agent, const char* to, const void* data
 SLUICE_API int sluice_request(sluice_agent* agent, const char* to, const void* data, size_t size,
                               uint32_t timeout_ms, sluice_message** reply, sluice_error* error);
 
-/* Begins a call and returns its id; 0: an error. sluice_next() returns the call's events. */
+/* Begins a call and returns its id; 0: an error. sluice_next() returns the call's events.
+ * Calls with SLUICE_BATCH are sent when 32 have gathered, when another call follows without it,
+ * when the program waits for an event, and at the latest after a few milliseconds. */
 SLUICE_API uint64_t sluice_submit(sluice_agent* agent, const sluice_call* call,
                                   sluice_error* error);
 /* Cancels a call, also at the other agent. Its only further event is SLUICE_EVENT_FAILED. */

@@ -35,12 +35,14 @@ class Agent {
     return size;
   }
 
-  // Each message is acknowledged; up to kOnTheirWay are in flight at the same time.
+  // Each message is acknowledged; up to kOnTheirWay are in flight at the same time. They are
+  // sent in batches, as the library of NATS does it by itself.
   std::uint64_t messages(const std::string& payload, sluice::perf::Clock::time_point until) {
     constexpr std::uint64_t kOnTheirWay = 256;
     sluice_call call{};
     call.size = sizeof call;
     call.to = server_;
+    call.flags = SLUICE_BATCH;
     call.data = payload.data();
     call.data_size = payload.size();
     std::uint64_t sent = 0;

@@ -104,6 +104,7 @@ void* take_spare(std::size_t bytes) noexcept {
   List& list = lists[size.number];
   if (list.first == nullptr) return nullptr;
   Spare* block = std::exchange(list.first, list.first->next);
+  __builtin_prefetch(list.first, 1);
   if (--list.count < list.unused) list.unused = list.count;
   kept -= size.whole;
   return block;

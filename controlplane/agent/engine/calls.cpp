@@ -36,9 +36,8 @@ Failure failure_of(const Error& error) {
   return {.reason = reason(), .retryable = error.retryable(), .text = error.message()};
 }
 
-std::uint64_t Engine::submit(CallOptions options, std::uint64_t now_ns) {
-  auto call = std::make_unique<Call>();
-  call->options = std::move(options);
+std::uint64_t Engine::submit(CallOptions&& options, std::uint64_t now_ns) {
+  auto call = std::make_unique<Call>(std::move(options));
   if (call->has(SLUICE_MORE)) call->upload = std::make_unique<Upload>();
   // Time limit for collecting the replies of all members.
   std::uint64_t& deadline_ns = call->options.deadline_ns;
@@ -124,7 +123,7 @@ void Engine::offer(Call& call, std::uint64_t now_ns) {
 
 void Engine::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   if (call.upload && (peer.features & agent_feature::kParts) == 0) return collect(call, now_ns);
-  auto message = std::make_unique<Outgoing>();
+  auto message = std::make_unique_for_overwrite<Outgoing>();
   message->flags = call.wants_reply() ? frame_flag::kAnswerWanted : 0;
   message->type = call.options.type;
   const Payload& compressed = call.options.compressed;
@@ -201,7 +200,7 @@ void Engine::set_timer(Call& call, std::uint64_t now_ns) {
   if (call.missing_ns != 0 && !call.options.to.all) {
     due = std::min(due, std::max(call.missing_ns + kMissingNs, now_ns + 100 * kNsPerMs));
   }
-  call_timers_.set(call, std::max(due, now_ns + 1));  // advance() must come to an end
+  call_timers_.set(call, std::max(due, now_ns + 1), now_ns);  // advance() must come to an end
 }
 
 void Engine::advance(Call& call, std::uint64_t now_ns) {
@@ -345,7 +344,7 @@ void Engine::send_cancel(Peer& peer, std::uint64_t transfer) {
 
 // Cancels a call at the agent that it was sent or offered to, so that another one can get it.
 void Engine::detach(Call& call) {
-  offered_.erase(call.transfer);
+  if (!offered_.empty()) offered_.erase(call.transfer);
   for (Reply& reply : call.replies)
     drop(reply);
   call.replies.clear();
@@ -372,14 +371,14 @@ void Engine::end(Call& call) {
   calls_.erase(call.id);
 }
 
-void Engine::tell(sluice_event_kind kind, const Call& call, MessagePtr message, Failure failure) {
+void Engine::tell(sluice_event_kind kind, const Call& call, MessagePtr message, Failure&& failure) {
   if (message) message->id = call.id;
-  (call.options.own ? own_events_ : events_)
-      .push({.kind = kind,
-             .id = call.id,
-             .user = call.options.user,
-             .message = std::move(message),
-             .failure = std::move(failure)});
+  Event event{.kind = kind,
+              .id = call.id,
+              .user = call.options.user,
+              .message = std::move(message),
+              .failure = std::move(failure)};
+  call.options.own ? own_events_.push(std::move(event)) : events_.push(std::move(event));
 }
 
 }  // namespace sluice::agentlib

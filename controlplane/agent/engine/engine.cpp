@@ -18,21 +18,29 @@ constexpr std::uint64_t kListNs = kNsPerSecond;
 Engine::Engine(const EngineOptions& options) : options_(options) {}
 
 std::optional<Event> Engine::take_event(bool own) {
-  if (own) return own_events_.empty() ? std::nullopt : std::optional(own_events_.pop());
-  while (!events_.empty()) {
-    Event event = events_.pop();
-    fetched(event);
-    if (event.kind != SLUICE_EVENT_MESSAGE) return event;
-    if (event.id == 0) {
-      --posts_waiting_;
-      return event;
-    }
-    Request& request = *requests_.find(event.id);
-    request.is_fetched = true;
-    if (request.peer != nullptr) return event;
-    requests_.erase(event.id);  // nobody waits for the answer any more
+  std::optional<Event> event;  // the only one that is returned, so that it is not moved again
+  if (own && !own_events_.empty()) event = own_events_.pop();
+  while (!own && !event && !events_.empty()) {
+    event.emplace(std::move(events_.front()));
+    events_.drop_front();
+    if (!hand_out(*event)) event.reset();
   }
-  return std::nullopt;
+  return event;
+}
+
+// Notes that the program fetches the event. Returns false if it is of no use any more.
+bool Engine::hand_out(const Event& event) {
+  fetched(event);
+  if (event.kind != SLUICE_EVENT_MESSAGE) return true;
+  if (event.id == 0) {
+    --posts_waiting_;
+    return true;
+  }
+  Request& request = *requests_.find(event.id);
+  request.is_fetched = true;
+  if (request.peer != nullptr) return true;
+  requests_.erase(event.id);  // nobody waits for the answer any more
+  return false;
 }
 
 void Engine::fetched(const Event& event) noexcept {
@@ -128,8 +136,9 @@ void Engine::advance(std::uint64_t now_ns) {
 // ---- Peers.
 
 Peer* Engine::find_peer(const Id& id) const {
+  if (last_peer_ != nullptr && last_peer_->id == id) return last_peer_;
   const auto at = peers_.find(id);
-  return at == peers_.end() ? nullptr : at->second.get();
+  return last_peer_ = at == peers_.end() ? nullptr : at->second.get();
 }
 
 Peer* Engine::add_peer(const Id& id, std::uint64_t now_ns) {
@@ -189,6 +198,7 @@ bool Engine::forget(Peer& peer, std::uint64_t now_ns) {
   }
   if (peer.expected) --expected_peers_;
   peer_timers_.remove(peer);
+  last_peer_ = nullptr;
   peers_.erase(Id(peer.id));
   return true;
 }

@@ -82,7 +82,7 @@ class Engine {
   explicit Engine(const EngineOptions& options);
 
   // Functions for the program. Submits a call and returns its id.
-  std::uint64_t submit(CallOptions options, std::uint64_t now_ns);
+  std::uint64_t submit(CallOptions&& options, std::uint64_t now_ns);
   // Sets the id for the expression of a call, or the error. Returns false if the call has ended.
   bool resolved(std::uint64_t call, const Result<Id>& id, std::uint64_t now_ns);
   bool is_open(std::uint64_t call) const noexcept { return calls_.find(call) != nullptr; }
@@ -168,7 +168,8 @@ class Engine {
     RefuseReason refused = RefuseReason::kNone;
   };
 
-  // engine.cpp: peers and time
+  // engine.cpp: events, peers and time
+  bool hand_out(const Event& event);
   Peer* find_peer(const Id& id) const;
   Peer* add_peer(const Id& id, std::uint64_t now_ns);
   void schedule(Peer& peer);
@@ -258,18 +259,19 @@ class Engine {
   std::uint16_t credit() const noexcept;
   std::uint32_t piece_bytes() const noexcept;
 
-  void tell(sluice_event_kind kind, const Call& call, MessagePtr message, Failure failure);
+  void tell(sluice_event_kind kind, const Call& call, MessagePtr message, Failure&& failure);
 
   KeepsBlocks keeps_blocks_;
   EngineOptions options_;
   std::uint64_t memory_ = 0;  // must outlive the messages, which subtract their sizes from it
   std::unordered_map<Id, std::unique_ptr<Peer>, IdHash> peers_;
+  mutable Peer* last_peer_ = nullptr;  // that find_peer() has found
   Timers<Peer> peer_timers_;
   Timers<Call> call_timers_;
   Slots<Call> calls_;
   Slots<Request> requests_;
   std::unordered_map<std::uint64_t, Call*> offered_;  // by transfer
-  Fifo<Event> events_;
+  Fifo<Event, 1024> events_;
   Fifo<Event> own_events_;
   Fifo<Refusal> refusals_;
   Fifo<std::uint64_t> offers_;  // calls to be offered now

@@ -8,7 +8,8 @@
 
 namespace sluice::agentlib {
 
-template <class T>
+// An empty queue keeps the memory for at most kSpare elements.
+template <class T, std::size_t kSpare = 64>
 class Fifo {
  public:
   bool empty() const noexcept { return first_ == items_.size(); }
@@ -18,14 +19,19 @@ class Fifo {
   T& operator[](std::size_t index) noexcept { return items_[first_ + index]; }
   const T& operator[](std::size_t index) const noexcept { return items_[first_ + index]; }
 
-  void push(T item) {
+  void push(const T& item) { push(T(item)); }
+  void push(T&& item) {
     if (first_ > kSpare && first_ > size()) forget_taken();
     items_.push_back(std::move(item));
   }
   T pop() {
-    T item = std::move(items_[first_]);
-    if (++first_ == items_.size()) clear();
+    T item = std::move(front());
+    drop_front();
     return item;
+  }
+  // Like pop(), for an element that was moved out of front().
+  void drop_front() {
+    if (++first_ == items_.size()) clear();
   }
   template <class Condition>
   void erase_if(const Condition& condition) {
@@ -42,8 +48,6 @@ class Fifo {
   }
 
  private:
-  static constexpr std::size_t kSpare = 64;
-
   void forget_taken() {
     items_.erase(items_.begin(), items_.begin() + static_cast<std::ptrdiff_t>(first_));
     first_ = 0;

@@ -145,6 +145,8 @@ struct Call : Timed, InBlock {
     kCollecting,  // parts, because the other agent only takes whole messages
   };
 
+  explicit Call(CallOptions&& given) : options(std::move(given)) {}
+
   CallOptions options;
   std::uint64_t id = 0;
   State state = State::kSending;

@@ -21,17 +21,13 @@ struct Timed {
 template <class T>
 class Timers {
  public:
-  void set(T& object, std::uint64_t due_ns) {
-    object.due_ns = due_ns;
-    if (object.place != SIZE_MAX) {
-      if (due_ns >= heap_[object.place].due_ns) return;
-      heap_[object.place].due_ns = due_ns;
-      return rise(object.place);
-    }
-    if (due_ns == kNever) return;
-    heap_.push_back({due_ns, &object});
-    object.place = heap_.size() - 1;
-    rise(object.place);
+  void set(T& object, std::uint64_t due_ns) { set_at(object, due_ns, due_ns); }
+  // Like set(), for timers that mostly end long before they are due. Distant ones get the same time
+  // in the heap, a little too early, so that removing one need not move the others.
+  void set(T& object, std::uint64_t due_ns, std::uint64_t now_ns) {
+    constexpr std::uint64_t kStepNs = 1 << 26;
+    const bool is_distant = due_ns != kNever && due_ns > now_ns + 16 * kStepNs;
+    set_at(object, due_ns, is_distant ? due_ns / kStepNs * kStepNs : due_ns);
   }
   void remove(T& object) {
     const std::size_t at = std::exchange(object.place, SIZE_MAX);
@@ -69,6 +65,18 @@ class Timers {
     T* object;
   };
 
+  void set_at(T& object, std::uint64_t due_ns, std::uint64_t heap_ns) {
+    object.due_ns = due_ns;
+    if (object.place != SIZE_MAX) {
+      if (due_ns >= heap_[object.place].due_ns) return;
+      heap_[object.place].due_ns = heap_ns;
+      return rise(object.place);
+    }
+    if (due_ns == kNever) return;
+    heap_.push_back({heap_ns, &object});
+    object.place = heap_.size() - 1;
+    rise(object.place);
+  }
   void put(std::size_t at, const Entry& entry) {
     heap_[at] = entry;
     entry.object->place = at;

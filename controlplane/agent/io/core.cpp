@@ -133,6 +133,7 @@ void Core::say_goodbye(Lock& lock) {
   const std::uint64_t until = monotonic_ns() + kLingerNs;
   if (reader_ == Reader::kLibrary) wake_reader();
   reader_ = Reader::kProgram;
+  if (batched_ != 0) go_on(monotonic_ns());
   Waiter me;
   for (std::uint64_t now; (now = monotonic_ns()) < until; read(lock, until, &me)) {
     const bool is_sending = engine_.finish(now);
@@ -152,9 +153,11 @@ Core::~Core() {
 Result<Core::Destination> Core::destination_of(std::string_view text) {
   constexpr std::size_t kMostKnown = 10'000;
   const std::lock_guard guard(mutex_);
-  if (const auto known = targets_.find(text); known != targets_.end()) {
-    return Destination{known->second, {}};
+  if (last_target_ == nullptr || last_target_->first != text) {
+    const auto known = targets_.find(text);
+    last_target_ = known == targets_.end() ? nullptr : &*known;
   }
+  if (last_target_ != nullptr) return Destination{last_target_->second, {}};
   Target target;
   const bool is_capability = text.starts_with('@') || text.starts_with('*');
   if (!is_capability) {
@@ -274,20 +277,22 @@ Payload Core::reply_payload(Message& request, Bytes bytes) {
   return is_most ? Payload::lend(request, bytes) : Payload::copy(bytes);
 }
 
-std::uint64_t Core::submit(CallOptions options) {
+std::uint64_t Core::submit(CallOptions&& options) {
   compress_for(options);
   const std::lock_guard guard(mutex_);
   return submit(std::move(options), monotonic_ns());
 }
 
-std::uint64_t Core::submit(CallOptions options, std::uint64_t now_ns) {
+std::uint64_t Core::submit(CallOptions&& options, std::uint64_t now_ns) {
   options.own = (options.flags & SLUICE_AWAITED) != 0;
   const bool is_awaited = options.own;
-  std::string expression = options.expression;
+  const bool may_wait = (options.flags & SLUICE_BATCH) != 0;
+  std::string expression;
+  if (!options.expression.empty()) expression = options.expression;
   const std::uint64_t id = engine_.submit(std::move(options), now_ns);
   if (is_awaited) awaited_.try_emplace(id);
   if (!expression.empty()) unresolved_.emplace_back(id, std::move(expression));
-  go_on(now_ns);
+  may_wait ? add_to_batch(now_ns) : go_on(now_ns);
   return id;
 }
 
@@ -411,23 +416,29 @@ std::optional<Event> Core::take_event() {
     if (awaited == awaited_.end() || awaited->second.events.empty()) continue;
     return Event{.kind = SLUICE_EVENT_READY, .id = call};
   }
-  while (auto event = engine_.take_event()) {
-    if (event->kind != SLUICE_EVENT_MESSAGE) return event;
-    Message& message = *event->message;
-    if (message.id != 0) {
-      if (message.deadline_ns != 0 && message.deadline_ns <= monotonic_ns()) {
-        // The requester no longer waits, so the program does not get the request.
-        Payload none;
-        (void)engine_.reply(message.id, none, SLUICE_REFUSE);
-        continue;
-      }
-      message.owner = weak_from_this();
+  return take_engine_event();
+}
+
+std::optional<Event> Core::take_engine_event() {
+  std::optional<Event> event = engine_.take_event();
+  while (event && event->kind == SLUICE_EVENT_MESSAGE && !prepare_for_program(*event->message))
+    event = engine_.take_event();
+  return event;
+}
+
+// Returns false for a request whose requester no longer waits; the program does not get it.
+bool Core::prepare_for_program(Message& message) {
+  if (message.id != 0) {
+    if (message.deadline_ns != 0 && message.deadline_ns <= monotonic_ns()) {
+      Payload none;
+      (void)engine_.reply(message.id, none, SLUICE_REFUSE);
+      return false;
     }
-    if (message.sent_to != 0) message.capability_name = session_.capability_of(message.sent_to);
-    if (message.capability_name) message.capability = message.capability_name->c_str();
-    return event;
+    message.owner = weak_from_this();
   }
-  return std::nullopt;
+  if (message.sent_to != 0) message.capability_name = session_.capability_of(message.sent_to);
+  if (message.capability_name) message.capability = message.capability_name->c_str();
+  return true;
 }
 
 }  // namespace sluice::agentlib

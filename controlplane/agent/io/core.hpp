@@ -57,7 +57,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   Result<Target> resolve(const std::string& text);
   Status serve(const std::string& capability);
   Status post(const Target& to, Bytes payload, std::uint16_t type);
-  std::uint64_t submit(CallOptions options);
+  std::uint64_t submit(CallOptions&& options);
   // Submits the call and waits for its last event.
   Event run(CallOptions options);
   void cancel(std::uint64_t call);
@@ -150,7 +150,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   void hand_out_events();
   bool may_compress(Bytes payload) const noexcept;
   void compress_for(CallOptions& options);
-  std::uint64_t submit(CallOptions options, std::uint64_t now_ns);
+  std::uint64_t submit(CallOptions&& options, std::uint64_t now_ns);
   std::optional<Event> wait_for(Lock& lock, std::uint64_t call, std::uint64_t deadline_ns);
   void resolve_calls(std::uint64_t now_ns);
   // `me`: nullptr for the library's thread.
@@ -159,6 +159,8 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   // Sends datagrams and wakes waiting threads. Call this after each change of the engine or the
   // session.
   void go_on(std::uint64_t now_ns);
+  void add_to_batch(std::uint64_t now_ns);
+  void follow_timers();
   void wake(Waiter& waiter);
   void wake_reader() noexcept;
   static void signal(const UniqueFd& event) noexcept;
@@ -176,6 +178,8 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   void watch_descriptors();
   std::uint64_t next_ns() const noexcept;
   std::optional<Event> take_event();
+  std::optional<Event> take_engine_event();
+  bool prepare_for_program(Message& message);
 
   const Id id_;
   const std::uint32_t compress_from_;  // bytes; 0: never
@@ -188,8 +192,11 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   std::vector<Datagram> batch_;
   std::vector<std::vector<std::byte>> sealed_;  // the bodies of the batch
   std::unordered_map<std::string, Target, TextHash, std::equal_to<>> targets_;  // by their text
+  const std::pair<const std::string, Target>* last_target_ = nullptr;           // that was found
   // Calls whose expression the router has not resolved yet.
   std::vector<std::pair<std::uint64_t, std::string>> unresolved_;
+  unsigned batched_ = 0;  // calls with SLUICE_BATCH since the last go_on()
+  std::uint64_t batch_due_ns_ = kNever;
   std::size_t router_ = 0;  // through which messages are sent
   bool is_registered_ = false;
   bool was_registered_ = false;

@@ -48,19 +48,6 @@ void watch(int epoll, int fd) noexcept {
   ::epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event);
 }
 
-// Begins to take the place of the next frame away from the router's processor, which has read an
-// earlier frame there. Otherwise, the program waits for that when it writes.
-void fetch_to_write(std::byte* place) noexcept {
-  constexpr std::size_t kMost = 1280;
-  for (std::size_t at = 0; at < kMost; at += kCacheLineBytes) {
-#ifdef __x86_64__
-    asm volatile("prefetchw %0" : : "m"(place[at]));  // processors without it ignore it
-#else
-    __builtin_prefetch(place + at, 1);
-#endif
-  }
-}
-
 }  // namespace
 
 Result<std::unique_ptr<Attachment>> Attachment::create(std::string socket) {
@@ -188,6 +175,7 @@ void Attachment::ask(std::uint64_t now_ns) {
 // ---- Frames.
 
 std::size_t Attachment::send(std::span<const Datagram> datagrams) {
+  constexpr std::size_t kFrameHead = 3 * kCacheLineBytes;  // all before the body
   std::size_t sent = 0;
   for (; sent < datagrams.size(); ++sent) {
     // After a restart of the router, its port may accept only shorter datagrams. Longer ones are
@@ -195,11 +183,12 @@ std::size_t Attachment::send(std::span<const Datagram> datagrams) {
     if (datagrams[sent].head_bytes + datagrams[sent].body.size() > datagram_bytes_) continue;
     std::byte* place = writer_.next();
     if (place == nullptr) break;
+    const Datagram& following = datagrams[std::min(sent + 1, datagrams.size() - 1)];
+    writer_.prepare_following(kFrameHead + following.body.size());
     writer_.add(framing_.write(place, datagrams[sent]));
   }
   if (sent == 0) return sent;
   writer_.hand_over();
-  if (std::byte* next = writer_.next()) fetch_to_write(next);
   return sent;
 }
 

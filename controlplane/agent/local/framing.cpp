@@ -1,7 +1,7 @@
 #include "controlplane/agent/local/framing.hpp"
 
 #include <algorithm>
-#include <bit>
+#include <cstddef>
 #include <cstring>
 
 #include "sluice/wire/arp.hpp"
@@ -50,14 +50,15 @@ Framing::Framing(const agent::LocalGreeting& greeting) noexcept
 
 std::size_t Framing::write(std::byte* to, const Datagram& datagram) const noexcept {
   const std::size_t bytes = datagram.head_bytes + datagram.body.size();
-  Headers headers = headers_;
-  headers.udp.length.set(static_cast<std::uint16_t>(sizeof headers.udp + bytes));
-  headers.ip.total_length.set(
-      static_cast<std::uint16_t>(sizeof headers.ip + sizeof headers.udp + bytes));
-  const auto checksum =
-      static_cast<std::uint16_t>(~checksum_fold(ip_sum_ + headers.ip.total_length.raw()));
-  headers.ip.checksum = std::bit_cast<Big16>(checksum);
-  store(to, headers);
+  const Big16 udp_bytes(static_cast<std::uint16_t>(sizeof(UdpHeader) + bytes));
+  const Big16 ip_bytes(static_cast<std::uint16_t>(sizeof(Ipv4Header) + sizeof(UdpHeader) + bytes));
+  // The fields are changed in place. Reading a changed copy would wait for all earlier stores, and
+  // those to the router's memory are slow.
+  store(to, headers_);
+  store(to + offsetof(Headers, udp.length), udp_bytes);
+  store(to + offsetof(Headers, ip.total_length), ip_bytes);
+  store(to + offsetof(Headers, ip.checksum),
+        static_cast<std::uint16_t>(~checksum_fold(ip_sum_ + ip_bytes.raw())));
   std::memcpy(to + kHeaderBytes, &datagram.head, datagram.head_bytes);
   if (!datagram.body.empty()) {
     std::memcpy(to + kHeaderBytes + datagram.head_bytes, datagram.body.data(),

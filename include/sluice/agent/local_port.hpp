@@ -9,6 +9,7 @@
 // unless a function says otherwise.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -18,6 +19,7 @@
 
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/cacheline.hpp"
+#include "sluice/base/prefetch.hpp"
 #include "sluice/wire/inet.hpp"
 
 namespace sluice::agent {
@@ -70,6 +72,10 @@ struct LocalRingPlace {
     return start + sizeof(LocalRing) + std::size_t{number & (slots - 1)} * slot_bytes;
   }
   std::size_t most_bytes() const noexcept { return slot_bytes - kLengthBytes; }
+  // How much of a frame is worth prefetching. Of a long one, the processor itself fetches the rest.
+  std::size_t prefetched(std::size_t frame_bytes) const noexcept {
+    return std::min({frame_bytes, most_bytes(), std::size_t{1536}});
+  }
 };
 
 // The writing end of a ring. One thread.
@@ -97,6 +103,14 @@ class LocalWriter {
   // Adds a frame of `bytes` bytes, which has been written to next().
   void add(std::size_t bytes) noexcept {
     store(place_.slot(written_++), static_cast<std::uint32_t>(bytes));
+  }
+  // Begins to take the slot behind that of next() away from the reader's processor, for a frame of
+  // about this length. Otherwise, each write would wait for that.
+  void prepare_following(std::size_t bytes) const noexcept {
+    if (free_until_ - written_ < 2) return;
+    const std::byte* slot = place_.slot(written_ + 1);
+    for (std::size_t at = 0; at < place_.prefetched(bytes); at += kCacheLineBytes)
+      asm volatile("prefetchw %0" : : "m"(slot[at]));  // processors without it ignore it
   }
   // Publishes the added frames. Returns whether the reader must be woken.
   bool hand_over() noexcept {
@@ -146,6 +160,13 @@ class LocalReader {
     }
     std::atomic_ref(read_).store(read_ + 1, std::memory_order_relaxed);
     return std::span(slot + LocalRingPlace::kLengthBytes, bytes);
+  }
+  // Begins to bring the next frame, of about this length, from the writer's processor.
+  void prefetch_next(std::size_t bytes) const noexcept {
+    if (read_ == written_) return;
+    const std::byte* slot = place_.slot(read_);
+    for (std::size_t at = 0; at < place_.prefetched(bytes); at += kCacheLineBytes)
+      prefetch_near(slot + at);
   }
   void release() noexcept {
     std::atomic_ref(place_.ring().read).store(read_, std::memory_order_release);

@@ -1,6 +1,6 @@
 test('agent_engine', executable('agent_engine_test', 'blocks_test.cpp', 'compression_test.cpp',
-  'engine_test.cpp', 'parts_test.cpp', 'refused_test.cpp', 'sender_test.cpp', 'simulation_test.cpp',
-  'vectors_test.cpp',
+  'engine_test.cpp', 'parts_test.cpp', 'refused_test.cpp', 'sender_test.cpp', 'timers_test.cpp',
+  'simulation_test.cpp', 'vectors_test.cpp',
   cpp_args: '-DSLUICE_VECTORS="' + meson.project_source_root() / 'tests/golden/agent/frames.json' + '"',
   dependencies: [agent_engine_dep, crypto_dep, gtest_dep, gmock_dep]),
   protocol: 'gtest', suite: 'unit', timeout: 120)
