@@ -1,5 +1,5 @@
-# The kernel's view of the network: addresses, neighbours and next hops of the host interfaces. The files are compiled
-# one by one, because linux/if.h and net/if.h exclude each other.
+# The kernel's view of the network: addresses, neighbours and next hops of the host interfaces. messages.cpp includes
+# linux/if.h, so no file of this group may include net/if.h.
 host_lib = static_library('sluice_host',
   'arp_watch.cpp', 'host.cpp', 'interfaces.cpp', 'messages.cpp', 'netlink.cpp', 'refusals.cpp',
   dependencies: [contracts_dep, asio_dep, fmt_dep, mnl_dep], override_options: grouped)

@@ -57,11 +57,12 @@ struct alignas(kCacheLineBytes) Batch {
   std::uint64_t padded = 0;   // bit per message whose frame may be longer than its datagram
   std::uint64_t traced = 0;   // bit per message that is being traced
   std::uint64_t refused = 0;  // bit per message that a content rule refuses; see `refusal`
-  bool as_expected = false;   // every frame is a plain message: see expect_plain()
+  bool all_plain = false;     // assumed by expect_plain(); classify() clears it if a frame is not
   // Whether some message is for a capability. If so, ids of capabilities are replaced by their keys
   // (capability_keys.hpp), and the fields at the end are used.
   bool keyed = false;
-  // The elements from `count` up to the next multiple of eight may be read, but have no meaning.
+  // The elements from `count` up to the next multiple of eight have no meaning. They are read
+  // nevertheless, so their pointers must be valid.
   std::array<rte_mbuf*, kMaxBurst> frame;
   std::array<std::uint8_t*, kMaxBurst> start;           // of the frame's data
   std::array<const std::uint8_t*, kMaxBurst> envelope;  // where it starts

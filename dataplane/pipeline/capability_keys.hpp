@@ -27,7 +27,7 @@ inline std::uint64_t find_forwarded(const Batch& batch, const Burst& burst,
   each_bit(messages, [&](std::size_t i) {
     const std::uint16_t udp_port = load<Big16>(batch.envelope[i] - sizeof(UdpHeader)).get();
     if (!is_port_of_router(*burst.state, udp_port)) return;
-    const Parsed parsed = batch.as_expected ? kPlain : batch.layout[i].parsed();
+    const Parsed parsed = batch.all_plain ? kPlain : batch.layout[i].parsed();
     const Message message = read_message(batch.start[i], parsed, burst.ingress);
     forwarded |= std::uint64_t{was_forwarded(*burst.state, message)} << i;
   });

@@ -65,7 +65,7 @@ void classify_rows(Lane& lane, const Burst& burst, unsigned first, unsigned n,
       store(&batch.layout[i], std::uint32_t{layouts[row]});
       batch.padded |= std::uint64_t{plain.padded >> row & 1} << i;
     } else {
-      batch.as_expected = false;
+      batch.all_plain = false;
       if (!classify_general(lane, burst, frame, i, is_plain)) continue;
       batch.padded |= std::uint64_t{1} << i;
     }
@@ -92,7 +92,7 @@ void expect_plain(Batch& batch, rte_mbuf* const* frames, unsigned n) noexcept {
     batch.envelope[i] = batch.envelope[0];
   }
   batch.count = n;
-  batch.as_expected = true;
+  batch.all_plain = true;
 }
 
 void classify(Lane& lane, const Burst& burst) noexcept {
@@ -117,6 +117,9 @@ void classify(Lane& lane, const Burst& burst) noexcept {
     store(&batch.layout[first], Layout::plain_ipv4(found.udp_bytes));
     batch.count = first + kRows;
   }
+  // Frames that have left the batch may already belong to others.
+  for (unsigned i = batch.count; !batch.all_plain && i % kRows != 0; ++i)
+    batch.envelope[i] = batch.envelope[0];
   if (!burst.counted) {
     lane.tally.frames += n;
     lane.tally.bytes += sum_of(bytes);

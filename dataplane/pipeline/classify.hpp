@@ -12,7 +12,7 @@ namespace sluice::dataplane {
 void expect_plain(Batch& batch, rte_mbuf* const* frames, unsigned n) noexcept;
 
 // Checks the frames of the batch, which are all from the port burst.ingress. Clears
-// Batch::as_expected if a frame is not plain.
+// Batch::all_plain if a frame is not plain.
 void classify(Lane& lane, const Burst& burst) noexcept;
 
 }  // namespace sluice::dataplane

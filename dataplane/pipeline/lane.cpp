@@ -41,7 +41,7 @@ Lane::Lane(const PipelineConfig& lane_config, LaneMemory memory)
       route_cache(std::move(memory.routes), config.seed),
       group_cursors(std::move(memory.cursors)),
       turns(std::move(memory.turns), config.tables->group_slots, config.worker),
-      candidates(config.seed + config.worker),
+      candidate_random(config.seed + config.worker),
       group_copies(std::move(memory.copies)),
       trace(config.exits.trace) {}
 

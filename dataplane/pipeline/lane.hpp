@@ -105,7 +105,7 @@ struct Lane {
   RouteCache route_cache;
   NodeArray<GroupCursors> group_cursors;  // by group index
   Turns turns;
-  QuickRandom candidates;  // for the second member of the policy kLeast
+  QuickRandom candidate_random;  // for the second member of the policy kLeast
   Copies group_copies;
   std::uint32_t slots_left = kMostSearched;  // see Draws
   TraceRecorder trace;

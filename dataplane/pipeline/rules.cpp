@@ -27,9 +27,6 @@ constexpr std::uint64_t kMostCycles = 65'536;
 // burst, because nothing is in the caches, but it delays nobody: a busy worker gets full bursts.
 constexpr std::uint64_t kFreeCycles = kMostCycles;
 
-const std::uint8_t* envelope_of(const Batch& batch, unsigned i) noexcept {
-  return frame_start(*batch.frame[i]) + batch.layout[i].parsed().envelope_offset();
-}
 std::uint16_t raw_tenant(const std::uint8_t* envelope) noexcept {
   return load<std::uint16_t>(envelope + offsetof(Envelope, tenant));
 }
@@ -51,7 +48,7 @@ std::uint64_t find_ruled(const Batch& batch, const RuleSet& rules) noexcept {
   ruled &= batch.plain;
   for (std::uint64_t others = all & ~batch.plain; others != 0; others &= others - 1) {
     const auto i = static_cast<unsigned>(std::countr_zero(others));
-    ruled |= static_cast<std::uint64_t>(rules.has_rules(raw_tenant(envelope_of(batch, i)))) << i;
+    ruled |= static_cast<std::uint64_t>(rules.has_rules(raw_tenant(batch.envelope[i]))) << i;
   }
   return ruled;
 }
@@ -66,7 +63,7 @@ struct Group {
 };
 
 void add_to_group(const Batch& batch, unsigned i, const TenantRules& rules, Group& group) noexcept {
-  const std::uint8_t* envelope = envelope_of(batch, i);
+  const std::uint8_t* envelope = batch.envelope[i];
   if (envelope[offsetof(Envelope, type)] != static_cast<std::uint8_t>(MessageType::kData)) return;
   const Content content = content_of(envelope);
   if (content.bytes == 0 && rules.without_pattern.empty()) return;
@@ -242,7 +239,7 @@ void scan_tenant(Lane& lane, const Burst& burst, std::size_t tenant,
     const RuleEntry& rule = set.rules()[number];
     link::add(own.matches[number].messages, 1);
     link::add(own.matches[number].bytes,
-              load<Envelope>(envelope_of(lane.batch, i)).payload_length.get());
+              load<Envelope>(lane.batch.envelope[i]).payload_length.get());
     trace_step(lane, i,
                {.stage = link::TraceStage::kRules,
                 .verdict = link::Verdict::kForward,
@@ -264,7 +261,7 @@ void apply_rules(Lane& lane, const Burst& burst) noexcept {
   }
   while (ruled != 0) {
     const auto tenant_of = [&](std::uint64_t message) {
-      return raw_tenant(envelope_of(lane.batch, static_cast<unsigned>(std::countr_zero(message))));
+      return raw_tenant(lane.batch.envelope[std::countr_zero(message)]);
     };
     const std::uint16_t tenant = tenant_of(ruled);
     std::uint64_t messages = 0;

@@ -1,7 +1,7 @@
 // Runs the pipeline over one burst: pass A classifies, pass B resolves, pass C polices, rewrites
 // and sends. B usually begins before A. If a message is for a capability, its member is chosen
-// between B and C. The stages are
-// inline functions in their own headers; only this file defines their order. Worker only.
+// between B and C. The stages are inline functions in their own headers; only this file defines
+// their order. Worker only.
 #pragma once
 
 #include "dataplane/pipeline/classify.hpp"
@@ -49,9 +49,9 @@ inline void classify_and_begin_resolve(Lane& lane, const Burst& burst, rte_mbuf*
   expect_plain(lane.batch, frames, n);
   if (early) begin_resolve<kGuard>(lane, burst);
   classify(lane, burst);
-  if (early && lane.batch.as_expected) [[likely]]
+  if (early && lane.batch.all_plain) [[likely]]
     return;
-  lane.plain_ports = lane.batch.as_expected ? lane.plain_ports | port : lane.plain_ports & ~port;
+  lane.plain_ports = lane.batch.all_plain ? lane.plain_ports | port : lane.plain_ports & ~port;
   begin_resolve<kGuard>(lane, burst);
 }
 

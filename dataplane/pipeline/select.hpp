@@ -21,7 +21,7 @@
 
 namespace sluice::dataplane {
 
-// For each policy, a bit for each message to one member of a group that has it.
+// By policy: a bit for each message that goes to one member of a group with that policy.
 using MessagesByPolicy = std::array<std::uint64_t, kMaxMemberPolicy + 1>;
 
 template <bool kGuard>
@@ -93,7 +93,7 @@ inline void choose_in_turn(Lane& lane, std::uint64_t messages) noexcept {
 inline void choose_less_busy(Lane& lane, std::uint64_t messages) noexcept {
   Batch& batch = lane.batch;
   const MemberTable::View members = lane.config.tables->members.view();
-  std::uint64_t random = lane.candidates.next();
+  std::uint64_t random = lane.candidate_random.next();
   random ^= random >> 32;  // makes the low bits as good as the high ones
   take_turns(lane, messages, [&](std::size_t i, const Turn& turn, std::uint32_t next) {
     const std::uint32_t other = turn.number(std::rotr(random, static_cast<int>(i)) % Turn::kAhead);

@@ -15,6 +15,7 @@
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/cacheline.hpp"
 #include "sluice/base/prefetch.hpp"
+#include "sluice/base/quick_random.hpp"
 #include "sluice/route/worker_caches.hpp"
 
 namespace sluice::dataplane {
@@ -52,17 +53,6 @@ struct alignas(kCacheLineBytes) Turn {
   }
 };
 static_assert(sizeof(Turn) == kCachedTurnBytes);
-
-// Random numbers, of which only the high bits are good.
-class QuickRandom {
- public:
-  explicit QuickRandom(std::uint64_t seed) noexcept : state_(seed * kMultiplier) {}
-  std::uint64_t next() noexcept { return state_ = state_ * kMultiplier + 1442695040888963407; }
-
- private:
-  static constexpr std::uint64_t kMultiplier = 6364136223846793005;  // Knuth, MMIX
-  std::uint64_t state_;
-};
 
 class Turns {
  public:
@@ -139,7 +129,7 @@ class Turns {
       const std::uint32_t lines = (range.count + Turn::kAhead - 1) / Turn::kAhead;
       turn.position = part_of(random_.next(), lines) * Turn::kAhead;
     }
-    if (turn.position >= range.count) turn.position = 0;
+    if (turn.position >= range.count) turn.position = 0;  // for next_slots()
     return true;
   }
   void read_rest(Turn& turn, const SlotRange& range) const noexcept {
@@ -151,8 +141,8 @@ class Turns {
       turn.set_number(i, slots_->member(range.first + at));
       at = at + 1 < end ? at + 1 : begin;
     };
-    // If there are fewer than kAhead new members, the first elements repeat others, as
-    // second candidates of the policy kLeast.
+    // If there are fewer than kAhead new members, the first elements repeat others, as second
+    // candidates of the policy kLeast.
     const unsigned spare = small ? 0 : Turn::kAhead - (end - turn.position);
     for (unsigned i = 0; i < spare; ++i)
       put(i);

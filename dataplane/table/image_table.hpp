@@ -34,12 +34,12 @@ class ImageTable {
   // pilots, fetch() prefetches the records, and read() reads them one by one. Do other work between
   // the passes while the memory loads.
   void locate(const Hash128* hashes, unsigned n, std::uint32_t* at) const noexcept {
-    view_.function().locate<Distance::kFar>(hashes, n, at);
+    view_.function().locate(hashes, n, at);
   }
   void fetch(const Hash128* hashes, unsigned n, std::uint32_t* at) const noexcept {
     view_.function().slots(hashes, at, n, [&](unsigned i, std::uint32_t slot) {
       at[i] = slot;
-      view_.prefetch<Distance::kFar>(slot);
+      view_.prefetch(slot);
     });
   }
   // Does not branch on whether the key was found, nor on the action: both depend on the traffic, so

@@ -1,6 +1,7 @@
 #include "dataplane/table/route_cache.hpp"
 
 #include "sluice/base/prefetch.hpp"
+#include "sluice/base/quick_random.hpp"
 
 namespace sluice::dataplane {
 
@@ -85,7 +86,7 @@ void RouteCache::forget_changed(const RouteChanges& changes, std::uint64_t count
     sets_[set_of(changes.at(number))] = Set{};
   all = all || changes.count() - seen_ >= RouteChanges::kKept;
   if (all) {
-    salt_ = salt_ * 6364136223846793005 + 1442695040888963407;  // Knuth, MMIX
+    salt_ = QuickRandom(salt_).next();
     all_.restart();
     keys_.restart();
   }

@@ -156,7 +156,7 @@ class RouteTable {
   IdHasher hasher_;
   rte_hash* hash_ = nullptr;
   std::optional<HashReader> reader_;
-  std::atomic<bool> crowded_ = false;  // only a hint: see HashReader::locate()
+  std::atomic<bool> crowded_ = false;  // a hint of set_size() for locate(), so relaxed
   // The members below are used only by the writer.
   alignas(64) std::size_t capacity_;
   std::size_t size_ = 0;

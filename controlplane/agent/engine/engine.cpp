@@ -23,13 +23,13 @@ std::optional<Event> Engine::take_event(bool own) {
   while (!own && !event && !events_.empty()) {
     event.emplace(std::move(events_.front()));
     events_.drop_front();
-    if (!hand_out(*event)) event.reset();
+    if (!note_fetched(*event)) event.reset();
   }
   return event;
 }
 
 // Notes that the program fetches the event. Returns false if it is of no use any more.
-bool Engine::hand_out(const Event& event) {
+bool Engine::note_fetched(const Event& event) {
   fetched(event);
   if (event.kind != SLUICE_EVENT_MESSAGE) return true;
   if (event.id == 0) {

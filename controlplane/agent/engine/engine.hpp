@@ -169,7 +169,7 @@ class Engine {
   };
 
   // engine.cpp: events, peers and time
-  bool hand_out(const Event& event);
+  bool note_fetched(const Event& event);
   Peer* find_peer(const Id& id) const;
   Peer* add_peer(const Id& id, std::uint64_t now_ns);
   void schedule(Peer& peer);
@@ -265,7 +265,7 @@ class Engine {
   EngineOptions options_;
   std::uint64_t memory_ = 0;  // must outlive the messages, which subtract their sizes from it
   std::unordered_map<Id, std::unique_ptr<Peer>, IdHash> peers_;
-  mutable Peer* last_peer_ = nullptr;  // that find_peer() has found
+  mutable Peer* last_peer_ = nullptr;  // the last result of find_peer()
   Timers<Peer> peer_timers_;
   Timers<Call> call_timers_;
   Slots<Call> calls_;

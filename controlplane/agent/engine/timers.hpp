@@ -22,8 +22,8 @@ template <class T>
 class Timers {
  public:
   void set(T& object, std::uint64_t due_ns) { set_at(object, due_ns, due_ns); }
-  // Like set(), for timers that mostly end long before they are due. Distant ones get the same time
-  // in the heap, a little too early, so that removing one need not move the others.
+  // Like set(), for timers that are usually removed early. Times over a second away are rounded
+  // down to steps of 67 ms in the heap, so removing one seldom moves others.
   void set(T& object, std::uint64_t due_ns, std::uint64_t now_ns) {
     constexpr std::uint64_t kStepNs = 1 << 26;
     const bool is_distant = due_ns != kNever && due_ns > now_ns + 16 * kStepNs;

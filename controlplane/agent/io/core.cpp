@@ -37,7 +37,7 @@ Core::Core(Identity identity, Links links, const EngineOptions& options,
       engine_(options),
       session_(std::move(identity), options.datagram_bytes),
       sealer_(std::move(sealer)),
-      batch_(Outbox::kMost),
+      datagrams_(Outbox::kMost),
       sealed_(sealer_ ? Outbox::kMost : 0),
       wake_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
       release_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {}
@@ -239,6 +239,7 @@ Status Core::post(const Target& to, Bytes payload, std::uint16_t type) {
     return fail(ErrorCode::kExhausted, "a datagram can have at most " + std::to_string(most) +
                                            " bytes; send longer messages with confirmation");
   }
+  if (batched_ != 0) go_on(monotonic_ns());
   const Datagram out = engine_.post(to, payload, type, monotonic_ns());
   return links_.send(router_, std::span(&out, 1));
 }

@@ -128,6 +128,11 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   bool wait(Lock& lock, std::uint64_t deadline_ns, Waiter& me, const Done& done) {
     Turn turn{*this};
     bool is_done = done();
+    // A program that only polls keeps the library's thread from reading, so it must read itself.
+    if (!is_done && deadline_ns == 0) {
+      step(monotonic_ns());
+      is_done = done();
+    }
     while (!is_done && !closing_ && monotonic_ns() < deadline_ns) {
       if (reader_ == Reader::kProgram) {
         wait_for_reader(lock, deadline_ns, me);
@@ -189,10 +194,10 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   Engine engine_;
   Session session_;
   std::optional<Sealer> sealer_;
-  std::vector<Datagram> batch_;
+  std::vector<Datagram> datagrams_;
   std::vector<std::vector<std::byte>> sealed_;  // the bodies of the batch
   std::unordered_map<std::string, Target, TextHash, std::equal_to<>> targets_;  // by their text
-  const std::pair<const std::string, Target>* last_target_ = nullptr;           // that was found
+  const std::pair<const std::string, Target>* last_target_ = nullptr;  // the last hit in targets_
   // Calls whose expression the router has not resolved yet.
   std::vector<std::pair<std::uint64_t, std::string>> unresolved_;
   unsigned batched_ = 0;  // calls with SLUICE_BATCH since the last go_on()

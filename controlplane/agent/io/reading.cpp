@@ -5,17 +5,17 @@
 
 #include "controlplane/agent/io/core.hpp"
 #include "sluice/base/cacheline.hpp"
+#include "sluice/base/prefetch.hpp"
 
 namespace sluice::agentlib {
 namespace {
 
 // The datagrams of a router on this host lie in the cache of another processor. This begins to
-// bring one here while the previous one is handled. Of a long one, the processor itself fetches the
-// rest.
+// bring one here while the previous one is handled.
 void fetch(Bytes datagram) noexcept {
-  constexpr std::size_t kMost = 1536;
-  for (std::size_t at = 0; at < std::min(datagram.size(), kMost); at += kCacheLineBytes)
-    __builtin_prefetch(datagram.data() + at);
+  const std::size_t bytes = std::min(datagram.size(), agent::kMostPrefetchedBytes);
+  for (std::size_t at = 0; at < bytes; at += kCacheLineBytes)
+    prefetch_near(datagram.data() + at);
 }
 
 }  // namespace
@@ -177,12 +177,12 @@ void Core::go_on(std::uint64_t now_ns) {
   if (!unresolved_.empty()) resolve_calls(now_ns);
   send_requests(now_ns);
   for (std::size_t count = Outbox::kMost; count == Outbox::kMost;) {
-    for (count = 0; count < Outbox::kMost && engine_.output(batch_[count], now_ns);)
+    for (count = 0; count < Outbox::kMost && engine_.output(datagrams_[count], now_ns);)
       ++count;
     if (count == 0) break;
     for (std::size_t i = 0; sealer_ && i < count; ++i)
-      if (batch_[i].head.envelope.type == 0) (void)sealer_->seal(batch_[i], sealed_[i]);
-    const auto sent = links_.send(router_, std::span(batch_).first(count));
+      if (datagrams_[i].head.envelope.type == 0) (void)sealer_->seal(datagrams_[i], sealed_[i]);
+    const auto sent = links_.send(router_, std::span(datagrams_).first(count));
     if (sent) continue;
     // Unsent datagrams are resent later, in smaller pieces if the interface has another MTU.
     const std::uint32_t most = links_.datagram_bytes(router_);
@@ -194,7 +194,7 @@ void Core::go_on(std::uint64_t now_ns) {
   follow_timers();
 }
 
-// Like go_on(), but several calls share its system call, or the turn of the router's memory.
+// Defers go_on(), so that several calls share one system call, or one hand-over to a local router.
 void Core::add_to_batch(std::uint64_t now_ns) {
   constexpr unsigned kMost = 32;
   if (++batched_ == kMost) return go_on(now_ns);

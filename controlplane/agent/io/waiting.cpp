@@ -21,9 +21,9 @@ constexpr std::size_t kMostDescriptors = 32;
 // Answers often arrive within microseconds, and waking a sleeping processor takes as long. So a
 // thread whose last wait was this short polls for a while before it sleeps.
 constexpr std::uint64_t kSoonNs = 50'000;
-// A thread that gives the processor back within this time is no busy neighbour, whose time slice
-// would be longer. It probably is the other agent, at work on a batch of messages.
-constexpr std::uint64_t kBatchNs = 500'000;
+// With a router on this host: if another thread returns the processor within this time, it is
+// probably the other agent handling a batch. A busy thread would keep it for a whole time slice.
+constexpr std::uint64_t kOtherAgentNs = 500'000;
 
 void drain(const UniqueFd& counter) noexcept {
   std::uint64_t value = 0;
@@ -90,7 +90,7 @@ bool Core::look(std::span<pollfd> polls, std::uint32_t wakes, std::uint64_t now_
 void Core::weigh(std::uint64_t lost_ns, std::uint64_t now_ns) noexcept {
   constexpr std::uint64_t kWakingNs = 10'000;
   constexpr std::uint64_t kMostRestNs = 50 * kNsPerMs;
-  if (lost_ns <= (links_.has_attachments() ? kBatchNs : kSoonNs)) {
+  if (lost_ns <= (links_.has_attachments() ? kOtherAgentNs : kSoonNs)) {
     saved_ns_ = std::min(saved_ns_ + kWakingNs, kTrialNs);
   } else if (lost_ns <= saved_ns_) {
     saved_ns_ -= lost_ns;
@@ -130,7 +130,9 @@ void Core::read(Lock& lock, std::uint64_t deadline_ns, Waiter* me) {
     if (!looks || !look(waited_for, wakes, now, lost)) sleep(waited_for, now, until);
     lock.lock();
     const std::uint64_t end = monotonic_ns();
-    was_answered_soon_ = end - now < (links_.has_attachments() ? kBatchNs : kSoonNs);
+    was_answered_soon_ = links_.has_attachments()
+                             ? end - now < 4 * kSoonNs + std::min(lost, kOtherAgentNs)
+                             : end - now < kSoonNs;
     if (looks) weigh(lost, end);
     if (--in_kernel_ == 0) {
       reads_until_ns_ = 0;

@@ -52,6 +52,9 @@ struct alignas(kCacheLineBytes) LocalRing {
 };
 static_assert(sizeof(LocalRing) == 3 * kCacheLineBytes);
 
+// Of a longer frame, the processor itself fetches the rest.
+inline constexpr std::size_t kMostPrefetchedBytes = 1536;
+
 // Where a ring lies. A slot has the length of its frame (4 bytes) and the frame.
 struct LocalRingPlace {
   std::byte* start = nullptr;
@@ -72,9 +75,8 @@ struct LocalRingPlace {
     return start + sizeof(LocalRing) + std::size_t{number & (slots - 1)} * slot_bytes;
   }
   std::size_t most_bytes() const noexcept { return slot_bytes - kLengthBytes; }
-  // How much of a frame is worth prefetching. Of a long one, the processor itself fetches the rest.
   std::size_t prefetched(std::size_t frame_bytes) const noexcept {
-    return std::min({frame_bytes, most_bytes(), std::size_t{1536}});
+    return std::min({frame_bytes, most_bytes(), kMostPrefetchedBytes});
   }
 };
 
@@ -104,13 +106,13 @@ class LocalWriter {
   void add(std::size_t bytes) noexcept {
     store(place_.slot(written_++), static_cast<std::uint32_t>(bytes));
   }
-  // Begins to take the slot behind that of next() away from the reader's processor, for a frame of
-  // about this length. Otherwise, each write would wait for that.
+  // Prefetches the slot after that of next(), for writing about `bytes`. The reader's processor has
+  // it cached, so each write would otherwise wait.
   void prepare_following(std::size_t bytes) const noexcept {
     if (free_until_ - written_ < 2) return;
     const std::byte* slot = place_.slot(written_ + 1);
     for (std::size_t at = 0; at < place_.prefetched(bytes); at += kCacheLineBytes)
-      asm volatile("prefetchw %0" : : "m"(slot[at]));  // processors without it ignore it
+      prefetch_to_write(slot + at);
   }
   // Publishes the added frames. Returns whether the reader must be woken.
   bool hand_over() noexcept {

@@ -72,9 +72,8 @@ class PhfView {
   std::uint32_t pilot_index(const Hash128& hash) const noexcept {
     return part(hash) * geometry_.buckets + bucket(hash);
   }
-  template <Distance kDistance>
   void prefetch_pilot(std::uint32_t pilot_index) const noexcept {
-    prefetch<kDistance>(pilots_ + pilot_index);
+    prefetch_far(pilots_ + pilot_index);
   }
 
   std::uint32_t slot(const Hash128& hash, std::uint32_t pilot_index) const noexcept {
@@ -87,13 +86,12 @@ class PhfView {
   // Look up a burst of at most kMaxPhfBurst keys in two steps. locate() prefetches the pilots;
   // slots() then calls each(position in the burst, slot). Do other work after each step while the
   // memory loads.
-  template <Distance kDistance>
   void locate(const Hash128* hashes, unsigned n, std::uint32_t* pilot_indexes) const noexcept {
     // The arithmetic has a loop of its own, so that the compiler can vectorise it.
     for (unsigned i = 0; i < n; ++i)
       pilot_indexes[i] = pilot_index(hashes[i]);
     for (unsigned i = 0; i < n; ++i)
-      prefetch_pilot<kDistance>(pilot_indexes[i]);
+      prefetch_pilot(pilot_indexes[i]);
   }
   template <class Each>
   void slots(const Hash128* hashes, const std::uint32_t* pilot_indexes, unsigned n,

@@ -45,10 +45,9 @@ struct RecordCodec {
 using Record = RecordCodec<40>;
 
 // Prefetches both ends, because a record may lie across two cache lines.
-template <Distance kDistance>
 inline void prefetch_record(const std::uint8_t* record) noexcept {
-  prefetch<kDistance>(record);
-  prefetch<kDistance>(record + Record::kBytes - 1);
+  prefetch_far(record);
+  prefetch_far(record + Record::kBytes - 1);
 }
 
 }  // namespace sluice::index

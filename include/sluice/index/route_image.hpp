@@ -169,10 +169,7 @@ class RouteImageView {
   const std::uint8_t* record(std::uint64_t slot) const noexcept {
     return records_ + slot * Record::kBytes;
   }
-  template <Distance kDistance>
-  void prefetch(std::uint32_t slot) const noexcept {
-    prefetch_record<kDistance>(record(slot));
-  }
+  void prefetch(std::uint32_t slot) const noexcept { prefetch_record(record(slot)); }
   // Returns bits 0 to 55 of the action, or 0 (kNone) if the record belongs to another key.
   std::uint64_t read(std::uint32_t slot, const Hash128& hash) const noexcept {
     const std::uint8_t* at = record(slot);
@@ -184,10 +181,10 @@ class RouteImageView {
   // Looks up n hashes, at most kMaxPhfBurst. Their memory accesses overlap.
   void find_burst(const Hash128* hashes, unsigned n, std::uint64_t* actions) const noexcept {
     std::uint32_t at[kMaxPhfBurst];
-    function_.locate<Distance::kFar>(hashes, n, at);
+    function_.locate(hashes, n, at);
     function_.slots(hashes, at, n, [&](unsigned i, std::uint32_t slot) {
       at[i] = slot;
-      prefetch<Distance::kFar>(slot);
+      prefetch(slot);
     });
     for (unsigned i = 0; i < n; ++i)
       actions[i] = read(at[i], hashes[i]);

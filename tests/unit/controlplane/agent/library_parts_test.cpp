@@ -5,25 +5,14 @@
 
 #include <future>
 
-#include "tests/unit/controlplane/agent/toy_router.hpp"
+#include "tests/unit/controlplane/agent/library_fixture.hpp"
 
 namespace {
 
 using namespace std::chrono_literals;
 
-class LibraryPartsTest : public testing::Test {
+class LibraryPartsTest : public sluice::agentlib::LibraryFixture {
  protected:
-  sluice::Agent agent(const std::string& name) {
-    const std::string routers = router_.address();
-    sluice_options options{};
-    options.size = sizeof options;
-    options.name = name.c_str();
-    options.tenant = 1;
-    options.routers = routers.c_str();
-    return sluice::Agent(options);
-  }
-
-  sluice::agentlib::ToyRouter router_;
   sluice::Agent server_ = agent("acme/test/server/1");
   sluice::Agent asker_ = agent("acme/test/asker/1");
 };

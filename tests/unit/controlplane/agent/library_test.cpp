@@ -8,23 +8,14 @@
 #include <cstring>
 #include <fstream>
 
-#include "tests/unit/controlplane/agent/toy_router.hpp"
+#include "tests/unit/controlplane/agent/library_fixture.hpp"
 
 namespace {
 
 using namespace std::chrono_literals;
 
-class LibraryTest : public ::testing::Test {
+class LibraryTest : public sluice::agentlib::LibraryFixture {
  protected:
-  sluice::Agent agent(const std::string& name) { return agent(name, router_.address()); }
-  sluice::Agent agent(const std::string& name, const std::string& routers) {
-    sluice_options options{};
-    options.size = sizeof options;
-    options.name = name.c_str();
-    options.tenant = 1;
-    options.routers = routers.c_str();
-    return sluice::Agent(options);
-  }
   template <class Action>
   sluice_reason reason_of(const Action& action) {
     try {
@@ -37,7 +28,6 @@ class LibraryTest : public ::testing::Test {
     return SLUICE_OK;
   }
 
-  sluice::agentlib::ToyRouter router_;
   std::string text_;
   sluice_delivered delivered_ = SLUICE_NOT_DELIVERED;
 };
@@ -254,60 +244,6 @@ TEST_F(LibraryTest, ACallIsAlwaysConfirmed) {
   EXPECT_EQ(sluice_submit(asker.get(), &call, &error), 0u);
   EXPECT_EQ(error.reason, SLUICE_INVALID);
   EXPECT_THAT(error.text, testing::HasSubstr("sluice_post()"));
-}
-
-// However the program goes on, and whoever reads the sockets at that time.
-TEST_F(LibraryTest, BatchedCallsAreSentThoughNoOtherFollows) {
-  enum class Then : std::uint8_t { kSleeps, kSleptBefore, kWaits, kOtherWaits, kHasLoop, kCloses };
-  sluice::Agent server = agent("acme/test/echo/1");
-  for (const Then then : {Then::kSleeps, Then::kSleptBefore, Then::kWaits, Then::kOtherWaits,
-                          Then::kHasLoop, Then::kCloses}) {
-    std::optional asker(agent("acme/test/asker/" + std::to_string(static_cast<int>(then))));
-    const auto next = [](sluice::Agent& at) {
-      sluice_event event{};
-      EXPECT_EQ(sluice_next(at.get(), &event, 900), 1);  // before any other timer
-      sluice_free(event.message);
-      return event.kind;
-    };
-    const auto expect_delivery = [&] { EXPECT_EQ(next(*asker), SLUICE_EVENT_DELIVERED); };
-    std::jthread other;
-    if (then == Then::kOtherWaits) other = std::jthread(expect_delivery);
-    if (then == Then::kHasLoop) sluice_fd(asker->get());
-    if (then != Then::kSleeps) std::this_thread::sleep_for(50ms);
-    sluice_call call{};
-    call.size = sizeof call;
-    call.to = "acme/test/echo/1";
-    call.flags = SLUICE_BATCH;
-    ASSERT_NE(sluice_submit(asker->get(), &call, nullptr), 0u);
-    if (then == Then::kWaits) expect_delivery();
-    if (then == Then::kCloses) asker.reset();
-    EXPECT_EQ(next(server), SLUICE_EVENT_MESSAGE) << static_cast<int>(then);
-  }
-}
-
-TEST_F(LibraryTest, EachOfManyBatchedRequestsGetsItsOwnReply) {
-  sluice::Agent server = agent("acme/test/echo/1");
-  sluice::Agent asker = agent("acme/test/asker/1");
-  server.serve("", [](const sluice::Message& m) { return std::string(m.text()); });
-  server.start();
-  std::vector<std::uint64_t> ids;
-  for (int i = 0; i < 100; ++i) {
-    const std::string text = std::to_string(i);
-    sluice_call call{};
-    call.size = sizeof call;
-    call.to = "acme/test/echo/1";
-    call.data = text.data();
-    call.data_size = text.size();
-    call.flags = SLUICE_BATCH | SLUICE_ANSWER_WANTED | SLUICE_AWAITED;
-    ids.push_back(sluice_submit(asker.get(), &call, nullptr));
-  }
-  for (std::size_t i = ids.size(); i-- > 0;) {
-    sluice_event event{};
-    ASSERT_EQ(sluice_wait(asker.get(), ids[i], &event, 10'000), 1);
-    ASSERT_EQ(event.kind, SLUICE_EVENT_REPLY);
-    EXPECT_EQ(static_cast<const char*>(event.message->data), std::to_string(i));
-    sluice_free(event.message);
-  }
 }
 
 TEST_F(LibraryTest, DataWithoutAPointerIsAnError) {
