@@ -98,8 +98,9 @@ void add_store(Fields& fields, const api::StoreStatus& s, const Paint& paint) {
   if (!s.error().empty()) {
     fields.add("store", fmt::format("{} for {}: {}", paint.bad("failing"),
                                     duration_text(s.failing_ns()), printable(s.error())));
-    fields.add("", counted(s.waiting(), "change is", "changes are") +
-                       " not stored yet; new agents are refused");
+    const std::string waiting =
+        counted(s.waiting(), "change is", "changes are") + " not stored yet; ";
+    fields.add("", (s.waiting() == 0 ? "" : waiting) + "new agents are refused");
     return;
   }
   fields.add("store",

@@ -114,6 +114,10 @@ class Engine {
   bool has_room(std::uint64_t request) const noexcept;
   // Returns a datagram that is not acknowledged. The payload must fit into one datagram.
   Datagram post(const Target& to, Bytes payload, std::uint16_t type, std::uint64_t now_ns);
+  // How many messages the program has not fetched, or not answered yet.
+  std::size_t waiting() const noexcept { return requests_.size() + posts_waiting_; }
+  // Returns a datagram that tells the router how busy the agent is.
+  Datagram load_report(std::uint8_t busy, std::uint64_t now_ns);
   // Returns the next event for the program, or with `own` for the library's own calls. Call
   // fetched() when the program has received such an event of the library; until then, the event's
   // memory is counted.

@@ -85,7 +85,8 @@ void Engine::write_refusal(Datagram& out, std::uint64_t now_ns) {
 namespace {
 std::uint32_t left_ms(std::uint64_t deadline_ns, std::uint64_t now_ns) noexcept {
   if (deadline_ns == kNever) return 0;
-  const std::uint64_t ms = (deadline_ns - std::min(deadline_ns, now_ns)) / kNsPerMs;
+  // Rounds up, so that the other agent does not give up a request that is still awaited.
+  const std::uint64_t ms = (deadline_ns - std::min(deadline_ns, now_ns) + kNsPerMs - 1) / kNsPerMs;
   return static_cast<std::uint32_t>(std::clamp<std::uint64_t>(ms, 1, UINT32_MAX));
 }
 }  // namespace
@@ -207,6 +208,17 @@ Datagram Engine::post(const Target& to, Bytes payload, std::uint16_t type, std::
   e.message_type.set(type);
   e.sequence.set(++sequence_);
   if (to.capability) e.routing_key = load<Big64>(options_.self.bytes.data());
+  return out;
+}
+
+Datagram Engine::load_report(std::uint8_t busy, std::uint64_t now_ns) {
+  Datagram out;
+  write_head(out, options_.self, FrameKind::kPiece, nullptr, now_ns);
+  out.head_bytes = kEnvelopeBytes;
+  Envelope& e = out.head.envelope;
+  e.type = std::to_underlying(MessageType::kLoad);
+  e.payload_length.set(0);
+  e.message_type.set(busy);
   return out;
 }
 

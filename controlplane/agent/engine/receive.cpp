@@ -160,7 +160,7 @@ void Engine::refuse(const Id& to, const Frame& frame, RefuseReason reason) {
 }
 
 bool Engine::is_full() const noexcept {
-  return requests_.size() + posts_waiting_ >= options_.max_waiting;
+  return waiting() >= options_.max_waiting;
 }
 
 // Messages in parts that are joined here must leave room for each other to grow.

@@ -14,6 +14,8 @@ void Engine::take_reply(Call& call, Reply& reply, const Frame& frame, MessagePtr
   const bool is_last = !is_part || (frame.flags & frame_flag::kLastPart) != 0;
   if ((frame.flags & frame_flag::kError) != 0) {
     memory_ -= message->size;
+    // The other agent's library refuses requests whose time is over. The call's timer ends those.
+    if (message->size == 0 && now_ns >= call.options.deadline_ns) return;
     std::string text(reinterpret_cast<const char*>(message->bytes()), message->size);
     if (call.options.to.all) {  // the call goes on with the other members' replies
       drop(reply);

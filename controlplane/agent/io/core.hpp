@@ -23,6 +23,7 @@
 #include "controlplane/agent/io/links.hpp"
 #include "controlplane/agent/io/sealer.hpp"
 #include "controlplane/agent/session/session.hpp"
+#include "sluice/agent/load_report.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/unique_fd.hpp"
 
@@ -179,6 +180,8 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   std::optional<Bytes> opened(Bytes datagram, std::uint64_t now_ns);
   void answer_echo(std::size_t router, const Received& in);
   void send_requests(std::uint64_t now_ns);
+  void measure_load(std::uint64_t now_ns);
+  void report_load(bool is_renewal, std::uint64_t now_ns);
   void look_after_routers(std::uint64_t now_ns);
   void watch_descriptors();
   std::uint64_t next_ns() const noexcept;
@@ -202,7 +205,10 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   std::vector<std::pair<std::uint64_t, std::string>> unresolved_;
   unsigned batched_ = 0;  // calls with SLUICE_BATCH since the last go_on()
   std::uint64_t batch_due_ns_ = kNever;
-  std::size_t router_ = 0;  // through which messages are sent
+  agent::LoadReport load_;
+  std::uint64_t load_due_ns_ = kNever;  // of the next measurement
+  bool was_busy_ = false;               // at the last measurement
+  std::size_t router_ = 0;              // through which messages are sent
   bool is_registered_ = false;
   bool was_registered_ = false;
   bool has_answer_ = false;             // of a router; waiting threads must be woken

@@ -22,7 +22,8 @@ void fetch(Bytes datagram) noexcept {
 
 std::uint64_t Core::next_ns() const noexcept {
   const std::uint64_t checks = suspected_ns_ == 0 ? kNever : suspected_ns_ + kRouterSilenceNs;
-  return std::min({engine_.next_ns(), session_.next_ns(), links_.next_ns(), checks, batch_due_ns_});
+  return std::min({engine_.next_ns(), session_.next_ns(), links_.next_ns(), checks, batch_due_ns_,
+                   load_due_ns_});
 }
 
 void Core::step(std::uint64_t now_ns) {
@@ -46,6 +47,7 @@ void Core::step(std::uint64_t now_ns) {
     engine_.repeat_all(now_ns);
   }
   engine_.advance(now_ns);
+  measure_load(now_ns);
   look_after_routers(now_ns);
   go_on(now_ns);
 }
@@ -131,7 +133,31 @@ void Core::send_requests(std::uint64_t now_ns) {
     // The answers may be sent to an address that the host no longer has.
     if (session_.unanswered(request->router) > 2) links_.choose_source(request->router);
     (void)links_.send(request->router, std::as_bytes(std::span(request->bytes)));
+    if (request->router == router_) report_load(true, now_ns);  // the last one may have been lost
   }
+}
+
+// The load, for capabilities with the policy least, is the number of messages that wait for the
+// program. An agent that never keeps one waiting at a measurement reports nothing.
+void Core::measure_load(std::uint64_t now_ns) {
+  constexpr std::uint64_t kEveryNs = 100 * kNsPerMs;
+  const std::size_t waiting = session_.offers_any() ? engine_.waiting() : 0;
+  if (now_ns >= load_due_ns_) {
+    load_due_ns_ = kNever;
+    if (std::exchange(was_busy_, waiting != 0) || waiting != 0) {
+      load_.set(static_cast<std::uint8_t>(std::min<std::size_t>(waiting, UINT8_MAX)));
+      load_due_ns_ = now_ns + kEveryNs;  // also after a 0, whose report may have to wait
+    }
+    report_load(false, now_ns);
+  }
+  if (waiting != 0 && load_due_ns_ == kNever) load_due_ns_ = now_ns + kEveryNs;
+}
+
+void Core::report_load(bool is_renewal, std::uint64_t now_ns) {
+  const auto busy = load_.next(is_renewal, now_ns);
+  if (!busy || !session_.is_registered()) return;
+  const Datagram out = engine_.load_report(*busy, now_ns);
+  (void)links_.send(router_, std::span(&out, 1));
 }
 
 // Messages go through the router where the agent is registered. If acknowledgements are missing and

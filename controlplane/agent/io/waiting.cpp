@@ -148,7 +148,6 @@ void Core::read(Lock& lock, std::uint64_t deadline_ns, Waiter* me) {
 
 // Called when a thread stops waiting. Lets another one read.
 void Core::leave() {
-  ++reads_;
   if (reader_ != Reader::kNone) return;
   if (!waiters_.empty()) {
     wake(*waiters_.front());

@@ -45,6 +45,7 @@ class Session {
   // Offers a capability. The router knows it when confirmed() has reached the returned number.
   Result<std::uint64_t> serve(const std::string& capability, std::uint64_t now_ns);
   bool offers(const std::string& capability) const noexcept;
+  bool offers_any() const noexcept { return !capabilities_.empty(); }
   // Removes a capability that a router refuses; otherwise it would refuse all later registrations.
   void withdraw(const std::string& capability, std::uint64_t now_ns);
   // The capability whose id begins with these 7 bytes, or nullptr.

@@ -6,12 +6,12 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <cstdlib>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "agent.pb.h"
+#include "sluice/agent/load_report.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/ids.hpp"
 
@@ -74,27 +74,6 @@ class Addresses {
   }
 
   std::vector<Entry> entries_;
-};
-
-// Decides when to report to the router how busy the agent is: when the value has changed by a
-// quarter, but at most ten times a second, and with each renewal of the lease.
-class LoadReport {
- public:
-  void set(std::uint8_t busy) noexcept { busy_ = busy; }
-  // Returns the value to send to the router now, if any, and assumes that it is sent.
-  std::optional<std::uint8_t> next(bool is_renewal, std::uint64_t now_ns) noexcept {
-    if (!busy_ || (!is_renewal && now_ns < next_ns_)) return std::nullopt;
-    const int change = told_ ? std::abs(*busy_ - *told_) : 256;
-    if (!is_renewal && 4 * change < std::max(int{told_.value_or(0)}, 4)) return std::nullopt;
-    next_ns_ = now_ns + kNsPerSecond / 10;
-    told_ = busy_;
-    return busy_;
-  }
-
- private:
-  std::optional<std::uint8_t> busy_;
-  std::optional<std::uint8_t> told_;
-  std::uint64_t next_ns_ = 0;
 };
 
 }  // namespace sluice::agent

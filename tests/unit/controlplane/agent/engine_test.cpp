@@ -401,6 +401,18 @@ TEST_F(EngineTest, ADeadlineEndsTheWorkOfTheOther) {
   EXPECT_EQ(world_.reply(b_, request->id, "late"), ReplyOutcome::kNobodyWaits);
 }
 
+TEST_F(EngineTest, TheOtherAgentDoesNotGiveUpBeforeTheRequester) {
+  const std::uint64_t timeout_ns = 100 * kNsPerMs + 900'000;
+  const std::uint64_t deadline_ns = world_.now_ns + timeout_ns;
+  call(a_, to(b_), "think", SLUICE_ANSWER_WANTED, timeout_ns);
+  const auto request = next(b_);
+  EXPECT_GE(request->message->deadline_ns, deadline_ns);
+  // The refusal of a request whose time is over is read before the requester's timer is looked at.
+  reply(b_, request->id, "", SLUICE_REFUSE);
+  world_.now_ns = deadline_ns;
+  EXPECT_EQ(next(a_)->failure.reason, SLUICE_TIMEOUT);
+}
+
 TEST_F(EngineTest, ARefusalHasTheWordsOfTheHandler) {
   call(a_, to(b_), "divide by 0");
   reply(b_, next(b_)->id, "no such number", SLUICE_REFUSE);

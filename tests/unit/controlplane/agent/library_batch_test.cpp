@@ -81,4 +81,31 @@ TEST_F(LibraryBatchTest, AProgramThatOnlyPollsItsCallGetsTheResult) {
   EXPECT_EQ(event.kind, SLUICE_EVENT_DELIVERED);
 }
 
+TEST_F(LibraryBatchTest, FetchingEarlierResultsDoesNotHoldABatchBack) {
+  sluice::Agent asker = agent("acme/test/asker/1");
+  sluice_call call{};
+  call.size = sizeof call;
+  call.to = "acme/test/server/1";
+  call.flags = SLUICE_AWAITED;
+  std::vector<std::uint64_t> ids(900);
+  for (std::uint64_t& id : ids)
+    id = sluice_submit(asker.get(), &call, nullptr);
+  sluice_event event{};
+  for (std::size_t i = 0; i < ids.size(); ++i) {
+    ASSERT_EQ(sluice_next(server_.get(), &event, 10'000), 1);
+    sluice_free(event.message);
+  }
+  asker.send(call.to, "all earlier ones are acknowledged by now");
+  ASSERT_EQ(sluice_next(server_.get(), &event, 10'000), 1);
+  sluice_free(event.message);
+  call.flags = SLUICE_BATCH;
+  ASSERT_NE(sluice_submit(asker.get(), &call, nullptr), 0u);
+  for (; sluice_next(server_.get(), &event, 0) != 1; ids.pop_back()) {
+    ASSERT_FALSE(ids.empty());
+    ASSERT_EQ(sluice_wait(asker.get(), ids.back(), &event, 10'000), 1);
+    std::this_thread::sleep_for(500us);
+  }
+  sluice_free(event.message);
+}
+
 }  // namespace

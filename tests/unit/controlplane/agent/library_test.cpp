@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 #include <sluice/agent.hpp>
 
+#include <array>
 #include <cstring>
 #include <fstream>
 
@@ -232,6 +233,26 @@ TEST_F(LibraryTest, AnEventTellsThatTheRegistrationWasLost) {
   ASSERT_EQ(sluice_next(server.get(), &event, 5000), 1);
   EXPECT_EQ(event.kind, SLUICE_EVENT_ROUTER);
   EXPECT_EQ(event.error.reason, SLUICE_OK);
+}
+
+TEST_F(LibraryTest, AMemberReportsItsOpenRequestsAsItsLoad) {
+  sluice::Agent server = agent("acme/test/echo/1");
+  sluice::Agent asker = agent("acme/test/asker/1");
+  ASSERT_EQ(sluice_serve(server.get(), "think", nullptr), 0);
+  const auto becomes = [&](int load) {
+    for (int i = 0; i < 1000 && router_.last_load() != load; ++i)
+      std::this_thread::sleep_for(10ms);
+    return router_.last_load() == load;
+  };
+  EXPECT_EQ(router_.last_load(), -1);
+  const std::array requests{asker.async_request("@think", "1"), asker.async_request("@think", "2")};
+  EXPECT_TRUE(becomes(2));
+  for (const int left : {1, 0}) {
+    sluice_event event;
+    ASSERT_EQ(sluice_next(server.get(), &event, 10'000), 1);
+    sluice_free(event.message);  // refuses it
+    EXPECT_TRUE(becomes(left));
+  }
 }
 
 TEST_F(LibraryTest, ACallIsAlwaysConfirmed) {

@@ -48,7 +48,8 @@ class ToyRouter::Router {
 
   std::atomic<bool> is_up = true;  // false: drops everything
   std::atomic<bool> refuses = false;
-  std::atomic<int> to_lose = 0;                // messages between agents
+  std::atomic<int> to_lose = 0;  // messages between agents
+  std::atomic<int> last_load = -1;
   std::atomic<const char*> refused = nullptr;  // a capability
   std::atomic<std::size_t> known = 0;          // agents
   std::atomic<bool> loses_joined = false;
@@ -117,6 +118,8 @@ class ToyRouter::Router {
       return answer(reply, ProtobufWriter().number(1, 1).bytes(2, "no expressions here").take(),
                     from);
     }
+    if (e.type == std::to_underlying(MessageType::kLoad))
+      return void(last_load = e.message_type.get());
     if (to_lose > 0) return void(--to_lose);
     std::vector<Id> to{e.destination};
     if ((e.flags & message_flag::kCapability) != 0) {
@@ -225,6 +228,9 @@ std::string ToyRouter::address() const {
 void ToyRouter::wait_for_agents(std::size_t count) const {
   for (std::size_t known; (known = router_->known.load()) < count;)
     router_->known.wait(known);
+}
+int ToyRouter::last_load() const {
+  return router_->last_load;
 }
 std::uint64_t ToyRouter::bytes() const {
   return router_->received;

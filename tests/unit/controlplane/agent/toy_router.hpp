@@ -19,6 +19,7 @@ class ToyRouter {
   std::string address() const;
   void wait_for_agents(std::size_t count) const;
   std::uint64_t bytes() const;               // that have arrived
+  int last_load() const;                     // that an agent has reported; -1: none
   void set_up(bool up);                      // false: drops everything
   void set_refuses(bool refuses);            // no agent may register
   void refuse_capability(const char* name);  // nor any with this capability
