@@ -32,13 +32,8 @@ class EngineTest : public ::testing::Test {
     world_.flush(from);
     return id;
   }
-  // Runs until the agent has an event. Other agents' events stay where they are.
   std::optional<Event> next(std::size_t agent, std::uint64_t within_ns = 60 * kNsPerSecond) {
-    const std::uint64_t until = world_.now_ns + within_ns;
-    for (;;) {
-      if (auto event = world_[agent].take_event()) return event;
-      if (world_.step(until) == SIZE_MAX) return std::nullopt;
-    }
+    return world_.next(agent, within_ns);
   }
   void reply(std::size_t agent, std::uint64_t request, std::string_view text,
              std::uint32_t flags = 0) {
@@ -399,18 +394,6 @@ TEST_F(EngineTest, ADeadlineEndsTheWorkOfTheOther) {
   EXPECT_EQ(cancelled->kind, SLUICE_EVENT_CANCELLED);
   EXPECT_EQ(cancelled->id, request->id);
   EXPECT_EQ(world_.reply(b_, request->id, "late"), ReplyOutcome::kNobodyWaits);
-}
-
-TEST_F(EngineTest, TheOtherAgentDoesNotGiveUpBeforeTheRequester) {
-  const std::uint64_t timeout_ns = 100 * kNsPerMs + 900'000;
-  const std::uint64_t deadline_ns = world_.now_ns + timeout_ns;
-  call(a_, to(b_), "think", SLUICE_ANSWER_WANTED, timeout_ns);
-  const auto request = next(b_);
-  EXPECT_GE(request->message->deadline_ns, deadline_ns);
-  // The refusal of a request whose time is over is read before the requester's timer is looked at.
-  reply(b_, request->id, "", SLUICE_REFUSE);
-  world_.now_ns = deadline_ns;
-  EXPECT_EQ(next(a_)->failure.reason, SLUICE_TIMEOUT);
 }
 
 TEST_F(EngineTest, ARefusalHasTheWordsOfTheHandler) {

@@ -31,6 +31,7 @@ TEST_F(LibraryBatchTest, BatchedCallsAreSentThoughNoOtherFollows) {
     std::jthread other;
     if (then == Then::kOtherWaits) other = std::jthread(expect_delivery);
     if (then == Then::kHasLoop) sluice_fd(asker->get());
+    // lint: allow sleep: so that a thread is probably asleep as the reader; right in any case
     if (then != Then::kSleeps) std::this_thread::sleep_for(50ms);
     sluice_call call{};
     call.size = sizeof call;
@@ -103,6 +104,7 @@ TEST_F(LibraryBatchTest, FetchingEarlierResultsDoesNotHoldABatchBack) {
   for (; sluice_next(server_.get(), &event, 0) != 1; ids.pop_back()) {
     ASSERT_FALSE(ids.empty());
     ASSERT_EQ(sluice_wait(asker.get(), ids.back(), &event, 10'000), 1);
+    // lint: allow sleep: stands for the program's work
     std::this_thread::sleep_for(500us);
   }
   sluice_free(event.message);

@@ -1,4 +1,5 @@
-// Agents of the library at a toy router, for tests.
+// Agents of the library at a toy router. The base of the fixtures of all tests that use the library
+// as programs do; test thread only.
 #pragma once
 
 #include <gtest/gtest.h>

@@ -240,8 +240,9 @@ TEST_F(LibraryTest, AMemberReportsItsOpenRequestsAsItsLoad) {
   sluice::Agent asker = agent("acme/test/asker/1");
   ASSERT_EQ(sluice_serve(server.get(), "think", nullptr), 0);
   const auto becomes = [&](int load) {
-    for (int i = 0; i < 1000 && router_.last_load() != load; ++i)
-      std::this_thread::sleep_for(10ms);
+    const auto until = std::chrono::steady_clock::now() + 10s;
+    while (router_.last_load() != load && std::chrono::steady_clock::now() < until)
+      std::this_thread::yield();
     return router_.last_load() == load;
   };
   EXPECT_EQ(router_.last_load(), -1);

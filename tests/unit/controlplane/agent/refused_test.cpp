@@ -11,29 +11,22 @@ TEST(RefusedAgent, DoesNotFloodTheRouterAndGoesOnLater) {
   World world(1);
   const std::size_t asker = world.add();
   const std::size_t other = world.add();
-  const auto next = [&world](std::size_t agent, std::uint64_t within_ns) {
-    const std::uint64_t until = world.now_ns + within_ns;
-    std::optional<Event> event;
-    while (!(event = world[agent].take_event()) && world.step(until) != SIZE_MAX) {
-    }
-    return event;
-  };
   world[asker].submit({.to = {.id = world.id(other)},
                        .payload = Payload::copy(std::as_bytes(std::span("work", 4))),
                        .flags = SLUICE_ANSWER_WANTED},
                       world.now_ns);
   world.flush(asker);
-  const auto request = next(other, kNsPerSecond);
+  const auto request = world.next(other, kNsPerSecond);
   ASSERT_TRUE(request);
 
   world.deny(other);
   const std::uint64_t before = world.datagrams();
   EXPECT_EQ(world.reply(other, request->id, "done"), ReplyOutcome::kTaken);
-  EXPECT_FALSE(next(asker, 3 * kNsPerSecond));
+  EXPECT_FALSE(world.next(asker, 3 * kNsPerSecond));
   EXPECT_LT(world.datagrams() - before, 50u);
 
   world.deny(other, false);
-  const auto answer = next(asker, kNsPerSecond);
+  const auto answer = world.next(asker, kNsPerSecond);
   ASSERT_TRUE(answer);
   EXPECT_EQ(answer->kind, SLUICE_EVENT_REPLY);
 }

@@ -93,6 +93,14 @@ class World {
     }
   }
 
+  // Runs until the agent has an event. Other agents' events stay where they are.
+  std::optional<Event> next(std::size_t agent, std::uint64_t within_ns) {
+    const std::uint64_t until = now_ns + within_ns;
+    for (;;) {
+      if (auto event = (*this)[agent].take_event()) return event;
+      if (step(until) == SIZE_MAX) return std::nullopt;
+    }
+  }
   // Goes on to the next moment at which something happens, and returns the agent that it happens
   // to. Returns SIZE_MAX if nothing happens before `until_ns`; that is the time then.
   std::size_t step(std::uint64_t until_ns = kNever) {
