@@ -44,7 +44,8 @@ sluice_inc = include_directories('include', '.')
 # in an anonymous namespace is therefore used once in a library. A build with -Dgrouped=false compiles each file alone
 # and notices a missing include.
 grouped = ['unity=' + (get_option('grouped') ? 'on' : 'off'), 'unity_size=32']
-# What starts the programs and answers commands is fast anyway; optimising it little saves a fifth of its compile time.
+# What starts the programs, answers commands or runs a few times a second is fast anyway; optimising it little saves a
+# fifth of its compile time.
 seldom_run = get_option('optimization') == '3' ? ['optimization=1'] : []
 
 threads_dep = dependency('threads')

@@ -1,15 +1,19 @@
 # The configuration: schema, loader, what is shown of it. Links neither DPDK nor gRPC.
 subdir('rule_program')
+config_deps = [contracts_dep, rule_program_dep, fmt_dep, yaml_dep, crypto_dep]
+# These files read millions of agents, so they alone are fully optimised.
+config_agents_lib = static_library('sluice-config-agents',
+  'agents_file.cpp', 'record_file.cpp', 'syntax.cpp', 'unique_agents.cpp',
+  dependencies: config_deps, override_options: grouped)
 config_lib = static_library('sluice-config',
-  'agents_file.cpp', 'candidate.cpp', 'check_interfaces.cpp', 'check_machine.cpp', 'check_run.cpp', 'checks.cpp',
-  'diff.cpp', 'document_tree.cpp', 'edit.cpp', 'edit_distance.cpp', 'endpoint_hint.cpp', 'history.cpp',
-  'host_name.cpp', 'join_token.cpp', 'keys.cpp', 'load.cpp', 'man.cpp', 'missing_address.cpp', 'next_start.cpp',
-  'node.cpp', 'reachable.cpp', 'reader.cpp', 'record_file.cpp', 'report.cpp', 'resolve.cpp', 'rewrite.cpp',
-  'router_endpoints.cpp', 'rule_lines.cpp', 'rules.cpp', 'show.cpp', 'source_text.cpp', 'syntax.cpp',
-  'takeover.cpp', 'unique_agents.cpp', 'value.cpp', 'whole_file.cpp', 'yaml_hints.cpp', 'yaml_text.cpp',
-  dependencies: [contracts_dep, rule_program_dep, fmt_dep, yaml_dep, crypto_dep], override_options: grouped)
-config_dep = declare_dependency(link_with: config_lib,
-  dependencies: [contracts_dep, rule_program_dep, fmt_dep, yaml_dep, crypto_dep])
+  'candidate.cpp', 'check_interfaces.cpp', 'check_machine.cpp', 'check_run.cpp', 'checks.cpp', 'diff.cpp',
+  'document_tree.cpp', 'edit.cpp', 'edit_distance.cpp', 'endpoint_hint.cpp', 'history.cpp', 'host_name.cpp',
+  'join_token.cpp', 'keys.cpp', 'load.cpp', 'man.cpp', 'missing_address.cpp', 'next_start.cpp', 'node.cpp',
+  'reachable.cpp', 'reader.cpp', 'report.cpp', 'resolve.cpp', 'rewrite.cpp', 'router_endpoints.cpp', 'rule_lines.cpp',
+  'rules.cpp', 'show.cpp', 'source_text.cpp', 'takeover.cpp', 'value.cpp', 'whole_file.cpp', 'yaml_hints.cpp',
+  'yaml_text.cpp',
+  dependencies: config_deps, link_whole: config_agents_lib, override_options: grouped + seldom_run + ['unity_size=40'])
+config_dep = declare_dependency(link_with: config_lib, dependencies: config_deps)
 subdir('process')
 subdir('man')
 # systemd looks into lib/systemd/system of /usr/local and of /usr. The examples are for /etc/sluice/sluice.yaml and

@@ -7,6 +7,6 @@ membership_lib = static_library('sluice_membership', membership_core_sources,
   'join_trial.cpp', 'key_deriver.cpp', 'key_file.cpp', 'keyring.cpp', 'layers.cpp', 'lzw.cpp', 'membership.cpp',
   'membership_keys.cpp', 'membership_survey.cpp', 'msgpack.cpp', 'seeds.cpp', 'serf.cpp', 'state_writer.cpp',
   'stream.cpp', 'stream_scan.cpp', 'streams.cpp',
-  dependencies: [config_dep, contracts_dep, asio_dep, crypto_dep, fmt_dep], override_options: grouped)
+  dependencies: [config_dep, contracts_dep, asio_dep, crypto_dep, fmt_dep], override_options: grouped + seldom_run)
 membership_dep = declare_dependency(link_with: membership_lib,
   dependencies: [config_dep, contracts_dep, asio_dep, crypto_dep, fmt_dep])
