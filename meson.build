@@ -25,6 +25,8 @@ if cpp.get_id() == 'gcc'
   add_project_arguments('-Wno-interference-size', '-Wno-subobject-linkage', language: 'cpp')
   # No other library replaces our functions, so they may be inlined in position-independent code, too.
   add_project_arguments('-fno-semantic-interposition', language: 'cpp')
+  # By default gcc collects its garbage from 256 MB on, which takes a sixth of the time for a large group of files.
+  add_project_arguments('--param=ggc-min-heapsize=786432', language: 'cpp')
 endif
 if get_option('buildtype') == 'debug'
   add_project_arguments('-DSLUICE_DEBUG=1', language: 'cpp')

@@ -1,10 +1,10 @@
 #include "config/yaml_hints.hpp"
 
 #include <fmt/format.h>
+#include <regex.h>
 
+#include <array>
 #include <optional>
-#include <regex>
-#include <vector>
 
 #include "sluice/base/text.hpp"
 
@@ -24,10 +24,16 @@ std::string_view line_of(std::string_view text, std::uint32_t number) {
   return text.substr(0, text.find('\n'));
 }
 
+// Returns the text of the pattern's first group. Uses the C library, because <regex> takes seconds
+// to compile.
 std::optional<std::string> first_match(const std::string& line, const char* pattern) {
-  std::smatch found;
-  if (!std::regex_search(line, found, std::regex(pattern))) return std::nullopt;
-  return found[1].str();
+  regex_t compiled;
+  if (regcomp(&compiled, pattern, REG_EXTENDED) != 0) return std::nullopt;
+  std::array<regmatch_t, 2> found{};
+  const bool matches = regexec(&compiled, line.c_str(), found.size(), found.data(), 0) == 0;
+  regfree(&compiled);
+  if (!matches) return std::nullopt;
+  return line.substr(found[1].rm_so, found[1].rm_eo - found[1].rm_so);
 }
 
 std::string hint_for(std::string_view text) {
@@ -39,10 +45,10 @@ std::string hint_for(std::string_view text) {
   }
   // An IPv6 address with a port, which YAML reads as a list.
   if (const auto endpoint =
-          first_match(line, R"([:,\[\s](\[[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*\]:\d+))")) {
+          first_match(line, R"([,:[[:space:]](\[[[:xdigit:]:.]*:[[:xdigit:]:.]*]:[0-9]+))")) {
     return fmt::format("put the address in quotes: \"{}\"", *endpoint);
   }
-  if (const auto key = first_match(line, R"(^[\s-]*([a-z][a-z-]*):[^\s:/])")) {
+  if (const auto key = first_match(line, "^[[:space:]-]*([a-z][a-z-]*):[^[:space:]:/]")) {
     return fmt::format("put a space after '{}:'", *key);
   }
   return {};

@@ -15,12 +15,12 @@ die() {
   exit 1
 }
 
-# Compilers here need up to 1.5 GB each: as many jobs as CPUs, fewer when memory is short.
+# Compilers here need up to 1.8 GB each: as many jobs as CPUs, fewer when memory is short.
 build_jobs() {
   local cpus memory_mb by_memory
   cpus=$(nproc)
   memory_mb=$(awk '/^MemAvailable:/ {print int($2 / 1024)}' /proc/meminfo)
-  by_memory=$((memory_mb / 1500))
+  by_memory=$((memory_mb / 1800))
   [ "$by_memory" -ge 1 ] || by_memory=1
   if [ "$cpus" -lt "$by_memory" ]; then echo "$cpus"; else echo "$by_memory"; fi
 }

@@ -1,6 +1,12 @@
+# These tests compile inline code of the fast path, so they are optimised like the product.
 subdir('include')
-subdir('config')
 subdir('dataplane')
+
+# The others only call libraries, so -O1 is enough, and compiles faster.
+optimised_gtest_dep = gtest_dep
+gtest_dep = declare_dependency(dependencies: gtest_dep, compile_args: seldom_run == [] ? [] : ['-O1'])
+subdir('config')
 subdir('controlplane')
 subdir('manual')
 subdir('monitoring')
+gtest_dep = optimised_gtest_dep
