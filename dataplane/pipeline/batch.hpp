@@ -75,6 +75,7 @@ struct alignas(kCacheLineBytes) Batch {
   std::array<RouteCache::Lookup, 2 * kMaxBurst / Routes::kMaxBurst> lookup;  // of the ids
   std::array<const Adjacency*, 2 * kMaxBurst> adjacency;  // by the actions' index
 
+  bool groups_prefetched = false;               // by advance_resolve(), for select()
   std::uint64_t to_one = 0;                     // bit per message for one member of a capability
   std::array<Action, kMaxBurst> route;          // before select() replaced a group by its member
   std::array<std::uint32_t, kMaxBurst> member;  // chosen by select(), or kNobody

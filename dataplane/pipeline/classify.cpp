@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstring>
 #include <utility>
 
 #include "dataplane/pipeline/latency_probe.hpp"
@@ -75,21 +76,26 @@ void classify_rows(Lane& lane, const Burst& burst, unsigned first, unsigned n,
   }
 }
 
+void expect_frame(Batch& batch, std::size_t i, rte_mbuf& frame) noexcept {
+  std::uint8_t* start = frame_start(frame);
+  __builtin_prefetch(start, 1, 3);
+  __builtin_prefetch(start + kCacheLineBytes, 1, 3);
+  batch.start[i] = start;
+  batch.envelope[i] = start + plain::kEnvelope;
+}
+
 }  // namespace
 
 void expect_plain(Batch& batch, rte_mbuf* const* frames, unsigned n) noexcept {
-  for (unsigned i = 0; i < n; ++i) {
-    std::uint8_t* start = frame_start(*frames[i]);
-    __builtin_prefetch(start, 1, 3);
-    __builtin_prefetch(start + kCacheLineBytes, 1, 3);
-    batch.frame[i] = frames[i];
-    batch.start[i] = start;
-    batch.envelope[i] = start + plain::kEnvelope;
+  unsigned first = 0;
+  for (; first + kRows <= n; first += kRows) {
+    std::memcpy(&batch.frame[first], frames + first, kRows * sizeof(rte_mbuf*));
+    for (std::size_t row = 0; row < kRows; ++row)
+      expect_frame(batch, first + row, *frames[first + row]);
   }
-  for (unsigned i = n; i % kRows != 0; ++i) {
-    batch.frame[i] = batch.frame[0];
-    batch.start[i] = batch.start[0];
-    batch.envelope[i] = batch.envelope[0];
+  for (unsigned i = first; i < n || i % kRows != 0; ++i) {
+    batch.frame[i] = frames[i < n ? i : 0];
+    expect_frame(batch, i, *batch.frame[i]);
   }
   batch.count = n;
   batch.all_plain = true;

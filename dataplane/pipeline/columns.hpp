@@ -23,6 +23,10 @@ constexpr unsigned first_rows(unsigned n) noexcept {
 
 using Words = std::uint32_t __attribute__((vector_size(32)));  // one word of each row
 
+// Addresses of four rows.
+using Addresses = std::uintptr_t __attribute__((vector_size(32)));
+inline constexpr unsigned kAddresses = 4;
+
 // 16 bytes of each row.
 struct Columns {
   Words at[4];
@@ -40,12 +44,11 @@ constexpr std::uint32_t word_of(std::uint8_t a, std::uint8_t b, std::uint8_t c,
   return a | std::uint32_t{b} << 8 | std::uint32_t{c} << 16 | std::uint32_t{d} << 24;
 }
 
-// Reads 16 bytes at `offset` of each of eight rows. Every kStride-th pointer in `rows` is used.
-template <unsigned kStride = 1, class Row>
-inline Columns load_columns(Row* const* rows, std::size_t offset) noexcept {
+// Reads 16 bytes at address_of(row) for each of eight rows.
+template <class AddressOf>
+[[gnu::always_inline]] inline Columns load_columns_of(const AddressOf& address_of) noexcept {
   const auto half = [&](unsigned row) {
-    const auto* at = reinterpret_cast<const std::uint8_t*>(rows[kStride * row]) + offset;
-    return _mm_loadu_si128(reinterpret_cast<const __m128i*>(at));
+    return _mm_loadu_si128(reinterpret_cast<const __m128i*>(address_of(row)));
   };
   const auto pair = [&](unsigned row) {
     return _mm256_inserti128_si256(_mm256_castsi128_si256(half(row)), half(row + 4), 1);
@@ -62,6 +65,21 @@ inline Columns load_columns(Row* const* rows, std::size_t offset) noexcept {
            as_words(_mm256_unpackhi_epi64(ab_first, cd_first)),
            as_words(_mm256_unpacklo_epi64(ab_last, cd_last)),
            as_words(_mm256_unpackhi_epi64(ab_last, cd_last))}};
+}
+
+// Reads 16 bytes at `offset` of each of eight rows. Every kStride-th pointer in `rows` is used.
+template <unsigned kStride = 1, class Row>
+[[gnu::always_inline]] inline Columns load_columns(Row* const* rows, std::size_t offset) noexcept {
+  return load_columns_of([&](unsigned row) {
+    return reinterpret_cast<const std::uint8_t*>(rows[kStride * row]) + offset;
+  });
+}
+
+// Returns words `kFirst`, `kFirst` + 2, ... of the sixteen in `a` and `b`.
+template <unsigned kFirst>
+inline Words every_second(Words a, Words b) noexcept {
+  constexpr unsigned k = kFirst;
+  return __builtin_shufflevector(a, b, k, k + 2, k + 4, k + 6, k + 8, k + 10, k + 12, k + 14);
 }
 
 // Writes 16 bytes at `offset` of each of eight rows.

@@ -73,11 +73,11 @@ void Egress::flush_port(unsigned port, Tally& tally) noexcept {
   Buffer& buffer = buffer_[port];
   const std::uint32_t n = buffer.count;
   if (n == 0) return;
-  std::array<std::uint32_t, kBuffer> tags;
+  const auto& tags = tags_[port];
   const bool through = !own_queue(port);
   if (through) [[unlikely]] {
     for (std::uint32_t i = 0; i < n; ++i)
-      tags[i] = buffer.frame[i]->hash.usr;
+      buffer.frame[i]->hash.usr = tags[i];
   }
   std::uint32_t sent = 0;
   if ((backlogged_ >> port & 1) == 0) [[likely]]
@@ -87,7 +87,8 @@ void Egress::flush_port(unsigned port, Tally& tally) noexcept {
       tally.of(role_of(tags[i])) -= 1;  // the other worker will count the frame
   }
   for (std::uint32_t i = sent; i < n; ++i) {
-    tally.of(role_of(buffer.frame[i]->hash.usr)) -= 1;
+    tally.of(role_of(tags[i])) -= 1;
+    buffer.frame[i]->hash.usr = tags[i];
     wait(port, buffer.frame[i]);
   }
   buffer.count = 0;

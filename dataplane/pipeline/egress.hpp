@@ -1,4 +1,4 @@
-// Sends the frames of one worker. Each port has a buffer, which is sent at the end of each burst.
+// Sends the frames of one worker. Each port has a buffer, which is sent after each burst.
 // If a port is congested, its frames wait in a class queue, which is emptied before newer frames
 // are sent. While no port is congested, the queues cost nothing per message. If the transmit queue
 // of a port belongs to another worker, the frames go through that worker's ring. Worker only; never
@@ -6,7 +6,8 @@
 //
 // A frame is counted as sent when it is added (in the burst's tally). If it then has to wait, it is
 // subtracted again, and counted when it is sent or dropped. The role, traffic class and ingress
-// port needed for this are in the mbuf (hash.usr), which nothing else uses on egress.
+// port needed for this are its tag. A frame that waits, or goes to another worker, carries its tag
+// in the mbuf (hash.usr), which nothing else uses on egress.
 #pragma once
 
 #include <rte_mbuf.h>
@@ -41,7 +42,7 @@ class Egress {
   void change(PortChange& change) noexcept;
 
   // Returns a bit for each port that accepts a frame now without queueing: it is reachable, its
-  // link is up, and no frame waits for it. Called once per burst.
+  // link is up, and no frame waits for it.
   std::uint32_t clear_ports() const noexcept {
     return reachable_ & ~backlogged_ & ports_.up.load(std::memory_order_relaxed);
   }
@@ -64,18 +65,18 @@ class Egress {
   // with a bit for each port before flush().
   void append(unsigned port, rte_mbuf* frame, std::uint32_t bytes, std::uint32_t tag) noexcept {
     Buffer& buffer = buffer_[port];
-    frame->hash.usr = tag;
     buffer.bytes += bytes;
+    tags_[port][buffer.count] = tag;
     buffer.frame[buffer.count++] = frame;
   }
   // Appends eight frames; `bytes` is their length in total.
   void append(unsigned port, rte_mbuf* const* frames, std::uint32_t bytes, Words tags) noexcept {
     Buffer& buffer = buffer_[port];
-    for (unsigned row = 0; row < kRows; ++row)
-      frames[row]->hash.usr = tags[row];
-    std::memcpy(&buffer.frame[buffer.count], frames, kRows * sizeof(rte_mbuf*));
+    const std::uint32_t count = buffer.count;
+    buffer.count = count + kRows;
     buffer.bytes += bytes;
-    buffer.count += kRows;
+    std::memcpy(&tags_[port][count], &tags, sizeof tags);
+    std::memcpy(&buffer.frame[count], frames, kRows * sizeof(rte_mbuf*));
   }
   void touch(std::uint32_t ports) noexcept { touched_ |= ports; }
   static constexpr std::uint32_t tag(unsigned ingress, FrameRole role,
@@ -84,7 +85,7 @@ class Egress {
   }
   std::uint32_t buffered(unsigned port) const noexcept { return buffer_[port].count; }
 
-  // Sends all buffers. Called at the end of each burst, before the tally is published.
+  // Sends all buffers. Called after each burst, before its tally is published.
   void flush(Tally& tally) noexcept {
     for (std::uint32_t left = touched_; left != 0; left &= left - 1)
       flush_port(static_cast<unsigned>(std::countr_zero(left)), tally);
@@ -138,6 +139,7 @@ class Egress {
   std::array<PortEgress, kMaxPorts> ways_;
   std::array<std::unique_ptr<ClassQueue>, kMaxPorts> queue_;  // only for reachable ports
   std::array<Buffer, kMaxPorts> buffer_;
+  std::array<std::array<std::uint32_t, 2 * kMaxBurst>, kMaxPorts> tags_;  // of the buffers' frames
 };
 
 }  // namespace sluice::dataplane

@@ -1,7 +1,7 @@
-// Pass C of the pipeline: polices messages, chooses the next hop, rewrites the headers and sends
-// them. Two paths give the same result: forward_plain() for ordinary data between untagged IPv4
-// hosts, eight messages at a time, and forward_general() for everything, including what
-// forward_plain() does not handle. Worker only.
+// Pass C of the pipeline: polices messages, chooses the next hop, rewrites the headers and puts
+// the frames into the egress buffers. Two paths give the same result: forward_plain() for ordinary
+// data between untagged IPv4 hosts, eight messages at a time, and forward_general() for everything,
+// including what forward_plain() does not handle. Worker only.
 #pragma once
 
 #include <cstddef>
@@ -27,8 +27,8 @@ void deliver_to_several(Lane& lane, const Burst& burst, unsigned i,
 
 // Values that forward_plain() needs for every message of a burst.
 struct PlainWay {
-  explicit PlainWay(const Burst& burst) noexcept
-      : clear_ports(burst.clear_ports),
+  PlainWay(const Lane& lane, const Burst& burst) noexcept
+      : clear_ports(lane.egress.clear_ports()),
         tag(Egress::tag(burst.ingress, FrameRole::kForwarded, 0)),
         message_port_raw(Big16(burst.state->message_port).raw()),
         ingress(burst.ingress) {}
@@ -81,8 +81,9 @@ inline Words ports_to_routers(const std::uint8_t* const* frames, Words router_po
 // Looks at the eight messages from `first` on. Handles the messages that have a bit in `plain` and
 // need no special treatment.
 template <bool kGuard>
-inline PlainResult forward_plain(Lane& lane, const Burst& burst, const PlainWay& way,
-                                 unsigned first, unsigned plain) noexcept {
+[[gnu::always_inline]] inline PlainResult forward_plain(Lane& lane, const Burst& burst,
+                                                        const PlainWay& way, unsigned first,
+                                                        unsigned plain) noexcept {
   constexpr std::uint32_t kBefore = sizeof(EthernetHeader);
   constexpr unsigned kStride = kGuard ? 2 : 1;
   Batch& batch = lane.batch;

@@ -94,7 +94,6 @@ Burst begin_burst(Lane& lane, std::uint16_t port, std::uint64_t now_tsc, Arrival
     burst.rules = tables.rules.load(std::memory_order_acquire);
   burst.now_tsc = now_tsc;
   burst.now_ns = lane.clock.ns(now_tsc);
-  burst.clear_ports = lane.egress.clear_ports();
   burst.usable_ports = lane.egress.usable_ports();
   burst.hears_routers = !burst.released && (burst.state->peers->ports() >> port & 1) != 0;
   burst.reception = {.local = {burst.port->local.data(), burst.port->local_count},

@@ -54,7 +54,6 @@ struct Burst {
   bool waited = false;        // messages have already been counted, too
   std::uint64_t now_tsc = 0;
   std::uint64_t now_ns = 0;        // since the Unix epoch
-  std::uint32_t clear_ports = 0;   // Egress::clear_ports()
   std::uint32_t usable_ports = 0;  // Egress::usable_ports()
   bool hears_routers = false;      // signs of life of other routers are expected on this port
   Reception reception;
@@ -85,6 +84,9 @@ struct Lane {
   Batch batch;
   Tally tally;
   Egress egress;
+  // The ingress port of the burst whose frames and counts are still in `egress` and `tally`, or
+  // kNoPort.
+  std::uint16_t kept_port = kNoPort;
   WallClock clock;
 
   // The snapshot whose settings were applied last. Only compared, never dereferenced, because it

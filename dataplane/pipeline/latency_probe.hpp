@@ -26,7 +26,7 @@ inline bool pass_latency_probe(Lane& lane, const Burst& burst, rte_mbuf* frame,
   if (to == kNoPort) [[likely]]
     return false;
   if (frame->nb_segs != 1 || !is_latency_probe(start, frame->data_len)) return false;
-  if ((burst.clear_ports >> to & 1) == 0) return false;
+  if ((lane.egress.clear_ports() >> to & 1) == 0) return false;
   ++lane.tally.of(FrameRole::kForwarded);
   lane.egress.add(to, frame, frame->pkt_len,
                   Egress::tag(burst.ingress, FrameRole::kForwarded, kTrafficClasses - 1));

@@ -68,8 +68,9 @@ inline Words expired_rows(const std::uint8_t* const* frames, Words lifetime,
 // Finds the plain frames among eight. `bytes` are the lengths of the frames. May read
 // kMinPlainBytes of each frame, even if it is shorter. For each frame, collects all bits that must
 // be zero in one word.
-inline PlainFrames match_plain(const std::uint8_t* const* frames, Words bytes,
-                               const PlainPattern& port, std::uint64_t now_ns) noexcept {
+[[gnu::always_inline]] inline PlainFrames match_plain(const std::uint8_t* const* frames,
+                                                      Words bytes, const PlainPattern& port,
+                                                      std::uint64_t now_ns) noexcept {
   const Columns ethernet = load_columns(frames, 0);
   const Columns ip = load_columns(frames, plain::kIp);
   const Columns udp = load_columns(frames, plain::kDestination);

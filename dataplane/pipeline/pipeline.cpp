@@ -64,6 +64,7 @@ void process_mixed(Lane& lane, rte_mbuf** frames, unsigned n, std::uint64_t now_
     }
     i = end;
   }
+  send_kept(lane);
 }
 
 void clear(link::PortCounters& counters) noexcept {
@@ -93,6 +94,7 @@ Pipeline::Pipeline(std::unique_ptr<Lane> lane) noexcept : lane_(std::move(lane))
 Pipeline::~Pipeline() = default;
 
 void Pipeline::change_ports(PortChange& change) noexcept {
+  send_kept();
   lane_->egress.change(change);
   lane_->adopted_state = nullptr;
   for (std::uint32_t left = change.fresh; left != 0; left &= left - 1)
@@ -101,7 +103,15 @@ void Pipeline::change_ports(PortChange& change) noexcept {
 
 void Pipeline::receive(std::uint16_t port, rte_mbuf** frames, unsigned n,
                        std::uint64_t now_tsc) noexcept {
+  receive_and_keep(port, frames, n, now_tsc);
+  send_kept();
+}
+void Pipeline::receive_and_keep(std::uint16_t port, rte_mbuf** frames, unsigned n,
+                                std::uint64_t now_tsc) noexcept {
   process(*lane_, port, frames, n, now_tsc, Arrival::kQueue);
+}
+void Pipeline::send_kept() noexcept {
+  dataplane::send_kept(*lane_);
 }
 void Pipeline::receive_dispatched(rte_mbuf** frames, unsigned n, std::uint64_t now_tsc) noexcept {
   process_mixed(*lane_, frames, n, now_tsc, Arrival::kDispatched);
@@ -148,6 +158,7 @@ bool Pipeline::drain_egress() noexcept {
   const bool drained = lane_->egress.drain();
   if (lane_->group_copies.idle()) [[likely]]
     return drained;
+  send_kept();
   const std::uint64_t now_tsc = rte_rdtsc();
   if (lane_->group_copies.go_on(*lane_, now_tsc)) return true;
   rte_mbuf* next = lane_->group_copies.take_waiting();
@@ -164,6 +175,7 @@ void Pipeline::set_clock(std::uint64_t now_tsc, std::uint64_t wall_ns) noexcept 
 }
 
 void Pipeline::stop() noexcept {
+  send_kept();
   lane_->group_copies.stop(*lane_);
   while (rte_mbuf* frame = lane_->group_copies.take_waiting()) {
     const std::uint16_t port = port_of(*lane_, *frame);  // kNoPort: it was removed

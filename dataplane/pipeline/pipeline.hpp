@@ -78,6 +78,12 @@ class Pipeline {
   // Processes n <= 64 frames that were received on one port, given by its index in the
   // configuration. Takes ownership of all frames.
   void receive(std::uint16_t port, rte_mbuf** frames, unsigned n, std::uint64_t now_tsc) noexcept;
+  // Like receive(), for a burst that is probably followed by another one at once. Keeps its frames
+  // and counts; the next burst sends them while it waits for the tables' memory. So do
+  // change_ports(), stop() and, before it makes copies, drain_egress().
+  void receive_and_keep(std::uint16_t port, rte_mbuf** frames, unsigned n,
+                        std::uint64_t now_tsc) noexcept;
+  void send_kept() noexcept;  // call it if no burst follows
   // Like receive(), but for frames that another worker has received and counted (frames and bytes),
   // or that the manager has released from the hold queue. mbuf->port is the port on which each
   // frame was received.

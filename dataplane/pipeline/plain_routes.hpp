@@ -2,12 +2,12 @@
 // them with the messages' headers. Worker only.
 #pragma once
 
-#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
 
 #include "dataplane/pipeline/columns.hpp"
+#include "sluice/base/bytes.hpp"
 #include "sluice/route/action.hpp"
 #include "sluice/route/adjacency.hpp"
 
@@ -32,12 +32,15 @@ struct ActionWords {
 template <bool kGuard>
 struct RouteWords {
   explicit RouteWords(const Action* actions) noexcept {
-    std::array<const Action*, kRows> rows;
-    for (unsigned row = 0; row < kRows; ++row)
-      rows[row] = actions + (kGuard ? 2 * row : row);
-    const Columns columns = load_columns(rows.data(), 0);
-    to = {columns.at[0], columns.at[1]};
-    if constexpr (kGuard) from = {columns.at[2], columns.at[3]};
+    if constexpr (kGuard) {
+      const Columns columns = load_columns_of([&](unsigned row) { return actions + 2 * row; });
+      to = {columns.at[0], columns.at[1]};
+      from = {columns.at[2], columns.at[3]};
+    } else {
+      const auto first = load<Words>(actions);
+      const auto last = load<Words>(actions + kRows / 2);
+      to = {every_second<0>(first, last), every_second<1>(first, last)};
+    }
   }
 
   ActionWords to;

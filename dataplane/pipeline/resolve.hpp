@@ -1,5 +1,5 @@
 // Pass B of the pipeline: hashes and looks up all ids of a burst together, then prefetches the
-// adjacencies of the routes found. It has two halves, so that other work can be done while the
+// adjacencies of the routes found. It has three steps, so that other work can be done while the
 // table's memory loads. Worker only.
 #pragma once
 
@@ -9,6 +9,9 @@
 
 #include "dataplane/pipeline/capability_keys.hpp"
 #include "dataplane/pipeline/lane.hpp"
+#include "dataplane/pipeline/select.hpp"
+#include "sluice/base/bytes.hpp"
+#include "sluice/base/prefetch.hpp"
 
 namespace sluice::dataplane {
 
@@ -17,17 +20,22 @@ namespace sluice::dataplane {
 template <bool kGuard>
 inline void find_adjacencies(Lane& lane) noexcept {
   Batch& batch = lane.batch;
-  const AdjacencyTable& adjacencies = lane.config.tables->adjacencies;
-  constexpr unsigned kStride = kGuard ? 2 : 1;
-  const unsigned ids = kStride * batch.count;
-  for (unsigned i = 0; i < ids; ++i) {
-    const std::uint32_t index = batch.action[i].index();
-    batch.adjacency[i] = &adjacencies.at(index);
-    adjacencies.prefetch(index);
+  const auto table = reinterpret_cast<std::uintptr_t>(&lane.config.tables->adjacencies.at(0));
+  constexpr unsigned kIndexShift = 4;
+  static_assert(Action::from_bits(std::uint64_t{1} << kIndexShift).index() == 1);
+  // The fast path reads whole groups of rows. Those behind the last message have actions of earlier
+  // bursts; it ignores what it finds for them.
+  const std::size_t ids =
+      (kGuard ? 2 : 1) * ((std::size_t{batch.count} + kRows - 1) / kRows * kRows);
+  for (std::size_t first = 0; first < ids; first += kRows) {
+    for (std::size_t i = first; i < first + kRows; i += kAddresses) {
+      const Addresses index =
+          load<Addresses>(&batch.action[i]) >> kIndexShift & (kMaxAdjacencies - 1);
+      store(&batch.adjacency[i], table + index * sizeof(Adjacency));
+    }
+    for (std::size_t row = 0; row < kRows; ++row)
+      prefetch_near(batch.adjacency[first + row]);
   }
-  // The fast path reads whole groups of rows.
-  for (unsigned i = ids; i % (kStride * kRows) != 0; ++i)
-    batch.adjacency[i] = batch.adjacency[0];
 }
 
 // Moves each bit i below 32 to bit 2 i.
@@ -67,6 +75,26 @@ inline void begin_resolve(Lane& lane, const Burst& burst) noexcept {
                            kGuard && keys != 0 ? at_even_bits(keys) : keys,
                            batch.lookup[done / Routes::kMaxBurst]);
   }
+}
+
+// Reads what begin_resolve() has prefetched, and begins to load what comes next. Like that
+// function, it may run before the frames are classified.
+template <bool kGuard>
+inline void advance_resolve(Lane& lane, const Burst& burst) noexcept {
+  Batch& batch = lane.batch;
+  batch.groups_prefetched = false;
+  if (burst.routes == nullptr) [[unlikely]]
+    return;
+  const unsigned ids = kGuard ? 2 * batch.count : batch.count;
+  const auto advance = [&](const auto& found) {
+    for (unsigned done = 0; done < ids; done += Routes::kMaxBurst) {
+      lane.route_cache.advance(*burst.routes, &batch.id[done],
+                               batch.lookup[done / Routes::kMaxBurst], &batch.action[done], found);
+    }
+  };
+  if (!batch.keyed) return advance([](Action) {});
+  advance(GroupPrefetcher(lane));
+  batch.groups_prefetched = batch.lookup[0].cached != 0;  // except for the rare misses
 }
 
 template <bool kGuard>

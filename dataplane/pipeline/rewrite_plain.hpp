@@ -3,6 +3,7 @@
 // byte for byte; tests check this. Pure; any thread.
 #pragma once
 
+#include <array>
 #include <bit>
 #include <cstddef>
 #include <cstdint>
@@ -77,15 +78,18 @@ inline void rewrite_plain(std::uint8_t* const* frames, const PlainHeaders& old,
   const Words destination =
       load_columns<kStride>(adjacencies, offsetof(Adjacency, destination)).at[0];
 
+  // A local copy, so that the compiler need not reload the pointers after each store.
+  const std::array<std::uint8_t*, kRows> rows = {frames[0], frames[1], frames[2], frames[3],
+                                                 frames[4], frames[5], frames[6], frames[7]};
   for (unsigned row = 0; row < kRows; ++row) {
     // 16 bytes instead of 14; the next store overwrites the two excess bytes.
-    std::memcpy(frames[row], adjacencies[kStride * row]->l2.data(), 16);
-    frames[row][plain::kHopLimit] -= 1;
+    std::memcpy(rows[row], adjacencies[kStride * row]->l2.data(), 16);
+    rows[row][plain::kHopLimit] -= 1;
   }
-  store_columns(frames, plain::kIp,
+  store_columns(rows.data(), plain::kIp,
                 {{old.ip.at[0], Words{} + kFragment, ip_checksum << 16 | kTtlAndProtocol, source}});
   store_columns(
-      frames, plain::kDestination,
+      rows.data(), plain::kDestination,
       {{destination, ports, (old.udp.at[2] & 0xffff) | udp_checksum << 16, old.udp.at[3]}});
 }
 

@@ -1,8 +1,10 @@
 // Runs the pipeline over one burst: pass A classifies, pass B resolves, pass C polices, rewrites
-// and sends. B usually begins before A. If a message is for a capability, its member is chosen
-// between B and C. The stages are inline functions in their own headers; only this file defines
-// their order. Worker only.
+// and fills the egress buffers. B usually begins before A. If a message is for a capability, its
+// member is chosen between B and C. The stages are inline functions in their own headers; only this
+// file defines their order. Worker only.
 #pragma once
+
+#include <utility>
 
 #include "dataplane/pipeline/classify.hpp"
 #include "dataplane/pipeline/forward.hpp"
@@ -15,7 +17,7 @@ namespace sluice::dataplane {
 
 template <bool kGuard>
 inline void police_rewrite_egress(Lane& lane, const Burst& burst) noexcept {
-  PlainWay way(burst);
+  PlainWay way(lane, burst);
   const Batch& batch = lane.batch;
   const unsigned count = batch.count;
   for (unsigned first = 0; first < count; first += kRows) {
@@ -39,8 +41,16 @@ inline void police_rewrite_egress(Lane& lane, const Burst& burst) noexcept {
   lane.tally.of(FrameRole::kForwarded) += count - way.not_sent;
 }
 
+// Sends the frames of the last burst and publishes its counts, unless that is already done.
+inline void send_kept(Lane& lane) noexcept {
+  if (lane.kept_port == kNoPort) return;
+  lane.egress.flush(lane.tally);
+  lane.tally.publish(lane.config.counters->port[std::exchange(lane.kept_port, kNoPort)]);
+}
+
 // If the port's last burst had only plain frames, this one probably has, too. Its look-ups then
-// begin first, and the table's memory loads while the frames are classified.
+// begin first. The table's buckets load while the last burst is sent, and its entries while the
+// frames are classified.
 template <bool kGuard>
 inline void classify_and_begin_resolve(Lane& lane, const Burst& burst, rte_mbuf** frames,
                                        unsigned n) noexcept {
@@ -48,13 +58,17 @@ inline void classify_and_begin_resolve(Lane& lane, const Burst& burst, rte_mbuf*
   const bool early = (lane.plain_ports & port) != 0;
   expect_plain(lane.batch, frames, n);
   if (early) begin_resolve<kGuard>(lane, burst);
+  send_kept(lane);
+  if (early) advance_resolve<kGuard>(lane, burst);
   classify(lane, burst);
   if (early && lane.batch.all_plain) [[likely]]
     return;
   lane.plain_ports = lane.batch.all_plain ? lane.plain_ports | port : lane.plain_ports & ~port;
   begin_resolve<kGuard>(lane, burst);
+  advance_resolve<kGuard>(lane, burst);
 }
 
+// Leaves the burst's frames and counts to send_kept().
 template <bool kGuard>
 inline void run_burst(Lane& lane, const Burst& burst, rte_mbuf** frames, unsigned n) noexcept {
   classify_and_begin_resolve<kGuard>(lane, burst, frames, n);
@@ -78,8 +92,7 @@ inline void run_burst(Lane& lane, const Burst& burst, rte_mbuf** frames, unsigne
   }
   police_rewrite_egress<kGuard>(lane, burst);
   flush_host(lane);
-  lane.egress.flush(lane.tally);
-  lane.tally.publish(lane.config.counters->port[burst.ingress]);
+  lane.kept_port = burst.ingress;
 }
 
 }  // namespace sluice::dataplane

@@ -11,6 +11,7 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <utility>
 
 #include "dataplane/pipeline/choose.hpp"
@@ -24,16 +25,38 @@ namespace sluice::dataplane {
 // By policy: a bit for each message that goes to one member of a group with that policy.
 using MessagesByPolicy = std::array<std::uint64_t, kMaxMemberPolicy + 1>;
 
+// Prefetches the line that select() reads first for a group. It is safe for any other action.
+class GroupPrefetcher {
+ public:
+  explicit GroupPrefetcher(Lane& lane) noexcept
+      : lines_(lane.turns.lines()), heads_(lane.config.tables->group_slots.heads()) {}
+
+  void operator()(Action route) const noexcept {
+    static_assert(kMaxGroups == kMaxAdjacencies, "every index of an action is that of a group");
+    const void* turn = &lines_.of(route.index());
+    const void* head = &heads_[route.index()];
+    asm("" : "+r"(turn), "+r"(head));  // makes the compiler choose without a branch
+    prefetch_far(is_sticky(static_cast<GroupPolicy>(route.udp_port())) ? head : turn);
+  }
+
+ private:
+  Turns::Lines lines_;
+  const GroupSlots::Head* heads_;
+};
+
 template <bool kGuard>
 inline MessagesByPolicy sort_by_policy(Batch& batch) noexcept {
   constexpr auto kGroup = static_cast<std::uint32_t>(ActionKind::kGroup);
   MessagesByPolicy messages{};
-  for (unsigned first = 0; first < batch.count; first += kRows) {
+  const std::size_t count = batch.count;
+  for (std::size_t first = 0; first < count; first += kRows) {
     const Action* actions = &batch.action[kGuard ? 2 * first : first];
-    std::array<Action, kRows> routes;
-    for (std::size_t row = 0; row < kRows; ++row)
-      routes[row] = actions[kGuard ? 2 * row : row];
-    store(&batch.route[first], routes);
+    if constexpr (kGuard) {
+      for (std::size_t row = 0; row < kRows; ++row)
+        batch.route[first + row] = actions[2 * row];
+    } else {
+      std::memcpy(&batch.route[first], actions, kRows * sizeof(Action));
+    }
     static_assert(kNobody == 0);
     store(&batch.member[first], Words{});
     // A group's route has its policy where that of an agent has the UDP port.
@@ -60,15 +83,16 @@ template <class Chosen>
   std::uint64_t used_up = 0;
   each_bit(messages, [&](std::size_t i) {
     const std::uint32_t group = batch.route[i].index();
-    if (!lines.is_filled(group)) [[unlikely]] {
+    Turn& turn = lines.of(group);
+    const std::uint32_t used = turn.used;
+    if (used >= Turn::kAhead || !lines.is_current(group)) [[unlikely]] {
       prefetch_near(turns.next_slots(group));
       missing |= std::uint64_t{1} << i;
       return;
     }
-    Turn& turn = lines.of(group);
-    const std::uint32_t member = turn.take();
-    used_up |= std::uint64_t{turn.used / Turn::kAhead} << i;
-    chosen(i, turn, member);
+    turn.used = used + 1;
+    used_up |= std::uint64_t{(used + 1) / Turn::kAhead} << i;
+    chosen(i, turn, turn.number(used));
   });
   each_bit(used_up, [&](std::size_t i) { turns.refill_later(batch.route[i].index()); });
   each_bit(missing, [&](std::size_t i) {
@@ -130,7 +154,7 @@ template <unsigned kStride>
 inline void follow_members(Lane& lane, std::uint64_t messages) noexcept {
   Batch& batch = lane.batch;
   const MemberTable::View members = lane.config.tables->members.view();
-  each_bit(messages, [&](std::size_t i) {
+  each_bit(messages, [&batch, members](std::size_t i) {
     const Action action = members.at(batch.member[i]);
     batch.action[i * kStride] = action;
     const std::uint8_t last = batch.envelope[i][offsetof(Envelope, source) + sizeof(Id) - 1];
@@ -148,18 +172,17 @@ inline void select(Lane& lane) noexcept {
   const std::uint64_t less_busy = of(GroupPolicy::kLeast);
   const std::uint64_t by_hash = of(GroupPolicy::kHash);
   const std::uint64_t by_range = of(GroupPolicy::kRange);
-  const Turns::Lines lines = lane.turns.lines();
-  const GroupSlots& groups = lane.config.tables->group_slots;
-  each_bit(in_turn | less_busy,
-           [&](std::size_t i) { prefetch_far(&lines.of(batch.route[i].index())); });
-  each_bit(by_hash | by_range,
-           [&](std::size_t i) { prefetch_near(groups.head_line(batch.route[i].index())); });
+  const std::uint64_t all = in_turn | less_busy | by_hash | by_range;
+  if (!batch.groups_prefetched) {
+    const GroupPrefetcher prefetch(lane);
+    each_bit(all, [&](std::size_t i) { prefetch(batch.route[i]); });
+  }
   lane.turns.refill_used_up();
   if (in_turn != 0) choose_in_turn(lane, in_turn);
   if (less_busy != 0) choose_less_busy(lane, less_busy);
   if (by_hash != 0) choose_by_key<GroupPolicy::kHash>(lane, by_hash);
   if (by_range != 0) choose_by_key<GroupPolicy::kRange>(lane, by_range);
-  follow_members<kGuard ? 2 : 1>(lane, in_turn | by_hash | less_busy | by_range);
+  follow_members<kGuard ? 2 : 1>(lane, all);
   for (std::size_t policy = 0; policy < messages.size(); ++policy) {
     if (messages[policy] != 0)
       link::add(lane.config.counters->chosen[policy], std::popcount(messages[policy]));

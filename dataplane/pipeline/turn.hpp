@@ -3,6 +3,8 @@
 // each message. Worker only; created on the main thread.
 #pragma once
 
+#include <immintrin.h>
+
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -37,19 +39,17 @@ struct alignas(kCacheLineBytes) Turn {
   std::uint32_t version;   // of the group when `ahead` was filled
   std::uint32_t first;     // slot; a hint for prefetching
 
-  std::uint32_t number(unsigned i) const noexcept {
+  std::uint32_t number(std::size_t i) const noexcept {
     return sluice::load<std::uint32_t>(at(i)) & (kMaxMembers - 1);
   }
-  // Returns the next number; `used` must be below kAhead.
-  std::uint32_t take() noexcept { return number(used++); }
   // Set the numbers in ascending order, then `used`: each call also overwrites the next byte.
   void set_number(unsigned i, std::uint32_t member) noexcept {
     store(const_cast<std::uint8_t*>(at(i)), member);
   }
 
  private:
-  const std::uint8_t* at(unsigned i) const noexcept {
-    return reinterpret_cast<const std::uint8_t*>(this) + std::size_t{kNumberBytes} * i;
+  const std::uint8_t* at(std::size_t i) const noexcept {
+    return reinterpret_cast<const std::uint8_t*>(this) + kNumberBytes * i;
   }
 };
 static_assert(sizeof(Turn) == kCachedTurnBytes);
@@ -70,11 +70,14 @@ class Turns {
     const std::atomic<std::uint32_t>* versions;
 
     Turn& of(std::uint32_t group) const noexcept { return turns[group]; }
-    // Returns whether the line has a next member. Acquire: see GroupSlots::version().
+    // Returns whether the group is unchanged since its line was filled. Acquire: see
+    // GroupSlots::version().
+    bool is_current(std::uint32_t group) const noexcept {
+      return turns[group].version == versions[group].load(std::memory_order_acquire);
+    }
+    // Returns whether the line has a next member.
     bool is_filled(std::uint32_t group) const noexcept {
-      const Turn& turn = turns[group];
-      return turn.used < Turn::kAhead &&
-             turn.version == versions[group].load(std::memory_order_acquire);
+      return turns[group].used < Turn::kAhead && is_current(group);
     }
   };
   Lines lines() noexcept { return {&turns_[0], slots_->versions()}; }
@@ -87,7 +90,7 @@ class Turns {
   std::uint32_t next(std::uint32_t group) noexcept {
     Turn& turn = turns_[group];
     if (!lines().is_filled(group) && !refill(turn, group)) return kNobody;
-    return turn.take();
+    return turn.number(turn.used++);
   }
   // Prefetches the slots that come next for a group whose line is used up. They are seldom in a
   // cache if there are many groups, so refill_used_up() reads them only before the next burst.
@@ -96,7 +99,7 @@ class Turns {
     if (used_up_count_ == kMostUsedUp) return;  // next() will read them
     used_up_[used_up_count_++] = group;
     prefetch_far(next_slots(group));
-    prefetch_far(slots_->head_line(group));
+    prefetch_far(slots_->heads() + group);
   }
   void refill_used_up() noexcept {
     for (unsigned k = 0; k < used_up_count_; ++k) {
@@ -152,16 +155,14 @@ class Turns {
     turn.used = spare;
     turn.position = small ? at : end;
   }
-  // Reads a whole cache line of slots: each four numbers become three words.
+  // Packs a whole cache line of slots into 3 bytes each. The last store overwrites `used`, which is
+  // set afterwards.
   void read_line(Turn& turn, std::uint32_t slot) const noexcept {
-    for (unsigned i = 0; i < Turn::kAhead; i += 4) {
-      const std::uint32_t second = slots_->member(slot + i + 1);
-      const std::uint32_t third = slots_->member(slot + i + 2);
-      std::uint8_t* to = &turn.ahead[std::size_t{Turn::kNumberBytes} * i];
-      store(to, slots_->member(slot + i) | second << 24);
-      store(to + 4, second >> 8 | third << 16);
-      store(to + 8, third >> 16 | slots_->member(slot + i + 3) << 8);
-    }
+    const __m128i order = _mm_setr_epi8(0, 1, 2, 4, 5, 6, 8, 9, 10, 12, 13, 14, -1, -1, -1, -1);
+    const void* line = slots_->slot_line(slot);
+    for (std::size_t i = 0; i < Turn::kAhead / 4; ++i)
+      store(reinterpret_cast<std::uint8_t*>(&turn) + 12 * i,
+            _mm_shuffle_epi8(GroupSlots::four_members(line, i), order));
     turn.used = 0;
     turn.position += Turn::kAhead;
   }

@@ -19,7 +19,6 @@
 #include "dataplane/table/node_array.hpp"
 #include "dataplane/table/readers.hpp"
 #include "dataplane/table/slot_map.hpp"
-#include "sluice/base/prefetch.hpp"
 #include "sluice/route/adjacency.hpp"
 
 namespace sluice::dataplane {
@@ -61,7 +60,6 @@ class AdjacencyTable {
     // Acquire: pairs with the release store of kUp after the content was written.
     return std::atomic_ref(const_cast<AdjacencyState&>(line.state)).load(std::memory_order_acquire);
   }
-  void prefetch(std::uint32_t index) const noexcept { prefetch_near(&lines_[index]); }
 
   // The functions below are for the writer.
   std::optional<std::uint32_t> find(const AdjacencyKey& key) const { return slots_.find(key); }

@@ -10,6 +10,8 @@
 // new version.
 #pragma once
 
+#include <immintrin.h>
+
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -23,6 +25,7 @@
 #include "dataplane/table/readers.hpp"
 #include "dataplane/table/slot_map.hpp"
 #include "dataplane/table/slot_memory.hpp"
+#include "dataplane/table/unseen_by_tsan.hpp"
 #include "sluice/base/ids.hpp"
 #include "sluice/route/group.hpp"
 
@@ -75,7 +78,12 @@ class GroupSlots {
   std::uint32_t member(std::uint32_t slot) const noexcept {
     return memory_.slots[slot].load(std::memory_order_relaxed);
   }
-  const void* head_line(std::uint32_t group) const noexcept { return &memory_.heads[group]; }
+  // Returns slots 4 i to 4 i + 3 of a slot_line(). x86 loads each aligned slot atomically.
+  SLUICE_UNSEEN_BY_TSAN static __m128i four_members(const void* line, std::size_t i) noexcept {
+    return _mm_loadu_si128(static_cast<const __m128i*>(line) + i);
+  }
+  // For prefetching.
+  const Head* heads() const noexcept { return &memory_.heads[0]; }
   const void* slot_line(std::uint32_t slot) const noexcept { return &memory_.slots[slot]; }
 
   // The functions below are for the writer.

@@ -120,6 +120,8 @@ bool HashReader::works_on_trial_table() {
   if (!reader) return false;
 
   const auto agree = [&] {
+    for (std::uint32_t bucket = 0; bucket <= reader->mask_; ++bucket)
+      if (reader->buckets_[bucket].index[kEntriesPerBucket] != 0) return false;
     for (std::uint64_t number = 0; number < kIds; ++number) {
       const TrialId at(number);
       void* expected = nullptr;

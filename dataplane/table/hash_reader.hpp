@@ -9,7 +9,7 @@
 // lookup is used. Any thread may read, under the rules of route_table.hpp.
 #pragma once
 
-#include <emmintrin.h>
+#include <immintrin.h>
 
 #include <array>
 #include <bit>
@@ -17,24 +17,18 @@
 #include <cstdint>
 #include <optional>
 
+#include "dataplane/table/unseen_by_tsan.hpp"
+#include "sluice/base/bytes.hpp"
 #include "sluice/base/ids.hpp"
 #include "sluice/base/prefetch.hpp"
 #include "sluice/route/action.hpp"
 
 struct rte_hash;
 
-// The thread sanitizer sees how the library copies a key (memcpy), but not the release store of the
-// index after that, because the library is not built with the sanitizer. To avoid false reports,
-// comparisons of keys are hidden from the sanitizer.
-#if defined(SLUICE_THREAD_SANITIZER)
-#define SLUICE_UNSEEN_BY_TSAN __attribute__((noinline, no_sanitize("thread")))
-#else
-#define SLUICE_UNSEEN_BY_TSAN
-#endif
-
 namespace sluice::dataplane {
 
 class HashReader {
+  struct Bucket;
   struct Entry;
 
  public:
@@ -46,22 +40,26 @@ class HashReader {
   // allocates and frees a small table.
   static std::optional<HashReader> attach(const rte_hash* table, std::uint32_t entries);
 
-  // The entries in which locate() expects the ids of a burst.
+  // What the steps of a burst's look-up pass on to the next.
   struct Located {
-    std::array<const Entry*, kMaxBurst> entries;
+    std::array<const Bucket*, kMaxBurst> buckets;  // the first of each id
+    std::array<const Entry*, kMaxBurst> entries;   // in which the ids are expected
     std::uint32_t moves_before;
   };
   // Finds the actions of ids[0..n), n <= kMaxBurst. The kind is kNone if the id is not in the
   // table. `hashes` must be the hashes that were given to the library at insertion.
   void find(const Id* ids, const std::uint32_t* hashes, unsigned n, Action* out) const noexcept {
     Located located;
-    locate(hashes, n, false, located);
+    prefetch(hashes, n, false, located);
+    locate(hashes, n, located);
     read(ids, hashes, n, located, out);
   }
-  // The same in two steps, without a quiescent report between them: locate() reads the buckets and
-  // prefetches the entries. `crowded`: many ids are in their second bucket, so both are prefetched.
-  void locate(const std::uint32_t* hashes, unsigned n, bool crowded,
-              Located& located) const noexcept;
+  // The same in three steps, of which each prefetches what the next one reads. No quiescent report
+  // may come between them. `crowded`: many ids are in their second bucket, so both buckets
+  // are prefetched.
+  void prefetch(const std::uint32_t* hashes, unsigned n, bool crowded,
+                Located& located) const noexcept;
+  void locate(const std::uint32_t* hashes, unsigned n, Located& located) const noexcept;
   void read(const Id* ids, const std::uint32_t* hashes, unsigned n, const Located& located,
             Action* out) const noexcept;
   Action find(const Id& id, std::uint32_t hash) const noexcept;
@@ -90,8 +88,9 @@ class HashReader {
   // the place is empty.
   struct alignas(64) Bucket {
     std::uint16_t signature[kEntriesPerBucket];
-    std::uint32_t index[kEntriesPerBucket];
-    std::uint8_t flag[kEntriesPerBucket];
+    // The last element overlays the library's unused flags, which stay 0; attach() checks this.
+    // first_match() reads it if no signature matches.
+    std::uint32_t index[kEntriesPerBucket + 1];
     void* next;
   };
   static_assert(sizeof(Bucket) == 64);
@@ -110,25 +109,30 @@ class HashReader {
   const Bucket& second_bucket(std::uint32_t hash) const noexcept {
     return buckets_[(hash ^ hash >> 16) & mask_];
   }
-  // Returns two set bits for each place of the bucket that has the signature of this hash.
-  static unsigned matches(const Bucket& bucket, std::uint32_t hash) noexcept {
+  // Returns two set bits for each place of the bucket that has the signature of this hash. `hash`
+  // is a reference, so that its upper half is broadcast from memory.
+  static unsigned matches(const Bucket& bucket, const std::uint32_t& hash) noexcept {
     const __m128i have = _mm_load_si128(reinterpret_cast<const __m128i*>(bucket.signature));
-    const __m128i want = _mm_set1_epi16(static_cast<std::int16_t>(hash >> 16));
+    const __m128i want =
+        _mm_set1_epi16(load<std::int16_t>(reinterpret_cast<const std::uint8_t*>(&hash) + 2));
     return static_cast<unsigned>(_mm_movemask_epi8(_mm_cmpeq_epi16(have, want)));
   }
   // Returns the index at the first match, or 0 if there is none or the place is empty. Acquire:
   // pairs with the library's release store of the index, which follows the stores of key, value and
   // signature.
-  static std::uint32_t first_match(const Bucket& bucket, std::uint32_t hash) noexcept {
-    const unsigned found = matches(bucket, hash);
-    const unsigned place = static_cast<unsigned>(std::countr_zero(found | 0x8000U)) / 2;
-    const std::uint32_t index = __atomic_load_n(&bucket.index[place], __ATOMIC_ACQUIRE);
-    return index & -static_cast<std::uint32_t>(found != 0);
+  static std::uint32_t first_match(const Bucket& bucket, const std::uint32_t& hash) noexcept {
+    const std::size_t twice_place = _tzcnt_u64(matches(bucket, hash) | 1U << 2 * kEntriesPerBucket);
+    const auto* indexes = reinterpret_cast<const std::uint16_t*>(bucket.index);
+    return __atomic_load_n(reinterpret_cast<const std::uint32_t*>(indexes + twice_place),
+                           __ATOMIC_ACQUIRE);
   }
+  // The thread sanitizer sees how the library copies a key (memcpy), but not the release store of
+  // the index after that, because the library is not built with the sanitizer.
   SLUICE_UNSEEN_BY_TSAN static bool same(const Id& a, const Id& b) noexcept {
     const __m128i left = _mm_loadu_si128(reinterpret_cast<const __m128i*>(a.bytes.data()));
     const __m128i right = _mm_loadu_si128(reinterpret_cast<const __m128i*>(b.bytes.data()));
-    return _mm_movemask_epi8(_mm_cmpeq_epi8(left, right)) == 0xffff;
+    const __m128i difference = _mm_xor_si128(left, right);
+    return _mm_testz_si128(difference, difference) != 0;
   }
   // Returns the value of the entry, or 0 if the entry belongs to another id. Acquire: pairs with
   // the release store with which the library replaces a value.
@@ -148,33 +152,40 @@ class HashReader {
   std::uint32_t mask_ = 0;
 };
 
-// Each pass prefetches what the next one reads, so that the cache lines of all ids load at the same
-// time. Branches depend on the table's content only through the number of ids that are not in their
-// first bucket.
-inline void HashReader::locate(const std::uint32_t* hashes, unsigned n, bool crowded,
+inline void HashReader::prefetch(const std::uint32_t* hashes, unsigned n, bool crowded,
+                                 Located& located) const noexcept {
+  const HashReader table = *this;  // kept in registers
+  for (std::size_t i = 0; i < n; ++i)
+    located.buckets[i] = &table.first_bucket(hashes[i]);
+#pragma GCC unroll 8
+  for (std::size_t i = 0; i < n; ++i)
+    prefetch_far(located.buckets[i]);
+  for (std::size_t i = 0; crowded && i < n; ++i)
+    prefetch_far(&table.second_bucket(hashes[i]));
+}
+
+// Branches depend on the table's content only through the number of ids that are not in their first
+// bucket.
+inline void HashReader::locate(const std::uint32_t* hashes, unsigned n,
                                Located& located) const noexcept {
   const HashReader table = *this;  // kept in registers; acquire loads would force rereading it
-  auto& entries = located.entries;
-  std::uint8_t elsewhere[kMaxBurst];
-  unsigned others = 0;
+  std::array<std::uint8_t, kMaxBurst> elsewhere;
+  std::size_t others = 0;
   located.moves_before = table.moves();
-  for (unsigned i = 0; i < n; ++i)
-    prefetch_far(&table.first_bucket(hashes[i]));
-  for (unsigned i = 0; crowded && i < n; ++i)
-    prefetch_far(&table.second_bucket(hashes[i]));
-  for (unsigned i = 0; i < n; ++i) {
-    const std::uint32_t index = first_match(table.first_bucket(hashes[i]), hashes[i]);
-    entries[i] = table.entries_ + index;
-    prefetch_far(entries[i]);
+#pragma GCC unroll 4
+  for (std::size_t i = 0; i < n; ++i) {
+    const std::uint32_t index = first_match(*located.buckets[i], hashes[i]);
+    located.entries[i] = table.entries_ + index;
+    prefetch_far(table.entries_ + index);
     elsewhere[others] = static_cast<std::uint8_t>(i);
-    others += static_cast<unsigned>(index == 0);
+    others += index == 0 ? 1 : 0;
   }
-  for (unsigned k = 0; k < others; ++k)
+  for (std::size_t k = 0; k < others; ++k)
     prefetch_near(&table.second_bucket(hashes[elsewhere[k]]));
-  for (unsigned k = 0; k < others; ++k) {
-    const unsigned i = elsewhere[k];
-    entries[i] = table.entries_ + first_match(table.second_bucket(hashes[i]), hashes[i]);
-    prefetch_far(entries[i]);
+  for (std::size_t k = 0; k < others; ++k) {
+    const std::size_t i = elsewhere[k];
+    located.entries[i] = table.entries_ + first_match(table.second_bucket(hashes[i]), hashes[i]);
+    prefetch_far(located.entries[i]);
   }
 }
 
@@ -193,5 +204,3 @@ inline void HashReader::read(const Id* ids, const std::uint32_t* hashes, unsigne
 }
 
 }  // namespace sluice::dataplane
-
-#undef SLUICE_UNSEEN_BY_TSAN

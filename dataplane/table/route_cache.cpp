@@ -1,9 +1,27 @@
 #include "dataplane/table/route_cache.hpp"
 
+#include "sluice/base/bytes.hpp"
 #include "sluice/base/prefetch.hpp"
 #include "sluice/base/quick_random.hpp"
 
 namespace sluice::dataplane {
+namespace {
+
+// Returns a bit for each of n actions that is empty.
+std::uint64_t find_empty(const Action* actions, std::size_t n) noexcept {
+  constexpr std::size_t kAtOnce = sizeof(__m256i) / sizeof(Action);
+  std::uint64_t empty = 0;
+  std::size_t i = 0;
+  for (; i + kAtOnce <= n; i += kAtOnce) {
+    const __m256i zero = _mm256_cmpeq_epi64(load<__m256i>(actions + i), _mm256_setzero_si256());
+    empty |= static_cast<std::uint64_t>(_mm256_movemask_pd(_mm256_castsi256_pd(zero))) << i;
+  }
+  for (; i < n; ++i)
+    empty |= std::uint64_t{actions[i].bits() == 0} << i;
+  return empty;
+}
+
+}  // namespace
 
 void RouteCache::Trial::count(unsigned asked, unsigned missed) noexcept {
   asked_ += asked;
@@ -41,13 +59,7 @@ void RouteCache::finish_cached(const Routes& routes, const Id* ids, const Lookup
     const Action* next = found.at;
     each_bit(first_bits(lookup.count) & ~lookup.cached, [&](std::size_t i) { out[i] = *next++; });
   }
-  const __m256i salt = salt_vector();
-  std::uint64_t missed = 0;
-  each_bit(lookup.cached, [&](std::size_t i) {
-    const std::uint64_t action = find(*lookup.sets[i], ids[i], salt);
-    out[i] = Action::from_bits(action);
-    missed |= std::uint64_t{action == 0} << i;
-  });
+  const std::uint64_t missed = find_empty(out, lookup.count) & lookup.cached;
   if (missed != 0) look_up_missed(routes, ids, missed, out);
   (lookup.only_keys ? keys_ : all_).count(asked, static_cast<unsigned>(std::popcount(missed)));
   if (!lookup.only_keys) keys_.restart();  // copies for agents may have replaced those for keys

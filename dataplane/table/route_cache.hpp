@@ -64,7 +64,7 @@ class RouteCache {
     Scratch<Id, Routes::kMaxBurst> others;  // the ids without a bit, if some have one
     Routes::Lookup in_tables;
   };
-  // Like Routes::begin() and finish(). `keys` has a bit for each id that is a capability's key.
+  // Like the three steps of Routes. `keys` has a bit for each id that is a capability's key.
   void begin(const Routes& routes, const Id* ids, unsigned n, std::uint64_t keys,
              Lookup& lookup) const noexcept {
     lookup.count = n;
@@ -72,6 +72,20 @@ class RouteCache {
     lookup.cached = !resting() ? first_bits(n) : keys_.resting() ? 0 : keys;
     if (lookup.cached == 0) return routes.begin(ids, n, lookup.in_tables);
     begin_cached(routes, ids, lookup);
+  }
+  // Stores the actions of the ids that are looked for in the cache, and calls found(action) for
+  // each. The action of a miss is empty until finish().
+  template <class Found>
+  void advance(const Routes& routes, const Id* ids, Lookup& lookup, Action* out,
+               const Found& found) const noexcept {
+    const unsigned others = lookup.count - static_cast<unsigned>(std::popcount(lookup.cached));
+    if (others != 0) routes.advance(others, lookup.in_tables);
+    const __m256i salt = salt_vector();
+    each_bit(lookup.cached, [&](std::size_t i) {
+      const Action action = Action::from_bits(find(*lookup.sets[i], ids[i], salt));
+      out[i] = action;
+      found(action);
+    });
   }
   void finish(const Routes& routes, const Id* ids, const Lookup& lookup, Action* out) noexcept {
     if (lookup.cached == 0) return routes.finish(ids, lookup.count, lookup.in_tables, out);
@@ -82,6 +96,7 @@ class RouteCache {
                std::uint64_t keys = 0) noexcept {
     Lookup lookup;
     begin(routes, ids, n, keys, lookup);
+    advance(routes, ids, lookup, out, [](Action) {});
     finish(routes, ids, lookup, out);
   }
 

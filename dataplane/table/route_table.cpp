@@ -135,13 +135,19 @@ void RouteTable::lookup_hashed(const Id* ids, const std::uint32_t* signatures, u
   if (!reader_) [[unlikely]]
     return find_by_library(ids, signatures, n, out);
   HashReader::Located located;
+  prefetch(signatures, n, located);
   locate(signatures, n, located);
   read(ids, signatures, n, located, out);
 }
 
+void RouteTable::prefetch(const std::uint32_t* signatures, unsigned n,
+                          HashReader::Located& located) const noexcept {
+  if (reader_) reader_->prefetch(signatures, n, crowded_.load(std::memory_order_relaxed), located);
+}
+
 void RouteTable::locate(const std::uint32_t* signatures, unsigned n,
                         HashReader::Located& located) const noexcept {
-  if (reader_) reader_->locate(signatures, n, crowded_.load(std::memory_order_relaxed), located);
+  if (reader_) reader_->locate(signatures, n, located);
 }
 
 void RouteTable::read(const Id* ids, const std::uint32_t* signatures, unsigned n,

@@ -58,8 +58,10 @@ class RouteTable {
   // For readers. out[i] is the action of ids[i]; its kind is kNone if the id is not in the table. n
   // is 1 to kMaxBurst.
   void lookup_burst(const Id* ids, unsigned n, Action* out) const noexcept;
-  // The same in two steps, for callers that know the ids' signatures (Hash128::signature() under
+  // The same in three steps, for callers that know the ids' signatures (Hash128::signature() under
   // key()). Do other work between them while the memory loads, but make no quiescent report.
+  void prefetch(const std::uint32_t* signatures, unsigned n,
+                HashReader::Located& located) const noexcept;
   void locate(const std::uint32_t* signatures, unsigned n,
               HashReader::Located& located) const noexcept;
   void read(const Id* ids, const std::uint32_t* signatures, unsigned n,
@@ -156,7 +158,7 @@ class RouteTable {
   IdHasher hasher_;
   rte_hash* hash_ = nullptr;
   std::optional<HashReader> reader_;
-  std::atomic<bool> crowded_ = false;  // a hint of set_size() for locate(), so relaxed
+  std::atomic<bool> crowded_ = false;  // a hint of set_size() for prefetch(), so relaxed
   // The members below are used only by the writer.
   alignas(64) std::size_t capacity_;
   std::size_t size_ = 0;

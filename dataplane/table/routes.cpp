@@ -9,7 +9,7 @@ namespace sluice::dataplane {
 void Routes::begin(const Id* ids, unsigned n, Lookup& lookup) const noexcept {
   if (image_ == nullptr) {
     hasher().burst32(ids, lookup.signatures.data(), n);
-    return delta_->locate(lookup.signatures.data(), n, lookup.in_delta);
+    return delta_->prefetch(lookup.signatures.data(), n, lookup.in_delta);
   }
   const Hash128* hashes = lookup.hashes.at;
   hasher().burst(ids, lookup.hashes.at, n);
@@ -17,7 +17,6 @@ void Routes::begin(const Id* ids, unsigned n, Lookup& lookup) const noexcept {
   std::uint64_t recent = 0;
   for (unsigned i = 0; i < n; ++i)
     recent |= std::uint64_t{filter_ == nullptr || filter_->may_have(hashes[i])} << i;
-  image_->fetch(hashes, n, lookup.records.data());
   unsigned count = 0;
   for (; recent != 0; recent &= recent - 1, ++count) {
     const int i = std::countr_zero(recent);
@@ -25,6 +24,12 @@ void Routes::begin(const Id* ids, unsigned n, Lookup& lookup) const noexcept {
     lookup.signatures[count] = hashes[i].signature();
   }
   lookup.recent_count = count;
+  if (count != 0) delta_->prefetch(lookup.signatures.data(), count, lookup.in_delta);
+}
+
+void Routes::advance(unsigned n, Lookup& lookup) const noexcept {
+  if (image_ != nullptr) image_->fetch(lookup.hashes.at, n, lookup.records.data());
+  const unsigned count = image_ == nullptr ? n : lookup.recent_count;
   if (count != 0) delta_->locate(lookup.signatures.data(), count, lookup.in_delta);
 }
 

@@ -42,10 +42,12 @@ class Routes {
     if (image_ == nullptr) return delta_->lookup_burst(ids, n, out);
     Lookup lookup;
     begin(ids, n, lookup);
+    advance(n, lookup);
     finish(ids, n, lookup, out);
   }
-  // The same in two steps, for the same ids. Do other work between them while the memory loads.
+  // The same in three steps, for the same ids. Do other work between them while the memory loads.
   void begin(const Id* ids, unsigned n, Lookup& lookup) const noexcept;
+  void advance(unsigned n, Lookup& lookup) const noexcept;
   void finish(const Id* ids, unsigned n, const Lookup& lookup, Action* out) const noexcept;
 
   const IdHasher& hasher() const noexcept { return delta_->hasher(); }

@@ -111,13 +111,15 @@ unsigned Worker::Loop::poll(std::uint64_t now_tsc) noexcept {
   // frames for a long time (a broken device, a stalled peer) must not keep the core busy.
   if (pipeline_->drain_egress()) ++work;
   wake_others();
-  // Link probes alone do not keep an idle worker awake. After a full burst, more may be waiting.
+  // Link probes alone do not keep an idle worker awake. After a full burst, more may be waiting,
+  // and the pipeline may have kept its frames, so the worker must not sleep.
   const unsigned quiet = pipeline_->take_quiet();
   return work < burst_ ? work - std::min(quiet, work) : work;
 }
 
 unsigned Worker::Loop::poll_queues(std::uint64_t now_tsc) noexcept {
   unsigned work = 0;
+  bool more = false;  // the last burst was full, so its queue probably has another one
   for (const Source& source : polled_.sources) {
     const unsigned received = rte_eth_rx_burst(source.dpdk_port, source.queue, frames_.data(),
                                                static_cast<std::uint16_t>(burst_));
@@ -129,8 +131,15 @@ unsigned Worker::Loop::poll_queues(std::uint64_t now_tsc) noexcept {
       own = source.dispatcher->spread(*pipeline_, source.port, frames_.data(), received);
       to_wake_ |= source.dispatcher->take_wakeups();
     }
-    if (own != 0) pipeline_->receive(source.port, frames_.data(), own, now_tsc);
+    if (own == 0) continue;
+    more = received == burst_;
+    if (more) {
+      pipeline_->receive_and_keep(source.port, frames_.data(), own, now_tsc);
+    } else {
+      pipeline_->receive(source.port, frames_.data(), own, now_tsc);
+    }
   }
+  if (!more) pipeline_->send_kept();
   return work;
 }
 
@@ -232,6 +241,7 @@ void Worker::Loop::rest(std::uint64_t now_tsc) noexcept {
 }
 
 void Worker::Loop::finish() noexcept {
+  pipeline_->send_kept();
   drain_rings();
   for (unsigned i = 0; i < kFinalDrains && !pipeline_->egress_idle(); ++i)
     pipeline_->drain_egress();

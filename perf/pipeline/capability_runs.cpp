@@ -60,10 +60,11 @@ class Runner {
     const std::uint64_t begin = tsc_begin();
     for (std::uint64_t done = 0; done < messages;) {
       const unsigned n = rte_eth_rx_burst(0, 0, frames.data(), static_cast<std::uint16_t>(burst_));
-      pipeline_->receive(0, frames.data(), n, rte_rdtsc());
+      pipeline_->receive_and_keep(0, frames.data(), n, rte_rdtsc());
       pipeline_->drain_egress();
       done += n;
     }
+    pipeline_->send_kept();
     const auto cycles = static_cast<double>(tsc_end() - begin);
     if (interruptions() != switches) return std::nullopt;
     return cycles / static_cast<double>(messages);

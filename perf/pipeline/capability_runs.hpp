@@ -16,7 +16,7 @@ struct CapabilityOptions {
   std::vector<std::string> policies = {"turn", "least", "hash"};
   unsigned burst = 32;
   int runs = 101;                   // undisturbed runs are selected from ten times as many
-  std::uint64_t messages = 10'000;  // per run
+  std::uint64_t messages = 20'000;  // per run
   bool huge_pages = false;          // only reported
 };
 

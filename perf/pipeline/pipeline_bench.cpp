@@ -2,16 +2,17 @@
 // whose receive callback writes the next message into each blank buffer, every message from and to
 // agents of the table. The cost of receiving from the null port and making a message is measured
 // separately, in the same process and the same way, and subtracted; the stage rx_and_make shows it.
-// A second run measures the stages, with time stamps between them. dpdk-testpmd on the same kind of
-// port is the reference.
+// A second run measures the stages, with time stamps between them; it sends each burst at once, so
+// it waits for memory where the worker would send. dpdk-testpmd on the same kind of
+// port is the reference; it runs before and after each run.
 #include <rte_cycles.h>
 #include <rte_ethdev.h>
 #include <rte_malloc.h>
-#include <sched.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cmath>
 #include <cstdint>
 #include <exception>
@@ -131,26 +132,61 @@ perf::Measurement result(const Setting& setting, const char* stage) {
   return m;
 }
 
-// Median cycles per packet of dpdk-testpmd in mode 5tswap, by burst; empty if it did not run.
-using References = std::map<unsigned, double>;
+// dpdk-testpmd in one mode, and all that was measured of it.
+class Reference {
+ public:
+  explicit Reference(const perf::Testpmd::Setting& setting)
+      : testpmd_(perf::Testpmd::start(setting)) {
+    cycles_.param("mode", setting.mode)
+        .param("burst", setting.burst)
+        .param("device", "net_null")
+        .param("huge_pages", setting.huge_pages);
+    if (!testpmd_)
+      perf::progress("testpmd did not run; it needs the package dpdk-dev and two CPUs");
+  }
+
+  // Returns the cycles per packet at this moment; 0 without testpmd.
+  double measure() {
+    if (!testpmd_) return 0;
+    cycles_.add(testpmd_->cycles_per_packet(std::chrono::milliseconds(40)));
+    return cycles_.samples().back();
+  }
+  void print() const {
+    if (!cycles_.samples().empty()) cycles_.print();
+  }
+
+ private:
+  std::unique_ptr<perf::Testpmd> testpmd_;
+  perf::Measurement cycles_{"testpmd_cycles_per_packet", "cycles"};
+};
+using References = std::map<unsigned, Reference>;  // mode 5tswap, by burst
 
 void measure_total(BenchWorld& world, const Setting& setting, const Options& options,
-                   const References& references) {
+                   References& references) {
   auto total = result(setting, "total");
   auto making = result(setting, "making");
+  perf::Measurement ratios("", "");
+  const auto reference = [&] {
+    const auto found = references.find(setting.burst);
+    return found == references.end() ? 0 : found->second.measure();
+  };
   std::uint64_t allocations = 0;
   const MessageMaker maker = maker_for(setting);
   perf::run_worker(world, maker, setting.burst, options.messages / 4);  // warms the caches
+  double before = reference();
   for (int run = 0; run < options.runs; ++run) {
     const double made = perf::run_making(maker, setting.burst, options.messages / 2);
     const perf::Cycles all = perf::run_worker(world, maker, setting.burst, options.messages);
     making.add(made);
     total.add(all.per_message - made);
     allocations += all.allocations;
+    const double after = reference();
+    if (after != 0) ratios.add((all.per_message - made) * 2 / (before + after));
+    before = after;
   }
   total.param("heap_allocations", allocations);
-  if (const auto found = references.find(setting.burst); found != references.end())
-    total.param("against_5tswap", std::round(total.median() / found->second * 100) / 100);
+  if (!ratios.samples().empty())
+    total.param("against_5tswap", std::round(ratios.median() * 100) / 100);
   total.print();
   making.print();
   if (allocations != 0) throw std::runtime_error("the worker allocated memory");
@@ -174,30 +210,18 @@ void measure_stages(BenchWorld& world, const Setting& setting, const Options& op
     stage.print();
 }
 
-References measure_testpmd(const Options& options, bool huge_pages) {
+// Starts 5tswap for each burst. Measures macswap at once, because nothing is compared with it.
+References start_references(const Options& options, bool huge_pages, const std::vector<int>& cpus) {
   References references;
-  for (const char* mode : {"5tswap", "macswap"}) {
-    for (const unsigned burst : options.bursts) {
-      perf::progress("testpmd {} burst {}", mode, burst);
-      perf::Measurement m("testpmd_cycles_per_packet", "cycles");
-      m.param("mode", mode)
-          .param("burst", burst)
-          .param("device", "net_null")
-          .param("huge_pages", huge_pages);
-      const double hz = perf::tsc_hz();
-      const unsigned seconds = options.smoke ? 1 : 4;
-      for (const double rate :
-           perf::run_testpmd(mode, burst, perf::kFrameBytes, huge_pages, seconds))
-        m.add(hz / rate);
-      if (m.samples().empty()) {
-        perf::progress(
-            "no reference, because testpmd did not run; it needs the package dpdk-dev and two "
-            "CPUs");
-        continue;
-      }
-      m.print();
-      references.try_emplace(burst, m.median());  // 5tswap comes first
-    }
+  for (const unsigned burst : options.bursts) {
+    perf::progress("starting testpmd, burst {}", burst);
+    perf::Testpmd::Setting setting{"macswap", burst, perf::kFrameBytes, huge_pages, cpus};
+    Reference macswap(setting);
+    for (int run = 0; run < options.runs; ++run)
+      macswap.measure();
+    macswap.print();
+    setting.mode = "5tswap";
+    references.try_emplace(burst, setting);
   }
   return references;
 }
@@ -218,8 +242,7 @@ void measure_groups(const Options& options, bool huge) {
 }
 
 void measure(const Options& options) {
-  cpu_set_t all_cpus;
-  ::sched_getaffinity(0, sizeof all_cpus, &all_cpus);
+  const std::vector<int> cpus = perf::allowed_cpus();
   const int cpu = perf::pin_to_last_cpu();
   if (cpu < 0) throw std::runtime_error("cannot pin to a CPU");
   const std::uint64_t most = *std::ranges::max_element(options.routes);
@@ -228,12 +251,7 @@ void measure(const Options& options) {
                                      : BenchWorld::capacity_for(most, options.capabilities.groups);
   const bool huge = perf::start_eal(cpu, 1, RouteTable::memory_needed(capacity) * 3 / 2, true);
   if (options.capabilities.groups != 0) return measure_groups(options, huge);
-  References references;
-  if (options.testpmd) {
-    ::sched_setaffinity(0, sizeof all_cpus, &all_cpus);  // testpmd wants two
-    references = measure_testpmd(options, huge);
-    if (!perf::pin_to_cpu(cpu)) throw std::runtime_error("cannot pin to a CPU");
-  }
+  References references = options.testpmd ? start_references(options, huge, cpus) : References();
   for (const std::uint64_t routes : options.routes) {
     const auto made = options.image ? std::make_unique<BenchWorld>(
                                           1, routes, BenchWorld::ImageTier{options.delta, capacity})
@@ -254,6 +272,8 @@ void measure(const Options& options) {
       }
     }
   }
+  for (const auto& [burst, reference] : references)
+    reference.print();
 }
 
 }  // namespace

@@ -82,6 +82,7 @@ class Program:
     def __init__(self, name, params, command, prefix, ports, log):
         self.name, self.params, self.prefix, self.ports = name, params, prefix, ports
         self.samples = []
+        self.sent = self.received = 0
         self.log = log
         with open(log, "w", encoding="utf-8") as out:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=out, stderr=out)
@@ -139,8 +140,10 @@ class Program:
         last = self.sample()
         self.process.send_signal(signal.SIGSTOP)
         wall, cpu, sent, received = (last[i] - first[i] for i in range(4))
-        if sent < 0.9 * received:
-            fail(f"{self.name}: of {received} messages only {sent} were forwarded")
+        # Over all runs, because the two counters are not read at the same moment.
+        self.sent, self.received = self.sent + sent, self.received + received
+        if self.sent < 0.9 * self.received:
+            fail(f"{self.name}: of {self.received} messages only {self.sent} were forwarded")
         self.samples.append(cpu * tsc_ghz / sent)
         return f"{self.samples[-1]:6.1f} cycles, {100 * cpu / wall:3.0f} % of a core"
 
@@ -148,6 +151,11 @@ class Program:
         self.process.send_signal(signal.SIGCONT)
         self.process.kill()
         self.process.wait()
+
+
+def ratio(one, other):
+    """Returns the median of the ratios of cycles in each round, so that slow changes of the machine cancel out."""
+    return statistics.median(a / b for a, b in zip(one.samples, other.samples))
 
 
 def find(folder, name):
@@ -222,7 +230,7 @@ metrics: {{listen: "off"}}
         for i, file in enumerate(files):
             load("pcap", file, "--count", str(messages_for(agents)), "--size", str(FRAME_BYTES),
                  "--pick", self.options.pick, "--seed", str(i + 1))
-        self.captures[agents] = files[0]
+        self.captures[agents, workers] = files
         config.write_text(self.configuration(number, agents, guard, workers, files, fleet), encoding="utf-8")
 
         space = f"b{number}"  # both processes need interfaces of their own
@@ -276,15 +284,18 @@ metrics: {{listen: "off"}}
 
     # ---- The reference.
 
-    def testpmd(self, mode, agents):
+    def testpmd(self, mode, agents, workers):
         number = len(self.programs)
         pages = ["--in-memory", "--telemetry", "-m", "512"] if self.huge else ["--no-huge", "--no-shconf", "-m", "768"]
-        command = ["dpdk-testpmd", "-l", f"{cpus()[0]},{cpus()[-1]}", f"--main-lcore={cpus()[0]}", "--no-pci",
-                   f"--file-prefix=t{number}", *pages,
-                   f"--vdev=net_pcap0,rx_pcap={self.captures[agents]},infinite_rx=1",
-                   "--vdev=net_null0,no-rx=1", "--", f"--forward-mode={mode}", "--nb-cores=1", "--burst=32",
-                   f"--total-num-mbufs={65536 + 2 * messages_for(agents)}", "--no-mlockall", "--stats-period=3600"]
-        program = Program("testpmd_cycles_per_packet", {"mode": mode, "messages": messages_for(agents)}, command,
+        cores = ",".join(f"{i}@{cpu}" for i, cpu in enumerate([cpus()[0], *cpus()[-workers:]]))
+        captures = ",".join(f"rx_pcap={file}" for file in self.captures[agents, workers])
+        command = ["dpdk-testpmd", "--lcores", cores, "--no-pci", f"--file-prefix=t{number}", *pages,
+                   f"--vdev=net_pcap0,{captures},infinite_rx=1", "--vdev=net_null0,no-rx=1", "--",
+                   f"--forward-mode={mode}", f"--nb-cores={workers}", f"--rxq={workers}", f"--txq={workers}",
+                   "--burst=32", f"--total-num-mbufs={65536 + 2 * messages_for(agents) * workers}", "--no-mlockall",
+                   "--stats-period=3600"]
+        program = Program("testpmd_cycles_per_packet",
+                          {"mode": mode, "messages": messages_for(agents), "workers": workers}, command,
                           f"t{number}", (0, 1), WORK / f"t{number}.log")
         self.programs.append(program)
         program.connect()
@@ -309,9 +320,10 @@ metrics: {{listen: "off"}}
         if self.options.no_testpmd or shutil.which("dpdk-testpmd") is None or len(cpus()) < 2:
             say("no reference: dpdk-testpmd is left out, or it is missing, or there is only one CPU")
             return
-        for agents in {messages_for(agents): agents for agents in self.options.agents}.values():
-            for mode in ("5tswap", "io"):
-                self.testpmd(mode, agents)
+        alike = {(messages_for(agents), workers): (agents, workers) for agents, workers in self.captures}
+        for agents, workers in alike.values():
+            for mode in ("5tswap", "io") if workers == 1 else ("5tswap",):
+                self.testpmd(mode, agents, workers)
 
     def run(self):
         for number in range(self.options.runs):
@@ -320,17 +332,22 @@ metrics: {{listen: "off"}}
                 what = " ".join(f"{key}={value}" for key, value in program.params.items() if value != "")
                 say(f"run {number + 1}: {told}  {program.name.split('_')[0]} {what}")
 
+    def find_program(self, **params):
+        return next((program for program in self.programs if params.items() <= program.params.items()), None)
+
     def report(self):
-        reference = {}
-        for program in self.programs:
-            if program.params.get("mode") == "5tswap":
-                reference[program.params["messages"]] = statistics.median(program.samples)
         for program in self.programs:
             params = {key: value for key, value in program.params.items() if value != ""}
             params |= {"huge_pages": self.huge, "frame_bytes": FRAME_BYTES}
             middle = statistics.median(program.samples)
-            if "agents" in params and messages_for(params["agents"]) in reference:
-                params["against_5tswap"] = round(middle / reference[messages_for(params["agents"])], 2)
+            if "agents" in params:
+                reference = self.find_program(mode="5tswap", messages=messages_for(params["agents"]),
+                                              workers=params["workers"])
+                if reference:
+                    params["against_5tswap"] = round(ratio(program, reference), 2)
+            alone = self.find_program(**program.params | {"workers": 1})
+            if alone and alone is not program:
+                params["against_one_worker"] = round(params["workers"] * ratio(alone, program), 2)
             print(json.dumps({"name": program.name, "params": params, "unit": "cycles", "min": min(program.samples),
                               "median": middle, "max": max(program.samples), "runs": len(program.samples)}), flush=True)
 
@@ -339,7 +356,7 @@ metrics: {{listen: "off"}}
     def report_predictions(self):
         middles = {}
         for program in self.programs:
-            if "workers" in program.params:
+            if "agents" in program.params:
                 key = tuple(program.params[word] for word in ("guard", "agents", "version"))
                 middles.setdefault(key, {})[program.params["workers"]] = statistics.median(program.samples)
         for (guard, agents, version), cycles in middles.items():
@@ -365,7 +382,7 @@ def reserve_pages(options):
         for workers in options.workers:
             buffers = 65536 + 2 * messages_for(agents) * workers
             mib += settings * (320 + buffers * 2400 // (1 << 20) + agents * 15 // (1 << 20))
-        mib += 2 * 600
+        mib += (len(options.workers) + 1) * 600
     before = int(HUGE.read_text())
     missing = mib // 2 - int(FREE_HUGE.read_text())
     if missing > 0:

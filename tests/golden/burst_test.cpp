@@ -6,6 +6,7 @@
 #include <random>
 #include <utility>
 
+#include "dataplane/pipeline/port_change.hpp"
 #include "tests/golden/row.hpp"
 
 namespace sluice::golden {
@@ -73,6 +74,64 @@ TEST(Burst, DoesWhatItsMessagesDoOneByOne) {
     ASSERT_EQ(together.counters, alone.counters) << "round " << round;
     ASSERT_TRUE(together == alone) << "round " << round;
   }
+}
+
+// Bursts from two ports, each kept until the next one. Port 1 is congested after kTxRoom frames, so
+// kept frames also have to wait, and are dropped.
+TEST(Burst, DoesTheSameWhenItIsKeptForTheNext) {
+  const auto result_of = [](unsigned seed, bool keeps) {
+    World world;
+    set_up(world);
+    std::mt19937 random(seed);
+    for (auto round = 1 + random() % 40; round > 0; --round) {
+      const bool back = random() % 4 == 0;
+      const bool all_plain = random() % 3 != 0;
+      std::vector<Bytes> frames(1 + random() % 64);
+      for (Bytes& frame : frames) {
+        frame = back ? build(World::message(kReceiver, World::agent_id(kSender)))
+                     : any_message(random, all_plain);
+      }
+      world.receive_and_keep(back ? kReceiver.port : kSender.port, frames);
+      if (!keeps) world.pipeline().send_kept();
+    }
+    world.pipeline().stop();
+    EXPECT_TRUE(world.balanced());
+    auto outputs = world.outputs();
+    EXPECT_EQ(world.missing_buffers(), 0U);
+    return Result{std::move(outputs), world.counters()};
+  };
+  for (unsigned seed = 0; seed < 30; ++seed) {
+    const Result kept = result_of(seed, true);
+    const Result at_once = result_of(seed, false);
+    ASSERT_EQ(kept.counters, at_once.counters) << "seed " << seed;
+    ASSERT_TRUE(kept == at_once) << "seed " << seed;
+  }
+}
+
+TEST(Burst, ThatIsKeptLeavesBeforeReleasedMessages) {
+  World world;
+  set_up(world);
+  const Packet kept = World::message(kSender, World::agent_id(kReceiver), 1);
+  const Packet released = World::message(kSender, World::agent_id(kReceiver), 2);
+  world.receive_and_keep(0, {build(kept)});
+  EXPECT_TRUE(world.outputs().empty());
+  world.release(0, {build(released)});
+  const std::vector<Output> wanted = {
+      {kReceiver.port, build(World::forwarded(kept, kReceiver))},
+      {kReceiver.port, build(World::forwarded(released, kReceiver))}};
+  EXPECT_TRUE(world.outputs() == wanted);
+}
+
+TEST(Burst, ThatIsKeptLeavesBeforeItsPortIsRemoved) {
+  World world;
+  set_up(world);
+  const Packet kept = World::message(kSender, World::agent_id(kReceiver));
+  world.receive_and_keep(0, {build(kept)});
+  dataplane::PortChange without_ports;
+  world.pipeline().change_ports(without_ports);
+  const std::vector<Output> wanted = {{kReceiver.port, build(World::forwarded(kept, kReceiver))}};
+  EXPECT_TRUE(world.outputs() == wanted);
+  EXPECT_TRUE(world.balanced());
 }
 
 // Sends so many messages from unknown agents that the route cache rests.

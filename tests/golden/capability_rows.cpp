@@ -192,6 +192,23 @@ void add_copies(std::vector<Row>& rows) {
                   .counters = "0.frames=2 0.messages=2 0.forwarded=1 0.replicated=1 0.copies=63 "
                               "0.copies_dropped=87 1.egress_frames=63 1.egress_queued=1 "
                               "1.egress_dropped=1 2.egress_frames=1"});
+  const Packet from_other = World::message(kOther, World::agent_id(kSender));
+  rows.push_back(
+      {.name = "kept_burst_is_counted_on_its_port_while_copies_go_on",
+       .set_up =
+           [](World& world) {
+             big_group(world, kMostCopies);
+             world.add_agent(kOther);
+           },
+       .input =
+           [=](World& world) {
+             world.receive(0, {build(packet)});
+             world.receive_and_keep(kOther.port, {build(from_other)});
+             loops(world, 6);
+           },
+       .expected = {},
+       .counters = "0.frames=1 0.messages=1 0.replicated=1 0.copies=150 0.egress_frames=1 "
+                   "1.egress_frames=150 1.egress_queued=3 2.frames=1 2.messages=1 2.forwarded=1"});
   rows.push_back({.name = "stopped_between_slices",
                   .set_up = [](World& world) { big_group(world, kMostCopies); },
                   .input =

@@ -141,6 +141,17 @@ TEST_F(WorkerTest, ForwardsAndStops) {
   EXPECT_NE(crew.info.tid, 0u);
 }
 
+TEST_F(WorkerTest, SendsAFullBurstThatNoOtherFollows) {
+  Crew crew(*world, 0);
+  crew.context.served = {{.port = 0, .rx_queue = 0, .dispatch = false}};
+  crew.context.idle = IdlePolicy::kAdaptive;
+  world->feed(0, messages(crew.context.burst, 3));
+  crew.start();
+  EXPECT_TRUE(wait_for([&] { return crew.forwarded() == crew.context.burst; }));
+  EXPECT_EQ(world->outputs().size(), crew.context.burst);
+  crew.stop();
+}
+
 TEST_F(WorkerTest, DispatchKeepsEachSendersOrderAndReachesPortsOfOthers) {
   Crew first(*world, 0, 2);
   Crew second(*world, 1, 2);

@@ -453,10 +453,14 @@ void World::feed(std::uint16_t port, const std::vector<Bytes>& frames) {
 }
 
 void World::receive(std::uint16_t port, const std::vector<Bytes>& frames) {
+  receive_and_keep(port, frames);
+  pipeline_->send_kept();
+}
+void World::receive_and_keep(std::uint16_t port, const std::vector<Bytes>& frames) {
   std::vector<rte_mbuf*> burst;
   for (const Bytes& bytes : frames)
     burst.push_back(make(port, bytes));
-  pipeline_->receive(port, burst.data(), static_cast<unsigned>(burst.size()), now_tsc_);
+  pipeline_->receive_and_keep(port, burst.data(), static_cast<unsigned>(burst.size()), now_tsc_);
 }
 void World::release(std::uint16_t port, const std::vector<Bytes>& frames) {
   std::vector<rte_mbuf*> burst;

@@ -109,6 +109,7 @@ class World {
 
   // Input.
   void receive(std::uint16_t port, const std::vector<Bytes>& frames);
+  void receive_and_keep(std::uint16_t port, const std::vector<Bytes>& frames);
   void receive_chained(std::uint16_t port, const Bytes& first, const Bytes& second);
   void receive_flagged(std::uint16_t port, const Bytes& frame, std::uint64_t ol_flags);
   void receive_without_headroom(std::uint16_t port, const Bytes& frame);

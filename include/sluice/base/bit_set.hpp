@@ -18,7 +18,7 @@ template <class Visit>
 [[gnu::always_inline]] inline void each_bit(std::uint64_t bits, const Visit& visit) {
   if ((bits & (bits + 1)) == 0) {  // the first n bits, as in a burst of similar messages
     const auto n = static_cast<std::size_t>(std::popcount(bits));
-#pragma GCC unroll 2
+#pragma GCC unroll 4
     for (std::size_t i = 0; i < n; ++i)
       visit(i);
     return;

@@ -64,7 +64,8 @@ class HashReaderTest : public ::testing::Test {
   void find_by_turns(const Id* ids, const std::uint32_t* hashes, unsigned n, Action* out) {
     crowded_ = !crowded_;
     HashReader::Located located;
-    reader_->locate(hashes, n, crowded_, located);
+    reader_->prefetch(hashes, n, crowded_, located);
+    reader_->locate(hashes, n, located);
     reader_->read(ids, hashes, n, located, out);
   }
   // Compares the reader with the library, in bursts of every size and one by one.
