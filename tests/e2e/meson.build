@@ -3,11 +3,12 @@
 e2e_scenarios = ['harness', 'quickstart', 'forward', 'two-routers', 'fleet', 'capability', 'capability-fleet',
   'join', 'leave', 'killed-router', 'ways', 'standby', 'five-routers', 'faults', 'drops', 'neighbours', 'next-hops',
   'addresses', 'kernel-interface', 'agent-host', 'config', 'configure', 'ports-live', 'dead-letters', 'refusals',
-  'disk-full', 'hostile_agents', 'local-agents',
+  'disk-full', 'hostile_agents', 'local-agents', 'least-busy',
   'restart', 'store', 'agents', 'agents-failover', 'store-full', 'store-start-full', 'base', 'full', 'tenant-data',
   'tenant-away', 'selectors', 'clock', 'log-rotation', 'wire-down', 'rules', 'dataplane-restart',
   'dataplane-replace', 'dataplane-replace-devices', 'loadtest']
-e2e_programs = [sluice_dataplane, sluice_loadtest, sluice_rules, sluice_controlplane, sluice_command, clock_shift]
+e2e_programs = [sluice_dataplane, sluice_loadtest, sluice_rules, sluice_controlplane, sluice_command, clock_shift,
+  agent_burst, echo_agent, slow_agent]
 foreach scenario : e2e_scenarios
   test(scenario, find_program('bash'),
     args: files(scenario + '.sh'),

@@ -16,6 +16,7 @@ if get_option('agent-only')
     depends: [agent_shared, toy_router], suite: 'unit', timeout: 120)
 endif
 agent_burst = executable('agent-burst', 'burst.cpp', dependencies: agent_dep)
+slow_agent = executable('slow-agent', 'slow.cpp', dependencies: agent_dep)
 # The example, for scenarios with real routers.
 echo_agent = executable('echo-agent', '../../../../config/examples/agent/echo.cpp', dependencies: agent_dep)
 python = import('python').find_installation('/usr/bin/python3', modules: 'cffi')
