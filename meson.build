@@ -74,9 +74,11 @@ crypto_dep = dependency('libcrypto', include_type: 'system')
 zstd_dep = dependency('libzstd', include_type: 'system')
 gtest_dep = dependency('gtest_main', include_type: 'system', required: get_option('tests'))
 if get_option('tests')
-  gtest_dep = declare_dependency(dependencies: gtest_dep, compile_args: relative_names,
+  optimised_gtest_dep = declare_dependency(dependencies: gtest_dep, compile_args: relative_names,
     link_with: static_library('test_source_tree', 'tests/support/source_tree.cpp', include_directories: sluice_inc,
       cpp_args: '-DSLUICE_SOURCE_ROOT="' + meson.project_source_root() + '"'))
+  # Only simulations and tests of inline code of the fast path are optimised like the product. Others call libraries.
+  gtest_dep = declare_dependency(dependencies: optimised_gtest_dep, compile_args: seldom_run == [] ? [] : ['-Og'])
 endif
 gmock_dep = dependency('gmock', include_type: 'system', required: get_option('tests'))
 
@@ -109,7 +111,13 @@ dpdk_dep = declare_dependency(
   dependencies: dpdk_pc.partial_dependency(links: true, link_args: true))
 numa_dep = dependency('numa', include_type: 'system')
 fmt_dep = dependency('fmt', include_type: 'system')
-spdlog_dep = dependency('spdlog', include_type: 'system')
+fmt_engine = '--include=sluice/base/fmt_engine.hpp'  # in one word, or meson would take it for DPDK's -include
+if cpp.links('int main() { void (*volatile f)(fmt::detail::buffer<char>&, fmt::string_view, fmt::format_args, ' +
+    'fmt::detail::locale_ref) = fmt::detail::vformat_to<char>; return f == nullptr; }', args: fmt_engine,
+    include_directories: sluice_inc, dependencies: fmt_dep, name: 'the formatting engine of libfmt')
+  fmt_dep = declare_dependency(dependencies: fmt_dep, compile_args: fmt_engine, include_directories: sluice_inc)
+endif
+spdlog_dep = declare_dependency(dependencies: [dependency('spdlog', include_type: 'system'), fmt_dep])
 yaml_dep = dependency('yaml-cpp', include_type: 'system')
 protobuf_dep = dependency('protobuf', include_type: 'system')
 grpc_dep = dependency('grpc++', include_type: 'system')

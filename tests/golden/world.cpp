@@ -35,11 +35,6 @@ using dataplane::TraceFilter;
 
 constexpr unsigned kBuffers = 4095;
 constexpr unsigned kExitRoom = 1023;
-void require(bool ok, const char* what) {
-  if (ok) return;
-  std::fprintf(stderr, "golden world: %s\n", what);
-  std::abort();
-}
 
 // DPDK objects that exist once per process: pool, ports over rings, exits.
 struct Fabric {

@@ -22,6 +22,13 @@ struct rte_mempool;
 
 namespace sluice::golden {
 
+// Ends the program if a world cannot be set up.
+inline void require(bool ok, const char* what) {
+  if (ok) return;
+  std::fprintf(stderr, "golden world: %s\n", what);
+  std::abort();
+}
+
 inline constexpr unsigned kPorts = 4;
 inline constexpr std::uint16_t kTrunk = 3;
 inline constexpr std::uint16_t kTenant = 7;

@@ -8,15 +8,6 @@
 #include "tests/golden/world.hpp"
 
 namespace sluice::golden {
-namespace {
-
-void require(bool ok, const char* what) {
-  if (ok) return;
-  std::fprintf(stderr, "golden world: %s\n", what);
-  std::abort();
-}
-
-}  // namespace
 
 std::uint32_t World::add_member(const Id& id, Action action, bool usable) {
   const auto member = tables_->members.find_or_allocate({id, action.tenant()});

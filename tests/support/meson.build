@@ -5,7 +5,7 @@ test_eal_dep = declare_dependency(
 # The store's disk, in memory, that breaks as told.
 fault_fs_dep = declare_dependency(
   link_with: static_library('fault_fs', 'fault_disk.cpp', 'fault_fs.cpp', 'fault_fs_names.cpp',
-    dependencies: store_dep),
+    dependencies: store_dep, override_options: grouped),
   dependencies: store_dep)
 # Base segment files, to be spoiled.
 base_file_dep = declare_dependency(

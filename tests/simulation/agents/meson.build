@@ -1,4 +1,4 @@
 # The agents' library against a model of the routers.
 test('agent_fleet', executable('agent_fleet_test', 'fleet.cpp', 'fleet_test.cpp', 'ledger.cpp', 'program.cpp',
-  'routers.cpp', dependencies: [agent_dep, gtest_dep, gmock_dep], override_options: grouped),
+  'routers.cpp', dependencies: [agent_dep, optimised_gtest_dep, gmock_dep], override_options: grouped),
   protocol: 'gtest', suite: 'simulation', timeout: 120)

@@ -1,6 +1,14 @@
-subdir('hash')
-subdir('base')
-subdir('wire')
+test('contracts', executable('contracts_test',
+  'hash/aes_test.cpp', 'hash/crc32c_test.cpp', 'hash/id_hash_test.cpp', 'hash/isa_test.cpp', 'hash/siphash_test.cpp',
+  'link/ring_test.cpp', 'link/rule_text_test.cpp', 'wire/content_test.cpp', 'wire/envelope_test.cpp',
+  'wire/inet_test.cpp',
+  dependencies: [contracts_dep, optimised_gtest_dep, threads_dep], override_options: grouped),
+  protocol: 'gtest', suite: 'unit')
+# The frames of load tests are read by the dataplane's parser, which needs no DPDK environment.
+test('base', executable('base_test',
+  'base/base64_test.cpp', 'base/bit_set_test.cpp', 'base/edit_distance_test.cpp', 'base/expression_test.cpp',
+  'base/ids_test.cpp', 'base/passed_descriptors_test.cpp', 'base/selector_test.cpp', 'base/table_memory_test.cpp',
+  'base/text_test.cpp', 'loadtest/loadtest_test.cpp', 'loadtest/measure_test.cpp', 'loadtest/search_test.cpp',
+  dependencies: [pipeline_dep, crypto_dep, fmt_dep, gtest_dep], override_options: grouped),
+  protocol: 'gtest', suite: 'unit')
 subdir('agent')
-subdir('link')
-subdir('loadtest')

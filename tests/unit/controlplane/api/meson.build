@@ -1,2 +1,7 @@
-subdir('services')
-subdir('metrics')
+# Of the services this compiles only what it tests, because their library needs gRPC.
+test('api', executable('api_test',
+  'metrics/every_metric.cpp', 'metrics/metrics_test.cpp', 'metrics/monitoring_test.cpp', 'metrics/page_test.cpp',
+  'services/near_names_test.cpp', 'services/trace_log_test.cpp',
+  meson.project_source_root() / 'controlplane/api/services/near_names.cpp',
+  dependencies: [metrics_dep, config_dep, yaml_dep, gtest_dep], override_options: grouped),
+  protocol: 'gtest', suite: 'unit')

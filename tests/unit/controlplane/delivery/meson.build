@@ -1,4 +1,9 @@
-subdir('capabilities')
-subdir('selectors')
-subdir('rules')
-subdir('dead_letters')
+test('delivery', executable('delivery_test',
+  'capabilities/address_book_test.cpp', 'capabilities/far_members_test.cpp', 'capabilities/groups_test.cpp',
+  'capabilities/member_groups_test.cpp', 'capabilities/slots_test.cpp', 'capabilities/tenant_groups_test.cpp',
+  'dead_letters/dead_letter_test.cpp', 'dead_letters/dead_letters_test.cpp', 'dead_letters/replayer_test.cpp',
+  'rules/rule_manager_test.cpp', 'selectors/pair_table_test.cpp', 'selectors/selector_messages_test.cpp',
+  'selectors/selectors_test.cpp',
+  dependencies: [capability_dep, dead_letters_dep, rules_manager_dep, selector_dep, fault_fs_dep, gtest_dep],
+    override_options: grouped),
+  protocol: 'gtest', suite: 'unit', timeout: 120)

@@ -31,7 +31,7 @@ std::vector<std::uint8_t> bytes_of(const Frame& frame) {
   const bool is_v4 = to.is_v4();
   EthernetHeader ethernet{};
   ethernet.type = Big16(is_v4 ? kEtherTypeIpv4 : kEtherTypeIpv6);
-  store(bytes.data(), ethernet);
+  sluice::store(bytes.data(), ethernet);
   std::uint8_t* ip = bytes.data() + sizeof ethernet;
   std::uint32_t length = sizeof(Ipv6Header);
   if (is_v4) {
@@ -41,14 +41,14 @@ std::vector<std::uint8_t> bytes_of(const Frame& frame) {
     header.fragment = Big16(frame.fragment);
     header.protocol = frame.protocol;
     header.destination = to.v4_part();
-    store(ip, header);
+    sluice::store(ip, header);
   } else {
     Ipv6Header header{};
     header.next_header = frame.protocol;
     header.destination = to.bytes;
-    store(ip, header);
+    sluice::store(ip, header);
   }
-  store(ip + length + offsetof(UdpHeader, destination_port), Big16(frame.port));
+  sluice::store(ip + length + offsetof(UdpHeader, destination_port), Big16(frame.port));
   return bytes;
 }
 

@@ -26,19 +26,20 @@ using Frame = std::array<std::uint8_t, 60>;
 Frame message() {
   const auto text = greeting();
   Frame frame{};
-  store(frame.data(), EthernetHeader{{2, 0, 0, 0, 0, 1}, text.program_mac, Big16(kEtherTypeIpv4)});
-  store(frame.data() + 14, Ipv4Header{.version_and_length = 0x45,
-                                      .service = 0,
-                                      .total_length = Big16(std::uint16_t{46}),
-                                      .identification = Big16(std::uint16_t{0}),
-                                      .fragment = Big16(std::uint16_t{0x4000}),
-                                      .ttl = 64,
-                                      .protocol = kIpProtocolUdp,
-                                      .checksum = Big16(std::uint16_t{0}),
-                                      .source = text.program,
-                                      .destination = text.router});
-  store(frame.data() + 34, UdpHeader{text.program_port, text.message_port, Big16(std::uint16_t{26}),
-                                     Big16(std::uint16_t{0})});
+  sluice::store(frame.data(),
+                EthernetHeader{{2, 0, 0, 0, 0, 1}, text.program_mac, Big16(kEtherTypeIpv4)});
+  sluice::store(frame.data() + 14, Ipv4Header{.version_and_length = 0x45,
+                                              .service = 0,
+                                              .total_length = Big16(std::uint16_t{46}),
+                                              .identification = Big16(std::uint16_t{0}),
+                                              .fragment = Big16(std::uint16_t{0x4000}),
+                                              .ttl = 64,
+                                              .protocol = kIpProtocolUdp,
+                                              .checksum = Big16(std::uint16_t{0}),
+                                              .source = text.program,
+                                              .destination = text.router});
+  sluice::store(frame.data() + 34, UdpHeader{text.program_port, text.message_port,
+                                             Big16(std::uint16_t{26}), Big16(std::uint16_t{0})});
   return frame;
 }
 
@@ -59,7 +60,7 @@ TEST(LocalPort, AGatewayHasAllUdpPortsOfPrograms) {
   gateway.for_gateway = Big16(std::uint16_t{1});
   for (const int port : {7600, 9999, 10'000, 49'151, 49'152}) {
     Frame frame = message();
-    store(frame.data() + 34, Big16(static_cast<std::uint16_t>(port)));
+    sluice::store(frame.data() + 34, Big16(static_cast<std::uint16_t>(port)));
     EXPECT_EQ(may_send(gateway, frame.data(), frame.size()), port == 10'000 || port == 49'151);
   }
 }
@@ -67,9 +68,9 @@ TEST(LocalPort, AGatewayHasAllUdpPortsOfPrograms) {
 TEST(LocalPort, TakesArpOnlyWithTheProgramsOwnAddresses) {
   const auto text = greeting();
   Frame good{};
-  store(good.data(), EthernetHeader{{}, text.program_mac, Big16(std::uint16_t{0x0806})});
-  store(good.data() + 22, text.program_mac);
-  store(good.data() + 28, text.program);
+  sluice::store(good.data(), EthernetHeader{{}, text.program_mac, Big16(std::uint16_t{0x0806})});
+  sluice::store(good.data() + 22, text.program_mac);
+  sluice::store(good.data() + 28, text.program);
   EXPECT_TRUE(may_send(text, good.data(), good.size()));
   for (const std::size_t at : {11U, 27U, 31U}) {
     Frame bad = good;

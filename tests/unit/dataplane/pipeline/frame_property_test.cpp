@@ -13,6 +13,7 @@
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
 
 #include "tests/support/rounds.hpp"
+#include "tests/support/source_tree.hpp"
 
 namespace {
 
@@ -20,7 +21,8 @@ using Bytes = std::vector<std::uint8_t>;
 
 std::vector<Bytes> seeds() {
   std::vector<Bytes> all;
-  for (const auto& entry : std::filesystem::directory_iterator(FRAME_SEEDS)) {
+  const auto folder = sluice::test::source_path("tests/fuzz/corpus/frame");
+  for (const auto& entry : std::filesystem::directory_iterator(folder)) {
     std::ifstream file(entry.path(), std::ios::binary);
     all.emplace_back(std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>());
   }

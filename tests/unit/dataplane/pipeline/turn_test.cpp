@@ -15,7 +15,7 @@ namespace sluice::dataplane {
 namespace {
 
 constexpr std::uint32_t kGroups = 4;
-constexpr std::uint32_t kRoom = 100;
+constexpr std::uint32_t kTurnRoom = 100;
 
 // A control plane that changes groups by the rules of group_messages.hpp. An agent is always a
 // member of the same group, which is the UDP port of its action.
@@ -39,14 +39,14 @@ struct Model {
   }
   void define(std::uint32_t group) {
     ASSERT_EQ(groups.find_or_allocate(id(group + 1)), group);
-    ASSERT_TRUE(groups.define(group, {.policy = policy, .room = kRoom}, 1));
+    ASSERT_TRUE(groups.define(group, {.policy = policy, .room = kTurnRoom}, 1));
     for (std::uint32_t at = 0; at < slots[group].size(); ++at)
       ASSERT_TRUE(groups.write(group, at, std::span(&slots[group][at], 1)));
     ASSERT_TRUE(groups.set_count(group, static_cast<std::uint32_t>(slots[group].size())));
   }
   void join(std::uint32_t group) {
     const auto member = members.find_or_allocate({id(++next_agent), 7});
-    if (!member || slots[group].size() == kRoom) return;
+    if (!member || slots[group].size() == kTurnRoom) return;
     members.set(*member, Action(ActionKind::kAdjacency, 1, static_cast<std::uint16_t>(group), 7, 0),
                 true, 1);
     slots[group].push_back(*member);
@@ -83,7 +83,7 @@ Turns turns_of(const GroupSlots& groups, unsigned worker = 0) {
 }
 
 TEST(Turns, EverySlotHasItsTurn) {
-  for (std::uint32_t count = 1; count <= kRoom; ++count) {
+  for (std::uint32_t count = 1; count <= kTurnRoom; ++count) {
     Model model;
     while (model.slots[0].size() < count)
       model.join(0);
@@ -132,11 +132,11 @@ TEST(Turns, JumpsLeadToAllMembersOfALargerGroupAlike) {
 // The slots that come next can be read at once or before the next burst: the order is the same.
 TEST(Turns, ALineThatIsRefilledEarlyLeadsToTheSameMembers) {
   Model model;
-  while (model.slots[0].size() < kRoom)
+  while (model.slots[0].size() < kTurnRoom)
     model.join(0);
   Turns turns = turns_of(model.groups, 3);
   Turns early = turns_of(model.groups, 3);
-  for (unsigned i = 0; i < 3 * kRoom; ++i) {
+  for (unsigned i = 0; i < 3 * kTurnRoom; ++i) {
     EXPECT_EQ(early.next(0), turns.next(0)) << i;
     if (early.lines().is_filled(0)) continue;
     early.refill_later(0);

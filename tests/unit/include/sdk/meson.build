@@ -4,8 +4,7 @@ test('agent_engine', executable('agent_engine_test', 'blocks_test.cpp', 'compres
   dependencies: [agent_engine_dep, crypto_dep, gtest_dep, gmock_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit', timeout: 120)
 test('agent_session', executable('agent_session_test', 'session_changes_test.cpp', 'session_test.cpp',
-  'credential_test.cpp',
-  'tickets_test.cpp',
+  'credential_test.cpp', 'tickets_test.cpp',
   dependencies: [agent_dep, gtest_dep, gmock_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit')
 # Not grouped: sluice/agent.hpp and the library's own headers each have a sluice::Error.

@@ -22,7 +22,7 @@ link::TimedTrace trace(std::uint32_t sequence, std::uint64_t received_ns = 0) {
   made.record.steps = 1;
   made.record.step[0].detail = kOffset;
   made.record.before_bytes = kOffset + kEnvelopeBytes;
-  store(made.record.before.data() + kOffset, envelope);
+  sluice::store(made.record.before.data() + kOffset, envelope);
   return made;
 }
 

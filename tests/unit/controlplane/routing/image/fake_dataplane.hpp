@@ -24,9 +24,9 @@ struct Meaning {
   friend bool operator==(const Meaning&, const Meaning&) = default;
 };
 
-class FakeDataplane final : public CommandWriter {
+class ImageDataplane final : public CommandWriter {
  public:
-  explicit FakeDataplane(const HashKey& key) : hasher_(IdHasher::create(key)) {}
+  explicit ImageDataplane(const HashKey& key) : hasher_(IdHasher::create(key)) {}
 
   std::uint32_t write(const link::Command* commands, std::uint32_t n) override {
     for (std::uint32_t i = 0; i < n; ++i)

@@ -242,7 +242,7 @@ class ImageManagerTest : public ::testing::Test, public ImageLink {
   std::mutex mutex_;
   std::condition_variable arrived_;
   std::deque<std::function<void()>> posted_;
-  std::unique_ptr<FakeDataplane> dataplane_ = std::make_unique<FakeDataplane>(kKey);
+  std::unique_ptr<ImageDataplane> dataplane_ = std::make_unique<ImageDataplane>(kKey);
   std::unique_ptr<Process> process_;
   LinkState state_ = LinkState::kDisconnected;
   std::uint8_t sync_id_ = 0;

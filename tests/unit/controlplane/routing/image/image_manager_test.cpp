@@ -67,7 +67,7 @@ TEST_F(ImageManagerTest, ADataplaneThatRestartsGetsTheImageAndTheDifferences) {
   set(4, 2, 8);
   disconnect();
   remove(5);
-  dataplane_ = std::make_unique<FakeDataplane>(kKey);
+  dataplane_ = std::make_unique<ImageDataplane>(kKey);
   settle();
   expect_right(5000);
   EXPECT_EQ(dataplane_->sent(), 3u) << "not five thousand";
@@ -79,7 +79,7 @@ TEST_F(ImageManagerTest, TheReplayWaitsForTheAnswer) {
     set(n, n % 17);
   settle();
   disconnect();
-  dataplane_ = std::make_unique<FakeDataplane>(kKey);
+  dataplane_ = std::make_unique<ImageDataplane>(kKey);
   connect();
   pump();
   EXPECT_EQ(dataplane_->sent(), 0u);
@@ -96,7 +96,7 @@ TEST_F(ImageManagerTest, ARefusedImageCostsNothingButTime) {
   settle();
   remove(7);
   disconnect();
-  dataplane_ = std::make_unique<FakeDataplane>(kKey);
+  dataplane_ = std::make_unique<ImageDataplane>(kKey);
   connect();
   pump();
   answer(link::ObjectRefusal::kDamaged);
@@ -113,7 +113,7 @@ TEST_F(ImageManagerTest, WithoutAnAnswerItGoesOnAlone) {
     set(n, n % 17);
   settle();
   disconnect();
-  dataplane_ = std::make_unique<FakeDataplane>(kKey);
+  dataplane_ = std::make_unique<ImageDataplane>(kKey);
   connect();
   pump();
   now_ns_ += 31 * kNsPerSecond;
@@ -175,7 +175,7 @@ TEST_F(ImageManagerTest, AfterAPowerCutTheFileIsEnough) {
     set(n, n % 17);
   settle();
   kill();
-  dataplane_ = std::make_unique<FakeDataplane>(kKey);
+  dataplane_ = std::make_unique<ImageDataplane>(kKey);
   boot();
   start();
   settle();
@@ -333,7 +333,7 @@ TEST_F(ImageManagerTest, RandomHistories) {
       }
       disconnect();
       offers_.clear();
-      if (below(2) == 0) dataplane_ = std::make_unique<FakeDataplane>(kKey);
+      if (below(2) == 0) dataplane_ = std::make_unique<ImageDataplane>(kKey);
     } else if (what < 108) {
       kill();
       for (unsigned i = 0; i < 5; ++i)

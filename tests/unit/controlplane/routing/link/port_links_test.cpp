@@ -8,7 +8,7 @@
 
 #include "sluice/base/clock.hpp"
 
-namespace sluice::controlplane {
+namespace sluice::controlplane::port_links_test {
 namespace {
 
 using Reports = std::vector<std::pair<int, bool>>;
@@ -64,4 +64,4 @@ TEST_F(PortLinksTest, WhenTheControlPlaneIsNewTheDataplaneHasHadItsTime) {
 }
 
 }  // namespace
-}  // namespace sluice::controlplane
+}  // namespace sluice::controlplane::port_links_test

@@ -18,7 +18,7 @@ using link::CommandKind;
 
 Id id(std::uint32_t n) {
   Id made;
-  store(made.bytes.data(), n);
+  sluice::store(made.bytes.data(), n);
   made.bytes[15] = 1;
   return made;
 }

@@ -22,7 +22,7 @@ using std::chrono::milliseconds;
 const std::string kOld = "dataplane: {workers: [1]}\nports: [{name: one, device: net_null0}]\n";
 const std::string kNew = kOld + "log: {level: warn}\n";
 
-class CommitterTest : public testing::Test {
+class CommitterTest : public ::testing::Test {
  protected:
   CommitterTest() {
     std::string folder = (std::filesystem::temp_directory_path() / "sluice-commit-XXXXXX").string();
