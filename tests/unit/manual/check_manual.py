@@ -30,7 +30,7 @@ from dataclasses import dataclass, field
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 PAGES = "config/manual"
 METRICS = f"{PAGES}/metrics.md"
-GATEWAY = f"{PAGES}/gateway.md"  # has the gateway's own metrics
+GATEWAY = f"{PAGES}/gateway-protocol.md"  # explains the gateway's refusals
 ALERTS = "config/deploy/monitoring/prometheus-alerts.yml"  # their texts name commands and keys, too
 C_INTERFACE = (ROOT / "include/sluice/agent.h").read_text(encoding="utf-8")
 FOLDERS = ("config", "controlplane", "dataplane", "include", "perf", "scripts", "tests", ".ci")
