@@ -1,6 +1,7 @@
 # The bridges for A2A and MCP, above the Python package of the library. They need the packages python3-aiohttp and
 # python3-cffi when they run.
 if python.found()
+  install_subdir('common/sluice_bridge_common', install_dir: modules, exclude_directories: '__pycache__')
   install_data('a2a/sluice-a2a', install_dir: get_option('bindir'), install_mode: 'rwxr-xr-x')
   install_subdir('a2a/sluice_a2a', install_dir: modules, exclude_directories: '__pycache__')
   install_man('../../config/deploy/man/sluice-a2a.1')

@@ -5,8 +5,9 @@ import re
 from collections.abc import Awaitable, Callable, Collection
 
 from aiohttp import web
+from sluice_bridge_common import MAX_BYTES, events
 
-from . import MAX_BYTES, card, events, framing, rpc, version
+from . import card, framing, rpc, version
 from .dispatch import Dispatcher
 from .errors import Failure
 from .members import Body, Head, Reply

@@ -13,9 +13,10 @@ from collections.abc import AsyncIterator
 import aiohttp
 import sluice
 from aiohttp import web
+from sluice_bridge_common import logs
 from yarl import URL
 
-from . import framing, logs
+from . import framing
 from .dispatch import Dispatcher
 from .incoming import Incoming
 from .outgoing import Outgoing, Server

@@ -7,9 +7,10 @@ from collections.abc import AsyncGenerator, AsyncIterator, Collection
 
 import aiohttp
 import sluice
+from sluice_bridge_common import MAX_BYTES, events, logs
 from yarl import URL
 
-from . import MAX_BYTES, card, events, framing, logs, rpc, version
+from . import card, framing, rpc, version
 from .peers import Peers
 from .recent import Recent
 

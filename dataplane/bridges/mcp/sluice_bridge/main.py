@@ -13,8 +13,8 @@ from collections.abc import AsyncIterator, Awaitable
 from typing import Any
 
 import sluice
-from sluice_a2a import logs
 from sluice_a2a import main as a2a
+from sluice_bridge_common import logs
 
 from . import stdio, web
 from .messages import Down, Link, Refused

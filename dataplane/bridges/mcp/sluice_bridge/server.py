@@ -7,7 +7,7 @@ import itertools
 from collections.abc import AsyncGenerator, Collection
 
 import sluice
-from sluice_a2a import MAX_BYTES
+from sluice_bridge_common import MAX_BYTES
 
 from . import messages
 from .messages import PREFIX, VERSION, Down, Json, Link, Message, Refused, SessionLost, error_for

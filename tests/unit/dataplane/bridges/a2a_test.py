@@ -24,7 +24,8 @@ ENVIRONMENT = os.environ | {"PYTHONPATH": f"{SOURCE}/include/sdk/python:{BRIDGE}
 os.environ.update(ENVIRONMENT)
 sys.path[:0] = ENVIRONMENT["PYTHONPATH"].split(":")
 import sluice  # noqa: E402  pylint: disable=wrong-import-position
-from sluice_a2a import card, events, main  # noqa: E402  pylint: disable=wrong-import-position
+from sluice_a2a import card, main  # noqa: E402  pylint: disable=wrong-import-position
+from sluice_bridge_common import events  # noqa: E402
 
 SERVER = "a2a/test/server/1"
 

@@ -17,7 +17,7 @@ from a2a_rig import SOURCE, Rig
 
 import sluice
 from aiohttp import web
-from sluice_a2a import logs
+from sluice_bridge_common import logs
 
 sys.path.insert(0, str(SOURCE / "dataplane/bridges/mcp"))
 from sluice_bridge import main, server, stdio  # noqa: E402
