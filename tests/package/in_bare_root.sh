@@ -61,6 +61,8 @@ quietly apt-get purge -y sluice
 
 python3 -c 'import sluice._native'
 quietly sluice-bridge --help
+[[ $(sluice-bridge --serve http://127.0.0.1:9000 --help) == 'usage: sluice-a2a '* ]] ||
+  { echo "sluice-bridge --serve does not run sluice-a2a"; exit 1; }
 quietly apt-get purge -y sluice-bridge sluice-a2a python3-sluice
-[ ! -e /usr/lib/python3/dist-packages/sluice ] || { echo "Python's compiled files are left after a purge"; exit 1; }
+if compgen -G '/usr/lib/python3/dist-packages/sluice*'; then echo "these are left after a purge"; exit 1; fi
 echo "installed again, upgraded, removed and purged"

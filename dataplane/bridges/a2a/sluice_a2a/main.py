@@ -7,13 +7,13 @@ import ipaddress
 import logging
 import os
 import re
-import signal
 from collections.abc import AsyncIterator
 
 import aiohttp
 import sluice
 from aiohttp import web
-from sluice_bridge_common import logs
+from sluice_bridge_common import client, logs
+from sluice_bridge_common.command import LAST_S, STOP_S, header, take_signals
 from yarl import URL
 
 from . import framing
@@ -48,9 +48,6 @@ example:
   sluice-a2a asker.agent --listen 127.0.0.1:8080
 """
 
-STOP_S = 20  # for the running requests
-LAST_S = 1  # for the errors of those that are given up
-
 log = logging.getLogger("sluice-a2a")
 
 
@@ -67,13 +64,6 @@ def served(text: str) -> tuple[str | None, str]:
     if not equals or not url.startswith(("http://", "https://")) or URL(url).host is None:
         raise argparse.ArgumentTypeError(f"'{text}' is not CAPABILITY=URL, such as translate=http://127.0.0.1:9000")
     return capability or None, url
-
-
-def header(text: str) -> tuple[str, str]:
-    name, colon, value = text.partition(":")
-    if not colon or not name.strip() or not text.isprintable():
-        raise argparse.ArgumentTypeError(f"'{text}' is not NAME: VALUE")
-    return name.strip(), value.strip()
 
 
 def header_name(text: str) -> str:
@@ -156,13 +146,7 @@ async def listen(agent: sluice.Agent, options: argparse.Namespace) -> web.AppRun
 @contextlib.asynccontextmanager
 async def running(options: argparse.Namespace) -> AsyncIterator[tuple[sluice.Agent, web.AppRunner | None]]:
     async with contextlib.AsyncExitStack() as stack:
-        # A reply may take as long as the requester waits.
-        limits = aiohttp.ClientTimeout(total=None, sock_connect=10)
-        # Servers close idle connections after 2 s or more. A request that crosses that is lost.
-        connector = aiohttp.TCPConnector(limit=0, keepalive_timeout=1)
-        session = await stack.enter_async_context(aiohttp.ClientSession(
-            headers=options.header, timeout=limits, connector=connector,
-            cookie_jar=aiohttp.DummyCookieJar()))  # one requester's session is not another's
+        session = await stack.enter_async_context(client.session(options.header))
         agent = await stack.enter_async_context(sluice.Agent(options.file, close_timeout_ms=STOP_S * 1000))
         for peers in offer(agent, session, options) if options.serve else []:
             stack.callback(asyncio.create_task(peers.run()).cancel)
@@ -187,14 +171,7 @@ async def stop(agent: sluice.Agent, runner: web.AppRunner | None, hurry: asyncio
 
 async def bridge(options: argparse.Namespace) -> None:
     stopped, hurry = asyncio.Event(), asyncio.Event()
-
-    def take(number: int) -> None:
-        if stopped.is_set() or number == signal.SIGINT:
-            hurry.set()
-        stopped.set()
-
-    for number in (signal.SIGINT, signal.SIGTERM):
-        asyncio.get_running_loop().add_signal_handler(number, take, number)
+    take_signals(stopped, hurry)
     async with running(options) as (agent, runner):
         tasks = {asyncio.ensure_future(agent.run()), asyncio.ensure_future(stopped.wait())}
         done, pending = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)

@@ -7,38 +7,18 @@ from collections.abc import AsyncGenerator, AsyncIterator, Collection
 
 import aiohttp
 import sluice
-from sluice_bridge_common import MAX_BYTES, events, logs
+from sluice_bridge_common import logs
+from sluice_bridge_common.client import HEADERS, bodies, read
 from yarl import URL
 
 from . import card, framing, rpc, version
 from .peers import Peers
 from .recent import Recent
 
-HEADERS = {"Content-Type": "application/json", "Accept": f"application/json, {events.MEDIA_TYPE}"}
 ELSEWHERE = (301, 302, 307, 308, 404, 405)  # the server takes no calls at this path
 FOR_THE_CLIENT = (401, 403, 429)  # only the client can act on these
 MOST_SUBJECTS = 100_000  # the server itself is asked for those that were forgotten
 log = logging.getLogger("sluice-a2a")
-
-
-async def read(response: aiohttp.ClientResponse) -> bytes:
-    body = bytearray()
-    async for chunk in response.content.iter_any():
-        body += chunk
-        if len(body) > MAX_BYTES:
-            raise ValueError("the reply of the A2A server has more than 16 MiB")
-    return bytes(body)
-
-
-async def bodies(response: aiohttp.ClientResponse) -> AsyncIterator[bytes]:
-    """Yields the body of the reply, or the data of each event."""
-    if response.content_type != events.MEDIA_TYPE:
-        yield await read(response)
-        return
-    decoder = events.Decoder()
-    async for chunk in response.content.iter_any():
-        for event in decoder.feed(chunk):
-            yield event
 
 
 class Server:

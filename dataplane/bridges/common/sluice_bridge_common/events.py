@@ -23,7 +23,7 @@ class Decoder:
         """Yields the data of the events that this chunk completes."""
         self._rest += chunk
         if len(self._rest) + sum(map(len, self._data)) > MAX_BYTES:
-            raise ValueError("an event of the A2A server has more than 16 MiB")
+            raise ValueError("an event of the server has more than 16 MiB")
         if b"\n" not in chunk and b"\r" not in chunk:
             return
         lines = self._rest.splitlines(keepends=True)

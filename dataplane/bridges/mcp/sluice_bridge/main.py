@@ -6,17 +6,16 @@ import contextlib
 import logging
 import os
 import re
-import signal
 import sys
 import time
 from collections.abc import AsyncIterator, Awaitable
 from typing import Any
 
 import sluice
-from sluice_a2a import main as a2a
 from sluice_bridge_common import logs
+from sluice_bridge_common.command import LAST_S, STOP_S, header, take_signals
 
-from . import stdio, web
+from . import a2a_alias, stdio, web
 from .messages import Down, Link, Refused
 from .server import START_S, Server
 
@@ -69,7 +68,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--mcp", metavar="NAME[=URL]", type=server_of, action="append", required=True,
                         help="offer the capability mcp/NAME, for the server at URL or that of COMMAND")
     parser.add_argument("--tools", metavar="A,B", type=names, action="extend", help="offer only these tools")
-    parser.add_argument("--header", metavar="'NAME: VALUE'", type=a2a.header, action="append", default=[],
+    parser.add_argument("--header", metavar="'NAME: VALUE'", type=header, action="append", default=[],
                         help="send this header to the server at URL, such as 'Authorization: Bearer ...'")
     end = arguments.index("--") if "--" in arguments else len(arguments)
     options = parser.parse_args(arguments[:end])
@@ -162,7 +161,7 @@ class Bridge:
                 try:
                     await self._serve(agent, server)
                 finally:
-                    await agent.close(timeout=a2a.LAST_S)
+                    await agent.close(timeout=LAST_S)
 
     async def _serve(self, agent: sluice.Agent, server: Server) -> None:
         agent.serve(f"mcp/{self._options.name}", parallel=1000)(server.answer)
@@ -178,27 +177,19 @@ class Bridge:
 
     async def _patience(self) -> None:
         await self.stopped.wait()
-        await asyncio.sleep(a2a.STOP_S)
+        await asyncio.sleep(STOP_S)
 
 
 async def bridge(options: argparse.Namespace) -> None:
     running = Bridge(options)
-
-    def take(number: int) -> None:
-        if running.stopped.is_set() or number == signal.SIGINT:
-            running.hurry.set()
-        running.stopped.set()
-
-    for number in (signal.SIGINT, signal.SIGTERM):
-        asyncio.get_running_loop().add_signal_handler(number, take, number)
+    take_signals(running.stopped, running.hurry)
     await running.run()
 
 
 def main() -> int:
     arguments = sys.argv[1:]
-    given = {argument.partition("=")[0] for argument in arguments}
-    if given & {"--serve", "--listen"} and "--mcp" not in given:
-        return a2a.main()
+    if a2a_alias.is_meant(arguments):
+        a2a_alias.run(arguments)
     options = parse(arguments)
     logs.start("sluice-bridge")
     try:

@@ -8,7 +8,8 @@ import re
 from collections.abc import AsyncGenerator, AsyncIterator, Iterator
 
 import aiohttp
-from sluice_a2a.outgoing import HEADERS, bodies
+from sluice_bridge_common import client
+from sluice_bridge_common.client import HEADERS
 
 from .messages import VERSION, Down, Message, Refused, SessionLost, answer_to, cancellation_of
 
@@ -119,7 +120,7 @@ class Web:
     @staticmethod
     async def _read(response: aiohttp.ClientResponse) -> AsyncGenerator[Message, None]:
         try:
-            async for body in bodies(response):
+            async for body in client.bodies(response):
                 if (message := Message.read(body, "replace")) and "jsonrpc" in message.value:
                     yield message
         except ValueError as error:
@@ -146,10 +147,7 @@ class Web:
 
 @contextlib.asynccontextmanager
 async def connected(url: str, headers: list[tuple[str, str]]) -> AsyncIterator[Web]:
-    # Servers close idle connections after 2 s or more. A request that crosses that is lost.
-    async with aiohttp.ClientSession(headers=dict(headers), timeout=aiohttp.ClientTimeout(total=None, sock_connect=10),
-                                     connector=aiohttp.TCPConnector(limit=0, keepalive_timeout=1),
-                                     cookie_jar=aiohttp.DummyCookieJar()) as session:
+    async with client.session(dict(headers)) as session:
         link = Web(session, url)
         try:
             yield link

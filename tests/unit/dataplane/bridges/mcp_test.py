@@ -8,8 +8,11 @@ import logging
 import os
 import pathlib
 import random
+import shutil
 import signal
+import subprocess
 import sys
+import tempfile
 import unittest
 from unittest import mock
 
@@ -20,7 +23,7 @@ from aiohttp import web
 from sluice_bridge_common import logs
 
 sys.path.insert(0, str(SOURCE / "dataplane/bridges/mcp"))
-from sluice_bridge import main, server, stdio  # noqa: E402
+from sluice_bridge import a2a_alias, main, server, stdio  # noqa: E402
 from sluice_bridge.messages import PREFIX, Down, Message  # noqa: E402
 
 STDIO = [sys.executable, str(pathlib.Path(__file__).with_name("mcp_server.py"))]
@@ -276,6 +279,31 @@ class TextTest(unittest.TestCase):
                           "--mcp t --header a:b -- x", "--mcp t --tools a,,b -- x"):
             with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()):
                 main.parse(["file", *arguments.split()])
+
+
+class CommandTest(unittest.TestCase):
+    def run_command(self, command, *arguments):
+        environment = os.environ | {"PYTHONPATH": str(SOURCE / "include/sdk/python")}
+        return subprocess.run([sys.executable, "-B", command, *arguments], env=environment, capture_output=True,
+                              text=True, check=False, timeout=60)
+
+    def test_the_options_of_a2a_run_that_bridge(self):
+        for arguments, program in (("--serve http://h", "sluice-a2a"), ("--listen=0", "sluice-a2a"),
+                                   ("--mcp t", "sluice-bridge")):
+            done = self.run_command(SOURCE / "dataplane/bridges/mcp/sluice-bridge", *arguments.split(), "--help")
+            self.assertEqual(done.stdout.split()[:2], ["usage:", program], done.stderr)
+        self.assertFalse(a2a_alias.is_meant(["file", "--mcp", "t", "--", "server", "--listen", "0"]))
+
+    def test_only_those_options_need_the_other_bridge(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "bin"
+        shutil.copytree(SOURCE / "dataplane/bridges/mcp", folder)
+        self.assertEqual(self.run_command(folder / "sluice-bridge", "--help").returncode, 0)
+        done = self.run_command(folder / "sluice-bridge", "file", "--listen", "0")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("need sluice-a2a", done.stderr)
+        (folder / "sluice-a2a").write_text("import sys; print(*sys.argv[1:], sys.dont_write_bytecode); sys.exit(7)")
+        done = self.run_command(folder / "sluice-bridge", "file", "--listen", "0")
+        self.assertEqual((done.returncode, done.stdout), (7, "file --listen 0 True\n"))
 
 
 if __name__ == "__main__":

@@ -40,6 +40,11 @@ package=$(find "$work/root" -name _agent.py)
 programs=("$work/echo-c" "$work/cmake/echo")
 ! python3 -c 'import cffi' 2>"$work/log" || programs+=("$examples/echo.py")
 export PYTHONPATH=${package%/sluice/*}
+# The bridges find what they share, and sluice-bridge finds sluice-a2a.
+if /usr/bin/python3 -c 'import aiohttp, cffi' 2>"$work/log"; then
+  [[ $("$prefix/bin/sluice-bridge" --help) == 'usage: sluice-bridge '* ]] || exit 1
+  [[ $("$prefix/bin/sluice-bridge" --listen 0 --help) == 'usage: sluice-a2a '* ]] || exit 1
+fi
 for program in "${programs[@]}"; do
   "$program" "$work/echo.agent" &
   echo_pid=$!

@@ -1,0 +1,42 @@
+"""The HTTP client with which a bridge calls its server: JSON-RPC in a POST, and one body or events as the reply."""
+
+from collections.abc import AsyncIterator
+
+import aiohttp
+from aiohttp.typedefs import LooseHeaders
+
+from . import MAX_BYTES, events
+
+HEADERS = {"Content-Type": "application/json", "Accept": f"application/json, {events.MEDIA_TYPE}"}
+
+
+def session(headers: LooseHeaders) -> aiohttp.ClientSession:
+    """`headers`: for every request."""
+    return aiohttp.ClientSession(
+        headers=headers,
+        # A reply may take as long as the requester waits.
+        timeout=aiohttp.ClientTimeout(total=None, sock_connect=10),
+        # Servers close idle connections after 2 s or more. A request that crosses that is lost.
+        connector=aiohttp.TCPConnector(limit=0, keepalive_timeout=1),
+        cookie_jar=aiohttp.DummyCookieJar())  # one requester's session is not another's
+
+
+async def read(response: aiohttp.ClientResponse) -> bytes:
+    """Raises ValueError if the body does not fit into a message."""
+    body = bytearray()
+    async for chunk in response.content.iter_any():
+        body += chunk
+        if len(body) > MAX_BYTES:
+            raise ValueError("the reply of the server has more than 16 MiB")
+    return bytes(body)
+
+
+async def bodies(response: aiohttp.ClientResponse) -> AsyncIterator[bytes]:
+    """Yields the body of the reply, or the data of each event. Raises ValueError as read() does."""
+    if response.content_type != events.MEDIA_TYPE:
+        yield await read(response)
+        return
+    decoder = events.Decoder()
+    async for chunk in response.content.iter_any():
+        for event in decoder.feed(chunk):
+            yield event

@@ -1,0 +1,26 @@
+"""What both commands do alike: the option --header, and how signals stop them."""
+
+import argparse
+import asyncio
+import signal
+
+STOP_S = 20  # for the running requests
+LAST_S = 1  # for the errors of those that are given up
+
+
+def header(text: str) -> tuple[str, str]:
+    name, colon, value = text.partition(":")
+    if not colon or not name.strip() or not text.isprintable():
+        raise argparse.ArgumentTypeError(f"'{text}' is not NAME: VALUE")
+    return name.strip(), value.strip()
+
+
+def take_signals(stopped: asyncio.Event, hurry: asyncio.Event) -> None:
+    """SIGTERM sets `stopped`. SIGINT, or a second signal, also sets `hurry`: running requests are given up."""
+    def take(number: int) -> None:
+        if stopped.is_set() or number == signal.SIGINT:
+            hurry.set()
+        stopped.set()
+
+    for number in (signal.SIGINT, signal.SIGTERM):
+        asyncio.get_running_loop().add_signal_handler(number, take, number)
