@@ -6,23 +6,25 @@ if not has_gateway
   subdir_done()
 endif
 
-# Its logic, without sockets and Beast, for tests and fuzz targets, too.
+# Its logic, without sockets and Beast, for tests and fuzz targets, too. simdjson's header would slow down a group.
 gateway_deps = [agent_dep, fmt_dep, spdlog_dep, process_dep]
-gateway_json_lib = static_library('sluice-gateway-json', 'json.cpp', dependencies: [contracts_dep, simdjson_dep])
+gateway_json_lib = static_library('sluice-gateway-json', 'common/json.cpp', dependencies: [contracts_dep, simdjson_dep])
 gateway_routes_lib = static_library('sluice-gateway-routes',
-  'cards.cpp', 'listings.cpp', 'mcp.cpp', 'mcp_request.cpp', 'mcp_tools.cpp',
+  'a2a/cards.cpp', 'http/listings.cpp', 'mcp/request.cpp', 'mcp/routes.cpp', 'mcp/tools.cpp',
   dependencies: gateway_deps, override_options: grouped)
 gateway_lib = static_library('sluice-gateway',
-  'agent.cpp', 'calls.cpp', 'connection.cpp', 'fleet.cpp', 'frames.cpp', 'frames_serving.cpp', 'requests.cpp',
-  'response.cpp', 'refusals.cpp',
+  'agents/agent.cpp', 'agents/calls.cpp', 'agents/pool.cpp', 'common/refusals.cpp',
+  'http/connection.cpp', 'http/requests.cpp', 'http/response.cpp',
+  'websocket/frames.cpp', 'websocket/frames_serving.cpp',
   dependencies: gateway_deps, link_whole: [gateway_json_lib, gateway_routes_lib], override_options: grouped)
-gateway_dep = declare_dependency(link_with: gateway_lib, dependencies: gateway_deps + [simdjson_dep])
 
 # By itself, because it takes long to compile.
-gateway_wire_lib = static_library('sluice-gateway-wire', 'beast.cpp', dependencies: [contracts_dep, threads_dep],
+gateway_codec_lib = static_library('sluice-gateway-codec', 'codec/beast.cpp', dependencies: [contracts_dep, threads_dep],
   override_options: get_option('optimization') == '3' ? ['optimization=2'] : [])
+gateway_dep = declare_dependency(link_with: [gateway_lib, gateway_codec_lib],
+  dependencies: gateway_deps + [simdjson_dep])
 
-sluice_gateway = executable('sluice-gateway', 'main.cpp', 'server.cpp', 'sockets.cpp', link_with: gateway_wire_lib,
+sluice_gateway = executable('sluice-gateway', 'main.cpp', 'server.cpp', 'sockets.cpp',
   dependencies: [gateway_dep, dependency('libssl', include_type: 'system'), systemd_dep, version_dep],
   override_options: grouped, link_args: router_link_args, install: true, install_dir: get_option('sbindir'))
 

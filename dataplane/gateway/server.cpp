@@ -16,7 +16,7 @@
 #include <deque>
 
 #include "config/process/log.hpp"
-#include "dataplane/gateway/connection.hpp"
+#include "dataplane/gateway/http/connection.hpp"
 #include "dataplane/gateway/sockets.hpp"
 #include "sdk/core/local/attachment.hpp"
 #include "sluice/base/unique_fd.hpp"

@@ -2,7 +2,7 @@
 // each other. The gateway sends only valid frames, and when the clients have gone nothing is left.
 #include <algorithm>
 
-#include "dataplane/gateway/connection.hpp"
+#include "dataplane/gateway/http/connection.hpp"
 #include "tests/fuzz/fuzz.hpp"
 #include "tests/unit/dataplane/gateway/toy_fleet.hpp"
 

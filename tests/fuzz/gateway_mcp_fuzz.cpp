@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "dataplane/gateway/json.hpp"
+#include "dataplane/gateway/common/json.hpp"
 #include "tests/fuzz/fuzz.hpp"
 #include "tests/unit/dataplane/gateway/scripted_exchange.hpp"
 

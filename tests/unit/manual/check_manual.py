@@ -145,7 +145,7 @@ def learn(program: str) -> Known:
     metrics = {name for path in (ROOT / "controlplane/api/metrics").glob("*.?pp")
                for name in re.findall(r'"(sluice_\w+)"', read(path))}
     metrics |= {f"sluice_gateway_{name}"
-                for name in re.findall(r'\b(?:add|head)\("(\w+)"', read(ROOT / "dataplane/gateway/response.cpp"))}
+                for name in re.findall(r'\b(?:add|head)\("(\w+)"', read(ROOT / "dataplane/gateway/http/response.cpp"))}
     reasons = set(re.findall(r'\bX\(k\w+,\s*"(\w+)"', read(ROOT / "include/sluice/link/drop_reason.hpp")))
     words = set(re.findall(r"\b[a-z0-9]+(?:_[a-z0-9]+)+\b", source_text()))
     known = Known(program, commands, everywhere, read_daemons(), read_keys(), metrics, reasons, words)
@@ -452,7 +452,7 @@ def check_tree(known: Known) -> list[str]:
     readme = texts["README.md"]
     problems += [f"README.md: link: none leads to {name}" for name in names[1:] if f"({name}" not in readme]
     listed = set(re.findall(r"^\| `(sluice_\w+)`", texts[METRICS] + texts[GATEWAY], re.M))
-    refusals = re.findall(r'ROW\(k\w+, "(\w+)"', read(ROOT / "dataplane/gateway/refusals.hpp"))
+    refusals = re.findall(r'ROW\(k\w+, "(\w+)"', read(ROOT / "dataplane/gateway/common/refusals.hpp"))
     problems += [f"{GATEWAY}: reason: {name} is missing" for name in refusals if f"`{name}`" not in texts[GATEWAY]]
     problems += [f"{METRICS}: metric: {name} is missing; the test 'metrics' writes this page"
                  for name in sorted(known.metrics - listed)]

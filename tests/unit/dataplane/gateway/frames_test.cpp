@@ -7,7 +7,7 @@
 #include <random>
 #include <sstream>
 
-#include "dataplane/gateway/connection.hpp"
+#include "dataplane/gateway/http/connection.hpp"
 #include "tests/support/source_tree.hpp"
 #include "tests/unit/dataplane/gateway/toy_fleet.hpp"
 

@@ -2,7 +2,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "dataplane/gateway/listings.hpp"
+#include "dataplane/gateway/http/listings.hpp"
 #include "sluice/base/base64.hpp"
 #include "tests/unit/dataplane/gateway/scripted_exchange.hpp"
 

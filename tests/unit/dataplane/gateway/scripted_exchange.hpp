@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "dataplane/gateway/routes.hpp"
+#include "dataplane/gateway/http/routes.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/protobuf.hpp"
 

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "dataplane/gateway/frames.hpp"
+#include "dataplane/gateway/websocket/frames.hpp"
 #include "sluice/agent/refusal.hpp"
 #include "sluice/base/names.hpp"
 

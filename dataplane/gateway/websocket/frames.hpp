@@ -14,9 +14,9 @@
 #include <unordered_map>
 #include <vector>
 
-#include "dataplane/gateway/caller.hpp"
-#include "dataplane/gateway/fleet.hpp"
-#include "dataplane/gateway/json.hpp"
+#include "dataplane/gateway/agents/caller.hpp"
+#include "dataplane/gateway/agents/pool.hpp"
+#include "dataplane/gateway/common/json.hpp"
 
 namespace sluice::gateway {
 

@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "config/gateway.hpp"
-#include "dataplane/gateway/clock.hpp"
-#include "dataplane/gateway/refusals.hpp"
+#include "dataplane/gateway/common/clock.hpp"
+#include "dataplane/gateway/common/refusals.hpp"
 #include "sdk/core/engine/datagram.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/rate_limit.hpp"

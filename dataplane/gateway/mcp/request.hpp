@@ -11,9 +11,9 @@
 #include <string_view>
 #include <vector>
 
-#include "dataplane/gateway/exchange.hpp"
-#include "dataplane/gateway/json.hpp"
-#include "dataplane/gateway/listings.hpp"
+#include "dataplane/gateway/common/json.hpp"
+#include "dataplane/gateway/http/exchange.hpp"
+#include "dataplane/gateway/http/listings.hpp"
 
 namespace sluice::gateway::mcp {
 

@@ -1,5 +1,5 @@
 // What arrives, and the states of a connection.
-#include "dataplane/gateway/connection.hpp"
+#include "dataplane/gateway/http/connection.hpp"
 
 #include <algorithm>
 #include <array>

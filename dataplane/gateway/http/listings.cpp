@@ -1,12 +1,11 @@
-// The list of capabilities, and its route. mcp_tools.cpp has the lists of tools.
-#include "dataplane/gateway/listings.hpp"
+// The list of capabilities, and its route. mcp/tools.cpp has the lists of tools.
+#include "dataplane/gateway/http/listings.hpp"
 
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
 
-#include "dataplane/gateway/mcp_request.hpp"
-#include "dataplane/gateway/routes.hpp"
+#include "dataplane/gateway/http/routes.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/expression.hpp"
 #include "sluice/base/protobuf.hpp"
@@ -159,18 +158,6 @@ std::shared_ptr<Awaited<CapabilityList>> Listings::capabilities(const std::strin
   const auto fetch = std::make_shared<CapabilityFetch>(*this, key, pattern, after);
   capabilities_.emplace(key, fetch);
   return fetch->awaited;
-}
-
-std::vector<std::string> Listings::servers_in(const CapabilityList& list) {
-  if (list.silent.empty()) servers_.clear();
-  for (const auto& [name, members] : list.names) {
-    const std::string_view server = std::string_view(name).substr(name.find('/') + 1);
-    if (mcp::is_server_name(server) && std::ranges::count(servers_, server) == 0 &&
-        servers_.size() < mcp::kMostServers) {
-      servers_.emplace_back(server);
-    }
-  }
-  return servers_;
 }
 
 void Listings::log_left_out(const std::string& address, const Failure& why) {

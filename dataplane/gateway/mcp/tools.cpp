@@ -6,8 +6,8 @@
 #include <set>
 #include <tuple>
 
-#include "dataplane/gateway/listings.hpp"
-#include "dataplane/gateway/mcp_request.hpp"
+#include "dataplane/gateway/http/listings.hpp"
+#include "dataplane/gateway/mcp/request.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::gateway {
@@ -221,6 +221,18 @@ std::shared_ptr<Awaited<ToolList>> Listings::tools(const std::string& server) {
 std::shared_ptr<Awaited<ToolList>> Listings::last_tools(const std::string& server) const {
   const auto fetch = tools_.find(server);
   return fetch == tools_.end() ? nullptr : fetch->second->last();
+}
+
+std::vector<std::string> Listings::servers_in(const CapabilityList& list) {
+  if (list.silent.empty()) servers_.clear();
+  for (const auto& [name, members] : list.names) {
+    const std::string_view server = std::string_view(name).substr(name.find('/') + 1);
+    if (mcp::is_server_name(server) && std::ranges::count(servers_, server) == 0 &&
+        servers_.size() < mcp::kMostServers) {
+      servers_.emplace_back(server);
+    }
+  }
+  return servers_;
 }
 
 std::string listed_name_of(std::string_view server, std::string_view tool) {

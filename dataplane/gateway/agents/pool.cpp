@@ -1,11 +1,11 @@
-#include "dataplane/gateway/fleet.hpp"
+#include "dataplane/gateway/agents/pool.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
-#include "dataplane/gateway/agent.hpp"
+#include "dataplane/gateway/agents/agent.hpp"
 #include "sluice/agent/local_port.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/random.hpp"

@@ -1,4 +1,4 @@
-#include "dataplane/gateway/mcp_request.hpp"
+#include "dataplane/gateway/mcp/request.hpp"
 
 #include <algorithm>
 #include <array>

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "dataplane/gateway/exchange.hpp"
+#include "dataplane/gateway/http/exchange.hpp"
 
 namespace sluice::gateway {
 

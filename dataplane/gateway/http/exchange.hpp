@@ -12,9 +12,9 @@
 #include <utility>
 #include <vector>
 
-#include "dataplane/gateway/caller.hpp"
-#include "dataplane/gateway/clock.hpp"
-#include "dataplane/gateway/refusals.hpp"
+#include "dataplane/gateway/agents/caller.hpp"
+#include "dataplane/gateway/common/clock.hpp"
+#include "dataplane/gateway/common/refusals.hpp"
 #include "sluice/wire/inet.hpp"
 
 namespace sluice::gateway {

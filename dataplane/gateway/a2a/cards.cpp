@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <charconv>
 
-#include "dataplane/gateway/json.hpp"
-#include "dataplane/gateway/listings.hpp"
-#include "dataplane/gateway/routes.hpp"
+#include "dataplane/gateway/common/json.hpp"
+#include "dataplane/gateway/http/listings.hpp"
+#include "dataplane/gateway/http/routes.hpp"
 
 namespace sluice::gateway {
 namespace {

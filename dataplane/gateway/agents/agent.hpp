@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "dataplane/gateway/caller.hpp"
-#include "dataplane/gateway/fleet.hpp"
+#include "dataplane/gateway/agents/caller.hpp"
+#include "dataplane/gateway/agents/pool.hpp"
 #include "sdk/core/driver/driver.hpp"
 
 namespace sluice::gateway {

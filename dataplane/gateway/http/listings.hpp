@@ -14,8 +14,8 @@
 #include <utility>
 #include <vector>
 
-#include "dataplane/gateway/exchange.hpp"
-#include "dataplane/gateway/json.hpp"
+#include "dataplane/gateway/common/json.hpp"
+#include "dataplane/gateway/http/exchange.hpp"
 #include "sluice/base/rate_limit.hpp"
 
 namespace sluice::gateway {

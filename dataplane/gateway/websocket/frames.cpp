@@ -1,10 +1,10 @@
 // Frames, the connection's life, and the calls of the client.
-#include "dataplane/gateway/frames.hpp"
+#include "dataplane/gateway/websocket/frames.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "dataplane/gateway/agent.hpp"
+#include "dataplane/gateway/agents/agent.hpp"
 #include "sluice/agent/conversation.hpp"
 
 namespace sluice::gateway {

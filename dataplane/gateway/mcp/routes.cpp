@@ -5,9 +5,9 @@
 #include <array>
 #include <ranges>
 
-#include "dataplane/gateway/listings.hpp"
-#include "dataplane/gateway/mcp_request.hpp"
-#include "dataplane/gateway/routes.hpp"
+#include "dataplane/gateway/http/listings.hpp"
+#include "dataplane/gateway/http/routes.hpp"
+#include "dataplane/gateway/mcp/request.hpp"
 #include "sluice/agent.h"
 
 namespace sluice::gateway {

@@ -6,8 +6,8 @@
 #include <ctime>
 #include <iterator>
 
-#include "dataplane/gateway/agent.hpp"
-#include "dataplane/gateway/connection.hpp"
+#include "dataplane/gateway/agents/agent.hpp"
+#include "dataplane/gateway/http/connection.hpp"
 
 namespace sluice::gateway {
 namespace {

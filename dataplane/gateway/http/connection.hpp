@@ -13,9 +13,9 @@
 #include <string>
 #include <string_view>
 
-#include "dataplane/gateway/exchange.hpp"
-#include "dataplane/gateway/frames.hpp"
-#include "dataplane/gateway/wire.hpp"
+#include "dataplane/gateway/codec/codec.hpp"
+#include "dataplane/gateway/http/exchange.hpp"
+#include "dataplane/gateway/websocket/frames.hpp"
 
 namespace sluice::gateway {
 

@@ -13,7 +13,7 @@
 #include <string>
 #include <string_view>
 
-#include "dataplane/gateway/refusals.hpp"
+#include "dataplane/gateway/common/refusals.hpp"
 #include "sluice/base/ids.hpp"
 
 namespace sluice::gateway {

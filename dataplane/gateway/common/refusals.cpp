@@ -1,6 +1,6 @@
-#include "dataplane/gateway/refusals.hpp"
+#include "dataplane/gateway/common/refusals.hpp"
 
-#include "dataplane/gateway/json.hpp"
+#include "dataplane/gateway/common/json.hpp"
 #include "sluice/agent/pass.hpp"
 
 namespace sluice::gateway {

@@ -1,7 +1,7 @@
 // The only source that includes simdjson. Its On Demand parser checks the structure and UTF-8, but
 // a value only while it converts it. That would refuse long numbers and halves of surrogate pairs,
 // which are valid JSON, so the grammar of numbers and escapes is checked here.
-#include "dataplane/gateway/json.hpp"
+#include "dataplane/gateway/common/json.hpp"
 
 #include <simdjson.h>
 

@@ -17,7 +17,7 @@
 #include <functional>
 #include <vector>
 
-#include "dataplane/gateway/wire.hpp"
+#include "dataplane/gateway/codec/codec.hpp"
 
 namespace sluice::gateway {
 namespace beast_wire {

@@ -4,8 +4,8 @@
 #include <charconv>
 #include <cmath>
 
-#include "dataplane/gateway/exchange.hpp"
-#include "dataplane/gateway/routes.hpp"
+#include "dataplane/gateway/http/exchange.hpp"
+#include "dataplane/gateway/http/routes.hpp"
 #include "sluice/agent/conversation.hpp"
 #include "sluice/base/text.hpp"
 

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "dataplane/gateway/agent.hpp"
-#include "dataplane/gateway/frames.hpp"
+#include "dataplane/gateway/agents/agent.hpp"
+#include "dataplane/gateway/websocket/frames.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::gateway {

@@ -1,5 +1,5 @@
 // The life of an agent, and the messages that it receives.
-#include "dataplane/gateway/agent.hpp"
+#include "dataplane/gateway/agents/agent.hpp"
 
 #include <algorithm>
 

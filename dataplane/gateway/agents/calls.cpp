@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "dataplane/gateway/agent.hpp"
+#include "dataplane/gateway/agents/agent.hpp"
 #include "sluice/agent/refusal.hpp"
 #include "sluice/base/expression.hpp"
 #include "sluice/base/names.hpp"
