@@ -39,7 +39,7 @@ struct Client {
   std::unique_ptr<Connection> connection;
 };
 
-class Loop final : public Server, private Link {
+class Loop final : public Server, private RouterLink {
  public:
   Loop(config::Gateway settings, std::string file)
       : settings_(std::move(settings)), file_(std::move(file)) {}
@@ -47,9 +47,9 @@ class Loop final : public Server, private Link {
   void run() override;
 
  private:
-  // Link
+  // RouterLink
   bool is_lost() const override {
-    return !site_.is_attached && clock_.now_ns() >= detached_ns_ + kRestartNs;
+    return !state_.is_attached && clock_.now_ns() >= detached_ns_ + kRestartNs;
   }
   Endpoint router() const override { return attachment_->router(); }
   std::uint32_t datagram_bytes() const override {
@@ -57,7 +57,7 @@ class Loop final : public Server, private Link {
     return bytes != 0 ? bytes : 1472;
   }
   void send(std::uint16_t port, std::span<const agentlib::Datagram> datagrams) override {
-    if (!site_.is_attached) return;
+    if (!state_.is_attached) return;
     attachment_->send_from(port);
     attachment_->send(datagrams);
   }
@@ -68,7 +68,7 @@ class Loop final : public Server, private Link {
   }
   void read_ring();
   void watch_attachment();
-  bool has_work() const noexcept { return fleet_.has_work() || !woken_.empty(); }
+  bool has_work() const noexcept { return pool_.has_work() || !woken_.empty(); }
   void settle();
   int wait_ms() const;
   void take(const epoll_event& event);
@@ -100,9 +100,9 @@ class Loop final : public Server, private Link {
                         watch(EPOLL_CTL_MOD, listener_.get(), EPOLLIN);
                         watch(EPOLL_CTL_MOD, metrics_listener_.get(), EPOLLIN);
                       }};
-  std::unique_ptr<Wire> wire_ = Wire::create();
-  Fleet fleet_{settings_.limits, clock_, *this};
-  Site site_{.settings = settings_, .fleet = fleet_, .wire = *wire_};
+  std::unique_ptr<Codec> codec_ = Codec::create();
+  AgentPool pool_{settings_.limits, clock_, *this};
+  ServerState state_{.settings = settings_, .pool = pool_, .codec = *codec_};
   std::array<char, 16 << 10> buffer_{};  // the longest record of TLS
   std::deque<int> woken_;
   std::vector<int> unread_;                       // have had their share of this turn
@@ -113,7 +113,7 @@ Status Loop::open() {
   auto tls = tls_for(settings_);
   if (!tls) return std::unexpected(tls.error());
   tls_ = std::move(*tls);
-  site_.certificate_ends_s = end_of_certificate(tls_);
+  state_.certificate_ends_s = end_of_certificate(tls_);
   auto attachment = agentlib::Attachment::create(settings_.router);
   if (!attachment) return std::unexpected(attachment.error());
   attachment_ = std::move(*attachment);
@@ -159,7 +159,7 @@ void Loop::run() {
     count = ::epoll_wait(epoll_.get(), events.data(), events.size(), wait_ms());
     attachment_->set_signals(false);
   }
-  fleet_.leave();
+  pool_.leave();
   spdlog::info("event=stopped");
 }
 
@@ -173,7 +173,7 @@ int Loop::wait_ms() const {
 
 void Loop::settle() {
   for (int round = 0; round < kMostRounds && has_work(); ++round) {
-    fleet_.work();
+    pool_.work();
     for (std::size_t count = woken_.size(); count != 0; --count) {
       const int fd = woken_.front();
       woken_.pop_front();
@@ -191,20 +191,20 @@ void Loop::read_ring() {
     datagrams_.clear();
     has_more = attachment_->receive(datagrams_);
     for (const agentlib::Bytes datagram : datagrams_)
-      fleet_.take(agentlib::Framing::port_of(datagram), datagram);
+      pool_.take(agentlib::Framing::port_of(datagram), datagram);
   }
   attachment_->go_on(clock_.now_ns());
   watch_attachment();
-  fleet_.work();
+  pool_.work();
 }
 
 void Loop::watch_attachment() {
   const bool is_attached = attachment_->is_up() && attachment_->is_for_gateway();
-  const bool was_attached = std::exchange(site_.is_attached, is_attached);
+  const bool was_attached = std::exchange(state_.is_attached, is_attached);
   if (attachment_->has_come_up() && is_attached) {
     spdlog::info("event=attached router={}", quoted_value(settings_.router));
     told_.clear();
-    fleet_.attached();
+    pool_.attached();
   }
   if (was_attached && !is_attached) detached_ns_ = clock_.now_ns();
   if (!is_lost()) return;
@@ -258,7 +258,7 @@ void Loop::accept(int listener) {
     const IpAddress from = peer.sin6_family == AF_INET
                                ? IpAddress::v4(load<Big32>(&peer.sin6_flowinfo))  // is sin_addr
                                : load<IpAddress>(&peer.sin6_addr);
-    client->connection = std::make_unique<Connection>(site_, from, is_for_metrics,
+    client->connection = std::make_unique<Connection>(state_, from, is_for_metrics,
                                                       [this, &woken = *client] { wake(woken); });
     clients_.resize(std::max<std::size_t>(clients_.size(), fd + 1U));
     clients_[fd] = std::move(client);
@@ -365,10 +365,10 @@ void Loop::take_signal() {
     return;
   }
   stop_ns_ = clock_.now_ns() + settings_.limits.drain_s * kNsPerSecond;
-  spdlog::info("event=draining connections={} open_calls={}", site_.connections,
-               fleet_.counters().open_calls);
+  spdlog::info("event=draining connections={} open_calls={}", state_.connections,
+               pool_.counters().open_calls);
   ::sd_notify(0, "STOPPING=1");
-  fleet_.drain();
+  pool_.drain();
   for (const auto& client : clients_)
     if (client) client->connection->drain();
 }
@@ -384,7 +384,7 @@ bool Loop::is_done() {
     settle();
   }
   return has_given_up_ && (clock_.now_ns() >= stop_ns_ + kFarewellNs ||
-                           (fleet_.agents() == 0 && std::ranges::none_of(clients_, is_busy)));
+                           (pool_.agents() == 0 && std::ranges::none_of(clients_, is_busy)));
 }
 
 // Connections keep the certificate with which they began.
@@ -405,7 +405,7 @@ void Loop::reload() {
     return;
   }
   tls_ = std::move(*tls);
-  site_.certificate_ends_s = end_of_certificate(tls_);
+  state_.certificate_ends_s = end_of_certificate(tls_);
   settings_ = std::move(*next);
   fit_descriptors(settings_.limits);
   spdlog::info("event=reloaded url={}", settings_.url);

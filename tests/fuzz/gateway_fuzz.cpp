@@ -49,8 +49,8 @@ void try_frames(std::string_view input) {
     }
   }
   world.pass(21'000);
-  const Counters& counters = world.fleet.counters();
-  FUZZ_REQUIRE(world.fleet.agents() == 0 && world.fleet.passes() == 0);
+  const Counters& counters = world.pool.counters();
+  FUZZ_REQUIRE(world.pool.agents() == 0 && world.pool.passes() == 0);
   FUZZ_REQUIRE(counters.memory == 0 && counters.open_calls == 0);
 }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): it does not see the array's destructor
 

@@ -46,7 +46,7 @@ void run(std::string_view input) {
 
   Fleet fleet;
   const Client client(fleet, is_mcp ? serve_mcp : serve_card, request);
-  if (!fleet.questions.empty()) fleet.questions[0].list({"mcp/a", "mcp/b"});
+  if (!fleet.lookups.empty()) fleet.lookups[0].list({"mcp/a", "mcp/b"});
   fleet.clock.pass(0);
   for (std::size_t call = 0; call < fleet.calls.size(); ++call) {
     const std::string_view reply = take_until(input, '\n');

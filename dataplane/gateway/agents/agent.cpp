@@ -13,34 +13,35 @@ constexpr std::uint64_t kOpeningNs = 4 * kNsPerSecond;
 constexpr std::uint64_t kUnusedNs = 300 * kNsPerSecond;
 constexpr std::uint64_t kClosingNs = 20 * kNsPerSecond;
 
-agentlib::Identity identity_for(const Account& account, const Wish& wish) {
+agentlib::Identity identity_for(const Account& account, const BindOptions& options) {
   const agent::PassClaims& claims = account.pass.claims;
   const std::string instance =
-      wish.instance.empty()
+      options.instance.empty()
           ? "gw-" + agent::pass_id_text(load<std::uint64_t>(random_bytes<8>().data()))
-          : wish.instance;
+          : options.instance;
   agentlib::Identity identity;
   identity.name = claims.service + '/' + instance;
   identity.id = id_of_name(identity.name);
   identity.tenant = claims.tenant;
-  identity.routers.push_back({account.fleet.link().router(), {}});
+  identity.routers.push_back({account.pool.link().router(), {}});
   identity.pass = account.pass;
   return identity;
 }
 
-agentlib::Driver driver_for(const Account& account, const Wish& wish, agentlib::Network& network) {
-  agentlib::Identity identity = identity_for(account, wish);
-  const Fleet& fleet = account.fleet;
-  const agentlib::EngineOptions options{
+agentlib::Driver driver_for(const Account& account, const BindOptions& options,
+                            agentlib::Network& network) {
+  agentlib::Identity identity = identity_for(account, options);
+  const AgentPool& pool = account.pool;
+  const agentlib::EngineOptions engine{
       .self = identity.id,
       .tenant = identity.tenant,
-      .datagram_bytes = fleet.link().datagram_bytes(),
-      .max_memory = std::uint64_t{fleet.limits().pass_memory_mb} << 20,
+      .datagram_bytes = pool.link().datagram_bytes(),
+      .max_memory = std::uint64_t{pool.limits().pass_memory_mb} << 20,
       .socket_bytes = 512 << 10,  // a twelfth of the ring that all agents share
       .hands_out_parts = true,
-      .epoch_ns = fleet.clock().epoch_ns() - fleet.clock().now_ns(),
+      .epoch_ns = pool.clock().epoch_ns() - pool.clock().now_ns(),
       .secret = SipKey::of(random_bytes<16>())};
-  return {std::move(identity), options, std::nullopt, network};
+  return {std::move(identity), engine, std::nullopt, network};
 }
 
 }  // namespace
@@ -61,60 +62,60 @@ Failure failure_from(agentlib::Failure failure) {
           .detail = std::move(failure.text)};
 }
 
-Agent::Agent(std::shared_ptr<Account> account, std::uint16_t port, const Wish& wish)
+Agent::Agent(std::shared_ptr<Account> account, std::uint16_t port, const BindOptions& options)
     : account_(std::move(account)),
-      fleet_(account_->fleet),
+      pool_(account_->pool),
       port_(port),
-      is_own_(wish.own_agent),
-      has_chosen_name_(!wish.instance.empty()),
-      driver_(driver_for(*account_, wish, *this)),
+      is_own_(options.own_agent),
+      has_chosen_name_(!options.instance.empty()),
+      driver_(driver_for(*account_, options, *this)),
       id_(driver_.session().identity().id),
       until_ns_(now_ns() + kOpeningNs),
-      timer_(fleet_.clock(), [this] { touch(); }) {}
+      timer_(pool_.clock(), [this] { touch(); }) {}
 
 Agent::~Agent() {
   kept_.reset();
-  if (is_touched_) std::erase(fleet_.touched_, this);
+  if (is_touched_) std::erase(pool_.touched_, this);
 }
 
 Status Agent::send(std::size_t /*router*/, std::span<const agentlib::Datagram> datagrams) {
-  if (!is_superseded_) fleet_.link().send(port_, datagrams);
+  if (!is_superseded_) pool_.link().send(port_, datagrams);
   return {};
 }
 
 std::uint32_t Agent::datagram_bytes(std::size_t /*router*/) const {
-  return fleet_.link().datagram_bytes();
+  return pool_.link().datagram_bytes();
 }
 
 void Agent::touch() {
-  if (!std::exchange(is_touched_, true)) fleet_.touched_.push_back(this);
+  if (!std::exchange(is_touched_, true)) pool_.touched_.push_back(this);
 }
 
-Guest* Agent::owner() const noexcept {
-  return is_own_ && is_open() && !seats_.empty() ? &seats_.front()->guest_ : nullptr;
+BindingOwner* Agent::sole_owner() const noexcept {
+  return is_own_ && is_open() && !bindings_.empty() ? &bindings_.front()->owner_ : nullptr;
 }
 
 // ---- Opening and closing.
 
-void Agent::add(Seat& seat) {
-  seat.agent_ = this;
-  seats_.push_back(&seat);
+void Agent::add(Binding& binding) {
+  binding.agent_ = this;
+  bindings_.push_back(&binding);
 }
 
-void Agent::remove(Seat& seat) {
-  std::erase(seats_, &seat);
-  if (!seats_.empty()) return;
+void Agent::remove(Binding& binding) {
+  std::erase(bindings_, &binding);
+  if (!bindings_.empty()) return;
   if (is_open()) until_ns_ = now_ns() + kUnusedNs;
   touch();
 }
 
 void Agent::take(agentlib::Bytes datagram) {
   touch();
-  if (questions_.empty() || !take_answer(datagram)) driver_.take(0, datagram, now_ns());
+  if (lookups_.empty() || !take_answer(datagram)) driver_.take(0, datagram, now_ns());
 }
 
 void Agent::attached() {
-  driver_.attached(0, fleet_.link().router(), now_ns());
+  driver_.attached(0, pool_.link().router(), now_ns());
   touch();
 }
 
@@ -146,7 +147,7 @@ void Agent::unregister() {
 
 void Agent::watch_session() {
   const agent::PassClaims& claims = account_->pass.claims;
-  if (fleet_.clock().epoch_ns() >= claims.expires_s * kNsPerSecond)
+  if (pool_.clock().epoch_ns() >= claims.expires_s * kNsPerSecond)
     return end(pass_has_ended(claims));
   // What a pass may offer has been checked here, so a denial is never about that.
   const auto& error = session().error();
@@ -164,21 +165,21 @@ void Agent::watch_session() {
     state_ = State::kOpen;
     was_open_ = true;
     until_ns_ = now_ns() + kUnusedNs;
-    for (Seat* seat : seats_)
-      seat->guest_.on_ready();
-    fleet_.registered(*this);
+    for (Binding* binding : bindings_)
+      binding->owner_.on_ready();
+    pool_.registered(*this);
   }
   if (state_ == State::kOpening && now_ns() >= until_ns_) return end(no_router());
-  if (seats_.empty() && (is_own_ || fleet_.is_draining() || now_ns() >= until_ns_))
+  if (bindings_.empty() && (is_own_ || pool_.is_draining() || now_ns() >= until_ns_))
     end(std::nullopt);
 }
 
 void Agent::end(const std::optional<Failure>& failure) {
   const bool was_open = std::exchange(state_, State::kEnded) == State::kOpen;
-  fleet_.ended(*this, was_open, failure);
+  pool_.ended(*this, was_open, failure);
   if (!failure) return;
-  for (Seat* seat : seats_)
-    seat->guest_.on_end(*failure);
+  for (Binding* binding : bindings_)
+    binding->owner_.on_end(*failure);
 }
 
 // Returns false when nothing is left to send.
@@ -197,13 +198,13 @@ bool Agent::finish() {
 bool Agent::turn() {
   is_touched_ = false;
   const std::uint64_t now = now_ns();
-  engine().options().epoch_ns = fleet_.clock().epoch_ns() - now;
+  engine().options().epoch_ns = pool_.clock().epoch_ns() - now;
   driver_.advance(now);
   driver_.router_event().reset();
   if (state_ <= State::kOpen) watch_session();
   hand_out();
-  if (Guest* guest = owner()) guest->on_turn();
-  const bool stays = state_ <= State::kOpen || !seats_.empty() || finish();
+  if (BindingOwner* owner = sole_owner()) owner->on_turn();
+  const bool stays = state_ <= State::kOpen || !bindings_.empty() || finish();
   if (stays || session().is_registered()) driver_.send(now);
   if (!stays) {
     unregister();
@@ -221,10 +222,10 @@ void Agent::set_timer() {
   constexpr std::uint64_t kStepNs = 1 << 26;  // so that quiet agents wake the gateway together
   const std::uint64_t now = now_ns();
   std::uint64_t next = std::min(session().next_ns(), now + 60 * kNsPerSecond);
-  if (state_ == State::kOpening || seats_.empty()) next = std::min(next, until_ns_);
+  if (state_ == State::kOpening || bindings_.empty()) next = std::min(next, until_ns_);
   if (state_ <= State::kOpen) {
     next = std::min(
-        next, account_->pass.claims.expires_s * kNsPerSecond - fleet_.clock().epoch_ns() + now);
+        next, account_->pass.claims.expires_s * kNsPerSecond - pool_.clock().epoch_ns() + now);
   }
   if (state_ == State::kClosing || !due_.empty()) next = std::min(next, now + kLookNs);
   if (next > now + 8 * kStepNs) next = (next / kStepNs + 1) * kStepNs;
@@ -249,7 +250,8 @@ void Agent::count_memory() {
 // Returns whether there was anything.
 bool Agent::hand_out() {
   bool has_any = hand_out_replies();
-  for (const Guest* guest = owner(); guest == nullptr || guest->has_room(); guest = owner()) {
+  for (const BindingOwner* owner = sole_owner(); owner == nullptr || owner->has_room();
+       owner = sole_owner()) {
     auto event = engine().take_event();
     if (!event) break;
     take_event(*event);
@@ -262,7 +264,7 @@ void Agent::take_event(agentlib::Event& event) {
   if (event.kind == SLUICE_EVENT_WRITABLE) return tell_room(event.id);
   const bool frees = event.kind == SLUICE_EVENT_ROOM || event.kind == SLUICE_EVENT_CANCELLED;
   if (frees && !send_kept(event.id)) return;
-  if (Guest* guest = owner()) return guest->on_event(event);
+  if (BindingOwner* owner = sole_owner()) return owner->on_event(event);
   if (event.kind != SLUICE_EVENT_MESSAGE) return;
   if (event.id == 0) return engine().done(*event.message, true);
   if (is_own_) drain(kClosingNs);  // or the request would come again at once

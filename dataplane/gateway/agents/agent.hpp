@@ -1,6 +1,6 @@
 // One agent of the gateway: the engine and the session of the agents' library, at a UDP port of the
 // link. It belongs to one WebSocket, or to all HTTP requests with one pass. Whoever changes its
-// engine or session calls touch(); it then gets a turn in Fleet::work(). One thread.
+// engine or session calls touch(); it then gets a turn in AgentPool::work(). One thread.
 #pragma once
 
 #include <cstdint>
@@ -32,7 +32,7 @@ inline std::string_view text_in(const agentlib::Message& message) noexcept {
 
 class Agent final : public Caller, private agentlib::Network {
  public:
-  Agent(std::shared_ptr<Account> account, std::uint16_t port, const Wish& wish);
+  Agent(std::shared_ptr<Account> account, std::uint16_t port, const BindOptions& options);
   virtual ~Agent();
   Agent(const Agent&) = delete;
   Agent& operator=(const Agent&) = delete;
@@ -42,13 +42,13 @@ class Agent final : public Caller, private agentlib::Network {
   bool limits_calls() const override { return !account_->pass.claims.call.empty(); }
   bool may_call(std::string_view capability) const override;
   std::expected<std::unique_ptr<Call>, Failure> ask(const Ask& ask, OnReply on_reply) override;
-  std::unique_ptr<Question> resolve(std::string resolve, OnAnswer on_answer) override;
+  std::unique_ptr<Lookup> resolve(std::string resolve, OnAnswer on_answer) override;
   std::shared_ptr<void>& kept() override { return kept_; }
-  std::optional<Failure> hold_kept(std::size_t bytes) override {
+  std::optional<Failure> charge_kept(std::size_t bytes) override {
     return kept_memory_.try_set(bytes);
   }
 
-  // For the guest of an own agent.
+  // For the owner of an own agent.
   agentlib::Engine& engine() noexcept { return driver_.engine(); }
   agentlib::Session& session() noexcept { return driver_.session(); }
   void touch();
@@ -56,22 +56,22 @@ class Agent final : public Caller, private agentlib::Network {
   void set_parallel(std::uint32_t count);
   // Leaves all capabilities and turns new messages away; accepted ones get so much time.
   void drain(std::uint64_t ns);
-  // Like Engine::reply(), but keeps the part until there is room, also after the guest has gone.
-  // The guest gets SLUICE_EVENT_ROOM when the last kept part has left.
+  // Like Engine::reply(), but keeps the part until there is room, also after the owner has gone.
+  // The owner gets SLUICE_EVENT_ROOM when the last kept part has left.
   void reply(std::uint64_t request, std::string_view part, std::uint32_t flags);
   bool keeps_reply(std::uint64_t request) const { return unsent_.contains(request); }
   // Refusals of the router may then be about the capabilities.
   void set_offering(bool is_offering) noexcept { is_offering_ = is_offering; }
 
-  // For the fleet.
+  // For the pool.
   Account& account() const noexcept { return *account_; }
   const Id& id() const noexcept { return id_; }
   std::uint16_t port() const noexcept { return port_; }
   bool is_open() const noexcept { return state_ == State::kOpen; }
   bool has_chosen_name() const noexcept { return has_chosen_name_; }
   bool was_open() const noexcept { return was_open_; }
-  void add(Seat& seat);
-  void remove(Seat& seat);
+  void add(Binding& binding);
+  void remove(Binding& binding);
   void take(agentlib::Bytes datagram);
   void attached();
   // Another agent has its name now.
@@ -84,11 +84,11 @@ class Agent final : public Caller, private agentlib::Network {
   enum class State : std::uint8_t {
     kOpening,
     kOpen,
-    kEnded,    // its guests have been told, and have not all left yet
+    kEnded,    // its owners have been told, and have not all left yet
     kClosing,  // its last messages are on their way
   };
   class OpenCall;
-  class OpenQuestion;
+  class OpenLookup;
   struct Unsent {
     agentlib::Payload part;
     std::uint32_t flags;
@@ -99,8 +99,8 @@ class Agent final : public Caller, private agentlib::Network {
   bool choose_source(std::size_t /*router*/) override { return false; }
   std::uint32_t datagram_bytes(std::size_t router) const override;
 
-  std::uint64_t now_ns() const noexcept { return fleet_.clock().now_ns(); }
-  Guest* owner() const noexcept;
+  std::uint64_t now_ns() const noexcept { return pool_.clock().now_ns(); }
+  BindingOwner* sole_owner() const noexcept;
   void watch_session();
   void end(const std::optional<Failure>& failure);
   bool hand_out();
@@ -117,7 +117,7 @@ class Agent final : public Caller, private agentlib::Network {
   bool take_answer(agentlib::Bytes datagram);
 
   std::shared_ptr<Account> account_;
-  Fleet& fleet_;
+  AgentPool& pool_;
   const std::uint16_t port_;
   const bool is_own_;
   const bool has_chosen_name_;
@@ -126,9 +126,9 @@ class Agent final : public Caller, private agentlib::Network {
   State state_ = State::kOpening;
   std::uint64_t until_ns_;  // of opening, of waiting for the next request, or of closing
   Timer timer_;
-  Hold memory_{account_};
-  Hold kept_memory_{account_};
-  std::vector<Seat*> seats_;
+  MemoryCharge memory_{account_};
+  MemoryCharge kept_memory_{account_};
+  std::vector<Binding*> bindings_;
   std::uint32_t most_waiting_ = agentlib::EngineOptions().max_waiting;
   bool is_touched_ = false;
   bool is_offering_ = false;
@@ -140,7 +140,7 @@ class Agent final : public Caller, private agentlib::Network {
   std::unordered_map<std::uint64_t, OpenCall*> calls_;  // by the engine's id
   std::vector<OpenCall*> due_;                          // have work that no event announces
   OpenCall* called_ = nullptr;                          // null once its callback has destroyed it
-  std::unordered_map<std::uint32_t, OpenQuestion*> questions_;
+  std::unordered_map<std::uint32_t, OpenLookup*> lookups_;
   std::map<std::pair<Id, std::string>, std::uint64_t> members_;  // are known to offer it until
   std::shared_ptr<void> kept_;                                   // may have calls
 };

@@ -68,10 +68,10 @@ class Call {
   virtual bool write(std::string_view part, bool is_last, std::function<void()> on_room) = 0;
 };
 
-// Destroying it gives up the question.
-class Question {
+// Destroying it gives up the lookup.
+class Lookup {
  public:
-  virtual ~Question() = default;
+  virtual ~Lookup() = default;
 };
 
 // Is called once, with the serialized ResolveReply of agent.proto, whose status is OK or NOT_FOUND.
@@ -89,13 +89,13 @@ class Caller {
   virtual std::expected<std::unique_ptr<Call>, Failure> ask(const Ask& ask, OnReply on_reply) = 0;
   // Sends the router a serialized Resolve, again every 200 ms and after NOT_READY, for 3 s at most.
   // Rights are not checked.
-  virtual std::unique_ptr<Question> resolve(std::string resolve, OnAnswer on_answer) = 0;
+  virtual std::unique_ptr<Lookup> resolve(std::string resolve, OnAnswer on_answer) = 0;
 
   // A place for what the routes remember for this agent. It ends with the agent, before its calls.
   virtual std::shared_ptr<void>& kept() = 0;
   // Counts so many bytes for it, in place of the number before. Returns the refusal if more would
   // pass a limit of the pass.
-  virtual std::optional<Failure> hold_kept(std::size_t bytes) = 0;
+  virtual std::optional<Failure> charge_kept(std::size_t bytes) = 0;
 
  protected:
   ~Caller() = default;

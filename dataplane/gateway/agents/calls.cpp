@@ -1,4 +1,4 @@
-// The calls of an agent, with the rights and limits of its pass, and its questions to the router.
+// The calls of an agent, with the rights and limits of its pass, and its lookups at the router.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -13,7 +13,7 @@
 namespace sluice::gateway {
 namespace {
 
-constexpr std::uint64_t kQuestionNs = 3 * kNsPerSecond;
+constexpr std::uint64_t kLookupNs = 3 * kNsPerSecond;
 constexpr std::uint64_t kAskAgainNs = 200 * kNsPerMs;
 constexpr std::uint64_t kMemberNs = 10 * kNsPerSecond;
 
@@ -46,24 +46,24 @@ bool is_member_in(std::string_view reply, const Id& member, const Expression& ad
 
 }  // namespace
 
-class Agent::OpenQuestion final : public Question {
+class Agent::OpenLookup final : public Lookup {
  public:
-  OpenQuestion(Agent& agent, std::string resolve, OnAnswer on_answer)
+  OpenLookup(Agent& agent, std::string resolve, OnAnswer on_answer)
       : agent_(agent),
         number_(agent.session().new_question()),
-        until_ns_(agent.now_ns() + kQuestionNs),
+        until_ns_(agent.now_ns() + kLookupNs),
         resolve_(std::move(resolve)),
         on_answer_(std::move(on_answer)),
-        timer_(agent.fleet_.clock(), [this] {
+        timer_(agent.pool_.clock(), [this] {
           agent_.now_ns() < until_ns_ ? send()
                                       : end(std::unexpected(refusal_.value_or(no_router())));
         }) {
-    agent_.questions_[number_] = this;
+    agent_.lookups_[number_] = this;
     send();
   }
-  ~OpenQuestion() override { agent_.questions_.erase(number_); }
-  OpenQuestion(const OpenQuestion&) = delete;
-  OpenQuestion& operator=(const OpenQuestion&) = delete;
+  ~OpenLookup() override { agent_.lookups_.erase(number_); }
+  OpenLookup(const OpenLookup&) = delete;
+  OpenLookup& operator=(const OpenLookup&) = delete;
 
   void take(std::string_view payload) {
     using enum agent::Refusal;
@@ -79,9 +79,9 @@ class Agent::OpenQuestion final : public Question {
  private:
   void send() {
     timer_.after(kAskAgainNs);
-    refusal_ = agent_.fleet_.count_request(*agent_.account_);
+    refusal_ = agent_.pool_.count_request(*agent_.account_);
     if (refusal_) return;
-    const Clock& clock = agent_.fleet_.clock();
+    const Clock& clock = agent_.pool_.clock();
     const std::string bytes =
         agent_.session().question(number_, resolve_, {clock.now_ns(), clock.epoch_ns()});
     const agentlib::Datagram out{.head_bytes = 0, .body = bytes_in(bytes)};
@@ -89,7 +89,7 @@ class Agent::OpenQuestion final : public Question {
   }
   void end(const std::expected<std::string_view, Failure>& outcome) {
     timer_.stop();
-    agent_.questions_.erase(number_);
+    agent_.lookups_.erase(number_);
     std::exchange(on_answer_, nullptr)(outcome);  // may destroy this
   }
 
@@ -134,7 +134,7 @@ class Agent::OpenCall final : public Call {
       submit(std::move(options));
       return std::nullopt;
     }
-    options.deadline_ns = agent_.now_ns() + kQuestionNs;
+    options.deadline_ns = agent_.now_ns() + kLookupNs;
     waiting_ = std::make_unique<agentlib::CallOptions>(std::move(options));
     post();
     agent_.touch();
@@ -169,7 +169,7 @@ class Agent::OpenCall final : public Call {
   }
   bool catch_up() {
     is_due_ = false;
-    if (waiting_ && !question_) post();
+    if (waiting_ && !lookup_) post();
     while (!is_paused_ && !held_.empty())
       if (!tell(held_.pop())) return false;
     return true;
@@ -180,7 +180,7 @@ class Agent::OpenCall final : public Call {
     if (std::exchange(is_counted_, is_counted) == is_counted) return;
     const std::size_t step = is_counted ? 1 : SIZE_MAX;
     agent_.account_->calls += step;
-    agent_.fleet_.counters().open_calls += step;
+    agent_.pool_.counters().open_calls += step;
   }
   void set_due(bool at_once) {
     if (!std::exchange(is_due_, true)) agent_.due_.push_back(this);
@@ -228,7 +228,7 @@ class Agent::OpenCall final : public Call {
       return std::nullopt;
     }
     waiting_ = std::make_unique<agentlib::CallOptions>(std::move(options));
-    question_ = agent_.resolve(
+    lookup_ = agent_.resolve(
         ProtobufWriter().bytes(2, id_bytes(member)).take(),
         [this, meant = std::move(*address)](const auto& reply) { take_member(reply, meant); });
     return std::nullopt;
@@ -271,7 +271,7 @@ class Agent::OpenCall final : public Call {
     }
     std::expected<Part, Failure> outcome = Part{.is_last = event.kind != SLUICE_EVENT_PART};
     if (event.kind == SLUICE_EVENT_FAILED) {
-      ++agent.fleet_.counters().failed_calls;
+      ++agent.pool_.counters().failed_calls;
       if (event.failure.notice == NoticeReason::kUnknownDestination) explain(event.failure.text);
       outcome = std::unexpected(failure_from(std::move(event.failure)));
       outcome.error().refusal = refusal_;
@@ -292,12 +292,12 @@ class Agent::OpenCall final : public Call {
   OnReply on_reply_;
   std::string to_;  // as in the Ask
   std::function<void()> on_room_;
-  Hold memory_{agent_.account_};
+  MemoryCharge memory_{agent_.account_};
   std::uint64_t id_ = 0;  // in the engine
   // Until the router has said where the call goes.
   std::unique_ptr<agentlib::CallOptions> waiting_;
-  std::unique_ptr<Question> question_;
-  std::optional<Refusal> refusal_;        // of the question
+  std::unique_ptr<Lookup> lookup_;
+  std::optional<Refusal> refusal_;        // of the lookup
   agentlib::Fifo<agentlib::Event> held_;  // the engine still counts them, and holds back the sender
   bool is_counted_ = false;
   bool is_paused_ = false;
@@ -360,15 +360,15 @@ std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) 
 std::expected<std::unique_ptr<Call>, Failure> Agent::ask(const Ask& ask, OnReply on_reply) {
   auto options = options_of(ask);
   if (!options) return std::unexpected(std::move(options.error()));
-  if (!is_open() || fleet_.link().is_lost()) return std::unexpected(no_router());
-  if (const std::uint32_t most = fleet_.limits().pass_calls; account_->calls >= most) {
+  if (!is_open() || pool_.link().is_lost()) return std::unexpected(no_router());
+  if (const std::uint32_t most = pool_.limits().pass_calls; account_->calls >= most) {
     return std::unexpected(
         refused(Refusal::kPassCalls, fmt::format("one pass may have {} open calls", most)));
   }
   auto call = std::make_unique<OpenCall>(*this, std::move(on_reply));
   if (auto refusal = call->begin(ask, std::move(*options)))
     return std::unexpected(std::move(*refusal));
-  ++fleet_.counters().calls;
+  ++pool_.counters().calls;
   return call;
 }
 
@@ -380,7 +380,8 @@ bool Agent::hand_out_replies() {
     if (OpenCall* call = std::exchange(due_.begin()[i], nullptr)) call->catch_up();
   due_.erase(due_.begin(), due_.begin() + count);
   bool has_any = false;
-  for (const Guest* guest = owner(); guest == nullptr || guest->has_room(); guest = owner()) {
+  for (const BindingOwner* owner = sole_owner(); owner == nullptr || owner->has_room();
+       owner = sole_owner()) {
     auto event = engine().take_event(true);
     if (!event) break;
     has_any = true;
@@ -397,17 +398,17 @@ void Agent::tell_room(std::uint64_t id) {
   if (const auto call = calls_.find(id); call != calls_.end()) call->second->tell_room();
 }
 
-std::unique_ptr<Question> Agent::resolve(std::string resolve, OnAnswer on_answer) {
-  return std::make_unique<OpenQuestion>(*this, std::move(resolve), std::move(on_answer));
+std::unique_ptr<Lookup> Agent::resolve(std::string resolve, OnAnswer on_answer) {
+  return std::make_unique<OpenLookup>(*this, std::move(resolve), std::move(on_answer));
 }
 
-// Returns whether the datagram answers one of the questions.
+// Returns whether the datagram answers one of the lookups.
 bool Agent::take_answer(agentlib::Bytes datagram) {
   const auto in = agentlib::parse(datagram);
   if (!in || in->envelope.type != std::to_underlying(MessageType::kResolveReply)) return false;
-  const auto question = questions_.find(in->envelope.sequence.get());
-  if (question == questions_.end()) return false;
-  question->second->take({reinterpret_cast<const char*>(in->payload.data()), in->payload.size()});
+  const auto lookup = lookups_.find(in->envelope.sequence.get());
+  if (lookup == lookups_.end()) return false;
+  lookup->second->take({reinterpret_cast<const char*>(in->payload.data()), in->payload.size()});
   return true;
 }
 

@@ -24,40 +24,40 @@ constexpr std::uint64_t kSweepNs = 10 * kNsPerSecond;
 }  // namespace
 
 Account::~Account() {
-  fleet.accounts_.erase(key);
+  pool.accounts_.erase(key);
 }
 
-void Hold::set(std::size_t bytes) noexcept {
+void MemoryCharge::set(std::size_t bytes) noexcept {
   const std::size_t more = bytes - std::exchange(bytes_, bytes);  // wraps if it is less
   account_->memory += more;
-  account_->fleet.counters().memory += more;
+  account_->pool.counters().memory += more;
 }
 
-std::optional<Failure> Hold::try_set(std::size_t bytes) {
+std::optional<Failure> MemoryCharge::try_set(std::size_t bytes) {
   if (auto refusal = bytes > bytes_ ? excess(bytes - bytes_) : std::nullopt) return refusal;
   set(bytes);
   return std::nullopt;
 }
 
-std::optional<Failure> Hold::excess(std::size_t more, std::size_t percent) const {
-  const config::GatewayLimits& limits = account_->fleet.limits();
+std::optional<Failure> MemoryCharge::excess(std::size_t more, std::size_t percent) const {
+  const config::GatewayLimits& limits = account_->pool.limits();
   const auto share = [&](std::size_t mb) { return (mb << 20) * percent / 100; };
   if (account_->memory + more > share(limits.pass_memory_mb)) {
     return refused(Refusal::kPassMemory,
                    fmt::format("the messages of one pass may take {} MiB of the gateway's memory",
                                limits.pass_memory_mb));
   }
-  if (account_->fleet.counters().memory + more <= share(limits.memory_mb)) return std::nullopt;
+  if (account_->pool.counters().memory + more <= share(limits.memory_mb)) return std::nullopt;
   return refused(Refusal::kMemory, "the gateway has no memory for more messages at present");
 }
 
-Seat::Seat(std::shared_ptr<Account> account, Wish wish, Guest& guest)
-    : account_(std::move(account)), wish_(std::move(wish)), guest_(guest) {
-  ++account_->seats;
+Binding::Binding(std::shared_ptr<Account> account, BindOptions options, BindingOwner& owner)
+    : account_(std::move(account)), options_(std::move(options)), owner_(owner) {
+  ++account_->bindings;
 }
 
-Seat::~Seat() {
-  --account_->seats;
+Binding::~Binding() {
+  --account_->bindings;
   if (agent_ != nullptr) {
     agent_->remove(*this);
   } else {
@@ -65,11 +65,11 @@ Seat::~Seat() {
   }
 }
 
-bool Seat::is_ready() const noexcept {
+bool Binding::is_ready() const noexcept {
   return agent_ != nullptr && agent_->is_open();
 }
 
-Fleet::Fleet(const config::GatewayLimits& limits, Clock& clock, Link& link)
+AgentPool::AgentPool(const config::GatewayLimits& limits, Clock& clock, RouterLink& link)
     : limits_(limits),
       clock_(clock),
       link_(link),
@@ -86,10 +86,11 @@ Fleet::Fleet(const config::GatewayLimits& limits, Clock& clock, Link& link)
   sweep();
 }
 
-Fleet::~Fleet() = default;
+AgentPool::~AgentPool() = default;
 
-std::expected<std::unique_ptr<Seat>, Failure> Fleet::enter(std::string_view text, Wish wish,
-                                                           Guest& guest) {
+std::expected<std::unique_ptr<Binding>, Failure> AgentPool::bind(std::string_view text,
+                                                                 BindOptions options,
+                                                                 BindingOwner& owner) {
   if (is_draining_) return std::unexpected(refused(Refusal::kClosing, "this gateway is stopping"));
   const Id key = id_of_name(text);
   const auto known = accounts_.find(key);
@@ -103,34 +104,34 @@ std::expected<std::unique_ptr<Seat>, Failure> Fleet::enter(std::string_view text
   const agent::PassClaims& claims = account->pass.claims;
   if (clock_.epoch_ns() >= claims.expires_s * kNsPerSecond)
     return std::unexpected(pass_has_ended(claims));
-  if (!wish.instance.empty()) {
-    const auto ok = check_agent_name(claims.service + '/' + wish.instance);
+  if (!options.instance.empty()) {
+    const auto ok = check_agent_name(claims.service + '/' + options.instance);
     if (!ok) return std::unexpected(refused(Refusal::kInvalid, ok.error().message()));
   }
-  if (account->seats >= limits_.pass_connections) {
+  if (account->bindings >= limits_.pass_connections) {
     return std::unexpected(
         refused(Refusal::kPassConnections,
                 fmt::format("one pass may have {} connections", limits_.pass_connections)));
   }
-  auto seat = std::make_unique<Seat>(std::move(account), std::move(wish), guest);
-  if (auto refusal = place(*seat)) return std::unexpected(std::move(*refusal));
-  return seat;
+  auto binding = std::make_unique<Binding>(std::move(account), std::move(options), owner);
+  if (auto refusal = place(*binding)) return std::unexpected(std::move(*refusal));
+  return binding;
 }
 
-const Fleet::Verdict* Fleet::verdict_of(const Id& key) const {
+const AgentPool::Verdict* AgentPool::verdict_of(const Id& key) const {
   const auto at = verdicts_.find(key);
   return at == verdicts_.end() || at->second.until_ns <= clock_.now_ns() ? nullptr : &at->second;
 }
 
-// Gives the seat its agent, or lets it wait until the pass has been checked.
-std::optional<Failure> Fleet::place(Seat& seat) {
-  Account& account = *seat.account_;
-  if (!seat.wish_.own_agent && account.shared != nullptr) {
-    account.shared->add(seat);
+// Gives the binding its agent, or lets it wait until the pass has been checked.
+std::optional<Failure> AgentPool::place(Binding& binding) {
+  Account& account = *binding.account_;
+  if (!binding.options_.own_agent && account.shared != nullptr) {
+    account.shared->add(binding);
     return std::nullopt;
   }
   if (account.checker != nullptr) {
-    account.waiting.push_back(&seat);
+    account.waiting.push_back(&binding);
     return std::nullopt;
   }
   const Verdict* verdict = verdict_of(account.key);
@@ -144,23 +145,23 @@ std::optional<Failure> Fleet::place(Seat& seat) {
     return refused(Refusal::kAgents, "the gateway has no room for another agent at present");
   }
   const bool is_known = account.registered != 0 || verdict != nullptr;
-  if (!is_known && !may_check(seat.wish_.from)) {
+  if (!is_known && !may_check(binding.options_.from)) {
     return refused(Refusal::kUnknownPasses, "too many new passes at once; try again in a second");
   }
   if (auto refusal = count_request(account)) return refusal;
   const std::uint16_t port = free_ports_.front().port;
   free_ports_.pop_front();
   auto& made = by_port_[port - agent::kFirstProgramPort];
-  made = std::make_unique<Agent>(seat.account_, port, seat.wish_);
+  made = std::make_unique<Agent>(binding.account_, port, binding.options_);
   ++agent_count_;
-  if (!seat.wish_.own_agent) account.shared = made.get();
+  if (!binding.options_.own_agent) account.shared = made.get();
   if (!is_known) account.checker = made.get();
-  made->add(seat);
+  made->add(binding);
   made->touch();
   return std::nullopt;
 }
 
-std::optional<Failure> Fleet::count_request(const Account& account) {
+std::optional<Failure> AgentPool::count_request(const Account& account) {
   constexpr std::uint32_t kPerSecond = 100;
   const auto verdict = verdicts_.find(account.key);
   if (verdict == verdicts_.end()) return std::nullopt;
@@ -172,7 +173,7 @@ std::optional<Failure> Fleet::count_request(const Account& account) {
                  "one pass may cause 100 new agents, offers and questions to the router a second");
 }
 
-bool Fleet::may_check(const IpAddress& from) {
+bool AgentPool::may_check(const IpAddress& from) {
   const auto network = std::span(from.bytes).first(from.is_v4() ? 16 : 8);
   const auto allows = [&](RateLimit& limit, std::uint32_t per_second) {
     limit.set(per_second, kNsPerSecond / per_second);
@@ -183,7 +184,7 @@ bool Fleet::may_check(const IpAddress& from) {
          allows(checks_, limits_.unknown_passes);
 }
 
-void Fleet::registered(Agent& agent) {
+void AgentPool::registered(Agent& agent) {
   Account& account = agent.account();
   ++account.registered;
   Verdict& verdict = verdicts_[account.key];
@@ -194,7 +195,7 @@ void Fleet::registered(Agent& agent) {
   if (account.checker == &agent) release_waiting(account, std::nullopt);
 }
 
-void Fleet::ended(Agent& agent, bool was_registered, const std::optional<Failure>& failure) {
+void AgentPool::ended(Agent& agent, bool was_registered, const std::optional<Failure>& failure) {
   Account& account = agent.account();
   if (account.shared == &agent) account.shared = nullptr;
   if (was_registered) --account.registered;
@@ -212,20 +213,20 @@ void Fleet::ended(Agent& agent, bool was_registered, const std::optional<Failure
   release_waiting(account, refusal == Refusal::kNoRouter ? failure : std::nullopt);
 }
 
-void Fleet::release_waiting(Account& account, const std::optional<Failure>& failure) {
+void AgentPool::release_waiting(Account& account, const std::optional<Failure>& failure) {
   account.checker = nullptr;
   while (account.checker == nullptr && !account.waiting.empty()) {
-    Seat& seat = *account.waiting.front();
+    Binding& binding = *account.waiting.front();
     account.waiting.pop_front();
-    if (const auto refusal = failure ? failure : place(seat)) {
-      seat.guest_.on_end(*refusal);
-    } else if (seat.is_ready()) {
-      seat.guest_.on_ready();
+    if (const auto refusal = failure ? failure : place(binding)) {
+      binding.owner_.on_end(*refusal);
+    } else if (binding.is_ready()) {
+      binding.owner_.on_ready();
     }
   }
 }
 
-void Fleet::remove(Agent& agent) {
+void AgentPool::remove(Agent& agent) {
   const std::uint16_t port = agent.port();
   if (const auto at = by_id_.find(agent.id()); at != by_id_.end() && at->second == &agent)
     by_id_.erase(at);
@@ -239,17 +240,17 @@ void Fleet::remove(Agent& agent) {
   by_port_[port - agent::kFirstProgramPort].reset();
 }
 
-void Fleet::take(std::uint16_t port, agentlib::Bytes datagram) {
+void AgentPool::take(std::uint16_t port, agentlib::Bytes datagram) {
   const std::size_t index = port - std::size_t{agent::kFirstProgramPort};
   if (index < by_port_.size() && by_port_[index]) by_port_[index]->take(datagram);
 }
 
-void Fleet::attached() {
+void AgentPool::attached() {
   for (const auto& agent : by_port_)
     if (agent) agent->attached();
 }
 
-void Fleet::work() {
+void AgentPool::work() {
   while (!touched_.empty()) {
     Agent& agent = *touched_.front();
     touched_.pop_front();
@@ -257,18 +258,18 @@ void Fleet::work() {
   }
 }
 
-void Fleet::drain() {
+void AgentPool::drain() {
   is_draining_ = true;
   for (const auto& agent : by_port_)
     if (agent) agent->touch();
 }
 
-void Fleet::leave() {
+void AgentPool::leave() {
   for (const auto& agent : by_port_)
     if (agent) agent->unregister();
 }
 
-void Fleet::sweep() {
+void AgentPool::sweep() {
   std::erase_if(verdicts_, [&](const auto& one) {
     const bool is_in_use = !one.second.refusal && accounts_.contains(one.first);
     return one.second.until_ns <= clock_.now_ns() && !is_in_use;

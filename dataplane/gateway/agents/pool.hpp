@@ -1,6 +1,7 @@
-// The gateway's side of the fleet: the passes of its clients with what each of them uses, and their
-// agents, each at a UDP port of its own. A pass is checked by registering with it, so the gateway
-// needs no key. No sockets: give it each datagram, run the clock, and call work(). One thread.
+// The gateway's side of the router: the passes of its clients with what each of them uses, and
+// their agents, each at a UDP port of its own. A pass is checked by registering with it, so the
+// gateway needs no key. No sockets: give it each datagram, run the clock, and call work(). One
+// thread.
 #pragma once
 
 #include <array>
@@ -31,11 +32,11 @@ struct Event;
 namespace sluice::gateway {
 
 class Agent;
-class Fleet;
-class Seat;
+class AgentPool;
+class Binding;
 
 // The way to the router.
-class Link {
+class RouterLink {
  public:
   // Whether it has been away for longer than a restart takes.
   virtual bool is_lost() const = 0;
@@ -45,36 +46,36 @@ class Link {
   virtual void send(std::uint16_t port, std::span<const agentlib::Datagram> datagrams) = 0;
 
  protected:
-  ~Link() = default;
+  ~RouterLink() = default;
 };
 
 // A pass that is in use. It has been read, but only a registered agent proves it.
 struct Account {
-  Account(Fleet& its_fleet, const Id& its_key, agent::Pass its_pass)
-      : fleet(its_fleet), key(its_key), pass(std::move(its_pass)) {}
+  Account(AgentPool& its_pool, const Id& its_key, agent::Pass its_pass)
+      : pool(its_pool), key(its_key), pass(std::move(its_pass)) {}
   ~Account();
   Account(const Account&) = delete;
   Account& operator=(const Account&) = delete;
 
-  Fleet& fleet;
+  AgentPool& pool;
   Id key;  // the hash of the whole text
   agent::Pass pass;
-  Agent* shared = nullptr;     // of its HTTP requests
-  Agent* checker = nullptr;    // registers while the pass is unknown
-  std::deque<Seat*> waiting;   // for the checker
-  std::size_t registered = 0;  // agents
-  std::size_t seats = 0;
+  Agent* shared = nullptr;       // of its HTTP requests
+  Agent* checker = nullptr;      // registers while the pass is unknown
+  std::deque<Binding*> waiting;  // for the checker
+  std::size_t registered = 0;    // agents
+  std::size_t bindings = 0;
   std::size_t calls = 0;
   std::size_t memory = 0;
 };
 
 // Counts bytes against the memory of a pass, and of all, for as long as it exists.
-class Hold {
+class MemoryCharge {
  public:
-  explicit Hold(std::shared_ptr<Account> account) noexcept : account_(std::move(account)) {}
-  ~Hold() { set(0); }
-  Hold(const Hold&) = delete;
-  Hold& operator=(const Hold&) = delete;
+  explicit MemoryCharge(std::shared_ptr<Account> account) noexcept : account_(std::move(account)) {}
+  ~MemoryCharge() { set(0); }
+  MemoryCharge(const MemoryCharge&) = delete;
+  MemoryCharge& operator=(const MemoryCharge&) = delete;
 
   std::size_t bytes() const noexcept { return bytes_; }
   void set(std::size_t bytes) noexcept;
@@ -88,49 +89,50 @@ class Hold {
   std::size_t bytes_ = 0;
 };
 
-// Whoever has a seat. These functions are never called from one that the guest has called, and must
-// not make or destroy a seat.
-class Guest {
+// Whoever has a binding: a connection, or the client of a WebSocket. These functions are never
+// called from one that the owner has called, and must not make or destroy a binding.
+class BindingOwner {
  public:
   // The router has registered the agent.
   virtual void on_ready() = 0;
   // The pass was refused, or has ended, or the agent must end.
   virtual void on_end(const Failure& failure) = 0;
-  // Only for a guest with an agent of its own: whether it takes events, one of them, and the end of
-  // each turn of the agent.
+  // Only for an owner with an agent of its own: whether it takes events, one of them, and the end
+  // of each turn of the agent.
   virtual bool has_room() const { return true; }
   virtual void on_event(agentlib::Event& /*event*/) {}
   virtual void on_turn() {}
 
  protected:
-  ~Guest() = default;
+  ~BindingOwner() = default;
 };
 
-struct Wish {
+struct BindOptions {
   IpAddress from;
   bool own_agent = false;
   std::string instance = {};  // of an own agent; empty: any
 };
 
-// A connection's use of a pass.
-class Seat {
+// A connection's use of a pass, which binds it to an agent.
+class Binding {
  public:
-  Seat(std::shared_ptr<Account> account, Wish wish, Guest& guest);
-  ~Seat();
-  Seat(const Seat&) = delete;
-  Seat& operator=(const Seat&) = delete;
+  Binding(std::shared_ptr<Account> account, BindOptions options, BindingOwner& owner);
+  ~Binding();
+  Binding(const Binding&) = delete;
+  Binding& operator=(const Binding&) = delete;
 
   const std::shared_ptr<Account>& account() const noexcept { return account_; }
-  // False until Guest::on_ready(), which a seat that is ready from its start does not get.
+  // False until BindingOwner::on_ready(), which a binding that is ready from its start does not
+  // get.
   bool is_ready() const noexcept;
   Agent& agent() const noexcept { return *agent_; }  // once it has been ready
 
  private:
   friend class Agent;
-  friend class Fleet;
+  friend class AgentPool;
   std::shared_ptr<Account> account_;
-  Wish wish_;
-  Guest& guest_;
+  BindOptions options_;
+  BindingOwner& owner_;
   Agent* agent_ = nullptr;
 };
 
@@ -149,18 +151,18 @@ struct Counters {
   }
 };
 
-class Fleet {
+class AgentPool {
  public:
-  // All three must outlive it, and it all seats. The limits may change.
-  Fleet(const config::GatewayLimits& limits, Clock& clock, Link& link);
-  ~Fleet();
-  Fleet(const Fleet&) = delete;
-  Fleet& operator=(const Fleet&) = delete;
+  // All three must outlive it, and it all bindings. The limits may change.
+  AgentPool(const config::GatewayLimits& limits, Clock& clock, RouterLink& link);
+  ~AgentPool();
+  AgentPool(const AgentPool&) = delete;
+  AgentPool& operator=(const AgentPool&) = delete;
 
-  std::expected<std::unique_ptr<Seat>, Failure> enter(std::string_view pass, Wish wish,
-                                                      Guest& guest);
+  std::expected<std::unique_ptr<Binding>, Failure> bind(std::string_view pass, BindOptions options,
+                                                        BindingOwner& owner);
 
-  // Counts a new agent, offer or question of a pass, or refuses it: all passes share what the
+  // Counts a new agent, offer or lookup of a pass, or refuses it: all passes share what the
   // router takes from one address, and the UDP ports.
   std::optional<Failure> count_request(const Account& account);
 
@@ -170,7 +172,7 @@ class Fleet {
   bool has_work() const noexcept { return !touched_.empty(); }
   // Lets the agents call back and send.
   void work();
-  // From now on no seat is given, and agents end with their last one.
+  // From now on no binding is given, and agents end with their last one.
   void drain();
   bool is_draining() const noexcept { return is_draining_; }
   // Unregisters the agents that are left.
@@ -178,7 +180,7 @@ class Fleet {
 
   const config::GatewayLimits& limits() const noexcept { return limits_; }
   Clock& clock() const noexcept { return clock_; }
-  Link& link() const noexcept { return link_; }
+  RouterLink& link() const noexcept { return link_; }
   Counters& counters() noexcept { return counters_; }
   std::size_t agents() const noexcept { return agent_count_; }
   std::size_t passes() const noexcept { return accounts_.size(); }
@@ -199,7 +201,7 @@ class Fleet {
   };
 
   const Verdict* verdict_of(const Id& key) const;
-  std::optional<Failure> place(Seat& seat);
+  std::optional<Failure> place(Binding& binding);
   bool may_check(const IpAddress& from);
   void registered(Agent& agent);
   // The agent has ended, or has left before the router's answer.
@@ -210,7 +212,7 @@ class Fleet {
 
   const config::GatewayLimits& limits_;
   Clock& clock_;
-  Link& link_;
+  RouterLink& link_;
   Counters counters_;
   std::unordered_map<Id, std::weak_ptr<Account>, IdHash> accounts_;
   std::unordered_map<Id, Verdict, IdHash> verdicts_;

@@ -20,7 +20,7 @@
 #include "dataplane/gateway/codec/codec.hpp"
 
 namespace sluice::gateway {
-namespace beast_wire {
+namespace beast_codec {
 
 namespace asio = boost::asio;
 namespace beast = boost::beast;
@@ -265,7 +265,7 @@ class Socket final : public WebSocket {
   bool is_open_ = true;
 };
 
-class BeastWire final : public Wire {
+class BeastCodec final : public Codec {
  public:
   std::unique_ptr<HttpReader> http(HttpReader::Sink& sink, std::uint32_t head_bytes) override {
     return std::make_unique<Reader>(sink, head_bytes);
@@ -281,10 +281,10 @@ class BeastWire final : public Wire {
   Shared shared_;
 };
 
-}  // namespace beast_wire
+}  // namespace beast_codec
 
-std::unique_ptr<Wire> Wire::create() {
-  return std::make_unique<beast_wire::BeastWire>();
+std::unique_ptr<Codec> Codec::create() {
+  return std::make_unique<beast_codec::BeastCodec>();
 }
 
 }  // namespace sluice::gateway

@@ -70,10 +70,10 @@ struct Upgrade {
 };
 
 // Must outlive all that it makes.
-class Wire {
+class Codec {
  public:
-  static std::unique_ptr<Wire> create();
-  virtual ~Wire() = default;
+  static std::unique_ptr<Codec> create();
+  virtual ~Codec() = default;
 
   virtual std::unique_ptr<HttpReader> http(HttpReader::Sink& sink, std::uint32_t head_bytes) = 0;
   // Appends the response to `output`, and later all that is to be sent. Returns nullptr if the

@@ -46,23 +46,23 @@ bool is_host_of(std::string_view url, std::string_view host) noexcept {
          (same_letters(own, host) || (is_this_machine(own) && is_this_machine(host)));
 }
 
-Connection::Connection(Site& site, const IpAddress& from, bool is_for_metrics,
+Connection::Connection(ServerState& server, const IpAddress& from, bool is_for_metrics,
                        std::function<void()> wake)
-    : site_(site),
+    : server_(server),
       from_(from),
       is_for_metrics_(is_for_metrics),
       wake_(std::move(wake)),
-      timer_(site.fleet.clock(), [this] { time_is_over(); }),
-      reader_timer_(site.fleet.clock(), [this] { drop(Refusal::kSlowReader); }),
-      reader_(site.wire.http(*this, kMostHeadBytes)) {
-  if (++site_.connections > limits().connections && !site_.strangers.empty())
-    site_.strangers.front()->drop(Refusal::kConnections);
+      timer_(server.pool.clock(), [this] { time_is_over(); }),
+      reader_timer_(server.pool.clock(), [this] { drop(Refusal::kSlowReader); }),
+      reader_(server.codec.http(*this, kMostHeadBytes)) {
+  if (++server_.connections > limits().connections && !server_.strangers.empty())
+    server_.strangers.front()->drop(Refusal::kConnections);
   set_stranger(true);
   timer_.after(limits().start_s * kNsPerSecond);
 }
 
 Connection::~Connection() {
-  if (state_ != State::kOver) --site_.connections;
+  if (state_ != State::kOver) --server_.connections;
   state_ = State::kOver;
   set_stranger(false);
   release();
@@ -71,12 +71,12 @@ Connection::~Connection() {
 void Connection::set_stranger(bool is_stranger) {
   if (is_stranger == stranger_.has_value()) return;
   if (stranger_) {
-    site_.strangers.erase(*stranger_);
+    server_.strangers.erase(*stranger_);
     return stranger_.reset();
   }
-  while (site_.strangers.size() >= limits().strangers)
-    site_.strangers.front()->drop(Refusal::kStrangers);
-  stranger_ = site_.strangers.insert(site_.strangers.end(), this);
+  while (server_.strangers.size() >= limits().strangers)
+    server_.strangers.front()->drop(Refusal::kStrangers);
+  stranger_ = server_.strangers.insert(server_.strangers.end(), this);
 }
 
 // ---- The end.
@@ -86,7 +86,7 @@ void Connection::drop(std::optional<Refusal> why) {
   // One that is closing has had its reason.
   if (why && (state_ != State::kClosing || why == Refusal::kSlowReader)) count(*why);
   state_ = State::kOver;
-  --site_.connections;
+  --server_.connections;
   set_stranger(false);
   wake_();
 }
@@ -104,7 +104,7 @@ void Connection::release() {
   frames_.reset();
   request_ = {};
   request_memory_.reset();
-  seat_.reset();
+  binding_.reset();
 }
 
 void Connection::time_is_over() {
@@ -140,7 +140,7 @@ void Connection::on_end(const Failure& failure) {
     if (state_ == State::kAnswer) told.delivered = SLUICE_MAYBE_DELIVERED;
     fail(told);
   } else if (state_ < State::kClosing) {
-    site_.fleet.counters().count(failure);
+    server_.pool.counters().count(failure);
   }
   close();
 }
@@ -176,12 +176,12 @@ void Connection::read(std::string_view& input) {
 }
 
 bool Connection::has_work() const noexcept {
-  return state_ == State::kAnswered || (state_ == State::kClosing && (seat_ || frames_));
+  return state_ == State::kAnswered || (state_ == State::kClosing && (binding_ || frames_));
 }
 
 void Connection::work() {
   if (state_ == State::kAnswered) next_request();
-  if (state_ == State::kPass && seat_->is_ready()) begin_body();
+  if (state_ == State::kPass && binding_->is_ready()) begin_body();
   if (state_ >= State::kClosing) release();
   if (was_full_ && has_room()) {
     was_full_ = false;
@@ -265,7 +265,7 @@ bool Connection::read_head(std::string_view& input) {
 }
 
 void Connection::judge_head() {
-  ++site_.fleet.counters().requests;
+  ++server_.pool.counters().requests;
   // A proxy in front must see the same end of the body.
   const auto coding = request_.header("transfer-encoding");
   if (request_.count("content-length") + request_.count("transfer-encoding") > 1 ||
@@ -294,21 +294,21 @@ bool Connection::takes_body(std::uint64_t bytes) {
 bool Connection::answers_by_itself() {
   using Header = std::pair<std::string_view, std::string_view>;
   const auto origin = request_.header("origin");
-  has_origin_ = origin && std::ranges::any_of(site_.settings.origins, [&](const std::string& one) {
-                  return same_letters(one, *origin);
-                });
+  has_origin_ = origin && std::ranges::any_of(
+                              server_.settings.origins,
+                              [&](const std::string& one) { return same_letters(one, *origin); });
   const bool looks = request_.method == "GET" || request_.method == "HEAD";
   if (origin && !has_origin_) {
     refuse(Refusal::kOrigin, "this origin is not in gateway.origins");
   } else if (request_.path == "/healthz") {
-    const bool is_well = site_.is_attached && !site_.fleet.is_draining();
+    const bool is_well = server_.is_attached && !server_.pool.is_draining();
     respond(is_well ? 200 : 503, "text/plain",
-            is_well             ? "ok\n"
-            : site_.is_attached ? "stopping\n"
-                                : "no router\n",
+            is_well               ? "ok\n"
+            : server_.is_attached ? "stopping\n"
+                                  : "no router\n",
             {});
   } else if (is_for_metrics_ && looks && request_.path == "/metrics") {
-    respond(200, "text/plain; version=0.0.4; charset=utf-8", metrics_of(site_), {});
+    respond(200, "text/plain; version=0.0.4; charset=utf-8", metrics_of(server_), {});
   } else if (is_for_metrics_) {
     refuse(Refusal::kNotFound, "here are only /metrics and /healthz");
   } else if (request_.count("host") != 1 ||
@@ -328,7 +328,7 @@ bool Connection::answers_by_itself() {
 IpAddress Connection::client_address() const {
   IpAddress address = from_;
   for (const auto& [name, value] : request_.headers) {
-    if (!site_.settings.behind_proxy || name != "x-forwarded-for") continue;
+    if (!server_.settings.behind_proxy || name != "x-forwarded-for") continue;
     // Only the last one is the proxy's own word.
     address = parse_ip(std::string(trimmed(value.substr(value.rfind(',') + 1)))).value_or(from_);
   }
@@ -337,9 +337,9 @@ IpAddress Connection::client_address() const {
 
 // Refuses the request if there is none.
 bool Connection::has_room_for_member() {
-  if (site_.fleet.is_draining()) {
+  if (server_.pool.is_draining()) {
     refuse(Refusal::kClosing, "this gateway is stopping");
-  } else if (stranger_ && site_.connections - site_.strangers.size() >= limits().connections) {
+  } else if (stranger_ && server_.connections - server_.strangers.size() >= limits().connections) {
     keeps_alive_ = false;
     refuse(Refusal::kConnections, "the gateway has no room for another connection");
   }
@@ -352,19 +352,19 @@ void Connection::check_pass() {
   if (!same_letters(given.substr(0, kScheme.size()), kScheme))
     return refuse(Refusal::kNoPass, "send a pass in the header 'Authorization: Bearer PASS'");
   if (!has_room_for_member()) return;
-  if (!seat_ || given != authorization_) {
-    seat_.reset();
-    auto seat =
-        site_.fleet.enter(trimmed(given.substr(kScheme.size())), {.from = client_address()}, *this);
-    if (!seat || !(*seat)->is_ready()) set_stranger(true);
-    if (!seat) return fail(seat.error());
-    seat_ = std::move(*seat);
+  if (!binding_ || given != authorization_) {
+    binding_.reset();
+    auto binding =
+        server_.pool.bind(trimmed(given.substr(kScheme.size())), {.from = client_address()}, *this);
+    if (!binding || !(*binding)->is_ready()) set_stranger(true);
+    if (!binding) return fail(binding.error());
+    binding_ = std::move(*binding);
     authorization_ = given;
-    request_memory_.emplace(seat_->account());
-    output_memory_.emplace(seat_->account());
+    request_memory_.emplace(binding_->account());
+    output_memory_.emplace(binding_->account());
   }
   state_ = State::kPass;
-  if (seat_->is_ready()) begin_body();
+  if (binding_->is_ready()) begin_body();
 }
 
 void Connection::begin_body() {
@@ -411,12 +411,12 @@ void Connection::upgrade() {
   }
   if (!has_room_for_member()) return;
   const auto value = [&](std::string_view name) { return request_.header(name).value_or(""); };
-  socket_ = site_.wire.accept({.connection = value("connection"),
-                               .upgrade = value("upgrade"),
-                               .key = value("sec-websocket-key"),
-                               .version = value("sec-websocket-version"),
-                               .subprotocol = kSubprotocol},
-                              output_, *this);
+  socket_ = server_.codec.accept({.connection = value("connection"),
+                                  .upgrade = value("upgrade"),
+                                  .key = value("sec-websocket-key"),
+                                  .version = value("sec-websocket-version"),
+                                  .subprotocol = kSubprotocol},
+                                 output_, *this);
   if (!socket_) {
     count(Refusal::kBadHttp);
     return close();
@@ -427,7 +427,7 @@ void Connection::upgrade() {
   reader_.reset();
   set_stranger(true);
   socket_->set_limit(FrameClient::kMostHelloBytes);
-  frames_ = std::make_unique<FrameClient>(site_.fleet, static_cast<FrameSink&>(*this), address);
+  frames_ = std::make_unique<FrameClient>(server_.pool, static_cast<FrameSink&>(*this), address);
   state_ = State::kFrames;
   wrote();
 }

@@ -22,10 +22,10 @@ namespace sluice::gateway {
 class Connection;
 
 // What all connections share. The settings may change.
-struct Site {
+struct ServerState {
   const config::Gateway& settings;
-  Fleet& fleet;
-  Wire& wire;
+  AgentPool& pool;
+  Codec& codec;
   bool is_attached = false;
   std::uint64_t certificate_ends_s = 0;
   std::size_t connections = 0;
@@ -35,18 +35,19 @@ struct Site {
 };
 
 // In the text format of Prometheus.
-std::string metrics_of(const Site& site);
+std::string metrics_of(const ServerState& server);
 // Whether a header Host names the gateway at this URL.
 bool is_host_of(std::string_view url, std::string_view host) noexcept;
 
 class Connection final : private Exchange,
-                         private Guest,
+                         private BindingOwner,
                          private HttpReader::Sink,
                          private WebSocket::Sink,
                          private FrameSink {
  public:
   // `wake` must not call anything here.
-  Connection(Site& site, const IpAddress& from, bool is_for_metrics, std::function<void()> wake);
+  Connection(ServerState& server, const IpAddress& from, bool is_for_metrics,
+             std::function<void()> wake);
   virtual ~Connection();
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
@@ -87,21 +88,21 @@ class Connection final : private Exchange,
   // Exchange (response.cpp)
   const Request& request() const override { return request_; }
   Caller& caller() override;
-  Clock& clock() override { return site_.fleet.clock(); }
+  Clock& clock() override { return server_.pool.clock(); }
   IpAddress client_address() const override;
-  std::string_view url() const override { return site_.settings.url; }
+  std::string_view url() const override { return server_.settings.url; }
   void respond(unsigned status, std::string_view type, std::string_view body,
                Headers headers) override;
   void fail(const Failure& failure) override;
-  void count(Refusal refusal) override { site_.fleet.counters().count(refusal); }
-  std::optional<Failure> hold(std::size_t bytes) override;
+  void count(Refusal refusal) override { server_.pool.counters().count(refusal); }
+  std::optional<Failure> charge(std::size_t bytes) override;
   void begin(std::string_view type, Headers headers) override;
   void write(std::string_view bytes) override;
   void begin_events(Headers headers) override;
   void event(std::string_view name, std::string_view data, std::string_view id) override;
   void end() override;
-  bool has_room() const override;  // also of Guest and FrameSink
-  // Guest
+  bool has_room() const override;  // also of BindingOwner and FrameSink
+  // BindingOwner
   void on_ready() override { wake_(); }
   void on_end(const Failure& failure) override;
   // HttpReader::Sink
@@ -117,7 +118,7 @@ class Connection final : private Exchange,
   void admit(const std::shared_ptr<Account>& account, std::size_t most_bytes) override;
 
   // connection.cpp
-  const config::GatewayLimits& limits() const noexcept { return site_.settings.limits; }
+  const config::GatewayLimits& limits() const noexcept { return server_.settings.limits; }
   void read(std::string_view& input);
   bool read_head(std::string_view& input);
   bool read_body(std::string_view& input);
@@ -144,7 +145,7 @@ class Connection final : private Exchange,
   void finish();
   void wrote();
 
-  Site& site_;
+  ServerState& server_;
   const IpAddress from_;
   const bool is_for_metrics_;
   std::function<void()> wake_;
@@ -158,10 +159,10 @@ class Connection final : private Exchange,
   bool was_full_ = false;
   bool is_idle_ = false;  // between two requests
 
-  std::string authorization_;  // that has got the seat
-  std::unique_ptr<Seat> seat_;
-  std::optional<Hold> output_memory_;
-  std::optional<Hold> request_memory_;
+  std::string authorization_;  // that has got the binding
+  std::unique_ptr<Binding> binding_;
+  std::optional<MemoryCharge> output_memory_;
+  std::optional<MemoryCharge> request_memory_;
 
   std::unique_ptr<HttpReader> reader_;
   std::size_t head_bytes_ = 0;

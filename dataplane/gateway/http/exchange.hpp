@@ -69,7 +69,7 @@ class Exchange {
   virtual void count(Refusal refusal) = 0;
   // Counts so many bytes that the route holds, in place of the number before, against the memory of
   // the pass until the handler ends. Returns the refusal if they do not fit.
-  virtual std::optional<Failure> hold(std::size_t bytes) = 0;
+  virtual std::optional<Failure> charge(std::size_t bytes) = 0;
 
   // A response with status 200 in chunks.
   virtual void begin(std::string_view type, Headers headers) = 0;

@@ -16,8 +16,8 @@ namespace {
 constexpr std::uint64_t kCapabilitiesKeptNs = 5 * kNsPerSecond;
 constexpr std::size_t kMostCapabilityLists = 16;  // of one agent
 constexpr std::size_t kEnoughCapabilities = 1000;
-constexpr std::size_t kEnoughQuestions = 32;  // for one list
-constexpr std::size_t kMostQuestions = 500;   // while it has no name
+constexpr std::size_t kEnoughLookups = 32;  // for one list
+constexpr std::size_t kMostLookups = 500;   // while it has no name
 
 // Returns the last field of this number, as agent.proto has it.
 ProtobufField field_in(std::string_view message, std::uint64_t number) {
@@ -69,11 +69,11 @@ class Listings::CapabilityFetch {
   static constexpr std::uint32_t kNames = 21;  // of Resolve and of ResolveReply
 
   void ask() {
-    if (!owner_.questions_.allow(owner_.clock_.now_ns())) return again_.after(10 * kNsPerMs);
+    if (!owner_.lookups_.allow(owner_.clock_.now_ns())) return again_.after(10 * kNsPerMs);
     const std::string query =
         ProtobufWriter().bytes(1, pattern_).bytes(2, awaited->list.next).take();
-    question_ = owner_.caller_.resolve(ProtobufWriter().bytes(kNames, query).take(),
-                                       [this](const auto& reply) { take(reply); });
+    lookup_ = owner_.caller_.resolve(ProtobufWriter().bytes(kNames, query).take(),
+                                     [this](const auto& reply) { take(reply); });
   }
 
   void take(const std::expected<std::string_view, Failure>& reply) {
@@ -81,8 +81,8 @@ class Listings::CapabilityFetch {
     if (!reply) return end(reply.error());
     add(field_in(*reply, kNames).bytes, list);
     if (list.next.empty()) return end(std::nullopt);
-    const std::size_t most = list.names.empty() ? kMostQuestions : kEnoughQuestions;
-    if (++questions_ < most && list.names.size() < kEnoughCapabilities) return again_.after(0);
+    const std::size_t most = list.names.empty() ? kMostLookups : kEnoughLookups;
+    if (++lookups_ < most && list.names.size() < kEnoughCapabilities) return again_.after(0);
     if (list.names.empty())
       return end(
           refused(Refusal::kInvalid, "too many names begin like this; use a longer pattern"));
@@ -112,8 +112,8 @@ class Listings::CapabilityFetch {
 
   Listings& owner_;
   std::string pattern_;
-  std::size_t questions_ = 0;
-  std::unique_ptr<Question> question_;
+  std::size_t lookups_ = 0;
+  std::unique_ptr<Lookup> lookup_;
   Timer again_;
   Timer forget_;
 };

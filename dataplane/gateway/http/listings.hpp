@@ -97,7 +97,7 @@ class Listings {
   Caller& caller_;
   Clock& clock_;
   // The router limits the requests of the whole gateway, and heartbeats must get through.
-  RateLimit questions_{64, 10 * kNsPerMs};
+  RateLimit lookups_{64, 10 * kNsPerMs};
   std::size_t tool_bytes_ = 0;
   std::vector<std::string> servers_;
   std::map<std::string, std::uint64_t> logged_ns_;

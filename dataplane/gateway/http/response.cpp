@@ -70,21 +70,21 @@ std::string event_text(std::string_view name, std::string_view data, std::string
   }
 }
 
-const std::string& date_at(Site& site, std::uint64_t epoch_ns) {
-  if (std::exchange(site.date_s, epoch_ns / kNsPerSecond) == epoch_ns / kNsPerSecond)
-    return site.date;
-  const auto time = static_cast<std::time_t>(site.date_s);
+const std::string& date_at(ServerState& server, std::uint64_t epoch_ns) {
+  if (std::exchange(server.date_s, epoch_ns / kNsPerSecond) == epoch_ns / kNsPerSecond)
+    return server.date;
+  const auto time = static_cast<std::time_t>(server.date_s);
   std::tm parts{};
   std::array<char, 64> text{};
   std::strftime(text.data(), text.size(), "Date: %a, %d %b %Y %H:%M:%S GMT\r\n",
                 ::gmtime_r(&time, &parts));
-  return site.date = text.data();
+  return server.date = text.data();
 }
 
 }  // namespace
 
-std::string metrics_of(const Site& site) {
-  const Counters& counters = site.fleet.counters();
+std::string metrics_of(const ServerState& server) {
+  const Counters& counters = server.pool.counters();
   std::string text;
   const auto head = [&](std::string_view name, std::string_view help) {
     text += fmt::format("# HELP sluice_gateway_{0} {1}\n# TYPE sluice_gateway_{0} {2}\n", name,
@@ -94,19 +94,19 @@ std::string metrics_of(const Site& site) {
     head(name, help);
     text += fmt::format("sluice_gateway_{} {}\n", name, value);
   };
-  add("attached", site.is_attached ? 1 : 0, "Whether the gateway is attached to its router.");
-  add("connections", site.connections, "Open connections.");
-  add("strangers", site.strangers.size(), "Connections without a good pass.");
-  add("agents", site.fleet.agents(), "Agents of clients.");
-  add("passes", site.fleet.passes(), "Passes in use.");
+  add("attached", server.is_attached ? 1 : 0, "Whether the gateway is attached to its router.");
+  add("connections", server.connections, "Open connections.");
+  add("strangers", server.strangers.size(), "Connections without a good pass.");
+  add("agents", server.pool.agents(), "Agents of clients.");
+  add("passes", server.pool.passes(), "Passes in use.");
   add("open_calls", counters.open_calls, "Calls of clients that have not ended.");
   add("memory_bytes", counters.memory, "Messages in memory.");
   add("requests_total", counters.requests, "HTTP requests.");
   add("calls_total", counters.calls, "Calls of clients.");
   add("failed_calls_total", counters.failed_calls, "Calls of clients that failed in the fleet.");
   add("served_total", counters.served, "Messages from the fleet to clients.");
-  if (site.certificate_ends_s != 0) {
-    add("certificate_end_seconds", site.certificate_ends_s, "When the certificate ends.");
+  if (server.certificate_ends_s != 0) {
+    add("certificate_end_seconds", server.certificate_ends_s, "When the certificate ends.");
   }
   head("refused_total", "Requests, frames and connections that the gateway has refused.");
   for (std::size_t i = 0; i < kRefusals.size(); ++i) {
@@ -117,14 +117,14 @@ std::string metrics_of(const Site& site) {
 }
 
 Caller& Connection::caller() {
-  return seat_->agent();
+  return binding_->agent();
 }
 
 bool Connection::has_room() const {
   return output().size() <= kRoomBytes;
 }
 
-std::optional<Failure> Connection::hold(std::size_t bytes) {
+std::optional<Failure> Connection::charge(std::size_t bytes) {
   if (!request_memory_) return std::nullopt;
   return request_memory_->try_set(request_.body.size() + bytes);
 }
@@ -148,9 +148,9 @@ bool Connection::has_memory_for(std::size_t bytes) {
 // Writes all but the length, and the empty line.
 void Connection::write_head(unsigned status, std::string_view type, Headers headers) {
   // An unread body would be taken for the next request.
-  keeps_alive_ = keeps_alive_ && reader_->is_complete() && !site_.fleet.is_draining();
+  keeps_alive_ = keeps_alive_ && reader_->is_complete() && !server_.pool.is_draining();
   output_.append("HTTP/1.1 ").append(std::to_string(status)) += ' ';
-  output_.append(phrase_of(status)).append("\r\n") += date_at(site_, clock().epoch_ns());
+  output_.append(phrase_of(status)).append("\r\n") += date_at(server_, clock().epoch_ns());
   if (!type.empty()) append_header(output_, "Content-Type", type);
   for (const auto& [name, value] : headers)
     append_header(output_, name, value);
@@ -186,7 +186,7 @@ void Connection::respond(unsigned status, std::string_view type, std::string_vie
 
 void Connection::fail(const Failure& failure) {
   if (!is_answering()) return;
-  site_.fleet.counters().count(failure);
+  server_.pool.counters().count(failure);
   if (stream_ == Stream::kEvents) {
     write_chunk(event_text("error", to_json(failure), {}));
     return end();

@@ -164,7 +164,7 @@ class RequestHandler final : public Handler {
     std::string array = "[";
     for (const auto& [name, json] : tools)
       array.append(array.size() > 1 ? "," : "").append(json);
-    if (const auto failure = exchange_.hold(array.size())) return fail(*failure);
+    if (const auto failure = exchange_.charge(array.size())) return fail(*failure);
     JsonWriter result;
     answer(as_cacheable(result).raw("tools", array + "]").take());
   }

@@ -158,7 +158,7 @@ class Listings::ToolFetch {
         return unsound("all lists have more than 16 MiB");
       awaited_->list.push_back(*std::move(tool));
     }
-    return owner_.caller_.hold_kept(owner_.tool_bytes_);
+    return owner_.caller_.charge_kept(owner_.tool_bytes_);
   }
 
   static Failure unsound(std::string why) {
@@ -168,7 +168,7 @@ class Listings::ToolFetch {
 
   void release(std::size_t bytes) {
     owner_.tool_bytes_ -= bytes;
-    std::ignore = owner_.caller_.hold_kept(owner_.tool_bytes_);
+    std::ignore = owner_.caller_.charge_kept(owner_.tool_bytes_);
   }
 
   void end(const std::optional<Failure>& failure) {

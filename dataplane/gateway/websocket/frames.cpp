@@ -77,12 +77,12 @@ std::string frame_head(Kind kind, bool is_last, std::uint32_t call, std::string_
   return std::move(head.append(reinterpret_cast<const char*>(&header), sizeof header).append(json));
 }
 
-FrameClient::FrameClient(Fleet& fleet, FrameSink& sink, const IpAddress& from)
-    : fleet_(fleet),
+FrameClient::FrameClient(AgentPool& pool, FrameSink& sink, const IpAddress& from)
+    : pool_(pool),
       sink_(sink),
       from_(from),
-      alive_timer_(fleet.clock(), [this] { keep_alive(); }),
-      offer_timer_(fleet.clock(), [this] { seat_->agent().touch(); }) {}
+      alive_timer_(pool.clock(), [this] { keep_alive(); }),
+      offer_timer_(pool.clock(), [this] { binding_->agent().touch(); }) {}
 
 FrameClient::~FrameClient() {
   asked_.clear();
@@ -95,18 +95,18 @@ FrameClient::~FrameClient() {
 void FrameClient::send(Kind kind, std::uint32_t call, std::string_view json, bool is_last,
                        std::string_view payload) {
   if (is_closed_) return;
-  sent_ns_ = fleet_.clock().now_ns();
+  sent_ns_ = pool_.clock().now_ns();
   sink_.send(frame_head(kind, is_last, call, json), payload);
 }
 
 void FrameClient::send_ready(std::uint32_t call) {
-  const agentlib::Identity& identity = seat_->agent().session().identity();
+  const agentlib::Identity& identity = binding_->agent().session().identity();
   send(Kind::kReady, call,
        JsonWriter().text("name", identity.name).text("id", to_string(identity.id)).take());
 }
 
 void FrameClient::refuse(std::uint32_t call, const Failure& failure) {
-  fleet_.counters().count(failure);
+  pool_.counters().count(failure);
   send(Kind::kFail, call, to_json(failure));
 }
 
@@ -123,11 +123,11 @@ void FrameClient::violate(std::string_view what) {
 
 void FrameClient::on_ready() {
   is_ready_ = true;
-  memory_.emplace(seat_->account());
-  seat_->agent().set_parallel(parallel_);
-  sink_.admit(seat_->account(),
-              sizeof(FrameHeader) + UINT16_MAX + (std::size_t{fleet_.limits().message_mb} << 20));
-  heard_ns_ = fleet_.clock().now_ns();
+  memory_.emplace(binding_->account());
+  binding_->agent().set_parallel(parallel_);
+  sink_.admit(binding_->account(),
+              sizeof(FrameHeader) + UINT16_MAX + (std::size_t{pool_.limits().message_mb} << 20));
+  heard_ns_ = pool_.clock().now_ns();
   send_ready(last_odd_);
   keep_alive();
 }
@@ -137,7 +137,7 @@ void FrameClient::on_end(const Failure& failure) {
 }
 
 void FrameClient::keep_alive() {
-  const std::uint64_t now = fleet_.clock().now_ns();
+  const std::uint64_t now = pool_.clock().now_ns();
   if (is_closed_) return;
   if (now >= heard_ns_ + kSilentNs)
     return close(refused(Refusal::kSilent, "no frame came for 30 s"), CloseCode::kPolicy);
@@ -148,17 +148,17 @@ void FrameClient::keep_alive() {
 void FrameClient::drain() {
   if (!is_ready_)
     return close(refused(Refusal::kClosing, "this gateway is stopping"), CloseCode::kGoingAway);
-  const std::uint64_t ns = fleet_.limits().drain_s * kNsPerSecond;
+  const std::uint64_t ns = pool_.limits().drain_s * kNsPerSecond;
   // A client that always has a call open would otherwise be cut off in the middle of some.
-  calls_until_ns_ = fleet_.clock().now_ns() + ns / 2;
-  seat_->agent().drain(ns);
+  calls_until_ns_ = pool_.clock().now_ns() + ns / 2;
+  binding_->agent().drain(ns);
 }
 
 void FrameClient::on_room() {
   if (!is_ready_) return;
   // A client that is behind is not read, so its frames may have waited.
-  heard_ns_ = fleet_.clock().now_ns();
-  seat_->agent().touch();
+  heard_ns_ = pool_.clock().now_ns();
+  binding_->agent().touch();
 }
 
 void FrameClient::on_turn() {
@@ -168,7 +168,7 @@ void FrameClient::on_turn() {
       download(call);
   }
   if (calls_until_ns_ != kNever && !is_closed_ && asked_.empty() && served_.empty() &&
-      seat_->agent().engine().is_drained()) {
+      binding_->agent().engine().is_drained()) {
     is_closed_ = true;
     sink_.close(CloseCode::kGoingAway);
   }
@@ -202,7 +202,7 @@ void FrameClient::abandon(std::uint32_t call, Failure refusal) {
   }
   const auto served = served_.find(call);
   if (served == served_.end()) return;
-  fleet_.counters().count(refusal);
+  pool_.counters().count(refusal);
   give_up(served->second, true, refusal.detail);
   send(Kind::kCancel, call);
   served_by_request_.erase(served->second.request);
@@ -217,7 +217,7 @@ bool FrameClient::takes_number(std::uint32_t call) {
 
 void FrameClient::take(std::string_view piece, bool is_text, bool ends_message) {
   if (is_closed_) return;
-  heard_ns_ = fleet_.clock().now_ns();
+  heard_ns_ = pool_.clock().now_ns();
   if (is_text) return violate("frames are binary messages");
   std::string whole;
   if (!ends_message || !message_.empty()) {
@@ -230,7 +230,7 @@ void FrameClient::take(std::string_view piece, bool is_text, bool ends_message) 
   }
   const auto frame = read_frame(piece);
   if (!frame) return violate("this message is no frame of sluice.1");
-  if (frame->payload.size() > std::size_t{fleet_.limits().message_mb} << 20)
+  if (frame->payload.size() > std::size_t{pool_.limits().message_mb} << 20)
     return close(refused(Refusal::kTooLarge, "the payload is too long"), CloseCode::kTooLarge);
   take_frame(*frame);
 }
@@ -239,7 +239,7 @@ void FrameClient::take_frame(const ClientFrame& frame) {
   const Kind kind = frame.kind;
   const bool is_odd = frame.call % 2 == 1;
   if (kind == Kind::kAlive) return;
-  if (kind == Kind::kHello ? seat_ != nullptr : !is_ready_)
+  if (kind == Kind::kHello ? binding_ != nullptr : !is_ready_)
     return violate("a connection begins with one hello, and waits for its answer");
   if (kind == Kind::kHello || kind == Kind::kOffer || kind == Kind::kCall) {
     if (!takes_number(frame.call)) return;
@@ -270,9 +270,10 @@ void FrameClient::take_hello(const ClientFrame& frame) {
     return on_end(
         refused(Refusal::kInvalid, "in a hello, instance is a text and parallel a number"));
   parallel_ = *parallel == 0 ? kUsualParallel : static_cast<std::uint32_t>(*parallel);
-  auto seat = fleet_.enter(*pass, {.from = from_, .own_agent = true, .instance = *instance}, *this);
-  if (!seat) return on_end(seat.error());
-  seat_ = std::move(*seat);
+  auto binding =
+      pool_.bind(*pass, {.from = from_, .own_agent = true, .instance = *instance}, *this);
+  if (!binding) return on_end(binding.error());
+  binding_ = std::move(*binding);
 }
 
 // ---- Credit.
@@ -318,7 +319,7 @@ void FrameClient::settle(Flow& flow, std::uint32_t call) {
 void FrameClient::take_call(const ClientFrame& frame) {
   const std::uint32_t number = frame.call;
   // Its handlers may need calls to the end.
-  if (fleet_.clock().now_ns() >= calls_until_ns_ && served_.empty())
+  if (pool_.clock().now_ns() >= calls_until_ns_ && served_.empty())
     return refuse(number, refused(Refusal::kClosing, "this gateway is stopping"));
   std::string to;
   const auto ask = ask_in(frame, to);
@@ -327,7 +328,8 @@ void FrameClient::take_call(const ClientFrame& frame) {
                                   "a call needs to, and valid values for mode, timeout_ms, "
                                   "conversation and type"));
   }
-  auto call = seat_->agent().ask(*ask, [this, number](const auto& part) { pass_on(number, part); });
+  auto call =
+      binding_->agent().ask(*ask, [this, number](const auto& part) { pass_on(number, part); });
   if (!call) return refuse(number, call.error());
   Asked& asked = asked_[number];
   asked.call = std::move(*call);

@@ -69,11 +69,11 @@ class FrameSink {
   ~FrameSink() = default;
 };
 
-class FrameClient final : private Guest {
+class FrameClient final : private BindingOwner {
  public:
   static constexpr std::size_t kMostHelloBytes = 16 << 10;
 
-  FrameClient(Fleet& fleet, FrameSink& sink, const IpAddress& from);
+  FrameClient(AgentPool& pool, FrameSink& sink, const IpAddress& from);
   virtual ~FrameClient();
   FrameClient(const FrameClient&) = delete;
   FrameClient& operator=(const FrameClient&) = delete;
@@ -121,7 +121,7 @@ class FrameClient final : private Guest {
     bool drains = false;
   };
 
-  // Guest
+  // BindingOwner
   void on_ready() override;
   void on_end(const Failure& failure) override;
   bool has_room() const override { return sink_.has_room(); }
@@ -161,11 +161,11 @@ class FrameClient final : private Guest {
   void done(const Served& served, bool has_failed);
   void give_up(const Served& served, bool has_begun, std::string_view why);
 
-  Fleet& fleet_;
+  AgentPool& pool_;
   FrameSink& sink_;
   const IpAddress from_;
-  std::unique_ptr<Seat> seat_;
-  std::optional<Hold> memory_;  // of message_ and the unsent parts
+  std::unique_ptr<Binding> binding_;
+  std::optional<MemoryCharge> memory_;  // of message_ and the unsent parts
   std::size_t unsent_bytes_ = 0;
   std::string message_;               // while it is incomplete
   std::optional<Failure> no_memory_;  // for that message, of which only the header is kept

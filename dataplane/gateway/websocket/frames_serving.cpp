@@ -36,7 +36,7 @@ void FrameClient::take_offer(const ClientFrame& frame) {
   if (offers_.size() >= kMostOffers)
     return wrong(Refusal::kPassRequests, "too many offers at once");
   Offer wanted{.call = frame.call, .drains = frame.json["draining"].is_true()};
-  const agent::PassClaims& claims = seat_->account()->pass.claims;
+  const agent::PassClaims& claims = binding_->account()->pass.claims;
   for (const Json& name : *names) {
     const std::string& text = wanted.capabilities.emplace_back(name.text().value_or(""));
     if (const auto ok = check_capability_name(text); !ok)
@@ -54,7 +54,7 @@ void FrameClient::take_offer(const ClientFrame& frame) {
         wanted.limits.emplace_back(name, static_cast<std::uint32_t>(count));
     }
   }
-  if (const auto refusal = wanted.drains ? std::nullopt : fleet_.count_request(*seat_->account()))
+  if (const auto refusal = wanted.drains ? std::nullopt : pool_.count_request(*binding_->account()))
     return refuse(frame.call, *refusal);
   offers_.push_back(std::move(wanted));
   if (offers_.size() == 1) begin_offer();
@@ -62,8 +62,8 @@ void FrameClient::take_offer(const ClientFrame& frame) {
 
 // Makes the session offer these capabilities in place of all others.
 std::optional<Failure> FrameClient::offer(const std::vector<std::string>& capabilities) {
-  agentlib::Session& session = seat_->agent().session();
-  const std::uint64_t now = fleet_.clock().now_ns();
+  agentlib::Session& session = binding_->agent().session();
+  const std::uint64_t now = pool_.clock().now_ns();
   session.forget_error();
   for (const auto* names : {&offered_, &offers_.front().capabilities}) {
     for (const std::string& name : *names)
@@ -77,7 +77,7 @@ std::optional<Failure> FrameClient::offer(const std::vector<std::string>& capabi
 }
 
 void FrameClient::begin_offer() {
-  Agent& agent = seat_->agent();
+  Agent& agent = binding_->agent();
   agent.touch();
   for (; !offers_.empty(); offers_.pop_front()) {
     const Offer& wanted = offers_.front();
@@ -95,18 +95,18 @@ void FrameClient::begin_offer() {
     std::ignore = offer(offered_);
   }
   agent.set_offering(!offers_.empty());
-  offer_until_ns_ = offers_.empty() ? kNever : fleet_.clock().now_ns() + kOfferNs;
+  offer_until_ns_ = offers_.empty() ? kNever : pool_.clock().now_ns() + kOfferNs;
   offer_timer_.at(offer_until_ns_);
 }
 
 void FrameClient::watch_offer() {
-  const agentlib::Session& session = seat_->agent().session();
+  const agentlib::Session& session = binding_->agent().session();
   const Offer& wanted = offers_.front();
   const auto& error = session.error();
   const bool is_refused = error && !error->retryable();
-  if (!is_refused && !session.is_confirmed() && fleet_.clock().now_ns() < offer_until_ns_) return;
+  if (!is_refused && !session.is_confirmed() && pool_.clock().now_ns() < offer_until_ns_) return;
   // The client takes no message after this answer.
-  if (wanted.drains && seat_->agent().engine().waiting() > served_.size()) return;
+  if (wanted.drains && binding_->agent().engine().waiting() > served_.size()) return;
   if (wanted.drains || (!is_refused && session.is_confirmed())) {
     if (!wanted.drains) offered_ = wanted.capabilities;
     send_ready(wanted.call);
@@ -134,8 +134,8 @@ void FrameClient::on_event(agentlib::Event& event) {
 }
 
 void FrameClient::deliver(agentlib::Message& message) {
-  Agent& agent = seat_->agent();
-  const std::uint64_t now = fleet_.clock().now_ns();
+  Agent& agent = binding_->agent();
+  const std::uint64_t now = pool_.clock().now_ns();
   if (message.id != 0 && message.deadline_ns != 0 && message.deadline_ns <= now)
     return agent.engine().expire(message.id);
   Served served;
@@ -160,7 +160,7 @@ void FrameClient::deliver(agentlib::Message& message) {
     json.number("timeout_ms", (message.deadline_ns - now - 1) / kNsPerMs + 1);
   if (message.type != 0) json.number("type", message.type);
   const std::uint32_t call = last_even_ += 2;
-  ++fleet_.counters().served;
+  ++pool_.counters().served;
   send(Kind::kCall, call, json.take(), served.is_whole, text_in(message));
   if (is_post) return agent.engine().done(message, false);
   served.ours -= cost_of(text_in(message), served.is_whole);
@@ -174,7 +174,7 @@ void FrameClient::download(std::uint32_t call) {
   const auto known = served_.find(call);
   if (known == served_.end()) return;
   Served& served = known->second;
-  Agent& agent = seat_->agent();
+  Agent& agent = binding_->agent();
   while (!served.is_whole && served.ours > 0) {
     if (!sink_.has_room()) {
       if (std::ranges::find(stalled_, call) == stalled_.end()) stalled_.push_back(call);
@@ -191,7 +191,7 @@ void FrameClient::download(std::uint32_t call) {
 
 // Takes a part of the reply, or the failure.
 void FrameClient::take_answer(Served& served, const ClientFrame& frame) {
-  Agent& agent = seat_->agent();
+  Agent& agent = binding_->agent();
   const bool has_failed = frame.kind == Kind::kFail;
   if (!has_failed && !charge(served, frame)) return;
   const bool is_last = has_failed || frame.is_last;
@@ -225,15 +225,15 @@ void FrameClient::done(const Served& served, bool has_failed) {
   agentlib::Message message{};
   message.place = served.place;
   message.size = served.size;
-  Agent& agent = seat_->agent();
-  agent.engine().set_time(fleet_.clock().now_ns());
+  Agent& agent = binding_->agent();
+  agent.engine().set_time(pool_.clock().now_ns());
   agent.engine().done(message, has_failed);
   agent.touch();
 }
 
 void FrameClient::give_up(const Served& served, bool has_begun, std::string_view why) {
   if (served.request == 0) return done(served, true);
-  Agent& agent = seat_->agent();
+  Agent& agent = binding_->agent();
   agent.touch();
   if (!has_begun && !served.has_answer && agent.engine().turn_back(served.request)) return;
   agent.reply(served.request, why, SLUICE_REFUSE);

@@ -76,10 +76,10 @@ class GatewayPair : public testing::Test {
     server_.reset();
     asker_.reset();
     world_.pass(30'000);
-    EXPECT_EQ(world_.fleet.agents(), 0U);
-    EXPECT_EQ(world_.fleet.passes(), 0U);
-    EXPECT_EQ(world_.fleet.counters().memory, 0U);
-    EXPECT_EQ(world_.fleet.counters().open_calls, 0U);
+    EXPECT_EQ(world_.pool.agents(), 0U);
+    EXPECT_EQ(world_.pool.passes(), 0U);
+    EXPECT_EQ(world_.pool.counters().memory, 0U);
+    EXPECT_EQ(world_.pool.counters().open_calls, 0U);
   }
   Got ask(std::uint32_t call, const std::string& more = {}, bool is_last = true) {
     asker_->say(kCall, call, R"({"to":"@web/a")" + more + "}", "hello", is_last);
@@ -196,7 +196,7 @@ TEST_F(GatewayPair, RepliesOfAClientThatHasGoneStillArrive) {
   wait(2);
   EXPECT_EQ(asker_->got.size(), 300U);
   EXPECT_EQ(asker_->got.back().kind, kPart);
-  EXPECT_EQ(world_.fleet.agents(), 1U);
+  EXPECT_EQ(world_.pool.agents(), 1U);
 }
 
 TEST_F(GatewayPair, AClientThatIsBehindGetsNothingUntilItHasRoom) {
@@ -386,7 +386,7 @@ TEST(GatewayPasses, ManyConnectionsWithANewPassCostOneCheck) {
     }
   }
   world.settle();
-  EXPECT_EQ(world.fleet.agents(), 51U);  // until the refused client has gone
+  EXPECT_EQ(world.pool.agents(), 51U);  // until the refused client has gone
   EXPECT_EQ(world.registrations, 51U);
   EXPECT_EQ(world.refused(Refusal::kBadPass), 50U);
   EXPECT_EQ(world.refused(Refusal::kUnknownPasses), 0U);

@@ -228,8 +228,8 @@ TEST(GatewayMcp, ServersThatHangOrAreMalformedAreLeftOut) {
   Fleet fleet;
   const Client client(fleet, serve_mcp, new_request("/mcp", "tools/list"));
   const Client other(fleet, serve_mcp, old_request("/mcp", "tools/list"));
-  ASSERT_EQ(fleet.questions.size(), 1u);
-  fleet.questions[0].list(
+  ASSERT_EQ(fleet.lookups.size(), 1u);
+  fleet.lookups[0].list(
       {"mcp/Not", "mcp/a", "mcp/bad", "mcp/big", "mcp/hung", "mcp/many", "mcp/secret"});
   fleet.clock.pass(0);
   ASSERT_EQ(fleet.calls.size(), 5u) << "clients share the lists";
@@ -255,7 +255,7 @@ TEST(GatewayMcp, ServersThatHangOrAreMalformedAreLeftOut) {
 
   fleet.clock.pass(10 * kNsPerSecond);
   const Client later(fleet, serve_mcp, old_request("/mcp", "tools/list"));
-  fleet.questions.at(1).list({}, {}, "far");
+  fleet.lookups.at(1).list({}, {}, "far");
   fleet.clock.pass(0);
   EXPECT_EQ(fleet.calls.size(), 11u) << "the servers of a silent router are still asked";
 }
@@ -263,7 +263,7 @@ TEST(GatewayMcp, ServersThatHangOrAreMalformedAreLeftOut) {
 TEST(GatewayMcp, AListEndsAtACursorThatComesAgain) {
   Fleet fleet;
   const Client client(fleet, serve_mcp, new_request("/mcp", "tools/list"));
-  fleet.questions.at(0).list({"mcp/a"});
+  fleet.lookups.at(0).list({"mcp/a"});
   std::string page = tool("t");
   for (int i = 0; i < 600; ++i)
     page.append(",").append(tool("t"));
@@ -348,10 +348,10 @@ TEST(GatewayCapabilities, PagesAreJoinedAndKeptForFiveSeconds) {
   Fleet fleet;
   const Request request{"GET", "/capabilities", "match=a/*", {}, {}};
   const Client client(fleet, serve_capabilities, request);
-  fleet.questions.at(0).list({"a/1", "a/secret"}, "a/secret", "far");
+  fleet.lookups.at(0).list({"a/1", "a/secret"}, "a/secret", "far");
   fleet.clock.pass(0);
-  EXPECT_TRUE(fleet.questions.at(1).payload.ends_with("a/secret"));
-  fleet.questions[1].list({}, {}, "far");
+  EXPECT_TRUE(fleet.lookups.at(1).payload.ends_with("a/secret"));
+  fleet.lookups[1].list({}, {}, "far");
   fleet.clock.pass(0);
   EXPECT_EQ(client.body,
             R"({"capabilities":[{"name":"a/1","members":2}],"next":null,"silent":["far"]})");
@@ -366,7 +366,7 @@ TEST(GatewayCapabilities, AListGoesOnAfterANameThatThePassMaySee) {
   Fleet fleet;
   const Client client(fleet, serve_capabilities, {"GET", "/capabilities", {}, {}, {}});
   for (int page = 0; page <= 40; ++page) {
-    fleet.questions.at(page).list({page == 40 ? "open" : "secret"}, "secret");
+    fleet.lookups.at(page).list({page == 40 ? "open" : "secret"}, "secret");
     fleet.clock.pass(0);
   }
   EXPECT_EQ(at(client.body, {"next"}), "\"open\"");
@@ -375,13 +375,13 @@ TEST(GatewayCapabilities, AListGoesOnAfterANameThatThePassMaySee) {
 TEST(GatewayCapabilities, OnePassCannotFloodTheRouter) {
   Fleet fleet;
   for (int i = 0; i < 1000; ++i) {
-    const std::size_t before = fleet.questions.size();
+    const std::size_t before = fleet.lookups.size();
     const Client client(fleet, serve_capabilities,
                         {"GET", "/capabilities", "match=a" + std::to_string(i), {}, {}});
-    if (fleet.questions.size() > before) fleet.questions.back().list({});
+    if (fleet.lookups.size() > before) fleet.lookups.back().list({});
     EXPECT_TRUE(i < 100 || client.status == 429) << i;
   }
-  EXPECT_EQ(fleet.questions.size(), 64u);
+  EXPECT_EQ(fleet.lookups.size(), 64u);
 }
 
 TEST(GatewayCards, ACardNamesTheMemberAtTheGatewaysAddress) {

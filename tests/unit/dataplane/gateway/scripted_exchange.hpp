@@ -1,5 +1,5 @@
 // An exchange and a fleet for the routes of routes.hpp: they note what a route does, and the test
-// answers its calls and questions by hand. One thread; the test lets the time pass.
+// answers its calls and lookups by hand. One thread; the test lets the time pass.
 #pragma once
 
 #include <deque>
@@ -15,7 +15,7 @@
 
 namespace sluice::gateway::scripted {
 
-// A call or a question.
+// A call or a lookup.
 struct Asked {
   std::string to;
   std::string payload;
@@ -56,12 +56,12 @@ class Fleet final : public Caller {
     return std::make_unique<Handle>(calls.emplace_back(Asked{
         std::string(ask.to), std::string(ask.payload), ask.member, ask.type, std::move(on_reply)}));
   }
-  std::unique_ptr<Question> resolve(std::string resolve, OnAnswer on_answer) override {
-    return std::make_unique<Handle>(questions.emplace_back(
+  std::unique_ptr<Lookup> resolve(std::string resolve, OnAnswer on_answer) override {
+    return std::make_unique<Handle>(lookups.emplace_back(
         Asked{.to = {}, .payload = std::move(resolve), .on_answer = std::move(on_answer)}));
   }
   std::shared_ptr<void>& kept() override { return kept_; }
-  std::optional<Failure> hold_kept(std::size_t bytes) override {
+  std::optional<Failure> charge_kept(std::size_t bytes) override {
     if (bytes > most_kept_bytes) return refused(Refusal::kPassMemory, "too much");
     kept_bytes = bytes;
     return std::nullopt;
@@ -71,10 +71,10 @@ class Fleet final : public Caller {
   std::size_t kept_bytes = 0;
   std::size_t most_kept_bytes = SIZE_MAX;
   std::deque<Asked> calls;
-  std::deque<Asked> questions;
+  std::deque<Asked> lookups;
 
  private:
-  class Handle final : public Call, public Question {
+  class Handle final : public Call, public Lookup {
    public:
     explicit Handle(Asked& asked) : asked_(asked) {}
     ~Handle() override { asked_.is_open = false; }
@@ -114,7 +114,7 @@ class Client final : public Exchange {
     respond(status_of(failure), {}, to_json(failure), {});
   }
   void count(Refusal refusal) override { counted.push_back(refusal); }
-  std::optional<Failure> hold(std::size_t) override { return std::nullopt; }
+  std::optional<Failure> charge(std::size_t) override { return std::nullopt; }
   void begin(std::string_view, Headers) override {}
   void write(std::string_view) override {}
   void begin_events(Headers) override { status = 200; }

@@ -1,6 +1,6 @@
-// A gateway's fleet behind a router in memory, and clients of its WebSocket that note what they
-// get. The router registers every agent whose pass it is not told to refuse, and passes messages on
-// by id or capability. Time passes only when the test says so. One thread.
+// A gateway's pool of agents behind a router in memory, and clients of its WebSocket that note what
+// they get. The router registers every agent whose pass it is not told to refuse, and passes
+// messages on by id or capability. Time passes only when the test says so. One thread.
 #pragma once
 
 #include <array>
@@ -33,7 +33,7 @@ inline std::string pass_of(std::uint64_t id, std::vector<std::string> call = {},
       .value_or("");
 }
 
-class World final : public Link {
+class World final : public RouterLink {
  public:
   virtual ~World() = default;
 
@@ -51,7 +51,7 @@ class World final : public Link {
   // Does all that needs no time.
   void settle() {
     int rounds = 0;
-    for (fleet.work(); !on_way_.empty(); fleet.work()) {
+    for (pool.work(); !on_way_.empty(); pool.work()) {
       if (++rounds == 100'000) std::abort();  // two agents keep each other busy without end
       for (const auto& [port, bytes] : std::exchange(on_way_, {}))
         route(port, bytes);
@@ -63,7 +63,7 @@ class World final : public Link {
       clock.pass(std::clamp(clock.next_ns(), clock.now_ns() + 1, end) - clock.now_ns());
   }
   std::uint64_t refused(Refusal refusal) {
-    return fleet.counters().refused[static_cast<std::size_t>(refusal)];
+    return pool.counters().refused[static_cast<std::size_t>(refusal)];
   }
 
   config::GatewayLimits limits;
@@ -87,7 +87,7 @@ class World final : public Link {
     const auto type = static_cast<MessageType>(envelope.type);
     if (type == MessageType::kData) {
       if (const auto to = ports.find(envelope.destination); to != ports.end())
-        fleet.take(to->second, std::as_bytes(std::span(bytes)));
+        pool.take(to->second, std::as_bytes(std::span(bytes)));
     }
     if (!answers || (type != MessageType::kRegister && type != MessageType::kUnregister)) return;
     std::erase_if(ports, [&](const auto& one) { return one.second == from; });
@@ -109,13 +109,13 @@ class World final : public Link {
     envelope.payload_length.set(static_cast<std::uint16_t>(payload.size()));
     const std::string datagram =
         std::string(reinterpret_cast<const char*>(&envelope), sizeof envelope) + payload;
-    fleet.take(from, std::as_bytes(std::span(datagram)));
+    pool.take(from, std::as_bytes(std::span(datagram)));
   }
 
   std::deque<std::pair<std::uint16_t, std::string>> on_way_;
 
  public:
-  Fleet fleet{limits, clock, *this};
+  AgentPool pool{limits, clock, *this};
 };
 
 struct Got {
@@ -129,7 +129,7 @@ struct Got {
 class Client final : public FrameSink {
  public:
   explicit Client(World& world, const IpAddress& from = {})
-      : world_(world), frames(world.fleet, *this, from) {}
+      : world_(world), frames(world.pool, *this, from) {}
   virtual ~Client() = default;
 
   // Sends a frame, and lets the world settle.
