@@ -1,12 +1,11 @@
-// The list of capabilities, and its route. mcp_tools.cpp has the lists of tools.
-#include "dataplane/gateway/listings.hpp"
+// The list of capabilities, and its route. mcp/tools.cpp has the lists of tools.
+#include "dataplane/gateway/http/listings.hpp"
 
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
 
-#include "dataplane/gateway/mcp_request.hpp"
-#include "dataplane/gateway/routes.hpp"
+#include "dataplane/gateway/http/routes.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/expression.hpp"
 #include "sluice/base/protobuf.hpp"
@@ -17,8 +16,8 @@ namespace {
 constexpr std::uint64_t kCapabilitiesKeptNs = 5 * kNsPerSecond;
 constexpr std::size_t kMostCapabilityLists = 16;  // of one agent
 constexpr std::size_t kEnoughCapabilities = 1000;
-constexpr std::size_t kEnoughQuestions = 32;  // for one list
-constexpr std::size_t kMostQuestions = 500;   // while it has no name
+constexpr std::size_t kEnoughLookups = 32;  // for one list
+constexpr std::size_t kMostLookups = 500;   // while it has no name
 
 // Returns the last field of this number, as agent.proto has it.
 ProtobufField field_in(std::string_view message, std::uint64_t number) {
@@ -70,11 +69,11 @@ class Listings::CapabilityFetch {
   static constexpr std::uint32_t kNames = 21;  // of Resolve and of ResolveReply
 
   void ask() {
-    if (!owner_.questions_.allow(owner_.clock_.now_ns())) return again_.after(10 * kNsPerMs);
+    if (!owner_.lookups_.allow(owner_.clock_.now_ns())) return again_.after(10 * kNsPerMs);
     const std::string query =
         ProtobufWriter().bytes(1, pattern_).bytes(2, awaited->list.next).take();
-    question_ = owner_.caller_.resolve(ProtobufWriter().bytes(kNames, query).take(),
-                                       [this](const auto& reply) { take(reply); });
+    lookup_ = owner_.caller_.resolve(ProtobufWriter().bytes(kNames, query).take(),
+                                     [this](const auto& reply) { take(reply); });
   }
 
   void take(const std::expected<std::string_view, Failure>& reply) {
@@ -82,8 +81,8 @@ class Listings::CapabilityFetch {
     if (!reply) return end(reply.error());
     add(field_in(*reply, kNames).bytes, list);
     if (list.next.empty()) return end(std::nullopt);
-    const std::size_t most = list.names.empty() ? kMostQuestions : kEnoughQuestions;
-    if (++questions_ < most && list.names.size() < kEnoughCapabilities) return again_.after(0);
+    const std::size_t most = list.names.empty() ? kMostLookups : kEnoughLookups;
+    if (++lookups_ < most && list.names.size() < kEnoughCapabilities) return again_.after(0);
     if (list.names.empty())
       return end(
           refused(Refusal::kInvalid, "too many names begin like this; use a longer pattern"));
@@ -113,8 +112,8 @@ class Listings::CapabilityFetch {
 
   Listings& owner_;
   std::string pattern_;
-  std::size_t questions_ = 0;
-  std::unique_ptr<Question> question_;
+  std::size_t lookups_ = 0;
+  std::unique_ptr<Lookup> lookup_;
   Timer again_;
   Timer forget_;
 };
@@ -159,18 +158,6 @@ std::shared_ptr<Awaited<CapabilityList>> Listings::capabilities(const std::strin
   const auto fetch = std::make_shared<CapabilityFetch>(*this, key, pattern, after);
   capabilities_.emplace(key, fetch);
   return fetch->awaited;
-}
-
-std::vector<std::string> Listings::servers_in(const CapabilityList& list) {
-  if (list.silent.empty()) servers_.clear();
-  for (const auto& [name, members] : list.names) {
-    const std::string_view server = std::string_view(name).substr(name.find('/') + 1);
-    if (mcp::is_server_name(server) && std::ranges::count(servers_, server) == 0 &&
-        servers_.size() < mcp::kMostServers) {
-      servers_.emplace_back(server);
-    }
-  }
-  return servers_;
 }
 
 void Listings::log_left_out(const std::string& address, const Failure& why) {

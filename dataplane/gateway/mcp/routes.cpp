@@ -5,9 +5,9 @@
 #include <array>
 #include <ranges>
 
-#include "dataplane/gateway/listings.hpp"
-#include "dataplane/gateway/mcp_request.hpp"
-#include "dataplane/gateway/routes.hpp"
+#include "dataplane/gateway/http/listings.hpp"
+#include "dataplane/gateway/http/routes.hpp"
+#include "dataplane/gateway/mcp/request.hpp"
 #include "sluice/agent.h"
 
 namespace sluice::gateway {
@@ -164,7 +164,7 @@ class RequestHandler final : public Handler {
     std::string array = "[";
     for (const auto& [name, json] : tools)
       array.append(array.size() > 1 ? "," : "").append(json);
-    if (const auto failure = exchange_.hold(array.size())) return fail(*failure);
+    if (const auto failure = exchange_.charge(array.size())) return fail(*failure);
     JsonWriter result;
     answer(as_cacheable(result).raw("tools", array + "]").take());
   }
