@@ -11,7 +11,8 @@ test('agent_session', executable('agent_session_test', 'session_changes_test.cpp
 # Not grouped: sluice/agent.hpp and the library's own headers each have a sluice::Error.
 test('agent_library', executable('agent_library_test', 'bulk_test.cpp', 'library_batch_test.cpp',
   'library_parts_test.cpp', 'library_selectors_test.cpp', 'library_test.cpp', 'local_test.cpp', 'sealer_test.cpp',
-  'library_service_test.cpp', 'toy_router.cpp', dependencies: [agent_dep, gtest_dep, gmock_dep]),
+  'library_events_test.cpp', 'library_service_test.cpp', 'toy_router.cpp',
+  dependencies: [agent_dep, gtest_dep, gmock_dep]),
   protocol: 'gtest', suite: 'unit')
 # A router without DPDK on 127.0.0.1, for tests in other languages and by hand.
 toy_router = executable('toy-router', 'toy_router_main.cpp', 'toy_router.cpp', dependencies: agent_dep)
