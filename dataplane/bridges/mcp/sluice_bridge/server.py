@@ -23,6 +23,7 @@ LISTEN = "subscriptions/listen"
 CACHEABLE = ("server/discover", "tools/list", "prompts/list", "resources/list", "resources/templates/list",
              "resources/read")
 # With these, a caller would change an older server for all others, or see what they do.
+# A name with a slash at its end stands for all below it.
 NOT_PASSED = ("initialize", "ping", "logging/", "resources/subscribe", "resources/unsubscribe", "notifications/")
 NOT_FOR_OLD = ("tasks/", LISTEN)
 
@@ -118,9 +119,9 @@ class Server:
         if type(number) not in (str, int) or not isinstance(method, str):
             return error_for(number, messages.INVALID_REQUEST, "the message is not a request of JSON-RPC")
         for members in (request.value, request.get("params")):  # a server may take "Name" for "name"
-            if isinstance(members, dict) and len({name.casefold() for name in members}) != len(members):
+            if isinstance(members, dict) and len(set(map(without_case, members))) != len(members):
                 return error_for(number, messages.INVALID_REQUEST, "two members differ only in their case")
-        if method.startswith(NOT_PASSED + (NOT_FOR_OLD if self._link.version else ())):
+        if is_among(method, NOT_PASSED + (NOT_FOR_OLD if self._link.version else ())):
             return error_for(number, messages.METHOD_NOT_FOUND, "this method is not supported")
         if method == "tools/call" and not self._offers(request.get("params", "name")):
             return error_for(number, messages.INVALID_PARAMS, "there is no tool of this name")
@@ -264,6 +265,15 @@ class Server:
                 self._discovered["_meta"] = {PREFIX + "serverInfo": about}
             if isinstance(instructions := reply.get("result", "instructions"), str):
                 self._discovered["instructions"] = instructions
+
+
+def is_among(method: str, names: Collection[str]) -> bool:
+    return any(method.startswith(name) if name.endswith("/") else method == name for name in names)
+
+
+def without_case(name: str) -> str:
+    """Java's equalsIgnoreCase() also takes the Turkish letters for i, which casefold() keeps apart."""
+    return name.replace("\u0130", "i").replace("\u0131", "i").casefold()
 
 
 def tools_in(response: Message) -> list[Json]:

@@ -27,16 +27,17 @@ def header_value(value: object) -> str:
     return f"=?base64?{base64.b64encode(text.encode(errors='replace')).decode()}?="
 
 
-def mirrored(schema: object, value: object) -> Iterator[tuple[str, str]]:
+def mirrored(schema: object, arguments: object) -> Iterator[tuple[str, str]]:
     """Yields the headers for the arguments that a tool's schema marks."""
-    if not isinstance(schema, dict) or value is None:
+    properties = schema.get("properties") if isinstance(schema, dict) else None
+    if not isinstance(properties, dict) or not isinstance(arguments, dict):
         return
-    name, properties = schema.get("x-mcp-header"), schema.get("properties")
-    if isinstance(value, dict):
-        for step, inner in properties.items() if isinstance(properties, dict) else ():
-            yield from mirrored(inner, value.get(step))
-    elif isinstance(name, str) and re.fullmatch(TOKEN, name, re.ASCII) and not isinstance(value, list):
-        yield f"Mcp-Param-{name}", header_value(value)
+    for step, inner in properties.items():
+        name, value = inner.get("x-mcp-header") if isinstance(inner, dict) else None, arguments.get(step)
+        if isinstance(value, dict):
+            yield from mirrored(inner, value)
+        elif isinstance(name, str) and re.fullmatch(TOKEN, name, re.ASCII) and isinstance(value, str | int | float):
+            yield f"Mcp-Param-{name}", header_value(value)
 
 
 class Web:

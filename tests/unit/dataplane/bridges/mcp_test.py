@@ -250,6 +250,28 @@ class BridgeTest(Rig):
             result = await self.ask("tools/call", name="grüß", arguments={"where": {"town": town}})
             self.assertEqual(result["seen"], ["tools/call", "=?base64?Z3LDvMOf?=", sent])
 
+    async def test_the_rules_that_the_gateway_has_too(self):
+        lines = (SOURCE / "tests/golden/gateway/mcp_rules.tsv").read_text(encoding="utf-8").splitlines()
+        (_, tools), *rows = [["" if cell == "-" else cell for cell in line.split("\t")]
+                             for line in lines if not line.startswith("#")]
+        self.assertGreater(len(rows), 30)
+
+        async def answer(headers, body):
+            seen = {name: value for name, value in headers.items() if name.startswith("Mcp-")}
+            result = {"supportedVersions": ["2026-07-28"], "tools": json.loads(tools), "seen": seen}
+            return web.json_response({"jsonrpc": "2.0", "id": body["id"], "result": result})
+
+        await self.serve_http(answer)
+        for name, method, params, more, headers, _, verdict in rows:
+            params = ",".join(filter(None, [params, f'"_meta":{json.dumps(META)}']))
+            members = filter(None, [f'"jsonrpc":"2.0","id":7,"method":"{method}","params":{{{params}}}', more])
+            reply = Message.read(bytes(await self.asker.request("@mcp/t", "{" + ",".join(members) + "}", 30)))
+            with self.subTest(name):
+                if verdict == "forwards":
+                    self.assertEqual(reply.get("result", "seen"), {"Mcp-Method": method} | json.loads(headers or "{}"))
+                else:
+                    self.assertEqual(reply.get("error", "code"), int(verdict))
+
 
 class TextTest(unittest.TestCase):
     def test_a_patched_text_is_the_patched_value(self):
