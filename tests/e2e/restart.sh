@@ -96,4 +96,33 @@ stop r-cp
 mv /run/r/state/store "$work/away"
 start_controlplane r
 is "without its store the router knows only its configuration" "$(get .registry.agents status)" 0
+
+# ---- A slow start. No agent can renew before the link to the dataplane starts, so the grace counts from then. With
+# millions of agents the route image delays the link. Here a port without an interface does, by 2 s: it could be the way
+# to an agent outside the subnets.
+short_leases='leases: {default-s: 3, min-s: 1, grace-s: 0, restart-grace-s: 5}'
+stop r-cp
+write_router r <<<"$two_ports
+$short_leases"
+start_controlplane r
+ask agent add "$(agent far)" 192.0.2.1:7999 --tenant 1 >"$work/out"
+listen_as h2 carol 10.77.2.1
+kill9 r-cp
+kill9 carol
+write_router r <<YAML
+ports:
+$(port 1)
+$(port 2)
+$(port 3)
+$tenants
+$short_leases
+YAML
+: >"$work/r-cp.log"
+start_controlplane r
+wait_for 20 logged r-cp event=lease_expired
+logged_at_ms() { date -d "$(sed -n "/ event=$1 /{s/^time=\([^ ]*\).*/\1/p;q}" "$work/r-cp.log")" +%s%3N; }
+after_start_ms() { echo $(($(logged_at_ms "$1") - $(logged_at_ms started))); }
+check "the link starts late" test "$(after_start_ms link_connected)" -ge 1500
+# Leases end at whole seconds, so this is 6 to 7 s. Counted from the start of the process, it would be 4 to 5 s.
+check "a lease lasts for the grace after the link's start" test "$(after_start_ms lease_expired)" -ge 5500
 finish
