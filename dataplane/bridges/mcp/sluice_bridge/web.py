@@ -8,7 +8,8 @@ import re
 from collections.abc import AsyncGenerator, AsyncIterator, Iterator
 
 import aiohttp
-from sluice_a2a.outgoing import HEADERS, bodies
+from sluice_bridge_common import client
+from sluice_bridge_common.client import HEADERS
 
 from .messages import VERSION, Down, Message, Refused, SessionLost, answer_to, cancellation_of
 
@@ -26,16 +27,17 @@ def header_value(value: object) -> str:
     return f"=?base64?{base64.b64encode(text.encode(errors='replace')).decode()}?="
 
 
-def mirrored(schema: object, value: object) -> Iterator[tuple[str, str]]:
+def mirrored(schema: object, arguments: object) -> Iterator[tuple[str, str]]:
     """Yields the headers for the arguments that a tool's schema marks."""
-    if not isinstance(schema, dict) or value is None:
+    properties = schema.get("properties") if isinstance(schema, dict) else None
+    if not isinstance(properties, dict) or not isinstance(arguments, dict):
         return
-    name, properties = schema.get("x-mcp-header"), schema.get("properties")
-    if isinstance(value, dict):
-        for step, inner in properties.items() if isinstance(properties, dict) else ():
-            yield from mirrored(inner, value.get(step))
-    elif isinstance(name, str) and re.fullmatch(TOKEN, name, re.ASCII) and not isinstance(value, list):
-        yield f"Mcp-Param-{name}", header_value(value)
+    for step, inner in properties.items():
+        name, value = inner.get("x-mcp-header") if isinstance(inner, dict) else None, arguments.get(step)
+        if isinstance(value, dict):
+            yield from mirrored(inner, value)
+        elif isinstance(name, str) and re.fullmatch(TOKEN, name, re.ASCII) and isinstance(value, str | int | float):
+            yield f"Mcp-Param-{name}", header_value(value)
 
 
 class Web:
@@ -119,7 +121,7 @@ class Web:
     @staticmethod
     async def _read(response: aiohttp.ClientResponse) -> AsyncGenerator[Message, None]:
         try:
-            async for body in bodies(response):
+            async for body in client.bodies(response):
                 if (message := Message.read(body, "replace")) and "jsonrpc" in message.value:
                     yield message
         except ValueError as error:
@@ -146,10 +148,7 @@ class Web:
 
 @contextlib.asynccontextmanager
 async def connected(url: str, headers: list[tuple[str, str]]) -> AsyncIterator[Web]:
-    # Servers close idle connections after 2 s or more. A request that crosses that is lost.
-    async with aiohttp.ClientSession(headers=dict(headers), timeout=aiohttp.ClientTimeout(total=None, sock_connect=10),
-                                     connector=aiohttp.TCPConnector(limit=0, keepalive_timeout=1),
-                                     cookie_jar=aiohttp.DummyCookieJar()) as session:
+    async with client.session(dict(headers)) as session:
         link = Web(session, url)
         try:
             yield link

@@ -8,8 +8,11 @@ import logging
 import os
 import pathlib
 import random
+import shutil
 import signal
+import subprocess
 import sys
+import tempfile
 import unittest
 from unittest import mock
 
@@ -17,10 +20,10 @@ from a2a_rig import SOURCE, Rig
 
 import sluice
 from aiohttp import web
-from sluice_a2a import logs
+from sluice_bridge_common import logs
 
 sys.path.insert(0, str(SOURCE / "dataplane/bridges/mcp"))
-from sluice_bridge import main, server, stdio  # noqa: E402
+from sluice_bridge import a2a_alias, main, server, stdio  # noqa: E402
 from sluice_bridge.messages import PREFIX, Down, Message  # noqa: E402
 
 STDIO = [sys.executable, str(pathlib.Path(__file__).with_name("mcp_server.py"))]
@@ -247,6 +250,28 @@ class BridgeTest(Rig):
             result = await self.ask("tools/call", name="grüß", arguments={"where": {"town": town}})
             self.assertEqual(result["seen"], ["tools/call", "=?base64?Z3LDvMOf?=", sent])
 
+    async def test_the_rules_that_the_gateway_has_too(self):
+        lines = (SOURCE / "tests/golden/gateway/mcp_rules.tsv").read_text(encoding="utf-8").splitlines()
+        (_, tools), *rows = [["" if cell == "-" else cell for cell in line.split("\t")]
+                             for line in lines if not line.startswith("#")]
+        self.assertGreater(len(rows), 30)
+
+        async def answer(headers, body):
+            seen = {name: value for name, value in headers.items() if name.startswith("Mcp-")}
+            result = {"supportedVersions": ["2026-07-28"], "tools": json.loads(tools), "seen": seen}
+            return web.json_response({"jsonrpc": "2.0", "id": body["id"], "result": result})
+
+        await self.serve_http(answer)
+        for name, method, params, more, headers, _, verdict in rows:
+            params = ",".join(filter(None, [params, f'"_meta":{json.dumps(META)}']))
+            members = filter(None, [f'"jsonrpc":"2.0","id":7,"method":"{method}","params":{{{params}}}', more])
+            reply = Message.read(bytes(await self.asker.request("@mcp/t", "{" + ",".join(members) + "}", 30)))
+            with self.subTest(name):
+                if verdict == "forwards":
+                    self.assertEqual(reply.get("result", "seen"), {"Mcp-Method": method} | json.loads(headers or "{}"))
+                else:
+                    self.assertEqual(reply.get("error", "code"), int(verdict))
+
 
 class TextTest(unittest.TestCase):
     def test_a_patched_text_is_the_patched_value(self):
@@ -276,6 +301,31 @@ class TextTest(unittest.TestCase):
                           "--mcp t --header a:b -- x", "--mcp t --tools a,,b -- x"):
             with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()):
                 main.parse(["file", *arguments.split()])
+
+
+class CommandTest(unittest.TestCase):
+    def run_command(self, command, *arguments):
+        environment = os.environ | {"PYTHONPATH": str(SOURCE / "include/sdk/python")}
+        return subprocess.run([sys.executable, "-B", command, *arguments], env=environment, capture_output=True,
+                              text=True, check=False, timeout=60)
+
+    def test_the_options_of_a2a_run_that_bridge(self):
+        for arguments, program in (("--serve http://h", "sluice-a2a"), ("--listen=0", "sluice-a2a"),
+                                   ("--mcp t", "sluice-bridge")):
+            done = self.run_command(SOURCE / "dataplane/bridges/mcp/sluice-bridge", *arguments.split(), "--help")
+            self.assertEqual(done.stdout.split()[:2], ["usage:", program], done.stderr)
+        self.assertFalse(a2a_alias.is_meant(["file", "--mcp", "t", "--", "server", "--listen", "0"]))
+
+    def test_only_those_options_need_the_other_bridge(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "bin"
+        shutil.copytree(SOURCE / "dataplane/bridges/mcp", folder)
+        self.assertEqual(self.run_command(folder / "sluice-bridge", "--help").returncode, 0)
+        done = self.run_command(folder / "sluice-bridge", "file", "--listen", "0")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("need sluice-a2a", done.stderr)
+        (folder / "sluice-a2a").write_text("import sys; print(*sys.argv[1:], sys.dont_write_bytecode); sys.exit(7)")
+        done = self.run_command(folder / "sluice-bridge", "file", "--listen", "0")
+        self.assertEqual((done.returncode, done.stdout), (7, "file --listen 0 True\n"))
 
 
 if __name__ == "__main__":
