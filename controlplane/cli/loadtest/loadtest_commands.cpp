@@ -4,11 +4,11 @@
 #include <algorithm>
 
 #include "config/os/whole_file.hpp"
+#include "controlplane/cli/loadtest/load_frames.hpp"
+#include "controlplane/cli/loadtest/load_mixture.hpp"
+#include "controlplane/cli/loadtest/load_plan.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
-#include "controlplane/cli/traffic/load_frames.hpp"
-#include "controlplane/cli/traffic/load_mixture.hpp"
-#include "controlplane/cli/traffic/load_plan.hpp"
 
 namespace sluice::cli {
 namespace {

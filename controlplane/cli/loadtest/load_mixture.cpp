@@ -1,4 +1,4 @@
-#include "controlplane/cli/traffic/load_mixture.hpp"
+#include "controlplane/cli/loadtest/load_mixture.hpp"
 
 #include <fmt/format.h>
 

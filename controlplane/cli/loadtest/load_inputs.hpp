@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "controlplane/cli/traffic/load_plan.hpp"
+#include "controlplane/cli/loadtest/load_plan.hpp"
 
 namespace sluice::cli::load_run {
 

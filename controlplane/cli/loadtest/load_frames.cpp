@@ -1,4 +1,4 @@
-#include "controlplane/cli/traffic/load_frames.hpp"
+#include "controlplane/cli/loadtest/load_frames.hpp"
 
 namespace sluice::cli {
 namespace {

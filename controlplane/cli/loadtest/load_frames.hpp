@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <string>
 
-#include "controlplane/cli/traffic/load_mixture.hpp"
-#include "controlplane/cli/traffic/load_plan.hpp"
+#include "controlplane/cli/loadtest/load_mixture.hpp"
+#include "controlplane/cli/loadtest/load_plan.hpp"
 #include "sluice/loadtest/frame.hpp"
 #include "sluice/loadtest/pick.hpp"
 

@@ -1,4 +1,4 @@
-#include "controlplane/cli/traffic/load_plan.hpp"
+#include "controlplane/cli/loadtest/load_plan.hpp"
 
 #include <fmt/format.h>
 

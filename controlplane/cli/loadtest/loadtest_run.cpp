@@ -22,8 +22,8 @@
 
 #include "config/os/check_run.hpp"
 #include "config/os/whole_file.hpp"
+#include "controlplane/cli/loadtest/load_inputs.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
-#include "controlplane/cli/traffic/load_inputs.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/text_file.hpp"

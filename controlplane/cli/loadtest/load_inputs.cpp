@@ -1,4 +1,4 @@
-#include "controlplane/cli/traffic/load_inputs.hpp"
+#include "controlplane/cli/loadtest/load_inputs.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "controlplane/cli/traffic/load_frames.hpp"
+#include "controlplane/cli/loadtest/load_frames.hpp"
 #include "sluice/loadtest/machine.hpp"
 
 namespace sluice::cli::load_run {

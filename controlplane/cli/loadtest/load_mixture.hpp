@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <vector>
 
+#include "controlplane/cli/loadtest/load_plan.hpp"
 #include "controlplane/cli/shell/context.hpp"
-#include "controlplane/cli/traffic/load_plan.hpp"
 #include "sluice/loadtest/frame.hpp"
 
 namespace sluice::cli {
