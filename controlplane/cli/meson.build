@@ -26,7 +26,7 @@ cli_lib = static_library('sluice-cli',
   'store/backups.cpp', 'store/backup_commands.cpp', 'store/restore_command.cpp', 'cluster/take_tenants.cpp',
   'store/restorer.cpp',
   'traffic/library_parts.cpp', 'loadtest/loadtest_run.cpp',
-  'loadtest/load_inputs.cpp',
+  'loadtest/load_inputs.cpp', 'router/report_command.cpp', 'router/report_secrets.cpp',
   dependencies: [api_proto_dep, agent_sdk_dep, agent_dep, config_dep, formats_dep, store_dep, fmt_dep,
     cpp.find_library('civetweb', has_headers: 'civetweb.h')], link_with: setup_lib,
   override_options: grouped + seldom_run)

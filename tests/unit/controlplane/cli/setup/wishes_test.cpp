@@ -2,13 +2,15 @@
 #include <random>
 
 #include "config/change/join_token.hpp"
-#include "controlplane/cli/setup/secrets.hpp"
+#include "controlplane/cli/router/report_secrets.hpp"
 #include "fake_system.hpp"
 #include "sluice/base/base64.hpp"
 
 namespace sluice::cli::setup {
 namespace {
 
+using reporting::configuration_to_send;
+using reporting::without_secrets;
 using testing::AllOf;
 using testing::ElementsAre;
 using testing::HasSubstr;

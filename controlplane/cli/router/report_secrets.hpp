@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-namespace sluice::cli::setup {
+namespace sluice::cli::reporting {
 
 // Replaces by *** whatever looks like a tenant's key, a token, a pass, a key of the cluster or a
 // join token.
@@ -16,4 +16,4 @@ std::string without_secrets(std::string_view text);
 // anywhere, only the places of its errors are shown.
 std::string configuration_to_send(const std::string& file);
 
-}  // namespace sluice::cli::setup
+}  // namespace sluice::cli::reporting

@@ -1,4 +1,4 @@
-#include "controlplane/cli/setup/secrets.hpp"
+#include "controlplane/cli/router/report_secrets.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -9,7 +9,7 @@
 #include "config/config.hpp"
 #include "config/schema/value.hpp"
 
-namespace sluice::cli::setup {
+namespace sluice::cli::reporting {
 namespace {
 
 using Letters = bool (*)(unsigned char);
@@ -73,4 +73,4 @@ std::string configuration_to_send(const std::string& file) {
   return config::show_yaml(checked.config);
 }
 
-}  // namespace sluice::cli::setup
+}  // namespace sluice::cli::reporting

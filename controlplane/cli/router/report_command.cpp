@@ -9,15 +9,18 @@
 
 #include "config/os/host_name.hpp"
 #include "config/os/whole_file.hpp"
+#include "controlplane/cli/router/report_secrets.hpp"
 #include "controlplane/cli/setup/cards.hpp"
 #include "controlplane/cli/setup/daemons.hpp"
-#include "controlplane/cli/setup/secrets.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 
 namespace sluice::cli {
 namespace setup {
 namespace {
+
+using setup::last_lines;
+using setup::split;
 
 constexpr std::size_t kLogLines = 500;
 
@@ -144,12 +147,13 @@ class Reporter {
 
   void add_cards() {
     const auto& machine = system_.machine();
-    const Cards cards = list_cards(system_, config::read_taken(machine).value_or(config::Taken()));
-    add("cards", cards_text(cards, Paint()));
+    const setup::Cards cards =
+        setup::list_cards(system_, config::read_taken(machine).value_or(config::Taken()));
+    add("cards", setup::cards_text(cards, Paint()));
     add(std::string(config::kTakenFile), machine.read(std::string(config::kTakenFile)));
-    for (const Card& card : cards) {
+    for (const setup::Card& card : cards) {
       if (!card.pci) continue;
-      if (!card.driver.empty() && !has(kernel_words_, card.driver))
+      if (!card.driver.empty() && !setup::has(kernel_words_, card.driver))
         kernel_words_.push_back(card.driver);
       kernel_words_.push_back(card.pci->address);
       std::string text;
@@ -162,7 +166,7 @@ class Reporter {
         for (const auto& other : machine.iommu_group_members(*group))
           text += fmt::format("IOMMU group {}: {} {}\n", *group, other.address, other.driver);
       }
-      if (card.link != Link::kUnknown) text += output_of({"ethtool", "--driver", card.name});
+      if (card.link != setup::Link::kUnknown) text += output_of({"ethtool", "--driver", card.name});
       add("card " + card.name, text);
     }
     add_program({"ip", "-statistics", "address"});
@@ -190,7 +194,7 @@ class Reporter {
         add_program({"journalctl", "--no-pager", "--output=short-iso",
                      fmt::format("--lines={}", kLogLines), "--unit", unit});
       }
-      const auto file = Daemons::log_of(unit);
+      const auto file = setup::Daemons::log_of(unit);
       if (system_.machine().exists(file)) add(file, end_of_file(file));
     }
     if (!log_file.empty()) add(log_file, end_of_file(log_file));
@@ -202,7 +206,7 @@ class Reporter {
   }
 
   Context& c_;
-  ThisSystem system_;
+  setup::ThisSystem system_;
   std::string file_;
   bool is_valid_ = false;
   Words kernel_words_{"vfio",   "IOMMU",  "iommu", "DMAR",
@@ -220,7 +224,7 @@ Outcome write_report(Context& c) {
   }
   const auto now = fmt::gmtime(std::time(nullptr));
   const auto text = fmt::format("Report of the Sluice router on {}, {:%Y-%m-%d %H:%M:%S} UTC\n\n{}",
-                                printable(config::host_name()), now, setup::Reporter(c).run());
+                                printable(config::host_name()), now, reporting::Reporter(c).run());
   const std::string path = c.args.has("FILE")
                                ? c.args.text("FILE")
                                : fmt::format("sluice-report-{:%Y%m%d-%H%M%S}.txt", now);
