@@ -90,7 +90,8 @@ class Composer {
     };
     set({}, {ports()});
     set({"dataplane"}, dataplane(old == nullptr));
-    if (!wishes_.gateways.empty()) set({"router"}, {list("gateways", wishes_.gateways)});
+    if (!wishes_.default_next_hops.empty())
+      set({"router"}, {list("gateways", wishes_.default_next_hops)});
     if (old == nullptr || old->tenants.empty()) set({}, {tenants()});
     if (!ok) return std::unexpected(ok.error());
     auto config = checked(text, wishes_.file);
@@ -171,7 +172,7 @@ bool fulfils(const config::Config& old, const config::Config& wanted, const Wish
   }
   return (!wishes.ports.empty() || local_port_of(old) != nullptr) &&
          (wishes.workers.empty() || old.dataplane.workers == wanted.dataplane.workers) &&
-         (wishes.gateways.empty() || old.router.gateways == wanted.router.gateways);
+         (wishes.default_next_hops.empty() || old.router.gateways == wanted.router.gateways);
 }
 
 Result<std::string> text_for(const System& system, const Cards& cards, const Wishes& wishes,

@@ -8,9 +8,9 @@
 #include "config/change/history.hpp"
 #include "config/gateway.hpp"
 #include "config/load/drop_ins.hpp"
-#include "controlplane/cli/setup/claims.hpp"
 #include "controlplane/cli/setup/configuration.hpp"
 #include "controlplane/cli/setup/kernel.hpp"
+#include "controlplane/cli/setup/needs.hpp"
 #include "controlplane/cli/setup/sizing.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/random.hpp"
@@ -212,11 +212,11 @@ class Planner {
     }
     const bool is_ours = record->empty() || record->config_file == wishes_.file;
     if (is_ours) before_ = *record;
-    auto claims = claim(system_, cards, next_.config, wishes_, before_);
-    if (!claims) return std::unexpected(claims.error());
-    after_ = std::move(claims->taken);
-    plan_.starts_after_reboot = claims->waits_for_iommu;
-    if (claims->has_cards && next_.config.dataplane.huge_pages != config::HugePages::kOff)
+    auto needs = needs_of(system_, cards, next_.config, wishes_, before_);
+    if (!needs) return std::unexpected(needs.error());
+    after_ = std::move(needs->taken);
+    plan_.starts_after_reboot = needs->waits_for_iommu;
+    if (needs->has_cards && next_.config.dataplane.huge_pages != config::HugePages::kOff)
       after_.pages = choose_pages(system_, next_.config, before_, running_ != 0);
     if (is_ours || after_.empty()) return {};
     return fail(ErrorCode::kAlreadyExists,

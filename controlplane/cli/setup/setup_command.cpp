@@ -51,7 +51,7 @@ Result<Wishes> wishes_of(const Context& c) {
   if (error) return wrong_usage("--config: " + error.message());
   Wishes wishes{.file = file.lexically_normal(),
                 .local = args.has("local"),
-                .gateways = args.all("default-route"),
+                .default_next_hops = args.all("default-route"),
                 .tenant = args.text("tenant"),
                 .forced = args.all("force"),
                 .kernel_driver = args.has("kernel-driver"),
@@ -89,9 +89,9 @@ void print_cards(const Context& c, const Cards& cards) {
   c.print(json.end_array().end_object().take());
 }
 
-std::optional<std::string> ask_user(const Context& c, const std::string& question) {
+std::optional<std::string> ask_user(const Context& c, const std::string& prompt) {
   std::string line;
-  if (c.print(question) && std::getline(std::cin, line)) return line;
+  if (c.print(prompt) && std::getline(std::cin, line)) return line;
   c.print("\n");
   return std::nullopt;
 }

@@ -1,4 +1,4 @@
-// What a user wants of `sluice setup`, from the command line or from answers to questions. One
+// What a user wants of `sluice setup`, from the command line or from answers to prompts. One
 // thread.
 #pragma once
 
@@ -23,7 +23,7 @@ struct Wishes {
   std::string file;  // the configuration; an absolute path
   std::vector<PortWish> ports;
   bool local = false;  // a router is wanted even without other ports
-  Words gateways;
+  Words default_next_hops;
   std::string tenant;       // empty: the usual name
   config::CoreSet workers;  // empty: setup chooses them
   Words forced;             // cards and ports that may be taken although they are in use
@@ -43,9 +43,9 @@ Result<PortWish> parse_port(std::string_view text);
 // Parses "2,3" or "2-5".
 Result<config::CoreSet> parse_workers(std::string_view text);
 
-// Shows a question and returns the answer; nullopt: there are no more answers.
-using Ask = std::function<std::optional<std::string>(const std::string& question)>;
-// Fills in ports, default route and tenant. Repeats a question whose answer cannot be used.
+// Shows a prompt and returns the answer; nullopt: there are no more answers.
+using Ask = std::function<std::optional<std::string>(const std::string& prompt)>;
+// Fills in ports, default route and tenant. Repeats a prompt whose answer cannot be used.
 Status ask_wishes(const Cards& cards, const Ask& ask, Wishes& wishes);
 
 }  // namespace sluice::cli::setup

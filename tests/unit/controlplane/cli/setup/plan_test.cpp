@@ -202,7 +202,7 @@ TEST_F(SetupPlan, AKeyFromAnotherRouterIsUsed) {
 
 TEST_F(SetupPlan, MakesABondAndADefaultRoute) {
   Wishes wishes = wish({"up=eth1+eth2,10.0.0.1/24,fd00::1/64,lacp-rate=slow,mtu=9000"});
-  wishes.gateways = {"10.0.0.254"};
+  wishes.default_next_hops = {"10.0.0.254"};
   ASSERT_EQ(set_up(wishes), "");
   const auto config = written();
   EXPECT_THAT(config.ports[0].members, ElementsAre("eth1", "eth2"));

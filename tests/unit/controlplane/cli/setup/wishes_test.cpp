@@ -1,4 +1,4 @@
-// The options and questions of `sluice setup`, and what `sluice report` leaves out.
+// The options and prompts of `sluice setup`, and what `sluice report` leaves out.
 #include <random>
 
 #include "config/change/join_token.hpp"
@@ -56,12 +56,12 @@ TEST(SetupOptions, AnyTextIsRefusedOrIsAWholePort) {
   EXPECT_GT(accepted, 20);
 }
 
-class SetupQuestions : public OnServer {
+class SetupPrompts : public OnServer {
  protected:
   Status answer(Words answers) {
     std::ranges::reverse(answers);
-    const auto ask = [&](const std::string& question) -> std::optional<std::string> {
-      asked_ += question + "\n";
+    const auto ask = [&](const std::string& prompt) -> std::optional<std::string> {
+      asked_ += prompt + "\n";
       if (answers.empty()) return std::nullopt;
       auto next = answers.back();
       answers.pop_back();
@@ -73,7 +73,7 @@ class SetupQuestions : public OnServer {
   std::string asked_;
 };
 
-TEST_F(SetupQuestions, OnlyTheAddressHasNoUsualAnswer) {
+TEST_F(SetupPrompts, OnlyTheAddressHasNoUsualAnswer) {
   system_.add({.name = "eth0"});
   system_.add({.name = "eth1"});
   system_.put("/sys/class/net/eth0/carrier", "0");
@@ -82,7 +82,7 @@ TEST_F(SetupQuestions, OnlyTheAddressHasNoUsualAnswer) {
   EXPECT_EQ(written().ports[0].name + " " + written().ports[0].device, "agents eth1");
 }
 
-TEST_F(SetupQuestions, ACardInUseIsAskedForTwiceAndAMissingIommuOnce) {
+TEST_F(SetupPrompts, ACardInUseIsAskedForTwiceAndAMissingIommuOnce) {
   system_.add({.name = "eth0", .group = ""});
   system_.default_route_over("eth0");
   ASSERT_TRUE(answer({"eth7", "eth0", "y", "eth0", "eth0", "up", "10.0.0.1/24", "eth0", "", "3",
@@ -91,7 +91,7 @@ TEST_F(SetupQuestions, ACardInUseIsAskedForTwiceAndAMissingIommuOnce) {
   EXPECT_THAT(asked_, AllOf(HasSubstr("no card 'eth7'"), HasSubstr("eth0 is left alone"),
                             HasSubstr("eth0 already has a port")));
   EXPECT_THAT(wishes_.forced, ElementsAre("eth0"));
-  EXPECT_THAT(wishes_.gateways, ElementsAre("10.0.0.254"));
+  EXPECT_THAT(wishes_.default_next_hops, ElementsAre("10.0.0.254"));
   EXPECT_TRUE(wishes_.no_iommu);
   EXPECT_EQ(wishes_.tenant, "lab");
   EXPECT_FALSE(answer({"eth0"})) << "the input ends";

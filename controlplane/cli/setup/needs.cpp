@@ -1,4 +1,4 @@
-#include "controlplane/cli/setup/claims.hpp"
+#include "controlplane/cli/setup/needs.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -14,13 +14,13 @@ std::unexpected<Error> refuse(std::string why) {
   return fail(ErrorCode::kUnavailable, std::move(why));
 }
 
-class Claimer {
+class NeedsFinder {
  public:
-  Claimer(const System& system, const Cards& cards, const Wishes& wishes,
-          const config::Taken& before)
+  NeedsFinder(const System& system, const Cards& cards, const Wishes& wishes,
+              const config::Taken& before)
       : system_(system), cards_(cards), wishes_(wishes), before_(before) {}
 
-  Result<Claims> run(const config::Config& config) {
+  Result<Needs> run(const config::Config& config) {
     for (const auto& port : config.ports) {
       for (const auto& device : config::devices_of(port)) {
         if (auto ok = add_device(std::string(device), port.mtu); !ok)
@@ -28,13 +28,13 @@ class Claimer {
       }
     }
     // The list grows by the cards that share an IOMMU group with the ones in it.
-    for (std::size_t i = 0; i < claims_.taken.cards.size(); ++i) {
-      if (auto ok = check_iommu(claims_.taken.cards[i].address); !ok)
+    for (std::size_t i = 0; i < needs_.taken.cards.size(); ++i) {
+      if (auto ok = check_iommu(needs_.taken.cards[i].address); !ok)
         return std::unexpected(ok.error());
     }
-    claims_.taken.config_file = wishes_.file;
-    claims_.taken.boot_loader = wishes_.boot_loader || before_.boot_loader;
-    return std::move(claims_);
+    needs_.taken.config_file = wishes_.file;
+    needs_.taken.boot_loader = wishes_.boot_loader || before_.boot_loader;
+    return std::move(needs_);
   }
 
  private:
@@ -76,7 +76,7 @@ class Claimer {
     if (const Card* card = find_card(cards_, name)) {
       if (auto ok = check_lifeline(*card); !ok) return ok;
     }
-    claims_.taken.links.push_back(name);
+    needs_.taken.links.push_back(name);
     return {};
   }
 
@@ -88,7 +88,7 @@ class Claimer {
     }
     if (card.pci && card.pci->is_bifurcated()) {
       if (auto ok = check_lifeline(card); !ok) return ok;
-      claims_.taken.links.push_back(card.name);
+      needs_.taken.links.push_back(card.name);
     }
     // A card that the router has used through the kernel may have got other uses since then.
     const bool has_left_kernel = card.link == Link::kUnknown;
@@ -102,7 +102,7 @@ class Claimer {
                 "other networks only with --default-route."
               : "That would end."));
     }
-    claims_.has_cards = true;
+    needs_.has_cards = true;
     if (card.pci && card.needs_vfio()) add_to_record(*card.pci);
     return {};
   }
@@ -112,7 +112,7 @@ class Claimer {
         std::ranges::find(before_.cards, device.address, &config::TakenCard::address);
     // Only the record still knows the name and the driver of a card that has left its driver.
     const bool keep = known != before_.cards.end() && device.interfaces.empty();
-    claims_.taken.cards.push_back(keep ? *known : describe(system_, device));
+    needs_.taken.cards.push_back(keep ? *known : describe(system_, device));
   }
 
   static bool lists(const config::Taken& taken, const std::string& address) {
@@ -129,7 +129,7 @@ class Claimer {
         group && system_.line("/sys/kernel/iommu_groups/" + *group + "/name") != "vfio-noiommu";
     if (!is_real) return do_without_iommu(card);
     for (const auto& other : system_.machine().iommu_group_members(*group)) {
-      if (lists(claims_.taken, other.address)) continue;
+      if (lists(needs_.taken, other.address)) continue;
       // It would block the group as soon as it were given back.
       const bool is_ours = lists(before_, other.address);
       if (!is_ours && !other.blocks_group()) continue;
@@ -153,12 +153,12 @@ class Claimer {
 
   Status do_without_iommu(const Card& card) {
     if (wishes_.no_iommu || before_.no_iommu || system_.machine().vfio_without_iommu()) {
-      claims_.taken.no_iommu = true;
+      needs_.taken.no_iommu = true;
       return {};
     }
     const bool is_asked_for = has(split(system_.line("/proc/cmdline"), ' '), "intel_iommu=on");
     if (!is_asked_for && (wishes_.boot_loader || before_.boot_loader)) {
-      claims_.waits_for_iommu = true;
+      needs_.waits_for_iommu = true;
       return {};
     }
     return refuse(fmt::format(
@@ -175,15 +175,15 @@ class Claimer {
   const Cards& cards_;
   const Wishes& wishes_;
   const config::Taken& before_;
-  Claims claims_;
+  Needs needs_;
   Words seen_;
 };
 
 }  // namespace
 
-Result<Claims> claim(const System& system, const Cards& cards, const config::Config& config,
-                     const Wishes& wishes, const config::Taken& before) {
-  return Claimer(system, cards, wishes, before).run(config);
+Result<Needs> needs_of(const System& system, const Cards& cards, const config::Config& config,
+                       const Wishes& wishes, const config::Taken& before) {
+  return NeedsFinder(system, cards, wishes, before).run(config);
 }
 
 Status check_sessions(const System& system, const config::Config& running,

@@ -1,4 +1,4 @@
-// The questions of `sluice setup` on a terminal.
+// The prompts of `sluice setup` on a terminal.
 #include <fmt/format.h>
 
 #include "config/schema/value.hpp"
@@ -21,7 +21,7 @@ class Interview {
     wishes_.local = true;
     if (lacks_iommu_ && !wishes_.kernel_driver && !wishes_.no_iommu && !wishes_.boot_loader)
       ask_way();
-    if (!wishes_.ports.empty() && wishes_.gateways.empty()) ask_gateway();
+    if (!wishes_.ports.empty() && wishes_.default_next_hops.empty()) ask_next_hop();
     if (wishes_.tenant.empty()) {
       wishes_.tenant = answer("Name of the first tenant", "main", [](const std::string& name) {
         return must(config::kPlainName.ok(name), config::kPlainName.allowed);
@@ -38,8 +38,8 @@ class Interview {
     return is_so ? std::string() : fmt::format("It must be {}", what);
   }
 
-  std::string answer(const std::string& question, std::string_view usual, const Objection& object) {
-    const auto prompt = question + (usual.empty() ? ": " : fmt::format(" [{}]: ", usual));
+  std::string answer(const std::string& label, std::string_view usual, const Objection& object) {
+    const auto prompt = label + (usual.empty() ? ": " : fmt::format(" [{}]: ", usual));
     for (std::string objection; !ended_;) {
       const auto line = ask_(objection + prompt);
       ended_ = !line;
@@ -119,12 +119,12 @@ class Interview {
     wishes_.no_iommu = way == "3";
   }
 
-  void ask_gateway() {
-    const auto gateway =
+  void ask_next_hop() {
+    const auto next_hop =
         answer("Gateway for a default route over these ports", kNoAnswer, [](const auto& text) {
           return must(text == kNoAnswer || parse_ip(text), "an address, or none");
         });
-    if (gateway != kNoAnswer) wishes_.gateways.push_back(gateway);
+    if (next_hop != kNoAnswer) wishes_.default_next_hops.push_back(next_hop);
   }
 
   const Cards& cards_;

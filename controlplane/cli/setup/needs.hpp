@@ -7,15 +7,15 @@
 
 namespace sluice::cli::setup {
 
-struct Claims {
+struct Needs {
   config::Taken taken;           // without the huge pages
   bool has_cards = false;        // that DPDK drives itself
   bool waits_for_iommu = false;  // the cards can be taken only after a reboot
 };
 
 // `before`: what the router has now.
-Result<Claims> claim(const System& system, const Cards& cards, const config::Config& config,
-                     const Wishes& wishes, const config::Taken& before);
+Result<Needs> needs_of(const System& system, const Cards& cards, const config::Config& config,
+                       const Wishes& wishes, const config::Taken& before);
 
 // Fails if an ssh session runs through a port of the router that `next` does not keep as it is,
 // unless `forced` names that port.
