@@ -126,9 +126,9 @@ Outcome serve(Context& c, SiteOptions options, std::uint16_t port) {
     program.insert(program.end(), {"--socket", c.client.socket()});
   const sigset_t signals = hold_signals();
   const std::string secret = options.secret;
-  Questions questions(socket, std::move(program), c.environment);
+  Queries queries(socket, std::move(program), c.environment);
   Sampler sampler(socket);
-  const Site site(std::move(options), questions, sampler);
+  const Site site(std::move(options), queries, sampler);
   const auto server = HttpServer::create(port, std::bind_front(&Site::answer, &site));
   if (!server) return std::unexpected(server.error());
   sampler.sample_after({});

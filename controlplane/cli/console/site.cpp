@@ -97,7 +97,7 @@ Response Site::rates(const Pairs& query) const {
   }
   sampler_.sample_after(kNearlyASecond);
   JsonWriter json(false);
-  json.begin_object().member("command", questions_.command_line({"stats", "--watch"}));
+  json.begin_object().member("command", queries_.command_line({"stats", "--watch"}));
   json.key("answer").begin_object();
   sampler_.write(json, after_ms);
   return {200, kJson, json.end_object().end_object().take(), {}};
@@ -129,10 +129,10 @@ Response Site::route(const Request& request, std::uint16_t port) const {
     response.headers.emplace_back("WWW-Authenticate", "Bearer");
     return response;
   }
-  const std::string_view question = path.substr(kApi.size());
-  if (question == "rates") return rates(request.query);
-  const auto words = words_of(question, request.query);
-  if (words) return {200, kJson, questions_.ask(*words), {}};
+  const std::string_view name = path.substr(kApi.size());
+  if (name == "rates") return rates(request.query);
+  const auto words = words_of(name, request.query);
+  if (words) return {200, kJson, queries_.ask(*words), {}};
   return refuse(words.error().code() == ErrorCode::kNotFound ? 404 : 400, words.error().message());
 }
 

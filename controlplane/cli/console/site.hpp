@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "controlplane/cli/console/http.hpp"
-#include "controlplane/cli/console/questions.hpp"
+#include "controlplane/cli/console/queries.hpp"
 #include "controlplane/cli/console/sampler.hpp"
 
 namespace sluice::cli::web {
@@ -25,8 +25,8 @@ Result<std::string> origin_of(std::string_view url);
 
 class Site {
  public:
-  Site(SiteOptions options, Questions& questions, Sampler& sampler)
-      : options_(std::move(options)), questions_(questions), sampler_(sampler) {}
+  Site(SiteOptions options, Queries& queries, Sampler& sampler)
+      : options_(std::move(options)), queries_(queries), sampler_(sampler) {}
 
   // `port`: the one on which the console listens.
   Response answer(const Request& request, std::uint16_t port) const;
@@ -38,7 +38,7 @@ class Site {
   Response rates(const Pairs& query) const;
 
   const SiteOptions options_;
-  Questions& questions_;
+  Queries& queries_;
   Sampler& sampler_;
 };
 

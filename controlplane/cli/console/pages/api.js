@@ -1,4 +1,4 @@
-// Questions to the console, and the addresses of views. The secret arrives behind the # of the link, which browsers do
+// Queries to the console, and the addresses of views. The secret arrives behind the # of the link, which browsers do
 // not send; it is taken out of the address at once, so that the address of a view can be shared.
 
 const memory = new Map();
@@ -38,11 +38,11 @@ export const link = (view, values = {}) => `#/${view}${queryOf(values)}`;
 
 // Gives {command, answer} or {command, error: {code, message}}; never throws. Beside the codes of the commands there
 // are 'locked' and 'no console'.
-export async function ask(question, values = {}, patienceMs = 15000) {
+export async function ask(name, values = {}, patienceMs = 15000) {
   const secret = remembered('secret');
   if (!secret) return {error: {code: 'locked', message: ''}};
   try {
-    const response = await fetch(`api/${question}${queryOf(values)}`, {
+    const response = await fetch(`api/${name}${queryOf(values)}`, {
       headers: {Authorization: `Bearer ${secret}`},
       signal: AbortSignal.timeout(patienceMs),
     });

@@ -68,7 +68,7 @@ function drawFrame() {
   document.title = title.filter(Boolean).join(' ');
 }
 
-// A question that keeps the router busy for long is asked seldom.
+// A query that keeps the router busy for long is asked seldom.
 function pauseAfter(took) {
   if (view.once) return live?.status.answer && !document.hidden ? DAY_MS : 1000;
   return view.pause ?? Math.min(Math.max(1000, (took - 50) * 100), 30000);

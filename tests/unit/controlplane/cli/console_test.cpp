@@ -27,12 +27,12 @@ class Console : public testing::Test {
   }
 
   FakeControlPlane router_;
-  web::Questions questions_{router_.socket(), {"sluice"}, {}};
+  web::Queries queries_{router_.socket(), {"sluice"}, {}};
   web::Sampler sampler_{router_.socket()};
   web::Site site_{{"sesame",
                    {"https://sluice.example.com"},
                    test::source_path("controlplane/cli/console/pages")},
-                  questions_,
+                  queries_,
                   sampler_};
 };
 

@@ -15,16 +15,16 @@
 
 namespace sluice::cli::web {
 
-// The words of the command for "agent/list" and a query; an argument has its name in lower case.
-// kNotFound: the pages have no such question; kInvalidArgument: it has no such option.
-Result<std::vector<std::string>> words_of(std::string_view question, const Pairs& query);
+// The words of the command for "agent/list" and the parameters of a URL; an argument has its name
+// in lower case. kNotFound: the pages have no such query; kInvalidArgument: it has no such option.
+Result<std::vector<std::string>> words_of(std::string_view query, const Pairs& parameters);
 // The words as one line for a shell.
 std::string shell_line(const std::vector<std::string>& words);
 
-class Questions {
+class Queries {
  public:
   // `program`: the words with which a user reaches the same router, such as "sluice".
-  Questions(std::string socket, std::vector<std::string> program, Environment environment)
+  Queries(std::string socket, std::vector<std::string> program, Environment environment)
       : socket_(std::move(socket)),
         program_(std::move(program)),
         environment_(std::move(environment)) {}

@@ -1,4 +1,4 @@
-#include "controlplane/cli/console/questions.hpp"
+#include "controlplane/cli/console/queries.hpp"
 
 #include <fmt/format.h>
 
@@ -12,14 +12,14 @@
 namespace sluice::cli::web {
 namespace {
 
-struct Question {
+struct Query {
   std::string_view noun;
   std::string_view verb;
   std::string_view argument = {};
   std::array<std::string_view, 5> options = {};
 };
 
-constexpr Question kQuestions[] = {
+constexpr Query kQueries[] = {
     {"status", ""},
     {"drops", ""},
     {"port", "show", "port"},
@@ -47,7 +47,7 @@ constexpr std::chrono::seconds kLongestMeasurement{5};
 constexpr std::chrono::seconds kStatusTakes{2};
 constexpr std::chrono::seconds kOthersTake{10};
 
-// No question may occupy a thread for long, or fill the memory.
+// No query may occupy a thread for long, or fill the memory.
 Status check_effort(const Invocation& args) {
   const bool is_list = find_option(args.command, "limit") != nullptr;
   if (is_list && (args.number("limit") == 0 || args.number("limit") > kMostRows))
@@ -73,18 +73,18 @@ std::string for_shell(const std::string& word) {
 
 }  // namespace
 
-Result<std::vector<std::string>> words_of(std::string_view question, const Pairs& query) {
-  const auto* const known = std::ranges::find_if(kQuestions, [&](const Question& one) {
-    return question ==
+Result<std::vector<std::string>> words_of(std::string_view query, const Pairs& parameters) {
+  const auto* const known = std::ranges::find_if(kQueries, [&](const Query& one) {
+    return query ==
            (one.verb.empty() ? std::string(one.noun) : fmt::format("{}/{}", one.noun, one.verb));
   });
-  if (known == std::end(kQuestions))
+  if (known == std::end(kQueries))
     return fail(ErrorCode::kNotFound, "the console has no such question");
   std::vector<std::string> words = {std::string(known->noun)};
   if (!known->verb.empty()) words.emplace_back(known->verb);
   std::vector<std::string> options;
   std::vector<std::string> like_options;
-  for (const auto& [name, value] : query) {
+  for (const auto& [name, value] : parameters) {
     if (!name.empty() && name == known->argument) {
       (value.starts_with('-') ? like_options : words).push_back(value);
       continue;
@@ -108,11 +108,11 @@ std::string shell_line(const std::vector<std::string>& words) {
   return line;
 }
 
-std::string Questions::command_line(const std::vector<std::string>& words) const {
+std::string Queries::command_line(const std::vector<std::string>& words) const {
   return fmt::format("{} {}", shell_line(program_), shell_line(words));
 }
 
-std::unique_ptr<Client> Questions::take_client() {
+std::unique_ptr<Client> Queries::take_client() {
   const std::scoped_lock lock(mutex_);
   if (idle_.empty()) return std::make_unique<Client>(socket_, kStatusTakes);
   auto client = std::move(idle_.back());
@@ -120,7 +120,7 @@ std::unique_ptr<Client> Questions::take_client() {
   return client;
 }
 
-Result<std::string> Questions::output_of(const std::vector<std::string>& words) {
+Result<std::string> Queries::output_of(const std::vector<std::string>& words) {
   const auto args = parse(words);
   if (!args) return wrong_usage(args.error().message);
   if (auto ok = check_effort(*args); !ok) return std::unexpected(ok.error());
@@ -154,7 +154,7 @@ Result<std::string> Questions::output_of(const std::vector<std::string>& words) 
   return text;
 }
 
-std::string Questions::ask(const std::vector<std::string>& words) {
+std::string Queries::ask(const std::vector<std::string>& words) {
   const auto output = output_of(words);
   JsonWriter json(false);
   json.begin_object().member("command", command_line(words));
