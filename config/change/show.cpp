@@ -9,6 +9,7 @@
 #include "config/load/ports_request.hpp"
 #include "config/port_devices.hpp"
 #include "config/schema/table.hpp"
+#include "sluice/base/json_writer.hpp"
 
 namespace sluice::config {
 namespace {
@@ -162,24 +163,22 @@ void yaml(std::string& out, const Value& map, std::size_t indent, bool first_on_
   }
 }
 
-void json(std::string& out, const Value& value, std::size_t indent) {
+void write_json(JsonWriter& json, const Value& value) {
   if (value.kind == Value::Kind::kBare) {
-    out += value.text;
-    return;
+    json.raw(value.text);
+  } else if (value.kind == Value::Kind::kText) {
+    json.value(value.text);
+  } else if (value.kind == Value::Kind::kMap) {
+    json.begin_object();
+    for (const Value& child : value.children)
+      write_json(json.key(child.key), child);
+    json.end_object();
+  } else {
+    json.begin_array();
+    for (const Value& child : value.children)
+      write_json(json, child);
+    json.end_array();
   }
-  if (value.kind == Value::Kind::kText) {
-    out += with_quotes(value.text);
-    return;
-  }
-  const bool map = value.kind == Value::Kind::kMap;
-  out += map ? '{' : '[';
-  for (std::size_t i = 0; i < value.children.size(); ++i) {
-    out += (i > 0 ? ",\n" : "\n") + std::string(indent + 2, ' ');
-    if (map) out += with_quotes(value.children[i].key) + ": ";
-    json(out, value.children[i], indent + 2);
-  }
-  if (!value.children.empty()) out += '\n' + std::string(indent, ' ');
-  out += map ? '}' : ']';
 }
 
 template <class T, class Keys>
@@ -224,9 +223,9 @@ std::string show_json(const Config& config, const AddedByCommand& added) {
                                  .children = {list_of("agents", kAgentKeys, added.agents),
                                               list_of("peers", kPeerKeys, added.peers)}});
   }
-  std::string out;
-  json(out, document, 0);
-  return out += '\n';
+  JsonWriter json;
+  write_json(json, document);
+  return json.take();
 }
 
 // Always writes the keys whose defaults depend on other keys, because the reader may have other

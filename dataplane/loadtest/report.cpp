@@ -8,6 +8,7 @@
 #include <cctype>
 #include <ranges>
 
+#include "sluice/base/json_writer.hpp"
 #include "sluice/base/utf8.hpp"
 
 namespace sluice::loadtest {
@@ -176,65 +177,67 @@ std::string listed(const Facts& facts) {
 
 // ---- JSON.
 
-std::string json_text(std::string_view text) {
-  std::string out = "\"";
-  for (const char c : without_controls(text)) {
-    if (c == '"' || c == '\\') out += '\\';
-    out += c;
-  }
-  return out + '"';
-}
-
-template <class Items, class Convert>
-std::string joined(const Items& items, const Convert& convert) {
-  std::vector<std::string> texts;
-  texts.reserve(items.size());
-  for (const auto& item : items)
-    texts.push_back(convert(item));
-  return fmt::format("[{}]", fmt::join(texts, ","));
-}
-
-std::string latency_json(const Histogram& latency_ns) {
-  std::string text;
+void write_latency(JsonWriter& json, std::string_view name, const Histogram& latency_ns) {
+  json.key(name).begin_object();
   for (const double percent : kPercentiles)
-    text += fmt::format("\"p{:g}\":{},", percent, latency_ns.percentile(percent));
-  return text + fmt::format("\"max\":{}", latency_ns.max());
+    json.member(fmt::format("p{:g}", percent), latency_ns.percentile(percent));
+  json.member("max", latency_ns.max()).end_object();
 }
 
-std::string outcome_json(const Outcome& outcome) {
-  std::string text = fmt::format(
-      R"({{"rate":{:.0f},"seconds":{:.3f},"sent":{},"received":{},"loss":{:.8f},"kept_rate":{},)"
-      R"("held_up":{},"lost_core":{:.4f},"router_lost_core":{:.4f},"tries":{},"classes":[)",
-      outcome.rate, outcome.seconds, outcome.sent, outcome.received, outcome.loss(),
-      outcome.kept_rate(), outcome.held_up, outcome.lost_core, outcome.router_lost_core,
-      outcome.tries);
-  const char* separator = "";
+void write_outcome(JsonWriter& json, const Outcome& outcome) {
+  json.begin_object().raw("rate", fmt::format("{:.0f}", outcome.rate));
+  json.raw("seconds", fmt::format("{:.3f}", outcome.seconds));
+  json.member("sent", outcome.sent).member("received", outcome.received);
+  json.raw("loss", fmt::format("{:.8f}", outcome.loss()));
+  json.member("kept_rate", outcome.kept_rate()).member("held_up", outcome.held_up);
+  json.raw("lost_core", fmt::format("{:.4f}", outcome.lost_core));
+  json.raw("router_lost_core", fmt::format("{:.4f}", outcome.router_lost_core));
+  json.member("tries", outcome.tries).key("classes").begin_array();
   for_each_result(outcome, [&](std::size_t kind, std::size_t i, const ClassResult& result) {
-    text += fmt::format(
-        R"({}{{"class":{},"kind":"{}","sent":{},"received":{},"reordered":{},"duplicates":{},)"
-        R"("latency_ns":{{{}}},"undisturbed":{},"undisturbed_latency_ns":{{{}}}}})",
-        separator, i, kKindWords[kind].json, result.sent, result.order.received(),
-        result.order.reordered(), result.order.duplicates(), latency_json(result.latency_ns),
-        result.undisturbed_ns.count(), latency_json(result.undisturbed_ns));
-    separator = ",";
+    json.begin_object().member("class", i).member("kind", kKindWords[kind].json);
+    json.member("sent", result.sent).member("received", result.order.received());
+    json.member("reordered", result.order.reordered());
+    json.member("duplicates", result.order.duplicates());
+    write_latency(json, "latency_ns", result.latency_ns);
+    json.member("undisturbed", result.undisturbed_ns.count());
+    write_latency(json, "undisturbed_latency_ns", result.undisturbed_ns);
+    json.end_object();
   });
-  return text + "]}";
+  json.end_array().end_object();
 }
 
-// Returns the members of an object, without its braces.
-std::string series_json(const Series& series, const Method& method) {
-  const auto rate_json = [&](const Rate& rate) {
+void write_outcomes(JsonWriter& json, std::string_view name, const std::vector<Outcome>& outcomes) {
+  json.key(name).begin_array();
+  for (const Outcome& outcome : outcomes)
+    write_outcome(json, outcome);
+  json.end_array();
+}
+
+// Writes into the open object.
+void write_series(JsonWriter& json, const Series& series, const Method& method) {
+  json.member("frame_bytes", series.frame_bytes).member("messages", series.messages);
+  json.key("rates").begin_array();
+  for (const Rate& rate : series.rates) {
     const Verdict verdict = verdict_of(rate, series, method);
-    return fmt::format(
-        R"({{"name":"{}","tolerated_loss":{:g},"rate":{:.0f},"limit_of_generator":{},)"
-        R"("limit":"{}","why":{}}})",
-        rate.name, rate.tolerated, rate.rate,
-        verdict.limit == Limit::kGenerator || verdict.limit == Limit::kCeiling,
-        words_of(verdict.limit).json, json_text(verdict.why));
-  };
-  return fmt::format(R"("frame_bytes":{},"messages":{},"rates":{},"latencies":{},"trials":{})",
-                     series.frame_bytes, series.messages, joined(series.rates, rate_json),
-                     joined(series.latencies, outcome_json), joined(series.trials, outcome_json));
+    json.begin_object().member("name", rate.name);
+    json.raw("tolerated_loss", fmt::format("{:g}", rate.tolerated));
+    json.raw("rate", fmt::format("{:.0f}", rate.rate));
+    json.member("limit_of_generator",
+                verdict.limit == Limit::kGenerator || verdict.limit == Limit::kCeiling);
+    json.member("limit", words_of(verdict.limit).json).member("why", verdict.why).end_object();
+  }
+  json.end_array();
+  write_outcomes(json, "latencies", series.latencies);
+  write_outcomes(json, "trials", series.trials);
+}
+
+void write_facts(JsonWriter& json, std::string_view name, const Facts& facts) {
+  json.key(name).begin_array();
+  for (const auto& [label, text] : facts) {
+    json.begin_object().member("label", without_controls(label));
+    json.member("text", without_controls(text)).end_object();
+  }
+  json.end_array();
 }
 
 }  // namespace
@@ -446,17 +449,18 @@ std::string to_text(const Report& report) {
 
 // The first capture is also at the top, where scripts for a single capture look for it.
 std::string to_json(const Report& report) {
-  const auto fact = [](const Facts::value_type& one) {
-    return fmt::format(R"({{"label":{},"text":{}}})", json_text(one.first), json_text(one.second));
-  };
-  const auto capture = [&](const Series& series) {
-    return fmt::format("{{{}}}", series_json(series, report.method));
-  };
-  return fmt::format(R"({{{},"title":{},"verdict":{},"about":{},"method":{},"captures":{}}})"
-                     "\n",
-                     series_json(report.series.front(), report.method), json_text(report.title),
-                     json_text(summary_of(report).headline), joined(facts_of(report), fact),
-                     joined(method_of(report.method), fact), joined(report.series, capture));
+  JsonWriter json(false);
+  write_series(json.begin_object(), report.series.front(), report.method);
+  json.member("title", without_controls(report.title));
+  json.member("verdict", summary_of(report).headline);
+  write_facts(json, "about", facts_of(report));
+  write_facts(json, "method", method_of(report.method));
+  json.key("captures").begin_array();
+  for (const Series& series : report.series) {
+    write_series(json.begin_object(), series, report.method);
+    json.end_object();
+  }
+  return json.end_array().end_object().take();
 }
 
 }  // namespace sluice::loadtest
