@@ -10,6 +10,7 @@
 #include "config/port_devices.hpp"
 #include "config/schema/table.hpp"
 #include "sluice/base/json_writer.hpp"
+#include "sluice/base/text.hpp"
 
 namespace sluice::config {
 namespace {
@@ -264,9 +265,7 @@ std::string tenants_with_keys(const std::vector<Tenant>& tenants) {
     for (Value& value : map.children) {
       if (!value.key.ends_with("token-key")) continue;
       value.kind = Value::Kind::kText;
-      value.text.clear();
-      for (const char c : value.key == "token-key" ? tenant.token_key : tenant.previous_token_key)
-        value.text += fmt::format("{:02x}", static_cast<unsigned char>(c));
+      value.text = hex_of(value.key == "token-key" ? tenant.token_key : tenant.previous_token_key);
     }
   }
   std::string out;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 #include <charconv>
+#include "sluice/base/text.hpp"
 
 namespace sluice::config {
 namespace {
@@ -32,11 +33,6 @@ std::string_view without_blanks(std::string_view text) noexcept {
     text.remove_suffix(std::exchange(bytes, 0));
   }
   return text;
-}
-
-bool same_word(std::string_view a, std::string_view b) noexcept {
-  const auto lower = [](char c) { return std::tolower(static_cast<unsigned char>(c)); };
-  return std::ranges::equal(a, b, {}, lower, lower);
 }
 
 // If the line begins with something like the name or the id of an agent, returns the separator
@@ -211,7 +207,9 @@ bool TableReader::match_header(std::size_t required) {
   std::string doubt;
   for (std::size_t column = 0; column < columns_.size(); ++column) {
     for (const std::string_view name : columns_[column]) {
-      const auto is_it = [&](const Cell& one) { return same_word(without_blanks(one.text), name); };
+      const auto is_it = [&](const Cell& one) {
+        return equal_ignoring_case(without_blanks(one.text), name);
+      };
       const auto found = std::ranges::find_if(cells_, is_it);
       if (name.empty() || found == cells_.end()) continue;
       places[column] = static_cast<std::size_t>(found - cells_.begin());
@@ -291,7 +289,7 @@ bool TableReader::is_skipped(std::string_view row) const {
   if (row.starts_with('#') && (places_[0] == 0 || separator_behind_agent(cell(0).text) == 0))
     return true;
   if (row.find_first_not_of(" \t,;|\"") == std::string_view::npos) return true;
-  return !header_.empty() && std::ranges::equal(cells_, header_, same_word, &Cell::text);
+  return !header_.empty() && std::ranges::equal(cells_, header_, equal_ignoring_case, &Cell::text);
 }
 
 Result<bool> TableReader::next() {

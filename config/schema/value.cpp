@@ -7,6 +7,7 @@
 #include <charconv>
 
 #include "config/schema/endpoint_hint.hpp"
+#include "sluice/base/text.hpp"
 
 namespace sluice::config {
 namespace {
@@ -113,20 +114,13 @@ void read_number(const Place& place, const Node& node, const Rule& rule, T& out)
   out = static_cast<T>(*value);
 }
 
-// Whether `text` equals `word`, which must be in lower case, if upper and lower case are not
-// distinguished: editors and other tools write True, ON or Adaptive.
-bool same_word(std::string_view text, std::string_view word) noexcept {
-  return std::ranges::equal(text, word, [](char a, char b) {
-    return (a >= 'A' && a <= 'Z' ? static_cast<char>(a - 'A' + 'a') : a) == b;
-  });
-}
-
+// Editors and other tools write True, ON or Adaptive.
 template <class E>
 void read_word(const Place& place, const Node& node, E& out) {
   const auto* text = scalar(place, node, words_of<E>());
   if (text == nullptr) return;
   for (std::size_t i = 0; i < Words<E>::kAll.size(); ++i) {
-    if (same_word(*text, Words<E>::kAll[i])) {
+    if (equal_ignoring_case(*text, Words<E>::kAll[i])) {
       out = static_cast<E>(i);
       return;
     }
@@ -287,8 +281,8 @@ std::string allowed(const Rule& rule, const std::optional<Endpoint>&) {
 void read(const Place& place, const Node& node, const Rule& rule, bool& out) {
   const auto* text = scalar(place, node, allowed(rule, out));
   if (text == nullptr) return;
-  const bool yes = same_word(*text, "true");
-  if (!yes && !same_word(*text, "false")) return refuse(place, node, allowed(rule, out));
+  const bool yes = equal_ignoring_case(*text, "true");
+  if (!yes && !equal_ignoring_case(*text, "false")) return refuse(place, node, allowed(rule, out));
   out = yes;
 }
 

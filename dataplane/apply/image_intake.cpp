@@ -4,6 +4,7 @@
 #include <spdlog/spdlog.h>
 
 #include <utility>
+#include "sluice/base/text.hpp"
 
 namespace sluice::dataplane {
 
@@ -58,13 +59,12 @@ ImageIntake::Refusal ImageIntake::put_in_force(std::shared_ptr<LoadedObject> nex
   auto segment = std::static_pointer_cast<Segment>(std::move(next));
   const auto& image = segment->image;
   if (auto done = tables_.commit_image(image, draft->slots, draft->number, sync_id); !done) {
-    spdlog::error("event=base_failed segment={} error=\"{}\"", text_of(image->id()),
+    spdlog::error("event=base_failed segment={} error=\"{}\"", hex_of(image->id()),
                   done.error().message());
     return RefusedReason::kTableFull;
   }
-  spdlog::info("event=base_committed segment={} number={} entries={} delta={}",
-               text_of(image->id()), draft->number, image->view.entries(),
-               tables_.route_table()->size());
+  spdlog::info("event=base_committed segment={} number={} entries={} delta={}", hex_of(image->id()),
+               draft->number, image->view.entries(), tables_.route_table()->size());
   committed_ = std::move(segment);
   return {};
 }
@@ -158,7 +158,7 @@ void ImageIntake::tell_done() {
   event.kind = link::EventKind::kObjectDone;
   event.body.object_done = {.segment = segment, .pruned = pruned_, .delta = delta};
   events_.send_surely(event);
-  spdlog::info("event=base_done segment={} pruned={} delta={}", text_of(segment), pruned_, delta);
+  spdlog::info("event=base_done segment={} pruned={} delta={}", hex_of(segment), pruned_, delta);
 }
 
 }  // namespace sluice::dataplane

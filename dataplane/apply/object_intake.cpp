@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sluice/base/clock.hpp"
+#include "sluice/base/text.hpp"
 #include "sluice/link/status.hpp"
 
 namespace sluice::dataplane {
@@ -31,17 +32,10 @@ void send_refusal(EventSender& events, link::ObjectKind kind, const link::Object
 
 }  // namespace
 
-std::string text_of(const link::ObjectId& id) {
-  std::string text;
-  for (const std::uint8_t byte : id)
-    text += fmt::format("{:02x}", byte);
-  return text;
-}
-
 void refuse_unknown_kind(EventSender& events, link::ObjectKind kind, const link::ObjectId& id) {
   const LoadFailure failure{.reason = ObjectRefusal::kUnknownKind, .offset = 0, .what = {}};
   send_refusal(events, kind, id, failure);
-  spdlog::error("event=object_refused segment={} kind={} reason={}", text_of(id),
+  spdlog::error("event=object_refused segment={} kind={} reason={}", hex_of(id),
                 static_cast<unsigned>(kind), info(failure.reason).label);
 }
 
@@ -96,7 +90,7 @@ void ObjectIntake::take(ObjectLoader::Outcome outcome) {
   }
   ready_ = std::move(loaded);
   spdlog::info("event={}_loaded segment={} {}mib={} huge={} milliseconds={}", keeper_.name(),
-               text_of(outcome.segment), keeper_.facts(*ready_), ready_->memory_bytes() >> 20,
+               hex_of(outcome.segment), keeper_.facts(*ready_), ready_->memory_bytes() >> 20,
                ready_->in_huge_pages() ? 1 : 0, outcome.took_ns / kNsPerMs);
   answer_loaded(*ready_, outcome.took_ns);
 }
@@ -119,7 +113,7 @@ void ObjectIntake::refuse(const link::ObjectId& id, const LoadFailure& failure) 
   send_refusal(events_, keeper_.kind(), id, failure);
   spdlog::log(is_fault ? spdlog::level::err : spdlog::level::info,
               "event={}_refused segment={} reason={} offset={} error=\"{}\"", keeper_.name(),
-              text_of(id), info(failure.reason).label, failure.offset, failure.what);
+              hex_of(id), info(failure.reason).label, failure.offset, failure.what);
 }
 
 std::optional<link::ObjectId> ObjectIntake::unconfirmed_id() const {

@@ -77,8 +77,6 @@ class ObjectIntake {
   std::deque<Replaced> replaced_;
 };
 
-std::string text_of(const link::ObjectId& id);
-
 // Refuses an offer of a kind that this dataplane does not know.
 void refuse_unknown_kind(EventSender& events, link::ObjectKind kind, const link::ObjectId& id);
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "config/process/log.hpp"
+#include "sluice/base/text.hpp"
 
 namespace sluice::controlplane {
 
@@ -70,11 +71,7 @@ std::string logged_value(const google::protobuf::Message& message, const FieldDe
                    : values.GetRepeatedString(message, &field, index);
   if (field.type() != FieldDescriptor::TYPE_BYTES) text = without_credentials(text);
   if (text.size() > kMostLoggedBytes) text = text.substr(0, kMostLoggedBytes) + "...";
-  if (field.type() != FieldDescriptor::TYPE_BYTES) return text;
-  std::string hex;
-  for (const char byte : text)
-    fmt::format_to(std::back_inserter(hex), "{:02x}", static_cast<unsigned char>(byte));
-  return hex;
+  return field.type() == FieldDescriptor::TYPE_BYTES ? hex_of(text) : text;
 }
 
 void add_logged(const google::protobuf::Message& message, const FieldDescriptor& field,

@@ -15,6 +15,7 @@
 #include "controlplane/state/records/agent_record.hpp"
 #include "controlplane/state/records/tenant_deletion.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/base/text.hpp"
 
 namespace sluice::controlplane {
 
@@ -24,13 +25,6 @@ constexpr std::size_t kItemsAtOnce = 512;
 constexpr std::string_view kAgents = "agents";
 // Tables that are stored under tenant 0 but belong to the router.
 constexpr std::string_view kRouters[] = {"peers", "tenants"};
-
-std::string hex_of(store::Bytes bytes) {
-  std::string text;
-  for (const auto byte : bytes)
-    text += fmt::format("{:02x}", byte);
-  return text;
-}
 
 bool is_routers(const std::string& table) {
   return std::ranges::find(kRouters, table) != std::end(kRouters);

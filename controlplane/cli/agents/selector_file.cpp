@@ -3,11 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
 
 #include "sluice/base/json_fields.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/selector.hpp"
+#include "sluice/base/text.hpp"
 
 namespace sluice::cli {
 namespace {
@@ -28,9 +28,8 @@ SelectorFile::Doubt doubt_about_cell(std::string_view value) {
       is_digit(mantissa.back()) && is_digit(value.back())) {
     return SelectorFile::kOddNumber;
   }
-  const auto lower = [](char c) { return std::tolower(static_cast<unsigned char>(c)); };
   for (const std::string_view word : {"true", "false"})
-    if (value != word && std::ranges::equal(value, word, {}, lower)) return SelectorFile::kOddTruth;
+    if (value != word && equal_ignoring_case(value, word)) return SelectorFile::kOddTruth;
   return SelectorFile::kNoDoubt;
 }
 

@@ -14,6 +14,7 @@
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "sluice/base/random.hpp"
+#include "sluice/base/text.hpp"
 #include "sluice/base/text_file.hpp"
 
 namespace sluice::cli {
@@ -23,8 +24,7 @@ namespace {
 constexpr const char* kUnitSecret = "/var/lib/sluice-console/secret";
 
 std::string new_secret() {
-  const auto bytes = random_bytes<16>();
-  return hex_of(std::string(bytes.begin(), bytes.end()));
+  return hex_of(random_bytes<16>());
 }
 
 Result<std::string> secret_in(const std::string& file) {

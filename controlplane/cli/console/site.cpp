@@ -7,6 +7,7 @@
 #include <charconv>
 
 #include "config/os/read_file.hpp"
+#include "sluice/base/text.hpp"
 
 namespace sluice::cli::web {
 namespace {
@@ -24,13 +25,6 @@ constexpr const char* kPolicy =
 
 Response refuse(int status, std::string_view why) {
   return {status, "text/plain; charset=utf-8", fmt::format("{}\n", why), {}};
-}
-
-std::string in_lower_case(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return lower;
 }
 
 bool has_only(std::string_view text, std::string_view besides_letters_and_digits) {
@@ -54,7 +48,7 @@ const char* type_of_file(std::string_view name) {
 }  // namespace
 
 Result<std::string> origin_of(std::string_view url) {
-  const std::string lower = in_lower_case(url);
+  const std::string lower = lower_case(url);
   const bool secure = lower.starts_with("https://");
   const std::string_view scheme = secure ? "https://" : "http://";
   std::string_view host = std::string_view(lower).substr(std::min(scheme.size(), lower.size()));
@@ -107,7 +101,7 @@ Response Site::route(const Request& request, std::uint16_t port) const {
   std::vector<std::string> origins = options_.origins;
   for (const char* const name : {"127.0.0.1", "localhost"})
     origins.push_back(origin_of(fmt::format("http://{}:{}", name, port)).value_or(""));
-  const std::string host = in_lower_case(request.host);
+  const std::string host = lower_case(request.host);
   const auto has_host = [&](const std::string& origin) { return origin.ends_with("://" + host); };
   if (std::ranges::none_of(origins, has_host)) {
     return refuse(403,

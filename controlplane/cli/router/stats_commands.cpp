@@ -6,6 +6,7 @@
 #include "controlplane/cli/router/rates.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "sluice/base/text.hpp"
 
 namespace sluice::cli {
 namespace {
@@ -102,10 +103,7 @@ void write_rates(JsonWriter& json, const api::StatsReply& s, const Rates& rates)
     json.member("bytes", rates.per_second(growth->bytes()));
     json.member("egress_bytes", rates.per_second(growth->egress_bytes()));
     for (const auto& column : kColumns) {
-      std::string name(column.heading + 1);
-      for (char& c : name)
-        c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-      json.member(name, rates.per_second((growth->*column.get)()));
+      json.member(lower_case(column.heading + 1), rates.per_second((growth->*column.get)()));
     }
     if (growth->has_general()) json.member("general", rates.per_second(growth->general()));
     json.end_object();

@@ -1,7 +1,6 @@
 #include "controlplane/cli/setup/first_agents.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <memory>
 #include <thread>
@@ -15,6 +14,7 @@
 #include "sluice/base/clock.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/random.hpp"
+#include "sluice/base/text.hpp"
 #include "sluice/base/text_file.hpp"
 
 namespace sluice::cli::setup {
@@ -55,7 +55,7 @@ Result<std::string> token_of(const System& system, const std::string& name,
   const auto key = key_of(system, tenant, file);
   if (!key) return std::unexpected(key.error());
   const auto token = agent::make_token(*key, tenant.id, id_of_name(name));
-  return fmt::format("{:02x}", fmt::join(token, ""));
+  return hex_of(token);
 }
 
 Result<OpenAgent> open_agent(const System& system, const config::Config& config,

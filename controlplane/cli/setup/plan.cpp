@@ -14,6 +14,7 @@
 #include "controlplane/cli/setup/sizing.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/random.hpp"
+#include "sluice/base/text.hpp"
 
 namespace sluice::cli::setup {
 namespace {
@@ -88,7 +89,7 @@ Change secret_change(System& system, const std::string& path, const std::string&
 }
 
 Result<std::string> new_key() {
-  return fmt::format("{:02x}\n", fmt::join(random_bytes<32>(), ""));
+  return hex_of(random_bytes<32>()) + "\n";
 }
 
 // Replaces the text of a configuration, and keeps the old one for `sluice config rollback`.

@@ -2,8 +2,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
-#include <openssl/evp.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -11,12 +9,13 @@
 #include <array>
 #include <charconv>
 #include <filesystem>
-#include <memory>
 #include <set>
 
 #include "config/os/file_error.hpp"
 #include "config/os/whole_file.hpp"
+#include "sluice/agent/hmac.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/base/text.hpp"
 
 namespace sluice::cli {
 namespace backups {
@@ -34,23 +33,6 @@ constexpr std::string_view kHashName = "sha256";
 constexpr std::uint64_t kFormat = 1;
 constexpr std::array<std::string_view, 7> kRoles = {"configuration", "history", "named", "keys",
                                                     "members",       "drop-in", "store"};
-
-class Sha256 {
- public:
-  Sha256() { ::EVP_DigestInit_ex(context_.get(), ::EVP_sha256(), nullptr); }
-  void add(std::string_view bytes) {
-    ::EVP_DigestUpdate(context_.get(), bytes.data(), bytes.size());
-  }
-  std::string finish() {
-    std::array<unsigned char, 32> hash{};
-    ::EVP_DigestFinal_ex(context_.get(), hash.data(), nullptr);
-    return fmt::format("{:02x}\n", fmt::join(hash, ""));
-  }
-
- private:
-  std::unique_ptr<EVP_MD_CTX, decltype(&::EVP_MD_CTX_free)> context_{::EVP_MD_CTX_new(),
-                                                                     &::EVP_MD_CTX_free};
-};
 
 std::uint64_t in_blocks(std::uint64_t bytes) {
   return (bytes + kBlock - 1) / kBlock * kBlock;
@@ -89,7 +71,8 @@ std::string header_of(std::string_view name, std::uint64_t bytes, std::uint64_t 
   return header;
 }
 
-std::string tail_of(const std::string& hash) {
+std::string tail_of(const Sha256Digest& digest) {
+  const std::string hash = hex_of(digest) + "\n";
   std::string tail = header_of(kHashName, hash.size(), 0) + hash;
   tail.resize(kTailBytes, '\0');
   return tail;
@@ -160,13 +143,6 @@ std::string text_of(const BackupList& list) {
   return text;
 }
 
-std::string_view cut(std::string_view& text, char end) {
-  const std::size_t at = std::min(text.find(end), text.size());
-  const auto part = text.substr(0, at);
-  text.remove_prefix(std::min(at + 1, text.size()));
-  return part;
-}
-
 template <class T>
 bool read_number(std::string_view digits, T& number, int base = 10) {
   const char* const end = digits.data() + digits.size();
@@ -223,7 +199,7 @@ Result<std::uint64_t> check_whole(int file, const std::string& path, std::uint64
   if (!tail) return std::unexpected(tail.error());
   if (end < kBlock || !tail->starts_with(kHashName))
     return refused(path, "is cut off, or its end is damaged; copy the backup again");
-  Sha256 hash;
+  Sha256State hash;
   std::uint64_t done = 0;
   const auto read = read_part(file, path, 0, end, [&](std::string_view piece) {
     hash.add(piece);
@@ -259,7 +235,7 @@ Result<std::uint64_t> write_backup(const std::string& path, const BackupList& li
   }
   auto out = config::WholeFile::create(path);
   if (!out) return std::unexpected(out.error());
-  Sha256 hash;
+  Sha256State hash;
   std::uint64_t done = 0;
   const Take write = [&](std::string_view bytes) {
     hash.add(bytes);
@@ -301,7 +277,7 @@ Result<BackupFile> BackupFile::open(const std::string& path, const BytesDone& pr
   const auto text = part_of(file.get(), path, kBlock, *bytes);
   if (!text) return std::unexpected(text.error());
   std::string_view rest = *text;
-  if (backups::cut(rest, '\n') != fmt::format("format {}", kFormat))
+  if (cut(rest, '\n') != fmt::format("format {}", kFormat))
     return refused(path, "was written by a later release of Sluice; install that release");
   auto list = parse_list(rest, kBlock + in_blocks(*bytes), size - kTailBytes);
   if (!list) return refused(path, "is damaged: its list of files is invalid");

@@ -4,6 +4,7 @@
 
 #include "controlplane/routing/image/file_image.hpp"
 #include "controlplane/routing/image/image_manager.hpp"
+#include "sluice/base/text.hpp"
 
 namespace sluice::controlplane {
 
@@ -12,17 +13,10 @@ namespace {
 constexpr std::uint32_t kAdoptAtOnce = 32'768;
 constexpr std::uint64_t kLargeFileBytes = std::uint64_t{8} << 20;
 
-std::string hex(const link::ObjectId& segment) {
-  std::string text;
-  for (const auto byte : segment)
-    text += fmt::format("{:02x}", byte);
-  return text;
-}
-
 }  // namespace
 
 std::string ImageManager::path_of(const link::ObjectId& segment, std::string_view ending) const {
-  return fmt::format("{}/{}{}", options_.directory, hex(segment), ending);
+  return fmt::format("{}/{}{}", options_.directory, hex_of(segment), ending);
 }
 
 void ImageManager::start(std::function<bool(const Id&)> keep) {
@@ -147,8 +141,8 @@ void ImageManager::end_adopting() {
 void ImageManager::tidy_files() {
   const auto names = fs_.list(options_.directory);
   if (!names) return;
-  const auto current = image_.current() ? hex(image_.current()->id()) : std::string();
-  const auto next = making_ ? hex(*making_) : std::string();
+  const auto current = image_.current() ? hex_of(image_.current()->id()) : std::string();
+  const auto next = making_ ? hex_of(*making_) : std::string();
   std::vector<std::unique_ptr<store::File>> removed_files;
   for (const auto& name : *names) {
     const bool ours = name.ends_with(kSegment) || name.ends_with(kIds) || name.ends_with(".new");

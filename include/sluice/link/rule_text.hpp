@@ -18,6 +18,7 @@
 
 #include "sluice/base/ids.hpp"
 #include "sluice/base/result.hpp"
+#include "sluice/base/text.hpp"
 #include "sluice/link/rule_messages.hpp"
 
 namespace sluice::link {
@@ -161,14 +162,6 @@ inline bool from_field(std::string_view text, std::optional<std::vector<Id>>& ou
   return true;
 }
 
-// Removes the part up to `end` from the text, with the separator, and returns it.
-inline std::string_view cut(std::string_view& text, char end) {
-  const auto at = std::min(text.find(end), text.size());
-  const auto part = text.substr(0, at);
-  text.remove_prefix(std::min(at + 1, text.size()));
-  return part;
-}
-
 // Returns the invalid key; empty if the line is valid.
 inline std::string_view read_line(std::string_view line, RuleLine& rule) {
   while (!line.empty()) {
@@ -212,13 +205,13 @@ inline Result<RuleText> read_rules(std::string_view text) {
                 "line " + std::to_string(line) + " of the rules: " + std::string(what));
   };
   RuleText set;
-  std::string_view first = detail::cut(text, '\n');
+  std::string_view first = cut(text, '\n');
   if (!first.starts_with(kBegin) || !detail::from_field(first.substr(kBegin.size()), set.cycles)) {
     return wrong(1, "is not the beginning of a rule set of this version");
   }
   while (!text.empty()) {
     if (set.rules.size() == kMaxRules) return wrong(kMaxRules + 2, "exceeds the number of rules");
-    const auto fault = detail::read_line(detail::cut(text, '\n'), set.rules.emplace_back());
+    const auto fault = detail::read_line(cut(text, '\n'), set.rules.emplace_back());
     if (!fault.empty()) return wrong(set.rules.size() + 1, "wrong: " + std::string(fault));
   }
   return set;
