@@ -19,10 +19,6 @@ namespace sluice::dataplane {
 
 inline constexpr unsigned kRows = 8;
 inline constexpr unsigned kAllRows = (1U << kRows) - 1;
-// Returns a bit for each of the first n rows.
-constexpr unsigned first_rows(unsigned n) noexcept {
-  return n < kRows ? (1U << n) - 1 : kAllRows;
-}
 
 using Words = std::uint32_t __attribute__((vector_size(32)));  // one word of each row
 
@@ -122,12 +118,9 @@ inline Words shift_right(Words words, Words counts) noexcept {
   return as_words(_mm256_srlv_epi32(as_vector(words), as_vector(counts)));
 }
 
-// Converts between a mask and a bit for each of its rows.
+// Returns a bit for each row of the mask.
 inline unsigned rows_of(Words mask) noexcept {
   return static_cast<unsigned>(_mm256_movemask_ps(_mm256_castsi256_ps(as_vector(mask))));
-}
-inline Words mask_of(unsigned rows) noexcept {
-  return ~equal(Words{1, 2, 4, 8, 16, 32, 64, 128} & rows, 0);
 }
 // Returns a bit for each row whose word is zero.
 inline unsigned rows_of_zeros(Words words) noexcept {
