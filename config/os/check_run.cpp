@@ -1,9 +1,6 @@
 #include "config/os/check_run.hpp"
 
-#include <fcntl.h>
-#include <fmt/format.h>
 #include <poll.h>
-#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -14,6 +11,7 @@
 #include <csignal>
 #include <filesystem>
 #include <system_error>
+#include "config/os/spawn.hpp"
 
 namespace sluice::config {
 namespace {
@@ -38,22 +36,12 @@ Result<CheckRun> CheckRun::start(const std::string& program,
                                  const std::vector<std::string>& arguments) {
   UniqueFd output(::memfd_create("check", MFD_CLOEXEC));
   if (!output) return fail(ErrorCode::kUnavailable, "memfd: " + why(errno));
-  std::vector<char*> words{const_cast<char*>(program.c_str())};
-  for (const auto& argument : arguments)
-    words.push_back(const_cast<char*>(argument.c_str()));
-  words.push_back(nullptr);
-  posix_spawn_file_actions_t files;
-  ::posix_spawn_file_actions_init(&files);
-  ::posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  ::posix_spawn_file_actions_adddup2(&files, output.get(), STDOUT_FILENO);
-  ::posix_spawn_file_actions_adddup2(&files, output.get(), STDERR_FILENO);
-  pid_t pid = -1;
-  const int error = ::posix_spawn(&pid, program.c_str(), &files, nullptr, words.data(), environ);
-  ::posix_spawn_file_actions_destroy(&files);
-  if (error != 0) {
-    return fail(ErrorCode::kUnavailable, fmt::format("cannot start {}: {}", program, why(error)));
-  }
-  return CheckRun(pid, std::move(output));
+  std::vector<std::string> words{program};
+  words.insert(words.end(), arguments.begin(), arguments.end());
+  const auto pid =
+      spawn(program, words, {.descriptors = {SpawnOptions::kDevNull, output.get(), output.get()}});
+  if (!pid) return std::unexpected(pid.error());
+  return CheckRun(*pid, std::move(output));
 }
 
 CheckRun::~CheckRun() {

@@ -1,5 +1,6 @@
-# Runs sluice-rules, for the configuration, the dataplane and the command.
-rule_program_lib = static_library('sluice-rule-program', 'rule_program.cpp', dependencies: contracts_dep)
+# Starts programs, among them sluice-rules; for the configuration, the dataplane and the command.
+rule_program_lib = static_library('sluice-rule-program', 'rule_program.cpp', 'spawn.cpp', dependencies: contracts_dep,
+  override_options: grouped)
 rule_program_dep = declare_dependency(link_with: rule_program_lib, dependencies: contracts_dep)
 
 # Reads and writes whole files; the dataplane's applier links this without the rest of the configuration.

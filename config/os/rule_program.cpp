@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 
@@ -13,6 +12,8 @@
 #include <cstring>
 #include <filesystem>
 
+#include "config/os/spawn.hpp"
+#include "sluice/base/text.hpp"
 #include "sluice/base/unique_fd.hpp"
 
 namespace sluice {
@@ -83,38 +84,18 @@ struct Stream {
 
 Result<pid_t> start(const std::string& path, RuleTask task, int input, int messages,
                     const Stream& output, const Stream& faults) {
-  posix_spawn_file_actions_t files;
-  ::posix_spawn_file_actions_init(&files);
-  ::posix_spawn_file_actions_adddup2(&files, input, 0);
-  ::posix_spawn_file_actions_adddup2(&files, output.write.get(), 1);
-  ::posix_spawn_file_actions_adddup2(&files, faults.write.get(), 2);
-  ::posix_spawn_file_actions_adddup2(&files, messages, 3);
-  // DPDK drivers open descriptors without close-on-exec, so the program would inherit them.
-  ::posix_spawn_file_actions_addclosefrom_np(&files, 4);
-  posix_spawnattr_t attributes;
-  ::posix_spawnattr_init(&attributes);
-  // A log rotation sends SIGHUP to all processes of the service, which must not end this one.
-  sigset_t hangup;
-  sigset_t all;
-  ::sigemptyset(&hangup);
-  ::sigaddset(&hangup, SIGHUP);
-  ::sigfillset(&all);
-  ::posix_spawnattr_setsigmask(&attributes, &hangup);
-  ::posix_spawnattr_setsigdefault(&attributes, &all);
-  ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-
+  std::vector<std::string> words{"sluice-rules"};
   static constexpr const char* kOptions[] = {nullptr, "--check", "--scan"};
-  const char* option = kOptions[static_cast<std::size_t>(task)];
-  const std::array<char*, 3> arguments{const_cast<char*>("sluice-rules"), const_cast<char*>(option),
-                                       nullptr};
-  std::array<char*, 1> environment{nullptr};
-  pid_t pid = -1;
-  const int error =
-      ::posix_spawn(&pid, path.c_str(), &files, &attributes, arguments.data(), environment.data());
-  ::posix_spawnattr_destroy(&attributes);
-  ::posix_spawn_file_actions_destroy(&files);
-  if (error != 0) return failed("cannot start " + path, error);
-  return pid;
+  if (const char* option = kOptions[static_cast<std::size_t>(task)]) words.emplace_back(option);
+  const config::SpawnOptions options{
+      .descriptors = {input, output.write.get(), faults.write.get(), messages},
+      // DPDK drivers open descriptors without close-on-exec, so the program would inherit them.
+      .closes_other_descriptors = true,
+      .has_empty_environment = true,
+      .resets_signals = true,
+      // A log rotation sends SIGHUP to all processes of the service, which must not end this one.
+      .blocked_signals = {SIGHUP}};
+  return config::spawn(path, words, options);
 }
 
 // Reads both streams until the program closes them. Returns the reason if the program must be
@@ -140,9 +121,7 @@ std::string read_streams(Stream& output, Stream& faults, Clock::time_point end,
 std::vector<RuleFault> parse_faults(std::string_view text) {
   std::vector<RuleFault> faults;
   while (!text.empty()) {
-    const auto end = std::min(text.find('\n'), text.size());
-    const std::string_view line = text.substr(0, end);
-    text.remove_prefix(std::min(end + 1, text.size()));
+    const std::string_view line = cut(text, '\n');
     RuleFault fault{.rule = 0, .what = {}};
     const auto [at, error] = std::from_chars(line.data(), line.data() + line.size(), fault.rule);
     const auto rest = line.substr(static_cast<std::size_t>(at - line.data()));

@@ -6,6 +6,9 @@
 #include <string>
 #include <string_view>
 
+#include <sys/prctl.h>
+#include <unistd.h>
+#include <csignal>
 #include "dataplane/loadtest/living_command.hpp"
 #include "dataplane/loadtest/rate_test.hpp"
 #include "sluice/base/version.hpp"
@@ -70,6 +73,12 @@ void add_options(CLI::App& app, Options& options) {
                  "file with lines 'LABEL: TEXT' about the router, which the result repeats");
 }
 
+// Has the kernel kill this process when its parent ends. False: that has happened already.
+bool end_with(pid_t parent) {
+  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+  return ::getppid() == parent;
+}
+
 }  // namespace
 }  // namespace sluice::loadtest
 
@@ -84,6 +93,10 @@ int main(int argc, char** argv) {
   app.footer("With --living COUNT, keeps that many agents alive instead: see --living 1 --help.");
   app.set_version_flag("--version", sluice::build::version());
   sluice::loadtest::add_options(app, options);
+  pid_t parent = 0;
+  app.add_option("--parent", parent)
+      ->group("");  // only for `sluice loadtest run`, so not in --help
   CLI11_PARSE(app, argc, argv);
+  if (parent != 0 && !sluice::loadtest::end_with(parent)) return 1;
   return sluice::loadtest::test_rates(options, sluice::build::version());
 }

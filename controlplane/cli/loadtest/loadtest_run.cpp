@@ -6,7 +6,6 @@
 #include <sched.h>
 #include <sys/file.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -21,6 +20,7 @@
 #include <iterator>
 
 #include "config/os/check_run.hpp"
+#include "config/os/spawn.hpp"
 #include "config/os/whole_file.hpp"
 #include "controlplane/cli/loadtest/load_inputs.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
@@ -249,27 +249,16 @@ Result<std::string> in_memory(std::string_view content, std::vector<UniqueFd>& f
 }
 
 Status run_program(const Context& c, Words words) {
-  std::vector<char*> arguments;
-  arguments.reserve(words.size() + 1);
-  for (std::string& word : words)
-    arguments.push_back(word.data());
-  arguments.push_back(nullptr);
-  const UniqueFd nowhere(c.json ? ::open("/dev/null", O_WRONLY | O_CLOEXEC) : -1);
-  const pid_t parent = ::getpid();
-  const pid_t pid = ::fork();
-  if (pid < 0) {
-    return fail(ErrorCode::kUnavailable,
-                fmt::format("cannot start {}: {}", words[0], std::strerror(errno)));
-  }
-  if (pid == 0) {
-    ::prctl(PR_SET_PDEATHSIG, SIGKILL);  // it must not load the router after this command's end
-    if (nowhere) ::dup2(nowhere.get(), STDOUT_FILENO);
-    if (::getppid() == parent) ::execv(arguments[0], arguments.data());
-    ::_exit(1);
-  }
+  using config::SpawnOptions;
+  // It must not load the router after this command's end, even if this command is killed.
+  words.push_back(fmt::format("--parent={}", ::getpid()));
+  const int output = c.json ? SpawnOptions::kDevNull : SpawnOptions::kInherit;
+  const auto pid =
+      config::spawn(words[0], words, {.descriptors = {SpawnOptions::kInherit, output}});
+  if (!pid) return std::unexpected(pid.error());
   int status = 0;
-  while (::waitpid(pid, &status, WNOHANG) == 0) {
-    if (!Interruption::check()) ::kill(pid, SIGTERM);
+  while (::waitpid(*pid, &status, WNOHANG) == 0) {
+    if (!Interruption::check()) ::kill(*pid, SIGTERM);
     c.environment.sleep(4 * kPause);  // each look can disturb a core of the test
   }
   if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return {};

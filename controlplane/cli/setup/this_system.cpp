@@ -7,7 +7,6 @@
 #include <net/if.h>
 #include <netdb.h>
 #include <poll.h>
-#include <spawn.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -21,6 +20,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "config/os/spawn.hpp"
 #include "controlplane/cli/setup/system.hpp"
 #include "sluice/base/unique_fd.hpp"
 
@@ -146,35 +146,16 @@ Result<config::CheckOutput> ThisSystem::run(const Words& words, std::chrono::sec
 
 Result<pid_t> ThisSystem::spawn(const Words& words, const std::string& log) {
   const auto program = config::path_of_program(words.front());
-  std::vector<char*> arguments;
-  for (const auto& word : words)
-    arguments.push_back(const_cast<char*>(word.c_str()));
-  arguments.push_back(nullptr);
-  posix_spawn_file_actions_t files;
-  ::posix_spawn_file_actions_init(&files);
-  ::posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  ::posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, log.c_str(),
-                                     O_WRONLY | O_CREAT | O_APPEND, 0640);
-  ::posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
-  ::posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
-  ::posix_spawn_file_actions_addchdir_np(&files, "/");
-  posix_spawnattr_t attributes;
-  ::posix_spawnattr_init(&attributes);
-  sigset_t all;
-  ::sigfillset(&all);
-  ::posix_spawnattr_setsigdefault(&attributes, &all);
-  sigset_t none;
-  ::sigemptyset(&none);
-  ::posix_spawnattr_setsigmask(&attributes, &none);
-  ::posix_spawnattr_setflags(&attributes,
-                             POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK);
-  pid_t pid = -1;
-  const int error =
-      ::posix_spawn(&pid, program.c_str(), &files, &attributes, arguments.data(), environ);
-  ::posix_spawnattr_destroy(&attributes);
-  ::posix_spawn_file_actions_destroy(&files);
-  if (error != 0) return cannot(fmt::format("start {} with the log {}", program, log), error);
-  return pid;
+  const UniqueFd output(::open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640));
+  if (!output) {
+    const int error = errno;
+    return cannot(fmt::format("start {} with the log {}", program, log), error);
+  }
+  return config::spawn(program, words,
+                       {.descriptors = {config::SpawnOptions::kDevNull, output.get(), output.get()},
+                        .closes_other_descriptors = true,
+                        .is_daemon = true,
+                        .resets_signals = true});
 }
 
 bool ThisSystem::has_ended(pid_t spawned) {

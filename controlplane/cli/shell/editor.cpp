@@ -1,11 +1,11 @@
 // Runs the user's editor.
 #include <sys/wait.h>
-#include <unistd.h>
 
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
 
+#include "config/os/spawn.hpp"
 #include "controlplane/cli/shell/cli.hpp"
 
 namespace sluice::cli {
@@ -20,12 +20,18 @@ class IgnoredKeys {
     ::sigaction(SIGINT, &ignore, &interrupt_);
     ::sigaction(SIGQUIT, &ignore, &quit_);
   }
-  ~IgnoredKeys() { restore(); }
-  IgnoredKeys(const IgnoredKeys&) = delete;
-  IgnoredKeys& operator=(const IgnoredKeys&) = delete;
-  void restore() const {
+  ~IgnoredKeys() {
     ::sigaction(SIGINT, &interrupt_, nullptr);
     ::sigaction(SIGQUIT, &quit_, nullptr);
+  }
+  IgnoredKeys(const IgnoredKeys&) = delete;
+  IgnoredKeys& operator=(const IgnoredKeys&) = delete;
+  // The signals that were not ignored before.
+  std::vector<int> newly_ignored() const {
+    std::vector<int> signals;
+    if (interrupt_.sa_handler != SIG_IGN) signals.push_back(SIGINT);
+    if (quit_.sa_handler != SIG_IGN) signals.push_back(SIGQUIT);
+    return signals;
   }
 
  private:
@@ -46,15 +52,11 @@ std::string editor() {
 int edit_file(const std::string& file) {
   const std::string command = editor() + " \"$0\"";  // a shell runs it, because it may have options
   const IgnoredKeys ignored;
-  const pid_t child = ::fork();
-  if (child == 0) {
-    ignored.restore();
-    ::execl("/bin/sh", "sh", "-c", command.c_str(), file.c_str(), nullptr);
-    ::_exit(127);
-  }
-  if (child < 0) return 127;
+  const auto child = config::spawn("/bin/sh", {"sh", "-c", command, file},
+                                   {.default_signals = ignored.newly_ignored()});
+  if (!child) return 127;
   int status = 0;
-  while (::waitpid(child, &status, 0) < 0) {
+  while (::waitpid(*child, &status, 0) < 0) {
     if (errno != EINTR) return 127;
   }
   return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
