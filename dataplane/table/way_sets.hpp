@@ -1,9 +1,9 @@
-// The ways to hosts to which equal routes lead. All hosts behind the same neighbours share one set,
-// which never changes: an adjacency gets another set by one store. A set divides the flows among
-// its ways by weight, and knows the ports on which the hosts' own messages may arrive. Sets are
-// numbered behind the ports, so one byte of an adjacency names a port or a set. Workers read; the
-// applier is the only writer. A number is reused only after every worker has been quiescent. Needs
-// no EAL.
+// Equal-cost multipath (ECMP): the ways, or next hops, to hosts to which equal routes lead. All
+// hosts behind the same neighbours share one set, which never changes: an adjacency gets another
+// set by one store. A set divides the flows among its ways by weight, and knows the ports on which
+// the hosts' own messages may arrive. Sets are numbered behind the ports, so one byte of an
+// adjacency names a port or a set. Workers read; the applier is the only writer. A number is reused
+// only after every worker has been quiescent. Needs no EAL.
 #pragma once
 
 #include <array>

@@ -42,7 +42,7 @@ write_many() {
 places=()
 for n in 1 2 3 4 5; do places+=("h$n=10.77.$n.1"); done
 
-# The table has room for all agents without a base segment, so that it does not matter when that is built. The workers
+# The table has room for all agents without a route image, so that it does not matter when that is built. The workers
 # share their cores with all other processes, so they soon sleep if they have no work.
 dataplane_lines=("routes: $((2 * claims + 200000))" "memory-mb: $((512 + claims / 5000))" 'idle-after-us: 20')
 base=
@@ -163,7 +163,7 @@ if wants join; then
   run_as h1 ann send "$(agent tom)" "${given[@]}" --rate "$rate" --count 1000000000 --wait-notices 0.5
   # Waits until the first router has noticed that the connection is lost.
   connected() { gets true ".routers[] | select(.name == \"$last\") | .connected" cluster check; }
-  # Checks that all routes are in the base segment or in the table, and that no commands are waiting. Pauses between the
+  # Checks that all routes are in the route image or in the table, and that no commands are waiting. Pauses between the
   # checks, because they take processor time, too.
   pause=$(awk -v n="$claims" 'BEGIN {print n / 2e7}')
   routed() {

@@ -8,7 +8,7 @@
 
 settle_s=6
 
-# The state of the control plane, with the base segment, is made on this machine, where that is much faster.
+# The state of the control plane, with the route image, is made on this machine, where that is much faster.
 if [ ! -d "$data/state/base" ]; then
   start_all af_packet
   stop_all

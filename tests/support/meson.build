@@ -7,7 +7,7 @@ fault_fs_dep = declare_dependency(
   link_with: static_library('fault_fs', 'fault_disk.cpp', 'fault_fs.cpp', 'fault_fs_names.cpp',
     dependencies: store_dep),
   dependencies: store_dep)
-# Base segment files, to be spoiled.
+# Route image files, to be spoiled.
 base_file_dep = declare_dependency(
   link_with: static_library('test_base_file', 'image_file.cpp', dependencies: store_dep),
   dependencies: store_dep)

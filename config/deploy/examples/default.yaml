@@ -66,7 +66,7 @@ registration:
 store:
   fsync: each                     # each: before the agent gets its reply; interval; never
   # directory: /var/lib/sluice/store
-  # agents: 50000000              # may exceed dataplane.routes: the rest is in base segments
+  # agents: 50000000              # may exceed dataplane.routes: the rest is in route images
 
 # Routers that find one another and share their agents. Written by: sluice cluster init, sluice cluster join.
 # cluster:
