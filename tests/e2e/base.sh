@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Routes in a base segment: it is built automatically, kept on disk, and given to a restarted dataplane first. Changes
+# Routes in a route image: it is built automatically, kept on disk, and given to a restarted dataplane first. Changes
 # and deletions override it, a restarted control plane adopts it, and a damaged file is not used.
 #
 #   AGENTS=20000   number of agents in the agents-file; more than the dataplane's table holds

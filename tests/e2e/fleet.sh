@@ -42,7 +42,7 @@ check "the routers agree again" wait_for 20 agrees r
 stop tom
 is "no message is lost while control planes restart" "$(report tom '"\(.received) \(.lost)"')" "3000 0"
 
-# ---- An agent leaves while this router's control plane is away, whose last base segment has its route.
+# ---- An agent leaves while this router's control plane is away, whose last route image has its route.
 listen_at h3 tom 10.77.3.1 t
 wait_for 10 agrees r
 stop r-cp

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A tenant is removed from the configuration. Its agents must disappear from the registry, the dataplane's table and the
-# base segment, and stay away after restarts of either process. The store keeps them until the tenant is configured
+# route image, and stay away after restarts of either process. The store keeps them until the tenant is configured
 # again or deleted, and no other tenant can have its number in the meantime.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/router.sh"
@@ -28,7 +28,7 @@ options carol 10.77.2.1 2
 run_as h2 carol listen "${given[@]}" --capability e2e/two
 wait_for 10 logged carol listening
 options eve 10.77.1.1 2
-# The base segment must contain all routes except the few that may always differ.
+# The route image must contain all routes except the few that may always differ.
 in_use() { gets true '.base.entries >= 10' status; }
 rebuilt() { gets 0 '.base.deleted + .base.uncovered' status; }
 check "the agents are in a base segment" wait_for 20 in_use
@@ -95,7 +95,7 @@ check "messages reach an agent of the tenant again" wait_for 10 forwards two3 5
 check "messages reach carol again" forwards carol 5
 is "store status lists no unconfigured tenant" "$(get '.away | length' store status)" 0
 
-# ---- During restarts of the control plane; the dataplane keeps its base segment with the agents.
+# ---- During restarts of the control plane; the dataplane keeps its route image with the agents.
 check "the agents are in a base segment again" wait_for 20 in_use
 stop carol KILL
 without_two

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The data of one tenant: its amount in the store, its export, and its deletion. Deleted data must disappear from
-# registry, routes, dataplane, store and base segment, and not return after restarts. Other tenants must not be
+# registry, routes, dataplane, store and route image, and not return after restarts. Other tenants must not be
 # affected.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/router.sh"
@@ -21,7 +21,7 @@ options carol 10.77.2.1 2
 : >"$work/carol.log"
 run_as h2 carol listen "${given[@]}" --capability e2e/two
 wait_for 10 logged carol listening
-# The base segment must contain all routes except the two that may always differ.
+# The route image must contain all routes except the two that may always differ.
 in_use() { gets true ".base.entries >= $((agents + 10))" status; }
 check "the agents are in a base segment" wait_for 20 in_use
 
