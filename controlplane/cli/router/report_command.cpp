@@ -16,11 +16,12 @@
 #include "controlplane/cli/shell/handlers.hpp"
 
 namespace sluice::cli {
-namespace setup {
+namespace reporting {
 namespace {
 
 using setup::last_lines;
 using setup::split;
+using setup::Words;
 
 constexpr std::size_t kLogLines = 500;
 
@@ -215,7 +216,7 @@ class Reporter {
 };
 
 }  // namespace
-}  // namespace setup
+}  // namespace reporting
 
 Outcome write_report(Context& c) {
   if (::geteuid() != 0) {
