@@ -108,6 +108,34 @@ TEST(LoadTestReport, ASearchWithoutAResultHasAPage) {
   EXPECT_FALSE(page.contains("'nan"));
 }
 
+TEST(LoadTestReport, JsonKeepsItsKeysAndDigits) {
+  Report report = search_with(lose);
+  report.title = "t";
+  report.about = {{"a", "b\n"}};
+  Series& series = report.series[0];
+  series.trials.erase(series.trials.begin(), series.trials.end() - 1);
+  series.rates.pop_back();
+  ClassResult& result = *(series.trials[0].of_kind[1][2] = std::make_unique<ClassResult>());
+  result.sent = 2;
+  result.order.add(0);
+  result.latency_ns.add(7);
+  const std::string capture =
+      R"({"frame_bytes":106,"messages":0,"rates":[{"name":"pdr","tolerated_loss":0.005,)"
+      R"("rate":2920000,"limit_of_generator":false,"limit":"router",)"
+      R"("why":"at 2.97 M/s, 30000 of 2970000 messages were lost"}],"latencies":[],)"
+      R"("trials":[{"rate":2970000,"seconds":1.000,"sent":2970000,"received":2940000,)"
+      R"("loss":0.01010101,"kept_rate":true,"held_up":0,"lost_core":0.0000,)"
+      R"("router_lost_core":0.0000,"tries":1,"classes":[{"class":2,"kind":"capability","sent":2,)"
+      R"("received":1,"reordered":0,"duplicates":0,)"
+      R"("latency_ns":{"p50":7,"p90":7,"p99":7,"p99.9":7,"max":7},"undisturbed":0,)"
+      R"("undisturbed_latency_ns":{"p50":0,"p90":0,"p99":0,"p99.9":0,"max":0}}]}])";
+  const std::string json = to_json(report);
+  EXPECT_TRUE(json.starts_with(capture + R"(,"title":"t","verdict":"The limit was the router.",)"
+                                         R"("about":[{"label":"a","text":"b?"},{"label":)"))
+      << json;
+  EXPECT_TRUE(json.ends_with(R"("}],"captures":[)" + capture + "}]}\n")) << json;
+}
+
 TEST(LoadTestReport, UsersTextStaysText) {
   Report report = search_with(lose);
   report.title = "<b>\"a\" & \\\x1b";
