@@ -33,15 +33,16 @@ inline void append_quoted(std::string& out, std::string_view text, std::string_v
       at += length;
       continue;
     }
-    out += text.substr(copied, at - copied);
+    if (at != copied) out += text.substr(copied, at - copied);
     copied = at += length == 0 ? 1 : length;
     const auto last = static_cast<unsigned char>(text[at - 1]);
     if (length == 0) {
       out += "\xef\xbf\xbd";
     } else if (first == '\n') {
-      out += line_feed;
+      for (const char c : line_feed)  // cheaper than append() for so few
+        out += c;
     } else if (first == '"' || first == '\\') {
-      out += {'\\', first};
+      (out += '\\') += first;
     } else {
       out += {'\\', 'u', '0', '0', kDigits[last >> 4], kDigits[last & 15]};
     }
