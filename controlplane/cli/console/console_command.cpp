@@ -14,6 +14,7 @@
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "sluice/base/random.hpp"
+#include "sluice/base/text.hpp"
 #include "sluice/base/text_file.hpp"
 
 namespace sluice::cli {
@@ -23,8 +24,7 @@ namespace {
 constexpr const char* kUnitSecret = "/var/lib/sluice-console/secret";
 
 std::string new_secret() {
-  const auto bytes = random_bytes<16>();
-  return hex_of(std::string(bytes.begin(), bytes.end()));
+  return hex_of(random_bytes<16>());
 }
 
 Result<std::string> secret_in(const std::string& file) {
@@ -126,9 +126,9 @@ Outcome serve(Context& c, SiteOptions options, std::uint16_t port) {
     program.insert(program.end(), {"--socket", c.client.socket()});
   const sigset_t signals = hold_signals();
   const std::string secret = options.secret;
-  Questions questions(socket, std::move(program), c.environment);
+  Queries queries(socket, std::move(program), c.environment);
   Sampler sampler(socket);
-  const Site site(std::move(options), questions, sampler);
+  const Site site(std::move(options), queries, sampler);
   const auto server = HttpServer::create(port, std::bind_front(&Site::answer, &site));
   if (!server) return std::unexpected(server.error());
   sampler.sample_after({});
