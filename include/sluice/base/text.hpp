@@ -1,10 +1,12 @@
 // Makes the text of a file uniform, however an editor or spreadsheet saved it, and finds the values
-// in its lines. text_file.hpp reads files with these functions. Any thread; no state.
+// in its lines. text_file.hpp reads files with these functions. Also the small helpers to split and
+// compare text, and to show bytes. Any thread; no state.
 #pragma once
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -143,6 +145,40 @@ inline std::string_view trimmed(std::string_view text) noexcept {
   const auto first = text.find_first_not_of(kBlanks);
   if (first == std::string_view::npos) return {};
   return text.substr(first, text.find_last_not_of(kBlanks) - first + 1);
+}
+
+// Removes the part before the next `separator` from the text, with the separator, and returns that
+// part. Without a separator, it is the whole text.
+constexpr std::string_view cut(std::string_view& text, char separator) noexcept {
+  const std::string_view part = text.substr(0, text.find(separator));
+  text.remove_prefix(std::min(part.size() + 1, text.size()));
+  return part;
+}
+
+// These three know only the letters of ASCII, whatever the locale is.
+constexpr char ascii_lower(char c) noexcept {
+  return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+}
+inline std::string lower_case(std::string_view text) {
+  std::string lower(text);
+  std::ranges::transform(lower, lower.begin(), ascii_lower);
+  return lower;
+}
+constexpr bool equal_ignoring_case(std::string_view a, std::string_view b) noexcept {
+  return std::ranges::equal(a, b, {}, ascii_lower, ascii_lower);
+}
+
+// Returns two lower-case hexadecimal digits for each byte.
+inline std::string hex_of(std::span<const std::uint8_t> bytes) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string text;
+  text.reserve(2 * bytes.size());
+  for (const std::uint8_t byte : bytes)
+    text += {kDigits[byte >> 4], kDigits[byte & 15]};
+  return text;
+}
+inline std::string hex_of(std::string_view bytes) {
+  return hex_of(std::span(reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size()));
 }
 
 // Returns a line without spaces around it and without its comment, which begins with a '#' at the

@@ -70,5 +70,28 @@ TEST(Text, KeysAreFoundInEveryFormOfTheFile) {
   EXPECT_EQ(keys_of("# nothing\n"), "");
 }
 
+TEST(Text, CutTakesOnePartAndItsSeparator) {
+  std::string_view text = "a b  c";
+  for (const std::string_view part : {"a", "b", "", "c", ""})
+    EXPECT_EQ(cut(text, ' '), part);
+  text = "last;";
+  EXPECT_EQ(cut(text, ';'), "last");
+  EXPECT_EQ(text, "");
+}
+
+TEST(Text, OnlyLettersOfAsciiHaveACase) {
+  EXPECT_EQ(lower_case("@AZ[az\xc3\x84"), "@az[az\xc3\x84");
+  EXPECT_TRUE(equal_ignoring_case("Content-TYPE", "CONTENT-type"));
+  EXPECT_FALSE(equal_ignoring_case("true", "TRUE "));
+  EXPECT_FALSE(equal_ignoring_case("@[", "`{"));
+  EXPECT_FALSE(equal_ignoring_case("\xc3\x84", "\xc3\xa4"));
+}
+
+TEST(Text, HexHasTwoDigitsForEachByte) {
+  EXPECT_EQ(hex_of("\0\x0f\xa0\xff"s), "000fa0ff");
+  EXPECT_EQ(hex_of(std::vector<std::uint8_t>{1, 0x80}), "0180");
+  EXPECT_EQ(hex_of(""), "");
+}
+
 }  // namespace
 }  // namespace sluice
