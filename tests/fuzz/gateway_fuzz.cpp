@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "dataplane/gateway/http/connection.hpp"
+#include "sluice/base/text.hpp"
 #include "tests/fuzz/fuzz.hpp"
 #include "tests/unit/dataplane/gateway/toy_fleet.hpp"
 
@@ -19,7 +20,7 @@ void try_request(const std::string& text) {
   FUZZ_REQUIRE(!agent || (!agent->to.starts_with('@') && !agent->to.starts_with('*')));
   const auto member = address_of("/any/" + text, "/card");
   FUZZ_REQUIRE(!member || member->to.starts_with('@'));
-  FUZZ_REQUIRE(!is_host_of("https://a.b", text) || same_letters(text.substr(0, 3), "a.b"));
+  FUZZ_REQUIRE(!is_host_of("https://a.b", text) || equal_ignoring_case(text.substr(0, 3), "a.b"));
   FUZZ_REQUIRE(JsonObject::parse(to_json(refused(Refusal::kInvalid, text))));
 }
 

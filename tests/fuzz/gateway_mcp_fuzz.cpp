@@ -8,24 +8,19 @@
 #include <cstdint>
 
 #include "dataplane/gateway/common/json.hpp"
+#include "sluice/base/text.hpp"
 #include "tests/fuzz/fuzz.hpp"
 #include "tests/unit/dataplane/gateway/scripted_exchange.hpp"
 
 namespace sluice::gateway::scripted {
 namespace {
 
-std::string_view take_until(std::string_view& text, char end) {
-  const std::string_view first = text.substr(0, text.find(end));
-  text.remove_prefix(std::min(text.size(), first.size() + 1));
-  return first;
-}
-
 void check_json(std::string_view text) {
-  const std::string quoted = JsonWriter().text("a", text).take();
+  const std::string quoted = JsonWriter::object().member("a", text).take();
   FUZZ_REQUIRE(JsonObject::parse(quoted).value_or(JsonObject())["a"].text());
   const auto object = JsonObject::parse(text);
   if (!object) return;
-  const std::string written = JsonWriter().all_but(*object, {}).take();
+  const std::string written = JsonWriter::object().fields(AllBut{*object, {}}).take();
   const auto again = JsonObject::parse(written);
   FUZZ_REQUIRE(again && again->members().size() == object->members().size());
   for (const auto& [name, value] : object->members())
@@ -33,12 +28,12 @@ void check_json(std::string_view text) {
 }
 
 void run(std::string_view input) {
-  Request request{"POST", std::string(take_until(input, '\n')), {}, {}, {}};
-  for (std::string_view line; !(line = take_until(input, '\n')).empty();) {
-    const std::string_view name = take_until(line, ':');
+  Request request{"POST", std::string(cut(input, '\n')), {}, {}, {}};
+  for (std::string_view line; !(line = cut(input, '\n')).empty();) {
+    const std::string_view name = cut(line, ':');
     request.headers.emplace_back(name, line);
   }
-  request.body = take_until(input, '\n');
+  request.body = cut(input, '\n');
   check_json(request.body);
   const bool is_mcp = request.path == "/mcp" || request.path.starts_with("/mcp/");
   if (!is_mcp && !request.path.starts_with("/any/")) return;
@@ -49,11 +44,11 @@ void run(std::string_view input) {
   if (!fleet.lookups.empty()) fleet.lookups[0].list({"mcp/a", "mcp/b"});
   fleet.clock.pass(0);
   for (std::size_t call = 0; call < fleet.calls.size(); ++call) {
-    const std::string_view reply = take_until(input, '\n');
+    const std::string_view reply = cut(input, '\n');
     check_json(reply);
     const bool is_notification = is_mcp && reply.contains("\"method\"");
     fleet.calls[call].reply(reply, !is_notification);
-    if (is_notification) fleet.calls[call].reply(take_until(input, '\n'));
+    if (is_notification) fleet.calls[call].reply(cut(input, '\n'));
     fleet.clock.pass(0);
   }
   FUZZ_REQUIRE(client.ends == 1 && client.counted.size() <= 1);

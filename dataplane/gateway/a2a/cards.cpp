@@ -21,7 +21,8 @@ std::string interfaces_at(Json interfaces, const std::string& address) {
     const auto entry = one.object();
     if (!entry || kept.size() == kMostInterfaces) continue;
     if ((*entry)["protocolBinding"].text().value_or("JSONRPC") == "JSONRPC")
-      kept.push_back(JsonWriter().text("url", address).all_but(*entry, {"url"}).take());
+      kept.push_back(
+          JsonWriter::object().member("url", address).fields(AllBut{*entry, {"url"}}).take());
   }
   return json_array(kept);
 }
@@ -31,23 +32,25 @@ std::string interfaces_at(Json interfaces, const std::string& address) {
 std::string card_at(const JsonObject& card, const std::string& address) {
   const bool is_new = static_cast<bool>(card["supportedInterfaces"]);
   const bool is_old = card["url"] || !is_new;  // a card may be for both versions
-  JsonWriter changed;
-  JsonWriter scheme;
-  changed.all_but(card,
-                  {"signatures", "supportedInterfaces", "url", "preferredTransport",
-                   "additionalInterfaces", "securitySchemes", "security", "securityRequirements"});
+  auto changed = JsonWriter::object();
+  auto scheme = JsonWriter::object();
+  changed.fields(
+      AllBut{card,
+             {"signatures", "supportedInterfaces", "url", "preferredTransport",
+              "additionalInterfaces", "securitySchemes", "security", "securityRequirements"}});
   if (is_new) {
     changed.raw("supportedInterfaces", interfaces_at(card["supportedInterfaces"], address))
         .raw("securityRequirements", R"([{"schemes":{"sluice":{"list":[]}}}])");
     scheme.raw("httpAuthSecurityScheme", R"({"scheme":"Bearer"})");
   }
   if (is_old) {
-    changed.text("url", address)
-        .text("preferredTransport", "JSONRPC")
+    changed.member("url", address)
+        .member("preferredTransport", "JSONRPC")
         .raw("security", R"([{"sluice":[]}])");
-    scheme.text("type", "http").text("scheme", "bearer");
+    scheme.member("type", "http").member("scheme", "bearer");
   }
-  return changed.raw("securitySchemes", JsonWriter().raw("sluice", scheme.take()).take()).take();
+  return changed.raw("securitySchemes", JsonWriter::object().raw("sluice", scheme.take()).take())
+      .take();
 }
 
 class CardHandler final : public Handler {
@@ -89,7 +92,10 @@ class CardHandler final : public Handler {
     if (!(*reply)["result"]) return respond(part.data);  // the server's error
     const auto card = (*reply)["result"].object();
     if (!card) return leave_out("its reply is no agent card");
-    respond(JsonWriter().all_but(*reply, {"result"}).raw("result", card_at(*card, address)).take());
+    respond(JsonWriter::object()
+                .fields(AllBut{*reply, {"result"}})
+                .raw("result", card_at(*card, address))
+                .take());
   }
 
   void respond(std::string_view json) {

@@ -9,7 +9,6 @@
 #include <charconv>
 
 #include "sluice/base/text.hpp"
-#include "sluice/base/utf8.hpp"
 
 namespace sluice::gateway {
 namespace {
@@ -225,51 +224,9 @@ Json JsonObject::operator[](std::string_view name) const noexcept {
   return member == members_.end() ? Json() : member->value;
 }
 
-std::string json_text(std::string_view text) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string quoted;
-  quoted.reserve(text.size() + 2);
-  quoted += '"';
-  while (!text.empty()) {
-    const std::size_t length = first_utf8(text);
-    const std::string_view character = text.substr(0, std::max<std::size_t>(length, 1));
-    text.remove_prefix(character.size());
-    const auto last = static_cast<unsigned char>(character.back());
-    if (length == 0) {
-      quoted += "\xef\xbf\xbd";
-    } else if (last == '\n') {
-      quoted += "\\n";
-    } else if (is_control(character)) {
-      quoted += {'\\', 'u', '0', '0', kDigits[last >> 4], kDigits[last & 15]};
-    } else if (last == '"' || last == '\\') {
-      quoted += {'\\', character.back()};
-    } else {
-      quoted += character;
-    }
-  }
-  quoted += '"';
-  return quoted;
-}
-
-std::string json_array(const std::vector<std::string>& values) {
-  std::string array = "[";
-  for (const std::string& value : values)
-    array.append(array.size() > 1 ? "," : "").append(value);
-  return array + "]";
-}
-
-JsonWriter& JsonWriter::raw(std::string_view name, std::string_view json) {
-  if (json.empty()) return *this;
-  text_ += text_.empty() ? '{' : ',';
-  text_.append(json_text(name)).append(":").append(json);
-  return *this;
-}
-
-JsonWriter& JsonWriter::all_but(const JsonObject& object,
-                                std::initializer_list<std::string_view> names) {
-  for (const auto& [name, value] : object.members())
-    if (std::ranges::find(names, name) == names.end()) raw(name, value.raw());
-  return *this;
+void write_fields(JsonWriter& json, const AllBut& members) {
+  for (const auto& [name, value] : members.object.members())
+    if (std::ranges::find(members.names, name) == members.names.end()) json.raw(name, value.raw());
 }
 
 }  // namespace sluice::gateway

@@ -1,4 +1,4 @@
-// Reads and writes the JSON (RFC 8259) of the gateway. A value is a view of its text, so arguments
+// Reads the JSON (RFC 8259) of the gateway. A value is a view of its text, so arguments
 // and numbers pass unchanged; the text must outlive all that is read from it. Reading is strict:
 // UTF-8, at most 64 levels, and no member twice in an object that is read, because a server could
 // take the other one. Any thread.
@@ -10,9 +10,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
+#include "sluice/base/json_writer.hpp"
 #include "sluice/base/result.hpp"
 
 namespace sluice::gateway {
@@ -34,7 +34,6 @@ class Json {
   }
   bool is_null() const noexcept { return raw_ == "null"; }
   bool is_true() const noexcept { return raw_ == "true"; }
-  bool is_false() const noexcept { return raw_ == "false"; }
 
   // Nothing also for a text with half of a surrogate pair, which UTF-8 cannot hold.
   std::optional<std::string> text() const;
@@ -67,31 +66,12 @@ class JsonObject {
   std::vector<Member> members_;
 };
 
-// Returns the text in quotes. Control characters are escaped, and invalid bytes become U+FFFD.
-std::string json_text(std::string_view text);
-// Returns an array of values that are JSON already.
-std::string json_array(const std::vector<std::string>& values);
-
-// Writes one object.
-class JsonWriter {
- public:
-  // `json`: a whole value; if it is empty, the member is left out.
-  JsonWriter& raw(std::string_view name, std::string_view json);
-  JsonWriter& text(std::string_view name, std::string_view value) {
-    return raw(name, json_text(value));
-  }
-  JsonWriter& number(std::string_view name, std::uint64_t value) {
-    return raw(name, std::to_string(value));
-  }
-  JsonWriter& boolean(std::string_view name, bool value) {
-    return raw(name, value ? "true" : "false");
-  }
-  // Copies the members of another object, but not those with these names.
-  JsonWriter& all_but(const JsonObject& object, std::initializer_list<std::string_view> names);
-  std::string take() { return std::move(text_ += text_.empty() ? "{}" : "}"); }
-
- private:
-  std::string text_;
+// For JsonWriter::fields(): the members of an object, but not those with these names. It lasts for
+// one expression.
+struct AllBut {
+  const JsonObject& object;
+  std::initializer_list<std::string_view> names;
 };
+void write_fields(JsonWriter& json, const AllBut& members);
 
 }  // namespace sluice::gateway

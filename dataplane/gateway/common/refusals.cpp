@@ -37,13 +37,13 @@ std::string detail_of(const Failure& failure) {
 }
 
 std::string to_json(const Failure& failure) {
-  return JsonWriter()
-      .text("reason", name_of(failure.reason))
-      .text("detail", detail_of(failure))
-      .text("delivered", failure.delivered == SLUICE_DELIVERED       ? "yes"
-                         : failure.delivered == SLUICE_NOT_DELIVERED ? "no"
-                                                                     : "unknown")
-      .boolean("retryable", failure.retryable)
+  return JsonWriter::object()
+      .member("reason", name_of(failure.reason))
+      .member("detail", detail_of(failure))
+      .member("delivered", failure.delivered == SLUICE_DELIVERED       ? "yes"
+                           : failure.delivered == SLUICE_NOT_DELIVERED ? "no"
+                                                                       : "unknown")
+      .member("retryable", failure.retryable)
       .take();
 }
 

@@ -38,12 +38,12 @@ bool is_host_of(std::string_view url, std::string_view host) noexcept {
     return std::exchange(text, text.substr(0, colon)).substr(colon);
   };
   const auto is_this_machine = [](std::string_view name) {
-    return name == "127.0.0.1" || name == "[::1]" || same_letters(name, "localhost");
+    return name == "127.0.0.1" || name == "[::1]" || equal_ignoring_case(name, "localhost");
   };
   std::string_view own = parts_of_url(url).first;
   if (own == host) return true;
   return port_of(own) == port_of(host) &&
-         (same_letters(own, host) || (is_this_machine(own) && is_this_machine(host)));
+         (equal_ignoring_case(own, host) || (is_this_machine(own) && is_this_machine(host)));
 }
 
 Connection::Connection(ServerState& server, const IpAddress& from, bool is_for_metrics,
@@ -239,8 +239,7 @@ void Connection::on_request(std::string_view method, std::string_view target, bo
 
 void Connection::on_header(std::string_view name, std::string_view value) {
   if (request_.headers.size() > kMostHeaders) return;
-  std::string& kept = request_.headers.emplace_back(name, value).first;
-  std::ranges::transform(kept, kept.begin(), small_letter);
+  request_.headers.emplace_back(lower_case(name), value);
 }
 
 // These two return whether they have read all that they are for.
@@ -269,7 +268,7 @@ void Connection::judge_head() {
   // A proxy in front must see the same end of the body.
   const auto coding = request_.header("transfer-encoding");
   if (request_.count("content-length") + request_.count("transfer-encoding") > 1 ||
-      (coding && (!same_letters(*coding, "chunked") || !is_http11_))) {
+      (coding && (!equal_ignoring_case(*coding, "chunked") || !is_http11_))) {
     return refuse(Refusal::kBadHttp, "a request has one length, or chunks");
   }
   keeps_alive_ = reader_->keeps_alive();
@@ -294,9 +293,10 @@ bool Connection::takes_body(std::uint64_t bytes) {
 bool Connection::answers_by_itself() {
   using Header = std::pair<std::string_view, std::string_view>;
   const auto origin = request_.header("origin");
-  has_origin_ = origin && std::ranges::any_of(
-                              server_.settings.origins,
-                              [&](const std::string& one) { return same_letters(one, *origin); });
+  has_origin_ =
+      origin && std::ranges::any_of(server_.settings.origins, [&](const std::string& one) {
+        return equal_ignoring_case(one, *origin);
+      });
   const bool looks = request_.method == "GET" || request_.method == "HEAD";
   if (origin && !has_origin_) {
     refuse(Refusal::kOrigin, "this origin is not in gateway.origins");
@@ -349,7 +349,7 @@ bool Connection::has_room_for_member() {
 void Connection::check_pass() {
   constexpr std::string_view kScheme = "Bearer ";
   const std::string_view given = request_.header("authorization").value_or("");
-  if (!same_letters(given.substr(0, kScheme.size()), kScheme))
+  if (!equal_ignoring_case(given.substr(0, kScheme.size()), kScheme))
     return refuse(Refusal::kNoPass, "send a pass in the header 'Authorization: Bearer PASS'");
   if (!has_room_for_member()) return;
   if (!binding_ || given != authorization_) {
@@ -372,7 +372,8 @@ void Connection::begin_body() {
   state_ = State::kBody;
   timer_.after(limits().body_pause_s * kNsPerSecond);
   const auto expect = request_.header("expect");
-  if (!expect || !is_http11_ || reader_->is_complete() || !same_letters(*expect, "100-continue"))
+  if (!expect || !is_http11_ || reader_->is_complete() ||
+      !equal_ignoring_case(*expect, "100-continue"))
     return;
   output_ += "HTTP/1.1 100 Continue\r\n\r\n";
   wrote();

@@ -37,11 +37,6 @@ struct Request {
   std::optional<std::string> parameter(std::string_view name) const;
 };
 
-constexpr char small_letter(char c) noexcept {
-  return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-}
-// Whether both are equal, but for the case of their letters.
-bool same_letters(std::string_view a, std::string_view b) noexcept;
 std::string percent_decoded(std::string_view text);
 // Encodes all but letters, digits, slashes and "-._~:".
 std::string percent_encoded(std::string_view text);

@@ -121,11 +121,11 @@ class Listings::CapabilityFetch {
 std::string CapabilityList::to_json() const {
   std::vector<std::string> entries(names.size());
   std::ranges::transform(names, entries.begin(), [](const auto& one) {
-    return JsonWriter().text("name", one.first).number("members", one.second).take();
+    return JsonWriter::object().member("name", one.first).member("members", one.second).take();
   });
   std::vector<std::string> routers(silent.size());
   std::ranges::transform(silent, routers.begin(), json_text);
-  return JsonWriter()
+  return JsonWriter::object()
       .raw("capabilities", json_array(entries))
       .raw("next", next.empty() ? "null" : json_text(next))
       .raw("silent", json_array(routers))

@@ -17,16 +17,9 @@ constexpr std::string_view kJsonType = "application/json";
 constexpr std::string_view kCardSuffix = "/.well-known/agent-card.json";
 constexpr std::uint64_t kQuietNs = 15 * kNsPerSecond;
 
-// Removes and returns what lies before the next `mark`.
-std::string_view cut(std::string_view& text, char mark) noexcept {
-  const std::string_view first = text.substr(0, text.find(mark));
-  text.remove_prefix(std::min(first.size() + 1, text.size()));
-  return first;
-}
-
 // Whether a value such as "Application/JSON; charset=utf-8" is of this type.
 bool is_of_type(std::string_view value, std::string_view type) noexcept {
-  return same_letters(trimmed(cut(value, ';')), type);
+  return equal_ignoring_case(trimmed(cut(value, ';')), type);
 }
 
 template <class T>
@@ -147,10 +140,6 @@ std::unique_ptr<Handler> serve(Exchange& exchange) {
 }  // namespace
 }  // namespace plain
 
-bool same_letters(std::string_view a, std::string_view b) noexcept {
-  return std::ranges::equal(a, b, {}, small_letter, small_letter);
-}
-
 std::optional<std::string_view> Request::header(std::string_view name) const noexcept {
   for (const auto& [its_name, value] : headers)
     if (its_name == name) return value;
@@ -165,15 +154,15 @@ std::size_t Request::count(std::string_view name) const noexcept {
 bool Request::lists(std::string_view name, std::string_view item) const noexcept {
   for (const auto& [its_name, value] : headers) {
     for (std::string_view rest = its_name == name ? value : std::string_view(); !rest.empty();)
-      if (plain::is_of_type(plain::cut(rest, ','), item)) return true;
+      if (plain::is_of_type(cut(rest, ','), item)) return true;
   }
   return false;
 }
 
 std::optional<std::string> Request::parameter(std::string_view name) const {
   for (std::string_view rest = query; !rest.empty();) {
-    std::string_view value = plain::cut(rest, '&');
-    if (plain::cut(value, '=') != name) continue;
+    std::string_view value = cut(rest, '&');
+    if (cut(value, '=') != name) continue;
     std::string text(value);
     std::ranges::replace(text, '+', ' ');
     return percent_decoded(text);
@@ -212,7 +201,7 @@ std::expected<Address, Failure> address_of(std::string_view path, std::string_vi
   if (path.ends_with(suffix)) path.remove_suffix(suffix.size());
   if (path.ends_with('/')) path.remove_suffix(1);
   if (path.starts_with('/')) path.remove_prefix(1);
-  const std::string_view kind = plain::cut(path, '/');
+  const std::string_view kind = cut(path, '/');
   std::string name = percent_decoded(path);
   if (name.empty()) return plain::invalid("the path names nobody, as /any/CAPABILITY does");
   if (kind == "all") return Address{.to = '*' + name};

@@ -69,8 +69,7 @@ Result<JsonObject> without_twins(Result<JsonObject> object) {
   if (!object) return object;
   std::set<std::string> names;
   for (const JsonObject::Member& member : object->members()) {
-    std::string name = member.name;
-    std::ranges::transform(name, name.begin(), small_letter);
+    std::string name = lower_case(member.name);
     if (std::ranges::any_of(name, [](char c) { return (c & 0x80) != 0; }))
       return fail(ErrorCode::kInvalidArgument, "the name of a member is not ASCII");
     if (!names.insert(std::move(name)).second)
@@ -99,9 +98,9 @@ std::expected<Message, Rejection> with_form(const Request& request, Message mess
   if (header && header != kVersion) {
     return reject(Refusal::kMcpVersion, message.id, kUnsupportedVersion,
                   "this version of MCP is not supported",
-                  JsonWriter()
+                  JsonWriter::object()
                       .raw("supported", json_array({json_text(kVersion)}))
-                      .text("requested", *header)
+                      .member("requested", *header)
                       .take());
   }
   if (!named || !message.meta[kCapabilitiesKey].is_object()) {
@@ -125,7 +124,7 @@ std::string tool_for_old_client(Json tool) {
   const Json schema = members["outputSchema"];
   if (!schema || schema.object().value_or(JsonObject())["type"].text() == "object")
     return std::string(tool.raw());
-  return JsonWriter().all_but(members, {"outputSchema"}).take();
+  return JsonWriter::object().fields(AllBut{members, {"outputSchema"}}).take();
 }
 
 }  // namespace
@@ -180,44 +179,53 @@ bool is_server_name(std::string_view name) {
 
 std::string request_of(std::string_view id, std::string_view method, JsonWriter params,
                        const JsonObject& meta) {
-  JsonWriter whole;
-  whole.all_but(meta, {});
-  if (!meta[kVersionKey]) whole.text(kVersionKey, kVersion);
+  auto whole = JsonWriter::object();
+  whole.fields(AllBut{meta, {}});
+  if (!meta[kVersionKey]) whole.member(kVersionKey, kVersion);
   if (!meta[kCapabilitiesKey]) whole.raw(kCapabilitiesKey, "{}");
-  return JsonWriter()
-      .text("jsonrpc", "2.0")
+  return JsonWriter::object()
+      .member("jsonrpc", "2.0")
       .raw("id", id)
-      .text("method", method)
+      .member("method", method)
       .raw("params", params.raw("_meta", whole.take()).take())
       .take();
 }
 
 std::string response_with(Json id, std::string_view result) {
-  return JsonWriter().text("jsonrpc", "2.0").raw("id", id.raw()).raw("result", result).take();
+  return JsonWriter::object()
+      .member("jsonrpc", "2.0")
+      .raw("id", id.raw())
+      .raw("result", result)
+      .take();
 }
 
 std::string error_response(Json id, Code code, std::string_view message, std::string_view data) {
-  JsonWriter error;
-  error.raw("code", std::to_string(code)).text("message", message).raw("data", data);
-  return JsonWriter().text("jsonrpc", "2.0").raw("id", id.raw()).raw("error", error.take()).take();
+  auto error = JsonWriter::object();
+  error.raw("code", std::to_string(code)).member("message", message).raw("data", data);
+  return JsonWriter::object()
+      .member("jsonrpc", "2.0")
+      .raw("id", id.raw())
+      .raw("error", error.take())
+      .take();
 }
 
 std::string text_result(std::string_view text, bool is_error) {
-  return JsonWriter()
-      .text("resultType", "complete")
-      .raw("content", json_array({JsonWriter().text("type", "text").text("text", text).take()}))
-      .boolean("isError", is_error)
+  return JsonWriter::object()
+      .member("resultType", "complete")
+      .raw("content",
+           json_array({JsonWriter::object().member("type", "text").member("text", text).take()}))
+      .member("isError", is_error)
       .take();
 }
 
 std::string greeting_for(const Message& message, const JsonObject& discovered) {
   const JsonObject offered = discovered["capabilities"].object().value_or(JsonObject());
-  JsonWriter capabilities;
+  auto capabilities = JsonWriter::object();
   if (message.method != "initialize") {
-    return JsonWriter()
-        .all_but(discovered, {"capabilities", "supportedVersions"})
+    return JsonWriter::object()
+        .fields(AllBut{discovered, {"capabilities", "supportedVersions"}})
         .raw("supportedVersions", json_array({json_text(kVersion)}))
-        .raw("capabilities", capabilities.all_but(offered, {"extensions"}).take())
+        .raw("capabilities", capabilities.fields(AllBut{offered, {"extensions"}}).take())
         .take();
   }
   // Without their options: no stream tells an old client of changes, and nobody keeps its level.
@@ -226,8 +234,8 @@ std::string greeting_for(const Message& message, const JsonObject& discovered) {
   const std::string wanted = message.params["protocolVersion"].text().value_or("");
   const Json server = discovered["_meta"].object().value_or(JsonObject())[kServerInfo];
   const Json instructions = discovered["instructions"];
-  return JsonWriter()
-      .text("protocolVersion", is_old_version(wanted) ? wanted : kOldVersions.back())
+  return JsonWriter::object()
+      .member("protocolVersion", is_old_version(wanted) ? wanted : kOldVersions.back())
       .raw("capabilities", capabilities.take())
       .raw("serverInfo", server.is_object() ? server.raw() : R"({"name":"unnamed","version":"0"})")
       .raw("instructions", instructions.is_text() ? instructions.raw() : "")
@@ -236,13 +244,16 @@ std::string greeting_for(const Message& message, const JsonObject& discovered) {
 
 std::optional<std::string> for_old_client(const JsonObject& result) {
   if (const Json content = result["structuredContent"]; content && !content.is_object())
-    return JsonWriter().all_but(result, {"structuredContent"}).take();
+    return JsonWriter::object().fields(AllBut{result, {"structuredContent"}}).take();
   if (!result["tools"].raw().contains("outputSchema")) return std::nullopt;
   const auto tools = result["tools"].elements();
   if (!tools) return std::nullopt;
   std::vector<std::string> fitting(tools->size());
   std::ranges::transform(*tools, fitting.begin(), tool_for_old_client);
-  return JsonWriter().all_but(result, {"tools"}).raw("tools", json_array(fitting)).take();
+  return JsonWriter::object()
+      .fields(AllBut{result, {"tools"}})
+      .raw("tools", json_array(fitting))
+      .take();
 }
 
 }  // namespace sluice::gateway::mcp

@@ -69,18 +69,18 @@ std::string old_call_key(const Exchange& exchange, Json id) {
 }
 
 JsonWriter& as_cacheable(JsonWriter& result) {
-  return result.text("resultType", "complete")
-      .number("ttlMs", 10'000)
-      .text("cacheScope", "private");
+  return result.member("resultType", "complete")
+      .member("ttlMs", 10'000)
+      .member("cacheScope", "private");
 }
 
 std::string own_discovery() {
   const std::string server =
-      JsonWriter().text("name", "sluice").text("version", sluice_version()).take();
-  JsonWriter result;
+      JsonWriter::object().member("name", "sluice").member("version", sluice_version()).take();
+  auto result = JsonWriter::object();
   return as_cacheable(result)
       .raw("capabilities", R"({"tools":{}})")
-      .raw("_meta", JsonWriter().raw(kServerInfo, server).take())
+      .raw("_meta", JsonWriter::object().raw(kServerInfo, server).take())
       .take();
 }
 
@@ -105,8 +105,8 @@ class RequestHandler final : public Handler {
     if (method == (message_.is_old ? "initialize" : "server/discover")) {
       is_greeting_ = true;
       if (is_own) return answer(own_discovery());
-      return pass_on(place_.server,
-                     request_of(message_.id.raw(), "server/discover", {}, message_.meta));
+      return pass_on(place_.server, request_of(message_.id.raw(), "server/discover",
+                                               JsonWriter::object(), message_.meta));
     }
     if (message_.is_old) {
       old_call_ = Listings::of(exchange_)->old_calls.emplace(old_call_key(exchange_, message_.id),
@@ -165,7 +165,7 @@ class RequestHandler final : public Handler {
     for (const auto& [name, json] : tools)
       array.append(array.size() > 1 ? "," : "").append(json);
     if (const auto failure = exchange_.charge(array.size())) return fail(*failure);
-    JsonWriter result;
+    auto result = JsonWriter::object();
     answer(as_cacheable(result).raw("tools", array + "]").take());
   }
 
@@ -205,8 +205,8 @@ class RequestHandler final : public Handler {
       lists_.clear();
     }
     if (!is_own) return pass_on(server, as_sent());
-    JsonWriter params;
-    params.text("name", own_name).all_but(message_.params, {"name", "_meta"});
+    auto params = JsonWriter::object();
+    params.member("name", own_name).fields(AllBut{message_.params, {"name", "_meta"}});
     pass_on(server,
             request_of(message_.id.raw(), message_.method, std::move(params), message_.meta));
   }
@@ -244,8 +244,8 @@ class RequestHandler final : public Handler {
   // The client's request in the fleet's form.
   std::string as_sent() const {
     if (!message_.is_old) return exchange_.request().body;
-    JsonWriter params;
-    params.all_but(message_.params, {"_meta"});
+    auto params = JsonWriter::object();
+    params.fields(AllBut{message_.params, {"_meta"}});
     return request_of(message_.id.raw(), message_.method, std::move(params), message_.meta);
   }
 
@@ -281,8 +281,8 @@ class RequestHandler final : public Handler {
                    .detail = "the server's reply is no response of MCP"});
     }
     if (!error) return answer(said["result"].raw());
-    respond(status_for(error.value()["code"].raw()), JsonWriter()
-                                                         .text("jsonrpc", "2.0")
+    respond(status_for(error.value()["code"].raw()), JsonWriter::object()
+                                                         .member("jsonrpc", "2.0")
                                                          .raw("id", message_.id.raw())
                                                          .raw("error", said["error"].raw())
                                                          .take());

@@ -9,6 +9,7 @@
 #include "dataplane/gateway/http/listings.hpp"
 #include "dataplane/gateway/mcp/request.hpp"
 #include "sluice/base/names.hpp"
+#include "sluice/base/text.hpp"
 
 namespace sluice::gateway {
 namespace {
@@ -35,9 +36,8 @@ bool fits_name(char c) {
 // Finds the arguments with the mark x-mcp-header, which only `properties` may lead to.
 void find_mirrored(const JsonObject& schema, std::vector<std::string>& path,
                    std::vector<MirroredArgument>& found) {
-  if (auto name = schema[kMirrorKey].text(); name && found.size() < kMostMirrored) {
-    std::ranges::transform(*name, name->begin(), small_letter);
-    if (!path.empty()) found.push_back({"mcp-param-" + *name, path});
+  if (const auto name = schema[kMirrorKey].text(); name && found.size() < kMostMirrored) {
+    if (!path.empty()) found.push_back({"mcp-param-" + lower_case(*name), path});
   }
   if (path.size() == kMostMirroredDepth || !schema["properties"].raw().contains(kMirrorKey)) return;
   const JsonObject properties = schema["properties"].object().value_or(JsonObject());
@@ -65,7 +65,8 @@ std::optional<Tool> read_tool(std::string_view server, Json json) {
       may_have(tool["annotations"], &Json::is_object) && may_have(tool["_meta"], &Json::is_object);
   if (!is_sound) return std::nullopt;
   Tool read{name, listed_name_of(server, name), {}, {}};
-  read.json = JsonWriter().text("name", read.listed_name).all_but(tool, {"name"}).take();
+  read.json =
+      JsonWriter::object().member("name", read.listed_name).fields(AllBut{tool, {"name"}}).take();
   std::vector<std::string> path;
   find_mirrored(schema, path, read.mirrored);
   return read;
@@ -114,7 +115,7 @@ class Listings::ToolFetch {
 
  private:
   void ask() {
-    JsonWriter params;
+    auto params = JsonWriter::object();
     params.raw("cursor", cursor_);
     const std::string request = mcp::request_of("1", "tools/list", std::move(params), {});
     auto call = owner_.caller_.ask(
@@ -241,8 +242,7 @@ std::string listed_name_of(std::string_view server, std::string_view tool) {
   const Id hash = id_of_name(name);  // its first six bytes are those of the SHA-256
   name.resize(std::min(name.size(), kMostListedName - kHashDigits - 1));
   std::ranges::replace_if(name, std::not_fn(fits_name), '_');
-  return fmt::format("{}_{:02x}{:02x}{:02x}{:02x}", name, hash.bytes[0], hash.bytes[1],
-                     hash.bytes[2], hash.bytes[3]);
+  return name + '_' + hex_of(std::span(hash.bytes).first(kHashDigits / 2));
 }
 
 bool may_be_fitted(std::string_view listed_name) {

@@ -102,7 +102,10 @@ void FrameClient::send(Kind kind, std::uint32_t call, std::string_view json, boo
 void FrameClient::send_ready(std::uint32_t call) {
   const agentlib::Identity& identity = binding_->agent().session().identity();
   send(Kind::kReady, call,
-       JsonWriter().text("name", identity.name).text("id", to_string(identity.id)).take());
+       JsonWriter::object()
+           .member("name", identity.name)
+           .member("id", to_string(identity.id))
+           .take());
 }
 
 void FrameClient::refuse(std::uint32_t call, const Failure& failure) {
@@ -311,7 +314,7 @@ void FrameClient::settle(Flow& flow, std::uint32_t call) {
   if (flow.owed < kStep) return;
   flow.theirs += flow.owed;
   const auto bytes = static_cast<std::uint64_t>(std::exchange(flow.owed, 0));
-  send(Kind::kCredit, call, JsonWriter().number("bytes", bytes).take());
+  send(Kind::kCredit, call, JsonWriter::object().member("bytes", bytes).take());
 }
 
 // ---- Calls of the client.
@@ -368,10 +371,10 @@ void FrameClient::pass_on(std::uint32_t call, const std::expected<Part, Failure>
   if (!part) {
     refuse(call, part.error());
   } else if (asked.mode != Mode::kPost) {
-    JsonWriter json;
+    auto json = JsonWriter::object();
     const bool names = (asked.is_to_all || !asked.has_answer) && part->from != Id{};
-    if (names) json.text("from", to_string(part->from));
-    if (part->type != 0) json.number("type", part->type);
+    if (names) json.member("from", to_string(part->from));
+    if (part->type != 0) json.member("type", part->type);
     send(Kind::kPart, call, names || part->type != 0 ? json.take() : "", part->is_last, part->data);
     asked.has_answer = true;
     asked.ours -= cost_of(part->data, part->is_last);

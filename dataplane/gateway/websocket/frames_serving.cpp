@@ -151,14 +151,14 @@ void FrameClient::deliver(agentlib::Message& message) {
     return give_up(served, false, "the other agent has gone");
   }
   const bool is_post = (message.flags & SLUICE_UNCONFIRMED) != 0;
-  JsonWriter json;
-  json.text("from", to_string(message.sender()));
+  auto json = JsonWriter::object();
+  json.member("from", to_string(message.sender()));
   if (const auto capability = agent.session().capability_of(message.sent_to))
-    json.text("capability", *capability);
-  json.text("mode", served.wants_reply ? "request" : is_post ? "post" : "send");
+    json.member("capability", *capability);
+  json.member("mode", served.wants_reply ? "request" : is_post ? "post" : "send");
   if (message.deadline_ns > now)
-    json.number("timeout_ms", (message.deadline_ns - now - 1) / kNsPerMs + 1);
-  if (message.type != 0) json.number("type", message.type);
+    json.member("timeout_ms", (message.deadline_ns - now - 1) / kNsPerMs + 1);
+  if (message.type != 0) json.member("type", message.type);
   const std::uint32_t call = last_even_ += 2;
   ++pool_.counters().served;
   send(Kind::kCall, call, json.take(), served.is_whole, text_in(message));
