@@ -13,8 +13,8 @@ gateway_routes_lib = static_library('sluice-gateway-routes',
   'a2a/cards.cpp', 'http/listings.cpp', 'mcp/request.cpp', 'mcp/routes.cpp', 'mcp/tools.cpp',
   dependencies: gateway_deps, override_options: grouped)
 gateway_lib = static_library('sluice-gateway',
-  'agents/agent.cpp', 'agents/calls.cpp', 'agents/pool.cpp', 'common/refusals.cpp',
-  'http/connection.cpp', 'http/requests.cpp', 'http/response.cpp',
+  'agents/agent.cpp', 'agents/calls.cpp', 'agents/pool.cpp', 'common/refusals.cpp', 'common/request.cpp',
+  'http/connection.cpp', 'http/response.cpp', 'http/routes.cpp',
   'websocket/frames.cpp', 'websocket/frames_serving.cpp',
   dependencies: gateway_deps, link_whole: [gateway_json_lib, gateway_routes_lib], override_options: grouped)
 

@@ -10,36 +10,14 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "dataplane/gateway/agents/caller.hpp"
 #include "dataplane/gateway/common/clock.hpp"
 #include "dataplane/gateway/common/refusals.hpp"
+#include "dataplane/gateway/common/request.hpp"
 #include "sluice/wire/inet.hpp"
 
 namespace sluice::gateway {
-
-struct Request {
-  std::string method;
-  std::string path;   // as it was sent, with its percent signs; without the prefix in gateway.url
-  std::string query;  // behind the question mark
-  std::vector<std::pair<std::string, std::string>> headers;  // names in lower case
-  std::string body;
-
-  // The first header of this name, which is in lower case; and how many there are.
-  std::optional<std::string_view> header(std::string_view name) const noexcept;
-  std::size_t count(std::string_view name) const noexcept;
-  // Whether a header of this name has the item in its list, in any letters and with any parameters.
-  bool lists(std::string_view name, std::string_view item) const noexcept;
-  // Whether the header Accept names this type itself, not by a star.
-  bool accepts(std::string_view type) const noexcept { return lists("accept", type); }
-  // A parameter of the query, decoded. Percent signs that are no escapes stay as they are.
-  std::optional<std::string> parameter(std::string_view name) const;
-};
-
-std::string percent_decoded(std::string_view text);
-// Encodes all but letters, digits, slashes and "-._~:".
-std::string percent_encoded(std::string_view text);
 
 // Control characters in values are replaced.
 using Headers = std::span<const std::pair<std::string_view, std::string_view>>;
@@ -93,7 +71,7 @@ class Handler {
 // Begins to work on an exchange. Returns nullptr if the response has ended already.
 using Route = std::unique_ptr<Handler> (*)(Exchange& exchange);
 
-// The route for a request's path (requests.cpp), or nullptr. The route checks the method.
+// The route for a request's path (routes.cpp), or nullptr. The route checks the method.
 Route route_of(std::string_view path) noexcept;
 // The method that a path takes.
 std::string_view method_for(std::string_view path) noexcept;

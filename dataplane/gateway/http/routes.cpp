@@ -1,6 +1,4 @@
-// What a request says, which route takes it, and the route of plain calls.
-#include <algorithm>
-#include <cctype>
+// Which route takes a request, and the route of plain calls.
 #include <charconv>
 #include <cmath>
 
@@ -16,11 +14,6 @@ namespace {
 constexpr std::string_view kJsonType = "application/json";
 constexpr std::string_view kCardSuffix = "/.well-known/agent-card.json";
 constexpr std::uint64_t kQuietNs = 15 * kNsPerSecond;
-
-// Whether a value such as "Application/JSON; charset=utf-8" is of this type.
-bool is_of_type(std::string_view value, std::string_view type) noexcept {
-  return equal_ignoring_case(trimmed(cut(value, ';')), type);
-}
 
 template <class T>
 bool read_number(std::string_view text, T& number) noexcept {
@@ -139,63 +132,6 @@ std::unique_ptr<Handler> serve(Exchange& exchange) {
 
 }  // namespace
 }  // namespace plain
-
-std::optional<std::string_view> Request::header(std::string_view name) const noexcept {
-  for (const auto& [its_name, value] : headers)
-    if (its_name == name) return value;
-  return std::nullopt;
-}
-
-std::size_t Request::count(std::string_view name) const noexcept {
-  return static_cast<std::size_t>(
-      std::ranges::count_if(headers, [&](const auto& one) { return one.first == name; }));
-}
-
-bool Request::lists(std::string_view name, std::string_view item) const noexcept {
-  for (const auto& [its_name, value] : headers) {
-    for (std::string_view rest = its_name == name ? value : std::string_view(); !rest.empty();)
-      if (plain::is_of_type(cut(rest, ','), item)) return true;
-  }
-  return false;
-}
-
-std::optional<std::string> Request::parameter(std::string_view name) const {
-  for (std::string_view rest = query; !rest.empty();) {
-    std::string_view value = cut(rest, '&');
-    if (cut(value, '=') != name) continue;
-    std::string text(value);
-    std::ranges::replace(text, '+', ' ');
-    return percent_decoded(text);
-  }
-  return std::nullopt;
-}
-
-std::string percent_decoded(std::string_view text) {
-  std::string plain;
-  for (std::size_t at = 0; at < text.size(); ++at) {
-    std::uint8_t byte = 0;
-    const char* digits = text.data() + at + 1;
-    const bool is_escape = text[at] == '%' && at + 2 < text.size() &&
-                           std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2;
-    plain += is_escape ? static_cast<char>(byte) : text[at];
-    if (is_escape) at += 2;
-  }
-  return plain;
-}
-
-std::string percent_encoded(std::string_view text) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
-  std::string encoded;
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if ((byte < 128 && std::isalnum(byte) != 0) || std::string_view("/-._~:").contains(c)) {
-      encoded += c;
-    } else {
-      encoded += {'%', kDigits[byte >> 4], kDigits[byte & 15]};
-    }
-  }
-  return encoded;
-}
 
 std::expected<Address, Failure> address_of(std::string_view path, std::string_view suffix) {
   if (path.ends_with(suffix)) path.remove_suffix(suffix.size());

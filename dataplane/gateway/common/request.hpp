@@ -1,0 +1,38 @@
+// An HTTP request, with which each of the gateway's protocols begins, and how its headers and its
+// query are read. All of it is untrusted. Plain values; any thread.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace sluice::gateway {
+
+struct Request {
+  std::string method;
+  std::string path;   // as it was sent, with its percent signs; without the prefix in gateway.url
+  std::string query;  // behind the question mark
+  std::vector<std::pair<std::string, std::string>> headers;  // names in lower case
+  std::string body;
+
+  // The first header of this name, which is in lower case; and how many there are.
+  std::optional<std::string_view> header(std::string_view name) const noexcept;
+  std::size_t count(std::string_view name) const noexcept;
+  // Whether a header of this name has the item in its list, in any letters and with any parameters.
+  bool lists(std::string_view name, std::string_view item) const noexcept;
+  // Whether the header Accept names this type itself, not by a star.
+  bool accepts(std::string_view type) const noexcept { return lists("accept", type); }
+  // A parameter of the query, decoded. Percent signs that are no escapes stay as they are.
+  std::optional<std::string> parameter(std::string_view name) const;
+};
+
+// Whether a value such as "Application/JSON; charset=utf-8" is of this type.
+bool is_of_type(std::string_view value, std::string_view type) noexcept;
+std::string percent_decoded(std::string_view text);
+// Encodes all but letters, digits, slashes and "-._~:".
+std::string percent_encoded(std::string_view text);
+
+}  // namespace sluice::gateway
