@@ -15,7 +15,7 @@ gateway_routes_lib = static_library('sluice-gateway-routes',
 gateway_lib = static_library('sluice-gateway',
   'agents/agent.cpp', 'agents/calls.cpp', 'agents/pool.cpp', 'common/refusals.cpp', 'common/request.cpp',
   'http/connection.cpp', 'http/response.cpp', 'http/routes.cpp',
-  'websocket/frames.cpp', 'websocket/frames_serving.cpp',
+  'websocket/frame_socket.cpp', 'websocket/frames.cpp', 'websocket/frames_serving.cpp',
   dependencies: gateway_deps, link_whole: [gateway_json_lib, gateway_routes_lib], override_options: grouped)
 
 # By itself, because it takes long to compile.

@@ -101,7 +101,7 @@ void Connection::close() {
 // In this order, because each uses those behind it.
 void Connection::release() {
   handler_.reset();
-  frames_.reset();
+  websocket_.reset();
   request_ = {};
   request_memory_.reset();
   binding_.reset();
@@ -111,8 +111,9 @@ void Connection::time_is_over() {
   if (state_ == State::kClosing) return drop(std::nullopt);
   if (state_ == State::kAnswer) return write(":\n\n");
   if (state_ == State::kBody) return refuse(Refusal::kSlowBody, "the body has paused too long");
-  if (state_ == State::kFrames)
-    return frames_->close(refused(Refusal::kSlowStart, "no hello came"), CloseCode::kPolicy);
+  if (state_ == State::kUpgraded)
+    return websocket_->client().close(refused(Refusal::kSlowStart, "no hello came"),
+                                      CloseCode::kPolicy);
   if (!is_idle_ || output().empty()) return drop(is_idle_ ? Refusal::kIdle : Refusal::kSlowStart);
   timer_.after(limits().idle_s * kNsPerSecond);
 }
@@ -122,13 +123,13 @@ bool Connection::is_busy() const noexcept {
 }
 
 void Connection::drain() {
-  if (state_ == State::kFrames) frames_->drain();
+  if (state_ == State::kUpgraded) websocket_->client().drain();
 }
 
 void Connection::give_up() {
   Failure failure = refused(Refusal::kClosing, "the gateway has stopped");
   if (state_ >= State::kAnswer) failure.delivered = SLUICE_MAYBE_DELIVERED;
-  if (state_ == State::kFrames) return frames_->close(failure, CloseCode::kGoingAway);
+  if (state_ == State::kUpgraded) return websocket_->client().close(failure, CloseCode::kGoingAway);
   if (state_ != State::kHead) fail(failure);
   close();
 }
@@ -148,7 +149,7 @@ void Connection::on_end(const Failure& failure) {
 // ---- Bytes.
 
 bool Connection::wants_input() const noexcept {
-  if (state_ != State::kFrames) return input_.size() <= kMostHeadBytes;
+  if (state_ != State::kUpgraded) return input_.size() <= kMostHeadBytes;
   // Frames and pings get answers.
   return has_room() || (output_memory_ && !output_memory_->excess());
 }
@@ -168,15 +169,15 @@ void Connection::take(std::string_view input) {
 void Connection::read(std::string_view& input) {
   if (state_ == State::kHead && !read_head(input)) return;
   if (state_ == State::kBody && !read_body(input)) return;
-  if (state_ == State::kFrames && !input.empty()) {
-    socket_->read(input);
+  if (state_ == State::kUpgraded && !input.empty()) {
+    websocket_->take(input);
     if (!output().empty()) wrote();
   }
-  if (state_ >= State::kFrames) input = {};
+  if (state_ >= State::kUpgraded) input = {};
 }
 
 bool Connection::has_work() const noexcept {
-  return state_ == State::kAnswered || (state_ == State::kClosing && (binding_ || frames_));
+  return state_ == State::kAnswered || (state_ == State::kClosing && (binding_ || websocket_));
 }
 
 void Connection::work() {
@@ -186,7 +187,7 @@ void Connection::work() {
   if (was_full_ && has_room()) {
     was_full_ = false;
     if (handler_) handler_->on_room();
-    if (frames_) frames_->on_room();
+    if (websocket_) websocket_->client().on_room();
   }
   if (!input_.empty() || state_ == State::kBody) take({});
 }
@@ -402,65 +403,28 @@ bool Connection::read_body(std::string_view& input) {
   return true;
 }
 
-// ---- The WebSocket.
+// ---- The change to a WebSocket.
 
 void Connection::upgrade() {
-  if (request_.method != "GET") return refuse(Refusal::kMethod, "/connect takes GET");
-  if (!is_http11_ || !reader_->is_complete() ||
-      !request_.lists("sec-websocket-protocol", kSubprotocol)) {
-    return refuse(Refusal::kInvalid, "/connect is a WebSocket with the subprotocol sluice.1");
-  }
+  if (const auto wrong = FrameSocket::check(request_, is_http11_ && reader_->is_complete()))
+    return fail(*wrong);
   if (!has_room_for_member()) return;
-  const auto value = [&](std::string_view name) { return request_.header(name).value_or(""); };
-  socket_ = server_.codec.accept({.connection = value("connection"),
-                                  .upgrade = value("upgrade"),
-                                  .key = value("sec-websocket-key"),
-                                  .version = value("sec-websocket-version"),
-                                  .subprotocol = kSubprotocol},
-                                 output_, *this);
-  if (!socket_) {
-    count(Refusal::kBadHttp);
-    return close();
-  }
-  const IpAddress address = client_address();
+  auto websocket =
+      std::make_unique<FrameSocket>(server_.pool, static_cast<Transport&>(*this), client_address());
+  if (!websocket->accept(server_.codec, request_, output_)) return close();
   release();
   output_memory_.reset();
   reader_.reset();
   set_stranger(true);
-  socket_->set_limit(FrameClient::kMostHelloBytes);
-  frames_ = std::make_unique<FrameClient>(server_.pool, static_cast<FrameSink&>(*this), address);
-  state_ = State::kFrames;
+  websocket_ = std::move(websocket);
+  state_ = State::kUpgraded;
   wrote();
 }
 
-void Connection::on_piece(std::string_view bytes, bool is_text, bool ends_message) {
-  if (state_ == State::kFrames) frames_->take(bytes, is_text, ends_message);
-}
-
-void Connection::on_end(WebSocket::End end) {
-  if (frames_) frames_->on_closed();
-  if (end != WebSocket::End::kClosed)
-    count(end == WebSocket::End::kTooLarge ? Refusal::kTooLarge : Refusal::kBadFrame);
-  close();
-}
-
-void Connection::send(std::string_view head, std::string_view payload) {
-  if (state_ != State::kFrames) return;
-  socket_->write(head, payload);
-  wrote();
-}
-
-void Connection::close(CloseCode code) {
-  if (state_ == State::kFrames) socket_->close(std::to_underlying(code));
-  close();
-}
-
-void Connection::admit(const std::shared_ptr<Account>& account, std::size_t most_bytes) {
-  if (state_ != State::kFrames) return;
+void Connection::admit(const std::shared_ptr<Account>& account) {
   set_stranger(false);
   timer_.stop();
   output_memory_.emplace(account);
-  socket_->set_limit(most_bytes);
 }
 
 }  // namespace sluice::gateway

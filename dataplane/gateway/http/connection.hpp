@@ -15,7 +15,7 @@
 
 #include "dataplane/gateway/codec/codec.hpp"
 #include "dataplane/gateway/http/exchange.hpp"
-#include "dataplane/gateway/websocket/frames.hpp"
+#include "dataplane/gateway/websocket/frame_socket.hpp"
 
 namespace sluice::gateway {
 
@@ -42,8 +42,7 @@ bool is_host_of(std::string_view url, std::string_view host) noexcept;
 class Connection final : private Exchange,
                          private BindingOwner,
                          private HttpReader::Sink,
-                         private WebSocket::Sink,
-                         private FrameSink {
+                         private Transport {
  public:
   // `wake` must not call anything here.
   Connection(ServerState& server, const IpAddress& from, bool is_for_metrics,
@@ -79,7 +78,7 @@ class Connection final : private Exchange,
     kBody,
     kAnswer,  // a route has the request
     kAnswered,
-    kFrames,
+    kUpgraded,  // to a WebSocket
     kClosing,
     kOver,
   };
@@ -101,7 +100,7 @@ class Connection final : private Exchange,
   void begin_events(Headers headers) override;
   void event(std::string_view name, std::string_view data, std::string_view id) override;
   void end() override;
-  bool has_room() const override;  // also of BindingOwner and FrameSink
+  bool has_room() const override;  // also of BindingOwner and Transport
   // BindingOwner
   void on_ready() override { wake_(); }
   void on_end(const Failure& failure) override;
@@ -109,13 +108,11 @@ class Connection final : private Exchange,
   void on_request(std::string_view method, std::string_view target, bool is_http11) override;
   void on_header(std::string_view name, std::string_view value) override;
   void on_body(std::string_view bytes) override;
-  // WebSocket::Sink
-  void on_piece(std::string_view bytes, bool is_text, bool ends_message) override;
-  void on_end(WebSocket::End end) override;
-  // FrameSink
-  void send(std::string_view head, std::string_view payload) override;
-  void close(CloseCode code) override;
-  void admit(const std::shared_ptr<Account>& account, std::size_t most_bytes) override;
+  // Transport
+  bool is_upgraded() const override { return state_ == State::kUpgraded; }
+  void wrote() override;
+  void admit(const std::shared_ptr<Account>& account) override;
+  void close() override;
 
   // connection.cpp
   const config::GatewayLimits& limits() const noexcept { return server_.settings.limits; }
@@ -132,7 +129,6 @@ class Connection final : private Exchange,
   void set_stranger(bool is_stranger);
   void next_request();
   void time_is_over();
-  void close();
   void release();
 
   // response.cpp
@@ -143,7 +139,6 @@ class Connection final : private Exchange,
   void write_chunk(std::string_view bytes);
   bool has_memory_for(std::size_t bytes);
   void finish();
-  void wrote();
 
   ServerState& server_;
   const IpAddress from_;
@@ -174,8 +169,7 @@ class Connection final : private Exchange,
   Route route_ = nullptr;
   std::unique_ptr<Handler> handler_;
 
-  std::unique_ptr<WebSocket> socket_;
-  std::unique_ptr<FrameClient> frames_;
+  std::unique_ptr<FrameSocket> websocket_;
 };
 
 }  // namespace sluice::gateway

@@ -1,0 +1,60 @@
+#include "dataplane/gateway/websocket/frame_socket.hpp"
+
+#include <utility>
+
+namespace sluice::gateway {
+
+std::optional<Failure> FrameSocket::check(const Request& request, bool is_plain) {
+  if (request.method != "GET") return refused(Refusal::kMethod, "/connect takes GET");
+  if (is_plain && request.lists("sec-websocket-protocol", kSubprotocol)) return std::nullopt;
+  return refused(Refusal::kInvalid, "/connect is a WebSocket with the subprotocol sluice.1");
+}
+
+FrameSocket::FrameSocket(AgentPool& pool, Transport& transport, const IpAddress& from)
+    : counters_(pool.counters()), transport_(transport), client_(pool, *this, from) {}
+
+bool FrameSocket::accept(Codec& codec, const Request& request, std::string& output) {
+  const auto value = [&](std::string_view name) { return request.header(name).value_or(""); };
+  socket_ = codec.accept({.connection = value("connection"),
+                          .upgrade = value("upgrade"),
+                          .key = value("sec-websocket-key"),
+                          .version = value("sec-websocket-version"),
+                          .subprotocol = kSubprotocol},
+                         output, *this);
+  if (!socket_) {
+    counters_.count(Refusal::kBadHttp);
+    return false;
+  }
+  socket_->set_limit(FrameClient::kMostHelloBytes);
+  return true;
+}
+
+void FrameSocket::on_piece(std::string_view bytes, bool is_text, bool ends_message) {
+  if (transport_.is_upgraded()) client_.take(bytes, is_text, ends_message);
+}
+
+void FrameSocket::on_end(WebSocket::End end) {
+  client_.on_closed();
+  if (end != WebSocket::End::kClosed)
+    counters_.count(end == WebSocket::End::kTooLarge ? Refusal::kTooLarge : Refusal::kBadFrame);
+  transport_.close();
+}
+
+void FrameSocket::send(std::string_view head, std::string_view payload) {
+  if (!transport_.is_upgraded()) return;
+  socket_->write(head, payload);
+  transport_.wrote();
+}
+
+void FrameSocket::close(CloseCode code) {
+  if (transport_.is_upgraded()) socket_->close(std::to_underlying(code));
+  transport_.close();
+}
+
+void FrameSocket::admit(const std::shared_ptr<Account>& account, std::size_t most_bytes) {
+  if (!transport_.is_upgraded()) return;
+  transport_.admit(account);
+  socket_->set_limit(most_bytes);
+}
+
+}  // namespace sluice::gateway
