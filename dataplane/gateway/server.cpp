@@ -1,6 +1,5 @@
 #include "dataplane/gateway/server.hpp"
 
-#include <netinet/in.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <spdlog/spdlog.h>
@@ -236,7 +235,7 @@ void Loop::take(const epoll_event& event) {
 void Loop::accept(int listener) {
   constexpr int kAtOnce = 16;  // so that earlier ones get through their handshakes
   for (int i = 0; i < kAtOnce; ++i) {
-    sockaddr_in6 peer{};
+    sockaddr_storage peer{};
     socklen_t size = sizeof peer;
     UniqueFd socket(::accept4(listener, reinterpret_cast<sockaddr*>(&peer), &size,
                               SOCK_NONBLOCK | SOCK_CLOEXEC));
@@ -255,10 +254,7 @@ void Loop::accept(int listener) {
       ::SSL_set_accept_state(client->ssl.get());
     }
     if (!watch(EPOLL_CTL_ADD, fd, client->events)) continue;
-    const IpAddress from = peer.sin6_family == AF_INET
-                               ? IpAddress::v4(load<Big32>(&peer.sin6_flowinfo))  // is sin_addr
-                               : load<IpAddress>(&peer.sin6_addr);
-    client->connection = std::make_unique<Connection>(state_, from, is_for_metrics,
+    client->connection = std::make_unique<Connection>(state_, ip_of(peer), is_for_metrics,
                                                       [this, &woken = *client] { wake(woken); });
     clients_.resize(std::max<std::size_t>(clients_.size(), fd + 1U));
     clients_[fd] = std::move(client);

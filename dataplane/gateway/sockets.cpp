@@ -83,6 +83,15 @@ Result<UniqueFd> listen_at(const Endpoint& endpoint, std::string_view key) {
   return system_error(fmt::format("gateway.{}: cannot listen at {}", key, to_string(endpoint)));
 }
 
+IpAddress ip_of(const sockaddr_storage& peer) noexcept {
+  if (peer.ss_family == AF_INET) {
+    const auto v4 = load<sockaddr_in>(&peer);
+    return IpAddress::v4(load<Big32>(&v4.sin_addr));
+  }
+  const auto v6 = load<sockaddr_in6>(&peer);
+  return load<IpAddress>(&v6.sin6_addr);
+}
+
 void fit_descriptors(config::GatewayLimits& limits) {
   constexpr std::size_t kSpareDescriptors = 64;
   rlimit files{};

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <openssl/ssl.h>
+#include <sys/socket.h>
 
 #include <cstdint>
 #include <memory>
@@ -23,6 +24,8 @@ Result<Tls> tls_for(const config::Gateway& settings);
 std::uint64_t end_of_certificate(const Tls& tls);
 
 Result<UniqueFd> listen_at(const Endpoint& endpoint, std::string_view key);
+// The address of an accepted connection.
+IpAddress ip_of(const sockaddr_storage& peer) noexcept;
 // Takes all descriptors that it may, and lowers the limit of connections if they are too few.
 void fit_descriptors(config::GatewayLimits& limits);
 // Adds the text of errno.
