@@ -14,7 +14,7 @@ gateway_routes_lib = static_library('sluice-gateway-routes',
   dependencies: gateway_deps, override_options: grouped)
 gateway_lib = static_library('sluice-gateway',
   'agents/agent.cpp', 'agents/calls.cpp', 'agents/pool.cpp', 'common/refusals.cpp', 'common/request.cpp',
-  'http/connection.cpp', 'http/response.cpp', 'http/routes.cpp',
+  'http/connection.cpp', 'http/metrics.cpp', 'http/response.cpp', 'http/routes.cpp',
   'websocket/frame_socket.cpp', 'websocket/frames.cpp', 'websocket/frames_serving.cpp',
   dependencies: gateway_deps, link_whole: [gateway_json_lib, gateway_routes_lib], override_options: grouped)
 

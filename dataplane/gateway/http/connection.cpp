@@ -5,6 +5,7 @@
 #include <array>
 #include <utility>
 
+#include "dataplane/gateway/http/metrics.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::gateway {

@@ -15,27 +15,11 @@
 
 #include "dataplane/gateway/codec/codec.hpp"
 #include "dataplane/gateway/http/exchange.hpp"
+#include "dataplane/gateway/http/server_state.hpp"
 #include "dataplane/gateway/websocket/frame_socket.hpp"
 
 namespace sluice::gateway {
 
-class Connection;
-
-// What all connections share. The settings may change.
-struct ServerState {
-  const config::Gateway& settings;
-  AgentPool& pool;
-  Codec& codec;
-  bool is_attached = false;
-  std::uint64_t certificate_ends_s = 0;
-  std::size_t connections = 0;
-  std::list<Connection*> strangers = {};  // have no good pass; the oldest first
-  std::uint64_t date_s = 0;
-  std::string date = {};  // the header for that second
-};
-
-// In the text format of Prometheus.
-std::string metrics_of(const ServerState& server);
 // Whether a header Host names the gateway at this URL.
 bool is_host_of(std::string_view url, std::string_view host) noexcept;
 

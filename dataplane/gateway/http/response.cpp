@@ -83,39 +83,6 @@ const std::string& date_at(ServerState& server, std::uint64_t epoch_ns) {
 
 }  // namespace
 
-std::string metrics_of(const ServerState& server) {
-  const Counters& counters = server.pool.counters();
-  std::string text;
-  const auto head = [&](std::string_view name, std::string_view help) {
-    text += fmt::format("# HELP sluice_gateway_{0} {1}\n# TYPE sluice_gateway_{0} {2}\n", name,
-                        help, name.ends_with("_total") ? "counter" : "gauge");
-  };
-  const auto add = [&](std::string_view name, std::uint64_t value, std::string_view help) {
-    head(name, help);
-    text += fmt::format("sluice_gateway_{} {}\n", name, value);
-  };
-  add("attached", server.is_attached ? 1 : 0, "Whether the gateway is attached to its router.");
-  add("connections", server.connections, "Open connections.");
-  add("strangers", server.strangers.size(), "Connections without a good pass.");
-  add("agents", server.pool.agents(), "Agents of clients.");
-  add("passes", server.pool.passes(), "Passes in use.");
-  add("open_calls", counters.open_calls, "Calls of clients that have not ended.");
-  add("memory_bytes", counters.memory, "Messages in memory.");
-  add("requests_total", counters.requests, "HTTP requests.");
-  add("calls_total", counters.calls, "Calls of clients.");
-  add("failed_calls_total", counters.failed_calls, "Calls of clients that failed in the fleet.");
-  add("served_total", counters.served, "Messages from the fleet to clients.");
-  if (server.certificate_ends_s != 0) {
-    add("certificate_end_seconds", server.certificate_ends_s, "When the certificate ends.");
-  }
-  head("refused_total", "Requests, frames and connections that the gateway has refused.");
-  for (std::size_t i = 0; i < kRefusals.size(); ++i) {
-    text += fmt::format("sluice_gateway_refused_total{{reason=\"{}\"}} {}\n", kRefusals[i].label,
-                        counters.refused[i]);
-  }
-  return text;
-}
-
 Caller& Connection::caller() {
   return binding_->agent();
 }

@@ -144,8 +144,7 @@ def learn(program: str) -> Known:
     commands, everywhere = read_commands(program)
     metrics = {name for path in (ROOT / "controlplane/api/metrics").glob("*.?pp")
                for name in re.findall(r'"(sluice_\w+)"', read(path))}
-    metrics |= {f"sluice_gateway_{name}"
-                for name in re.findall(r'\b(?:add|head)\("(\w+)"', read(ROOT / "dataplane/gateway/http/response.cpp"))}
+    metrics |= set(re.findall(r'"(sluice_\w+)"', read(ROOT / "dataplane/gateway/http/metrics.cpp")))
     reasons = set(re.findall(r'\bX\(k\w+,\s*"(\w+)"', read(ROOT / "include/sluice/link/drop_reason.hpp")))
     words = set(re.findall(r"\b[a-z0-9]+(?:_[a-z0-9]+)+\b", source_text()))
     known = Known(program, commands, everywhere, read_daemons(), read_keys(), metrics, reasons, words)

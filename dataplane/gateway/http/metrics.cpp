@@ -1,0 +1,71 @@
+#include "dataplane/gateway/http/metrics.hpp"
+
+#include <fmt/format.h>
+
+#include <array>
+
+namespace sluice::gateway {
+namespace {
+
+using Value = std::optional<std::uint64_t>;
+
+template <auto kMember>
+Value counted(const ServerState& server) {
+  return server.pool.counters().*kMember;
+}
+
+Value certificate_end(const ServerState& server) {
+  return server.certificate_ends_s != 0 ? Value(server.certificate_ends_s) : std::nullopt;
+}
+
+constexpr std::array kMetrics{
+    Metric{"sluice_gateway_attached", "Whether the gateway is attached to its router.",
+           [](const ServerState& server) -> Value { return server.is_attached ? 1 : 0; }},
+    Metric{"sluice_gateway_connections", "Open connections.",
+           [](const ServerState& server) -> Value { return server.connections; }},
+    Metric{"sluice_gateway_strangers", "Connections without a good pass.",
+           [](const ServerState& server) -> Value { return server.strangers.size(); }},
+    Metric{"sluice_gateway_agents", "Agents of clients.",
+           [](const ServerState& server) -> Value { return server.pool.agents(); }},
+    Metric{"sluice_gateway_passes", "Passes in use.",
+           [](const ServerState& server) -> Value { return server.pool.passes(); }},
+    Metric{"sluice_gateway_open_calls", "Calls of clients that have not ended.",
+           counted<&Counters::open_calls>},
+    Metric{"sluice_gateway_memory_bytes", "Messages in memory.", counted<&Counters::memory>},
+    Metric{"sluice_gateway_requests_total", "HTTP requests.", counted<&Counters::requests>},
+    Metric{"sluice_gateway_calls_total", "Calls of clients.", counted<&Counters::calls>},
+    Metric{"sluice_gateway_failed_calls_total", "Calls of clients that failed in the fleet.",
+           counted<&Counters::failed_calls>},
+    Metric{"sluice_gateway_served_total", "Messages from the fleet to clients.",
+           counted<&Counters::served>},
+    Metric{"sluice_gateway_certificate_end_seconds", "When the certificate ends.", certificate_end},
+    Metric{"sluice_gateway_refused_total",
+           "Requests, frames and connections that the gateway has refused.", nullptr},
+};
+
+}  // namespace
+
+std::span<const Metric> all_metrics() noexcept {
+  return kMetrics;
+}
+
+std::string metrics_of(const ServerState& server) {
+  std::string text;
+  for (const Metric& metric : kMetrics) {
+    const Value value = metric.value != nullptr ? metric.value(server) : std::nullopt;
+    if (metric.value != nullptr && !value) continue;
+    text +=
+        fmt::format("# HELP {0} {1}\n# TYPE {0} {2}\n", metric.name, metric.help, metric.type());
+    if (value) {
+      text += fmt::format("{} {}\n", metric.name, *value);
+      continue;
+    }
+    for (std::size_t i = 0; i < kRefusals.size(); ++i) {
+      text += fmt::format("{}{{reason=\"{}\"}} {}\n", metric.name, kRefusals[i].label,
+                          server.pool.counters().refused[i]);
+    }
+  }
+  return text;
+}
+
+}  // namespace sluice::gateway

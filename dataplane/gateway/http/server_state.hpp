@@ -1,0 +1,30 @@
+// What all connections of a gateway share, and what its metrics are read from. One thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <string>
+
+#include "config/gateway.hpp"
+#include "dataplane/gateway/agents/pool.hpp"
+#include "dataplane/gateway/codec/codec.hpp"
+
+namespace sluice::gateway {
+
+class Connection;
+
+// The settings may change.
+struct ServerState {
+  const config::Gateway& settings;
+  AgentPool& pool;
+  Codec& codec;
+  bool is_attached = false;
+  std::uint64_t certificate_ends_s = 0;
+  std::size_t connections = 0;
+  std::list<Connection*> strangers = {};  // have no good pass; the oldest first
+  std::uint64_t date_s = 0;
+  std::string date = {};  // the header for that second
+};
+
+}  // namespace sluice::gateway
