@@ -6,14 +6,12 @@
 #include <utility>
 
 #include "dataplane/gateway/agents/agent.hpp"
-#include "sluice/agent/local_port.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/random.hpp"
 
 namespace sluice::gateway {
 namespace {
 
-constexpr std::size_t kProgramPorts = agent::kLastProgramPort - agent::kFirstProgramPort + 1;
 constexpr std::size_t kAddressBuckets = 4096;
 // Messages for an agent that has gone may still come, until its lease ends.
 constexpr std::uint64_t kPortRestNs = 60 * kNsPerSecond;
@@ -69,18 +67,20 @@ bool Binding::is_ready() const noexcept {
   return agent_ != nullptr && agent_->is_open();
 }
 
-AgentPool::AgentPool(const config::GatewayLimits& limits, Clock& clock, RouterLink& link)
+AgentPool::AgentPool(const config::GatewayLimits& limits, Clock& clock, RouterLink& link,
+                     PortRange ports)
     : limits_(limits),
       clock_(clock),
       link_(link),
+      first_port_(ports.first),
       secret_(SipKey::of(random_bytes<16>())),
       checks_by_address_(kAddressBuckets, RateLimit(0, 1)),
       sweeper_(clock, [this] { sweep(); }),
-      by_port_(kProgramPorts) {
+      by_port_(ports.last - first_port_ + 1) {
   // An earlier gateway may have had the same address.
   const std::size_t first = load<std::uint16_t>(random_bytes<2>().data());
-  for (std::size_t i = 0; i < kProgramPorts; ++i) {
-    const std::size_t port = agent::kFirstProgramPort + (first + i) % kProgramPorts;
+  for (std::size_t i = 0; i < by_port_.size(); ++i) {
+    const std::size_t port = first_port_ + (first + i) % by_port_.size();
     free_ports_.push_back({static_cast<std::uint16_t>(port), 0});
   }
   sweep();
@@ -151,7 +151,7 @@ std::optional<Failure> AgentPool::place(Binding& binding) {
   if (auto refusal = count_request(account)) return refusal;
   const std::uint16_t port = free_ports_.front().port;
   free_ports_.pop_front();
-  auto& made = by_port_[port - agent::kFirstProgramPort];
+  auto& made = by_port_[port - first_port_];
   made = std::make_unique<Agent>(binding.account_, port, binding.options_);
   ++agent_count_;
   if (!binding.options_.own_agent) account.shared = made.get();
@@ -237,11 +237,11 @@ void AgentPool::remove(Agent& agent) {
     free_ports_.push_back({port, clock_.now_ns() + kPortRestNs});
   }
   --agent_count_;
-  by_port_[port - agent::kFirstProgramPort].reset();
+  by_port_[port - first_port_].reset();
 }
 
 void AgentPool::take(std::uint16_t port, agentlib::Bytes datagram) {
-  const std::size_t index = port - std::size_t{agent::kFirstProgramPort};
+  const std::size_t index = port - first_port_;
   if (index < by_port_.size() && by_port_[index]) by_port_[index]->take(datagram);
 }
 

@@ -21,6 +21,7 @@
 #include "dataplane/gateway/common/clock.hpp"
 #include "dataplane/gateway/common/refusals.hpp"
 #include "sdk/core/engine/datagram.hpp"
+#include "sluice/agent/local_port.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/rate_limit.hpp"
 #include "sluice/hash/siphash.hpp"
@@ -151,10 +152,17 @@ struct Counters {
   }
 };
 
+// The UDP ports of the agents, both included.
+struct PortRange {
+  std::uint16_t first = agent::kFirstProgramPort;
+  std::uint16_t last = agent::kLastProgramPort;
+};
+
 class AgentPool {
  public:
   // All three must outlive it, and it all bindings. The limits may change.
-  AgentPool(const config::GatewayLimits& limits, Clock& clock, RouterLink& link);
+  AgentPool(const config::GatewayLimits& limits, Clock& clock, RouterLink& link,
+            PortRange ports = {});
   ~AgentPool();
   AgentPool(const AgentPool&) = delete;
   AgentPool& operator=(const AgentPool&) = delete;
@@ -213,6 +221,7 @@ class AgentPool {
   const config::GatewayLimits& limits_;
   Clock& clock_;
   RouterLink& link_;
+  const std::size_t first_port_;
   Counters counters_;
   std::unordered_map<Id, std::weak_ptr<Account>, IdHash> accounts_;
   std::unordered_map<Id, Verdict, IdHash> verdicts_;
