@@ -7,7 +7,7 @@ if not has_gateway
 endif
 
 # Its logic, without sockets and Beast, for tests and fuzz targets, too. simdjson's header would slow down a group.
-gateway_deps = [agent_dep, fmt_dep, spdlog_dep, process_dep]
+gateway_deps = [agent_dep, fmt_dep, spdlog_dep]
 gateway_json_lib = static_library('sluice-gateway-json', 'common/json.cpp', dependencies: [contracts_dep, simdjson_dep])
 gateway_routes_lib = static_library('sluice-gateway-routes',
   'a2a/cards.cpp', 'http/listings.cpp', 'mcp/request.cpp', 'mcp/routes.cpp', 'mcp/tools.cpp',
@@ -25,7 +25,7 @@ gateway_dep = declare_dependency(link_with: [gateway_lib, gateway_codec_lib],
   dependencies: gateway_deps + [simdjson_dep])
 
 sluice_gateway = executable('sluice-gateway', 'main.cpp', 'server.cpp', 'sockets.cpp',
-  dependencies: [gateway_dep, dependency('libssl', include_type: 'system'), systemd_dep, version_dep],
+  dependencies: [gateway_dep, process_dep, dependency('libssl', include_type: 'system'), systemd_dep, version_dep],
   override_options: grouped, link_args: router_link_args, install: true, install_dir: get_option('sbindir'))
 
 install_man('../../config/deploy/man/sluice-gateway.8')
