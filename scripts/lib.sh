@@ -51,6 +51,11 @@ with_progress() {
   shift 2
   mkdir -p "$(dirname "$log")"
   : >"$log"
+  # A job of run_ahead has a session already, with the lowest priority, and ends as a whole.
+  if [ -n "${SLUICE_AHEAD:-}" ]; then
+    "$@" >"$log" 2>&1 </dev/null
+    return
+  fi
   # In a process group of its own, so that all it started can be ended with it.
   setsid "$@" >"$log" 2>&1 </dev/null &
   pid=$!
@@ -109,6 +114,10 @@ build_targets() {
   with_progress "build $name" "$dir/build.log" flock "$dir/.lock" \
     "${for_compilers[@]}" ninja -C "$dir" -j "$jobs" "$@"
 }
+
+# shellcheck disable=SC2034  # for callers
+router_programs=(dataplane/sluice-dataplane dataplane/sluice-rules controlplane/sluice-controlplane
+  controlplane/cli/sluice)
 
 # setup_product [programs]: the build that people use, that tests run against and that quickstart starts, in one
 # directory. With `programs` it takes no packages of the tests; they are configured when first asked for, which

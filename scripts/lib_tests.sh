@@ -29,6 +29,15 @@ fail_case() {
   failed=$((failed + 1))
 }
 
+# install_beside_build GROUP...: installs these groups of packages. On a fresh machine the programs compile meanwhile.
+install_beside_build() {
+  "$root/scripts/install-deps" --check "$@" >/dev/null && return
+  "$root/scripts/install-deps" run build cache && setup_product programs || return 1
+  run_ahead compile programs \
+    flock "$root/build/.lock" "${for_compilers[@]}" ninja -C "$root/build" -j "$jobs" "${router_programs[@]}"
+  "$root/scripts/install-deps" "$@"
+}
+
 # report_totals FILE: the end of a script with the option --totals FILE; without a file, prints its last lines.
 report_totals() {
   if [ -n "$1" ]; then
@@ -55,18 +64,21 @@ add_totals() {
   rm -f "$file"
 }
 
-# run_tests DIR SUITE LOGNAME TEST...: runs these tests, which are built, and prints the suite's totals. Tests that
-# compute run one for each CPU, those that mostly wait three at a time; one with `is_parallel: false` runs alone.
-# Callers may set the arrays test_options (of meson) and test_wrapper (a command before it).
+# run_tests DIR SUITES LOGNAME TEST...: runs these tests, which are built, and prints their totals. SUITES has blanks
+# between several. Tests that compute run one for each CPU, those that mostly wait twice as many; one with
+# `is_parallel: false` runs alone. Callers may set the arrays test_options (of meson) and test_wrapper (a command
+# before it).
 run_tests() {
-  local name=$1 dir=$root/$1 suite=$2 log_name=$3 parallel=3 totals status=0 case_passed case_failed
+  local name=$1 dir=$root/$1 suite=$2 log_name=$3 parallel=$((2 * jobs)) totals status=0 case_passed case_failed each
   shift 3
-  case $suite in unit | golden | simulation | fuzz-smoke) parallel=$jobs ;; esac
+  read -ra each <<<"$suite"
+  case $suite in unit* | golden* | simulation | fuzz-smoke) parallel=$jobs ;; esac
   # meson reads <test>.xml after each gtest program; an old one would be counted for a program that crashed.
   rm -f "$dir"/*.xml "$dir/meson-logs/$log_name".*
   with_progress "test $name $suite" "$dir/$log_name.log" \
     "${test_wrapper[@]}" meson test -C "$dir" --no-rebuild --print-errorlogs --logbase "$log_name" \
-    --num-processes "$parallel" --suite "$suite" "${test_options[@]}" "$@" || status=$?
+    --wrapper "'$root/scripts/timed'" --num-processes "$parallel" "${each[@]/#/--suite=}" "${test_options[@]}" "$@" ||
+    status=$?
   if ! totals=$(/usr/bin/python3 "$root/scripts/test_totals.py" "$dir" "$log_name"); then
     fail_case "$name $suite: meson test left no readable report (status $status)"
     return
@@ -87,13 +99,13 @@ run_tests() {
 test_options=()
 test_wrapper=()
 
-# build_and_run_tests DIR SUITE [test_select.py filters...]: builds what the selected tests need and runs them.
+# build_and_run_tests DIR SUITES [test_select.py filters...]: builds what the selected tests need and runs them.
 # No test at all is a failure. The directory must be configured.
 build_and_run_tests() {
-  local name=$1 suite=$2 selected log_name names=() targets=() test files paths
+  local name=$1 suite=$2 log_name=${2// /-} selected names=() targets=() test files paths each
   shift 2
-  log_name=$suite
-  if ! selected=$(/usr/bin/python3 "$root/scripts/test_select.py" "$root/$name" --suite "$suite" "$@"); then
+  read -ra each <<<"$suite"
+  if ! selected=$(/usr/bin/python3 "$root/scripts/test_select.py" "$root/$name" "${each[@]/#/--suite=}" "$@"); then
     fail_case "$name $suite: cannot select tests"
     return
   fi
@@ -123,31 +135,32 @@ print_failures() {
 # print_slowest COUNT SINCE DIR...: the tests that took longest in these build directories, of those that ran after the
 # file SINCE was written.
 print_slowest() {
-  local count=$1 since=$2
+  local count=$1 since=$2 format='  %4.0f s %4.0f s  %-11s %s\n'
   shift 2
-  say "the slowest tests:"
+  say "the slowest tests (clock, processor):"
   (cd "$root" && find "${@/%//meson-logs}" -maxdepth 1 -name '*.json' -newer "$since" -print0 2>/dev/null |
-    xargs -0r jq -r '[.duration, (input_filename | split("/")[0]), (.name | ltrimstr("sluice:"))] | @tsv' |
-    sort -gr | awk -F '\t' -v count="$count" 'NR <= count {printf "  %4.0f s  %-11s %s\n", $1, $2, $3}') || true
+    xargs -0r jq -r '[.duration, ([.stdout + .stderr | scan("processor time: ([0-9.]+) ([0-9.]+)")] | last // ["0"]
+      | map(tonumber) | add), (input_filename | split("/")[0]), (.name | ltrimstr("sluice:"))] | @tsv' | sort -gr |
+    awk -F '\t' -v count="$count" -v format="$format" 'NR <= count {printf format, $1, $2, $3, $4}') || true
 }
 
-# run_ahead LABEL COMMAND...: starts COMMAND in the background, only on processor time that nothing else wants, after
-# those that were started before it. Its verdict does not count: it leaves objects or results for a later call, which
-# does. end_ahead stops them all. Linux shares the processors among sessions first (autogroup), so the new session needs
-# the lowest priority, too.
+# run_ahead QUEUE LABEL COMMAND...: starts COMMAND in the background, only on processor time that nothing else wants,
+# after those that were started before it in that queue. Its verdict does not count: it leaves objects or results for a
+# later call, which does; a lock keeps the two apart. end_ahead stops them all. Linux shares the processors among
+# sessions first (autogroup), so the new session needs the lowest priority, too.
 run_ahead() {
-  local log=$root/build/ci-logs/ahead-$1.log before=none
-  shift
-  [ "${#ahead[@]}" -eq 0 ] || before=${ahead[-1]}
+  local queue=$1 log=$root/build/ci-logs/ahead-$2.log
+  shift 2
   mkdir -p "$(dirname "$log")"
   # shellcheck disable=SC2016  # for the inner shell
-  setsid chrt --idle 0 bash -c 'echo 19 >/proc/self/autogroup
-    [ "$1" = none ] || tail --pid "$1" -f /dev/null; exec "${@:2}"' - "$before" "$@" >"$log" 2>&1 </dev/null &
+  SLUICE_AHEAD=1 setsid chrt --idle 0 bash -c 'echo 19 >/proc/self/autogroup
+    [ "$1" = none ] || tail --pid "$1" -f /dev/null; exec "${@:2}"' - "${last_ahead[$queue]:-none}" "$@" \
+    >"$log" 2>&1 </dev/null &
   ahead+=("$!")
-  ahead_logs+=("$log")
+  last_ahead[$queue]=$!
 }
 ahead=()
-ahead_logs=()
+declare -A last_ahead=()
 
 # build_ahead DIR [test_select.py filters...]: builds the selected tests by run_ahead.
 build_ahead() {
@@ -155,17 +168,21 @@ build_ahead() {
   shift
   read -ra targets <<<"$(/usr/bin/python3 "$root/scripts/test_select.py" "$dir" "$@" 2>/dev/null |
     cut -f 2 | tr '\n' ' ')"
-  [ "${#targets[@]}" -eq 0 ] || run_ahead "$name" "${for_compilers[@]}" ninja -C "$dir" -k 0 -j "$jobs" "${targets[@]}"
+  [ "${#targets[@]}" -eq 0 ] || run_ahead compile "$name" \
+    flock "$dir/.lock" "${for_compilers[@]}" ninja -C "$dir" -k 0 -j "$jobs" "${targets[@]}"
+}
+
+# await_ahead QUEUE: waits until all of that queue have ended.
+await_ahead() {
+  [ -z "${last_ahead[$1]:-}" ] || wait "${last_ahead[$1]}" || true
 }
 
 end_ahead() {
-  local pid log
-  for pid in "${ahead[@]}"; do kill -TERM -- "-$pid" 2>/dev/null; done
-  [ "${#ahead[@]}" -eq 0 ] || wait "${ahead[@]}" 2>/dev/null
-  for log in "${ahead_logs[@]}"; do
-    say "$(basename "$log" .log): $(grep -oE '^\[[0-9]+/[0-9]+\]|^lint: .*' "$log" | tail -n 1 | grep . ||
-      echo 'did not get far')"
+  local pid
+  for pid in $(jobs -p); do
+    [[ " ${ahead[*]} " != *" $pid "* ]] || kill -TERM -- "-$pid" 2>/dev/null || true
   done
+  [ "${#ahead[@]}" -eq 0 ] || wait "${ahead[@]}" 2>/dev/null || true
   ahead=()
-  ahead_logs=()
+  last_ahead=()
 }

@@ -6,7 +6,7 @@
     lint_clang.py BUILD JOBS alone FILE...   checks that each compiles alone: a group hides a missing include
 
 Results are kept beside the compiler's cache, under a hash of the file, of all that it includes of this tree, of its
-options and of the tool. Exits with 1 if anything is wrong.
+options, of the tool and of the versions of the packages that have headers. Exits with 1 if anything is wrong.
 """
 
 import concurrent.futures
@@ -25,11 +25,18 @@ import source_tree
 
 FINDING = re.compile(r"^(?=\S+:\d+:\d+: (?:fatal error|error|warning): )", re.M)
 COMPILER_ERROR = "[clang-diagnostic-error]"
-GROUP = 12  # sources that clang-tidy sees at once: most of its time goes into the headers of libraries
+GROUP = 24  # sources that clang-tidy sees at once: most of its time goes into the headers of libraries
 
 
 def output_of(*command: str) -> str:
     return subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip()
+
+
+def versions_of_headers() -> list[str]:
+    """Of the compiler's own headers, and of the libraries that building, the gateway and the tests need."""
+    wanted = re.findall(r"[\w+-]+-dev\b", (pathlib.Path(__file__).parent / "install-deps").read_text(encoding="utf-8"))
+    installed = output_of("dpkg-query", "--show", "--showformat=${Package} ${Version}\n").splitlines()
+    return [line for line in installed if line.split()[0] in wanted or re.match(r"(libc6|libstdc..-\d+)-dev ", line)]
 
 
 class Options:
@@ -61,6 +68,7 @@ class Checker:
         self.options = Options(build)
         self.tool = "clang-tidy-19" if self.tidy else "clang++-19"
         self.version = output_of(self.tool, "--version").splitlines()[0]
+        self.version += "".join(versions_of_headers())
         self.cache = pathlib.Path(output_of("ccache", "--get-config", "cache_dir")) / "sluice-lint"
         self.cache.mkdir(parents=True, exist_ok=True)
 

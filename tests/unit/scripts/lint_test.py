@@ -17,7 +17,7 @@ class Lint(unittest.TestCase):
     def setUp(self):
         self.tree = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
         for name in ("scripts/lint_older.py", "scripts/lint_clang.py", "scripts/source_tree.py", ".clang-tidy",
-                     ".gitignore"):
+                     ".gitignore", "scripts/install-deps"):
             self.write(name, (ROOT / name).read_text())
         self.write("scripts/lint_older.list", "config/old.hpp\n")
         self.write("config/old.hpp", "#pragma once\n" + FAULT.format("old"))
