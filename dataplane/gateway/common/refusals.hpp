@@ -14,7 +14,7 @@
 
 namespace sluice::gateway {
 
-// Name, label of the metric, HTTP status, reason for the client. gateway.md explains each label.
+// Name, label of the metric, HTTP status, reason for the client. The manual explains each label.
 #define SLUICE_GATEWAY_REFUSALS(ROW)                          \
   ROW(kTls, "tls", 400, SLUICE_INVALID)                       \
   ROW(kSlowStart, "slow_start", 408, SLUICE_TIMEOUT)          \
