@@ -26,12 +26,14 @@ debian_codename() {
 # shellcheck disable=SC1091  # not a file of ours
 this_system() { (. /etc/os-release && echo "${ID:-linux} ${VERSION_ID:-${VERSION_CODENAME:-}}"); }
 
-# Compilers here need up to 1.8 GB each: as many jobs as CPUs, fewer when memory is short.
+# Compilers here need up to 1.8 GB each.
+compilers_by_memory() { awk '/^MemAvailable:/ {print int($2 / 1024 / 1800)}' /proc/meminfo; }
+
+# As many jobs as CPUs, fewer when memory is short.
 build_jobs() {
-  local cpus memory_mb by_memory
+  local cpus by_memory
   cpus=$(nproc)
-  memory_mb=$(awk '/^MemAvailable:/ {print int($2 / 1024)}' /proc/meminfo)
-  by_memory=$((memory_mb / 1800))
+  by_memory=$(compilers_by_memory)
   [ "$by_memory" -ge 1 ] || by_memory=1
   if [ "$cpus" -lt "$by_memory" ]; then echo "$cpus"; else echo "$by_memory"; fi
 }

@@ -74,12 +74,13 @@ run_tests() {
   read -ra each <<<"$suite"
   case $suite in unit* | golden* | simulation | fuzz-smoke) parallel=$jobs ;; esac
   # meson reads <test>.xml after each gtest program; an old one would be counted for a program that crashed.
-  rm -f "$dir"/*.xml "$dir/meson-logs/$log_name".*
+  # Its own reports get the name of the wrapper, too.
+  rm -f "$dir"/*.xml "$dir/meson-logs/$log_name-timed".*
   with_progress "test $name $suite" "$dir/$log_name.log" \
     "${test_wrapper[@]}" meson test -C "$dir" --no-rebuild --print-errorlogs --logbase "$log_name" \
     --wrapper "'$root/scripts/timed'" --num-processes "$parallel" "${each[@]/#/--suite=}" "${test_options[@]}" "$@" ||
     status=$?
-  if ! totals=$(/usr/bin/python3 "$root/scripts/test_totals.py" "$dir" "$log_name"); then
+  if ! totals=$(/usr/bin/python3 "$root/scripts/test_totals.py" "$dir" "$log_name-timed"); then
     fail_case "$name $suite: meson test left no readable report (status $status)"
     return
   fi

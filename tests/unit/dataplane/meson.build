@@ -34,7 +34,6 @@ test('dataplane-start', executable('dataplane_start_test',
   meson.project_source_root() / 'tests/golden/packet.cpp',
   dependencies: [app_dep, loadtest_report_dep, store_dep, gtest_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit', timeout: 60)
-# The first of these starts DPDK with a device.
 test('dataplane-io', executable('dataplane_io_test',
   'io/local_programs_test.cpp', 'io/joined_datagrams_test.cpp',
   meson.project_source_root() / 'tests/golden/packet.cpp',

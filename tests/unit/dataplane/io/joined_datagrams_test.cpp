@@ -68,7 +68,7 @@ Bytes joined(const Packet& packet, const std::vector<Bytes>& frames) {
 class Joined : public ::testing::Test {
  protected:
   Joined() {
-    testing::start_eal();
+    testing::start_eal(128, {"--vdev=net_null0,no-rx=1"});  // as the other tests of the program
     pool_ = ::rte_pktmbuf_pool_create("joined", kBuffers, 0, 0, RTE_MBUF_DEFAULT_BUF_SIZE, -1);
     std::array<int, 2> ends{};
     ::socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends.data());

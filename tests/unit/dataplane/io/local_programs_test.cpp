@@ -103,7 +103,7 @@ Message message(const LocalGreeting& program, bool is_back) {
 class LocalPrograms : public ::testing::Test {
  protected:
   void SetUp() override {
-    sluice::testing::start_eal(64, {"--vdev=net_null0,no-rx=1"});
+    sluice::testing::start_eal(128, {"--vdev=net_null0,no-rx=1"});
     static rte_mempool* const pool =
         ::rte_pktmbuf_pool_create("local", 1023, 0, 0, 2048, SOCKET_ID_ANY);
     ASSERT_NE(pool, nullptr);
