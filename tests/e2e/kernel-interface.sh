@@ -56,7 +56,7 @@ print("up", flush=True)
 while True:
     print(s.recvfrom(100)[0].decode(), flush=True)
 PYTHON
-start service python3 "$work/service.py"
+start service /usr/bin/python3 "$work/service.py"
 wait_for 5 logged service up
 for address in 10.88.1.1 10.89.1.1; do
   in_host h1 bash -c "echo -n 'for $address' >/dev/udp/$address/5353"
@@ -81,10 +81,10 @@ while True:
     connection.sendall(b"%d" % size)
     connection.close()
 PYTHON
-start sink python3 "$work/sink.py"
+start sink /usr/bin/python3 "$work/sink.py"
 wait_for 5 logged sink up
 arrives() {
-  in_host h1 timeout 10 python3 -c '
+  in_host h1 timeout 10 /usr/bin/python3 -c '
 import socket, sys
 s = socket.create_connection((sys.argv[1], 8080))
 s.sendall(bytes(20_000_000))

@@ -105,7 +105,7 @@ wait_ready() { wait_for 20 is_ready "$1"; }
 get_of() {
   local name=$1 filter=$2
   shift 2
-  ask_of "$name" --json "$@" | jq -r "$filter"
+  ask_of "$name" --json "$@" | query "$filter"
 }
 get() { get_of r "$@"; }
 # gets WANTED JQ-FILTER COMMAND...: succeeds if get prints WANTED; for wait_for and check.
@@ -166,7 +166,7 @@ collect() {
   unset "pid_of[$1]"
 }
 # report NAME JQ-FILTER: applies the filter to the JSON output of the process.
-report() { jq -r "$2" "$work/$1.json"; }
+report() { query "$2" "$work/$1.json"; }
 
 # ping_as HOST SHORT ROUTER-ADDRESS TO [OPTION...]: TO is an agent's short name or router/NAME.
 ping_as() {

@@ -17,7 +17,7 @@ listen_as h2 bob 10.77.2.1
 is "the store reports no error" "$(get .store.error status)" ""
 
 # Agents of another tenant, to be deleted later.
-for i in {1..400}; do ask agent add "$(agent "other$i")" "10.77.1.9:$i" --tenant 2 >"$work/out"; done
+for i in {1..400}; do echo "$(agent "other$i") 2 10.77.1.9:$i"; done | ask agent add --from - >"$work/out"
 others() { get '[.agents[]? | select(.tenant == 2)] | length' agent list --tenant 2; }
 
 failing() { [ -n "$(get .store.error status)" ]; }

@@ -67,17 +67,17 @@ on_serf() {
   in_host "$name" serf "$@"
 }
 
-# Prints the state of NODE as seen by VIEWER, a router or a serf agent: alive, suspect, dead, left; serf says failed for
-# dead.
-state_at() {
-  local viewer=$1 node=$2
-  if [ -f "$work/$viewer.yaml" ]; then
-    on "$viewer" node list --json | jq -r ".nodes[] | select(.name == \"$node\") | .state" | sed 's/^node_//'
+# states_at VIEWER: prints "NODE STATE" for each node that a router or a serf agent lists. The states are alive,
+# suspect, dead and left; serf says failed for dead.
+states_at() {
+  if [ -f "$work/$1.yaml" ]; then
+    on "$1" node list --json | query '.nodes[] | "\(.name) \(.state)"' | sed 's/ node_/ /'
   else
-    on_serf "$viewer" members -format=json | jq -r ".members[] | select(.name == \"$node\") | .status" |
-      sed 's/^failed$/dead/'
+    on_serf "$1" members -format=json | query '.members[] | "\(.name) \(.status)"' | sed 's/ failed$/ dead/'
   fi
 }
+# state_at VIEWER NODE
+state_at() { states_at "$1" | sed -n "s/^$2 //p"; }
 # agreed STATE NODE VIEWER...: whether all viewers report this state. A router eventually removes dead members and those
 # that left, so it may no longer list the node when a slower viewer reports the state.
 agreed() {
@@ -91,8 +91,13 @@ agreed() {
 }
 # all_alive NODE...: whether each of them sees all of them alive.
 all_alive() {
-  local node
-  for node in "$@"; do agreed alive "$node" "$@" || return 1; done
+  local viewer node seen
+  for viewer in "$@"; do
+    seen=$(states_at "$viewer")
+    for node in "$@"; do
+      [[ $'\n'$seen$'\n' == *$'\n'"$node alive"$'\n'* ]] || { echo "$viewer: ${seen//$'\n'/, }"; return 1; }
+    done
+  done
 }
 # doubted ROUTER NODE COMMAND...: runs the command, and checks that the router then suspects the node. Reads the log,
 # because the state itself is short-lived.
@@ -111,13 +116,13 @@ tag_at() { # VIEWER NODE KEY
 # start_peer NAME NUMBER [OPTION...]: starts a member built with the Go library (peer/main.go), which obeys `tell NAME
 # WORD...`.
 start_peer() {
-  local name=$1 number=$2
+  local name=$1 number=$2 cache=$build/meson-private/gocache
   shift 2
   if [ ! -x "$work/peer" ]; then
-    # The compiled libraries are cached between runs.
+    # The compiled libraries are cached between runs. With the lock, only one scenario compiles them.
+    mkdir -p "$cache"
     (cd "$source_root/tests/interop/peer" &&
-      GO111MODULE=off GOFLAGS='' GOPATH=/usr/share/gocode GOCACHE="$build/meson-private/gocache" \
-        go build -o "$work/peer" .)
+      GO111MODULE=off GOFLAGS='' GOPATH=/usr/share/gocode GOCACHE=$cache flock "$cache" go build -o "$work/peer" .)
   fi
   [ -p "$work/$name.in" ] || mkfifo "$work/$name.in"
   once_more "$name" '^ready' run_peer "$name" -name "$name" -bind "10.66.0.$number" "$@"

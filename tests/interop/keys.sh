@@ -4,12 +4,12 @@
 
 keys_of() { grep -v '^#' "$work/$1/state/cluster.keys"; }
 # fingerprints ROUTER FILTER: prints the keys in its list for which the jq filter holds.
-fingerprints() { on "$1" cluster keys list --json | jq -r ".keys[] | select($2) | .fingerprint"; }
+fingerprints() { on "$1" cluster keys list --json | query ".keys[] | select($2) | .fingerprint"; }
 # key_known ROUTER FINGERPRINT COUNT: whether it reports this many routers that have the key; key_used: that use it.
 key_known() { key_counts "$1" "$2" routers "$3"; }
 key_used() { key_counts "$1" "$2" primary "$3"; }
 key_counts() {
-  [ "$(on "$1" cluster keys list --json | jq ".keys[] | select(.fingerprint == \"$2\") | .$3")" = "$4" ]
+  [ "$(on "$1" cluster keys list --json | query ".keys[] | select(.fingerprint == \"$2\") | .$3")" = "$4" ]
 }
 # key_gone FINGERPRINT ROUTER...
 key_gone() {

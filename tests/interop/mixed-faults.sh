@@ -70,8 +70,7 @@ take_leave() {
 
 view_of() {
   case $1 in
-    r*) on "$1" node list --json | jq -r '.nodes[] | "\(.name) \(.state)"' | sed 's/ node_/ /' ;;
-    s*) on_serf "$1" members -format=json | jq -r '.members[] | "\(.name) \(.status)"' | sed 's/ failed$/ dead/' ;;
+    r* | s*) states_at "$1" ;;
     g*) peer_view "$1" | sed 's/$/ alive/' ;;
   esac | sort
 }

@@ -80,10 +80,20 @@ trap 'failed_at="by a signal"; exit 1' INT TERM
 # program NAME: the path of a program in the build directory.
 program() {
   local found
+  for found in "$build"/{controlplane,controlplane/cli,dataplane,dataplane/gateway,include/sdk/core}/"$1"; do
+    if [ -f "$found" ] && [ -x "$found" ]; then
+      echo "$found"
+      return
+    fi
+  done
   found=$(find "$build" -type f -name "$1" -perm -u+x -not -path '*.p/*' -print -quit)
   [ -n "$found" ] || { echo "no program $1 in $build" >&2; return 1; }
   echo "$found"
 }
+
+# query JQ-FILTER [FILE]: as jq -r, but objects may come with sorted keys. jq 1.6 needs 40 ms to start, gojq 3 ms.
+query() { "$query_program" -r "$@"; }
+query_program=$(command -v gojq || echo jq)
 
 # ---- Hosts and links. '-' as a host means the scenario's own namespace, where the router lives.
 
@@ -176,19 +186,23 @@ not() { ! "$@"; }
 
 # ---- Waiting: always for a condition.
 
-# poll SECONDS COMMAND...: tries every 50 ms until it succeeds; fails after SECONDS. A try counts for two at most: while
-# the whole machine stands still (suspended, or frozen for a measurement) what is waited for cannot come about.
+# poll SECONDS COMMAND...: tries until it succeeds; fails after SECONDS. A try counts for two at most: while the whole
+# machine stands still (suspended, or frozen for a measurement) what is waited for cannot come about. The pause between
+# tries is 10 to 250 ms: short after a cheap try and at the beginning, so that waiting leaves the processors to others.
 poll() {
-  local left=$(($1 * 1000)) before now took
+  local limit_ms=$(($1 * 1000)) waited_ms=0 pause_ms=0 before_us took_ms
   shift
-  before=$(date +%s%3N)
+  before_us=${EPOCHREALTIME/[.,]/}
   until "$@" >"$work/.poll" 2>&1; do
-    now=$(date +%s%3N)
-    took=$((now - before < 2000 ? now - before : 2000))
-    left=$((left - took))
-    before=$now
-    [ "$left" -gt 0 ] || return 1
-    sleep 0.05
+    took_ms=$(((${EPOCHREALTIME/[.,]/} - before_us) / 1000))
+    before_us=${EPOCHREALTIME/[.,]/}
+    waited_ms=$((waited_ms + (took_ms < 2000 ? took_ms : 2000)))
+    [ "$waited_ms" -lt "$limit_ms" ] || return 1
+    pause_ms=$((10 + 4 * (took_ms > pause_ms ? took_ms - pause_ms : 0)))
+    pause_ms=$((pause_ms < 50 + waited_ms / 8 ? pause_ms : 50 + waited_ms / 8))
+    pause_ms=$((pause_ms < 250 ? pause_ms : 250))
+    pause_ms=$((pause_ms < limit_ms - waited_ms ? pause_ms : limit_ms - waited_ms))
+    sleep "${pause_ms}e-3"
   done
 }
 

@@ -65,7 +65,7 @@ check "and the pass is refused from then on" refused 'of acme/prod/brief ended a
   in_host h2 "$sluice" answer brief --file "$work/brief.agent"
 
 # A pass that was issued long ago, made as agent.proto describes it.
-python3 - >"$work/old.agent" <<'PY'
+/usr/bin/python3 - >"$work/old.agent" <<'PY'
 import base64, hmac, time
 def varint(n): return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + varint(n >> 7)
 def text(field, data): return varint(field << 3 | 2) + varint(len(data)) + data

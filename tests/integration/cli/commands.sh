@@ -34,7 +34,7 @@ says() {
 json() {
   local filter=$1
   shift
-  ask --json "$@" | jq -r "$filter" | paste -sd ' '
+  ask --json "$@" | query "$filter" | paste -sd ' '
 }
 
 # ---- Without a control plane.

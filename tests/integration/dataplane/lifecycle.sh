@@ -33,7 +33,7 @@ mac_of() { cat "/sys/class/net/$1/address"; }
 check "--check lists its checks" grep -q '^PASS  port p1: net_tap1,iface=wire1$' "$work/check.out"
 check "--check starts nothing" not test -e /sys/class/net/wire0
 
-start systemd python3 "$(dirname "$0")/notify_listener.py" "$work/notify"
+start systemd /usr/bin/python3 "$(dirname "$0")/notify_listener.py" "$work/notify"
 wait_for 5 test -S "$work/notify"
 start_router
 wait_for 20 started_times 1
@@ -57,7 +57,7 @@ check "a frame of full size passes with complete checksums" in_host h0 ping -c2 
 # Port p1 carries VLAN 7; the kernel of the router sees it untagged.
 give_link wire1 h1
 configure_link - sl-p1 10.7.0.1/24
-arp_in() { in_host h1 python3 "$(dirname "$0")/arp_probe.py" wire1 "$1" 10.7.0.2 10.7.0.1; }
+arp_in() { in_host h1 /usr/bin/python3 "$(dirname "$0")/arp_probe.py" wire1 "$1" 10.7.0.2 10.7.0.1; }
 check "the kernel answers in the port's VLAN" arp_in 7
 check "the port ignores untagged frames" not arp_in 0
 check "the port ignores frames of another VLAN" not arp_in 8

@@ -38,7 +38,7 @@ check "the kernel answers through the port with two queues" in_host h1 ping -c5 
 # The flows differ in their UDP ports, so each queue (or worker) gets some of them. No program listens on these ports,
 # so the kernel answers each flow with an ICMP error: connection refused.
 flows_answered() {
-  in_host "$1" python3 -c "
+  in_host "$1" /usr/bin/python3 -c "
 import socket, sys, time
 good = 0
 for port in range(20000, 20032):
