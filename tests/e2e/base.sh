@@ -52,7 +52,7 @@ is "ten deleted routes and a new one differ" "$(get '"\(.base.uncovered) \(.base
 gone() {
   options alice 10.77.1.1
   in_host h1 "$sluice" --json send "base/test/agent/$1" "${given[@]}" --count 5 --notify --lifetime 0.1 \
-    --wait-notices 1 >"$work/sent.json"
+    --wait-notices 10 >"$work/sent.json"
   jq -r '.notices | add' "$work/sent.json"
   [ "$(jq -r '.notices | add' "$work/sent.json")" = 5 ]
 }

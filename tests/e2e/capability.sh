@@ -66,7 +66,7 @@ listen_as h2 lea 10.77.2.1 --capability solo
 kill9 kim
 send_to ann solo --count 4 --rate 1000
 left_out() { ask capability explain solo --tenant 1 | grep -q 'no program receives messages at its endpoint'; }
-check "the one that ended is left out" wait_for 2 left_out
+check "the one that ended is left out" wait_for 5 left_out
 send_to ann solo --count 50 --rate 100000
 stop lea
 check "the other one gets all further messages" test "$(report lea .received)" -ge 52

@@ -4,6 +4,7 @@
 # address 192.0.2.N, where N is its position in the list of routers. Port pN of this router leads to host hN.
 #
 #   . "$(dirname "$0")/cluster.sh"
+#   side_by_side
 #   start_cluster 'r s t'
 #   check "the routers find each other" wait_for 20 agrees r
 
@@ -13,9 +14,17 @@
 switch() { ip -n switch "$@"; }
 routers=()
 dataplane_lines=()  # of each router's configuration, for write_router
+dead_after_ms=      # empty: the default
 more_ports=         # lines for further ports of each router
 short_times='leases: {default-s: 5, min-s: 1, grace-s: 1, restart-grace-s: 2}
 store: {base-delta-max: 1, base-interval-s: 0}'
+
+# side_by_side: call it before start_cluster, unless the scenario runs alone. Routers then bear a busy machine, and
+# idle workers look at their AF_PACKET ports less often, which saves each about a twentieth of a core.
+side_by_side() {
+  dead_after_ms=2000
+  dataplane_lines+=('idle-sleep-us: 5000')
+}
 
 # start_cluster NAMES [KEYS OF THE PORT core [YAML]]: starts the routers and a host at each. YAML: sections of the
 # configuration in place of $short_times.
@@ -44,7 +53,7 @@ ports:
 $(port "$number")
 $more_ports
   - {name: core, device: "net_af_packet0,iface=core-$name", $keys, addresses: [192.0.2.$number/24]}
-cluster: {bind: 0.0.0.0, join: [192.0.2.1], profile: local}
+cluster: {bind: 0.0.0.0, join: [192.0.2.1], profile: local${dead_after_ms:+, dead-after-ms: $dead_after_ms}}
 $sections
 $tenants
 YAML

@@ -31,9 +31,10 @@ refused() {
   cat "$work/stderr"
   grep -qF -- "$text" "$work/stderr"
 }
-# notices SHORT TO COUNT [RATE]: sends messages and prints the notices as "REASON=N ...", or nothing.
+# notices SHORT TO COUNT [RATE]: sends messages and prints the notices as "REASON=N ...", or nothing. Waits
+# $wait_s seconds for them, or until each message has one.
 notices() {
-  send_as h1 "$1" 10.77.1.1 "$2" --count "$3" --rate "${4:-500}" --wait-notices 0.7
+  send_as h1 "$1" 10.77.1.1 "$2" --count "$3" --rate "${4:-500}" --wait-notices "${wait_s:-0.7}"
   report "$1" '.notices | to_entries | map("\(.key)=\(.value)") | join(" ")'
 }
 
@@ -62,30 +63,31 @@ check "a missing file is refused" refused "$work/r.yaml"
 check "the router still works" is_ready r
 
 # ---- Tenants.
-is "messages to another tenant are refused" "$(notices ann eve 3)" "tenant denied=3"
+is "messages to another tenant are refused" "$(wait_s=10 notices ann eve 3)" "tenant denied=3"
 config "$one, allow: [2]}
 $two}" "$static"
 is "reload applies the changed tenants" "$(changes)" tenants
 is "messages to an allowed tenant are delivered" "$(notices ann eve 3)" ""
-config "$one, allow: [2], rate: 100, burst: 10}
+config "$one, allow: [2], rate: 10, burst: 10}
 $two}" "$static"
 changes >"$work/out"
-told=$(notices ann bob 100 0)
-note "100 messages at once, 100 per second allowed, 10 at once: $told"
+told=$(wait_s=2 notices ann bob 100 0)
+note "100 messages at once, 10 per second allowed, 10 at once: $told"
 is "the rate of the tenant is limited" "${told%=*}" "rate limited"
 check "to the configured value" test "${told##*=}" -ge 80 -a "${told##*=}" -le 90
 config "$one}
 $two}" "$static"
 changes >"$work/out"
 is "without the limit all messages are delivered" "$(notices ann bob 100 0)" ""
-is "without the permission messages to the other tenant are refused" "$(notices ann eve 3)" "tenant denied=3"
+is "without the permission messages to the other tenant are refused" \
+  "$(wait_s=10 notices ann eve 3)" "tenant denied=3"
 
 # ---- Agents and peers.
 more="$static
   - {name: $(agent new), tenant: 1, endpoint: \"10.77.2.2:7710\", capabilities: [do/things]}
 peers:
   - {name: far, address: 10.77.2.2, agents: [{name: $(agent zoe), tenant: 1}]}"
-is "an agent that is not configured is unknown" "$(notices ann new 3)" "unknown destination=3"
+is "an agent that is not configured is unknown" "$(wait_s=10 notices ann new 3)" "unknown destination=3"
 config "$one}
 $two}" "$more"
 is "reload applies the changed agents and peers" "$(changes)" "agents peers"
@@ -96,7 +98,7 @@ is "the new capability has a member" "$(get '.members | length' agent resolve do
 config "$one}
 $two}" "$static"
 is "reload removes agents and peers" "$(changes)" "agents peers"
-is "the removed agent is unknown" "$(notices ann new 3)" "unknown destination=3"
+is "the removed agent is unknown" "$(wait_s=10 notices ann new 3)" "unknown destination=3"
 is "the removed peer is not listed" "$(get '.peers | length' peer list)" 0
 
 # ---- Limits and hold.

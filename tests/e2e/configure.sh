@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# A router that is configured by command while it runs: a commit takes effect at once, one that is not confirmed comes
-# back on time although the control plane was killed, and a file that was edited by hand is noticed.
+# A router that is configured by command while it runs: a commit takes effect at once or restarts what it must, and a
+# file that was edited by hand is noticed. configure-kills.sh has the commits that meet a kill of the control plane.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/router.sh"
 
@@ -9,7 +9,6 @@ cp "$work/r.yaml" "$work/before.yaml"
 start_router r 1 2
 configure() { ask config "$@" >"$work/said" 2>&1 || { cat "$work/said"; return 1; }; }
 rate() { get '.tenants[0].rate' config show; }
-has_rate() { [ "$(rate)" = "$1" ]; }
 burst_waits() { ask status | grep -qF 'dataplane.burst takes effect only after a restart of sluice-dataplane'; }
 
 # ---- A commit.
@@ -43,53 +42,6 @@ check "with the reason" grep -qF 'no core 1000' "$work/said"
 cp "$work/before.yaml" "$work/r.yaml"
 configure reload
 configure discard
-
-# ---- Without a confirmation.
-configure set tenants.one.rate 5
-check "a commit for two seconds" configure commit --confirm 2s
-began=$(date +%s%N)
-is "is in effect" "$(rate)" 5
-configure set hold.time-ms 7
-check "another one has to wait" not configure commit
-kill9 r-cp
-start_controlplane r
-is "a new control plane still uses it" "$(rate)" 5
-wait_for 5 has_rate 0
-took=$((($(date +%s%N) - began) / 1000000))
-note "back after $took ms"
-check "it comes back on time" test "$took" -ge 1900 -a "$took" -le 3000
-is "with the same bytes in the file" "$(cmp "$work/before.yaml" "$work/r.yaml" && echo same)" same
-
-# ---- While the control plane is down.
-configure discard
-configure set tenants.one.rate 5
-configure commit --confirm 1s
-kill9 r-cp
-sleep 1.2
-start_controlplane r
-is "a control plane that starts after the time uses the old one" "$(rate)" 0
-
-# ---- A control plane that is killed in the middle of a commit.
-killed_commit() { # SECONDS: until the kill
-  configure set tenants.one.rate 7
-  cp "$work/r.yaml" "$work/old.yaml"
-  ask config commit >"$work/out" 2>&1 &
-  local commit=$! in_file=0
-  sleep "$1"
-  kill9 r-cp
-  wait "$commit"
-  start_controlplane r
-  cmp -s "$work/old.yaml" "$work/r.yaml" || in_file=7
-  note "killed after $1 s: the file has rate $in_file"
-  [ "$(rate)" = "$in_file" ] || return 1
-  [ "$in_file" = 0 ] || configure rollback || return 1
-  configure discard
-  cmp "$work/old.yaml" "$work/r.yaml"
-}
-for wait in 0.03 0.04 0.05 0.06 0.08; do
-  check "file and router agree after a commit that was killed, and the old file comes back" killed_commit "$wait"
-  grep "^# killed" "$work/.check"
-done
 
 # ---- By hand.
 configure set tenants.one.rate 6

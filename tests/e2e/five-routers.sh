@@ -4,6 +4,7 @@
 # shellcheck source=tests/e2e/cluster.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/cluster.sh"
 
+side_by_side
 start_cluster 'r s t u v'
 for name in "${routers[@]}"; do check "router $name finds the others" wait_for 30 agrees "$name"; done
 
@@ -15,7 +16,7 @@ knows_all() { [ "$(get_of "$1" '[.members[].weight] | add' route lookup work/all
 for name in "${routers[@]}"; do check "router $name knows the members at all others" wait_for 10 knows_all "$name"; done
 for n in 1 2 3 4 5; do
   options "sender$n" "10.77.$n.1" 1 "${routers[n - 1]}"
-  run_as "h$n" "sender$n" send work/all --all-members "${given[@]}" --count 20 --rate 200 --wait-notices 0.2
+  run_as "h$n" "sender$n" send work/all --all-members "${given[@]}" --count 20 --rate 200 --wait-notices 1
 done
 for n in 1 2 3 4 5; do collect "sender$n" 20; done
 for n in 1 2 3 4 5; do
@@ -33,9 +34,10 @@ check "router r reports the cut" wait_for 15 is_cut_off
 kill9 mia
 listen_at h1 mia 10.77.1.1 r
 for name in u v; do switch link set dev "port-$name" up; done
-check "the routers agree again" wait_for 10 agrees r
+check "the routers agree again" wait_for 30 agrees r
+wait_for 30 agrees v
 check "the agent belongs to the router at which it registered last" wait_for 5 is_at v r
-send_at h5 ann 10.77.5.1 v mia --count 20 --wait-notices 0.2
+send_at h5 ann 10.77.5.1 v mia --count 20 --wait-notices 1
 stop mia
 is "messages from the other side reach it" "$(report mia '"\(.received) \(.lost)"')" "20 0"
 finish

@@ -39,7 +39,7 @@ ask agent delete "$(agent far)" >"$work/out"
 
 # ---- A capability with the name of an absent agent.
 listen_as h1 eve 10.77.1.1 --capability "$(agent carl)"
-send_as h2 alice 10.77.2.1 carl --count 5 --wait-notices 2
+send_as h2 alice 10.77.2.1 carl --count 5 --wait-notices 10
 is "messages for an absent agent are undeliverable" \
   "$(report alice '.notices | tostring')" '{"unknown destination":5}'
 options alice 10.77.2.1

@@ -25,6 +25,8 @@ for name in a b c; do
   sed -e "s|name: quickstart|name: $name\n  run-dir: /run/$name\n  state-dir: /run/$name/state|" \
     -e "s|workers: \[1\].*|workers: [$worker]\n  memory-mb: 192\n  mbufs: 16384\n  routes: 16384|" \
     -e "s|^tenants:|  - $port\n\ntenants:|" "$source_root/config/deploy/examples/quickstart.yaml" >"$work/$name.yaml"
+  # The larger time applies between two routers. The first two get their section from the commands.
+  [ "$name" != c ] || printf 'cluster:\n  dead-after-ms: 2000\n' >>"$work/$name.yaml"
   cp "$work/$name.yaml" "$work/$name.before"
   start_dataplane "$name"
   start_controlplane "$name"

@@ -4,6 +4,7 @@
 # shellcheck source=tests/e2e/cluster.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/cluster.sh"
 
+side_by_side
 start_cluster 'r s' 'role: trunk' 'leases: {default-s: 6, min-s: 1, grace-s: 1, restart-grace-s: 1}'
 check "the routers find each other" wait_for 20 agrees r
 wait_for 10 agrees s

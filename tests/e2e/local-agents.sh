@@ -23,7 +23,7 @@ members() { gets "$1" '.members | length' agent resolve echo; }
 check "a program on the router's host offers its capability" wait_for 10 members 1
 
 # request HOST SHORT TO DATA
-request() { in_host "$1" "$sluice" ask "$3" --file "$work/$2.agent" --timeout 5 --data "$4"; }
+request() { in_host "$1" "$sluice" ask "$3" --file "$work/$2.agent" --timeout 20 --data "$4"; }
 answers() { [ "$(request "$@")" = "$4" ]; }
 check "another one there gets its answer" answers - alice @echo hello
 check "so does one on another host" answers h1 bob @echo hi
@@ -38,13 +38,13 @@ check "a message of 4 MB comes back from there" comes_back - alice "$(agent remo
 # ---- Either side is killed.
 for _ in 1 2 3 4 5 6 7 8; do request - alice @echo again >/dev/null; done
 check "programs that have gone leave their place" answers - alice @echo "9th"
-check "programs that have gone are no longer registered" wait_for 2 gets "$(agent echo) $(agent remote)" \
+check "programs that have gone are no longer registered" wait_for 5 gets "$(agent echo) $(agent remote)" \
   '[.agents[].name] | sort | join(" ")' agent list
 kill9 echo
 request - alice @echo waiting >"$work/waiting" &
 waiting=$!
 left_out() { ask capability explain echo --tenant 1 | grep -q 'no program receives messages at its endpoint'; }
-check "a program that was killed is left out of its capability" wait_for 2 left_out
+check "a program that was killed is left out of its capability" wait_for 5 left_out
 start echo "$echo_agent" "$work/echo.agent"
 check "a request that waited for it is answered" wait "$waiting"
 check "a program that was killed attaches again" wait_for 5 answers - alice "$(agent echo)" back

@@ -11,7 +11,7 @@ $(port 1)
 $(port 2)
 $(port 3)
 $tenants
-leases: {default-s: 2, min-s: 1, grace-s: 1, restart-grace-s: 2}
+leases: {default-s: 2, min-s: 1, grace-s: 1, restart-grace-s: 5}
 hold: {time-ms: 300}
 YAML
 start_router r 1 2
@@ -20,8 +20,9 @@ start_router r 1 2
 lines() { grep -c -- "$2" "$work/$1.log" || true; }
 once() { [ "$(lines "$1" "$2")" -eq 1 ]; }
 # tell SHORT COUNT [HOST ADDRESS]: alice sends messages; sets $told to "sent N, REASON=COUNT" with the notices.
+# Waits $wait_s seconds for them, or until each message has one.
 tell() {
-  send_as "${3:-h1}" alice "${4:-10.77.1.1}" "$1" --count "$2" --rate 1000 --wait-notices 0.7
+  send_as "${3:-h1}" alice "${4:-10.77.1.1}" "$1" --count "$2" --rate 1000 --wait-notices "${wait_s:-0.7}"
   told=$(report alice '"sent \(.sent)" + (.notices | to_entries | map(", \(.key)=\(.value)") | join(""))')
 }
 mac_of() { get ".adjacencies[] | select(.destination == \"$1\") | .mac" adjacency list; }
@@ -48,7 +49,7 @@ is "messages are sent to the new link address" "$told" "sent 10"
 ip -n h2 link set dev wire2 arp off
 check "the router notices that the neighbour is gone" wait_for 20 reach_is bob down
 check "the failed neighbour is logged once" once r-cp 'event=neighbor_failed.*10.77.2.2'
-tell bob 5
+wait_s=10 tell bob 5
 is "the sender gets notices" "$told" "sent 5, unreachable=5"
 is "the drops are counted" "$(dropped adjacency_down)" 5
 ip -n h2 link set dev wire2 arp on
@@ -85,7 +86,7 @@ note "forgotten after $took ms; lease 2 s, grace 1 s"
 check "not before lease and grace period have ended" test "$took" -ge 1500
 is "the expired lease is counted" "$(get .registry.expired status)" $((expired_before + 1))
 check "the expired lease is logged once" once r-cp "event=lease_expired.*$(agent dave)"
-tell dave 5
+wait_s=10 tell dave 5
 is "the sender to the removed agent gets notices" "$told" "sent 5, unknown destination=5"
 
 # ---- An agent is killed while the control plane is down: it must stay only for the grace period after the restart,
@@ -99,9 +100,9 @@ forwarded=$(counted forwarded)
 tell erin 5
 is "right after the restart messages are still sent to the killed agent" "$(($(counted forwarded) - forwarded))" 5
 check "the killed agent is removed because it does not renew" \
-  wait_for 10 logged r-cp "event=lease_expired.*$(agent erin)"
+  wait_for 13 logged r-cp "event=lease_expired.*$(agent erin)"
 check "the running agent is not removed" wait_for 5 reach_is frank up
-tell erin 5
+wait_s=10 tell erin 5
 is "the sender to the removed agent gets notices again" "$told" "sent 5, unknown destination=5"
 tell frank 5
 is "messages to the running agent are sent" "$told" "sent 5"
@@ -125,7 +126,7 @@ check "the control plane logs it once" wait_for 5 once r-cp 'event=port_link_dow
 check "the dataplane logs it once" once r-dp 'event=port_link port=p3 link=down'
 check "its agents are down" wait_for 5 reach_is gina down
 lost_before=$(($(dropped adjacency_down) + $(dropped port_down)))
-tell gina 5
+wait_s=10 tell gina 5
 is "the sender gets notices while the port is down" "$told" "sent 5, unreachable=5"
 is "the drops while the port is down are counted" \
   "$(($(dropped adjacency_down) + $(dropped port_down) - lost_before))" 5

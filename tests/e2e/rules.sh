@@ -29,23 +29,24 @@ with_rules "$secret
   - {name: ida-only, tenant: 1, from: [\"e2e/test/ida/*\"], literal: greeting, action: drop}"
 ask config reload >"$work/out"
 state_is() { gets "$1" .state rule list; }
-check "the dataplane uses the rules" wait_for 5 state_is "in use"
+check "the dataplane uses the rules" wait_for 10 state_is "in use"
 
 listen_as h2 bob 10.77.2.1
 listen_as h2 aud 10.77.2.1 --capability audit
-# says SENDER TEXT COUNT [OPTION...]: sends to bob, and prints the notices as "REASON=N".
+# says SENDER TEXT COUNT [OPTION...]: sends to bob, and prints the notices as "REASON=N". Waits $wait_s seconds for
+# them, or until each message has one.
 says() {
-  send_as h1 "$1" 10.77.1.1 bob --text "$2" --count "$3" --wait-notices 0.3 "${@:4}"
+  send_as h1 "$1" 10.77.1.1 bob --text "$2" --count "$3" --wait-notices "${wait_s:-0.3}" "${@:4}"
   report "$1" '.notices | to_entries | map("\(.key)=\(.value)") | join(" ")'
 }
 start_in h1 recorder tcpdump --immediate-mode -U -i wire1 -w "$work/traffic.pcap" udp
 wait_for 5 logged recorder listening
-is "a message that a rule refuses does not arrive" "$(says ann 'password = 1234' 5)" "refused by a rule=5"
+is "a message that a rule refuses does not arrive" "$(wait_s=10 says ann 'password = 1234' 5)" "refused by a rule=5"
 is "others do" "$(says ann 'an order' 7)" ""
 is "steered ones go to the capability" "$(says ann 'an invoice' 3)" ""
 is "a rule for some agents refuses theirs" \
-  "$(says ida 'a greeting' 2 --no-register --local 10.77.1.2:7700)" "refused by a rule=2"
-is "and not those of others" "$(says eva 'a greeting' 2)" ""
+  "$(wait_s=10 says ida 'a greeting' 2 --no-register --local 10.77.1.2:7700)" "refused by a rule=2"
+is "and not those of others" "$(wait_s=1 says eva 'a greeting' 2)" ""
 stop recorder
 matched() { get '[.rules[] | "\(.name)=\(.matched)"] | join(" ")' rule list; }
 matched_are() { [ "$(matched)" = "$1" ]; }
@@ -65,7 +66,7 @@ is "rules can be tried on recorded traffic" \
 
 # ---- Changes while messages flow.
 before=$(counted forwarded)
-start_send h1 ann 10.77.1.1 bob --text "an order" --count 3000 --rate 1000 --wait-notices 0.3
+start_send h1 ann 10.77.1.1 bob --text "an order" --count 3000 --rate 600 --wait-notices 0.3
 cp "$work/r.yaml" "$work/good.yaml"
 with_rules "  - {name: bad, tenant: 1, match: '(abc', action: drop}"
 check "a reload with a wrong pattern is refused with its place" \
@@ -73,32 +74,32 @@ check "a reload with a wrong pattern is refused with its place" \
 touch "$work/hang"
 with_rules "$secret"
 ask config reload >"$work/out"
-check "the dataplane compiles the new rules" wait_for 3 state_is compiling
-is "meanwhile the old ones are in use" "$(says eva 'password = 1234' 1)" "refused by a rule=1"
+check "the dataplane compiles the new rules" wait_for 10 state_is compiling
+is "meanwhile the old ones are in use" "$(wait_s=10 says eva 'password = 1234' 1)" "refused by a rule=1"
 rm "$work/hang"
 with_rules "$secret
   - {name: orders, tenant: 1, literal: order, action: count}"
 ask config reload >"$work/out"
-check "newer rules end a program that hangs" wait_for 5 state_is "in use"
+check "newer rules end a program that hangs" wait_for 10 state_is "in use"
 collect ann 20
 is "no message was lost" "$(report ann '.notices | length') $(($(counted forwarded) - before))" "0 3000"
 with_rules "$secret"
 sed -i '/^rules:/,$d' "$work/r.yaml"
 ask config reload >"$work/out"
-check "without rules" wait_for 3 state_is none
+check "without rules" wait_for 10 state_is none
 is "everything is delivered" "$(says ann 'password = 1234' 3)" ""
 
 # ---- Restart of the dataplane. The control plane ends while the rules are compiled.
 cp "$work/good.yaml" "$work/r.yaml"
 ask config reload >"$work/out"
-check "the rules are back" wait_for 5 state_is "in use"
+check "the rules are back" wait_for 10 state_is "in use"
 stop r-dp
 touch "$work/wait"
 start_dataplane r
 plug 1
 plug 2
 check "a new dataplane gets them, too" wait_for 10 state_is compiling
-start_send h1 ann 10.77.1.1 bob --text 'password = 1234' --count 500 --rate 100 --wait-notices 0.3
+start_send h1 ann 10.77.1.1 bob --text 'password = 1234' --count 500 --rate 100 --wait-notices 10
 refuses() { [ "$(dropped rules_loading)" -gt 0 ]; }
 check "it refuses messages meanwhile" wait_for 5 refuses
 stop r-cp
@@ -110,15 +111,15 @@ is "and uses the rules when they are compiled" "$(report ann '.notices["refused 
 start_controlplane r
 check "the new control plane finds them in use" wait_for 10 state_is "in use"
 sleep 0.5 # for a sweep, which comes after the state
-is "they still apply" "$(says eva 'password = 1234' 2)" "refused by a rule=2"
+is "they still apply" "$(wait_s=10 says eva 'password = 1234' 2)" "refused by a rule=2"
 
 # ---- A new control plane has other rules, which the dataplane cannot compile.
 stop r-cp
 touch "$work/fail"
 with_rules "  - {name: greetings, tenant: 1, literal: greeting, action: drop}"
 start_controlplane r
-check "the dataplane refuses them" wait_for 5 state_is refused
+check "the dataplane refuses them" wait_for 10 state_is refused
 sleep 5.5 # it would drop rules that the control plane no longer has
-is "the previous ones remain in use" "$(says eva 'password = 1234' 2)" "refused by a rule=2"
+is "the previous ones remain in use" "$(wait_s=10 says eva 'password = 1234' 2)" "refused by a rule=2"
 check "every message is accounted for" wait_for 3 accounted
 finish

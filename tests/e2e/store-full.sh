@@ -9,7 +9,7 @@ mkdir "$work/disk"
 mount -t tmpfs -o size=24m,mode=755 tmpfs "$work/disk"
 write_router r <<YAML
 $two_ports
-leases: {default-s: 2, min-s: 1, grace-s: 1}
+leases: {default-s: 2, min-s: 1, grace-s: 10}
 store: {directory: $work/disk/store, overlay-mb: 1}
 YAML
 start_router r 1 2

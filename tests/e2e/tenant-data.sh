@@ -64,7 +64,7 @@ check "the deleted agents are not listed" no_agents
 route() { ask route lookup "$(agent two3)"; }
 check "the deleted agents have no route" not route
 options alice 10.77.1.1 2
-in_host h1 "$sluice" --json send "$(agent two3)" "${given[@]}" --count 5 --notify --lifetime 0.1 --wait-notices 1 \
+in_host h1 "$sluice" --json send "$(agent two3)" "${given[@]}" --count 5 --notify --lifetime 0.1 --wait-notices 10 \
   >"$work/sent.json" || true
 is "the sender to a deleted agent gets notices" "$(jq -r '.notices | add' "$work/sent.json")" 5
 # Departed agents (carol and alice) are remembered for a minute, so that their last request cannot be replayed.

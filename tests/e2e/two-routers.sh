@@ -6,7 +6,8 @@
 . "$(dirname "$0")/router.sh"
 
 # Router r runs in this namespace, router s on its own host. Agents: host h1 at r, host h2 at s. The trunk is a veth
-# pair.
+# pair, whose rings hold all messages of a check.
+ring=framecnt=2048
 host place
 place_of[s]=place
 veth - trunk-r place trunk-s
@@ -14,7 +15,8 @@ veth - trunk-r place trunk-s
 write_router r <<YAML
 ports:
 $(port 1)
-  - {name: core, device: "net_af_packet0,iface=trunk-r", role: trunk, vlan: 42, addresses: [192.0.2.1/30]}
+  - {name: core, device: "net_af_packet0,iface=trunk-r,$ring", role: trunk, vlan: 42, addresses: [192.0.2.1/30]}
+cluster: {dead-after-ms: 2000}
 $tenants
 agents:
   - {name: $(agent alice), tenant: 1, endpoint: "10.77.1.2:7700", capabilities: [ask/alice, ask/any]}
@@ -28,7 +30,7 @@ YAML
 write_router s <<YAML
 ports:
 $(port 2)
-  - {name: core, device: "net_af_packet0,iface=trunk-s", role: trunk, vlan: 42, addresses: [192.0.2.2/30]}
+  - {name: core, device: "net_af_packet0,iface=trunk-s,$ring", role: trunk, vlan: 42, addresses: [192.0.2.2/30]}
 $tenants
 agents:
   - {name: $(agent bob), tenant: 1, endpoint: "10.77.2.2:7700", capabilities: [ask/any]}
@@ -93,29 +95,32 @@ ask_any() {
   run_as "$where" "$short" send "$capability" "${given[@]}" "$@"
   collect "$short"
 }
+stop_members() {
+  sleep 2 # for copies that should not come
+  stop alice
+  stop bob
+}
 before="$(over_trunk r) $(over_trunk s)"
-listen_static h1 alice 10.77.1.1 10.77.1.2:7700 --timeout 4
-listen_static h2 bob 10.77.2.1 10.77.2.2:7700 --timeout 4
+listen_static h1 alice 10.77.1.1 10.77.1.2:7700
+listen_static h2 bob 10.77.2.1 10.77.2.2:7700
 ask_any h1 ann 10.77.1.1 r ask/any --all-members --count 3
 ask_any h2 bert 10.77.2.1 s ask/any --all-members --count 4
-collect alice
-collect bob
+stop_members
 is "a message to all members reaches each of them once" "$(report alice .received) $(report bob .received)" "7 7"
 read -r r_before s_before <<<"$before"
 is "only one copy of each message is sent over the trunk" \
   "$(($(over_trunk s) - s_before)) $(($(over_trunk r) - r_before))" "3 4"
 s_before=$(over_trunk s)
 r_before=$(over_trunk r)
-listen_static h1 alice 10.77.1.1 10.77.1.2:7700 --timeout 4
-listen_static h2 bob 10.77.2.1 10.77.2.2:7700 --timeout 4
+listen_static h1 alice 10.77.1.1 10.77.1.2:7700
+listen_static h2 bob 10.77.2.1 10.77.2.2:7700
 ask_any h1 ann 10.77.1.1 r ask/any --capability --count 20
-collect alice
-collect bob
+stop_members
 is "messages to any member are shared by both" "$(report alice .received) $(report bob .received)" "10 10"
 is "no router sends such a message back" \
   "$(($(over_trunk s) - s_before)) $(($(over_trunk r) - r_before))" "10 0"
 for flag in --capability --all-members; do
-  ask_any h1 ann 10.77.1.1 r ask/nobody $flag --count 2 --wait-notices 0.5
+  ask_any h1 ann 10.77.1.1 r ask/nobody $flag --count 2 --wait-notices 5
   is "the sender gets notices if the peer has no such agent ($flag)" \
     "$(report ann '.notices | tostring')" '{"unknown destination":2}'
 done
@@ -142,7 +147,7 @@ check "a trunk message from an unknown router is dropped and counted" wait_for 3
 bad_trunk --case type-register --from 192.0.2.2:7601
 check "a message of a type not allowed on a trunk is dropped and counted" \
   wait_for 3 drops_are "type_not_allowed=3 unknown_peer=3"
-send_as h1 ann 10.77.1.1 eve --count 5 --wait-notices 0.5
+send_as h1 ann 10.77.1.1 eve --count 5 --wait-notices 5
 is "messages to a peer's agent of another tenant are refused" "$(report ann '.notices["tenant denied"]')" 5
 
 # ---- Peers by command.

@@ -5,8 +5,10 @@
 . "$(dirname "$0")/cluster.sh"
 
 # The routers meet at edge ports, at which agents could be, too.
+side_by_side
 start_cluster 'r s' 'routers: true' 'leases: {restart-grace-s: 1}'
 check "the routers exchange their agents" wait_for 20 agrees r
+wait_for 20 agrees s
 
 # ---- Agents of the other router.
 options sam 10.77.2.1 1 s

@@ -11,7 +11,9 @@ markup='<img src=x onerror=window.ran=1><script>window.ran=1</script>'
 mkdir -p /run/r/state
 mount -t tmpfs -o size=64m,mode=755 tmpfs /run/r/state
 tenants=${tenants/name: one,/name: one, rate: 1000, burst: 1000,}
+side_by_side
 start_cluster 'r s t' 'role: trunk' "capabilities: [{address: work, policy: least}]
+leases: {restart-grace-s: 1}
 rules: [{name: no-markup, tenant: 1, literal: '$markup', action: drop}]"
 start_console r
 start_browser

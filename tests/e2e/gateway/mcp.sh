@@ -8,6 +8,7 @@ modules=$("$(dirname "$0")/../../../scripts/npm-modules" "$(dirname "$0")/../../
 # shellcheck source=tests/e2e/gateway/bridges.sh
 . "$(dirname "$0")/bridges.sh"
 more_ports=$gateway_ports
+side_by_side
 start_cluster 'r s' 'role: trunk' 'leases: {restart-grace-s: 1}'
 start_gateway g 8443 tls
 pass=$(make_pass client)

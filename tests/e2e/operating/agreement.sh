@@ -4,6 +4,7 @@
 # shellcheck source=tests/e2e/cluster.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../cluster.sh"
 
+side_by_side
 start_cluster 'r s t' 'role: trunk' 'leases: {restart-grace-s: 1}'
 wait_for 20 agrees r
 finds() { refused "$2" ask_of "$1" cluster check; }

@@ -3,6 +3,7 @@
 # shellcheck source=tests/e2e/cluster.sh disable=SC2317,SC2016  # functions are called by name; inner shells
 . "$(dirname "$0")/../cluster.sh"
 
+side_by_side
 start_cluster 'r s' 'role: trunk' 'leases: {restart-grace-s: 1}'
 wait_for 20 agrees r
 # All of r's files are on one disk, and its name is that of its host.

@@ -4,6 +4,7 @@
 # shellcheck source=tests/e2e/cluster.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../cluster.sh"
 
+side_by_side
 start_cluster 'r s' 'role: trunk' 'leases: {restart-grace-s: 1}'
 for name in r s; do wait_for 20 agrees "$name"; done
 ask_of s agent add "$(agent tom)" 10.77.2.2:9000 --tenant 1 >"$work/out"

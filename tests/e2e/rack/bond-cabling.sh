@@ -60,7 +60,7 @@ check "it forwards" wait_for 10 reaches
 mac=$(get '.ports[0].mac' port show up)
 in_host h2 ip neighbor flush dev eth0
 check "the kernel answers once, although both members get broadcasts" \
-  grep -q ' 3 received, 0%' <(in_host h2 ping -c 3 -i 0.05 -W 2 10.77.2.1)
+  grep -q ' 3 received, 0%' <(in_host h2 ping -c 3 -i 0.5 -W 2 10.77.2.1)
 check "with the bond's address" grep -q "$mac" <(ip -n h2 neighbor show 10.77.2.1)
 
 start_in sw arp tcpdump -Z root -c 1 -Q in -eni s2 "ether src $mac and arp and arp[14:4] = arp[24:4]"

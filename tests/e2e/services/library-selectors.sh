@@ -6,6 +6,7 @@
 # shellcheck source=tests/e2e/services/calls.sh
 . "$(dirname "$0")/calls.sh"
 host_of=([1]=agents [2]=agents [3]=far)
+side_by_side
 start_cluster 'a b c' 'role: trunk' 'leases: {default-s: 3600, restart-grace-s: 2}'
 for name in a b c; do check "router $name finds the others" wait_for 20 agrees "$name"; done
 orders=(/usr/bin/python3 "$source_root/include/sdk/examples/orders.py")

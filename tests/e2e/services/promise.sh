@@ -7,6 +7,8 @@
 # shellcheck source=tests/e2e/services/calls.sh
 . "$(dirname "$0")/calls.sh"
 RANDOM=${SLUICE_SEED:-1}
+side_by_side
+dead_after_ms=600  # less than the pause of a dataplane below
 start_cluster 'r s' 'role: trunk' 'leases: {default-s: 6, min-s: 1, grace-s: 2, restart-grace-s: 2}'
 wait_for 20 agrees r
 

@@ -7,7 +7,7 @@ replacements=${SLUICE_REPLACEMENTS:-3}
 
 # deploy LANGUAGE COMMAND...
 deploy() {
-  local language=$1 n unclean=0
+  local language=$1 n first unclean=0
   shift
   for ((n = 1; n <= replacements + 3; ++n)); do
     agent_file "$language$n" 10.77.2.1
@@ -15,9 +15,9 @@ deploy() {
     wait_for 20 members work $((n > 3 ? 4 : n))
     if [ $n = 3 ]; then
       start_in h1 asker "${service[@]}" load "$work/asker.agent" @work 20
-      wait_for 20 logged asker asking
+      for first in 1 2 3; do wait_for 20 logged asker "^first answer of $language$first$"; done
     elif [ $n -gt 3 ]; then
-      sleep 0.2 # the new replica takes its share
+      wait_for 20 logged asker "^first answer of $language$n$"
       stop "$language$((n - 3))" TERM 25
       if [ "$exit_status" != 0 ] || [ -s "$work/$language$((n - 3)).log" ]; then unclean=$((unclean + 1)); fi
     fi

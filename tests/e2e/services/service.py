@@ -43,7 +43,10 @@ class Outcomes:
     async def ask(self, agent, to, timeout):
         begun = time.monotonic()
         try:
-            self.answered.update([(await agent.request(to, "x", timeout)).text])
+            replica = (await agent.request(to, "x", timeout)).text
+            if replica not in self.answered:
+                print("first answer of", replica, flush=True)
+            self.answered[replica] += 1
         except sluice.Error as error:
             self.errors[f"{error.reason}: {error}"] += 1
         self.longest = max(self.longest, time.monotonic() - begun)

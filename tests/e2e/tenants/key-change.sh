@@ -7,6 +7,7 @@
 . "$(dirname "$0")/../services/calls.sh"
 service=(/usr/bin/python3 "$source_root/tests/e2e/services/service.py")
 old=00112233445566778899aabbccddeeff new=0123456789abcdef0123456789abcdef
+side_by_side
 start_cluster 'r s t' 'role: trunk' 'leases: {default-s: 600, restart-grace-s: 2}'
 for name in r s t; do check "router $name finds the others" wait_for 30 agrees "$name"; done
 

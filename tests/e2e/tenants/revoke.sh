@@ -6,6 +6,7 @@
 rate=500
 
 host_of=([1]=agents [2]=agents [3]=far)
+side_by_side
 start_cluster 'r s t' 'role: trunk' 'leases: {restart-grace-s: 1}'
 for name in "${routers[@]}"; do check "router $name finds the others" wait_for 20 agrees "$name"; done
 ask_of s store backup /run/s/backup >"$work/out"

@@ -11,7 +11,8 @@ tenants='tenants:
     names: ["e2e/test/bank/*", "e2e/test/ann/*"]
     allow: [{tenant: 2, capabilities: [pay, "translate/**"]}]
   - {id: 2, name: two, token-key: ffeeddccbbaa99887766554433221100, agents: 2}'
-start_cluster 'r s' 'role: trunk' ''
+side_by_side
+start_cluster 'r s' 'role: trunk' 'leases: {restart-grace-s: 1}'
 for name in r s; do wait_for 30 agrees "$name"; done
 
 # as_agent SHORT TENANT ROUTER: sets `given`, and `at` to the host.
