@@ -1,133 +1,140 @@
-# One script per scenario, each in its own namespaces (tests/support/netns.sh). A scenario has the machine to
-# itself, unless it is also in e2e_side_by_side.
-e2e_scenarios = ['harness', 'quickstart', 'forward', 'two-routers', 'fleet', 'capability', 'capability-fleet',
-  'join', 'leave', 'killed-router', 'ways', 'standby', 'five-routers', 'faults', 'drops', 'neighbours', 'next-hops',
-  'addresses', 'kernel-interface', 'agent-host', 'config', 'configure', 'ports-live', 'dead-letters', 'refusals',
-  'disk-full', 'hostile_agents', 'local-agents', 'least-busy',
-  'restart', 'store', 'agents', 'agents-failover',
-  'store-full', 'store-start-full', 'base', 'full', 'tenant-data',
-  'tenant-away', 'selectors', 'clock', 'log-rotation', 'wire-down', 'rules', 'dataplane-restart',
-  'dataplane-replace', 'dataplane-replace-devices', 'loadtest', 'loadtest-ipv6']
-# Programs with the agents' library in production.
-e2e_services = ['a2a', 'calls-failover', 'library-selectors', 'narrow-path', 'nat', 'path-mtu', 'promise', 'sessions']
-if get_option('b_sanitize') == 'none'  # Python itself is not instrumented
-  e2e_services += ['rolling-deploy', 'bad-replica']
-endif
-# The router in a rack.
-e2e_rack = ['uplinks', 'routes', 'cluster-uplinks', 'bond-cabling', 'bond-lacp', 'setup', 'af-xdp', 'after-crash',
-  'device-reset']
-# Agents that register themselves, in large numbers.
-e2e_living = [
-  'fleet-restart',
-  'heartbeats',
-]
-# Several teams on one router.
-e2e_tenants = [
-  'key-change', 'passes',
-  'commands',
-  'revoke',
-  'shares',
-  'queues',
-  'requests',
-]
-# An operator's day.
-e2e_operating = ['agreement', 'backup', 'copies', 'trial']
-# These only wait for conditions. Never list one that measures time, counts losses in a stream, has leases of seconds,
-# or needs routers to answer each other's probes in time.
-e2e_side_by_side = ['harness', 'addresses', 'base', 'capability', 'clock', 'dataplane-replace-devices',
-  'dataplane-restart', 'dead-letters', 'drops', 'hostile_agents', 'log-rotation', 'next-hops', 'refusals', 'selectors',
-  'store', 'tenant-away', 'tenant-data', 'wire-down', 'trial']
-e2e_programs = [sluice_dataplane, sluice_loadtest, sluice_rules, sluice_controlplane, sluice_command, clock_shift,
-  agent_shared, agent_burst, echo_agent, slow_agent, replica_agent, reset_card]
-foreach scenario : e2e_scenarios + e2e_operating + e2e_services + e2e_rack + e2e_living + e2e_tenants
-  folder = scenario in e2e_services ? 'services/' : ''
-  folder += scenario in e2e_operating ? 'operating/' : ''
-  folder += scenario in e2e_rack ? 'rack/' : ''
-  folder += scenario in e2e_living ? 'living/' : ''
-  folder += scenario in e2e_tenants ? 'tenants/' : ''
-  test(scenario, find_program('bash'),
-    args: files(folder + scenario + '.sh'),
-    suite: 'e2e',
-    protocol: 'tap',
-    is_parallel: scenario in e2e_side_by_side,
-    priority: scenario in e2e_side_by_side ? 1 : 0,  # one after the other in the queue, so that they overlap
-    timeout: 120,
-    depends: e2e_programs,
-    env: ['SLUICE_BUILD=' + meson.project_build_root()])
-endforeach
+# One script for each scenario, in namespaces of its own (tests/support/netns.sh). A row has:
+# - the script, whose name is that of the test;
+# - the programs that it needs beside the router's;
+# - its time limit in seconds: 120, plus five times what it takes among others. Higher limits start first;
+# - only if it cannot run side by side with others, the reason. These run last, one after the other.
+# If probes or leases are not the subject of a scenario, lengthen them rather than run it alone.
 
-# Files as people save them.
-test('saved-files', find_program('bash'), args: files('files/saved-files.sh'), suite: 'e2e', protocol: 'tap',
-  priority: 1, timeout: 120, depends: [sluice_dataplane, sluice_loadtest, sluice_rules, sluice_controlplane,
-    sluice_command], env: ['SLUICE_BUILD=' + meson.project_build_root()])
+# A row with one of these is left out where the condition does not hold.
+if_gateway = has_gateway ? sluice_gateway : disabler()
+if_plain_library = sanitizers == 'none' ? agent_shared : disabler()  # Python cannot load a sanitized library
+# The QEMU of Debian 12, which has DPDK 22.11, cannot emulate the card igb.
+if_igb = dpdk_pc.version().version_compare('>= 24.11') ? [] : disabler()
 
-# The console; the first scenario has a browser.
-foreach scenario : ['console', 'console-guards']
-  test(scenario, find_program('bash'), args: files('console' / scenario + '.sh'), suite: 'e2e', protocol: 'tap',
-    is_parallel: scenario != 'console', priority: scenario != 'console' ? 1 : 0, timeout: 300,
-    depends: [sluice_dataplane, sluice_rules, sluice_controlplane, sluice_command, agent_burst, slow_agent],
-    env: ['SLUICE_BUILD=' + meson.project_build_root()])
-endforeach
+scenarios_by_suite = {
+  'e2e': [
+    ['addresses', [], 210],
+    ['agent-host', [], 180],
+    ['agents', [echo_agent], 180],
+    ['agents-failover', [echo_agent, agent_burst], 120, 'measures the pause of a failover'],
+    ['base', [], 220],
+    ['capability', [], 170],
+    ['capability-fleet', [], 120, 'a stream must lose nothing, and members leave while it flows'],
+    ['clock', [clock_shift], 230],
+    ['config', [], 230],
+    ['configure', [], 250],
+    ['configure-kills', [], 120, 'measures when a trial ends, and times its kills'],
+    ['dataplane-replace', [], 120, 'a stream must lose nothing'],
+    ['dataplane-replace-devices', [], 260],
+    ['dataplane-restart', [], 120, 'reads a setting of the kernel that each starting dataplane changes'],
+    ['dead-letters', [], 150],
+    ['disk-full', [], 200],
+    ['drops', [], 370],
+    ['faults', [], 120, 'a stream must lose nothing'],
+    ['five-routers', [], 260],
+    ['fleet', [], 180, 'a stream must lose nothing'],
+    ['forward', [], 230],
+    ['full', [], 300],
+    ['harness', [], 150],
+    ['hostile_agents', [], 160],
+    ['join', [], 220],
+    ['kernel-interface', [], 170],
+    ['killed-router', [], 120, 'measures how soon a dead router is noticed'],
+    ['least-busy', [slow_agent, agent_burst], 270],
+    ['leave', [], 200],
+    ['loadtest', [sluice_loadtest], 120, 'a stream must lose nothing'],
+    ['loadtest-ipv6', [sluice_loadtest], 120, 'a stream must lose nothing'],
+    ['local-agents', [echo_agent], 200],
+    ['log-rotation', [], 160],
+    ['neighbours', [], 320],
+    ['next-hops', [], 160],
+    ['ports-live', [], 120, 'a stream must lose nothing'],
+    ['quickstart', [], 450],
+    ['refusals', [], 160],
+    ['restart', [], 120, 'a stream must lose nothing'],
+    ['rules', [], 280],
+    ['selectors', [], 180],
+    ['standby', [], 120, 'a stream may have only one gap'],
+    ['store', [], 270],
+    ['store-full', [], 360],
+    ['store-start-full', [], 320],
+    ['tenant-away', [], 270],
+    ['tenant-data', [], 180],
+    ['two-routers', [], 260],
+    ['ways', [], 180],
+    ['wire-down', [], 190],
+    ['commands/agent-commands', [], 190],
+    ['commands/loadtest-run', [sluice_loadtest], 120, 'searches the highest rate without loss'],
+    ['console/console', [slow_agent, agent_burst], 670],
+    ['console/console-guards', [], 200],
+    ['files/saved-files', [sluice_loadtest], 220],
+    ['gateway/a2a-gateway', [if_gateway, if_plain_library], 300],
+    ['gateway/browser-client', [if_gateway, if_plain_library], 400],
+    ['gateway/client-failover', [if_gateway, if_plain_library], 400],
+    ['gateway/gateway-http', [if_gateway], 250],
+    ['gateway/gateway-life', [if_gateway], 230],
+    ['gateway/gateway-limits', [if_gateway], 270],
+    ['gateway/gateway-setup', [if_gateway], 370],
+    ['gateway/mcp', [if_gateway, if_plain_library], 450],
+    ['gateway/mcp-many', [if_gateway, if_plain_library], 200],
+    ['gateway/node-client', [if_gateway, if_plain_library], 400],
+    ['gateway/python-client', [if_gateway, if_plain_library], 400],
+    ['living/fleet-restart', [sluice_loadtest], 180],
+    ['living/heartbeats', [], 180, 'counts the heartbeats that miss their time'],
+    ['operating/agreement', [], 210],
+    ['operating/backup', [], 210],
+    ['operating/copies', [], 220],
+    ['operating/trial', [], 190],
+    ['rack/af-xdp', [echo_agent], 190],
+    ['rack/after-crash', [], 180],
+    ['rack/bond-cabling', [], 220],
+    ['rack/bond-lacp', [], 180, 'measures the pause of a stream when a cable is cut'],
+    ['rack/cluster-uplinks', [], 230],
+    ['rack/device-reset', [reset_card], 220],
+    ['rack/routes', [], 230],
+    ['rack/setup', [], 400],
+    ['rack/uplinks', [], 260],
+    ['services/a2a', [agent_shared], 250],
+    ['services/bad-replica', [if_plain_library], 260],
+    ['services/calls-failover', [agent_shared], 120, 'measures the pause of a failover'],
+    ['services/library-selectors', [agent_shared], 310],
+    ['services/narrow-path', [agent_shared], 120, 'measures how soon the path MTU is found'],
+    ['services/nat', [agent_shared], 180, 'measures how soon an agent is back'],
+    ['services/path-mtu', [], 180],
+    ['services/promise', [agent_shared], 250],
+    ['services/rolling-deploy', [if_plain_library, replica_agent], 270],
+    ['services/sessions', [agent_shared, clock_shift], 420],
+    ['tenants/commands', [clock_shift], 180],
+    ['tenants/key-change', [agent_shared], 270],
+    ['tenants/passes', [agent_shared, echo_agent], 220],
+    ['tenants/queues', [], 200],
+    ['tenants/requests', [], 120, 'leases of seconds must outlast a flood'],
+    ['tenants/revoke', [], 270],
+    ['tenants/shares', [], 170],
+  ],
+  # These two suites run only on request.
+  'conformance': [
+    ['gateway/mcp-conformance', [if_gateway, if_plain_library], 300],
+  ],
+  'nic': [
+    ['nic', [confined], 300, 'emulates a machine in software'],
+    ['rack/igb', [if_igb], 400, 'emulates a machine in software'],
+    ['rack/no-iommu', [confined], 300, 'emulates a machine in software'],
+    ['tenants/units', [confined, has_gateway ? sluice_gateway : []], 300, 'starts systemd, with its time limits'],
+  ],
+}
 
-# The commands for an operator's day.
-foreach scenario : ['agent-commands', 'loadtest-run']
-  test(scenario, find_program('bash'), args: files('commands' / scenario + '.sh'), suite: 'e2e', protocol: 'tap',
-    is_parallel: false, timeout: 120,
-    depends: [sluice_dataplane, sluice_loadtest, sluice_rules, sluice_controlplane, sluice_command],
-    env: ['SLUICE_BUILD=' + meson.project_build_root()])
-endforeach
-
-# The gateway itself.
-foreach scenario : has_gateway ? ['gateway-http', 'gateway-limits', 'gateway-life', 'gateway-setup'] : []
-  test(scenario, find_program('bash'), args: files('gateway' / scenario + '.sh'), suite: 'e2e', protocol: 'tap',
-    is_parallel: scenario != 'gateway-setup', priority: scenario != 'gateway-setup' ? 1 : 0, timeout: 180,
-    depends: [sluice_dataplane, sluice_rules, sluice_controlplane, sluice_command, sluice_gateway],
-    env: ['SLUICE_BUILD=' + meson.project_build_root()])
-endforeach
-
-# MCP and A2A through the gateway, with their official programs. The suite conformance runs only on request.
-if has_gateway and get_option('b_sanitize') == 'none'  # Python itself is not instrumented
-  foreach scenario : ['mcp', 'mcp-many', 'a2a-gateway', 'mcp-conformance']
-    test(scenario, find_program('bash'), args: files('gateway' / scenario + '.sh'), protocol: 'tap',
-      suite: scenario == 'mcp-conformance' ? 'conformance' : 'e2e', is_parallel: false, timeout: 300,
-      depends: [sluice_dataplane, sluice_rules, sluice_controlplane, sluice_command, sluice_gateway, agent_shared],
+foreach suite, rows : scenarios_by_suite
+  foreach row : rows
+    runs_alone = row.length() > 3
+    test(row[0].split('/')[-1], find_program('bash'),
+      args: files(row[0] + '.sh'),
+      suite: runs_alone and suite == 'e2e' ? [suite, 'alone'] : suite,
+      protocol: 'tap',
+      is_parallel: not runs_alone,
+      priority: runs_alone ? -1 : row[2],
+      timeout: row[2],
+      depends: [sluice_dataplane, sluice_rules, sluice_controlplane, sluice_command, row[1]],
       env: ['SLUICE_BUILD=' + meson.project_build_root()])
   endforeach
-endif
-
-# The clients of a gateway. The first run installs packages of npm.
-if has_gateway and get_option('b_sanitize') == 'none'  # their agent in C is not instrumented
-  foreach scenario : ['node-client', 'python-client', 'client-failover', 'browser-client']
-    test(scenario, find_program('bash'), args: files('gateway' / scenario + '.sh'), suite: 'e2e', protocol: 'tap',
-      is_parallel: false, timeout: 400,
-      depends: [sluice_dataplane, sluice_rules, sluice_controlplane, sluice_command, sluice_gateway, agent_shared],
-      env: ['SLUICE_BUILD=' + meson.project_build_root()])
-  endforeach
-endif
-
-# Only on demand (scripts/test --suite nic): a virtual machine with network cards, emulated in software; about a minute.
-test('nic', find_program('bash'),
-  args: files('nic.sh'),
-  suite: 'nic',
-  protocol: 'tap',
-  is_parallel: false,
-  timeout: 300,
-  depends: e2e_programs + [confined],
-  env: ['SLUICE_BUILD=' + meson.project_build_root()])
-# The units under a real systemd, for which it must be able to make a control group; and cards without an IOMMU.
-foreach name, script : {'units': 'tenants/units.sh', 'no-iommu': 'rack/no-iommu.sh'}
-  test(name, find_program('bash'), args: files(script), suite: 'nic', protocol: 'tap', is_parallel: false,
-    timeout: 300, depends: e2e_programs + [confined] + (has_gateway ? [sluice_gateway] : []),
-    env: ['SLUICE_BUILD=' + meson.project_build_root()])
 endforeach
-# The QEMU of Debian 12, which has DPDK 22.11, cannot emulate this card.
-if dpdk_pc.version().version_compare('>= 24.11')
-  test('igb', find_program('bash'),
-    args: files('rack/igb.sh'),
-    suite: 'nic',
-    protocol: 'tap',
-    is_parallel: false,
-    timeout: 400,
-    depends: e2e_programs,
-    env: ['SLUICE_BUILD=' + meson.project_build_root()])
-endif

@@ -4,7 +4,6 @@ foreach scenario : ['lifecycle', 'refusals', 'workers', 'drivers']
     args: files(scenario + '.sh'),
     suite: 'integration',
     protocol: 'tap',
-    is_parallel: false,
     timeout: 120,
     depends: sluice_dataplane,
     env: ['SLUICE_BUILD=' + meson.project_build_root()])

@@ -5,8 +5,10 @@ link_sides_dep = declare_dependency(link_with: link_sides_lib, dependencies: [ap
 link_integration_test = executable('link_integration_test', 'image_test.cpp', 'link_test.cpp',
   dependencies: [link_sides_dep, base_file_dep, test_eal_dep, dependency('gtest', include_type: 'system')],
   override_options: grouped)
-test('link', link_integration_test, protocol: 'gtest', suite: 'integration', is_parallel: false, timeout: 120)
+# Alone: a ring must be filled within 100 ms.
+test('link', link_integration_test, protocol: 'gtest', suite: ['integration', 'alone'], is_parallel: false,
+  priority: -1, timeout: 120)
 test('replacement', executable('replacement_test', '../controlplane/process.cpp', 'replacement_test.cpp',
   dependencies: [link_sides_dep, api_proto_dep, test_eal_dep, gtest_dep],
-  override_options: grouped), protocol: 'gtest', suite: 'integration', is_parallel: false,
+  override_options: grouped), protocol: 'gtest', suite: 'integration', timeout: 60,
   env: ['SLUICE_CONTROLPLANE=' + sluice_controlplane.full_path()], depends: sluice_controlplane)
