@@ -33,6 +33,8 @@ if get_option('fuzzing')
   if has_gateway
     fuzz_targets += {'gateway_mcp': [[gateway_dep], meson.current_source_dir() / 'corpus' / 'gateway_mcp']}
     fuzz_targets += {'gateway': [[gateway_dep], meson.current_source_dir() / 'corpus' / 'gateway']}
+    fuzz_targets += {
+      'gateway_connection': [[gateway_dep], meson.current_source_dir() / 'corpus' / 'gateway_connection']}
   endif
   foreach name, target : fuzz_targets
     fuzz_program = executable(name + '_fuzz', name + '_fuzz.cpp', dependencies: target[0],

@@ -22,22 +22,24 @@ namespace sluice::gateway::toy {
 inline constexpr std::uint32_t kNowS = 1'800'000'001;
 
 inline std::string pass_of(std::uint64_t id, std::vector<std::string> call = {},
-                           std::uint32_t lasts_s = 3600) {
+                           std::uint32_t lasts_s = 3600,
+                           std::vector<std::string> offer = {"web/**"}) {
   return agent::make_pass(std::array<std::uint8_t, 16>{}, {.tenant = 1,
                                                            .service = "a/b/c",
                                                            .id = id,
                                                            .issued_s = kNowS,
                                                            .expires_s = kNowS + lasts_s,
-                                                           .offer = {"web/**"},
+                                                           .offer = std::move(offer),
                                                            .call = std::move(call)})
       .value_or("");
 }
 
 class World final : public RouterLink {
  public:
+  explicit World(PortRange range = {}) : pool(limits, clock, *this, range) {}
   virtual ~World() = default;
 
-  bool is_lost() const override { return false; }
+  bool is_lost() const override { return is_away; }
   Endpoint router() const override { return {{}, kDefaultMessagePort}; }
   std::uint32_t datagram_bytes() const override { return 1472; }
   void send(std::uint16_t port, std::span<const agentlib::Datagram> datagrams) override {
@@ -48,13 +50,17 @@ class World final : public RouterLink {
     }
   }
 
+  bool has_datagrams() const noexcept { return !on_way_.empty(); }
+  void deliver() {
+    for (const auto& [port, bytes] : std::exchange(on_way_, {}))
+      if (!is_away) route(port, bytes);
+  }
   // Does all that needs no time.
   void settle() {
     int rounds = 0;
-    for (pool.work(); !on_way_.empty(); pool.work()) {
+    for (pool.work(); has_datagrams(); pool.work()) {
       if (++rounds == 100'000) std::abort();  // two agents keep each other busy without end
-      for (const auto& [port, bytes] : std::exchange(on_way_, {}))
-        route(port, bytes);
+      deliver();
     }
   }
   void pass(std::uint64_t ms) {
@@ -66,10 +72,13 @@ class World final : public RouterLink {
     return pool.counters().refused[static_cast<std::size_t>(refusal)];
   }
 
-  config::GatewayLimits limits;
+  config::Gateway settings;
+  config::GatewayLimits& limits = settings.limits;
   Clock clock{1000 * kNsPerSecond, kNowS* kNsPerSecond};
   std::set<std::uint64_t> bad_passes;
-  bool answers = true;  // its control plane
+  bool answers = true;     // its control plane
+  bool knows_all = false;  // it answers lookups, and tells of unknown destinations
+  bool is_away = false;
   std::size_t registrations = 0;
   std::map<Id, std::uint16_t> ports;  // of agents and capabilities
 
@@ -85,37 +94,79 @@ class World final : public RouterLink {
   void route(std::uint16_t from, std::string_view bytes) {
     auto envelope = load<Envelope>(bytes.data());
     const auto type = static_cast<MessageType>(envelope.type);
+    const std::string_view payload = bytes.substr(kEnvelopeBytes);
     if (type == MessageType::kData) {
       if (const auto to = ports.find(envelope.destination); to != ports.end())
-        pool.take(to->second, std::as_bytes(std::span(bytes)));
+        return pool.take(to->second, std::as_bytes(std::span(bytes)));
+      if (!knows_all || (envelope.flags & message_flag::kNotify) == 0) return;
+      envelope.reason = std::to_underlying(NoticeReason::kUnknownDestination);
+      envelope.destination = std::exchange(envelope.source, {});
+      envelope.flags = 0;
+      return answer(from, envelope, MessageType::kNotice, bytes.substr(0, kEnvelopeBytes));
     }
-    if (!answers || (type != MessageType::kRegister && type != MessageType::kUnregister)) return;
+    if (!answers) return;
+    if (type == MessageType::kResolve && knows_all)
+      answer(from, envelope, MessageType::kResolveReply, look_up(fields(payload, 1).at(0)));
+    if (type != MessageType::kRegister && type != MessageType::kUnregister) return;
     std::erase_if(ports, [&](const auto& one) { return one.second == from; });
-    if (type == MessageType::kUnregister) return;
+    std::erase_if(offered_, [&](const auto& one) { return one.second == from; });
+    if (type == MessageType::kRegister)
+      answer(from, envelope, MessageType::kRegisterReply, enrol(from, envelope.source, payload));
+  }
+
+  std::string enrol(std::uint16_t from, const Id& id, std::string_view request) {
     ++registrations;
-    const std::string_view request = bytes.substr(kEnvelopeBytes);
     ProtobufWriter reply;
     const auto claims = agent::read_claims(fields(request, 3).at(0));
     if (!claims || bad_passes.contains(claims->id)) {
       reply.number(1, std::to_underlying(agent::Refusal::kBadToken)).bytes(2, "no").number(17, 1);
-    } else {
-      reply.number(4, 10);
-      ports[envelope.source] = from;
-      for (const std::string_view capability : fields(fields(request, 1).at(0), 2))
-        ports[id_of_name(capability)] = from;
+      return reply.take();
     }
-    const std::string payload = reply.take();
-    envelope.type = std::to_underlying(MessageType::kRegisterReply);
-    envelope.payload_length.set(static_cast<std::uint16_t>(payload.size()));
-    const std::string datagram =
-        std::string(reinterpret_cast<const char*>(&envelope), sizeof envelope) + payload;
-    pool.take(from, std::as_bytes(std::span(datagram)));
+    ports[id] = from;
+    for (const std::string_view capability : fields(fields(request, 1).at(0), 2))
+      ports[id_of_name(capability)] = offered_[std::string(capability)] = from;
+    return reply.number(4, 10).take();
   }
 
+  // The numbers are those of Resolve and ResolveReply in agent.proto. Each expression means the
+  // first capability, and of a pattern only its beginning counts.
+  std::string look_up(std::string_view resolve) const {
+    ProtobufWriter reply;
+    for (const std::string_view query : fields(resolve, 21)) {
+      const std::string_view pattern = fields(query, 1).at(0);
+      ProtobufWriter page;
+      for (const auto& [name, port] : offered_) {
+        if (name.starts_with(pattern.substr(0, pattern.find('*'))))
+          page.bytes(1, ProtobufWriter().bytes(1, name).number(2, 1).take());
+      }
+      reply.bytes(21, page.take());
+    }
+    for (const std::string_view id : fields(resolve, 2)) {
+      const auto known = ports.find(load<Id>(id.data()));
+      ProtobufWriter member;
+      for (const auto& [name, port] : offered_)
+        if (known != ports.end() && known->second == port) member.bytes(5, name);
+      reply.bytes(3, member.bytes(1, id).take());
+    }
+    if (!fields(resolve, 3).empty() && !offered_.empty()) {
+      const Id id = id_of_name(offered_.begin()->first);
+      reply.bytes(4, {reinterpret_cast<const char*>(&id), sizeof id}).number(5, 60);
+    }
+    return reply.take();
+  }
+
+  void answer(std::uint16_t to, Envelope envelope, MessageType type, std::string_view payload) {
+    envelope.type = std::to_underlying(type);
+    envelope.payload_length.set(static_cast<std::uint16_t>(payload.size()));
+    std::string datagram(reinterpret_cast<const char*>(&envelope), sizeof envelope);
+    pool.take(to, std::as_bytes(std::span(datagram += payload)));
+  }
+
+  std::map<std::string, std::uint16_t> offered_;
   std::deque<std::pair<std::uint16_t, std::string>> on_way_;
 
  public:
-  AgentPool pool{limits, clock, *this};
+  AgentPool pool;
 };
 
 struct Got {
