@@ -1,3 +1,4 @@
+subdir('agent')
 subdir('cli')
 subdir('controlplane')
 subdir('dataplane')
