@@ -52,8 +52,7 @@ Status Driver::post(const Target& to, Bytes payload, std::uint16_t type, std::ui
     return fail(ErrorCode::kExhausted, "a datagram can have at most " + std::to_string(most) +
                                            " bytes; send longer messages with confirmation");
   }
-  // Nothing answers a post. The probes find a dead router, or a mapping that NAT has lost.
-  if (routers_.size() > 1 || session_.is_translated()) routers_[router_].watch.expect(now_ns);
+  sent_raw(now_ns);
   const Datagram out = engine_.post(to, payload, type, now_ns);
   return network_.send(router_, std::span(&out, 1));
 }
@@ -170,6 +169,12 @@ void Driver::take(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
   if (session_.take_repaired()) engine_.repeat_all(now_ns);
 }
 
+void Driver::received_raw(std::size_t router, std::uint64_t now_ns) noexcept {
+  routers_[router].watch.heard(now_ns);
+  if (router != router_) routers_[router_].watch.suspect(now_ns);
+  session_.heard(router, now_ns);
+}
+
 void Driver::answer_echo(std::size_t router, const Received& in) {
   Datagram out;
   out.head_bytes = kEnvelopeBytes;
@@ -245,6 +250,7 @@ void Driver::measure(std::size_t index, const Envelope& answer, std::uint64_t no
 }
 
 void Driver::send_echo(std::size_t router, std::uint64_t now_ns) {
+  if (routers_[router].id == Id{}) return;  // an agent that does not register may never learn it
   const Datagram out = engine_.echo(routers_[router].id, now_ns);
   std::ignore = network_.send(router, std::span(&out, 1));
 }

@@ -56,6 +56,15 @@ class Driver {
   // Sends all that is due.
   void send(std::uint64_t now_ns);
 
+  // For a program that writes and reads envelopes by itself, beside the engine. Call these when it
+  // has sent some, and for each one that it does not give to take().
+  void sent_raw(std::uint64_t now_ns) noexcept {
+    // Nothing answers them. The probes find a dead router, or a mapping that NAT has lost.
+    if (routers_.size() > 1 || session_.is_translated()) routers_[router_].watch.expect(now_ns);
+  }
+  void received_raw(std::size_t router, std::uint64_t now_ns) noexcept;
+  void answer_echo(std::size_t router, const Received& in);
+
  private:
   struct Router {
     Id id;                       // from its replies
@@ -67,7 +76,6 @@ class Driver {
     return {now_ns, engine_.options().epoch_ns + now_ns};
   }
   std::optional<Bytes> opened(Bytes datagram, std::uint64_t now_ns);
-  void answer_echo(std::size_t router, const Received& in);
   void resolve_calls(std::uint64_t now_ns);
   void send_requests(std::uint64_t now_ns);
   void send_request(const Session::Request& request);

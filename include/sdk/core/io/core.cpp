@@ -107,8 +107,8 @@ Status Core::start(std::uint64_t timeout_ns) {
     return {};
   }
   if (session_.error()) return std::unexpected(*session_.error());
-  if (const std::string why = links_.why_silent(0); !why.empty()) {
-    return fail(ErrorCode::kTimeout, why, ErrorSource::kRemote, true);
+  if (const auto why = links_.why_silent(0, "registering with")) {
+    return fail(ErrorCode::kTimeout, why->message(), ErrorSource::kRemote, true);
   }
   return fail(ErrorCode::kTimeout,
               "no answer from router " + to_string(session_.identity().routers.front()) +

@@ -33,10 +33,31 @@ UniqueFd open_netlink() {
   return fd;
 }
 
+Result<std::size_t> try_attached(Attachment& router, std::span<const agent::Outgoing> messages) {
+  if (!router.is_up()) {
+    return fail(ErrorCode::kUnavailable, router.reason(), ErrorSource::kRemote, true);
+  }
+  const std::size_t most = router.datagram_bytes() - kEnvelopeBytes;
+  std::vector<Datagram> datagrams;
+  datagrams.reserve(messages.size());
+  for (const agent::Outgoing& message : messages) {
+    if (message.payload.size() > most) {
+      return fail(ErrorCode::kInvalidArgument,
+                  "a payload of " + std::to_string(message.payload.size()) +
+                      " bytes is too large: with the MTU of the local port, a payload can have " +
+                      std::to_string(most));
+    }
+    datagrams.push_back({.head = {.envelope = message.envelope, .frame = {}},
+                         .head_bytes = kEnvelopeBytes,
+                         .body = message.payload});
+  }
+  return router.send(datagrams);
+}
+
 }  // namespace
 
-Links::Links(std::vector<RouterAddress> routers)
-    : routers_(std::move(routers)), netlink_(open_netlink()) {
+Links::Links(std::vector<RouterAddress> routers, std::optional<Endpoint> local)
+    : routers_(std::move(routers)), local_(local), netlink_(open_netlink()) {
   attachments_.resize(routers_.size());
   sockets_.resize(routers_.size());
   errors_.resize(routers_.size());
@@ -58,7 +79,7 @@ Status Links::share_memory() {
 
 Status Links::open(std::size_t router) {
   if (sockets_[router] || attachments_[router]) return {};
-  auto socket = agent::UdpSocket::open(routers_[router], std::nullopt, 0);
+  auto socket = agent::UdpSocket::open(routers_[router], local_, 0, routers_.size() > 1);
   if (!socket) return std::unexpected(socket.error());
   sockets_[router].emplace(std::move(*socket));
   Inbox::join(sockets_[router]->fd());
@@ -106,7 +127,7 @@ Status Links::send(std::size_t router, std::span<const Datagram> datagrams) {
     }
     const int error = errno;
     if (error == EINTR) continue;
-    if (error != EAGAIN && error != ENOBUFS) errors_[router] = error;
+    if (error != EAGAIN && error != ENOBUFS) errors_[router] = {error, "sending to"};
     if (++tries > 3)
       return std::unexpected(agent::detail::socket_error(error, "sending to", routers_[router]));
     if (error == EAGAIN || error == ENOBUFS) {
@@ -118,6 +139,12 @@ Status Links::send(std::size_t router, std::span<const Datagram> datagrams) {
     }  // else: the error of an earlier datagram, which is reported once
   }
   return {};
+}
+
+Result<std::size_t> Links::try_send(std::size_t router, std::span<const agent::Outgoing> messages) {
+  if (attachments_[router]) return try_attached(*attachments_[router], messages);
+  if (auto ok = open(router); !ok) return std::unexpected(ok.error());
+  return sockets_[router]->send(messages);
 }
 
 Result<bool> Links::receive(std::size_t router) {
@@ -132,9 +159,9 @@ Result<bool> Links::receive(std::size_t router) {
   if (!sockets_[router]) return false;
   const int slots = inbox_.receive(sockets_[router]->fd());
   received_ = inbox_.datagrams();
-  if (!received_.empty()) errors_[router] = 0;
+  if (!received_.empty()) errors_[router] = {};
   if (slots < 0 && errno != EAGAIN && errno != EINTR) {
-    errors_[router] = errno;
+    errors_[router] = {errno, "receiving from"};
     return std::unexpected(agent::detail::socket_error(errno, "receiving from", routers_[router]));
   }
   return slots == static_cast<int>(Inbox::kSlots);
@@ -155,11 +182,15 @@ std::uint64_t Links::next_ns() const noexcept {
   return next;
 }
 
-std::string Links::why_silent(std::size_t router) const {
-  if (attachments_[router]) return attachments_[router]->reason();
-  if (errors_[router] == 0) return {};
-  return agent::detail::socket_error(errors_[router], "registering with", routers_[router])
-      .message();
+std::optional<Error> Links::why_silent(std::size_t router, const char* doing) const {
+  if (attachments_[router] && !attachments_[router]->reason().empty()) {
+    return Error(ErrorCode::kUnavailable, attachments_[router]->reason(), ErrorSource::kRemote,
+                 true);
+  }
+  const SocketError& last = errors_[router];
+  if (last.number == 0) return std::nullopt;
+  return agent::detail::socket_error(last.number, doing != nullptr ? doing : last.doing,
+                                     routers_[router]);
 }
 
 bool Links::prepare_to_sleep() noexcept {
@@ -191,6 +222,13 @@ bool Links::addresses_changed() {
   while (netlink_ && (::recv(netlink_.get(), news.data(), news.size(), 0) > 0 || errno == ENOBUFS))
     changed = true;
   return changed;
+}
+
+std::uint64_t Links::moves() const noexcept {
+  std::uint64_t sum = 0;
+  for (const auto& socket : sockets_)
+    sum += socket ? socket->moves() : 0;
+  return sum;
 }
 
 std::uint32_t Links::datagram_bytes(std::size_t router) const {

@@ -26,7 +26,8 @@ namespace sluice::agentlib {
 
 class Links final : public Network {
  public:
-  explicit Links(std::vector<RouterAddress> routers);
+  // `local`: the address to which the sockets are bound; see UdpSocket::open().
+  explicit Links(std::vector<RouterAddress> routers, std::optional<Endpoint> local = std::nullopt);
 
   // Makes the memory for routers on this host. Call this first.
   Status share_memory();
@@ -37,6 +38,9 @@ class Links final : public Network {
   // Sends the datagrams in order. Those that the kernel does not accept within a few milliseconds
   // are lost.
   Status send(std::size_t router, std::span<const Datagram> datagrams) override;
+  // For messages that nobody repeats: returns how many were taken, without waiting, and joins none.
+  // Fails if the first one cannot be sent.
+  Result<std::size_t> try_send(std::size_t router, std::span<const agent::Outgoing> messages);
   // Receives datagrams from a router. Returns whether there may be more.
   Result<bool> receive(std::size_t router);
   // The datagrams of the last receive(), valid until the next one.
@@ -46,8 +50,9 @@ class Links final : public Network {
   // next_ns(). Returns a router that has become reachable, if there is one.
   std::optional<std::size_t> go_on(std::uint64_t now_ns);
   std::uint64_t next_ns() const noexcept;
-  // The known reason why a router does not answer; empty if there is none.
-  std::string why_silent(std::size_t router) const;
+  // The known reason why a router does not answer, if there is one. `doing` begins the text of a
+  // socket's error; by default, that says whether it was sending or receiving.
+  std::optional<Error> why_silent(std::size_t router, const char* doing = nullptr) const;
   // Any thread. While a thread sleeps on the descriptors, routers on this host must signal when
   // they send. Returns false if something has already arrived.
   bool prepare_to_sleep() noexcept;
@@ -61,6 +66,8 @@ class Links final : public Network {
   bool choose_source(std::size_t router) override;
   // Reads the kernel's reports. Returns whether any address of the host has changed.
   bool addresses_changed();
+  // How often a socket has changed its source address, for whatever reason.
+  std::uint64_t moves() const noexcept;
 
   std::uint32_t datagram_bytes(std::size_t router) const override;
   // The address of an attached router on this host.
@@ -75,14 +82,20 @@ class Links final : public Network {
   const std::vector<pollfd>& descriptors() const noexcept { return polls_; }
 
  private:
+  struct SocketError {
+    int number = 0;  // errno; 0: none, or data came after it
+    const char* doing = "";
+  };
+
   Status send_to_attached(Attachment& router, std::span<const Datagram> datagrams);
 
   std::vector<RouterAddress> routers_;
+  std::optional<Endpoint> local_;
   std::vector<std::unique_ptr<Attachment>> attachments_;  // of routers on this host
   std::vector<Attachment*> attached_;                     // those that exist
   std::vector<std::optional<agent::UdpSocket>> sockets_;  // of all others
-  std::vector<int> errors_;       // errno of the last report from a socket; 0: data came after it
-  std::vector<Outbox> outboxes_;  // of the sockets
+  std::vector<SocketError> errors_;                       // the last one of each socket
+  std::vector<Outbox> outboxes_;                          // of the sockets
   Inbox inbox_;
   std::vector<Bytes> in_memory_;     // datagrams of a router on this host
   std::span<const Bytes> received_;  // these, or those of the inbox

@@ -62,7 +62,7 @@ std::optional<Session::Request> Session::next(const Time& now) {
     renew_ns_ = UINT64_MAX;
     failover_.renew(now.steady_ns);
   }
-  if (const auto due = failover_.next(now.steady_ns)) {
+  if (const auto due = registers_ ? failover_.next(now.steady_ns) : std::nullopt) {
     ++unanswered_[due->router];
     asked_[due->router] = true;
     if (const auto ticket = tickets_.send(*due, ++sequence_, now.steady_ns)) {
@@ -88,7 +88,7 @@ std::optional<Session::Request> Session::next_for_selectors(const Time& now) {
   const std::string body = registration(router, false);
   const std::size_t room =
       datagram_bytes_ - std::min(datagram_bytes_, body.size() + signed_bytes());
-  const bool is_settled = is_registered_ && failover_.target() == router;
+  const bool is_settled = !registers_ || (is_registered_ && failover_.target() == router);
   const auto due =
       selectors_.next(is_settled ? std::optional(room) : std::nullopt, sequence_, now.steady_ns);
   if (!due) return std::nullopt;
@@ -116,8 +116,8 @@ std::optional<Session::Request> Session::next_question(const Time& now) {
 }
 
 std::uint64_t Session::next_ns() const noexcept {
-  std::uint64_t next =
-      std::min({failover_.next_ns(), return_path_.next_ns(), selectors_.next_ns(), renew_ns_});
+  std::uint64_t next = std::min({registers_ ? failover_.next_ns() : UINT64_MAX,
+                                 return_path_.next_ns(), selectors_.next_ns(), renew_ns_});
   for (const Address& address : addresses_)
     next = std::min(next, address.due_ns);
   return std::min(next, credential_.next_ns());
@@ -270,6 +270,7 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
   if (asked_changes_ != changes_) failover_.renew(now_ns);  // the router does not know the last one
   if (!answer.accepted) {
     error_ = is_too_old ? agent::passes_unknown() : reply.error();
+    ++refusals_;
     is_registered_ = false;
     tickets_.forget(first_before);
     return_path_.set_silence(0);

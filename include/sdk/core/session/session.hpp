@@ -44,6 +44,10 @@ class Session {
   // See Failover::spread().
   void spread() noexcept { failover_.spread(load<std::uint64_t>(identity_.id.bytes.data())); }
 
+  // For an agent that the operator has defined on the router: it only asks questions. Call this
+  // before next().
+  void forgo_registration() noexcept { registers_ = false; }
+
   const Identity& identity() const noexcept { return identity_; }
   // The address of a router on this host is known once the agent is attached to it.
   void set_address(std::size_t router, const Endpoint& address) {
@@ -102,7 +106,10 @@ class Session {
   bool is_translated() const noexcept { return is_translated_; }
   // Why the last registration failed.
   const std::optional<Error>& error() const noexcept { return error_; }
+  // How many registrations have failed because a router refused them.
+  std::uint64_t refusals() const noexcept { return refusals_; }
   std::size_t router() const noexcept { return failover_.first(); }
+  std::optional<std::size_t> standby() const noexcept { return failover_.standby(); }
   // router(), or the one that will replace it.
   std::size_t target() const noexcept { return failover_.target(); }
   // Something indicates that the first router is down, or that the host has another address.
@@ -167,6 +174,8 @@ class Session {
   std::vector<std::uint32_t> unanswered_;  // by router
   std::vector<bool> asked_;                // by router: for a registration
   std::optional<Error> error_;
+  std::uint64_t refusals_ = 0;
+  bool registers_ = true;
   bool is_registered_ = false;
   bool is_leaving_ = false;
   bool is_translated_ = false;
