@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "controlplane/cli/shell/handlers.hpp"
-#include "controlplane/cli/traffic/library_parts.hpp"
+#include "controlplane/cli/traffic/participant.hpp"
 #include "controlplane/cli/traffic/traffic.hpp"
 #include "sluice/loadtest/sequence.hpp"
 
@@ -14,15 +14,11 @@ namespace {
 
 class Listener {
  public:
-  Listener(Context& c, agent::Agent& agent, Responder& responder)
-      : c_(c),
-        agent_(agent),
-        responder_(responder),
-        count_(c.args.has("count") ? c.args.number("count") : UINT64_MAX) {}
+  Listener(Context& c, Participant& agent)
+      : c_(c), agent_(agent), count_(c.args.has("count") ? c.args.number("count") : UINT64_MAX) {}
 
   Status run(StopSignal& stop) {
     using namespace std::chrono_literals;
-    const bool answers = !c_.args.has("no-answer");
     const bool limited = c_.args.has("timeout");
     const auto limit = static_cast<std::uint64_t>(c_.args.duration("timeout").count());
     const std::uint64_t start = monotonic_ns();
@@ -30,23 +26,20 @@ class Listener {
     std::uint64_t now = start;
     while (received_ < count_ && !(limited && now - start >= limit) && !stop.requested() &&
            c_.can_print()) {
-      const auto messages = agent_.receive(responder_.go_on(20ms));
+      if (const auto taken = take_batch(20ms); !taken) return std::unexpected(taken.error());
       now = monotonic_ns();
-      const std::uint64_t wall = realtime_ns();
-      if (!messages) return std::unexpected(messages.error());
-      const Responder::Arrived whole = [&](const agent::Message& m, bool was_request) {
-        ++senders_[m.envelope.source].confirmed;
-        answered_ += was_request ? 1 : 0;
-        count(m, now, wall);
-      };
-      for (const auto& m : *messages) {
-        if (received_ < count_ && !(answers && responder_.take(m, whole))) take(m, now, wall);
-      }
       tell_lease(progress);
       tell_router(progress);
       if (progress.due(now)) progress.print(line());
     }
-    responder_.finish();
+    // What has arrived before the signal counts, too. The limit is for a flood that goes on.
+    constexpr std::size_t kMostLeft = 16'384;
+    for (std::size_t left = 0; stop.requested() && received_ < count_ && left < kMostLeft;) {
+      const std::size_t taken = take_batch(0ms).value_or(0);
+      if (taken == 0) break;
+      left += taken;
+    }
+    agent_.finish();
     return {};
   }
 
@@ -70,23 +63,60 @@ class Listener {
   // Reports when the agent is no longer registered. It then gets no messages, which would look as
   // if nobody sent any.
   void tell_lease(Progress& progress) {
-    const auto& error = agent_.lease_error();
+    const auto error = agent_.lease_error();
+    if (error) lease_error_ = error->message();
     if (error.has_value() == lease_lost_) return;
     lease_lost_ = error.has_value();
     progress.clear();
-    c_.environment.err(lease_lost_ ? fmt::format("no longer registered: {}; retrying\n",
-                                                 printable(error->message()))
-                                   : std::string("registered again\n"));
+    c_.environment.err(
+        lease_lost_ ? fmt::format("no longer registered: {}; retrying\n", printable(lease_error_))
+                    : std::string("registered again\n"));
   }
 
   void tell_router(Progress& progress) {
-    const Endpoint router = agent_.routers_in_use().first;
+    const Endpoint router = agent_.router();
     if (std::exchange(router_, router) == router) return;
     progress.clear();
     c_.environment.err(fmt::format("registered at router {}\n", to_string(router)));
   }
 
-  void take(const agent::Message& m, std::uint64_t now, std::uint64_t wall) {
+  // Returns how many datagrams have arrived.
+  Result<std::size_t> take_batch(std::chrono::nanoseconds wait) {
+    const auto messages = agent_.receive(wait);
+    if (!messages) return std::unexpected(messages.error());
+    const std::uint64_t now = monotonic_ns();
+    const std::uint64_t wall = realtime_ns();
+    for (const auto& m : *messages) {
+      if (received_ >= count_) break;
+      if (answers_ && m.has_frame()) {
+        take_frame(m, now, wall);
+      } else {
+        take(m, now, wall);
+      }
+    }
+    return messages->size();
+  }
+
+  // The library confirms its own messages. Each request gets its data as the reply.
+  void take_frame(const Participant::Message& piece, std::uint64_t now, std::uint64_t wall) {
+    agentlib::Engine& engine = agent_.give_to_engine(piece);
+    while (const auto event = engine.take_event()) {
+      if (event->kind != SLUICE_EVENT_MESSAGE || !event->message) continue;
+      agentlib::Message& whole = *event->message;
+      Participant::Message m = piece;
+      m.payload = {whole.bytes(), whole.size};
+      m.envelope.message_type.set(static_cast<std::uint16_t>(whole.type));
+      if ((whole.flags & SLUICE_ANSWER_WANTED) != 0) {
+        auto reply = agentlib::Payload::copy(m.payload);
+        engine.reply(whole.id, reply, 0);
+        ++answered_;
+      }
+      ++senders_[m.envelope.source].confirmed;
+      count(m, now, wall);
+    }
+  }
+
+  void take(const Participant::Message& m, std::uint64_t now, std::uint64_t wall) {
     if (m.type() != MessageType::kData) {
       ++others_;
       return;
@@ -99,7 +129,7 @@ class Listener {
     count(m, now, wall);
   }
 
-  void count(const agent::Message& m, std::uint64_t now, std::uint64_t wall) {
+  void count(const Participant::Message& m, std::uint64_t now, std::uint64_t wall) {
     if (received_++ == 0) first_ns_ = now;
     last_ns_ = now;
     bytes_ += m.payload.size();
@@ -112,7 +142,7 @@ class Listener {
     if (c_.args.has("show") && !c_.json) print(m);
   }
 
-  void print(const agent::Message& m) const {
+  void print(const Participant::Message& m) const {
     const std::string_view text(reinterpret_cast<const char*>(m.payload.data()), m.payload.size());
     c_.print(fmt::format("{} #{} class {} tag {}, {}: {}\n", to_string(m.envelope.source),
                          m.envelope.sequence.get(), m.envelope.traffic_class(),
@@ -144,9 +174,9 @@ class Listener {
     json.member("senders", std::uint64_t{senders_.size()}).member("answered", answered_);
     json.member("malformed", agent_.malformed()).member("other_types", others_);
     json.member("clock_ahead", from_the_future_).member("lease_lost", lease_lost_);
-    const auto routers = agent_.routers_in_use();
-    json.member("router", to_string(routers.first));
-    json.member("standby_router", routers.standby ? to_string(*routers.standby) : "");
+    const auto standby = agent_.standby();
+    json.member("router", to_string(agent_.router()));
+    json.member("standby_router", standby ? to_string(*standby) : "");
     write_latency(json, "one_way", latency_);
     json.key("by_sender").begin_array();
     for (const auto& [id, s] : senders_) {
@@ -181,7 +211,7 @@ class Listener {
                                          " whose clock is ahead of this host's"));
     }
     if (lease_lost_) {
-      fields.add("lease", c_.paint.bad(agent_.lease_error()->message()));
+      fields.add("lease", c_.paint.bad(lease_error_));
     }
     c_.print(fields.text(c_.paint));
   }
@@ -193,9 +223,9 @@ class Listener {
   }
 
   const Context& c_;
-  agent::Agent& agent_;
-  Responder& responder_;
+  Participant& agent_;
   std::uint64_t count_;
+  bool answers_ = !c_.args.has("no-answer");
   std::uint64_t received_ = 0;
   std::uint64_t answered_ = 0;
   std::uint64_t bytes_ = 0;
@@ -204,7 +234,8 @@ class Listener {
   std::uint64_t first_ns_ = 0;
   std::uint64_t last_ns_ = 0;
   bool lease_lost_ = false;
-  Endpoint router_ = agent_.routers_in_use().first;
+  std::string lease_error_;
+  Endpoint router_ = agent_.router();
   loadtest::Histogram latency_;
   std::unordered_map<Id, Sender, IdHash> senders_;
 };
@@ -212,10 +243,8 @@ class Listener {
 }  // namespace
 
 Outcome listen(Context& c) {
-  auto me = Participant::create(c, Participant::Sends::kNoData);
+  auto me = Participant::create(c, Participant::Role::kListens);
   if (!me) return std::unexpected(me.error());
-  auto responder = Responder::create(me->agent(), me->payload_keys());
-  if (!responder) return std::unexpected(responder.error());
   if (c.args.has("capability") && !c.args.has("no-answer")) {
     c.environment.err(
         "warning: requests to these capabilities get their own data as the reply; --no-answer "
@@ -226,9 +255,9 @@ Outcome listen(Context& c) {
   if (c.json) {
     c.environment.err("listening\n");
   } else {
-    c.print(fmt::format("listening as {}\n", to_string(me->agent().id())));
+    c.print(fmt::format("listening as {}\n", to_string((*me)->id())));
   }
-  Listener listener(c, me->agent(), *responder);
+  Listener listener(c, **me);
   if (auto ok = listener.run(stop); !ok) return std::unexpected(ok.error());
   return listener.report();
 }

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/traffic/participant.hpp"
 #include "controlplane/cli/traffic/traffic.hpp"
 
 namespace sluice::cli {
@@ -11,7 +12,7 @@ namespace {
 
 class Pinger {
  public:
-  Pinger(Context& c, agent::Agent& agent, const Destination& to)
+  Pinger(Context& c, Participant& agent, const Destination& to)
       : c_(c),
         agent_(agent),
         to_(to),
@@ -81,8 +82,8 @@ class Pinger {
     for (const auto& m : *messages) {
       const auto asked = waiting_.find(m.envelope.sequence.get());
       if (m.type() == MessageType::kNotice && asked != waiting_.end()) {
-        ++notices_[reason_of(m)];
-        say(asked->second.number, c_.paint.bad("not delivered: " + reason_of(m)));
+        ++notices_[reason_of(m.envelope)];
+        say(asked->second.number, c_.paint.bad("not delivered: " + reason_of(m.envelope)));
         waiting_.erase(asked);
       } else if (m.type() == MessageType::kEchoReply && asked == waiting_.end()) {
         ++duplicates_;
@@ -116,7 +117,7 @@ class Pinger {
   };
 
   const Context& c_;
-  agent::Agent& agent_;
+  Participant& agent_;
   Destination to_;
   std::vector<std::byte> payload_;
   std::uint64_t count_;
@@ -132,12 +133,12 @@ class Pinger {
 Outcome ping(Context& c) {
   const auto to = destination_of(c);
   if (!to) return std::unexpected(to.error());
-  auto me = Participant::create(c, Participant::Sends::kNoData);
+  auto me = Participant::create(c, Participant::Role::kPings);
   if (!me) return std::unexpected(me.error());
-  if (auto ok = me->prepare(*to); !ok) return std::unexpected(ok.error());
+  if (auto ok = (*me)->prepare(*to); !ok) return std::unexpected(ok.error());
   StopSignal stop;
-  if (c.args.has("route")) return ping_route(c, me->agent(), *to, stop);
-  Pinger pinger(c, me->agent(), *to);
+  if (c.args.has("route")) return ping_route(c, **me, *to, stop);
+  Pinger pinger(c, **me, *to);
   if (auto ok = pinger.run(stop); !ok) return std::unexpected(ok.error());
   return pinger.report();
 }

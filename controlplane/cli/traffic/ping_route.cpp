@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/traffic/participant.hpp"
 #include "controlplane/cli/traffic/traffic.hpp"
 
 namespace sluice::cli {
@@ -33,7 +34,7 @@ struct Hop {
 
 class RouteFinder {
  public:
-  RouteFinder(Context& c, agent::Agent& agent, const Destination& to)
+  RouteFinder(Context& c, Participant& agent, const Destination& to)
       : c_(c), agent_(agent), to_(to), payload_(c.args.number("size")) {}
 
   Status run(StopSignal& stop) {
@@ -95,7 +96,7 @@ class RouteFinder {
     return hop;
   }
 
-  void take(const agent::Message& message, std::uint64_t round_trip_ns, Hop& hop) {
+  void take(const Participant::Message& message, std::uint64_t round_trip_ns, Hop& hop) {
     const Id& id = message.envelope.source;
     auto at = std::ranges::find(hop.answerers, id, &Answerer::id);
     if (at == hop.answerers.end()) at = hop.answerers.insert(at, Answerer{.id = id});
@@ -104,7 +105,7 @@ class RouteFinder {
     if (message.type() == MessageType::kEchoReply || id == to_.id) {
       reached_ = ended_ = true;
     } else if (message.envelope.reason != static_cast<std::uint8_t>(NoticeReason::kHopLimit)) {
-      at->refused = reason_of(message);
+      at->refused = reason_of(message.envelope);
       ended_ = true;
     }
   }
@@ -113,12 +114,7 @@ class RouteFinder {
   // cluster's agents and routers.
   std::string name_of(const Id& id) {
     if (const auto known = names_.find(id); known != names_.end()) return known->second;
-    agent::Resolve what;
-    what.set_id(id.bytes.data(), id.bytes.size());
-    const auto members = agent_.resolve(what, 500ms);
-    std::string& name = names_[id];
-    if (members && !members->empty()) name = printable(members->front().name());
-    return name;
+    return names_[id] = printable(agent_.name_of(id, 500ms));
   }
 
   std::string text_of(const Hop& hop, std::size_t number) const {
@@ -154,7 +150,7 @@ class RouteFinder {
   }
 
   const Context& c_;
-  agent::Agent& agent_;
+  Participant& agent_;
   Destination to_;
   std::vector<std::byte> payload_;
   std::vector<Hop> hops_;
@@ -165,7 +161,7 @@ class RouteFinder {
 
 }  // namespace
 
-Outcome ping_route(Context& c, agent::Agent& agent, const Destination& to, StopSignal& stop) {
+Outcome ping_route(Context& c, Participant& agent, const Destination& to, StopSignal& stop) {
   RouteFinder finder(c, agent, to);
   if (auto ok = finder.run(stop); !ok) return std::unexpected(ok.error());
   return finder.report();

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/traffic/participant.hpp"
 #include "controlplane/cli/traffic/traffic.hpp"
 #include "sluice/base/record.hpp"
 #include "sluice/base/text_file.hpp"
@@ -16,6 +17,34 @@ Result<Record> read_record(const Context& c) {
   auto record = Record::from_json(*text);
   if (!record) return fail(record.error(), printable(path));
   return record;
+}
+
+// Sends a message to each agent that the record concerns, and returns these agents.
+Result<agent::Affected> publish(const Context& c, Participant& me, const Record& record) {
+  const std::string text = c.args.text("text");
+  const std::uint64_t end_ns =
+      monotonic_ns() + static_cast<std::uint64_t>(c.args.duration("timeout").count());
+  auto selectors = record.selectors();
+  if (!selectors) return std::unexpected(selectors.error());
+  auto found = me.affected(std::move(*selectors), end_ns);
+  if (!found) return found;
+  std::vector<agent::Outgoing> messages;
+  for (const Id& agent : found->agents)
+    messages.push_back({me.message_to(agent), std::as_bytes(std::span(text))});
+  for (std::span<agent::Outgoing> rest(messages); !rest.empty();) {
+    const auto sent = me.send(rest);
+    if (!sent) return std::unexpected(sent.error());
+    rest = rest.subspan(*sent);
+    if (rest.empty()) break;
+    if (monotonic_ns() >= end_ns) {
+      return fail(
+          ErrorCode::kTimeout,
+          fmt::format("{} of {} messages were not sent in time", rest.size(), messages.size()),
+          ErrorSource::kLocal, true);
+    }
+    c.environment.sleep(std::chrono::microseconds(50));
+  }
+  return found;
 }
 
 }  // namespace
@@ -70,11 +99,9 @@ Outcome selector_affected(Context& c) {
 Outcome selector_publish(Context& c) {
   const auto record = read_record(c);
   if (!record) return std::unexpected(record.error());
-  auto me = Participant::create(c, Participant::Sends::kData);
+  auto me = Participant::create(c, Participant::Role::kSends);
   if (!me) return std::unexpected(me.error());
-  const std::string text = c.args.text("text");
-  const auto found =
-      me->agent().publish(*record, std::as_bytes(std::span(text)), c.args.duration("timeout"));
+  const auto found = publish(c, **me, *record);
   if (!found) return std::unexpected(found.error());
   if (c.json) {
     JsonWriter json;

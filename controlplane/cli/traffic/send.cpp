@@ -4,6 +4,7 @@
 
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/values.hpp"
+#include "controlplane/cli/traffic/participant.hpp"
 #include "controlplane/cli/traffic/traffic.hpp"
 #include "sluice/loadtest/pacer.hpp"
 
@@ -18,7 +19,7 @@ constexpr std::chrono::nanoseconds kNoticeWait =
 
 class Sender {
  public:
-  Sender(Context& c, agent::Agent& agent, const Destination& to, std::uint8_t lifetime)
+  Sender(Context& c, Participant& agent, const Destination& to, std::uint8_t lifetime)
       : c_(c), agent_(agent), to_(to), count_(c.args.number("count")) {
     const std::string text = c.args.text("text");
     payload_.resize(c.args.has("size") || !c.args.has("text") ? c.args.number("size")
@@ -106,7 +107,7 @@ class Sender {
 
  private:
   std::string way_hint() const {
-    const std::string& name = agent_.options().name;
+    const std::string& name = agent_.name();
     const std::string typed = to_.capability.empty() ? c_.args.text("DESTINATION") : to_.capability;
     return fmt::format(
         "to see the path of the first message, run on a router:\n"
@@ -115,8 +116,7 @@ class Sender {
         to_.expression.empty() ? typed : to_string(to_.id), model_.sequence.get());
   }
 
-  // Sends messages, numbered without gaps in each run, so that the receiver can count losses. The
-  // agent's own counter would leave gaps, because it also numbers requests to the router.
+  // Sends messages, numbered without gaps in each run, so that the receiver can count losses.
   Result<std::uint64_t> send(std::uint64_t count) {
     const std::uint64_t now = realtime_ns();
     batch_.clear();
@@ -157,13 +157,17 @@ class Sender {
 
   // Receives messages and counts the notices. The agent itself handles echo requests and the lease.
   Status serve(std::chrono::nanoseconds wait) {
-    const auto messages = agent_.receive(wait);
-    if (!messages) return std::unexpected(messages.error());
-    for (const auto& m : *messages) {
-      if (m.type() == MessageType::kNotice) {
-        ++notices_[reason_of(m)];
-      } else {
-        ++received_;
+    for (std::size_t taken = 0; taken < agent::kMaxBatch;) {
+      const auto messages = agent_.receive(taken == 0 ? wait : 0ns);
+      if (!messages) return std::unexpected(messages.error());
+      if (messages->empty()) break;
+      taken += messages->size();
+      for (const auto& m : *messages) {
+        if (m.type() == MessageType::kNotice) {
+          ++notices_[reason_of(m.envelope)];
+        } else {
+          ++received_;
+        }
       }
     }
     return {};
@@ -193,7 +197,7 @@ class Sender {
   }
 
   const Context& c_;
-  agent::Agent& agent_;
+  Participant& agent_;
   Destination to_;
   std::uint64_t count_;
   Envelope model_{};
@@ -219,11 +223,11 @@ Outcome send(Context& c) {
   const auto lifetime = lifetime_code(c.args.duration("lifetime"));
   if (!lifetime) return std::unexpected(lifetime.error());
   if (c.args.number("tag") > 65535) return wrong_usage("--tag must not exceed 65535");
-  auto me = Participant::create(c, Participant::Sends::kData);
+  auto me = Participant::create(c, Participant::Role::kSends);
   if (!me) return std::unexpected(me.error());
-  if (auto ok = me->prepare(*to); !ok) return std::unexpected(ok.error());
+  if (auto ok = (*me)->prepare(*to); !ok) return std::unexpected(ok.error());
   StopSignal stop;
-  Sender sender(c, me->agent(), *to, *lifetime);
+  Sender sender(c, **me, *to, *lifetime);
   if (auto ok = sender.run(stop); !ok) return std::unexpected(ok.error());
   return sender.report();
 }

@@ -14,15 +14,13 @@
 #include <filesystem>
 
 #include "controlplane/cli/shell/values.hpp"
-#include "controlplane/cli/traffic/library_parts.hpp"
-#include "sdk/core/session/identity.hpp"
+#include "sluice/agent/options.hpp"
 #include "sluice/base/expression.hpp"
+#include "sluice/base/selector.hpp"
 #include "sluice/base/text_file.hpp"
 
 namespace sluice::cli {
 namespace {
-
-using namespace std::chrono_literals;
 
 struct Quantile {
   const char* text;
@@ -88,31 +86,14 @@ Result<agentlib::Identity> identity_of(const Context& c) {
   return identity;
 }
 
-// Adds the routers to the options, and attaches to those on this host.
-Result<agent::RouterLinks> add_routers(const agentlib::Identity& identity,
-                                       agent::Options& options) {
-  if (identity.routers.empty()) {
-    return wrong_usage(
-        "specify a router: --router ADDRESS, the line 'routers' in --file, or the variable "
-        "SLUICE_ROUTERS");
+std::vector<agentlib::RouterAddress> each_once(
+    const std::vector<agentlib::RouterAddress>& routers) {
+  std::vector<agentlib::RouterAddress> once;
+  for (const agentlib::RouterAddress& router : routers) {
+    const auto is_same = [&](const auto& other) { return to_string(other) == to_string(router); };
+    if (std::ranges::none_of(once, is_same)) once.push_back(router);
   }
-  agent::RouterLinks links;
-  for (const agentlib::RouterAddress& router : identity.routers) {
-    if (router.socket.empty()) {
-      const Endpoint& address = router;
-      if (std::ranges::count(options.routers, address) == 0) options.routers.push_back(address);
-      continue;
-    }
-    auto link = open_local_port(router.socket, identity.routers.size() == 1 ? 5s : 1s);
-    if (!link) return std::unexpected(link.error());
-    if (const auto up = (*link)->send({}); !up && identity.routers.size() == 1)
-      return std::unexpected(up.error());
-    links.resize(options.routers.size());
-    links.push_back(std::move(*link));
-    // The link knows the address; this one only differs from all others.
-    options.routers.push_back({{}, static_cast<std::uint16_t>(links.size())});
-  }
-  return links;
+  return once;
 }
 
 // The options take precedence over the agent's file.
@@ -147,7 +128,6 @@ Result<agent::Options> options_of(const Context& c, const agentlib::Identity& id
   // For ping and send, --capability means that the destination is a capability.
   const bool listens = c.args.command->noun == "listen";
   options.capabilities = c.args.all(listens ? "capability" : "offer");
-  options.max_message_bytes = 65535;
   return options;
 }
 
@@ -182,52 +162,48 @@ bool StopSignal::requested() noexcept {
   return requested_;
 }
 
-Result<Participant> Participant::create(const Context& c, Sends sends) {
+Result<OwnAgent> own_agent(const Context& c, bool sends_data) {
   if (c.args.has("register") && c.args.has("no-register")) {
     return wrong_usage("--register and --no-register cannot be combined");
   }
-  const auto identity = identity_of(c);
+  auto identity = identity_of(c);
   if (!identity) return std::unexpected(identity.error());
-  if (!identity->payload_keys.empty() && sends == Sends::kData) {
+  if (!identity->payload_keys.empty() && sends_data) {
     return fail(ErrorCode::kUnsupported,
                 "this agent has payload-keys, and single datagrams cannot be encrypted; use "
                 "'sluice ask'");
   }
   auto options = options_of(c, *identity);
   if (!options) return std::unexpected(options.error());
-  UniqueFd turn = c.args.has("name") || c.args.has("id") ? UniqueFd() : wait_for_turn(c);
-  auto links = add_routers(*identity, *options);
-  if (!links) return std::unexpected(links.error());
-  auto agent = agent::Agent::create(std::move(*options), std::move(*links));
-  if (!agent) return std::unexpected(agent.error());
-  Participant p(std::move(*agent));
-  p.turn_ = std::move(turn);
-  p.payload_keys_ = identity->payload_keys;
-  agent::SelectorChanges wanted;
-  for (const std::string& typed : c.args.all("want"))
-    wanted.add.push_back(typed_selector(typed));
-  if (auto ok = p.agent().change_selectors(wanted, 5s); !ok) return std::unexpected(ok.error());
-  if (c.args.has("no-register")) return p;
-  if (auto granted = p.agent().register_with_router(5s); !granted) {
-    return std::unexpected(granted.error());
+  if (identity->routers.empty()) {
+    return wrong_usage(
+        "specify a router: --router ADDRESS, the line 'routers' in --file, or the variable "
+        "SLUICE_ROUTERS");
   }
-  p.registered_ = true;
-  if (const std::string warning = p.agent().credential_warning(); !warning.empty())
-    c.environment.err(fmt::format("warning: {}\n", warning));
-  if (const Status& selectors = p.agent().selector_status(); !selectors)
-    return std::unexpected(selectors.error());
-  return p;
-}
+  if (!options->token && !(options->id && options->name.empty())) {
+    const auto ok = agent::apply_pass(options->pass, options->name, options->tenant);
+    if (!ok) return std::unexpected(ok.error());
+  }
+  const auto id = agent::check_options(*options);
+  if (!id) return std::unexpected(id.error());
 
-Participant::~Participant() {
-  // Best effort: without an answer the lease expires by itself.
-  if (agent_ && registered_) (void)agent_->unregister(500ms);
-}
-
-Status Participant::prepare(const Destination& to) {
-  if (to.expression.empty()) return {};
-  const auto address = agent_->address_of(to.expression, 5s);
-  return address ? Status{} : std::unexpected(address.error());
+  OwnAgent own;
+  own.identity = {.name = options->name,
+                  .id = *id,
+                  .tenant = options->tenant,
+                  .token = options->token,
+                  .routers = each_once(identity->routers),
+                  .payload_keys = identity->payload_keys,
+                  .pass = options->pass};
+  if ((identity->token || identity->pass) && !c.args.has("token") && !c.args.has("token-file"))
+    own.identity.credential_file = c.args.text("file");
+  own.local = options->local;
+  own.capabilities = options->capabilities;
+  for (const std::string& typed : c.args.all("want")) {
+    own.selectors.add.push_back(typed_selector(typed));
+    if (auto ok = check_selector(own.selectors.add.back()); !ok) return std::unexpected(ok.error());
+  }
+  return own;
 }
 
 Status check_agent_is_given(const Context& c) {
@@ -358,8 +334,8 @@ void write_notices(JsonWriter& json, const Notices& notices) {
   json.end_object();
 }
 
-std::string reason_of(const agent::Message& notice) {
-  return std::string(to_string(static_cast<NoticeReason>(notice.envelope.reason)));
+std::string reason_of(const Envelope& notice) {
+  return std::string(to_string(static_cast<NoticeReason>(notice.reason)));
 }
 
 double rate_of(std::uint64_t count, std::uint64_t ns) noexcept {

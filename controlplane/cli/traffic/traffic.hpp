@@ -3,12 +3,19 @@
 #pragma once
 
 #include <array>
+#include <csignal>
 #include <map>
+#include <optional>
+#include <string>
+#include <vector>
 
 #include "controlplane/cli/shell/context.hpp"
-#include "sluice/agent/agent.hpp"
+#include "sdk/core/session/identity.hpp"
+#include "sluice/agent/selector_sync.hpp"
+#include "sluice/base/clock.hpp"
 #include "sluice/base/unique_fd.hpp"
 #include "sluice/loadtest/histogram.hpp"
+#include "sluice/wire/envelope.hpp"
 
 namespace sluice::cli {
 
@@ -47,32 +54,15 @@ Result<Destination> destination_of(const Context& c);
 // empty.
 std::string advice_on(const Destination& to, std::string_view reason);
 
-// An agent, registered with the router unless --no-register is given; unregisters when destroyed.
-class Participant {
- public:
-  // Whether the command sends the user's data in single datagrams, which cannot be encrypted.
-  enum class Sends : std::uint8_t { kData, kNoData };
-
-  static Result<Participant> create(const Context& c, Sends sends);
-  Participant(Participant&&) = default;
-  Participant& operator=(Participant&&) = delete;
-  ~Participant();
-
-  agent::Agent& agent() noexcept { return *agent_; }
-  // The file with the agent's keys for payloads; empty: it has none.
-  const std::string& payload_keys() const noexcept { return payload_keys_; }
-  // Must be called before messages are sent to an expression: the router then knows its members.
-  Status prepare(const Destination& to);
-
- private:
-  explicit Participant(agent::Agent agent)
-      : agent_(std::make_unique<agent::Agent>(std::move(agent))) {}
-
-  UniqueFd turn_;
-  std::unique_ptr<agent::Agent> agent_;
-  std::string payload_keys_;
-  bool registered_ = false;
+// The agent that a command acts as, from its options, --file and the environment.
+struct OwnAgent {
+  agentlib::Identity identity;
+  std::optional<Endpoint> local;  // to bind
+  std::vector<std::string> capabilities;
+  agent::SelectorChanges selectors;
 };
+// `sends_data`: the command sends the user's data in single datagrams, which cannot be encrypted.
+Result<OwnAgent> own_agent(const Context& c, bool sends_data);
 
 // A progress line that is overwritten once a second on a terminal; prints nothing elsewhere.
 class Progress {
@@ -94,7 +84,8 @@ class Progress {
 };
 
 // ping --route (ping_route.cpp).
-Outcome ping_route(Context& c, agent::Agent& agent, const Destination& to, StopSignal& stop);
+class Participant;
+Outcome ping_route(Context& c, Participant& agent, const Destination& to, StopSignal& stop);
 
 using Notices = std::map<std::string, std::uint64_t>;  // by reason
 
@@ -104,7 +95,7 @@ std::string latency_text(const loadtest::Histogram& h);
 void write_latency(JsonWriter& json, std::string_view name, const loadtest::Histogram& h);
 std::string notices_text(const Notices& notices);
 void write_notices(JsonWriter& json, const Notices& notices);
-std::string reason_of(const agent::Message& notice);
+std::string reason_of(const Envelope& notice);
 double rate_of(std::uint64_t count,
                std::uint64_t ns) noexcept;  // events per second; 0 if no time has passed
 

@@ -13,6 +13,7 @@
 #include "fixture.hpp"
 #include "sluice/agent/agent.hpp"
 #include "sluice/base/expression.hpp"
+#include "sluice/wire/heartbeat.hpp"
 
 namespace sluice::cli::traffic_test {
 namespace {
@@ -46,14 +47,25 @@ class FakeSwitch {
 
   std::atomic<std::uint64_t> lose_every = 0;  // of data; 0: none
   std::atomic<std::uint64_t> registered = 0;
-  std::atomic<std::uint64_t> unregistered = 0;
+  std::atomic<std::uint64_t> unregistered = 0;  // requests; one that waits behind data is repeated
+  std::atomic<std::uint64_t> left = 0;          // agents
   std::atomic<unsigned> refusals = 0;           // of the next renewals; with a heartbeat of 1 s
   std::atomic<std::uint8_t> traffic_class = 0;  // of the last data message
   std::atomic<std::uint8_t> lifetime = 0;
   std::atomic<unsigned> flagged = 0;      // data messages with the trace flag
   std::atomic<std::uint8_t> routers = 0;  // on the way, where hop limits can end
+  std::atomic<std::uint32_t> heartbeat_s = 10;
+  std::atomic<bool> gives_tickets = false;  // with a heartbeat of 1 s
+  std::atomic<unsigned> short_heartbeats = 0;
+  std::atomic<unsigned> registrations = 0;  // also renewals, but none as standby
+  std::atomic<unsigned> standbys = 0;
+  std::atomic<unsigned> probes = 0;   // echo requests to the router itself
+  std::atomic<bool> is_dead = false;  // it only counts the registrations and probes
 
  private:
+  static constexpr std::string_view kOwnId = "rrrrrrrrrrrrrrrr";
+  static constexpr std::string_view kTicket = "tttttttttttttttt";
+
   void run(const std::stop_token& stop) {
     while (!stop.stop_requested()) {
       pollfd poll{fd_, POLLIN, 0};
@@ -68,12 +80,28 @@ class FakeSwitch {
   }
 
   void handle(Envelope e, std::string_view datagram, const sockaddr_in& from) {
-    switch (static_cast<MessageType>(e.type)) {
+    const auto type = static_cast<MessageType>(e.type);
+    const bool is_probe = type == MessageType::kEcho && e.destination == load<Id>(kOwnId.data());
+    probes += is_probe ? 1 : 0;
+    if (is_dead) {
+      registrations += type == MessageType::kRegister ? 1 : 0;
+      return;
+    }
+    if (is_probe) {
+      std::swap(e.source, e.destination);
+      e.type = static_cast<std::uint8_t>(MessageType::kEchoReply);
+      return send({reinterpret_cast<const char*>(&e), sizeof e}, from);
+    }
+    switch (type) {
+      case MessageType::kHeartbeat:
+        short_heartbeats += e.destination == load<Id>(kTicket.data()) ? 1 : 0;
+        e = make_heartbeat_reply(e, load<Id>(kOwnId.data()), {}, 0);
+        return send({reinterpret_cast<const char*>(&e), sizeof e}, from);
       case MessageType::kRegister:
         return enroll(e, datagram.substr(64), from);
       case MessageType::kUnregister:
         ++unregistered;
-        agents_.erase(e.source);
+        left += agents_.erase(e.source);
         return answer(e, from);
       case MessageType::kResolve:
         return resolve(e, datagram.substr(64), from);
@@ -125,6 +153,7 @@ class FakeSwitch {
     }
     const std::string text = reply.SerializeAsString();
     e.type = static_cast<std::uint8_t>(MessageType::kResolveReply);
+    e.source = load<Id>(kOwnId.data());
     e.payload_length.set(static_cast<std::uint16_t>(text.size()));
     send(std::string(reinterpret_cast<const char*>(&e), sizeof e) + text, from);
   }
@@ -142,17 +171,25 @@ class FakeSwitch {
     agents_[e.source] = from;
     for (const auto& capability : body.capabilities())
       agents_[id_of_name(capability)] = from;
-    answer(e, from);
+    answer(e, from, agent::OK, body.standby());
+    ++(body.standby() ? standbys : registrations);
   }
 
-  void answer(Envelope e, const sockaddr_in& to, agent::ReplyStatus status = agent::OK) {
+  void answer(Envelope e, const sockaddr_in& to, agent::ReplyStatus status = agent::OK,
+              bool standby = false) {
     agent::RegisterReply reply;
     reply.set_status(status);
     reply.set_lease_s(30);
-    reply.set_heartbeat_s(refusals > 0 ? 1 : 10);
-    reply.set_router_id(std::string(16, 'r'));
+    reply.set_heartbeat_s(refusals > 0 || gives_tickets ? 1 : heartbeat_s.load());
+    reply.set_standby(standby);
+    reply.set_router_id(std::string(kOwnId));
+    if (gives_tickets && e.message_type.get() == kKnowsHeartbeats) {
+      reply.set_ticket(std::string(kTicket));
+      reply.set_ticket_s(3600);
+    }
     const std::string body = reply.SerializeAsString();
     e.type = static_cast<std::uint8_t>(MessageType::kRegisterReply);
+    e.source = load<Id>(kOwnId.data());
     e.payload_length.set(static_cast<std::uint16_t>(body.size()));
     send(std::string(reinterpret_cast<const char*>(&e), sizeof e) + body, to);
   }
@@ -191,6 +228,14 @@ Ran run_real(const Words& words, std::atomic<bool>* listening = nullptr) {
   environment.default_config = "/nowhere/sluice.yaml";
   ran.status = run(words, environment);
   return ran;
+}
+
+template <class Condition>
+bool comes_true(const Condition& condition) {
+  const auto deadline = monotonic_ns() + 20 * kNsPerSecond;
+  while (!condition() && monotonic_ns() < deadline)
+    ::poll(nullptr, 0, 1);
+  return condition();
 }
 
 class Traffic : public testing::Test {
@@ -242,7 +287,7 @@ TEST_F(Traffic, MessagesSentArePlayedBackByTheListener) {
   EXPECT_EQ(switch_.traffic_class, 6);
   EXPECT_EQ(switch_.lifetime, 11);
   EXPECT_EQ(switch_.registered, 2u);
-  EXPECT_EQ(switch_.unregistered, 2u);
+  EXPECT_EQ(switch_.left, 2u);
 }
 
 TEST_F(Traffic, LossesAreCountedBySequence) {
@@ -275,6 +320,60 @@ TEST_F(Traffic, AListenerSaysThatItIsNotRegisteredAnyMore) {
   const auto lost = run_real(words({"listen", "--timeout", "1300ms"}, "t/t/in/2"));
   EXPECT_NE(lost.err.find("no longer registered: "), std::string::npos) << lost.err;
   EXPECT_EQ(lost.status, kFailed);
+}
+
+TEST_F(Traffic, AListenerKeepsItsLeaseWithShortHeartbeats) {
+  switch_.gives_tickets = true;
+  Ran heard;
+  std::thread listener = start_listener({"listen"}, heard);
+  EXPECT_TRUE(comes_true([&] { return switch_.short_heartbeats >= 1; }));
+  const unsigned registrations = switch_.registrations;
+  EXPECT_TRUE(comes_true([&] { return switch_.short_heartbeats >= 2; }));
+  EXPECT_EQ(switch_.registrations, registrations);
+  ::pthread_kill(listener.native_handle(), SIGINT);
+  listener.join();
+  EXPECT_EQ(heard.status, kDone) << heard.err;
+}
+
+// The library gives up a router after four probes, 25 ms apart. Three registrations would take 1.5
+// s.
+TEST_F(Traffic, AListenerLeavesADeadRouterAfterTheProbesOfTheLibrary) {
+  FakeSwitch first;
+  first.heartbeat_s = 3600;
+  Ran heard;
+  std::thread listener = start_listener({"listen", "--json", "--router", first.endpoint()}, heard);
+  EXPECT_TRUE(comes_true([&] { return switch_.standbys >= 1; }));
+  first.is_dead = true;
+  const unsigned registrations = first.registrations;
+  // Only the standby delivers these.
+  const auto sent = run_real(
+      words({"send", "t/t/in/1", "--no-register", "--count", "40", "--rate", "100"}, "t/t/out/1"));
+  EXPECT_EQ(sent.status, kDone) << sent.err;
+  EXPECT_TRUE(comes_true([&] { return switch_.registrations >= 1; }));
+  EXPECT_GE(first.probes, 4u);
+  EXPECT_EQ(first.registrations, registrations);
+  // The listener answers this after it has read the reply to its registration.
+  EXPECT_EQ(run_real(words({"ping", "t/t/in/1", "--count", "1"}, "t/t/ping/1")).status, kDone);
+  ::pthread_kill(listener.native_handle(), SIGINT);
+  listener.join();
+  EXPECT_EQ(json::parse(heard.out)["router"], switch_.endpoint());
+  EXPECT_EQ(json::parse(heard.out)["received"], 40);
+  EXPECT_EQ(heard.err, "listening\nregistered at router " + switch_.endpoint() + "\n");
+}
+
+TEST_F(Traffic, ASenderWatchesItsRouterAndDoesNotCountTheProbes) {
+  FakeSwitch first;
+  const auto sent = run_real(words({"send", "t/t/in/1", "--count", "50", "--rate", "100", "--json",
+                                    "--router", first.endpoint()},
+                                   "t/t/out/1"));
+  EXPECT_EQ(sent.status, kDone) << sent.out << sent.err;
+  EXPECT_GE(first.probes, 1u);
+  EXPECT_EQ(json::parse(sent.out)["echoes_or_data_received"], 0);
+}
+
+TEST_F(Traffic, AnAgentAnswersItsOwnPing) {
+  const auto ran = run_real(words({"ping", "t/t/ping/1", "--count", "1"}, "t/t/ping/1"));
+  EXPECT_EQ(ran.status, kDone) << ran.out << ran.err;
 }
 
 TEST_F(Traffic, ListenShowsMessages) {
@@ -403,6 +502,24 @@ TEST_F(Traffic, CtrlCEndsARunWithItsResultAndGivesTheLeaseBack) {
   EXPECT_EQ(switch_.unregistered, 1u);
 }
 
+TEST_F(Traffic, AListenerCountsWhatArrivedBeforeCtrlC) {
+  std::string out;
+  Environment environment;
+  environment.out = [&](std::string_view text) {
+    out += text;
+    return 0;
+  };
+  // The listener stands still while it says that it listens.
+  environment.err = [&](std::string_view text) {
+    EXPECT_EQ(text, "listening\n");
+    EXPECT_EQ(run_real(words({"send", "t/t/in/1", "--count", "100"}, "t/t/out/1")).status, kDone);
+    ::pthread_kill(::pthread_self(), SIGINT);
+  };
+  environment.default_config = "/nowhere/sluice.yaml";
+  EXPECT_EQ(run(words({"listen", "--json"}, "t/t/in/1"), environment), kDone);
+  EXPECT_EQ(json::parse(out)["received"], 100);
+}
+
 TEST_F(Traffic, CtrlCEndsAPingThatWaits) {
   switch_.routers = 1;
   agent::Options silent;
@@ -428,6 +545,12 @@ TEST_F(Traffic, CtrlCEndsAPingThatWaits) {
 
 TEST_F(Traffic, ANoRegisterAgentDoesNotAskTheRouter) {
   const auto ran = run_real(words({"send", "t/t/in/1", "--no-register"}, "t/t/out/1"));
+  EXPECT_EQ(ran.status, kDone) << ran.err;
+  EXPECT_EQ(switch_.registered, 0u);
+}
+
+TEST_F(Traffic, ANoRegisterAgentCanSendToAnExpression) {
+  const auto ran = run_real(words({"send", "@greet and not beta", "--no-register"}, "t/t/out/1"));
   EXPECT_EQ(ran.status, kDone) << ran.err;
   EXPECT_EQ(switch_.registered, 0u);
 }

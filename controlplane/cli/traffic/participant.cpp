@@ -1,0 +1,395 @@
+#include "controlplane/cli/traffic/participant.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "controlplane/cli/traffic/router_links.hpp"
+#include "sluice/base/protobuf.hpp"
+#include "sluice/base/random.hpp"
+
+namespace sluice::cli {
+namespace {
+
+constexpr std::uint64_t kAskAgainNs = 200 * kNsPerMs;
+constexpr std::uint64_t kLookAroundNs = 100 * kNsPerMs;
+
+std::uint64_t deadline_after(std::chrono::nanoseconds timeout) {
+  return monotonic_ns() + static_cast<std::uint64_t>(std::max<std::int64_t>(timeout.count(), 0));
+}
+
+std::string_view chars_of(agentlib::Bytes bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+// Returns the first field with this number of a protobuf message; empty if there is none.
+std::string_view first_field(std::string_view message, std::uint64_t number) {
+  ProtobufReader reader(message);
+  while (const auto field = reader.next())
+    if (field->number == number) return field->bytes;
+  return {};
+}
+
+// The library's own echo requests have the sequence number 0, and those of the commands never do.
+bool is_about_probe(const agentlib::Received& in) {
+  const auto type = static_cast<MessageType>(in.envelope.type);
+  if (type == MessageType::kEchoReply) return in.envelope.sequence.get() == 0;
+  if (in.payload.size() < kNoticePayloadBytes) return false;
+  const auto about = load<Envelope>(in.payload.data());
+  return about.type == std::to_underlying(MessageType::kEcho) && about.sequence.get() == 0;
+}
+
+}  // namespace
+
+Participant::Participant(const Context& c, Role role, agentlib::Identity identity,
+                         agentlib::Links links, const agentlib::EngineOptions& options,
+                         std::optional<agentlib::Sealer> sealer)
+    : c_(c),
+      role_(role),
+      links_(std::move(links)),
+      driver_(std::move(identity), options, std::move(sealer), links_),
+      sequence_(load<std::uint32_t>(random_bytes<4>().data())) {}
+
+Result<std::unique_ptr<Participant>> Participant::create(const Context& c, Role role) {
+  auto own = own_agent(c, role == Role::kSends);
+  if (!own) return std::unexpected(own.error());
+  std::optional<agentlib::Sealer> sealer;
+  if (role == Role::kListens && !own->identity.payload_keys.empty()) {
+    auto read = agentlib::Sealer::read(own->identity.payload_keys);
+    if (!read) return std::unexpected(read.error());
+    sealer.emplace(std::move(*read));
+  }
+  UniqueFd turn = c.args.has("name") || c.args.has("id") ? UniqueFd() : wait_for_turn(c);
+  agentlib::Links links(own->identity.routers, own->local);
+  if (auto ok = open_links(links, own->identity.routers); !ok) return std::unexpected(ok.error());
+  agentlib::EngineOptions options;
+  options.self = own->identity.id;
+  options.tenant = own->identity.tenant;
+  options.incarnation = agentlib::incarnation_at(realtime_ns());
+  options.datagram_bytes = links.datagram_bytes(0);
+  options.sealed_bytes = sealer ? agentlib::Sealer::kMoreBytes : 0;
+  options.epoch_ns = realtime_ns() - monotonic_ns();
+  options.secret = SipKey::of(random_bytes<16>());
+  options.close_timeout_ns = 5 * kNsPerSecond;
+  options.warns = true;
+  std::unique_ptr<Participant> me(
+      new Participant(c, role, own->identity, std::move(links), options, std::move(sealer)));
+  me->turn_ = std::move(turn);
+  if (c.args.has("no-register")) {
+    me->session_.forgo_registration();
+  } else if (auto ok = me->enroll(*own); !ok) {
+    return std::unexpected(ok.error());
+  }
+  return me;
+}
+
+Participant::~Participant() {
+  if (has_lease_) unregister();
+}
+
+// Unlike a program, a command ends when its routers refuse it.
+Status Participant::enroll(OwnAgent& own) {
+  const std::uint64_t now_ns = monotonic_ns();
+  for (const std::string& capability : own.capabilities)
+    if (auto ok = session_.serve(capability, now_ns); !ok) return std::unexpected(ok.error());
+  // A silent router gets 1.5 s. The job must outlast the wait.
+  const std::size_t routers = links_.size();
+  const std::uint64_t end_ns = now_ns + std::clamp(routers * 2 * kNsPerSecond, kRouterPatienceNs,
+                                                   agentlib::Selectors::kPatienceNs - kNsPerSecond);
+  const auto job =
+      session_.selectors().change(std::move(own.selectors), end_ns + kNsPerSecond, now_ns);
+  const auto& refusal = session_.error();
+  auto ok = wait_until(end_ns, [&] {
+    return session_.is_registered() ||
+           (session_.refusals() >= routers && (routers == 1 || !refusal->retryable()));
+  });
+  if (!ok) return fail(ok.error(), "registering");
+  if (!session_.is_registered()) {
+    return refusal ? std::unexpected(*refusal) : no_answer("registering");
+  }
+  has_lease_ = true;
+  const auto changed = outcome_of(job, "changing selectors");
+  return changed ? Status() : std::unexpected(changed.error());
+}
+
+// Waits for the first router's answer, so that the agent is gone when the command has ended.
+// Without one, the lease expires by itself. The session gets no more input: it would register
+// again.
+void Participant::unregister() {
+  const std::size_t first = session_.router();
+  const std::uint32_t before = session_.new_question();
+  const auto is_answer = [&](agentlib::Bytes datagram) {
+    const auto in = agentlib::parse(datagram);
+    return in && in->envelope.type == std::to_underlying(MessageType::kRegisterReply) &&
+           static_cast<std::int32_t>(in->envelope.sequence.get() - before) > 0;
+  };
+  const std::uint64_t end_ns = monotonic_ns() + 500 * kNsPerMs;
+  std::uint64_t again_ns = 0;
+  for (std::uint64_t now_ns = monotonic_ns(); now_ns < end_ns; now_ns = monotonic_ns()) {
+    if (now_ns >= again_ns) {
+      driver_.engine().options().epoch_ns = realtime_ns() - now_ns;
+      driver_.unregister(now_ns);
+      again_ns = now_ns + kAskAgainNs;
+    }
+    sleep_on(links_, std::min(again_ns, end_ns));
+    std::ignore = links_.go_on(now_ns);
+    for (std::size_t router = 0; router < links_.size(); ++router) {
+      if (links_.receive(router) && router == first &&
+          std::ranges::any_of(links_.received(), is_answer)) {
+        return;
+      }
+    }
+  }
+}
+
+std::optional<Endpoint> Participant::standby() const {
+  const auto router = session_.standby();
+  if (!router) return std::nullopt;
+  return session_.identity().routers[*router];
+}
+
+std::optional<Error> Participant::lease_error() const {
+  if (session_.error()) return session_.error();
+  auto why = links_.why_silent(session_.router());
+  // A datagram that was too large says nothing about the lease.
+  return why && why->code() != ErrorCode::kInvalidArgument ? why : std::nullopt;
+}
+
+std::unexpected<Error> Participant::no_answer(std::string_view doing) const {
+  const Error silence(
+      ErrorCode::kTimeout,
+      fmt::format("no answer from router {}; check the address, and that the "
+                  "router's control plane is running and connected ('sluice status')",
+                  to_string(router())),
+      ErrorSource::kRemote, true);
+  return fail(links_.why_silent(session_.router()).value_or(silence), doing);
+}
+
+// Also succeeds at the deadline.
+template <class Done>
+Status Participant::wait_until(std::uint64_t deadline_ns, const Done& is_done) {
+  constexpr std::size_t kMostKeptBytes = 16 << 20;
+  while (!is_done() && monotonic_ns() < deadline_ns) {
+    if (auto ok = step(deadline_ns); !ok) return ok;
+    for (const Message& m : messages_) {
+      if (m.type() != MessageType::kData || kept_bytes_ >= kMostKeptBytes) continue;
+      kept_bytes_ += m.datagram.size();
+      kept_.push_back({{m.datagram.begin(), m.datagram.end()}, m.router});
+    }
+  }
+  return {};
+}
+
+Result<agent::Affected> Participant::outcome_of(agentlib::Selectors::Job job,
+                                                std::string_view doing) {
+  std::optional<agentlib::Selectors::Outcome> outcome;
+  // The session ends every job in time.
+  const auto ok = wait_until(UINT64_MAX, [&] {
+    outcome = session_.selectors().take_outcome(job);
+    return outcome.has_value();
+  });
+  if (!ok) return fail(ok.error(), doing);
+  if (!outcome || (!*outcome && outcome->error().code() == ErrorCode::kTimeout)) {
+    return no_answer(doing);
+  }
+  return std::move(*outcome);
+}
+
+Result<agent::Affected> Participant::affected(std::vector<Id> selectors,
+                                              std::uint64_t deadline_ns) {
+  return outcome_of(session_.selectors().search(std::move(selectors), deadline_ns, monotonic_ns()),
+                    "looking for the agents that a record concerns");
+}
+
+Status Participant::prepare(const Destination& to) {
+  if (to.expression.empty()) return {};
+  expression_ = to.expression;
+  std::optional<Result<Id>> address;
+  const auto ok = wait_until(monotonic_ns() + kRouterPatienceNs, [&] {
+    address = session_.address_of(expression_, monotonic_ns());
+    return address.has_value();
+  });
+  if (!ok) return fail(ok.error(), "resolving");
+  if (!address) return no_answer("resolving");
+  return *address ? Status() : std::unexpected(address->error());
+}
+
+std::string Participant::name_of(const Id& id, std::chrono::nanoseconds timeout) {
+  enum : std::uint8_t { kResolveId = 2, kReplyMembers = 3, kMemberName = 2 };  // agent.proto
+  const std::string resolve =
+      ProtobufWriter().bytes(kResolveId, chars_of(std::as_bytes(std::span(id.bytes)))).take();
+  const std::uint64_t end_ns = deadline_after(timeout);
+  Question& asked = question_.emplace(Question{session_.new_question(), {}});
+  for (std::uint64_t now_ns = monotonic_ns(); !asked.answer && now_ns < end_ns;
+       now_ns = monotonic_ns()) {
+    const std::string bytes = session_.question(asked.number, resolve, {now_ns, realtime_ns()});
+    const agentlib::Datagram out{.head_bytes = 0, .body = std::as_bytes(std::span(bytes))};
+    std::ignore = links_.send(session_.router(), std::span(&out, 1));
+    const auto is_answered = [&] { return asked.answer.has_value(); };
+    if (!wait_until(std::min(now_ns + kAskAgainNs, end_ns), is_answered)) break;
+  }
+  const std::string answer = asked.answer.value_or("");
+  return std::string(first_field(first_field(answer, kReplyMembers), kMemberName));
+}
+
+Envelope Participant::message_to(const Id& destination) noexcept {
+  if (++sequence_ == 0) ++sequence_;  // see is_about_probe()
+  Envelope e{};
+  e.version_and_length = kVersionAndLength;
+  e.type = std::to_underlying(MessageType::kData);
+  e.set_class_and_lifetime(3, 0);
+  e.hop_limit = 16;
+  e.tenant.set(session_.identity().tenant);
+  e.sequence.set(sequence_);
+  e.destination = destination;
+  e.source = id();
+  e.routing_key = load<Big64>(destination.bytes.data());
+  e.timestamp_ns.set(realtime_ns());
+  return e;
+}
+
+Result<std::size_t> Participant::send(std::span<agent::Outgoing> messages) {
+  constexpr std::size_t kMostBytes = 65535 - 40 - 8 - kEnvelopeBytes;
+  for (agent::Outgoing& message : messages) {
+    if (message.payload.size() > kMostBytes) {
+      return fail(ErrorCode::kInvalidArgument,
+                  fmt::format("a payload of {} bytes is too large; the maximum is {}",
+                              message.payload.size(), kMostBytes));
+    }
+    message.envelope.payload_length.set(static_cast<std::uint16_t>(message.payload.size()));
+  }
+  auto sent = links_.try_send(session_.router(), messages);
+  driver_.sent_raw(monotonic_ns());
+  if (!sent && sent.error().retryable()) driver_.take_error(session_.router(), monotonic_ns());
+  return sent;
+}
+
+Status Participant::send(const Envelope& envelope, agentlib::Bytes payload) {
+  agent::Outgoing out{envelope, payload};
+  const auto sent = send(std::span(&out, 1));
+  if (!sent) return std::unexpected(sent.error());
+  if (*sent != 0) return {};
+  return fail(ErrorCode::kExhausted, "the socket's send queue is full", ErrorSource::kLocal, true);
+}
+
+Result<std::span<const Participant::Message>> Participant::receive(
+    std::chrono::nanoseconds timeout) {
+  if (!kept_.empty()) {
+    handed_out_ = std::move(kept_.front());
+    kept_.pop_front();
+    kept_bytes_ -= handed_out_.datagram.size();
+    messages_.clear();
+    if (const auto in = agentlib::parse(handed_out_.datagram))
+      messages_.push_back({*in, handed_out_.datagram, handed_out_.router});
+    return messages_;
+  }
+  const std::uint64_t deadline_ns = deadline_after(timeout);
+  do {
+    if (auto ok = step(deadline_ns); !ok) return std::unexpected(ok.error());
+  } while (messages_.empty() && monotonic_ns() < deadline_ns);
+  return messages_;
+}
+
+agentlib::Engine& Participant::give_to_engine(const Message& message) {
+  driver_.take(message.router, message.datagram, monotonic_ns());
+  return driver_.engine();
+}
+
+void Participant::finish() {
+  while (driver_.engine().finish(monotonic_ns())) {
+    const auto messages = receive(std::chrono::milliseconds(5));
+    if (!messages) break;
+    for (const Message& message : *messages)
+      if (message.has_frame()) give_to_engine(message);
+  }
+  driver_.send(monotonic_ns());
+}
+
+// Sends what is due, sleeps, and reads until a router has something for the command. The timers
+// come after the reading, so that a process that has stood still does not blame its router.
+Status Participant::step(std::uint64_t deadline_ns) {
+  messages_.clear();
+  driver_.send(monotonic_ns());
+  if (!std::exchange(has_more_, false) && !session_.selectors().has_outcomes())
+    sleep_on(links_, std::min(deadline_ns, driver_.next_ns()));
+  const std::uint64_t now_ns = monotonic_ns();
+  bool is_idle = true;
+  for (std::size_t i = 0; i < links_.size() && messages_.empty(); ++i) {
+    last_read_ = (last_read_ + 1) % links_.size();
+    const auto more = links_.receive(last_read_);
+    if (!more) {
+      // Such as a payload that is too large for the path. A listener has none of its own.
+      const bool is_final = !more.error().retryable() && links_.size() == 1;
+      if (is_final && role_ != Role::kListens) return std::unexpected(more.error());
+      driver_.take_error(last_read_, now_ns);
+      continue;
+    }
+    has_more_ = has_more_ || *more;
+    is_idle = is_idle && links_.received().empty();
+    for (const agentlib::Bytes datagram : links_.received())
+      take(last_read_, datagram, now_ns);
+  }
+  if (is_idle || now_ns >= looked_ns_ + kLookAroundNs) look_around(now_ns);
+  // This can unmap the memory in which the messages lie.
+  while (const auto router = messages_.empty() ? links_.go_on(now_ns) : std::nullopt)
+    driver_.attached(*router, links_.address(*router), now_ns);
+  keep_up(now_ns);
+  return {};
+}
+
+void Participant::keep_up(std::uint64_t now_ns) {
+  driver_.advance(now_ns);
+  while (const auto event = std::exchange(driver_.router_event(), std::nullopt)) {
+    if (event->kind == SLUICE_EVENT_WARNING)
+      c_.environment.err(fmt::format("warning: {}\n", printable(event->failure.text)));
+    driver_.advance(now_ns);
+  }
+}
+
+// Follows the clock and the host's addresses, and keeps the expression in use.
+void Participant::look_around(std::uint64_t now_ns) {
+  looked_ns_ = now_ns;
+  driver_.engine().options().epoch_ns = realtime_ns() - monotonic_ns();
+  if (links_.addresses_changed()) {
+    for (std::size_t router = 0; router < links_.size(); ++router)
+      links_.choose_source(router);
+  }
+  if (std::exchange(moves_, links_.moves()) != links_.moves()) session_.renew(now_ns);
+  if (!expression_.empty()) std::ignore = session_.address_of(expression_, now_ns);
+}
+
+void Participant::take(std::size_t router, agentlib::Bytes datagram, std::uint64_t now_ns) {
+  const auto in = agentlib::parse(datagram);
+  if (!in) {
+    ++malformed_;
+    return;
+  }
+  const Message message{*in, datagram, router};
+  const std::uint32_t sequence = in->envelope.sequence.get();
+  bool is_for_command = false;
+  switch (message.type()) {
+    case MessageType::kNotice:
+    case MessageType::kEchoReply:
+      is_for_command = !is_about_probe(*in);
+      break;
+    case MessageType::kEcho:  // the library takes all that come from the agent for its probes
+      if (in->envelope.source == id() && sequence != 0) driver_.answer_echo(router, *in);
+      break;
+    case MessageType::kResolveReply:
+      if (question_ && question_->number == sequence) question_->answer = chars_of(in->payload);
+      break;
+    case MessageType::kRegisterReply:
+    case MessageType::kHeartbeatReply:
+      break;
+    default:
+      driver_.received_raw(router, now_ns);
+      messages_.push_back(message);
+      return;
+  }
+  driver_.take(router, datagram, now_ns);
+  if (is_for_command) messages_.push_back(message);
+}
+
+}  // namespace sluice::cli
