@@ -52,7 +52,7 @@ Request request_in(const Row& row) {
   return request;
 }
 
-class GatewayMcpRules : public testing::Test {
+class GatewayMcpRules : public ::testing::Test {
  protected:
   // Returns "forwards" if the server gets the request, or else the code of the error.
   std::string verdict_on(const Request& request) const {
