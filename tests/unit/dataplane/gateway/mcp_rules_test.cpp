@@ -44,11 +44,8 @@ Request request_in(const Row& row) {
                              row.at(kMethod), listed(kMore), listed(kParams));
   request.headers = {{"mcp-protocol-version", "2026-07-28"}, {"mcp-method", row[kMethod]}};
   const JsonObject headers = JsonObject::parse(row.at(kHeaders)).value_or(JsonObject());
-  for (const JsonObject::Member& header : headers.members()) {
-    std::string name = header.name;
-    std::ranges::transform(name, name.begin(), small_letter);
-    request.headers.emplace_back(name, header.value.text().value_or(""));
-  }
+  for (const JsonObject::Member& header : headers.members())
+    request.headers.emplace_back(lower_case(header.name), header.value.text().value_or(""));
   return request;
 }
 
