@@ -95,4 +95,11 @@ is_quiet() {
 }
 check "nothing is left of the calls" wait_for 20 is_quiet
 check "the metrics are valid" promtool check metrics < <(curl -fsS "${metrics_of[g]}")
+# A sanitizer looks for leaks only at an orderly end.
+check "the agent at the WebSocket still runs" alive s
+check "and so does the gateway" alive g
+stop g TERM 60
+is "the gateway ends in order" "$exit_status" 0
+collect s 30
+check "no sanitizer has reported anything" not grep -aE 'Sanitizer|runtime error' "$work/g.log"
 finish

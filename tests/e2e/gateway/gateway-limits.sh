@@ -111,4 +111,13 @@ check "each is counted once" wait_for 30 counts slow 'slow_start=4 slow_body=1 s
 kill9 reads_nothing
 is_empty() { [ "$(gateway_metric slow sluice_gateway_memory_bytes)" = 0 ]; }
 check "and their memory is free" wait_for 20 is_empty
+# A sanitizer looks for leaks only at an orderly end.
+check "the agent at the WebSocket still runs" alive s
+for name in g slow plain; do
+  check "gateway $name still runs" alive "$name"
+  stop "$name" TERM 60
+  is "and ends in order" "$exit_status" 0
+done
+collect s 30
+check "no sanitizer has reported anything" not grep -aE 'Sanitizer|runtime error' "$work"/{g,slow,plain}.log
 finish

@@ -12,7 +12,7 @@
 # shellcheck source=tests/e2e/router.sh
 declare -F write_router >/dev/null || . "$(dirname "${BASH_SOURCE[0]}")/../router.sh"
 
-gateway=$(program sluice-gateway)
+gateway=${SLUICE_GATEWAY:-$(program sluice-gateway)}
 # The lines of both ports, for a scenario that writes its routers itself.
 gateway_ports='  - {name: local, device: local, addresses: [169.254.1.1/28]}
   - {name: gateway, device: local, gateway: true, addresses: [169.254.2.1/29]}'
