@@ -19,7 +19,8 @@ gateway_lib = static_library('sluice-gateway',
   dependencies: gateway_deps, link_whole: [gateway_json_lib, gateway_routes_lib], override_options: grouped)
 
 # By itself, because it takes long to compile.
-gateway_codec_lib = static_library('sluice-gateway-codec', 'codec/beast.cpp', dependencies: [contracts_dep, threads_dep],
+gateway_codec_lib = static_library('sluice-gateway-codec', 'codec/beast.cpp',
+  dependencies: [contracts_dep, threads_dep],
   override_options: get_option('optimization') == '3' ? ['optimization=2'] : [])
 gateway_dep = declare_dependency(link_with: [gateway_lib, gateway_codec_lib],
   dependencies: gateway_deps + [simdjson_dep])

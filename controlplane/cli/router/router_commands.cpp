@@ -222,7 +222,7 @@ Outcome show_status(Context& c, const Result<api::StatusReply>& reply) {
 // With --wait, repeats the request until the link is ready and the kernel has looked for every
 // host, so that scripts wait for a condition and not for a fixed time.
 Outcome status(Context& c) {
-  constexpr auto kPause = std::chrono::milliseconds(100);
+  constexpr auto kLookAgainAfter = std::chrono::milliseconds(100);
   const auto deadline =
       monotonic_ns() + static_cast<std::uint64_t>(c.args.duration("wait").count());
   ProgressLine progress(c, "waiting for");
@@ -235,7 +235,7 @@ Outcome status(Context& c) {
     const bool again = c.args.has("wait") && !missing.empty() && may_come;
     if (again && monotonic_ns() < deadline) {
       progress.say(missing);
-      c.environment.sleep(kPause);
+      c.environment.sleep(kLookAgainAfter);
       continue;
     }
     progress.end();

@@ -1,4 +1,5 @@
-// What all connections of a gateway share, and what its metrics are read from. One thread.
+// What all connections of a gateway share, and what its metrics are read from. It outlives the
+// connections. One thread.
 #pragma once
 
 #include <cstddef>

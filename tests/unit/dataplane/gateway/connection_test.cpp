@@ -185,7 +185,8 @@ TEST(GatewayCuts, McpAndA2a) {
                     R"("io.modelcontextprotocol/clientCapabilities":{}})");
   const std::string card = fmt::format(
       R"({{"name":"card","url":"http://gw/any/web/a/@{}/","preferredTransport":"JSONRPC",)"
-      R"("security":[{{"sluice":[]}}],"securitySchemes":{{"sluice":{{"type":"http","scheme":"bearer"}}}}}})",
+      R"("security":[{{"sluice":[]}}],)"
+      R"("securitySchemes":{{"sluice":{{"type":"http","scheme":"bearer"}}}}}})",
       to_string(id_of_name(kAgentName)));
   try_all_cuts({
       {"a tool of a new client",
