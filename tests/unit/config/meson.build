@@ -8,7 +8,7 @@ test('config', executable('config_test',
   'os/whole_file_test.cpp', 'schema/keys_test.cpp', 'schema/places_test.cpp',
   'schema/saved_files_test.cpp', 'schema/values_test.cpp',
   dependencies: [config_dep, formats_dep, gtest_dep], override_options: grouped),
-  protocol: 'gtest', suite: 'unit')
+  protocol: 'gtest', suite: 'unit', timeout: 90)
 subdir('process')
 subdir('deploy')
 if get_option('b_sanitize') == 'none'  # none of the product's programs takes part

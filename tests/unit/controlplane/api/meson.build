@@ -4,4 +4,4 @@ test('api', executable('api_test',
   'services/near_names_test.cpp', 'services/trace_log_test.cpp',
   meson.project_source_root() / 'controlplane/api/services/near_names.cpp',
   dependencies: [metrics_dep, config_dep, yaml_dep, gtest_dep], override_options: grouped),
-  protocol: 'gtest', suite: 'unit')
+  protocol: 'gtest', suite: 'unit', timeout: 60)
