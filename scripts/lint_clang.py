@@ -25,7 +25,7 @@ import source_tree
 
 FINDING = re.compile(r"^(?=\S+:\d+:\d+: (?:fatal error|error|warning): )", re.M)
 COMPILER_ERROR = "[clang-diagnostic-error]"
-GROUP = 24  # sources that clang-tidy sees at once: most of its time goes into the headers of libraries
+GROUP = 12  # sources that clang-tidy sees at once: most of its time goes into the headers of libraries
 
 
 def output_of(*command: str) -> str:

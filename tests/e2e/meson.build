@@ -108,7 +108,7 @@ scenarios_by_suite = {
     ['tenants/key-change', [agent_shared], 270],
     ['tenants/passes', [agent_shared, echo_agent], 220],
     ['tenants/queues', [], 200],
-    ['tenants/requests', [], 120, 'leases of seconds must outlast a flood'],
+    ['tenants/requests', [datagram_agent], 120, 'leases of seconds must outlast a flood'],
     ['tenants/revoke', [], 270],
     ['tenants/shares', [], 170],
   ],

@@ -12,7 +12,12 @@ leases: {default-s: 3, min-s: 1, grace-s: 3}
 metrics: {listen: "127.0.0.1:9464"}
 YAML
 start_router r 1 2
-for n in 1 2 3 4; do listen_as h1 "quiet$n" 10.77.1.1; done
+# The class for single datagrams signs its heartbeats.
+pass=$(ask pass create e2e/test/plain --tenant 1 --offer hear)
+for n in 1 2 3 4; do
+  start_in h1 "quiet$n" env "SLUICE_PASS=$pass" "INSTANCE=quiet$n" "$(program datagram_agent)" serve 10.77.1.1
+  wait_for 10 logged "quiet$n" '^first 10.77.1.1'
+done
 
 cat >"$work/flood.py" <<'PYTHON'
 import socket, struct, time
@@ -38,5 +43,6 @@ check "heartbeats are answered for longer than a lease" \
   wait_for 60 total_reaches lease_renewals $(($(metric_total lease_renewals) + 40))
 is "no lease has ended" "$(metric_total lease_expirations)" 0
 is "none had to be excused" "$(metric_total lease_excuses)" 0
+is "all four are still registered" "$(get '[.agents[].name | select(test("quiet"))] | length' agent list)" 4
 kill9 flood
 finish

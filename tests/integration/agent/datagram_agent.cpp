@@ -1,8 +1,9 @@
-// A user's program with the class for single datagrams, for datagram-class.sh. It takes its pass
-// from SLUICE_PASS, and prints what happens.
+// A user's program with the class for single datagrams, for scenarios. It takes its pass from
+// SLUICE_PASS, a server the end of its name from INSTANCE, and prints what happens.
 //
 //   datagram_agent serve ROUTER...   offers "hear", wants "order.paid=true", and never ends
 //   datagram_agent call ROUTER       reaches that agent in each way, over a link of its own
+#include <cstdlib>
 #include <iostream>
 #include <memory>
 #include <string>
@@ -54,7 +55,8 @@ class OwnLink final : public RouterLink {
 };
 
 [[noreturn]] void serve(Options options) {
-  options.name = "e2e/test/plain/server";
+  const char* const instance = std::getenv("INSTANCE");
+  options.name = std::string("e2e/test/plain/") + (instance != nullptr ? instance : "server");
   options.capabilities = {"hear"};
   Agent agent = must(Agent::create(std::move(options)));
   must(agent.change_selectors({.add = {"order.paid=true"}, .remove = {}}, 10s));
