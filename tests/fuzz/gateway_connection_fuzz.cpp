@@ -167,7 +167,8 @@ class Run {
         out += to_string(id_of_name(kAgentName));
       } else if (name == 'K' || name == 'B' || name == 'M') {
         const std::size_t bytes = name == 'K' ? 6000 : name == 'B' ? 70'000 : 400'000;
-        if ((filler_bytes_ += bytes) <= kMostFillerBytes) out.append(bytes, 'x');
+        filler_bytes_ += bytes;
+        if (filler_bytes_ <= kMostFillerBytes) out.append(bytes, 'x');
       } else {
         out += pass_number(static_cast<unsigned char>(name - '0'));
       }

@@ -16,14 +16,17 @@ test('pipeline', executable('pipeline_test',
   meson.project_source_root() / 'tests/fuzz/frame_fuzz.cpp',
   dependencies: [pipeline_dep, test_eal_dep, optimised_gtest_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit', timeout: 120)
-test('apply', executable('apply_test',
-  'apply/applier_test.cpp', 'apply/bridge_hold_test.cpp', 'apply/bridge_requests_test.cpp',
+test('apply_parts', executable('apply_parts_test',
   'apply/command_check_test.cpp', 'apply/event_sender_test.cpp', 'apply/frames_test.cpp', 'apply/hold_queue_test.cpp',
-  'apply/link_judge_test.cpp', 'apply/link_prober_test.cpp', 'apply/link_socket_test.cpp',
-  'apply/object_intake_test.cpp', 'apply/rate_limit_test.cpp', 'apply/small_state_test.cpp',
-  'apply/stall_watch_test.cpp', 'apply/status_memory_test.cpp',
-  dependencies: [apply_dep, test_eal_dep, gtest_dep], override_options: grouped),
-  protocol: 'gtest', suite: 'unit', timeout: 60)
+  'apply/link_judge_test.cpp', 'apply/link_socket_test.cpp', 'apply/object_intake_test.cpp',
+  'apply/rate_limit_test.cpp', 'apply/small_state_test.cpp', 'apply/stall_watch_test.cpp',
+  'apply/status_memory_test.cpp',
+  dependencies: [apply_dep, gtest_dep], override_options: grouped), protocol: 'gtest', suite: 'unit')
+# With threads.
+test('applier', executable('applier_test',
+  'apply/applier_test.cpp', 'apply/bridge_hold_test.cpp', 'apply/link_prober_test.cpp',
+  'apply/bridge_requests_test.cpp',
+  dependencies: [apply_dep, test_eal_dep, gtest_dep], override_options: grouped), protocol: 'gtest', suite: 'unit')
 # What is decided before DPDK starts. It needs no privileges: each test creates its machine as a directory.
 test('dataplane-start', executable('dataplane_start_test',
   'app/eal_args_test.cpp', 'app/fleet_test.cpp', 'app/footprint_test.cpp', 'app/leftovers_test.cpp',
