@@ -21,7 +21,7 @@ def named(choice):
 
 class Names(unittest.TestCase):
     def test_a_test_is_run_whole(self):
-        self.assertEqual(named(FINDER.find("registry")), {"unit/registry": set()})
+        self.assertEqual(named(FINDER.find("metrics")), {"unit/metrics": set()})
         self.assertEqual(named(FINDER.find("store_index")), {"unit/store-index": set()})
         self.assertEqual(named(FINDER.find("e2e/dead-letters")), {"e2e/dead-letters": set()})
         self.assertEqual(named(FINDER.find("tests/e2e/forward.sh")), {"e2e/forward": set()})
@@ -34,7 +34,7 @@ class Names(unittest.TestCase):
 
     def test_a_folder_stands_for_the_tests_below_its_mirror(self):
         self.assertEqual(set(named(FINDER.find("controlplane/cluster/"))), {"unit/membership", "unit/replication"})
-        self.assertEqual(set(named(FINDER.find("metrics"))), {"unit/api"})
+        self.assertEqual(set(named(FINDER.find("routing/link"))), {"unit/routing"})
 
     def test_a_change_concerns_the_tests_that_use_the_file(self):
         self.assertIn("unit/membership", named(FINDER.around(LZW)))

@@ -1,5 +1,5 @@
-# Of the services this compiles only what it tests, because their library needs gRPC.
-test('api', executable('api_test',
+# Of the services this compiles only the two small parts that it tests, because their library needs gRPC.
+test('metrics', executable('api_test',
   'metrics/every_metric.cpp', 'metrics/metrics_test.cpp', 'metrics/monitoring_test.cpp', 'metrics/page_test.cpp',
   'services/near_names_test.cpp', 'services/trace_log_test.cpp',
   meson.project_source_root() / 'controlplane/api/services/near_names.cpp',

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <cstdlib>
 #include <map>
 #include <string>
 #include <thread>
@@ -24,6 +25,7 @@ class FakeSwitch {
  public:
   FakeSwitch() {
     fd_ = ::socket(AF_INET, SOCK_DGRAM, 0);
+    if (fd_ < 0) std::abort();
     const int size = 8 << 20;
     if (::setsockopt(fd_, SOL_SOCKET, SO_RCVBUFFORCE, &size, sizeof size) != 0)
       ::setsockopt(fd_, SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
