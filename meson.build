@@ -68,13 +68,17 @@ grouped = ['unity=' + (get_option('grouped') ? 'on' : 'off'), 'unity_size=@0@'.f
 # What starts the programs, answers commands or runs a few times a second is fast anyway; optimising it little saves a
 # fifth of its compile time.
 seldom_run = get_option('optimization') == '3' ? ['optimization=1'] : []
+# The build with the address sanitizer is not optimised. That pays except for code whose tests run for minutes.
+long_tested = sanitizers.contains('address') and get_option('optimization') == '0' ? ['optimization=1'] : []
 
 threads_dep = dependency('threads')
 crypto_dep = dependency('libcrypto', include_type: 'system')
 zstd_dep = dependency('libzstd', include_type: 'system')
 gtest_dep = dependency('gtest_main', include_type: 'system', required: get_option('tests'))
 if get_option('tests')
-  optimised_gtest_dep = declare_dependency(dependencies: gtest_dep, compile_args: relative_names,
+  # Counters for the fuzzer would add a quarter to the time that a test compiles.
+  not_fuzzed = get_option('fuzzing') ? ['-fno-sanitize=fuzzer-no-link'] : []
+  optimised_gtest_dep = declare_dependency(dependencies: gtest_dep, compile_args: relative_names + not_fuzzed,
     link_with: static_library('test_source_tree', 'tests/support/source_tree.cpp', include_directories: sluice_inc,
       cpp_args: '-DSLUICE_SOURCE_ROOT="' + meson.project_source_root() + '"'))
   # Only simulations and tests of inline code of the fast path are optimised like the product. Others call libraries.
@@ -110,13 +114,10 @@ dpdk_dep = declare_dependency(
   compile_args: dpdk_paths + ['-include', 'rte_config.h'],
   dependencies: dpdk_pc.partial_dependency(links: true, link_args: true))
 numa_dep = dependency('numa', include_type: 'system')
-fmt_dep = dependency('fmt', include_type: 'system')
-fmt_engine = '--include=sluice/base/fmt_engine.hpp'  # in one word, or meson would take it for DPDK's -include
-if cpp.links('int main() { void (*volatile f)(fmt::detail::buffer<char>&, fmt::string_view, fmt::format_args, ' +
-    'fmt::detail::locale_ref) = fmt::detail::vformat_to<char>; return f == nullptr; }', args: fmt_engine,
-    include_directories: sluice_inc, dependencies: fmt_dep, name: 'the formatting engine of libfmt')
-  fmt_dep = declare_dependency(dependencies: fmt_dep, compile_args: fmt_engine, include_directories: sluice_inc)
-endif
+fmt_pc = dependency('fmt', include_type: 'system')
+fmt_dep = declare_dependency(dependencies: fmt_pc, include_directories: sluice_inc,
+  compile_args: '--include=sluice/base/fmt_engine.hpp',  # in one word, or meson would take it for DPDK's -include
+  link_with: static_library('sluice-fmt-engine', 'include/sluice/base/fmt_engine.cpp', dependencies: fmt_pc))
 spdlog_dep = declare_dependency(dependencies: [dependency('spdlog', include_type: 'system'), fmt_dep])
 yaml_dep = dependency('yaml-cpp', include_type: 'system')
 protobuf_dep = dependency('protobuf', include_type: 'system')

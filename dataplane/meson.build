@@ -25,4 +25,4 @@ sluice_loadtest = executable('sluice-loadtest', 'loadtest/core_watch.cpp', 'load
   'loadtest/main.cpp', 'loadtest/traffic.cpp', 'loadtest/devices.cpp',
   'loadtest/living_agents.cpp', 'loadtest/living_command.cpp', 'loadtest/rate_test.cpp',
   dependencies: [loadtest_report_dep, crypto_dep, files_dep, formats_dep, version_dep],
-  link_args: router_link_args, install: true)
+  override_options: grouped, link_args: router_link_args, install: true)

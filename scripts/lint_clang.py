@@ -66,7 +66,7 @@ class Checker:
         self.tidy = mode != "alone"
         self.more = ["-Xclang", "-analyzer-config", "-Xclang", "mode=shallow"] if mode == "tidy" else []
         self.options = Options(build)
-        self.tool = "clang-tidy-19" if self.tidy else "clang++-19"
+        self.tool = "clang-tidy-22" if self.tidy else "clang++-19"
         self.version = output_of(self.tool, "--version").splitlines()[0]
         self.version += "".join(versions_of_headers())
         self.cache = pathlib.Path(output_of("ccache", "--get-config", "cache_dir")) / "sluice-lint"

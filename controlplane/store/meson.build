@@ -12,5 +12,5 @@ store_lib = static_library('sluice_store',
   'segment/entry_codec.cpp',
   'segment/phf_builder.cpp', 'segment/segment.cpp', 'segment/segment_blocks.cpp', 'segment/segment_output.cpp',
   'segment/segment_remains.cpp', 'segment/segment_source.cpp', 'segment/segment_writer.cpp',
-  dependencies: [contracts_dep, fmt_dep, spdlog_dep, threads_dep], override_options: grouped)
+  dependencies: [contracts_dep, fmt_dep, spdlog_dep, threads_dep], override_options: grouped + long_tested)
 store_dep = declare_dependency(link_with: store_lib, dependencies: [contracts_dep, fmt_dep, spdlog_dep, threads_dep])

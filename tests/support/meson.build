@@ -5,7 +5,7 @@ test_eal_dep = declare_dependency(
 # The store's disk, in memory, that breaks as told.
 fault_fs_dep = declare_dependency(
   link_with: static_library('fault_fs', 'fault_disk.cpp', 'fault_fs.cpp', 'fault_fs_names.cpp',
-    dependencies: store_dep, override_options: grouped),
+    dependencies: store_dep, override_options: grouped + long_tested),
   dependencies: store_dep)
 # Route image files, to be spoiled.
 base_file_dep = declare_dependency(
@@ -13,7 +13,8 @@ base_file_dep = declare_dependency(
   dependencies: store_dep)
 # What an index must contain, and random histories.
 store_model_dep = declare_dependency(
-  link_with: static_library('test_store_model', 'store_model.cpp', dependencies: store_dep),
+  link_with: static_library('test_store_model', 'store_model.cpp', dependencies: store_dep,
+    override_options: long_tested),
   dependencies: store_dep)
 # A history of all that the store does, on the disk that breaks.
 store_history_dep = declare_dependency(

@@ -1,6 +1,6 @@
-// Tells the compiler that libfmt has fmt's formatting engine. fmt 9 does not say so, and each file
-// that logs would compile the engine again, for about five seconds. The build includes this header
-// for all users of fmt and spdlog, if the library has the function.
+// Tells the compiler that fmt's formatting engine is compiled once, in fmt_engine.cpp. With fmt 9
+// each file that logs would compile it again, for about five seconds. The build includes this
+// header for all users of fmt and spdlog.
 #pragma once
 
 #include <fmt/core.h>

@@ -5,18 +5,18 @@ test('store', executable('store_test',
   'log/log_test.cpp', 'manifest_test.cpp', 'overlay/overlay_pool_test.cpp', 'overlay/overlay_test.cpp',
   'overlay/zeroed_memory_test.cpp', 'read_generations_test.cpp', 'segment/phf_test.cpp',
   'segment/segment_blocks_test.cpp', 'segment/segment_damage_test.cpp', 'segment/segment_test.cpp', 'shard_test.cpp',
-  dependencies: [store_dep, fault_fs_dep, gtest_dep, threads_dep], override_options: grouped),
+  dependencies: [store_dep, fault_fs_dep, gtest_dep, threads_dep], override_options: grouped + long_tested),
   protocol: 'gtest', suite: 'unit', timeout: 150)
 
 # The whole index. The tests with threads are a program of their own, which also runs under the thread sanitizer.
 test('store-index', executable('store_index_test',
   'care/salvage_test.cpp', 'index_crash_test.cpp', 'index_model_test.cpp', 'index_opening_test.cpp',
   'index_reads_test.cpp', 'reader_test.cpp', 'real_directory_test.cpp',
-  dependencies: [store_model_dep, fault_fs_dep, gtest_dep, threads_dep], override_options: grouped),
+  dependencies: [store_model_dep, fault_fs_dep, gtest_dep, threads_dep], override_options: grouped + long_tested),
   protocol: 'gtest', suite: 'unit', timeout: 360)
 test('store-threads', executable('store_threads_test',
   'every_crash_test.cpp', 'index_batch_test.cpp', 'index_fault_test.cpp', 'index_maintenance_test.cpp',
-  dependencies: [store_history_dep, gtest_dep, threads_dep], override_options: grouped),
+  dependencies: [store_history_dep, gtest_dep, threads_dep], override_options: grouped + long_tested),
   protocol: 'gtest', suite: 'unit', timeout: 360)
 
 # Lowers the limit of open files for its process.
