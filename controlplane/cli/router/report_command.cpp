@@ -154,16 +154,17 @@ class Reporter {
     add(std::string(config::kTakenFile), machine.read(std::string(config::kTakenFile)));
     for (const setup::Card& card : cards) {
       if (!card.pci) continue;
+      const auto& pci = *card.pci;
       if (!card.driver.empty() && !setup::has(kernel_words_, card.driver))
         kernel_words_.push_back(card.driver);
-      kernel_words_.push_back(card.pci->address);
+      kernel_words_.push_back(pci.address);
       std::string text;
-      add_values("/sys/bus/pci/devices/" + card.pci->address,
+      add_values("/sys/bus/pci/devices/" + pci.address,
                  {"vendor", "device", "subsystem_vendor", "subsystem_device", "revision",
                   "current_link_speed", "current_link_width", "max_link_speed", "max_link_width",
                   "sriov_numvfs"},
                  text);
-      if (const auto& group = card.pci->iommu_group) {
+      if (const auto& group = pci.iommu_group) {
         for (const auto& other : machine.iommu_group_members(*group))
           text += fmt::format("IOMMU group {}: {} {}\n", *group, other.address, other.driver);
       }

@@ -139,13 +139,14 @@ class TextFile {
   // Makes ahead() longer. Returns false at the end of the file.
   Result<bool> read_more() {
     if (!file_) return false;
+    auto& file = *file_;
     text_.erase(0, std::exchange(skipped_, 0));
     const std::size_t before = text_.size();
     while (text_.size() == before && !has_ended_) {
-      const auto more = file_->append_to(raw_);
+      const auto more = file.append_to(raw_);
       if (!more) return std::unexpected(more.error());
       has_ended_ = !*more;
-      if (auto ok = decode(*file_); !ok) return std::unexpected(ok.error());
+      if (auto ok = decode(file); !ok) return std::unexpected(ok.error());
     }
     return text_.size() != before;
   }
