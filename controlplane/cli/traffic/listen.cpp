@@ -1,6 +1,7 @@
 // listen: receives messages as an agent, answers requests, and reports loss, order and latency
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <unordered_map>
 #include <utility>
 
@@ -36,8 +37,8 @@ class Listener {
     constexpr std::size_t kMostLeft = 16'384;
     for (std::size_t left = 0; stop.requested() && received_ < count_ && left < kMostLeft;) {
       const std::size_t taken = take_batch(0ms).value_or(0);
-      if (taken == 0) break;
-      left += taken;
+      if (taken == 0 && !agent_.has_more()) break;
+      left += std::max<std::size_t>(taken, 1);
     }
     agent_.finish();
     return {};

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "controlplane/cli/traffic/router_links.hpp"
-#include "sluice/base/protobuf.hpp"
+#include "sluice/agent/agent.pb.h"
 #include "sluice/base/random.hpp"
 
 namespace sluice::cli {
@@ -22,14 +22,6 @@ std::uint64_t deadline_after(std::chrono::nanoseconds timeout) {
 
 std::string_view chars_of(agentlib::Bytes bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-}
-
-// Returns the first field with this number of a protobuf message; empty if there is none.
-std::string_view first_field(std::string_view message, std::uint64_t number) {
-  ProtobufReader reader(message);
-  while (const auto field = reader.next())
-    if (field->number == number) return field->bytes;
-  return {};
 }
 
 // The library's own echo requests have the sequence number 0, and those of the commands never do.
@@ -197,10 +189,19 @@ Result<agent::Affected> Participant::outcome_of(agentlib::Selectors::Job job,
   return std::move(*outcome);
 }
 
-Result<agent::Affected> Participant::affected(std::vector<Id> selectors,
+Result<agent::Affected> Participant::affected(const std::vector<Id>& selectors,
                                               std::uint64_t deadline_ns) {
-  return outcome_of(session_.selectors().search(std::move(selectors), deadline_ns, monotonic_ns()),
-                    "looking for the agents that a record concerns");
+  // The session gives up on a router that is silent for long; the command waits as it was told.
+  for (;;) {
+    const std::uint64_t began_ns = monotonic_ns();
+    auto found = outcome_of(session_.selectors().search(selectors, deadline_ns, began_ns),
+                            "looking for the agents that a record concerns");
+    const std::uint64_t now_ns = monotonic_ns();
+    if (found || !found.error().retryable() || now_ns >= deadline_ns ||
+        now_ns - began_ns < agentlib::Selectors::kPatienceNs) {
+      return found;
+    }
+  }
 }
 
 Status Participant::prepare(const Destination& to) {
@@ -217,9 +218,9 @@ Status Participant::prepare(const Destination& to) {
 }
 
 std::string Participant::name_of(const Id& id, std::chrono::nanoseconds timeout) {
-  enum : std::uint8_t { kResolveId = 2, kReplyMembers = 3, kMemberName = 2 };  // agent.proto
-  const std::string resolve =
-      ProtobufWriter().bytes(kResolveId, chars_of(std::as_bytes(std::span(id.bytes)))).take();
+  agent::Resolve what;
+  what.set_id(id.bytes.data(), id.bytes.size());
+  const std::string resolve = what.SerializeAsString();
   const std::uint64_t end_ns = deadline_after(timeout);
   Question& asked = question_.emplace(Question{session_.new_question(), {}});
   for (std::uint64_t now_ns = monotonic_ns(); !asked.answer && now_ns < end_ns;
@@ -230,21 +231,16 @@ std::string Participant::name_of(const Id& id, std::chrono::nanoseconds timeout)
     const auto is_answered = [&] { return asked.answer.has_value(); };
     if (!wait_until(std::min(now_ns + kAskAgainNs, end_ns), is_answered)) break;
   }
-  const std::string answer = asked.answer.value_or("");
-  return std::string(first_field(first_field(answer, kReplyMembers), kMemberName));
+  agent::ResolveReply reply;
+  const bool is_known =
+      asked.answer && reply.ParseFromString(*asked.answer) && reply.members_size() != 0;
+  return is_known ? reply.members(0).name() : std::string();
 }
 
 Envelope Participant::message_to(const Id& destination) noexcept {
   if (++sequence_ == 0) ++sequence_;  // see is_about_probe()
-  Envelope e{};
-  e.version_and_length = kVersionAndLength;
-  e.type = std::to_underlying(MessageType::kData);
-  e.set_class_and_lifetime(3, 0);
-  e.hop_limit = 16;
-  e.tenant.set(session_.identity().tenant);
-  e.sequence.set(sequence_);
+  Envelope e = session_.envelope_of(MessageType::kData, sequence_);
   e.destination = destination;
-  e.source = id();
   e.routing_key = load<Big64>(destination.bytes.data());
   e.timestamp_ns.set(realtime_ns());
   return e;
@@ -324,6 +320,7 @@ Status Participant::step(std::uint64_t deadline_ns) {
       const bool is_final = !more.error().retryable() && links_.size() == 1;
       if (is_final && role_ != Role::kListens) return std::unexpected(more.error());
       driver_.take_error(last_read_, now_ns);
+      has_more_ = true;  // a socket reports its error before the datagrams that it holds
       continue;
     }
     has_more_ = has_more_ || *more;
@@ -352,11 +349,7 @@ void Participant::keep_up(std::uint64_t now_ns) {
 void Participant::look_around(std::uint64_t now_ns) {
   looked_ns_ = now_ns;
   driver_.engine().options().epoch_ns = realtime_ns() - monotonic_ns();
-  if (links_.addresses_changed()) {
-    for (std::size_t router = 0; router < links_.size(); ++router)
-      links_.choose_source(router);
-  }
-  if (std::exchange(moves_, links_.moves()) != links_.moves()) session_.renew(now_ns);
+  if (links_.follow_addresses()) session_.renew(now_ns);
   if (!expression_.empty()) std::ignore = session_.address_of(expression_, now_ns);
 }
 

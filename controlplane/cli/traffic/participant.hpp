@@ -57,7 +57,7 @@ class Participant {
   // The name of an agent or router; empty if the router does not know it, or does not answer.
   std::string name_of(const Id& id, std::chrono::nanoseconds timeout);
   // The agents that have one of these selectors.
-  Result<agent::Affected> affected(std::vector<Id> selectors, std::uint64_t deadline_ns);
+  Result<agent::Affected> affected(const std::vector<Id>& selectors, std::uint64_t deadline_ns);
 
   // Returns an envelope of type data, with the next sequence number and the present time.
   Envelope message_to(const Id& destination) noexcept;
@@ -66,6 +66,8 @@ class Participant {
   Status send(const Envelope& envelope, agentlib::Bytes payload);
   // Waits up to `timeout` for data, notices and echo replies.
   Result<std::span<const Message>> receive(std::chrono::nanoseconds timeout);
+  // Whether more may be waiting, although receive() has returned nothing.
+  bool has_more() const noexcept { return has_more_; }
 
   // Takes a message with a frame. The engine then has an event for each message that is whole.
   agentlib::Engine& give_to_engine(const Message& message);
@@ -113,7 +115,6 @@ class Participant {
   std::size_t last_read_ = 0;  // routers take turns
   bool has_more_ = false;
   std::uint64_t looked_ns_ = 0;
-  std::uint64_t moves_ = 0;
   std::uint64_t malformed_ = 0;
 };
 

@@ -32,7 +32,7 @@ Status open_links(agentlib::Links& links, std::vector<agentlib::RouterAddress>& 
   const std::uint64_t end_ns = monotonic_ns() + (is_alone ? kRouterPatienceNs : kNsPerSecond);
   while (unattached != 0 && monotonic_ns() < end_ns) {
     sleep_on(links, end_ns);
-    std::ignore = links.addresses_changed();  // or its reports would end each sleep
+    std::ignore = links.follow_addresses();  // or its reports would end each sleep
     for (std::size_t router = 0; router < routers.size(); ++router)
       if (!routers[router].socket.empty()) std::ignore = links.receive(router);
     while (const auto router = links.go_on(monotonic_ns())) {

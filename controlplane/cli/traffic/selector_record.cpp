@@ -26,7 +26,7 @@ Result<agent::Affected> publish(const Context& c, Participant& me, const Record&
       monotonic_ns() + static_cast<std::uint64_t>(c.args.duration("timeout").count());
   auto selectors = record.selectors();
   if (!selectors) return std::unexpected(selectors.error());
-  auto found = me.affected(std::move(*selectors), end_ns);
+  auto found = me.affected(*selectors, end_ns);
   if (!found) return found;
   std::vector<agent::Outgoing> messages;
   for (const Id& agent : found->agents)

@@ -216,19 +216,17 @@ bool Links::choose_source(std::size_t router) {
   return true;
 }
 
-bool Links::addresses_changed() {
+bool Links::follow_addresses() {
   std::array<char, 8192> news;
-  bool changed = false;
+  bool has_news = false;
   while (netlink_ && (::recv(netlink_.get(), news.data(), news.size(), 0) > 0 || errno == ENOBUFS))
-    changed = true;
-  return changed;
-}
-
-std::uint64_t Links::moves() const noexcept {
-  std::uint64_t sum = 0;
-  for (const auto& socket : sockets_)
-    sum += socket ? socket->moves() : 0;
-  return sum;
+    has_news = true;
+  std::uint64_t moves = 0;
+  for (std::size_t router = 0; router < sockets_.size(); ++router) {
+    if (has_news) choose_source(router);
+    if (sockets_[router]) moves += sockets_[router]->moves();
+  }
+  return std::exchange(moves_, moves) != moves;
 }
 
 std::uint32_t Links::datagram_bytes(std::size_t router) const {

@@ -64,10 +64,9 @@ class Links final : public Network {
 
   std::optional<Endpoint> source(std::size_t router) const override;
   bool choose_source(std::size_t router) override;
-  // Reads the kernel's reports. Returns whether any address of the host has changed.
-  bool addresses_changed();
-  // How often a socket has changed its source address, for whatever reason.
-  std::uint64_t moves() const noexcept;
+  // Reads the kernel's reports of changed addresses, and chooses the sources again. Returns whether
+  // a socket has changed its source since the last call, for whatever reason.
+  bool follow_addresses();
 
   std::uint32_t datagram_bytes(std::size_t router) const override;
   // The address of an attached router on this host.
@@ -100,6 +99,7 @@ class Links final : public Network {
   std::vector<Bytes> in_memory_;     // datagrams of a router on this host
   std::span<const Bytes> received_;  // these, or those of the inbox
   UniqueFd netlink_;
+  std::uint64_t moves_ = 0;  // of all sockets, at the last follow_addresses()
   std::vector<pollfd> polls_;
 };
 

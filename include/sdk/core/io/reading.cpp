@@ -34,10 +34,7 @@ void Core::step(std::uint64_t now_ns) {
     free_spare_blocks(now_ns);
     count_overflows();
     engine_.options().epoch_ns = realtime_ns() - now_ns;
-    if (links_.addresses_changed()) {
-      for (std::size_t router = 0; router < links_.size(); ++router)
-        if (links_.choose_source(router)) session_.renew(now_ns);
-    }
+    if (links_.follow_addresses()) session_.renew(now_ns);
   }
   for (std::size_t router = 0; router < links_.size(); ++router)
     receive(router, now_ns);

@@ -91,6 +91,8 @@ class Session {
   std::string question(std::uint32_t number, const std::string& resolve, const Time& now) {
     return signed_request(MessageType::kResolve, resolve, number, now);
   }
+  // Returns an envelope from the agent to itself.
+  Envelope envelope_of(MessageType type, std::uint32_t sequence) const;
 
   // Returns the id for an expression, or the error if a router refuses it; nullopt while the router
   // is still being asked. Routers forget expressions after a while, so they are renewed while in
@@ -146,7 +148,6 @@ class Session {
 
   std::optional<Request> next_question(const Time& now);
   std::optional<Request> next_for_selectors(const Time& now);
-  Envelope envelope_of(MessageType type, std::uint32_t sequence) const;
   std::string signed_request(MessageType type, const std::string& body, std::uint32_t sequence,
                              const Time& now);
   std::string registration(std::size_t router, bool standby) const;
