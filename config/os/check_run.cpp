@@ -11,6 +11,7 @@
 #include <csignal>
 #include <filesystem>
 #include <system_error>
+
 #include "config/os/spawn.hpp"
 
 namespace sluice::config {

@@ -20,6 +20,7 @@
 #include "dataplane/loadtest/devices.hpp"
 #include "dataplane/loadtest/living_agents.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/base/json_writer.hpp"
 #include "sluice/base/result.hpp"
 #include "sluice/base/text_file.hpp"
 #include "sluice/loadtest/neighbor.hpp"
@@ -134,13 +135,13 @@ Result<LivingAgents> make_agents(const LivingArguments& arguments) {
 }
 
 std::string json_of(const LivingCounts& c) {
-  return fmt::format(
-      R"({{"agents": {}, "registered": {}, "signed_sent": {}, "accepted": {}, "refused": {}, )"
-      R"("busy": {}, "short_sent": {}, "renewed": {}, "without_control": {}, "unknown": {}, )"
-      R"("late": {}, "messages_sent": {}, "messages_received": {}}})"
-      "\n",
-      c.agents, c.registered, c.signed_sent, c.accepted, c.refused, c.busy, c.short_sent, c.renewed,
-      c.without_control, c.unknown, c.late, c.messages_sent, c.messages_received);
+  JsonWriter json(false);
+  json.begin_object().member("agents", c.agents).member("registered", c.registered);
+  json.member("signed_sent", c.signed_sent).member("accepted", c.accepted);
+  json.member("refused", c.refused).member("busy", c.busy).member("short_sent", c.short_sent);
+  json.member("renewed", c.renewed).member("without_control", c.without_control);
+  json.member("unknown", c.unknown).member("late", c.late).member("messages_sent", c.messages_sent);
+  return json.member("messages_received", c.messages_received).end_object().take();
 }
 
 std::string summary_of(const LivingCounts& c) {

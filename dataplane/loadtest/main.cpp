@@ -1,14 +1,15 @@
 // The program sluice-loadtest: finds the highest rate of a router between two DPDK ports, or sends
 // at a given rate, and reports loss, order and latency.
+#include <sys/prctl.h>
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <csignal>
 #include <map>
 #include <string>
 #include <string_view>
 
-#include <sys/prctl.h>
-#include <unistd.h>
-#include <csignal>
 #include "dataplane/loadtest/living_command.hpp"
 #include "dataplane/loadtest/rate_test.hpp"
 #include "sluice/base/version.hpp"

@@ -79,7 +79,7 @@ Result<std::vector<std::string>> words_of(std::string_view query, const Pairs& p
            (one.verb.empty() ? std::string(one.noun) : fmt::format("{}/{}", one.noun, one.verb));
   });
   if (known == std::end(kQueries))
-    return fail(ErrorCode::kNotFound, "the console has no such question");
+    return fail(ErrorCode::kNotFound, "the console has no such query");
   std::vector<std::string> words = {std::string(known->noun)};
   if (!known->verb.empty()) words.emplace_back(known->verb);
   std::vector<std::string> options;
@@ -91,7 +91,7 @@ Result<std::vector<std::string>> words_of(std::string_view query, const Pairs& p
     }
     const Option* const option = find_option(find_command(known->noun, known->verb), name);
     if (option == nullptr || std::ranges::find(known->options, name) == known->options.end())
-      return wrong_usage("this question has no such option in the console");
+      return wrong_usage("this query has no such option in the console");
     options.push_back("--" + name);
     if (option->form != Form::kFlag) options.push_back(value);
   }

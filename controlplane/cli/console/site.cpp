@@ -87,7 +87,7 @@ Response Site::rates(const Pairs& query) const {
   for (const auto& [name, value] : query) {
     const char* const end = value.data() + value.size();
     if (name != "after" || std::from_chars(value.data(), end, after_ms).ptr != end)
-      return refuse(400, "this question has only the option 'after', a number");
+      return refuse(400, "this query has only the option 'after', a number");
   }
   sampler_.sample_after(kNearlyASecond);
   JsonWriter json(false);
