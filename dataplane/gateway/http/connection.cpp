@@ -21,7 +21,7 @@ void empty_out(std::string& buffer) {
   if (buffer.capacity() > kKeptBytes) std::string().swap(buffer);
 }
 
-// The host with its port, and the path of a checked URL.
+// The host with its port, and the path of a URL that has "//".
 std::pair<std::string_view, std::string_view> parts_of_url(std::string_view url) noexcept {
   url.remove_prefix(url.find("//") + 2);
   const std::size_t slash = std::min(url.find('/'), url.size());
@@ -229,6 +229,14 @@ void Connection::next_request() {
 void Connection::on_request(std::string_view method, std::string_view target, bool is_http11) {
   const std::size_t mark = std::min(target.find('?'), target.size());
   std::string_view path = target.substr(0, mark);
+  target_host_.reset();
+  // The absolute form, whose host replaces the header Host (RFC 9112, 3.2.2).
+  if (equal_ignoring_case(path.substr(0, 7), "http://") ||
+      equal_ignoring_case(path.substr(0, 8), "https://")) {
+    const auto [host, rest] = parts_of_url(path);
+    target_host_.emplace(host);
+    path = rest;
+  }
   // A proxy may have removed it already.
   const std::string_view prefix = parts_of_url(url()).second;
   if (path.starts_with(prefix) && path.substr(prefix.size()).starts_with('/'))
@@ -314,7 +322,8 @@ bool Connection::answers_by_itself() {
   } else if (is_for_metrics_) {
     refuse(Refusal::kNotFound, "here are only /metrics and /healthz");
   } else if (request_.count("host") != 1 ||
-             !is_host_of(url(), request_.header("host").value_or(""))) {
+             !is_host_of(url(),
+                         target_host_ ? *target_host_ : request_.header("host").value_or(""))) {
     refuse(Refusal::kHost, "the header Host is not that of gateway.url");
   } else if (has_origin_ && request_.method == "OPTIONS") {
     const std::array headers{

@@ -146,6 +146,7 @@ class Connection final : private Exchange,
   std::unique_ptr<HttpReader> reader_;
   std::size_t head_bytes_ = 0;
   Request request_;
+  std::optional<std::string> target_host_;  // if the target is a whole URL
   bool is_http11_ = true;
   bool keeps_alive_ = false;
   bool has_origin_ = false;  // an allowed one
