@@ -15,8 +15,12 @@ FrameSocket::FrameSocket(AgentPool& pool, Transport& transport, const IpAddress&
 
 bool FrameSocket::accept(Codec& codec, const Request& request, std::string& output) {
   const auto value = [&](std::string_view name) { return request.header(name).value_or(""); };
-  socket_ = codec.accept({.connection = value("connection"),
-                          .upgrade = value("upgrade"),
+  // A list can be spread over several headers.
+  const auto listed = [&](std::string_view name, std::string_view item) {
+    return request.lists(name, item) ? item : value(name);
+  };
+  socket_ = codec.accept({.connection = listed("connection", "upgrade"),
+                          .upgrade = listed("upgrade", "websocket"),
                           .key = value("sec-websocket-key"),
                           .version = value("sec-websocket-version"),
                           .subprotocol = kSubprotocol},

@@ -165,6 +165,8 @@ TEST(GatewayCuts, WebSocket) {
   const std::string call = frame_head(kCall, true, 3, R"({"to":"@web/a"})") + "hi";
   std::string old_version = handshake;
   old_version.replace(old_version.find(": 13"), 4, ": 8");
+  std::string two_lines = handshake;
+  two_lines.insert(two_lines.find("Connection"), "Connection: keep-alive\r\nUpgrade: h2c\r\n");
   try_all_cuts({
       {"calls in fragments and in parts, and control frames",
        {handshake, hello_of(),
@@ -184,6 +186,7 @@ TEST(GatewayCuts, WebSocket) {
        "bad_frame"},
       {"no mask", {handshake, "\x82\x02hi"}, "101; close 1002; end", "bad_frame", 1},
       {"a long hello", {handshake, "\x82\xfe\x40\x01mask"}, "101; close 1009; end", "too_large", 1},
+      {"lists in two headers", {two_lines}, "101"},
       {"an old version", {old_version}, "426; end", "bad_http"},
   });
 }
