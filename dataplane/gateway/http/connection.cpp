@@ -254,10 +254,11 @@ void Connection::on_header(std::string_view name, std::string_view value) {
 
 // These two return whether they have read all that they are for.
 bool Connection::read_head(std::string_view& input) {
-  if (input.empty() || !has_room()) return false;
-  if (std::exchange(is_idle_, false)) timer_.after(limits().start_s * kNsPerSecond);
-  if (head_bytes_ == 0)  // some clients add a line end to a body
+  if (!has_room()) return false;
+  if (head_bytes_ == 0)  // some clients add a line end to a body; it begins no request
     input.remove_prefix(std::min(input.find_first_not_of("\r\n"), input.size()));
+  if (input.empty()) return false;
+  if (std::exchange(is_idle_, false)) timer_.after(limits().start_s * kNsPerSecond);
   const std::size_t before = input.size();
   const HttpReader::Step step = reader_->read_head(input);
   head_bytes_ += before - input.size();

@@ -255,9 +255,10 @@ TEST_F(GatewayConnection, EachByteOfABodyGivesItMoreTime) {
 TEST_F(GatewayConnection, AnIdleOneAndASilentOneEnd) {
   limits.idle_s = 12;
   expect_after(12, client({"GET /healthz HTTP/1.1\r\n\r\n"}), "200 ok; end");
+  expect_after(12, client({"GET /healthz HTTP/1.1\r\n\r\n\r\n"}), "200 ok; end");
   expect_after(30, client({handshake, hello_of()}),
                "101; ready 1; alive 0; alive 0; fail 0 timeout; close 1008; end");
-  EXPECT_EQ(take_refusals(server), "idle silent");
+  EXPECT_EQ(take_refusals(server), "idle idle silent");
 }
 
 TEST_F(GatewayConnection, AClientThatTakesNothingIsDropped) {
