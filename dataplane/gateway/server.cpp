@@ -227,8 +227,10 @@ void Loop::take(const epoll_event& event) {
   Client& client = *clients_[fd];
   if ((event.events & EPOLLOUT) != 0) client.is_blocked = false;
   client.has_input = true;  // TLS may also have waited for room
-  const bool has_gone = (event.events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
-  if (has_gone && !client.connection->wants_input()) client.connection->drop(std::nullopt);
+  if (Connection& connection = *client.connection; !connection.wants_input()) {
+    if ((event.events & (EPOLLHUP | EPOLLERR)) != 0) connection.drop(std::nullopt);
+    if ((event.events & EPOLLRDHUP) != 0) connection.take_end();
+  }
   wake(client);
 }
 
@@ -284,8 +286,8 @@ void Loop::serve(Client& client) {
   }
   const bool reads = connection.wants_input();
   if (reads && client.has_input) unread_.push_back(fd);
-  const std::uint32_t events =
-      EPOLLRDHUP | (reads ? EPOLLIN : 0U) | (client.is_blocked ? EPOLLOUT : 0U);
+  const std::uint32_t events = (connection.has_input_ended() ? 0U : EPOLLRDHUP) |
+                               (reads ? EPOLLIN : 0U) | (client.is_blocked ? EPOLLOUT : 0U);
   if (std::exchange(client.events, events) != events) watch(EPOLL_CTL_MOD, fd, events);
 }
 
@@ -296,9 +298,12 @@ std::size_t Loop::outcome_of(Client& client, bool is_read, int result, std::size
   int error = result < 0 && (errno == EAGAIN || errno == EINTR)
                   ? (is_read ? SSL_ERROR_WANT_READ : SSL_ERROR_WANT_WRITE)
                   : SSL_ERROR_SYSCALL;
+  if (result == 0) error = SSL_ERROR_ZERO_RETURN;
   if (client.ssl) error = ::SSL_get_error(client.ssl.get(), result);
   if (error == SSL_ERROR_WANT_WRITE) {
     client.is_blocked = true;
+  } else if (error == SSL_ERROR_ZERO_RETURN && is_read) {
+    client.connection->take_end();
   } else if (error != SSL_ERROR_WANT_READ) {
     ::ERR_clear_error();
     client.connection->drop(error == SSL_ERROR_SSL ? std::optional(Refusal::kTls) : std::nullopt);

@@ -150,6 +150,7 @@ void Connection::on_end(const Failure& failure) {
 // ---- Bytes.
 
 bool Connection::wants_input() const noexcept {
+  if (has_input_ended_) return false;
   if (state_ != State::kUpgraded) return input_.size() <= kMostHeadBytes;
   // Frames and pings get answers.
   return has_room() || (output_memory_ && !output_memory_->excess());
@@ -165,6 +166,11 @@ void Connection::take(std::string_view input) {
   } else {
     input_.erase(0, input_.size() - input.size());
   }
+}
+
+void Connection::take_end() {
+  has_input_ended_ = true;
+  work();
 }
 
 void Connection::read(std::string_view& input) {
@@ -191,6 +197,8 @@ void Connection::work() {
     if (websocket_) websocket_->client().on_room();
   }
   if (!input_.empty() || state_ == State::kBody) take({});
+  if (has_input_ended_ && state_ != State::kAnswered)
+    output().empty() ? drop(std::nullopt) : close();
 }
 
 void Connection::sent(std::size_t bytes) {
@@ -200,6 +208,7 @@ void Connection::sent(std::size_t bytes) {
     empty_out(output_);
     reader_timer_.stop();
     if (state_ == State::kClosing && bytes != 0) timer_.after(kLingerNs);
+    if (has_input_ended_) wake_();
   } else {
     if (bytes != 0 || reader_timer_.due_ns == kNever)
       reader_timer_.after(limits().reader_s * kNsPerSecond);

@@ -37,6 +37,9 @@ class Connection final : private Exchange,
 
   bool wants_input() const noexcept;
   void take(std::string_view input);
+  // The client sends no more. That cancels its calls, but it still gets what has been answered.
+  void take_end();
+  bool has_input_ended() const noexcept { return has_input_ended_; }
   void work();
   // Whether take() or work() have left something for work(), apart from sending.
   bool has_work() const noexcept;
@@ -136,6 +139,7 @@ class Connection final : private Exchange,
   std::string output_;
   std::size_t sent_ = 0;
   bool was_full_ = false;
+  bool has_input_ended_ = false;
   bool is_idle_ = false;  // between two requests
 
   std::string authorization_;  // that has got the binding

@@ -36,6 +36,7 @@ is "requests with one pass share an agent" \
   "$(get '[.agents[].name | select(startswith("e2e/test/web/gw-"))] | length' agent list)" 1
 check "a request in single bytes, 300 in a row, and Expect" "${raw_client[@]}" "$url" "$pass" bytes_one_by_one
 check "a WebSocket with fragments and pings" "${raw_client[@]}" "$url" "$pass" fragments_and_pings
+check "a half-closed client gets the rest of its response" "${raw_client[@]}" "$url" "$pass" half_closed
 
 is "the query reaches the agent" "$(post '/any/s/who?type=7&timeout=50&conversation=a&repeatable=1' x |
   jq -c '[.capability, .type, .timeout_ms > 0]')" '["s/who",7,true]'

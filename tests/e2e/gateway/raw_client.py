@@ -176,6 +176,14 @@ def fragments_and_pings():
     client.closes(1000)
 
 
+def half_closed():
+    client = Connection().post(path="/any/s/large")
+    client.file.peek(1)
+    socket.socket.shutdown(client.socket, socket.SHUT_WR)  # that of ssl would stop decrypting
+    same(len(client.response()[1]), 16 * MIB)
+    client.ends()
+
+
 def no_tls():
     client = Connection(tls=False)
     client.post().ends()

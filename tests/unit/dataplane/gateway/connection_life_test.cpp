@@ -70,6 +70,7 @@ TEST(GatewayEnds, LeaveNothingInAnyState) {
   };
   const std::vector<std::pair<std::string, std::function<void(Server&, Peer&)>>> causes = {
       {"the client leaves", [](Server&, Peer& peer) { peer.has_left = true; }},
+      {"it sends no more", [](Server&, Peer& peer) { peer.is_half_closed = true; }},
       {"it is dropped", [](Server&, Peer& peer) { peer.connection->drop(Refusal::kSlowReader); }},
       {"it is destroyed", [](Server& server, Peer& peer) { server.destroy(peer); }},
       {"its pass ends", [](Server& server, Peer&) { server.skip(10 * kNsPerSecond); }},
@@ -212,6 +213,21 @@ TEST_F(GatewayConnection, AClientThatIsBehindIsNotReadAndLosesNothing) {
   peer.room = SIZE_MAX;
   server.settle();
   EXPECT_EQ(story_of(peer), "200 300004 bytes; 200 ok");
+}
+
+TEST_F(GatewayConnection, AHalfClosedClientGetsWhatHasBeenAnswered) {
+  Peer& peer = client();
+  peer.room = 0;
+  peer.send(call + "GET /healthz HTTP/1.1\r\n\r\nGET /healthz HTTP/1.1\r\n\r\n" + call);
+  server.settle();
+  reply(2, "ho");
+  peer.is_half_closed = true;
+  server.pass(3000);
+  EXPECT_EQ(server.world.pool.counters().open_calls, 0U);
+  peer.room = SIZE_MAX;
+  server.settle();
+  EXPECT_EQ(story_of(peer), "200 ho; 200 ok; 200 ok; end");
+  EXPECT_FALSE(peer.connection);
 }
 
 TEST_F(GatewayConnection, DrainingLetsOpenCallsEnd) {

@@ -59,6 +59,7 @@ struct Peer {
   std::deque<std::string> unread;
   std::size_t room = SIZE_MAX;  // so many more bytes does the client take
   bool has_left = false;
+  bool is_half_closed = false;  // it sends no more, but reads on
   std::string received;
   std::string lost;      // the output that was left when the connection ended
   bool is_shut = false;  // the client has seen the end of the output
@@ -102,6 +103,7 @@ class Server {
       if (!has_event(peer)) continue;
       if (peer.room != 0) peer.is_blocked = false;
       if (peer.has_left && !peer.connection->wants_input()) peer.connection->drop(std::nullopt);
+      if (peer.is_half_closed && !peer.connection->wants_input()) peer.connection->take_end();
       wake(peer);
     }
     world.clock.run();
@@ -179,6 +181,7 @@ class Server {
  private:
   static bool has_event(const Peer& peer) {
     return peer.connection && (peer.has_left || (peer.is_blocked && peer.room != 0) ||
+                               (peer.is_half_closed && !peer.connection->has_input_ended()) ||
                                (!peer.unread.empty() && peer.connection->wants_input()));
   }
   bool has_work() const noexcept { return world.pool.has_work() || !woken_.empty(); }
@@ -191,7 +194,7 @@ class Server {
     connection.work();
     for (int i = 0; i < 16 && !connection.is_over() && connection.wants_input(); ++i) {
       if (peer.unread.empty()) {
-        if (peer.has_left) connection.drop(std::nullopt);
+        if (peer.has_left || peer.is_half_closed) connection.take_end();
         break;
       }
       // The piece is freed at once, so that a view of it is found.
