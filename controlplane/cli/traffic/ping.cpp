@@ -10,6 +10,8 @@
 namespace sluice::cli {
 namespace {
 
+constexpr std::uint64_t kTimeoutAfterStopNs = 2 * kNsPerSecond;
+
 class Pinger {
  public:
   Pinger(Context& c, Participant& agent, const Destination& to)
@@ -21,9 +23,14 @@ class Pinger {
 
   Status run(StopSignal& stop) {
     const auto interval = static_cast<std::uint64_t>(c_.args.duration("interval").count());
-    const auto timeout = static_cast<std::uint64_t>(c_.args.duration("timeout").count());
+    auto timeout = static_cast<std::uint64_t>(c_.args.duration("timeout").count());
     std::uint64_t next = monotonic_ns();
-    while (!stop.requested() && c_.can_print()) {
+    while (c_.can_print()) {
+      // Requests that are on their way are not lost, so they get a short time for their answers.
+      if (stop.requested()) {
+        count_ = sent_;
+        timeout = std::min(timeout, kTimeoutAfterStopNs);
+      }
       const std::uint64_t now = monotonic_ns();
       if (sent_ < count_ && now >= next) {
         if (auto ok = ask(); !ok) return ok;

@@ -334,6 +334,22 @@ TEST_F(Traffic, AListenerCountsWhatArrivedBeforeCtrlC) {
   EXPECT_EQ(json::parse(out)["received"], 100);
 }
 
+// The agent answers its own requests, so the second one is on its way when the first is answered.
+TEST_F(Traffic, CtrlCLosesNoPingThatIsOnItsWay) {
+  std::string out;
+  Environment environment;
+  environment.out = [&](std::string_view text) {
+    if (out.empty()) ::pthread_kill(::pthread_self(), SIGINT);
+    out += text;
+    return 0;
+  };
+  environment.err = [](std::string_view) {};
+  environment.default_config = "/nowhere/sluice.yaml";
+  const Words ping{"ping", "t/t/ping/1", "--count", "20", "--interval", "1us", "--timeout", "60"};
+  EXPECT_EQ(run(words(ping, "t/t/ping/1"), environment), kDone) << out;
+  EXPECT_NE(out.find("\n2: answer from"), std::string::npos) << out;
+}
+
 TEST_F(Traffic, CtrlCEndsAPingThatWaits) {
   switch_.routers = 1;
   agent::Options silent;
