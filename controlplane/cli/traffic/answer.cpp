@@ -14,6 +14,7 @@ Outcome answer_requests(Context& c) {
   const std::string path = c.args.text("file");
   const std::string capability = c.args.text("CAPABILITY");
   const std::string reply = c.args.text("data");
+  const DeferredSigpipe sigpipe;
   sluice_options options{};
   options.size = sizeof options;
   options.file = path.empty() ? nullptr : path.c_str();

@@ -49,6 +49,7 @@ Outcome ask(Context& c) {
   const auto timeout_ms = static_cast<std::uint32_t>(
       std::chrono::ceil<std::chrono::milliseconds>(c.args.duration("timeout")).count());
   const UniqueFd turn = wait_for_turn(c);
+  const DeferredSigpipe sigpipe;
   sluice_options options{};
   options.size = sizeof options;
   options.file = path.empty() ? nullptr : path.c_str();

@@ -97,6 +97,7 @@ class Participant {
   void look_around(std::uint64_t now_ns);
   void take(std::size_t router, agentlib::Bytes datagram, std::uint64_t now_ns);
 
+  DeferredSigpipe sigpipe_;
   const Context& c_;
   Role role_;
   UniqueFd turn_;

@@ -133,6 +133,17 @@ Result<agent::Options> options_of(const Context& c, const agentlib::Identity& id
 
 }  // namespace
 
+DeferredSigpipe::DeferredSigpipe() noexcept {
+  sigset_t set;
+  sigemptyset(&set);
+  sigaddset(&set, SIGPIPE);
+  ::pthread_sigmask(SIG_BLOCK, &set, &before_);
+}
+
+DeferredSigpipe::~DeferredSigpipe() {
+  ::pthread_sigmask(SIG_SETMASK, &before_, nullptr);
+}
+
 StopSignal::StopSignal() {
   sigset_t set;
   sigemptyset(&set);

@@ -19,6 +19,19 @@
 
 namespace sluice::cli {
 
+// Blocks SIGPIPE during its lifetime, so that a command whose reader has gone, as in `| head`,
+// gives up its lease before the signal ends it. Create it before the agent.
+class DeferredSigpipe {
+ public:
+  DeferredSigpipe() noexcept;
+  ~DeferredSigpipe();
+  DeferredSigpipe(const DeferredSigpipe&) = delete;
+  DeferredSigpipe& operator=(const DeferredSigpipe&) = delete;
+
+ private:
+  sigset_t before_{};
+};
+
 // Catches SIGINT and SIGTERM during its lifetime, so that an interrupted run still prints its
 // result and gives up its lease. A second Ctrl-C ends the process at once. Create it only when the
 // agent is registered, and call requested() at least every kLookAgain.

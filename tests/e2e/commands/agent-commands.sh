@@ -52,6 +52,19 @@ check "a second instance pings a capability" as h1 fleet ping @echo --count 1 --
 is "a capability is asked" "$(as - near ask @echo --data hi)" hi
 check "the variables are enough" in_host h1 env SLUICE_ROUTERS=10.77.1.1 \
   "SLUICE_PASS=$(grep -o 'sluice-[^ ]*$' "$work/fleet.agent")" "$sluice" send @echo
+
+# ---- A reader that has gone, as in `| head`. The status is that of SIGPIPE.
+without_reader() {
+  /usr/bin/python3 -c 'import os, subprocess, sys
+reader, writer = os.pipe()
+os.close(reader)
+print(subprocess.run(sys.argv[1:], stdout=writer, timeout=60).returncode)' "$sluice" "$@" --file "$work/near.agent"
+}
+for command in 'ping @echo' 'send @echo' listen 'ask @echo --data hi'; do
+  read -ra arguments <<<"$command"
+  is "a closed pipe ends $command" "$(without_reader "${arguments[@]}")" -13
+  check "and its agent has left" wait_for 5 gets false "any(.agents[]; .name == \"$(agent near)\")" agent list
+done
 stop fleet
 
 # ---- Keys for payloads.
