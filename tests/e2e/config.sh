@@ -19,12 +19,13 @@ one="  - {id: 1, name: one, token-key: 00112233445566778899aabbccddeeff"
 two="  - {id: 2, name: two, token-key: ffeeddccbbaa99887766554433221100"
 static="agents:
   - {name: $(agent bob), tenant: 1, endpoint: \"10.77.2.2:7700\"}
+  - {name: $(agent sue), tenant: 1, endpoint: \"10.77.1.2:7701\"}
   - {name: $(agent eve), tenant: 2, endpoint: \"10.77.2.2:7702\"}"
 config "$one}
 $two}" "$static"
 start_router r 1 2
 as_loaded=$(ask --json config show)
-changes() { get '[.applied[].key] | sort | join(" ")' config reload; }
+changes() { get '[.applied[].key] | sort | join(" ")' config reload && wait_applied; }
 refused() {
   local text=$1
   ! ask config reload >"$work/stdout" 2>"$work/stderr" || return 1
@@ -71,10 +72,21 @@ is "messages to an allowed tenant are delivered" "$(notices ann eve 3)" ""
 config "$one, allow: [2], rate: 10, burst: 10}
 $two}" "$static"
 changes >"$work/out"
-told=$(wait_s=2 notices ann bob 100 0)
-note "100 messages at once, 10 per second allowed, 10 at once: $told"
-is "the rate of the tenant is limited" "${told%=*}" "rate limited"
-check "to the configured value" test "${told##*=}" -ge 80 -a "${told##*=}" -le 90
+# Sue does not register: after a slow registration an agent sends an echo request, which counts towards the rate.
+datagrams_read() { in_host h1 nstat -asz UdpInDatagrams | awk '/^Udp/ {print $2}'; }
+has_read() { [ "$(datagrams_read)" -ge "$1" ]; }
+all_counted() { [ $(($(counted forwarded) - forwarded + $(dropped rate_limited))) = 100 ]; }
+options sue 10.77.1.1
+forwarded=$(counted forwarded) read_before=$(datagrams_read) began_ms=$(now_ms)
+run_as h1 sue send "$(agent bob)" "${given[@]}" --no-register --local 10.77.1.2:7701 \
+  --count 100 --rate 0 --wait-notices 60
+wait_for 10 all_counted
+took_ms=$(($(now_ms) - began_ms)) limited=$(dropped rate_limited)
+wait_for 10 has_read $((read_before + limited))
+stop sue
+note "100 messages within $took_ms ms, 10 per second allowed, 10 at once: $limited refused"
+is "the rate of the tenant is limited" "$(report sue '.notices | tostring')" "{\"rate limited\":$limited}"
+check "to the configured value" test "$limited" -le 90 -a "$limited" -ge $((90 - took_ms / 100))
 config "$one}
 $two}" "$static"
 changes >"$work/out"
@@ -109,6 +121,7 @@ hold: {total: 0}"
 is "reload applies the changed limits" "$(changes)" "hold.total limits.notices-per-second"
 before=$(dropped hold_full)
 is "no notices are sent any more" "$(notices ann nobody 3)" ""
+wait_handled h1 10.77.1.1
 is "no message is held any more" "$(($(dropped hold_full) - before))" 3
 
 # ---- A change that needs a restart does not hold up the others.
@@ -138,10 +151,9 @@ $two}" ""
 sed -i 's/name: r, //' "$work/r.yaml"
 ask config check >"$work/out"
 check "config check warns before most agents are removed" \
-  grep -q 'remove most agents: 2 agents before, 0 now' "$work/out"
+  grep -q 'remove most agents: 3 agents before, 0 now' "$work/out"
 ask config reload >"$work/out"
-check "a reload without most agents says so" grep -q 'most agents were removed: 2 agents before, 0 now' "$work/out"
-check "the log says so, too" logged r-cp 'event=most_agents_removed agents="2 agents before, 0 now"'
-wait_for 5 accounted
-is "every message is accounted for" "$(unaccounted_of r)" 0
+check "a reload without most agents says so" grep -q 'most agents were removed: 3 agents before, 0 now' "$work/out"
+check "the log says so, too" logged r-cp 'event=most_agents_removed agents="3 agents before, 0 now"'
+check "every message is accounted for" wait_for 5 accounted
 finish

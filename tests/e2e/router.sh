@@ -101,6 +101,12 @@ ask() { ask_of r "$@"; }
 is_ready() { ask_of "$1" status --wait 1; }
 wait_ready() { wait_for 20 is_ready "$1"; }
 
+# wait_applied: a command returns before the dataplane has its change. This waits until it has all changes.
+wait_applied() { wait_for 10 gets true '.link | .commands_waiting == 0 and .applied_sequence == .sequence' status; }
+# wait_handled HOST ROUTER-ADDRESS: a sender may end while its messages still wait for the router. This waits until the
+# router has forwarded or dropped all that the host has sent, and counted it: a ping queues up behind them.
+wait_handled() { in_host "$1" ping -q -c 1 -w 10 "$2" >"$work/.handled"; }
+
 # get_of ROUTER JQ-FILTER COMMAND...: applies the filter to the output of `sluice --json COMMAND...`.
 get_of() {
   local name=$1 filter=$2
@@ -122,6 +128,12 @@ gets() {
 # agent SHORT: prints the full name.
 agent() { echo "e2e/test/$1/1"; }
 reach_is() { gets "$2" .reachability agent show "$(agent "$1")"; }
+# wait_gone SHORT: a command may end before the router has its last request. This waits until the agent is unregistered,
+# also in the store.
+wait_gone() {
+  wait_for 10 gets 0 "[.agents[]? | select(.name == \"$(agent "$1")\")] | length" agent list &&
+    wait_for 10 gets 0 .store.waiting status
+}
 
 # options SHORT ROUTER-ADDRESS [TENANT [ROUTER]]: sets the array `given` to the options for commands of this agent.
 options() {

@@ -183,6 +183,7 @@ kill9() { stop "$1" KILL; }
 
 logged() { grep -qE -- "$2" "$work/$1.log" 2>/dev/null; }
 not() { ! "$@"; }
+now_ms() { echo $((${EPOCHREALTIME/[.,]/} / 1000)); }
 
 # ---- Waiting: always for a condition.
 
