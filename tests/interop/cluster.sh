@@ -16,6 +16,9 @@ ip link set west up
 
 # Fast enough for a test, slow enough for a busy machine.
 times='profile: local, probe-interval-ms: 500, probe-timeout-ms: 250, push-pull-interval-s: 3'
+times+=', tcp-timeout-ms: 5000'
+# With local, serf gives up its join after 1 s, and sends an intent only twice, perhaps both times to a dead member.
+serf_profile=lan
 
 # place NAME NUMBER: a host at 10.66.0.NUMBER, on the east side.
 place() {
@@ -59,7 +62,7 @@ start_serf() {
   local name=$1 number=$2
   shift 2
   once_more "$name" 'Serf agent running' start_in "$name" "$name" serf agent -node="$name" \
-    -bind="10.66.0.$number:7946" -rpc-addr=127.0.0.1:7373 -profile=local -log-level=info "$@"
+    -bind="10.66.0.$number:7946" -rpc-addr=127.0.0.1:7373 -profile="$serf_profile" -log-level=info "$@"
 }
 on_serf() {
   local name=$1

@@ -12,6 +12,7 @@
 
 seconds=${1:-30}
 RANDOM=${2:-1}
+serf_profile=local
 
 # Bounds in seconds. A death: the time until some member probes the node (7 members, 1 s each), and the longest
 # suspicion of serf's profile local (3 s, or six times that without a second witness). A return: the next push/pull,

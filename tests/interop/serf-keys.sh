@@ -6,6 +6,9 @@
 # shellcheck source=tests/interop/keys.sh
 . "$(dirname "$0")/keys.sh"
 
+# No member may be lost here, not even one that stands still for some seconds.
+times+=', suspicion-mult: 12'
+
 place r1 1
 place r2 2
 place r3 3

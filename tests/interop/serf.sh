@@ -4,6 +4,10 @@
 # shellcheck source=tests/interop/cluster.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/cluster.sh"
 
+# Nothing repairs the loss of a leave intent: a serf agent that misses it says "failed" for good. With profile local,
+# each of four members passes it on twice, and one time in thirty nobody picks the other serf agent.
+times+=', retransmit-mult: 12'
+
 place r1 1
 place r2 2
 place s1 11

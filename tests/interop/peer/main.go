@@ -61,6 +61,7 @@ func main() {
 	config.Events, config.Delegate = watcher{}, delegate{}
 	config.DelegateProtocolMin, config.DelegateProtocolMax, config.DelegateProtocolVersion = 2, 5, 5
 	config.PushPullInterval = 3 * time.Second
+	config.TCPTimeout = 5 * time.Second // the join is tried only once
 	config.LogOutput = os.Stderr
 	if *key != "" {
 		secret, err := base64.StdEncoding.DecodeString(*key)
