@@ -21,6 +21,7 @@ send_to() { # SHORT ADDRESS OPTION...
   shift 2
   options "$short" 10.77.1.1
   in_host h1 "$sluice" --json send "$address" --capability "${given[@]}" "$@" >"$work/$short.json"
+  wait_handled h1 10.77.1.1
 }
 id_of_expression=$(ask capability add "$expression" --tenant 1 --json | jq -r .address.id)
 is "one agent fits the expression" "$(get .address.agents capability show "$expression")" 1
@@ -63,13 +64,36 @@ done
 # ---- An agent's process ends without a word: its host says so, and the others get the messages.
 listen_as h2 kim 10.77.2.1 --capability solo
 listen_as h2 lea 10.77.2.1 --capability solo
+for port in 7701 7702; do ask agent add "$(agent "at$port")" "10.77.1.2:$port" --tenant 1 >"$work/out"; done
+from_port() { # PORT: sets `given` for an agent that needs no control plane
+  options "at$1" 10.77.1.1
+  given+=(--no-register --local "10.77.1.2:$1")
+}
 kill9 kim
-send_to ann solo --count 4 --rate 1000
 left_out() { ask capability explain solo --tenant 1 | grep -q 'no program receives messages at its endpoint'; }
-check "the one that ended is left out" wait_for 5 left_out
-send_to ann solo --count 50 --rate 100000
+# The control plane tries kim again after 1 s, and after twice the time at each further failure. So it is stopped
+# while kim is left out. If the machine was too slow to be sure of that, the next failure leaves more time.
+for ((out_ms = 1000; ; out_ms *= 2)); do
+  wait_for 40 not left_out
+  from_port 7701
+  wait_applied
+  began_ms=$(now_ms)
+  run_as h1 trickle send solo --capability "${given[@]}" --count 10000 --rate 100
+  check "the one that ended is left out" wait_for 10 left_out
+  stop trickle
+  from_port 7702
+  wait_applied
+  kill -STOP "${pid_of[r-cp]}"
+  [ $(($(now_ms) - began_ms)) -ge "$out_ms" ] || break
+  kill -CONT "${pid_of[r-cp]}"
+  wait_handled h1 10.77.1.1
+done
+in_host h1 "$sluice" --json send solo --capability "${given[@]}" --count 50 --rate 100000 >"$work/further.json"
+wait_handled h1 10.77.1.1
+kill -CONT "${pid_of[r-cp]}"
 stop lea
-check "the other one gets all further messages" test "$(report lea .received)" -ge 52
+is "the other one gets all further messages" \
+  "$(report lea ".by_sender[] | select(.id == \"$(report further .source)\") | .received")" 50
 
 # ---- Mistakes.
 refused() { # REASON WORD...
