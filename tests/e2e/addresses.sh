@@ -14,17 +14,19 @@ metrics: {listen: "10.77.1.1:9464"}
 cluster: {bind: 10.77.1.1, encryption: false}
 YAML
 start_router r 1 2
-has_metrics() { curl -sf -m 1 http://10.77.1.1:9464/metrics >"$work/metrics"; }
+# The server waits 5 s for a silent client.
+has_metrics() { curl -sf -m 4 http://10.77.1.1:9464/metrics >"$work/metrics"; }
 check "metrics can have the address of a port" wait_for 5 has_metrics
 listens() { ss -Hln "$1" src 10.77.1.1:7946 | grep -q 7946; }
-check "the cluster can have it, too" listens -u
+check "the cluster can have it, too" wait_for 5 listens -u
 listen_as h2 bob '[fd77:2::1]'
 listen_as h2 carol 10.77.2.1
 
 addresses() { get '[.ports[] | select(.name == "p2") | .addresses[]] | join(" ")' port list; }
 has() { [[ " $(addresses) " == *" $1 "* ]]; }
 has_not() { ! has "$1"; }
-hears() { ping_as h1 alice 10.77.1.1 "$1" --count "${2:-3}" >"$work/out" 2>&1; }
+hears() { ping_as h1 alice 10.77.1.1 "$1" --count "${2:-3}" --timeout "${3:-10}" >"$work/out" 2>&1; }
+hears_again() { poll 10 hears "$1" 3 2; }
 
 exec {silent}<>/dev/tcp/10.77.1.1/9464
 check "a silent connection does not block the metrics" has_metrics
@@ -62,12 +64,12 @@ ip address del fd77:2::1/64 dev sl-p2
 check "the loss of a configured address is logged" \
   wait_for 5 logged r-cp 'event=address_restored interface=sl-p2 address=fd77:2::1/64'
 check "it is set again" wait_for 5 has fd77:2::1/64
-check "its agent gets messages" poll 5 hears bob
+check "its agent gets messages" hears_again bob
 ip address flush dev sl-p2
 wait_for 5 has_not 10.77.2.100/32
 check "all configured addresses are set again after a flush" wait_for 5 has 10.77.2.1/24
 ip address add 10.77.2.100/32 dev sl-p2
-for one in bob carol dave; do check "with all addresses back, $one gets messages" poll 5 hears "$one"; done
+for one in bob carol dave; do check "with all addresses back, $one gets messages" hears_again "$one"; done
 
 # ---- IPv6 is disabled: the kernel refuses its addresses. Then it is enabled again.
 sysctl -qw net.ipv6.conf.sl-p2.disable_ipv6=1
@@ -76,8 +78,7 @@ check "the log says what to do about refused addresses" \
 check "with IPv6 disabled, agents of IPv4 get messages" hears carol
 sysctl -qw net.ipv6.conf.sl-p2.disable_ipv6=0
 check "the addresses are set again when IPv6 is enabled" wait_for 5 has fd77:2::1/64
-check "an agent of IPv6 gets messages again" poll 10 hears bob
+check "an agent of IPv6 gets messages again" hears_again bob
 
-wait_for 5 accounted
-is "every message is accounted for" "$(unaccounted_of r)" 0
+check "every message is accounted for" wait_for 5 accounted
 finish

@@ -100,7 +100,7 @@ start_controlplane r
 check "a damaged base segment is not used" logged r-cp 'event=base_unusable error=.*segment.*remedy='
 check "another one is built" wait_for 20 in_use "$((agents - 14))"
 check "messages reach an agent again" reached 21
-is "only the files of the new one are left" "$(find /run/r/state/base -type f | wc -l)" 2
-wait_for 5 accounted
-is "every message is accounted for" "$(unaccounted_of r)" 0
+two_files() { [ "$(find /run/r/state/base -type f | wc -l)" = 2 ]; }
+check "only the files of the new one are left" wait_for 10 two_files
+check "every message is accounted for" wait_for 5 accounted
 finish

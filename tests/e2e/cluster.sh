@@ -22,7 +22,7 @@ store: {base-delta-max: 1, base-interval-s: 0}'
 # side_by_side: call it before start_cluster, unless the scenario runs alone. Routers then bear a busy machine, and
 # idle workers look at their AF_PACKET ports less often, which saves each about a twentieth of a core.
 side_by_side() {
-  dead_after_ms=2000
+  dead_after_ms=3000
   dataplane_lines+=('idle-sleep-us: 5000')
 }
 

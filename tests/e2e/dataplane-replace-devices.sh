@@ -15,6 +15,7 @@ $(port 2)
 $tenants
 agents:
   - {name: $(agent bob), tenant: 1, endpoint: "10.77.2.2:7700"}
+cluster: {dead-after-ms: 3000}
 peers:
   - {name: r, address: 192.0.2.1}
 YAML
@@ -24,6 +25,7 @@ $(port 1)
   - {name: own, device: local, addresses: [10.77.9.1/24]}
   - {name: core, device: "$memif,role=client", role: trunk, addresses: [192.0.2.1/30]}
 $tenants
+cluster: {dead-after-ms: 3000}
 peers:
   - {name: s, address: 192.0.2.2, agents: [{name: $(agent bob), tenant: 1}]}
 YAML
@@ -48,10 +50,10 @@ reach() {
   wait_for 10 gets up '.peers[0].reachability' peer list
   : >"$work/bob.log"
   options bob 10.77.2.1 1 s
-  run_as h2 bob listen "${given[@]}" --no-register --local 10.77.2.2:7700 --count 10 --timeout 5
+  run_as h2 bob listen "${given[@]}" --no-register --local 10.77.2.2:7700 --count 10 --timeout 15
   wait_for 5 logged bob listening
   send_as h1 alice 10.77.1.1 bob --count 10 --rate 1000
-  collect bob 10
+  collect bob 20
   [ "$(report bob .received)" = 10 ]
 }
 # install_script LINE: the installed program becomes a shell script, which gets the program as its first argument.

@@ -50,6 +50,5 @@ kill9 r-cp
 start_controlplane r
 check "the dataplane logs the number of lost lines" \
   wait_for 5 grep -q 'process=dataplane event=log_lines_lost lines=' "$log"
-wait_for 5 accounted
-is "every message is accounted for" "$(unaccounted_of r)" 0
+check "every message is accounted for" wait_for 5 accounted
 finish

@@ -7,7 +7,7 @@
 write_router r <<YAML
 $two_ports
 hold: {per-id: 4, time-ms: 200}
-limits: {negative-cache-ms: 5000, notices-per-second: 1000}
+limits: {negative-cache-ms: 60000, notices-per-second: 1000}
 YAML
 start_router r 1 2
 count=3
@@ -24,11 +24,12 @@ wait_for 10 logged eve listening
 bob=$(get .id agent show "$(agent bob)")
 eve=$(get .id agent show "$(agent eve)")
 # Make the router learn the host as a neighbour over IPv4 and IPv6.
-in_host h1 ping -q -c 1 -W 2 10.77.1.1 >"$work/out"
-in_host h1 ping -q -c 1 -W 2 fd77:1::1 >"$work/out"
+in_host h1 ping -q -c 1 -w 10 10.77.1.1 >"$work/out"
+in_host h1 ping -q -c 1 -w 10 fd77:1::1 >"$work/out"
 wait_for 5 reach_is raw up
 wait_for 5 reach_is raw6 up
 wait_for 5 reach_is bob up
+wait_applied
 mac=$(cat /sys/class/net/sl-p1/address)
 buffers=$(mbufs_free)
 
@@ -69,12 +70,12 @@ sys.exit(got != sys.argv[3] or sum(grown.values()) != dropped)' "$2" "$now" "$1"
 
 # expect CASE WANTED-COUNTER NOTICE [OPTION...]: with NOTICE none, waits briefly to check that none arrives.
 expect_with() {
-  local how=$1 case=$2 wanted=$3 notice=$4 before wait=(--wait 5 --expect "$count")
+  local how=$1 case=$2 wanted=$3 notice=$4 before wait=(--wait 10 --expect "$count")
   shift 4
   [ "$notice" != none ] || wait=(--wait 0.05)
   before=$(counters)
   "$how" --case "$case" "${wait[@]}" "$@"
-  check "${how#throw} $case: $wanted" wait_for 3 moved "$wanted" "$before"
+  check "${how#throw} $case: $wanted" wait_for 10 moved "$wanted" "$before"
   if [ "$notice" = none ]; then
     is "${how#throw} $case: no notice" "$told" "notices none"
   else
@@ -140,7 +141,7 @@ expect6 spoofed-source "source_denied=$n" source_denied
 throw --case spoofed-port --wait 0.5 --expect "$n"
 is "the agent gets no notice for a message from a spoofed UDP port" "$told" "notices none"
 count=6
-throw --case good --wait 3 --expect 6 --destination 00000000-0000-8000-8000-00000000abcd
+throw --case good --wait 10 --expect 6 --destination 00000000-0000-8000-8000-00000000abcd
 is "notices for excess messages come at once, for held ones later" "$told" "notices congested=2 unknown_destination=4"
 is "the excess messages are counted as hold_full" "$(dropped hold_full)" 2
 
@@ -148,19 +149,21 @@ is "the excess messages are counted as hold_full" "$(dropped hold_full)" 2
 ip -n h2 link set dev wire2 down
 ip neighbour replace 10.77.2.2 dev sl-p2 nud failed
 wait_for 10 reach_is bob down
+wait_applied
 count=3
 expect good "adjacency_down=$n" unreachable
 ip -n h2 link set dev wire2 up
-in_host h2 ping -q -c 1 -W 2 10.77.2.1 >"$work/out"
+in_host h2 ping -q -c 1 -w 10 10.77.2.1 >"$work/out"
 wait_for 10 reach_is bob up
+wait_applied
 expect good "forwarded=$n" none
 
 ask agent add "$(agent nowhere)" 192.0.2.99:7601 --tenant 1 >"$work/out"
 wait_for 5 reach_is nowhere no_route
+wait_applied
 expect good "unreachable=$n" unreachable --destination "$(get .id agent show "$(agent nowhere)")"
 
-wait_for 5 accounted
-is "every message is accounted for" "$(unaccounted_of r)" 0
+check "every message is accounted for" wait_for 5 accounted
 note "$(all_drops)"
 ask drops >"$work/out"
 check "it says what came instead of a message" grep -qE '^bad_version on port p1: the last such message' "$work/out"

@@ -19,6 +19,8 @@ for n in 1 2 3 4 5; do
   run_as "h$n" "sender$n" send work/all --all-members "${given[@]}" --count 20 --rate 200 --wait-notices 1
 done
 for n in 1 2 3 4 5; do collect "sender$n" 20; done
+for n in 1 2 3 4 5; do wait_handled "h$n" "10.77.$n.1"; done
+for n in 2 3 4 5; do wait_handled - "192.0.2.$n"; done
 for n in 1 2 3 4 5; do
   stop "member$n"
   is "the agent at router ${routers[n - 1]} has got every message once" "$(report "member$n" .received)" 100
@@ -38,6 +40,8 @@ check "the routers agree again" wait_for 30 agrees r
 wait_for 30 agrees v
 check "the agent belongs to the router at which it registered last" wait_for 5 is_at v r
 send_at h5 ann 10.77.5.1 v mia --count 20 --wait-notices 1
+wait_handled h5 10.77.5.1
+wait_handled at-v 192.0.2.1
 stop mia
 is "messages from the other side reach it" "$(report mia '"\(.received) \(.lost)"')" "20 0"
 finish

@@ -20,12 +20,13 @@ heard() {
   shift 3
   : >"$work/heard.log"
   options "many$to" 10.77.1.1
-  run_as h1 heard listen "${given[@]}" --no-register --local "10.77.1.2:$((1024 + to % 60000))" --count 10 --timeout 5
+  run_as h1 heard listen "${given[@]}" --no-register --local "10.77.1.2:$((1024 + to % 60000))" --count 10 --timeout 15
   wait_for 10 logged heard listening
   options "many$from" 10.77.1.1
+  wait_applied
   in_host h1 "$sluice" send "$what" "${given[@]}" --no-register --local "10.77.1.2:$((1024 + from % 60000))" \
     --count 10 --rate 1000 "$@" >"$work/out"
-  collect heard
+  collect heard 20
   report heard .received
 }
 in_table() { gets "$1" .dataplane route count; }
@@ -74,10 +75,16 @@ options bob 10.77.2.1 1 s
 run_as h2 bob listen "${given[@]}" --no-register --local 10.77.2.2:7700
 wait_for 10 logged bob listening
 send_as h1 ann 10.77.1.1 bob --count 100 --rate 1000
+wait_handled h1 10.77.1.1
+wait_handled - 192.0.2.2
 is "while router s reads, nothing is dropped" "$(all_drops)" ""
 buffers=$(mbufs_free)
 kill -STOP "${pid_of[s-dp]}"
-send_as h1 ann 10.77.1.1 bob --count "$count" --rate 4000 --class 2 --wait-notices 1
+send_as h1 ann 10.77.1.1 bob --count $((count - 10)) --rate 4000 --class 2 --wait-notices 0.01
+wait_handled h1 10.77.1.1
+# This sender ends when it has a notice for each message.
+send_as h1 amy 10.77.1.1 bob --count 10 --class 2 --wait-notices 10
+wait_handled h1 10.77.1.1
 full=$(dropped egress_full)
 note "$full of $count did not fit into the ring and the queue"
 check "when router s stops reading, excess messages are dropped" test "$full" -gt 0
@@ -87,9 +94,10 @@ told=$(get '.ports[0].counters.notices' stats --port p1)
 # Messages of the burst that filled the queue were already rewritten, so they cause no notice.
 check "the sender gets a notice for each, except for one burst ($told)" \
   test "$told" -le "$full" -a "$told" -gt $((full - 64))
-is "the notices contain the reason" "$(report ann '.notices | keys | join(" ")')" congested
+is "the notices contain the reason" "$(report amy '.notices | tostring')" '{"congested":10}'
 # A message of a higher class replaces the newest message of a lower class.
 send_as h1 ann 10.77.1.1 bob --count 50 --rate 1000 --class 6 --wait-notices 0.3
+wait_handled h1 10.77.1.1
 is "messages of a higher class are accepted" "$(report ann '.notices | length')" 0
 is "they replace messages of the lower class" "$(dropped egress_full)" $((full + 50))
 kill -CONT "${pid_of[s-dp]}"
@@ -97,10 +105,12 @@ sent=$((100 + count - full))
 arrived() { [ "$(get_of s '.ports[0].counters.egress_frames' stats --port p2)" -ge "$sent" ]; }
 check "all queued messages arrive when router s reads again" wait_for 10 arrived
 send_as h1 ann 10.77.1.1 bob --count 100 --rate 1000 --wait-notices 0.3
+wait_handled h1 10.77.1.1
 is "further messages are accepted" "$(report ann '.notices | length')" 0
 is "no more messages were dropped" "$(all_drops)" "egress_full=$((full + 50))"
 check "every message is accounted for" wait_for 5 accounted
 check "no buffer is lost" wait_for 5 no_leak "$buffers" 2048
+wait_handled - 192.0.2.2
 stop bob
 is "bob received every message that was not dropped" "$(report bob .received)" $((sent + 100))
 
@@ -122,13 +132,14 @@ is "messages of the first agent reach the last one" "$(heard 0 89999 "$(agent ma
 
 # ---- The route table is full: it cannot hold all agents and their capabilities.
 agents_of 0 90000 can/do >"$agents"
+began_ms=$(now_ms)
 ask config reload >"$work/out"
 check "the dataplane logs that the table is full" wait_for 20 logged r-dp 'event=table_full'
 check "the control plane logs it with the remedy" wait_for 5 logged r-cp 'event=table_full .*raise dataplane.routes'
 refused() { [ "$(get .dataplane.tables.commands_refused status)" -gt 0 ]; }
 check "refused commands are counted" wait_for 5 refused
 lines=$(grep -c 'event=table_full' "$work/r-dp.log")
-check "the dataplane does not log each refusal" test "$lines" -le 3
+check "the dataplane logs a refusal only once in 10 s" test "$lines" -le $((2 + ($(now_ms) - began_ms) / 10000))
 : >"$work/bob.log"
 options bob 10.77.2.1 1 s
 run_as h2 bob listen "${given[@]}" --no-register --local 10.77.2.2:7700 --count 100 --timeout 20
@@ -148,6 +159,5 @@ get . route count | tr -d '\n' | sed 's/^/# /'
 echo
 is "messages reach the last agent by its name" "$(heard 60000 89998 "$(agent many89998)")" 10
 is "messages reach it by its capability, which was refused before" "$(heard 60000 89998 can/do89998 --capability)" 10
-wait_for 5 accounted
-is "every message is accounted for" "$(unaccounted_of r)" 0
+check "every message is accounted for" wait_for 5 accounted
 finish

@@ -34,7 +34,7 @@ give_link spare h2 10.10.0.1/24
 check "an interface can be given to a host" in_host h2 ping -c1 -W2 10.10.0.1
 check "the interface has left this namespace" not test -e /sys/class/net/spare
 
-start sleeper bash -c 'echo up; trap "exit 7" TERM; while :; do sleep 0.05; done'
+start sleeper bash -c 'trap "exit 7" TERM; echo up; while :; do sleep 0.05; done'
 wait_for 5 logged sleeper '^up$'
 check "a started process is alive" alive sleeper
 stop sleeper

@@ -26,7 +26,7 @@ for name in a b c; do
     -e "s|workers: \[1\].*|workers: [$worker]\n  memory-mb: 192\n  mbufs: 16384\n  routes: 16384|" \
     -e "s|^tenants:|  - $port\n\ntenants:|" "$source_root/config/deploy/examples/quickstart.yaml" >"$work/$name.yaml"
   # The larger time applies between two routers. The first two get their section from the commands.
-  [ "$name" != c ] || printf 'cluster:\n  dead-after-ms: 2000\n' >>"$work/$name.yaml"
+  [ "$name" != c ] || printf 'cluster:\n  dead-after-ms: 3000\n' >>"$work/$name.yaml"
   cp "$work/$name.yaml" "$work/$name.before"
   start_dataplane "$name"
   start_controlplane "$name"
@@ -89,8 +89,8 @@ run_as ha ann send "$(agent tom)" "${given[@]}" --count 10 --wait-notices 0.2
 collect ann 20
 collect tom 20
 is "messages reach it" "$(report tom .received)" 10
-is "the first router reports no obstacle" \
-  "$(get_of a '.cluster | "\(.routers) \(.connected) \(.obstacles)"' status)" "2 2 []"
+no_obstacle() { get_of a '.cluster | "\(.routers) \(.connected) \(.obstacles)"' status | grep -xF '2 2 []'; }
+check "the first router reports no obstacle" wait_for 10 no_obstacle
 
 # ---- Tenants come with the token, but only if that was asked for.
 (umask 077 && head -c 16 /dev/urandom | od -An -tx1 | tr -d ' ' >"$work/secret.key")

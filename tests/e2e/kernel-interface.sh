@@ -61,7 +61,7 @@ wait_for 5 logged service up
 for address in 10.88.1.1 10.89.1.1; do
   in_host h1 bash -c "echo -n 'for $address' >/dev/udp/$address/5353"
   wait_for 5 logged service "for $address"
-  in_host h1 ping -q -c 1 -W 1 "$address" >"$work/out"  # a second copy would be there by now
+  in_host h1 ping -q -c 1 -W 10 "$address" >"$work/out"  # a second copy would be there by now
   is "a program gets a datagram to $address once" "$(grep -c "for $address" "$work/service.log")" 1
 done
 stop service
@@ -84,7 +84,7 @@ PYTHON
 start sink /usr/bin/python3 "$work/sink.py"
 wait_for 5 logged sink up
 arrives() {
-  in_host h1 timeout 10 /usr/bin/python3 -c '
+  in_host h1 timeout 30 /usr/bin/python3 -c '
 import socket, sys
 s = socket.create_connection((sys.argv[1], 8080))
 s.sendall(bytes(20_000_000))

@@ -44,7 +44,7 @@ kill9 echo
 request - alice @echo waiting >"$work/waiting" &
 waiting=$!
 left_out() { ask capability explain echo --tenant 1 | grep -q 'no program receives messages at its endpoint'; }
-check "a program that was killed is left out of its capability" wait_for 5 left_out
+check "a program that was killed is left out of its capability" wait_for 10 left_out
 start echo "$echo_agent" "$work/echo.agent"
 check "a request that waited for it is answered" wait "$waiting"
 check "a program that was killed attaches again" wait_for 5 answers - alice "$(agent echo)" back

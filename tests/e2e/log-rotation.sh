@@ -42,9 +42,12 @@ done
 check "after many SIGHUPs the last configuration is in effect" wait_for 10 gets 20 '.agents | length' agent list
 
 # ---- The directory is read-only: both processes keep the open file and log the error there.
-mv "$log" "$log.2"
-mount --bind "$directory" "$directory"
-mount -o remount,bind,ro "$directory"
+# The file is moved afterwards, by another path: a process that still handles an earlier signal would create it again.
+mkdir "$work/writable" "$work/read-only"
+mount --bind "$directory" "$work/writable"
+mount --bind -o ro "$directory" "$work/read-only"
+mount --bind "$work/read-only" "$directory"
+mv "$work/writable/sluice.log" "$work/writable/sluice.log.2"
 hang_up
 both_say 'event=log_reopen_failed .*Read-only' "keeps the old file" "$log.2"
 umount "$directory"

@@ -11,7 +11,7 @@ $(port 1)
 $(port 2)
 $(port 3)
 $tenants
-leases: {default-s: 2, min-s: 1, grace-s: 1, restart-grace-s: 5}
+leases: {default-s: 30, min-s: 1, grace-s: 1, restart-grace-s: 5}
 hold: {time-ms: 300}
 YAML
 start_router r 1 2
@@ -23,7 +23,13 @@ once() { [ "$(lines "$1" "$2")" -eq 1 ]; }
 # Waits $wait_s seconds for them, or until each message has one.
 tell() {
   send_as "${3:-h1}" alice "${4:-10.77.1.1}" "$1" --count "$2" --rate 1000 --wait-notices "${wait_s:-0.7}"
+  wait_handled "${3:-h1}" "${4:-10.77.1.1}"
   told=$(report alice '"sent \(.sent)" + (.notices | to_entries | map(", \(.key)=\(.value)") | join(""))')
+}
+# set_lease SECONDS: for agents that register from now on.
+set_lease() {
+  sed -i "s/default-s: [0-9]*/default-s: $1/" "$work/r.yaml"
+  ask config reload >"$work/out"
 }
 mac_of() { get ".adjacencies[] | select(.destination == \"$1\") | .mac" adjacency list; }
 mac_is() { [ "$(mac_of "$1")" = "$2" ]; }
@@ -39,7 +45,7 @@ is "bob's link address" "$(mac_of 10.77.2.2)" 02:77:00:00:00:02
 ip -n h2 link set dev wire2 down
 ip -n h2 link set dev wire2 address 02:77:00:00:99:02
 configure_link h2 wire2 fd77:2::2/64
-in_host h2 ping -q -c 1 -W 2 10.77.2.1 >"$work/out"
+in_host h2 ping -q -c 1 -w 10 10.77.2.1 >"$work/out"
 check "the router learns the new link address from the host's traffic" wait_for 5 mac_is 10.77.2.2 02:77:00:00:99:02
 check "the new link address is logged once" once r-cp 'event=neighbor_mac_changed.*to=02:77:00:00:99:02.*10.77.2.2'
 tell bob 10
@@ -75,15 +81,17 @@ stop carol
 is "they arrive there" "$(report carol .received)" 10
 
 # ---- An agent is killed: its lease and the grace period end.
-listen_as h2 dave 10.77.2.1
 expired_before=$(get .registry.expired status)
-died=$(date +%s%N)
+set_lease 2
+began_ms=$(now_ms)
+listen_as h2 dave 10.77.2.1
 kill9 dave
 forgotten() { ! ask agent show "$(agent dave)"; }
 check "a killed agent is removed" wait_for 10 forgotten
-took=$((($(date +%s%N) - died) / 1000000))
-note "forgotten after $took ms; lease 2 s, grace 1 s"
-check "not before lease and grace period have ended" test "$took" -ge 1500
+took=$(($(now_ms) - began_ms))
+set_lease 3
+note "forgotten $took ms after its start; lease 2 s, grace 1 s"
+check "not before lease and grace period have ended" test "$took" -ge 3000
 is "the expired lease is counted" "$(get .registry.expired status)" $((expired_before + 1))
 check "the expired lease is logged once" once r-cp "event=lease_expired.*$(agent dave)"
 wait_s=10 tell dave 5
@@ -123,7 +131,7 @@ check "they arrive at the other end" test "$(arrived)" -ge $((before + 10))
 ip link set dev wire3 down
 check "the port's link goes down" wait_for 5 link_is false
 check "the control plane logs it once" wait_for 5 once r-cp 'event=port_link_down port=p3'
-check "the dataplane logs it once" once r-dp 'event=port_link port=p3 link=down'
+check "the dataplane logs it once" wait_for 5 once r-dp 'event=port_link port=p3 link=down'
 check "its agents are down" wait_for 5 reach_is gina down
 lost_before=$(($(dropped adjacency_down) + $(dropped port_down)))
 wait_s=10 tell gina 5
@@ -146,6 +154,5 @@ is "messages on other ports are sent" "$told" "sent 100"
 check "the dataplane is still running" alive r-dp
 stop harry
 is "messages on other ports arrive" "$(report harry .received)" 100
-wait_for 5 accounted
-is "every message is accounted for" "$(unaccounted_of r)" 0
+check "every message is accounted for" wait_for 5 accounted
 finish

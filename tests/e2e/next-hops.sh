@@ -10,7 +10,7 @@ $two_ports
 metrics: {listen: "[::]:9464"}
 YAML
 start_router r 1 2
-check "metrics on [::] answer over IPv4, too" curl -sf -m 2 -o "$work/metrics" http://127.0.0.1:9464/metrics
+check "metrics on [::] answer over IPv4, too" curl -sf -m 10 -o "$work/metrics" http://127.0.0.1:9464/metrics
 
 # The network 10.99.0.0/24 with the agent lies behind both hosts.
 host far
@@ -41,6 +41,7 @@ reaches() {
   shift
   check "$what: the router follows" wait_for 10 via_is - "$*"
   send_as h1 alice 10.77.1.1 fay --count 5 --rate 500 --wait-notices 0.1
+  wait_handled h1 10.77.1.1
   sent=$((sent + 5))
 }
 
@@ -61,6 +62,5 @@ reaches "the changed next hop object" 10.77.2.2
 
 stop fay
 is "all messages arrived" "$(report fay .received)" "$sent"
-wait_for 5 accounted
-is "every message is accounted for" "$(unaccounted_of r)" 0
+check "every message is accounted for" wait_for 5 accounted
 finish

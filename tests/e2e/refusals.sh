@@ -37,7 +37,7 @@ check "a second control plane with another state-dir" refused 'already|another|s
   "$controlplane" --config "$work/changed.yaml"
 check "the first processes still work" is_ready r
 is "the first dataplane has not restarted" "$(get .dataplane.instance status)" "$instance"
-check "messages are delivered" ping_as h1 alice 10.77.1.1 router/r --count 3
+check "messages are delivered" ping_as h1 alice 10.77.1.1 router/r --count 3 --timeout 10
 
 # This control plane connects through the run-dir, but does not see the host interfaces.
 stop r-cp

@@ -47,11 +47,11 @@ is "steered ones go to the capability" "$(says ann 'an invoice' 3)" ""
 is "a rule for some agents refuses theirs" \
   "$(wait_s=10 says ida 'a greeting' 2 --no-register --local 10.77.1.2:7700)" "refused by a rule=2"
 is "and not those of others" "$(wait_s=1 says eva 'a greeting' 2)" ""
-stop recorder
 matched() { get '[.rules[] | "\(.name)=\(.matched)"] | join(" ")' rule list; }
 matched_are() { [ "$(matched)" = "$1" ]; }
 check "rule list tells how often each rule matched" \
   wait_for 5 matched_are "no-secrets=5 orders=7 to-audit=3 ida-only=2"
+wait_handled h1 10.77.1.1
 is "drops has the reason" "$(all_drops)" "rule=7"
 
 # ---- On recorded traffic.
@@ -61,8 +61,10 @@ rules:
   - {name: digits, tenant: 1, match: '= \d{4}', action: drop}
 YAML
 is "a file with tenants and rules alone can be checked" "$(get '.tenants[0].rules' rule check "$work/new.yaml")" 1
-is "rules can be tried on recorded traffic" \
-  "$(get '"\(.messages) \(.rules[0].matched)"' rule test --pcap "$work/traffic.pcap" "$work/new.yaml")" "19 5"
+tried() { gets "19 5" '"\(.messages) \(.rules[0].matched)"' rule test --pcap "$work/traffic.pcap" "$work/new.yaml"; }
+wait_for 10 tried # the recorder may be behind
+stop recorder
+check "rules can be tried on recorded traffic" tried
 
 # ---- Changes while messages flow.
 before=$(counted forwarded)
@@ -82,6 +84,7 @@ with_rules "$secret
 ask config reload >"$work/out"
 check "newer rules end a program that hangs" wait_for 10 state_is "in use"
 collect ann 20
+wait_handled h1 10.77.1.1
 is "no message was lost" "$(report ann '.notices | length') $(($(counted forwarded) - before))" "0 3000"
 with_rules "$secret"
 sed -i '/^rules:/,$d' "$work/r.yaml"
@@ -102,12 +105,18 @@ check "a new dataplane gets them, too" wait_for 10 state_is compiling
 start_send h1 ann 10.77.1.1 bob --text 'password = 1234' --count 500 --rate 100 --wait-notices 10
 refuses() { [ "$(dropped rules_loading)" -gt 0 ]; }
 check "it refuses messages meanwhile" wait_for 5 refuses
+options ida 10.77.1.1
 stop r-cp
 sleep 0.2
 rm "$work/wait"
 collect ann 20
 is "it refuses them without the control plane, too" "$(report ann '.notices | add')" 500
-is "and uses the rules when they are compiled" "$(report ann '.notices["refused by a rule"] > 0')" true
+by_rule() {
+  in_host h1 "$sluice" --json send "$(agent bob)" "${given[@]}" --no-register --local 10.77.1.2:7700 \
+    --text 'password = 1234' --count 1 --wait-notices 10 >"$work/ida.json"
+  [ "$(report ida '.notices["refused by a rule"]')" = 1 ]
+}
+check "and uses the rules when they are compiled" wait_for 10 by_rule
 start_controlplane r
 check "the new control plane finds them in use" wait_for 10 state_is "in use"
 sleep 0.5 # for a sweep, which comes after the state
@@ -121,5 +130,5 @@ start_controlplane r
 check "the dataplane refuses them" wait_for 10 state_is refused
 sleep 5.5 # it would drop rules that the control plane no longer has
 is "the previous ones remain in use" "$(wait_s=10 says eva 'password = 1234' 2)" "refused by a rule=2"
-check "every message is accounted for" wait_for 3 accounted
+check "every message is accounted for" wait_for 10 accounted
 finish

@@ -61,7 +61,9 @@ echo '{"import": {"number": 59999}}' >"$work/last.json"
 is "the last one counts" "$(affected 1 "$work/last.json")" "printer (unreachable)"
 
 # ---- Selectors end with their agent.
+wait_handled h1 10.77.1.1
 stop carol
+wait_gone carol
 is "carol has got her message" "$(report carol .received)" 1
 is "carol has left" "$(affected)" "bob printer (unreachable)"
 ask agent delete "$(agent printer)" >"$work/out"

@@ -82,7 +82,8 @@ rm "$state"/filler*
 check "the store works again when there is space" wait_for 10 works
 check "the log says that the store works" logged r-cp 'event=store_works'
 listen_as h1 carol 10.77.1.1
-check "a new agent is reached" ping_as h2 erin 10.77.2.1 carol --count 3
+check "a new agent is reached" ping_as h2 erin 10.77.2.1 carol --count 3 --timeout 10
+wait_gone erin
 now=$(who)
 crash_and_start
 is "all agents are known after a kill" "$(who)" "$now"

@@ -36,11 +36,16 @@ check "the agents are in a base segment" wait_for 20 in_use
 who() { get '[.agents[]? | select(.tenant == 2)] | length' agent list; }
 has_agents() { [ "$(who)" = "$1" ]; }
 route() { ask route lookup "$(agent "$1")"; }
-# forwards SHORT N: N of five messages in tenant 2 to this agent leave the router.
+# forwards SHORT N: N of five messages in tenant 2 to this agent leave the router. Those that should not
+# expire soon, so that none is still held when the agent is back.
 forwards() {
-  local before
+  local before lifetime=0
+  [ "$2" != 0 ] || lifetime=0.2
+  wait_applied
   before=$(counted forwarded)
-  in_host h1 "$sluice" send "$(agent "$1")" "${given[@]}" --no-register --count 5 --lifetime 0.2 >"$work/out" 2>&1
+  in_host h1 "$sluice" send "$(agent "$1")" "${given[@]}" --no-register --count 5 --lifetime "$lifetime" \
+    >"$work/out" 2>&1
+  wait_handled h1 10.77.1.1
   wait_for 5 accounted
   echo "forwarded $(($(counted forwarded) - before))"
   [ "$(($(counted forwarded) - before))" = "$2" ]

@@ -57,6 +57,7 @@ check "a deletion of configured agents is refused" refused 'in the configuration
 check "a deletion of an unknown tenant is refused" refused 'no tenant 7' ask store delete --tenant 7 --yes
 is "the refused deletions have deleted nothing" "$(of_tenant 2)" "two 10 agents 10"
 stop carol
+wait_gone carol
 is "delete the agents of tenant 2" "$(get '"\(.agents) \(.configured)"' store delete --tenant 2 --yes)" "9 true"
 who() { get '[.agents[]? | select(.tenant == 2)] | length' agent list --tenant 2; }
 no_agents() { [ "$(who)" = 0 ]; }
@@ -67,6 +68,7 @@ options alice 10.77.1.1 2
 in_host h1 "$sluice" --json send "$(agent two3)" "${given[@]}" --count 5 --notify --lifetime 0.1 --wait-notices 10 \
   >"$work/sent.json" || true
 is "the sender to a deleted agent gets notices" "$(jq -r '.notices | add' "$work/sent.json")" 5
+wait_gone alice
 # Departed agents (carol and alice) are remembered for a minute, so that their last request cannot be replayed.
 stored() { get '[.tenants[0].tables[]?.keys] | add // 0' store usage --tenant 2; }
 is "the store has only the times of last requests" \
@@ -74,7 +76,8 @@ is "the store has only the times of last requests" \
 rebuilt() { gets 0 '.base.deleted + .base.uncovered' status; }
 check "a new base segment without the agents is built" wait_for 20 rebuilt
 is "tenant 1 still has all agents" "$(of_tenant 1 | cut -d' ' -f2)" $((agents + 2))
-check "messages reach bob" ping_as h1 dave 10.77.1.1 bob --count 3
+check "messages reach bob" ping_as h1 dave 10.77.1.1 bob --count 3 --timeout 10
+wait_gone dave
 
 # ---- After restarts.
 kill9 r-cp

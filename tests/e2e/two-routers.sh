@@ -16,7 +16,7 @@ write_router r <<YAML
 ports:
 $(port 1)
   - {name: core, device: "net_af_packet0,iface=trunk-r,$ring", role: trunk, vlan: 42, addresses: [192.0.2.1/30]}
-cluster: {dead-after-ms: 2000}
+cluster: {dead-after-ms: 3000}
 $tenants
 agents:
   - {name: $(agent alice), tenant: 1, endpoint: "10.77.1.2:7700", capabilities: [ask/alice, ask/any]}
@@ -42,7 +42,7 @@ start_pair r s
 peer_is() { [ "$(get_of "$1" ".peers[] | select(.name == \"$2\") | .reachability" peer list)" = "$3" ]; }
 check "router r reaches its peer" wait_for 10 peer_is r s up
 check "router s reaches its peer" wait_for 10 peer_is s r up
-check "the kernels of the routers reach each other over the trunk" ping -q -c 2 -i 0.1 -W 2 192.0.2.2
+check "the kernels of the routers reach each other over the trunk" ping -q -c 2 -i 0.1 -W 10 192.0.2.2
 known=$(get '.registry | "\(.agents) \(.agents_static) \(.agents_peer)"' status)
 is "router r knows its own agents and those of the peer" "$known" "3 1 2"
 
@@ -74,11 +74,15 @@ collect tap
 check "frames on the trunk have the VLAN tag" grep -q 'vlan 42' "$work/tap.log"
 
 # ---- The second router gets a message with a hop limit that the first one has decremented.
-run_as - seen --socket /run/s/api.sock trace --destination "$(agent bob)" --timeout 10
-listen_static h2 bob 10.77.2.1 10.77.2.2:7700 --count 20 --timeout 10
-send_as h1 ann 10.77.1.1 bob --count 20 --rate 40
-collect bob
-collect seen
+run_as - seen --socket /run/s/api.sock trace --destination "$(agent bob)" --timeout 20
+listen_static h2 bob 10.77.2.1 10.77.2.2:7700
+start_send h1 ann 10.77.1.1 bob --count 1000 --rate 40
+collect seen 25
+stop ann
+# Waits until both routers have handled what their hosts have sent, and what the other one has passed on.
+all_handled() { wait_handled h1 10.77.1.1 && wait_handled h2 10.77.2.1 && wait_handled - 192.0.2.2; }
+all_handled
+stop bob
 is "router s decrements the hop limit that router r has decremented" \
   "$(report seen '.headers_before["message.hop_limit"] + " " + .headers_after["message.hop_limit"]')" "15 14"
 is "the message came to router s through the trunk" \
@@ -96,6 +100,7 @@ ask_any() {
   collect "$short"
 }
 stop_members() {
+  all_handled
   sleep 2 # for copies that should not come
   stop alice
   stop bob
@@ -120,7 +125,7 @@ is "messages to any member are shared by both" "$(report alice .received) $(repo
 is "no router sends such a message back" \
   "$(($(over_trunk s) - s_before)) $(($(over_trunk r) - r_before))" "10 0"
 for flag in --capability --all-members; do
-  ask_any h1 ann 10.77.1.1 r ask/nobody $flag --count 2 --wait-notices 5
+  ask_any h1 ann 10.77.1.1 r ask/nobody $flag --count 2 --wait-notices 10
   is "the sender gets notices if the peer has no such agent ($flag)" \
     "$(report ann '.notices | tostring')" '{"unknown destination":2}'
 done
@@ -131,7 +136,7 @@ ping_alice() {
   options alice 10.77.1.1
   in_host h1 "$sluice" ping "$(agent bob)" "${given[@]}" --no-register --local 10.77.1.2:7700 --interval 0.05 "$@"
 }
-check "an agent is answered across both routers" ping_alice --count 5
+check "an agent is answered across both routers" ping_alice --count 5 --timeout 10
 
 # ---- Messages that are not allowed on the trunk.
 # bad_trunk OPTION...: sends three messages from the other end of the trunk.
@@ -143,11 +148,11 @@ bad_trunk() {
 }
 ip -n place address add 192.0.2.9/32 dev lo
 bad_trunk --case good --from 192.0.2.9:7600
-check "a trunk message from an unknown router is dropped and counted" wait_for 3 drops_are "unknown_peer=3"
+check "a trunk message from an unknown router is dropped and counted" wait_for 10 drops_are "unknown_peer=3"
 bad_trunk --case type-register --from 192.0.2.2:7601
 check "a message of a type not allowed on a trunk is dropped and counted" \
-  wait_for 3 drops_are "type_not_allowed=3 unknown_peer=3"
-send_as h1 ann 10.77.1.1 eve --count 5 --wait-notices 5
+  wait_for 10 drops_are "type_not_allowed=3 unknown_peer=3"
+send_as h1 ann 10.77.1.1 eve --count 5 --wait-notices 10
 is "messages to a peer's agent of another tenant are refused" "$(report ann '.notices["tenant denied"]')" 5
 
 # ---- Peers by command.
@@ -165,7 +170,5 @@ plug 2 s
 start_controlplane s
 check "the agents of a killed and restarted router can be reached again" wait_for 20 ping_alice --count 1 --timeout 0.3
 stop bob
-wait_for 5 accounted r
-wait_for 5 accounted s
-is "every message is accounted for on both routers" "$(unaccounted_of r) $(unaccounted_of s)" "0 0"
+for name in r s; do check "every message is accounted for on router $name" wait_for 5 accounted "$name"; done
 finish

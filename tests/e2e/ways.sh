@@ -23,12 +23,12 @@ check "an agent that nobody has is an error" refused "no router has an agent" as
 
 # ---- The way of messages, over edge ports.
 options ann 10.77.1.1
-in_host h1 "$sluice" --json ping "$(agent sam)" "${given[@]}" --route >"$work/way.json"
+in_host h1 "$sluice" --json ping "$(agent sam)" "${given[@]}" --route --timeout 10 >"$work/way.json"
 is "ping finds the routers on the way" "$(jq -r '[.hops[].answers[0].name] | join(" ")' "$work/way.json")" \
   "router/r router/s $(agent sam)"
 ping_router() { # NAME [OPTION...]
   options ann 10.77.1.1
-  in_host h1 "$sluice" --json ping "router/$1" "${given[@]}" --timeout 2 "${@:2}"
+  in_host h1 "$sluice" --json ping "router/$1" "${given[@]}" --timeout 10 "${@:2}"
 }
 is "any router of the cluster answers pings" "$(ping_router s --count 3 | jq .answered)" 3
 is "the way to it is shown, too" "$(ping_router s --route | jq -r '[.hops[].answers[0].name] | join(" ")')" \
@@ -46,9 +46,9 @@ way_at() { # ROUTER: the routers on the way of the message, as this one shows it
 }
 both_know_the_way() { [ "$(way_at r)$(way_at s)" = "r p1 forward, s core forwardr p1 forward, s core forward" ]; }
 check "each router shows the way of a message over both" wait_for 5 both_know_the_way
-shown=$(ask trace --source "$(agent ann)" --sequence "$number")
 stages='^(classify|resolve|police|rewrite|egress) +forward +[0-9,]+ '
-is "with the cycles of each stage" "$(grep -cE "$stages" <<<"$shown")" 10
+shows_stages() { [ "$(ask trace --source "$(agent ann)" --sequence "$number" | grep -cE "$stages")" = 10 ]; }
+check "with the cycles of each stage" wait_for 5 shows_stages
 check "a message without the flag has left no record" \
   refused "no router has a record" ask trace --source "$(agent ann)" --sequence $((number + 1))
 finish

@@ -9,12 +9,12 @@ link_is() { gets "$2" ".ports[] | select(.name == \"$1\") | .link_up" port list;
 # idle WHAT: without traffic the dataplane must use at most a fifth of a core, measured over two seconds.
 ticks() { awk '{print $14 + $15}' "/proc/${pid_of[r-dp]}/stat"; }
 idle() {
-  local before
-  before=$(ticks)
+  local before began_ms used_ms took_ms
+  began_ms=$(now_ms) before=$(ticks)
   sleep 2
-  before=$(($(ticks) - before))
-  note "$1: $((before / 2)) % of a core"
-  check "$1: the dataplane is idle" test "$before" -le 40
+  used_ms=$((10 * ($(ticks) - before))) took_ms=$(($(now_ms) - began_ms))
+  note "$1: $((100 * used_ms / took_ms)) % of a core"
+  check "$1: the dataplane is idle" test $((5 * used_ms)) -le "$took_ms"
 }
 
 ip link add out3 type veth peer name in3
@@ -38,7 +38,7 @@ ping -q -c 1 -W 1 10.77.2.2 >"$work/out" || true
 check "the port's link is down when the host's interface is down" wait_for 5 link_is p2 false
 has_carrier() { ! ip link show dev "sl-$1" | grep -q NO-CARRIER; }
 check "routing daemons see it at the port's interface in the kernel" wait_for 5 not has_carrier p2
-check "the dataplane logs it" logged r-dp 'event=port_link port=p2 link=down'
+check "the dataplane logs it" wait_for 5 logged r-dp 'event=port_link port=p2 link=down'
 check "the control plane logs it" wait_for 5 logged r-cp 'event=port_link_down port=p2'
 check "the agent on that host is down" wait_for 5 reach_is bob down
 idle "the host's interface is down"
@@ -62,6 +62,6 @@ check "the link is down when the wire is deleted" wait_for 5 link_is p2 false
 check "the log says that this is permanent" wait_for 5 logged r-dp 'event=port_gone port=p2 .*restart the dataplane'
 ping -q -c 1 -W 1 10.77.2.2 >"$work/out" || true
 idle "the wire is gone"
-check "the other port works" ping_as h1 alice 10.77.1.1 router/r --count 3
+check "the other port works" ping_as h1 alice 10.77.1.1 router/r --count 3 --timeout 10
 is "the workers know the layout of this DPDK's hash table" "$(get .dataplane.lookups status)" direct
 finish
