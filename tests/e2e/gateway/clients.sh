@@ -47,7 +47,9 @@ gives_up_on() { not peer_asks "@$1/hang" 500 <<<early && logged "$1" 'begun earl
 both_ways() {
   local name=$1
   shift
-  check "$name asks C: whole, 16 MiB, in parts, in streams, all members, with errors" "$@" ask "$work/$name.agent"
+  # A call to all members lasts for its whole timeout, so the others go on meanwhile.
+  start all "$@" all "$work/$name.agent"
+  check "$name asks C: whole, 16 MiB, in parts, in streams, with errors" "$@" ask "$work/$name.agent"
   check "the stream that it has left is cancelled" wait_for 30 logged c cancelled
   check "what it has sent has arrived" wait_for 30 logged c "got sent by $name"
   check "and what it has posted" wait_for 30 logged c "got posted by $name"
@@ -75,5 +77,7 @@ both_ways() {
   is "and ends with its last handler" "$exit_status" 0
   collect late 30
   check "whose reply arrives" logged late released
+  collect all 60
+  is "$name asks all members" "$exit_status" 0
   check "its agent is gone" wait_for 30 gets 0 "[.agents[] | select(.name | contains(\"/$name/\"))] | length" agent list
 }

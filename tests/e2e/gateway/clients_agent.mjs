@@ -1,4 +1,4 @@
-// The agent in Node.js of the scenarios with clients: node clients_agent.mjs serve|ask FILE. Like clients_agent.py.
+// The agent in Node.js of the scenarios with clients: clients_agent.mjs serve|ask|all FILE. Like clients_agent.py.
 import assert from 'node:assert/strict';
 import {randomBytes} from 'node:crypto';
 import {once} from 'node:events';
@@ -56,8 +56,6 @@ async function ask(agent) {
     numbers.slice(0, 80).map((i) => [256 << 10, i]));
   const parts = Array(80).fill(large.subarray(0, 256 << 10));
   assert.equal((await agent.request('@c/count', parts.values())).json(), 20 << 20);
-  const members = await collect(agent.stream('*c/echo', 'all', {timeoutMs: 2000}));
-  assert.deepEqual(members.map((part) => [part.text, part.sender]), [['all', reply.sender]]);
 
   await assert.rejects(agent.request('@c/fail', 'no way'), {reason: 'refused', message: 'no way', delivered: 'yes'});
   await assert.rejects(agent.request('no name'), {reason: 'invalid', delivered: 'no'});
@@ -69,9 +67,15 @@ async function ask(agent) {
   void agent.send('@c/echo', 'sent by node');
 }
 
+async function all(agent) {
+  const {sender} = await agent.request('@c/echo');
+  const members = await collect(agent.stream('*c/echo', 'all', {timeoutMs: 5000}));
+  assert.deepEqual(members.map((part) => [part.text, part.sender]), [['all', sender]]);
+}
+
 const agent = await connect({file: process.argv[3], openTimeoutMs: 30_000});
 try {
-  await {serve, ask}[process.argv[2]](agent);
+  await {serve, ask, all}[process.argv[2]](agent);
 } finally {
   await agent.close();
 }

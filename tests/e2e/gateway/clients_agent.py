@@ -1,4 +1,4 @@
-"""The agent in Python of the scenarios with clients: clients_agent.py serve|ask FILE. Like clients_agent.mjs.
+"""The agent in Python of the scenarios with clients: clients_agent.py serve|ask|all FILE. Like clients_agent.mjs.
 
 clients_agent.py proxy PORT is a proxy that leads to that port of 127.0.0.1, and prints what it is asked for."""
 
@@ -72,7 +72,6 @@ async def ask(agent):
     assert (await agent.request("@c/words", "a b c")).text == "abc"
     assert [(len(part), part.data[0]) async for part in agent.stream("@c/flood")] == [(256 << 10, i) for i in range(80)]
     assert (await agent.request("@c/count", io.BytesIO(bytes(20 << 20)))).json() == 20 << 20
-    assert [(part.text, part.sender) async for part in agent.stream("*c/echo", "all", 2)] == [("all", reply.sender)]
 
     assert await failure(agent.request("@c/fail", "no way")) == ("refused", "yes", "no way")
     assert (await failure(agent.request("no name")))[:2] == ("invalid", "no")
@@ -83,6 +82,11 @@ async def ask(agent):
     await agent.send("@c/echo", "sent by python")
     agent.serve("other")(print)
     assert (await failure(agent.run()))[0] == "denied"
+
+
+async def ask_all(agent):
+    sender = (await agent.request("@c/echo", "")).sender
+    assert [(part.text, part.sender) async for part in agent.stream("*c/echo", "all", 5)] == [("all", sender)]
 
 
 async def proxy(port):
@@ -106,7 +110,8 @@ async def main(role, argument):
     if role == "proxy":
         return await proxy(int(argument))
     async with sluice.Agent(argument, open_timeout_ms=30000) as agent:
-        await (serve(agent) if role == "serve" else ask(agent))
+        roles = {"serve": serve, "ask": ask, "all": ask_all}
+        await roles[role](agent)
 
 
 asyncio.run(main(*sys.argv[1:]))

@@ -23,6 +23,8 @@ problem() { echo "$(status "$@") $(jq -r '"\(.reason) \(.delivered)"' "$work/bod
 events=(-H 'Accept: text/event-stream')
 
 is "curl asks a capability" "$(post /any/echo 'Good morning')" 'Good morning'
+# This call lasts for its whole timeout, so others go on meanwhile.
+start all curl -sS -m 60 -H "Authorization: Bearer $pass" -d hi "$url/all/echo?timeout=5"
 is "and learns who has answered" "$(header sluice-from)" "$(get '.members[0].id' agent resolve echo)"
 is "the reply is bytes" "$(header content-type)" application/octet-stream
 post /any/echo/ '{}' -H 'Content-Type: application/json; charset=utf-8' >/dev/null
@@ -46,8 +48,6 @@ is "send says when it is delivered" "$(status '/any/s/who?mode=send' x)" 204
 is "post answers at once" "$(status '/any/s/who?mode=post' x) $(status '/any/s/*?mode=post' x)" '202 202'
 has_posts() { [ "$(grep -c "'mode': 'post'" "$work/s.log")" = 2 ]; }
 check "and its messages arrive" wait_for 20 has_posts
-is "all members answer with an event each" "$(post '/all/echo?timeout=1' hi | sed 's/^id: .\{36\}$/ID/' | xargs)" \
-  'ID data: hi'
 
 is "parts are chunks" "$(post /any/s/words 'a b c') $(header transfer-encoding)" 'abc chunked'
 is "a long reply waits for a slow reader" "$(post /any/s/long x --limit-rate 20M | wc -c)" $((400 * 65536))
@@ -91,6 +91,8 @@ make_pass narrow --call 's/*' --router 169.254.2.1 --file "$work/narrow.agent" >
 check "and from another host, also at the address of the gateway's port" refused 'only a gateway can enforce' \
   in_host h1 "$sluice" ask @echo --file "$work/narrow.agent" --data x
 check "no pass is in the log" not logged g 'sluice-pass1\.[A-Za-z0-9]'
+collect all 60
+is "all members answer with an event each" "$(sed 's/^id: .\{36\}$/ID/' "$work/all.log" | xargs)" 'ID data: hi'
 is_quiet() {
   [ "$(gateway_metric g sluice_gateway_open_calls) $(gateway_metric g sluice_gateway_memory_bytes)" = '0 0' ]
 }

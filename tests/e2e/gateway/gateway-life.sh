@@ -91,6 +91,7 @@ collect s 30
 check "a WebSocket without calls is closed with 1001" logged s '^closed 1001'
 collect g 30
 is "then the gateway ends" "$exit_status" 0
-check "and leaves no agent" gets 0 '[.agents[].name | select(test("/(s|web|new)/"))] | length' agent list
+# Sooner than a lease and its grace could end.
+check "and leaves no agent" wait_for 5 gets 0 '[.agents[].name | select(test("/(s|web|new)/"))] | length' agent list
 check "no sanitizer has reported anything" not grep -aE 'Sanitizer|runtime error' "$work"/{g,h}.log
 finish

@@ -16,9 +16,11 @@ wait_for 20 asks g "$pass"
 wait_for 20 asks g "$other"
 wait_for 20 asks slow "$pass"
 
-# Prints the refusals since $work/before was written, as "reason=count".
+# Prints the refusals since $work/before was written, as "reason=count". A connection that stayed open could be
+# counted as idle.
 refused_since() {
-  curl -fsS "${metrics_of[$1]}" | awk -F'[" ]' '/^sluice_gateway_refused_total/ { print $2, $4 }' >"$work/now"
+  curl -fsS -H 'Connection: close' "${metrics_of[$1]}" |
+    awk -F'[" ]' '/^sluice_gateway_refused_total/ { print $2, $4 }' >"$work/now"
   awk 'NR == FNR { old[$1] = $2; next } $2 != old[$1] + 0 { print $1 "=" $2 - old[$1] }' "$work/before" "$work/now" |
     xargs
 }

@@ -24,7 +24,9 @@ wait_for 60 all_are_there
 check "the tools of the other 99 servers are listed" wait_for 60 others_are_listed
 note "after $(cat "$work/seconds") s"
 check "without a long wait" jq -e '. < 10' "$work/seconds"
-check "the log names the server that hangs" logged g 'event=left_out address="@mcp/s50"'
+# The log takes 20 such lines a minute, and other servers may have been late at first.
+is_in_log() { logged g 'event=left_out address="@mcp/s50"' || { tools /mcp && false; }; }
+check "the log names the server that hangs" wait_for 80 is_in_log
 name=s7__who_am_i__$(printf 's7__who am i?' | sha256sum | cut -c 1-8)
 check "a name is made to fit" grep -q "\"$name\"" "$work/list"
 tool_answers() { [ "$(tool "$name")" = 'mcp/s7 who am i?' ]; }
