@@ -60,10 +60,11 @@ view() { visit "${link%%#*}#/$1"; }
 in_page() { drive POST /execute/sync "$(jq -nc --arg script "$1" '{script: $script, args: $ARGS.positional}' \
   --args -- "${@:2}")"; }
 
-# shows SELECTOR TEXT...: waits until one such element is visible and has all these texts.
+# shows SELECTOR TEXT...: waits until one such element is visible and has all these texts. After a slow query, a view
+# rests for up to 30 s.
 shows() {
   in_page 'const [selector, ...texts] = arguments;
-    const end = performance.now() + 30000;
+    const end = performance.now() + 60000;
     const seen = () => [...document.querySelectorAll(selector)].filter((one) => one.checkVisibility())
       .map((one) => one.textContent);
     return new Promise((resolve, reject) => (function look() {

@@ -34,10 +34,9 @@ for name in busy idle bob; do agent_file $name; done
 for name in busy idle; do start_in h1 $name "$programs/slow-agent" "$work/$name.agent" $name; done
 wait_for 20 gets 2 '.usable' capability members work --tenant 1
 start_in h1 bob "$programs/agent-burst" "$work/bob.agent" "$(agent busy)" 20 100
-check "the command lists shares and loads" wait_for 20 gets 'busy 0.5 true, idle 0.5 false' \
-  '.candidates | map("\(.name | split("/")[2]) \(.share) \(.load > 0)") | sort | join(", ")' \
+check "the command lists shares and loads" wait_for 20 gets 'busy 0.5 20, idle 0.5 0' \
+  '.candidates | map("\(.name | split("/")[2]) \(.share) \(.load)") | sort | join(", ")' \
   capability members work --tenant 1
-load=$(get '[.candidates[].load] | max' capability members work --tenant 1)
 listen_at h2 sue 10.77.2.1 s
 
 press /
@@ -57,10 +56,12 @@ check "half an expression is explained" shows .failed 'a name is missing at the 
 press ' not beta'
 check "and the whole one" shows .reading 'not beta' '2 of 2 members'
 view 'capabilities?address=work'
-check "members have shares and loads" shows tr "$(agent busy)" "50 %$load"
+check "members have shares and loads" shows tr "$(agent busy)" '50 %20'
 stop bob
 
+has_trace() { [ "$(get_of "$1" '.messages | length' trace --recent)" -gt 0 ]; }
 send_at h1 ann 10.77.1.1 r sue --trace --text hello
+for name in r s; do wait_for 20 has_trace $name; done
 view paths
 check "the traced message is offered" shows tr "#$(get '.messages[0].sequence' trace --recent)" forward
 in_page 'document.querySelector("td a").click()' >/dev/null
