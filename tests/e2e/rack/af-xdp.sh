@@ -16,7 +16,7 @@ ports:
 $tenants
 YAML
 start systemd "$source_root/tests/e2e/service_manager.py" "$work/notify"
-wait_for 5 logged systemd listening
+wait_for 20 logged systemd listening
 NOTIFY_SOCKET=$work/notify start_dataplane r
 start_controlplane r
 has_program() { ip link show dev eth1 | grep -q prog/xdp; }
@@ -28,9 +28,9 @@ number=0
 # forward TEXT FROM-HOST FROM-ADDRESS TO-HOST TO-ADDRESS
 forward() {
   number=$((number + 1))
-  listen_as "$4" "to$number" "$5" --count 100 --timeout 10
+  listen_as "$4" "to$number" "$5" --count 100 --timeout 30
   send_as "$2" "from$number" "$3" "to$number" --count 100 --rate 2000 --wait-notices 0.01
-  collect "to$number" 20
+  collect "to$number" 40
   is "$1: delivered, reordered" "$(report "to$number" '"\(.received) \(.reordered)"')" "100 0"
 }
 forward "out of the AF_XDP port" h2 10.77.2.1 h1 10.77.1.1

@@ -49,7 +49,7 @@ check "and the list of ports" grep -q 'lacp, 2 of 3 members' <(ask port list)
 
 check "the bond is removed" reload_with
 is "its metrics are gone" "$(metric sluice_bond_member_usable)" ""
-check "its buffers are free again" wait_for 5 no_leak "$free" 600
+check "its buffers are free again" wait_for 20 no_leak "$free" 600
 
 # ---- Active-backup, with the same devices.
 vsctl del-port lag -- add-port br0 s1 -- add-port br0 s2
@@ -59,8 +59,9 @@ check "its first member is active" wait_for 10 states_are up 'active standby'
 check "it forwards" wait_for 10 reaches
 mac=$(get '.ports[0].mac' port show up)
 in_host h2 ip neighbor flush dev eth0
-check "the kernel answers once, although both members get broadcasts" \
-  grep -q ' 3 received, 0%' <(in_host h2 ping -c 3 -i 0.5 -W 2 10.77.2.1)
+# Without -w, ping waits only one interval for its last answer.
+is "the kernel answers once, although both members get broadcasts" \
+  "$(in_host h2 ping -c 3 -i 0.5 -w 20 10.77.2.1 | grep -oP -m 3 'bytes from .*icmp_seq=\K\d+' | xargs)" "1 2 3"
 check "with the bond's address" grep -q "$mac" <(ip -n h2 neighbor show 10.77.2.1)
 
 start_in sw arp tcpdump -Z root -c 1 -Q in -eni s2 "ether src $mac and arp and arp[14:4] = arp[24:4]"

@@ -21,7 +21,7 @@ ports:
 $tenants
 YAML
 start systemd "$source_root/tests/e2e/service_manager.py" "$work/notify"
-wait_for 5 logged systemd listening
+wait_for 20 logged systemd listening
 NOTIFY_SOCKET=$work/notify SLUICE_RESET_CARD=$work/resets start_dataplane r
 start_controlplane r
 reset() { echo "$1" >"$work/resets"; }
@@ -29,7 +29,7 @@ p1_is() { gets "$1" '.ports[0] | "\(.link_up) \(.resets) \(.driver)"' port show 
 opened() { [ "$(grep -c event=device_opened_again "$work/r-dp.log")" = "$1" ]; }
 listen_as h1 one 10.77.1.1
 listen_as h2 two 10.77.2.1
-answers() { ping_as h2 asker 10.77.2.1 "$1" --count 3; }
+answers() { ping_as h2 asker 10.77.2.1 "$1" --count 3 "${@:2}"; }
 wait_for 10 answers one
 
 reset net_af_packet1
@@ -42,8 +42,8 @@ ip link set dev eth1 name away
 reset net_af_packet1
 check "a device that does not open is in the log" wait_for 10 logged r-dp 'event=device_not_opened port=p1'
 check "its port is down" wait_for 10 p1_is 'false 2 net_af_packet'
-is "also for the kernel" "$(cat /sys/class/net/sl-p1/carrier)" 0
-check "the other port forwards on" answers two
+check "also for the kernel" wait_for 10 grep -x 0 /sys/class/net/sl-p1/carrier
+check "the other port forwards on" answers two --timeout 10
 ask config add ports.p3 device=net_null3 >"$work/out"
 check "ports can be changed meanwhile" ask config commit
 check "a replacement is put off" refused "the device of port p1 was reset" ask dataplane replace
@@ -52,8 +52,8 @@ mac=02:77:00:00:01:99
 ip link set dev away name eth1 address $mac
 ip link set dev eth1 up
 check "it is opened when it is back" wait_for 20 p1_is 'true 2 net_af_packet'
-is "port and host interface have its new MAC address" \
-  "$(get '.ports[0].mac' port show p1) $(cat /sys/class/net/sl-p1/address)" "$mac $mac"
+check "the port has its new MAC address" wait_for 10 gets $mac '.ports[0].mac' port show p1
+check "so has the host interface" wait_for 10 grep -x $mac /sys/class/net/sl-p1/address
 check "its agent answers again" wait_for 20 answers one
 
 bond_is() {

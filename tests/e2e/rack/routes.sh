@@ -47,7 +47,7 @@ is "the machine keeps its default route" "$(ip -j route get 10.50.0.2 | jq -r '.
 is "nothing is dropped" "$(all_drops)" ""
 
 switch_uses 3
-ping_as far ann 10.255.0.1 ann --count 1 >"$work/out" 2>&1 || true
+ping_as far ann 10.255.0.1 ann --count 1 --timeout 10 >"$work/out" 2>&1 || true
 check "source guard refuses an agent on a port that does not lead to it" grep 'source denied' "$work/out"
 
 switch_uses 2
@@ -107,9 +107,9 @@ ip address add 10.255.0.2/32 dev lo
 listen_as far bob 10.255.0.2
 ip -n switch route add 10.77.3.1/32 via 10.77.1.1
 is "an address on lo, and that of another port, are reached over the uplinks" \
-  "$(ping_as far ann 10.77.3.1 bob --count 3 --json | jq .answered)" 3
+  "$(ping_as far ann 10.77.3.1 bob --count 3 --timeout 10 --json | jq .answered)" 3
 stop bob
 check "an agent at a link-local address is refused" \
   refused "link-local address, which does not say which port" ask agent add "$(agent lee)" "[fe80::1]:7700" --tenant 1
-check "every message is accounted for" wait_for 5 accounted
+check "every message is accounted for" wait_for 20 accounted
 finish

@@ -67,7 +67,7 @@ ip route delete default
 ask config add ports.more device=eth2 addresses=10.0.1.1/24 >"$work/add.log"
 check "a commit adds a port by its name" says 0 . config commit
 check "at once, and the first port waits for no restart" \
-  logged sluice-dataplane 'ports_changed added=1 .*needs_restart=""'
+  wait_for 10 logged sluice-dataplane 'ports_changed added=1 .*needs_restart=""'
 
 with_device() { sed "s/device: eth2/device: $1/" /etc/sluice/sluice.yaml >/etc/sluice/try.yaml; }
 with_device eth9

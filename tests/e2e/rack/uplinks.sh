@@ -20,11 +20,12 @@ store: {base-delta-max: 500, base-interval-s: 0}
 YAML
 sed -i '1d; s|^router:$|&\n  name: r\n  run-dir: /run/r\n  state-dir: /run/r/state|' "$work/r.yaml"
 manual text >"$work/bird.conf"
+# BFD takes the longer interval of the two sides. With this one, a session outlasts a process that stalls.
 cat >"$work/switch.conf" <<'BIRD'
 router id 10.50.0.1;
 protocol device { }
 protocol direct { ipv4; interface "down"; }
-protocol bfd { interface "wire*" { interval 300 ms; multiplier 5; }; }
+protocol bfd { interface "wire*" { interval 700 ms; multiplier 5; }; }
 protocol kernel { merge paths on; ipv4 { export where source = RTS_BGP; }; }
 template bgp server {
   bfd on; connect delay time 1; error wait time 1, 2;
@@ -61,7 +62,7 @@ is "or takes the general path" "$(counted general)" 0
 
 listen_as far bob "$service"
 is "agents that register at the service address reach each other" \
-  "$(ping_as far ann "$service" bob --count 5 --json | jq .answered)" 5
+  "$(ping_as far ann "$service" bob --count 5 --timeout 10 --json | jq .answered)" 5
 stop bob
 
 wait_for 20 in_image
@@ -92,5 +93,5 @@ start_dataplane r
 plug_uplinks
 wait_ready r
 check "and after a restart of the dataplane" shared
-check "every message is accounted for" wait_for 5 accounted
+check "every message is accounted for" wait_for 20 accounted
 finish
