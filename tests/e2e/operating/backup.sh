@@ -78,6 +78,8 @@ is "with the restore, which has set the name" "$(get '.revisions[0].how' config 
 check "and the later revocation" wait_for 10 gets 1 '.revocations | length' revoked
 
 # ---- Over a router that is there.
+has_stored() { [ "$(get_of s '.unconfirmed | length' revoked)" = 0 ]; }
+wait_for 20 has_stored
 kill9 r-cp
 echo '# changed' >>$disk/fleet
 check "nothing is overwritten unasked" refused "^ *$disk/fleet" restore "$work/stopped.backup"

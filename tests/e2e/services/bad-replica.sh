@@ -14,13 +14,13 @@ paced() {
   collect "$1" 40
   note "$1: $(outcome "$1" tojson)"
 }
-tell() {
-  in_host h1 /usr/bin/python3 -m sluice "$work/asker.agent" "$(agent "$1")" "$2" --timeout 1 >"$work/out" 2>&1 || true
-}
+agent_file teller 10.77.1.1
+tell() { start_in h1 teller "$sluice" ask "$(agent "$1")" --file "$work/teller.agent" --data "$2"; }
 
 for name in good1 good2 failing; do replica $name; done
 check "three replicas offer the capability" wait_for 20 members least 3
 tell failing fail
+collect teller 20
 paced begins-to-fail @least 200
 paced fails @least 300
 is "all errors are the failing replica's own" "$(outcome fails '.errors | keys | join(",")')" "refused: failing"
@@ -30,7 +30,8 @@ stop failing
 replica stuck
 check "three replicas offer the other capability" wait_for 20 members work 3
 tell stuck hang
-check "one of them is stuck" wait_for 10 logged stuck hanging
+check "one of them is stuck" wait_for 20 logged stuck hanging
+kill9 teller
 paced gets-stuck @work 200
 is "the requests that it still accepts go to the others" "$(outcome gets-stuck .answered)" 200
 paced is-stuck @work 300

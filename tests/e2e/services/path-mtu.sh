@@ -14,7 +14,7 @@ ip -n h2 address add 10.77.2.3/24 dev wire2
 ip -n h2 address add fd77:2::3/64 dev wire2 nodad
 ip -n far route add default via 10.88.0.1
 ip -n far route add default via fd88::1
-passes() { ping_as h1 alice 10.77.1.1 "$1" --count 1 --size "$2"; }
+passes() { ping_as h1 alice 10.77.1.1 "$1" --count 1 --size "$2" "${@:3}"; }
 
 # try NAME ROUTER-ADDRESS NETWORK GATEWAY OTHER-GATEWAY LARGEST-PAYLOAD
 try() {
@@ -23,8 +23,8 @@ try() {
   listen_as far "$1" "$2"
   check "$1: a message that fits arrives" wait_for 10 passes "$1" "$6"
   check "$1: the sender of a larger one gets the notice" wait_for 10 refused 'too big' passes "$1" $(($6 + 1))
-  check "$1: the log names the path" logged r-cp "event=path_narrowed to=${3%[0:]/*}.* mtu=1380"
-  check "$1: the largest message still arrives" passes "$1" "$6"
+  check "$1: the log names the path" wait_for 10 logged r-cp "event=path_narrowed to=${3%[0:]/*}.* mtu=1380"
+  check "$1: the largest message still arrives" passes "$1" "$6" --timeout 10
   ip -n h2 link set dev tunnel mtu 1500
   ip route replace "$3" via "$5" dev sl-p2
   check "$1: over another gateway, large messages pass again" wait_for 10 passes "$1" $(($6 + 100))

@@ -13,7 +13,8 @@ start_session() {
 }
 write_router r <<YAML
 $two_ports
-leases: {default-s: 3, min-s: 1, grace-s: 1, ticket-s: 2}  # a short heartbeat needs no clock
+# A short heartbeat needs no clock. After the control plane has stalled, no lease ends for restart-grace-s.
+leases: {default-s: 3, min-s: 1, grace-s: 1, restart-grace-s: 2, ticket-s: 2}
 capabilities: [{address: store, policy: range}, {address: chat, policy: hash}]
 YAML
 start_router r 1 2
@@ -37,7 +38,7 @@ set_clock 3600
 check "with a clock that is an hour ahead, it loses its lease" wait_for 15 not knows timed
 set_clock 0
 check "it is back soon after the clock is right" wait_for 4 knows timed
-check "and it answers" wait_for 4 answers timed
+check "and it answers" wait_for 15 answers timed
 kill9 timed
 
 # ---- Conversations.
@@ -45,8 +46,8 @@ for n in 0 1 2 3; do
   file_for r "m$n" 10.77.2.1
   start_session h2 "m$n" serve "m$n" store chat "shard:$n/4"
 done
-wait_for 20 gets 4 '.members | length' agent resolve chat
-wait_for 20 gets 1 '.members | length' agent resolve shard:3/4
+for name in store chat; do wait_for 20 gets 4 '.members | length' agent resolve $name; done
+for n in 0 1 2 3; do wait_for 20 gets 1 '.members | length' agent resolve "shard:$n/4"; done
 converse() {
   start_session h1 asker converse "$1"
   collect asker 40

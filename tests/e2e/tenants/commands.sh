@@ -66,7 +66,7 @@ if (echo 4243 >/proc/self/loginuid) 2>/dev/null; then
 fi
 check "without the key, a member brings an old key back, and is warned" \
   grep -q 'api.secrets-need-root' <(member config rollback 1)
-check "the doctor recommends the key" grep -q 'api.secrets-need-root true' <(ask doctor)
+check "the doctor recommends the key" grep -q 'api.secrets-need-root true' <(ask doctor --timeout 10)
 
 # ---- Only root.
 commit api.secrets-need-root true

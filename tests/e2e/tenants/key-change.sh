@@ -56,7 +56,8 @@ check "the old token is refused" refused 'the token is not valid' in_host h3 "$s
 check "so is the old pass" refused 'which tenant 1 does not have' \
   in_host h2 "$sluice" answer work --file "$work/stolen.agent"
 check "the routers agree" wait_for 10 agrees r
-check "the replicas are still there" members 3
+check "the replicas are still there" by_key s "2 0"
+check "also the one with a token" by_key t "1 0"
 
 stop load
 result=$(tail -n 1 "$work/load.log")

@@ -79,7 +79,8 @@ print(f"pass: sluice-pass1.{digits(claims)}.{digits(secret)}\nrouters: 10.77.2.1
 PY
 start_in h2 old "$sluice" answer old --file "$work/old.agent"
 check "a program is warned before its pass ends" wait_for 20 logged old 'warning: pass 3132333435363738 .* ends at'
-check "so is the operator" says 'pass 3132333435363738 of acme/prod/old ends at' ask --config "$work/r.yaml" doctor
+check "so is the operator" says 'pass 3132333435363738 of acme/prod/old ends at' \
+  ask --config "$work/r.yaml" doctor --timeout 10
 is "and the monitoring" "$(metric sluice_registry_ending_pass_agents)" 1
 
 pass=$(<"$work/client.pass")

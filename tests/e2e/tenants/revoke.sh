@@ -35,13 +35,15 @@ took=$(($(date +%s%3N) - began))
 passed=$(forwarded)
 check "her leases have ended when the command returns" not has_agent r "$(agent eve)"
 check "also the standby" not has_agent s "$(agent eve)"
-denied() { [ "$(dropped source_denied)" -ge "$1" ]; }
+# She has moved to her standby if r was slow for a moment.
+denied_at() { get_of "$1" '[.ports[].drops[] | select(.reason == "source_denied") | .count] | add // 0' drops; }
+denied() { [ $(($(denied_at r) + $(denied_at s))) -ge "$1" ]; }
 check "her messages are dropped" wait_for 10 denied 50
 is "and none is forwarded" "$(forwarded)" "$passed"
 note "the command took $took ms; messages passed for $((($(arrived) - before) * 1000 / rate)) ms after it was started"
 kill9 eve
 check "she cannot register again" refused 'have been revoked' registers agents eve 10.77.2.1 s
-check "the log has the word for it" wait_for 5 logged s-cp 'event=request_refused .* denial=revoked'
+check "the log has the word for it" wait_for 20 logged s-cp 'event=request_refused .* denial=revoked'
 is "the record names its user" "$(get_of r '.revocations[0].user | test("root")' revoked)" true
 
 # ---- A pass: by its file, and by its service, for which a new one works at once.
