@@ -64,7 +64,7 @@ in_page() { drive POST /execute/sync "$(jq -nc --arg script "$1" '{script: $scri
 # rests for up to 30 s.
 shows() {
   in_page 'const [selector, ...texts] = arguments;
-    const end = performance.now() + 60000;
+    const end = performance.now() + '"${patience_ms:-60000}"';
     const seen = () => [...document.querySelectorAll(selector)].filter((one) => one.checkVisibility())
       .map((one) => one.textContent);
     return new Promise((resolve, reject) => (function look() {
@@ -73,6 +73,11 @@ shows() {
       else reject(new Error(`${selector} has only: ${seen().join(" | ")}`));
     })());' "$@"
 }
+
+# shows_afar SELECTOR TEXT...: for a view that asks the other routers only once. They have 100 ms for their answer, so
+# this opens the view anew until they have been in time.
+shows_afar() { wait_for 12 shows_or_reopens "$@"; }
+shows_or_reopens() { patience_ms=10000 shows "$@" || { in_page 'dispatchEvent(new Event("hashchange"))' && false; }; }
 
 # press KEYS: on the keyboard, one character after the other; \t is Tab and \n is Enter.
 press() {

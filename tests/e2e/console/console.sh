@@ -47,7 +47,7 @@ is "the search has an address" "$(drive GET /url)" "${link%%#*}#/agents?search=I
 press '\t\t\t\n'
 check "the keyboard reaches the agent and its route" shows .grid '10.77.1.2:' 'Next hop'
 view "agents?search=$(agent sue)"
-check "a whole name is found at another router" shows tr "$(agent sue)" 'at s'
+check "a whole name is found at another router" shows_afar tr "$(agent sue)" 'at s'
 
 view capabilities
 check "the capabilities are listed" shows tr work 2
@@ -65,7 +65,7 @@ for name in r s; do wait_for 20 has_trace $name; done
 view paths
 check "the traced message is offered" shows tr "#$(get '.messages[0].sequence' trace --recent)" forward
 in_page 'document.querySelector("td a").click()' >/dev/null
-check "its path leads over two routers" shows .hops 'rforwardport p1 → core' 'sforwardport core → p2'
+check "its path leads over two routers" shows_afar .hops 'rforwardport p1 → core' 'sforwardport core → p2'
 
 options ann 10.77.1.1
 run_as h1 ann send "$(agent sue)" "${given[@]}" --count 100000 --rate 200
