@@ -107,7 +107,8 @@ std::optional<std::uint64_t> message_time(ByteView user_message) {
 
 std::optional<std::uint64_t> lamport_time_of(ByteView user_state) {
   if (user_state.empty() || user_state[0] != kPushPullState) return std::nullopt;
-  return message_time(user_state);
+  const auto next = message_time(user_state);
+  return next && *next != 0 ? std::optional(*next - 1) : next;
 }
 
 }  // namespace sluice::membership

@@ -48,8 +48,8 @@ std::optional<Intent> read_leave_intent(ByteView user_message);
 // Reads the Lamport time of one of serf's intents, events or queries; nullopt if it has none or an
 // implausible one.
 std::optional<std::uint64_t> message_time(ByteView user_message);
-// Reads serf's clock from the user state of a push/pull; nullopt if the state is not serf's or the
-// value is implausible.
+// Returns the latest time that a serf agent has used: the user state of its push/pull has the next
+// one. nullopt if the state is not serf's or the value is implausible.
 std::optional<std::uint64_t> lamport_time_of(ByteView user_state);
 
 }  // namespace sluice::membership

@@ -59,8 +59,9 @@ TEST(Leave, IsReadAsWritten) {
 }
 
 TEST(LamportTime, OfAPushPull) {
-  EXPECT_EQ(lamport_time_of(from_hex("0281a54c54696d6507")), 7U);
-  EXPECT_EQ(lamport_time_of(from_hex("0282aa4576656e744c54696d6503a54c54696d65cd0100")), 256U);
+  EXPECT_EQ(lamport_time_of(from_hex("0281a54c54696d6507")), 6U);  // an intent at 6 is not old
+  EXPECT_EQ(lamport_time_of(from_hex("0281a54c54696d6500")), 0U);
+  EXPECT_EQ(lamport_time_of(from_hex("0282aa4576656e744c54696d6503a54c54696d65cd0100")), 255U);
   EXPECT_FALSE(lamport_time_of(from_hex("0281a54c54696d65cfffffffffffffffff")));  // implausible
   EXPECT_FALSE(lamport_time_of(from_hex("0381a54c54696d6507")));
   EXPECT_FALSE(lamport_time_of(from_hex("02")));
