@@ -181,15 +181,21 @@ class Sender {
     while (!stop.requested() && monotonic_ns() < end_ns_ + wait && !all_refused()) {
       if (auto ok = serve(10ms); !ok) return ok;
     }
+    // What has arrived counts, also if this process stood still until the end.
+    for (std::uint64_t before = UINT64_MAX; !all_refused() && before != refused();) {
+      before = refused();
+      if (auto ok = serve(0ns); !ok) return ok;
+    }
     return {};
   }
 
-  bool all_refused() const {
+  std::uint64_t refused() const {
     std::uint64_t all = 0;
     for (const auto& [reason, count] : notices_)
       all += count;
-    return all >= sent_;
+    return all;
   }
+  bool all_refused() const { return refused() >= sent_; }
 
   std::string line(std::uint64_t now) const {
     return fmt::format("{} of {} sent, {}/s, notices: {}", with_commas(sent_), with_commas(count_),
