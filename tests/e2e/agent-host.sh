@@ -35,6 +35,7 @@ is "it gets its messages there" "$(report bob .received)" 10
 
 # ---- The control plane stands still for longer than a lease.
 listen_as h2 carol 10.77.2.1
+start_signer dan h2 10.77.2.1
 kill -STOP "${pid_of[r-cp]}"
 sleep 5.5
 kill -CONT "${pid_of[r-cp]}"

@@ -14,7 +14,7 @@ if_igb = dpdk_pc.version().version_compare('>= 24.11') ? [] : disabler()
 scenarios_by_suite = {
   'e2e': [
     ['addresses', [], 210],
-    ['agent-host', [], 180],
+    ['agent-host', [datagram_agent], 180],
     ['agents', [echo_agent], 180],
     ['agents-failover', [echo_agent, agent_burst], 120, 'measures the pause of a failover'],
     ['base', [], 220],
@@ -56,7 +56,7 @@ scenarios_by_suite = {
     ['selectors', [], 180],
     ['standby', [], 120, 'a stream may have only one gap'],
     ['store', [], 270],
-    ['store-full', [], 360],
+    ['store-full', [datagram_agent], 360],
     ['store-start-full', [], 320],
     ['tenant-away', [], 270],
     ['tenant-data', [], 180],
@@ -89,7 +89,7 @@ scenarios_by_suite = {
     ['rack/after-crash', [], 180],
     ['rack/bond-cabling', [], 220],
     ['rack/bond-lacp', [], 180, 'measures the pause of a stream when a cable is cut'],
-    ['rack/cluster-uplinks', [], 230],
+    ['rack/cluster-uplinks', [], 120, 'no router may be taken for silent within 1 s'],
     ['rack/device-reset', [reset_card], 220],
     ['rack/routes', [], 230],
     ['rack/setup', [], 400],

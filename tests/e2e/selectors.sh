@@ -41,6 +41,15 @@ publish >"$work/published" || true
 is "messages were sent to both, and the third was reported" \
   "$(jq -c '[.sent, (.unreachable | length)]' "$work/published")" "[2,1]"
 
+is_patient() { # for longer than the library's own 10 s
+  local began_ms
+  began_ms=$(now_ms)
+  options dora 10.77.1.1:7999
+  ! in_host h1 "$sluice" selector publish "${given[@]}" --no-register --record "$work/order.json" --timeout 11 &&
+    [ $(($(now_ms) - began_ms)) -ge 11000 ]
+}
+check "publish waits for a silent router as long as it was told" is_patient
+
 # ---- Import, with a kill in the middle.
 printf '\xef\xbb\xbfagent;field;value\r\n' >"$work/import.csv"
 seq 0 $((imported - 1)) | sed "s|^|$(agent printer);import.number;|" >>"$work/import.csv"

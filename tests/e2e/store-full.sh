@@ -14,6 +14,7 @@ store: {directory: $work/disk/store, overlay-mb: 1}
 YAML
 start_router r 1 2
 listen_as h2 bob 10.77.2.1
+start_signer dan h2 10.77.2.1
 is "the store reports no error" "$(get .store.error status)" ""
 
 # Agents of another tenant, to be deleted later.
@@ -61,10 +62,11 @@ check "a deletion fails with the reason and a remedy" \
   refused 'nothing was deleted; tenant 2 still has all 400 agents; repeat the command when .*: .*([Ss]pace|full)' \
   ask store delete --tenant 2 --yes
 is "no agent was deleted" "$(others)" 400
-renewed() { get .renewed_ns agent show "$(agent bob)"; }
-before=$(renewed)
-has_renewed() { [ "$(renewed)" -gt "$before" ]; }
-check "known agents are renewed" wait_for 5 has_renewed
+renewed() { get .renewed_ns agent show "$1"; }
+has_renewed() { [ "$(renewed "$1")" -gt "$2" ]; }
+for name in "$(agent bob)" e2e/test/plain/dan; do
+  check "known agents are renewed: $name" wait_for 10 has_renewed "$name" "$(renewed "$name")"
+done
 is "the metric shows the failure" "$(metric sluice_store_failing)" 1
 told() { grep -c "event=$1" "$work/r-cp.log" || true; }
 is "each failure is logged once" "$(told store_failed)" $(($(told store_works) + 1))

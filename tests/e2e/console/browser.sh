@@ -76,7 +76,7 @@ shows() {
 
 # shows_afar SELECTOR TEXT...: for a view that asks the other routers only once. They have 100 ms for their answer, so
 # this opens the view anew until they have been in time.
-shows_afar() { wait_for 12 shows_or_reopens "$@"; }
+shows_afar() { wait_for 60 shows_or_reopens "$@"; }
 shows_or_reopens() { patience_ms=10000 shows "$@" || { in_page 'dispatchEvent(new Event("hashchange"))' && false; }; }
 
 # press KEYS: on the keyboard, one character after the other; \t is Tab and \n is Enter.

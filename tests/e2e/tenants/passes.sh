@@ -34,7 +34,7 @@ with s.Agent() as a, s.Agent(pass_=os.environ.pop("SLUICE_PASS")) as b:
     print(a.request("@echo", "a", 10).text, b.request("@echo", "b", 10).text)')" "a b"
 fi
 listens() { as_client "$sluice" listen --tenant 1 --router 10.77.1.1 --timeout 0.1 "$@"; }
-check "and with the class for single datagrams" listens --capability client/a --capability weight:2
+check "and with sluice listen" listens --capability client/a --capability weight:2
 
 check "a wrong offer is refused" refused "does not allow 'payments/charge'; it may offer client/\*" \
   as_client "$sluice" answer payments/charge

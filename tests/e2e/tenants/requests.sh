@@ -12,12 +12,7 @@ leases: {default-s: 3, min-s: 1, grace-s: 3}
 metrics: {listen: "127.0.0.1:9464"}
 YAML
 start_router r 1 2
-# The class for single datagrams signs its heartbeats.
-pass=$(ask pass create e2e/test/plain --tenant 1 --offer hear)
-for n in 1 2 3 4; do
-  start_in h1 "quiet$n" env "SLUICE_PASS=$pass" "INSTANCE=quiet$n" "$(program datagram_agent)" serve 10.77.1.1
-  wait_for 10 logged "quiet$n" '^first 10.77.1.1'
-done
+for n in 1 2 3 4; do start_signer "quiet$n" h1 10.77.1.1; done
 
 cat >"$work/flood.py" <<'PYTHON'
 import socket, struct, time

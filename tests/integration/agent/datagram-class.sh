@@ -13,6 +13,13 @@ SLUICE_PASS=$(grep -o 'sluice-[^ ]*$' "$work/plain.agent")
 export SLUICE_PASS
 server=e2e/test/plain/server
 
+is_refused() { # TEXT OPTION...: a pass with these options does not let it serve
+  in_host agents env "SLUICE_PASS=$(ask pass create "${@:2}" --tenant 1)" timeout 20 "$datagram_agent" serve 10.77.1.1 |
+    tee "$work/said" || grep -q "$1" "$work/said"
+}
+check "a wrong offer is refused" is_refused "does not allow 'hear'" e2e/test/plain --offer speak
+check "so is a wrong name" is_refused 'the pass is for the names e2e/test/other/' e2e/test/other --offer hear
+
 start_in agents server "$datagram_agent" serve 10.77.1.1 10.77.2.1
 check "it registers with a pass, and as standby" wait_for 30 logged server 'first 10.77.1.1:7600 standby 10.77.2.1:7600'
 before=$(get .renewed_ns agent show "$server")
