@@ -5,7 +5,7 @@
 #include "dataplane/gateway/http/connection.hpp"
 #include "sluice/base/text.hpp"
 #include "tests/fuzz/fuzz.hpp"
-#include "tests/unit/dataplane/gateway/toy_fleet.hpp"
+#include "tests/unit/dataplane/gateway/toy_pool.hpp"
 
 namespace sluice::gateway {
 namespace {

@@ -39,7 +39,7 @@ void run(std::string_view input) {
   if (!is_mcp && !request.path.starts_with("/any/")) return;
   if (!is_mcp && request.body.empty()) request.method = "GET";
 
-  Fleet fleet;
+  ScriptedCaller fleet;
   const Client client(fleet, is_mcp ? serve_mcp : serve_card, request);
   if (!fleet.lookups.empty()) fleet.lookups[0].list({"mcp/a", "mcp/b"});
   fleet.clock.pass(0);

@@ -9,7 +9,7 @@
 
 #include "dataplane/gateway/http/connection.hpp"
 #include "tests/support/source_tree.hpp"
-#include "tests/unit/dataplane/gateway/toy_fleet.hpp"
+#include "tests/unit/dataplane/gateway/toy_pool.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
 

@@ -53,7 +53,7 @@ class GatewayMcpRules : public ::testing::Test {
  protected:
   // Returns "forwards" if the server gets the request, or else the code of the error.
   std::string verdict_on(const Request& request) const {
-    Fleet fleet;
+    ScriptedCaller fleet;
     const Client client(fleet, serve_mcp, request);
     if (!fleet.calls.empty() && fleet.calls[0].payload != request.body) {
       fleet.calls[0].reply(fmt::format(R"({{"id":1,"result":{{"tools":{}}}}})", rows_.at(0).at(1)));

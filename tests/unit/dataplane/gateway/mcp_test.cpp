@@ -126,7 +126,7 @@ TEST(GatewayMcp, BadRequestsAreRefusedOnceAndReachNoServer) {
       {new_request("/mcp/a", "tools/call", named, {{"mcp-name", "=?base64?dA?="}}), "-32020",
        Refusal::kMcpHeader},
   };
-  Fleet fleet;
+  ScriptedCaller fleet;
   for (const Row& row : rows) {
     const Client client(fleet, serve_mcp, row.request);
     EXPECT_EQ(client.status, 400u) << row.request.body;
@@ -142,7 +142,7 @@ TEST(GatewayMcp, BadRequestsAreRefusedOnceAndReachNoServer) {
 }
 
 TEST(GatewayMcp, AnOldClientIsGreetedFromTheServersDiscovery) {
-  Fleet fleet;
+  ScriptedCaller fleet;
   const Client client(fleet, serve_mcp,
                       old_request("/mcp/a", "initialize", R"({"protocolVersion":"2025-06-18"})"));
   EXPECT_EQ(fleet.calls.at(0).payload,
@@ -160,7 +160,7 @@ TEST(GatewayMcp, AnOldClientIsGreetedFromTheServersDiscovery) {
 }
 
 TEST(GatewayMcp, NotificationsOrSilenceMakeEvents) {
-  Fleet fleet;
+  ScriptedCaller fleet;
   Client client(fleet, serve_mcp, new_request("/mcp/a", "subscriptions/listen"));
   EXPECT_EQ(fleet.calls.at(0).payload, client.request().body);
   client.is_reading = false;
@@ -184,7 +184,7 @@ TEST(GatewayMcp, NotificationsOrSilenceMakeEvents) {
 }
 
 TEST(GatewayMcp, AFailedToolSaysWhetherItMayHaveRun) {
-  Fleet fleet;
+  ScriptedCaller fleet;
   const Request request =
       old_request("/mcp", "tools/call", R"({"name":"a__t","arguments":[1.10]})");
   for (const auto delivered : {SLUICE_NOT_DELIVERED, SLUICE_MAYBE_DELIVERED}) {
@@ -206,7 +206,7 @@ TEST(GatewayMcp, AFailedToolSaysWhetherItMayHaveRun) {
 }
 
 TEST(GatewayMcp, AnOldClientCancelsOnlyACallThatIsCertainlyMeant) {
-  Fleet fleet;
+  ScriptedCaller fleet;
   const Request cancel{
       "POST",
       "/mcp/a",
@@ -225,7 +225,7 @@ TEST(GatewayMcp, AnOldClientCancelsOnlyACallThatIsCertainlyMeant) {
 }
 
 TEST(GatewayMcp, ServersThatHangOrAreMalformedAreLeftOut) {
-  Fleet fleet;
+  ScriptedCaller fleet;
   const Client client(fleet, serve_mcp, new_request("/mcp", "tools/list"));
   const Client other(fleet, serve_mcp, old_request("/mcp", "tools/list"));
   ASSERT_EQ(fleet.lookups.size(), 1u);
@@ -261,7 +261,7 @@ TEST(GatewayMcp, ServersThatHangOrAreMalformedAreLeftOut) {
 }
 
 TEST(GatewayMcp, AListEndsAtACursorThatComesAgain) {
-  Fleet fleet;
+  ScriptedCaller fleet;
   const Client client(fleet, serve_mcp, new_request("/mcp", "tools/list"));
   fleet.lookups.at(0).list({"mcp/a"});
   std::string page = tool("t");
@@ -283,7 +283,7 @@ TEST(GatewayMcp, NamesFitAndHeadersAgreeWithArguments) {
   const std::string name = listed_name_of("a", "x.y");
   EXPECT_TRUE(name.starts_with("a__x_y_") && may_be_fitted(name));
 
-  Fleet fleet;
+  ScriptedCaller fleet;
   const auto call = [&](std::string_view value, HeaderList headers) {
     headers.emplace_back("mcp-name", "=?base64?" + to_base64(name) + "?=");
     return new_request("/mcp", "tools/call",
@@ -304,7 +304,7 @@ TEST(GatewayMcp, NamesFitAndHeadersAgreeWithArguments) {
 }
 
 TEST(GatewayMcp, AFittedNameOutlastsAServerThatIsBusy) {
-  Fleet fleet;
+  ScriptedCaller fleet;
   const Request call = old_request("/mcp", "tools/call",
                                    fmt::format(R"({{"name":"{}"}})", listed_name_of("a", "x.y")));
   const Client unknown(fleet, serve_mcp, call);
@@ -323,7 +323,7 @@ TEST(GatewayMcp, AFittedNameOutlastsAServerThatIsBusy) {
 }
 
 TEST(GatewayMcp, AListFailsIfTheGatewayItselfRefuses) {
-  Fleet fleet;
+  ScriptedCaller fleet;
   fleet.most_kept_bytes = 10;
   Request request = old_request("/mcp", "tools/list");
   request.query = "servers=a";
@@ -335,7 +335,7 @@ TEST(GatewayMcp, AListFailsIfTheGatewayItselfRefuses) {
 }
 
 TEST(GatewayMcp, OldClientsGetOnlyObjectsAsStructuredOutput) {
-  Fleet fleet;
+  ScriptedCaller fleet;
   const Client list(fleet, serve_mcp, old_request("/mcp/a", "tools/list"));
   fleet.calls.at(0).reply(tools(R"({"name":"t","outputSchema":{"type":"array"}})"));
   EXPECT_EQ(at(list.body, {"result", "tools"}), R"([{"name":"t"}])");
@@ -345,7 +345,7 @@ TEST(GatewayMcp, OldClientsGetOnlyObjectsAsStructuredOutput) {
 }
 
 TEST(GatewayCapabilities, PagesAreJoinedAndKeptForFiveSeconds) {
-  Fleet fleet;
+  ScriptedCaller fleet;
   const Request request{"GET", "/capabilities", "match=a/*", {}, {}};
   const Client client(fleet, serve_capabilities, request);
   fleet.lookups.at(0).list({"a/1", "a/secret"}, "a/secret", "far");
@@ -363,7 +363,7 @@ TEST(GatewayCapabilities, PagesAreJoinedAndKeptForFiveSeconds) {
 }
 
 TEST(GatewayCapabilities, AListGoesOnAfterANameThatThePassMaySee) {
-  Fleet fleet;
+  ScriptedCaller fleet;
   const Client client(fleet, serve_capabilities, {"GET", "/capabilities", {}, {}, {}});
   for (int page = 0; page <= 40; ++page) {
     fleet.lookups.at(page).list({page == 40 ? "open" : "secret"}, "secret");
@@ -373,7 +373,7 @@ TEST(GatewayCapabilities, AListGoesOnAfterANameThatThePassMaySee) {
 }
 
 TEST(GatewayCapabilities, OnePassCannotFloodTheRouter) {
-  Fleet fleet;
+  ScriptedCaller fleet;
   for (int i = 0; i < 1000; ++i) {
     const std::size_t before = fleet.lookups.size();
     const Client client(fleet, serve_capabilities,
@@ -385,7 +385,7 @@ TEST(GatewayCapabilities, OnePassCannotFloodTheRouter) {
 }
 
 TEST(GatewayCards, ACardNamesTheMemberAtTheGatewaysAddress) {
-  Fleet fleet;
+  ScriptedCaller fleet;
   const Request request{"GET",
                         "/any/poet/.well-known/agent-card.json",
                         {},

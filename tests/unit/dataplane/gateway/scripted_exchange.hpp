@@ -39,12 +39,12 @@ struct Asked {
   }
 };
 
-class Fleet final : public Caller {
+class ScriptedCaller final : public Caller {
  public:
-  Fleet() = default;
-  ~Fleet() { kept_.reset(); }
-  Fleet(const Fleet&) = delete;
-  Fleet& operator=(const Fleet&) = delete;
+  ScriptedCaller() = default;
+  ~ScriptedCaller() { kept_.reset(); }
+  ScriptedCaller(const ScriptedCaller&) = delete;
+  ScriptedCaller& operator=(const ScriptedCaller&) = delete;
 
   std::uint64_t pass_id() const override { return 7; }
   bool limits_calls() const override { return true; }
@@ -92,7 +92,8 @@ class Fleet final : public Caller {
 // One request. The fleet must outlive it.
 class Client final : public Exchange {
  public:
-  Client(Fleet& fleet, Route route, Request request) : fleet_(fleet), request_(std::move(request)) {
+  Client(ScriptedCaller& fleet, Route route, Request request)
+      : fleet_(fleet), request_(std::move(request)) {
     handler = route(*this);
   }
   ~Client() { handler.reset(); }
@@ -133,7 +134,7 @@ class Client final : public Exchange {
   std::unique_ptr<Handler> handler;
 
  private:
-  Fleet& fleet_;
+  ScriptedCaller& fleet_;
   Request request_;
 };
 

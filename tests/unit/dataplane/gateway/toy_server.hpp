@@ -15,7 +15,7 @@
 #include <string_view>
 
 #include "dataplane/gateway/http/connection.hpp"
-#include "tests/unit/dataplane/gateway/toy_fleet.hpp"
+#include "tests/unit/dataplane/gateway/toy_pool.hpp"
 
 namespace sluice::gateway::toy {
 

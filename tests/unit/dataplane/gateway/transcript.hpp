@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "sluice/base/text.hpp"
-#include "tests/unit/dataplane/gateway/toy_fleet.hpp"
+#include "tests/unit/dataplane/gateway/toy_pool.hpp"
 
 namespace sluice::gateway::toy {
 
