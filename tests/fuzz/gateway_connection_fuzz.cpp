@@ -71,6 +71,9 @@ class Run {
         peer().has_left = true;
         slots_[current_] = nullptr;
         break;
+      case 'h':
+        peer().is_half_closed = true;
+        break;
       case 't':
         let_time_pass(digit, letter == 't');
         break;
