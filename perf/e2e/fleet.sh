@@ -103,6 +103,7 @@ if wants kill; then
       awk '/^sluice_sync_bytes_total.*direction="in"/ {print $2 + 0}'
   }
   listen_at h2 tom 10.77.2.1 s
+  wait_for 30 ask_of t agent show "$(agent tom)"
   options ann 10.77.3.1 1 t
   run_as h3 ann send "$(agent tom)" "${given[@]}" --rate "$rate" --count 1000000000 --wait-notices 0.5
   before=$(received)

@@ -146,7 +146,7 @@ mkdir -p "$data"
 if [ "$huge" = on ]; then
   before=$(cat "$pages")
   trap 'echo "$before" >"$pages"; leave' EXIT
-  echo $((before + memory_mb)) >"$pages"  # with HOW=replace for two dataplanes
+  echo $((before + memory_mb + 32)) >"$pages"  # with HOW=replace for two dataplanes, and a reserve
   mkdir -p /run/huge
   mount -t hugetlbfs hugetlbfs /run/huge
 fi
