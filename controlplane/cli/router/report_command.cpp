@@ -164,9 +164,10 @@ class Reporter {
                   "current_link_speed", "current_link_width", "max_link_speed", "max_link_width",
                   "sriov_numvfs"},
                  text);
-      if (const auto& group = pci.iommu_group) {
-        for (const auto& other : machine.iommu_group_members(*group))
-          text += fmt::format("IOMMU group {}: {} {}\n", *group, other.address, other.driver);
+      if (pci.iommu_group) {
+        const auto& group = *pci.iommu_group;
+        for (const auto& other : machine.iommu_group_members(group))
+          text += fmt::format("IOMMU group {}: {} {}\n", group, other.address, other.driver);
       }
       if (card.link != setup::Link::kUnknown) text += output_of({"ethtool", "--driver", card.name});
       add("card " + card.name, text);
