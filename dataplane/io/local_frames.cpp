@@ -137,7 +137,7 @@ std::uint64_t LocalPort::receivers_of(const rte_mbuf& frame,
   const MacAddress to =
       load<EthernetHeader>(rte_pktmbuf_mtod(&frame, const std::uint8_t*)).destination;
   if ((to[0] & 1) != 0) return attached;
-  const bool is_program = std::equal(to.begin(), to.end() - 1, kFirstProgramMac.begin());
+  const bool is_program = std::equal(to.begin(), to.end() - 1, agent::kFirstProgramMac.begin());
   if (!is_program || to[5] >= kMostPrograms) return 0;
   const std::uint64_t program = attached & std::uint64_t{1} << to[5];
   return program != 0 && is_for_earlier(programs_[to[5]].greeting, frame) ? 0 : program;

@@ -291,7 +291,7 @@ Status LocalPort::attach(Program& program, unsigned number, UniqueFd connection)
                       .program = Big32(first_.get() + number),
                       .message_port = Big16(options_.message_port),
                       .program_port = next_udp_port(),
-                      .program_mac = kFirstProgramMac,
+                      .program_mac = agent::kFirstProgramMac,
                       .for_gateway = Big16(std::uint16_t{is_for_gateway_})};
   program.greeting.program_mac[5] = static_cast<std::uint8_t>(number);
   program.connection_fd = connection.get();

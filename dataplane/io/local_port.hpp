@@ -33,9 +33,6 @@ struct rte_eth_rxtx_callback;
 
 namespace sluice::dataplane {
 
-// Of the first program; the last byte is the number.
-inline constexpr MacAddress kFirstProgramMac = {0x02, 'S', 'l', 'o', 'c', 0};
-
 struct LocalPortOptions {
   std::string socket;  // where programs attach
   std::uint16_t dpdk_port = 0;

@@ -27,6 +27,8 @@ namespace sluice::agent {
 // The UDP ports of programs; those above are for messages between routers.
 inline constexpr std::uint16_t kFirstProgramPort = 10'000;
 inline constexpr std::uint16_t kLastProgramPort = 49'151;
+// The program with the address router + 1 + n has this MAC address, with n as its last byte.
+inline constexpr MacAddress kFirstProgramMac = {0x02, 'S', 'l', 'o', 'c', 0};
 // The user who may attach to a port for gateways.
 inline constexpr const char* kGatewayUser = "sluice-gateway";
 
