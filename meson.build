@@ -14,7 +14,6 @@ march = get_option('march')
 # The default is what the router needs. The agents' library then runs on every CPU of its architecture.
 agents_run_anywhere = march == 'x86-64-v3'
 agent_cpu_args = []
-router_link_args = []
 if not get_option('agent-only') and host_machine.cpu_family() != 'x86_64'
   error('the router runs on x86-64 only; -Dagent-only=true builds the library for agents')
 elif not agents_run_anywhere
@@ -22,10 +21,6 @@ elif not agents_run_anywhere
 elif not get_option('agent-only')
   add_project_arguments('-march=' + march, language: 'cpp')
   agent_cpu_args = ['-march=x86-64']  # the last one holds
-  if cpp.get_linker_id() != 'ld.mold'
-    # An older CPU then refuses to start the programs, with a reason. mold, which links build-dev, lacks this option.
-    router_link_args = ['-Wl,-z,x86-64-v3']
-  endif
 endif
 # In one list, so that a third-party header cannot switch a warning back on for us.
 add_project_arguments(cpp.get_supported_arguments(

@@ -54,6 +54,7 @@ struct Router {
   // Addresses that belong to no port and are reached over every port, besides those on `lo`.
   std::vector<IpAddress> service_addresses;
   std::vector<IpAddress> gateways;  // next hops of the default routes; several share the messages
+  bool kernel = true;               // false: local ports only, without host interfaces or privilege
 
   friend bool operator==(const Router&, const Router&) = default;
 };

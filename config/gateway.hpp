@@ -42,10 +42,13 @@ struct Gateway {
   std::string key;
   std::vector<std::string> origins;
   bool behind_proxy = false;
+  bool insecure = false;
   std::string router = "/run/sluice/local/gateway";
   std::optional<Endpoint> metrics_listen = Endpoint{listen.address, 9466};
   GatewayLimits limits;
 };
+
+bool is_loopback(const IpAddress& address);
 
 // `file` names the text in errors, and relative paths begin at its directory.
 Result<Gateway> parse_gateway(std::string_view text, const std::string& file);

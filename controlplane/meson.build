@@ -10,4 +10,4 @@ subdir('app')
 subdir('cli')
 
 sluice_controlplane = executable('sluice-controlplane', 'main.cpp', dependencies: [controlplane_app_dep, version_dep],
-  override_options: seldom_run, link_args: router_link_args, install: true, install_dir: get_option('sbindir'))
+  override_options: seldom_run, link_whole: processor_check, install: true, install_dir: get_option('sbindir'))

@@ -4,6 +4,7 @@
 #include <spdlog/spdlog.h>
 #include <unistd.h>
 
+#include <cstdlib>
 #include <memory>
 #include <string>
 #include <utility>
@@ -74,6 +75,8 @@ std::string refusal(const config::Config& config, const Machine& machine, bool r
 
 int run(const config::Config& config, const Machine& machine, const std::string& config_file,
         std::unique_ptr<Predecessor> predecessor) {
+  // DPDK makes a folder there. Its other places may not exist, or not be writable, for this user.
+  if (!config.router.kernel) ::setenv("RUNTIME_DIRECTORY", config.router.run_dir.c_str(), 1);
   auto log = ProcessLog::open(config.log, "dataplane");
   if (!log) {  // which is no reason to forward nothing
     complain(log.error().message() + "; logging to standard error instead");

@@ -11,11 +11,11 @@ subdir('bridges')
 subdir('gateway')
 
 sluice_dataplane = executable('sluice-dataplane', 'main.cpp', dependencies: [app_dep, version_dep],
-  override_options: seldom_run, link_args: router_link_args, install: true, install_dir: get_option('sbindir'))
+  override_options: seldom_run, link_whole: processor_check, install: true, install_dir: get_option('sbindir'))
 
 # Beside the dataplane, which starts it.
 sluice_rules = executable('sluice-rules', 'rules/program/program.cpp', 'rules/program/restrict.cpp',
-  dependencies: rules_compiler_dep, link_args: router_link_args, install: true, install_dir: get_option('sbindir'))
+  dependencies: rules_compiler_dep, link_whole: processor_check, install: true, install_dir: get_option('sbindir'))
 
 # A generator for load tests, for the machine beside the router.
 loadtest_report_dep = declare_dependency(dependencies: [contracts_dep, dpdk_dep, fmt_dep],
@@ -25,4 +25,4 @@ sluice_loadtest = executable('sluice-loadtest', 'loadtest/core_watch.cpp', 'load
   'loadtest/main.cpp', 'loadtest/traffic.cpp', 'loadtest/devices.cpp',
   'loadtest/living_agents.cpp', 'loadtest/living_command.cpp', 'loadtest/rate_test.cpp',
   dependencies: [loadtest_report_dep, crypto_dep, files_dep, formats_dep, version_dep],
-  override_options: grouped, link_args: router_link_args, install: true)
+  override_options: grouped, link_whole: processor_check, install: true)

@@ -31,10 +31,6 @@ void each_key(G& gateway, const Visit& visit) {
   std::apply([&](const auto&... keys) { (entry(keys), ...); }, kGatewayKeys);
 }
 
-bool is_loopback(const IpAddress& address) {
-  return address.is_v4() ? address.v4_part().get() >> 24 == 127 : address == parse_ip("::1");
-}
-
 // Returns what follows the host and port, or nothing if the text is no plain URL.
 std::optional<std::string_view> path_of(std::string_view url, bool any_scheme) {
   const std::size_t colon = url.find("://");
@@ -57,15 +53,19 @@ void complete(const Node& document, Report& report, Gateway& gateway) {
   const bool has_tls = !gateway.certificate.empty();
   if (has_tls == gateway.key.empty()) {
     wrong(has_tls ? "key" : "certificate", "is missing; TLS needs both certificate and key");
-  } else if (!has_tls && !gateway.behind_proxy && !is_loopback(gateway.listen.address)) {
+  } else if (!has_tls && !gateway.behind_proxy && !gateway.insecure &&
+             !is_loopback(gateway.listen.address)) {
     wrong("listen",
           "is not on loopback, so passes would travel in the clear; set certificate and key, or "
           "behind-proxy if a proxy ends TLS");
   }
   if (gateway.url.empty()) {
-    if (gateway.behind_proxy || gateway.listen.address.is_unspecified())
+    Endpoint known = gateway.listen;
+    if (gateway.insecure && known.address.is_unspecified())
+      known.address = Gateway().listen.address;
+    if (gateway.behind_proxy || known.address.is_unspecified())
       wrong("url", "is missing; it is what clients use, such as https://agents.example.com");
-    gateway.url = (has_tls ? "https://" : "http://") + sluice::to_string(gateway.listen);
+    gateway.url = (has_tls ? "https://" : "http://") + sluice::to_string(known);
   }
   while (gateway.url.ends_with('/'))
     gateway.url.pop_back();
@@ -144,6 +144,10 @@ Status check_name(const std::string& name) {
 
 }  // namespace
 }  // namespace gateway_file
+
+bool is_loopback(const IpAddress& address) {
+  return address.is_v4() ? address.v4_part().get() >> 24 == 127 : address == parse_ip("::1");
+}
 
 Result<Gateway> parse_gateway(std::string_view text, const std::string& file) {
   Report report{file};

@@ -11,6 +11,7 @@
 
 #include "config/load/reachable.hpp"
 #include "config/load/reader.hpp"
+#include "config/os/device.hpp"
 #include "config/port_devices.hpp"
 #include "sluice/base/expression.hpp"
 #include "sluice/link/messages.hpp"
@@ -29,6 +30,7 @@ class Checks {
   void run() {
     check_workers();
     check_ports();
+    check_without_kernel();
     check_routes(document_, report_, config_);
     check_hold();
     check_tenants();
@@ -107,6 +109,26 @@ class Checks {
       check_addresses(i);
       check_latency_probes(i);
     }
+  }
+
+  void check_without_kernel() {
+    const Router& router = config_.router;
+    if (router.kernel) return;
+    const auto refuse = [&](bool is_used, const Steps& where) {
+      if (!is_used) return;
+      wrong(where,
+            "needs the kernel's network, and router.kernel is false; such a router has only ports "
+            "with 'device: local'. Make a full one with: sluice setup");
+    };
+    for (std::size_t i = 0; i < config_.ports.size(); ++i) {
+      const Port& port = config_.ports[i];
+      refuse(!is_local_device(port.device), steps_to_device(port, i, 0));
+    }
+    refuse(!router.service_addresses.empty(), {"router", "service-addresses"});
+    refuse(!router.gateways.empty(), {"router", "gateways"});
+    refuse(!config_.routes.empty(), {"routes"});
+    refuse(!config_.peers.empty(), {"peers"});
+    refuse(config_.cluster.bind.has_value(), {"cluster", "bind"});
   }
 
   void check_latency_probes(std::size_t i) {

@@ -203,6 +203,11 @@ std::string why_unusable(std::string_view text, std::uint32_t mtu) {
                      driver.max_mtu);
 }
 
+bool is_local_device(std::string_view device) {
+  const auto parsed = parse_device(device);
+  return parsed && !parsed->is_pci() && parsed->driver->is_local;
+}
+
 bool is_exclusive(std::string_view device) {
   const auto parsed = parse_device(device);
   return parsed && (parsed->is_pci() || !parsed->driver->shares_wire);

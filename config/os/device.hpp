@@ -80,6 +80,8 @@ std::string_view interface_name_of(std::string_view text);
 // one can.
 std::string why_unusable(std::string_view text, std::uint32_t mtu);
 
+// Whether the text names a port for programs on this host.
+bool is_local_device(std::string_view device);
 // Whether only one process at a time can use the device: a network card, memif, virtio-user.
 bool is_exclusive(std::string_view device);
 // Returns the text of a device that neither receives nor sends. A dataplane that replaces another

@@ -91,7 +91,7 @@ Result<pid_t> start(const std::string& path, RuleTask task, int input, int messa
       .descriptors = {input, output.write.get(), faults.write.get(), messages},
       // DPDK drivers open descriptors without close-on-exec, so the program would inherit them.
       .closes_other_descriptors = true,
-      .has_empty_environment = true,
+      .environment = std::vector<std::string>(),
       .resets_signals = true,
       // A log rotation sends SIGHUP to all processes of the service, which must not end this one.
       .blocked_signals = {SIGHUP}};

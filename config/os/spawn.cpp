@@ -1,9 +1,13 @@
+// Uses vfork(), because posix_spawn() cannot tie a program to its parent.
 #include "config/os/spawn.hpp"
 
 #include <fcntl.h>
-#include <spawn.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <cerrno>
 #include <csignal>
 #include <system_error>
@@ -13,94 +17,130 @@
 namespace sluice::config {
 namespace {
 
-// The settings of one posix_spawn(). Its functions return 0 or an error number.
-class Spawner {
- public:
-  Spawner() {
-    ::posix_spawn_file_actions_init(&files_);
-    ::posix_spawnattr_init(&attributes_);
-  }
-  ~Spawner() {
-    ::posix_spawnattr_destroy(&attributes_);
-    ::posix_spawn_file_actions_destroy(&files_);
-  }
-  Spawner(const Spawner&) = delete;
-  Spawner& operator=(const Spawner&) = delete;
-
-  int run(pid_t& pid, const std::string& path, const std::vector<std::string>& words,
-          const SpawnOptions& options) {
-    if (const int error = set_files(options); error != 0) return error;
-    set_attributes(options);
-    std::vector<char*> arguments;
-    arguments.reserve(words.size() + 1);
-    for (const std::string& word : words)
-      arguments.push_back(const_cast<char*>(word.c_str()));
-    arguments.push_back(nullptr);
-    char* const no_variables[] = {nullptr};
-    return ::posix_spawn(&pid, path.c_str(), &files_, &attributes_, arguments.data(),
-                         options.has_empty_environment ? no_variables : environ);
-  }
-
- private:
-  static sigset_t set_of(const std::vector<int>& signals) {
-    sigset_t set;
-    ::sigemptyset(&set);
-    for (const int signal : signals)
-      ::sigaddset(&set, signal);
-    return set;
-  }
-
-  int set_descriptor(int target, int source, int count) {
-    if (source == SpawnOptions::kInherit) return 0;
-    if (source == SpawnOptions::kDevNull) {
-      return ::posix_spawn_file_actions_addopen(&files_, target, "/dev/null",
-                                                target == STDIN_FILENO ? O_RDONLY : O_WRONLY, 0);
-    }
-    if (source < count) {  // another one may take this number before it is copied
-      source = copies_.emplace_back(::fcntl(source, F_DUPFD_CLOEXEC, count)).get();
-      if (source < 0) return errno;
-    }
-    return ::posix_spawn_file_actions_adddup2(&files_, source, target);
-  }
-
-  int set_files(const SpawnOptions& options) {
-    const int count = static_cast<int>(options.descriptors.size());
-    int error = 0;
-    for (int target = 0; target < count && error == 0; ++target)
-      error = set_descriptor(target, options.descriptors[target], count);
-    if (error == 0 && options.closes_other_descriptors)
-      error = ::posix_spawn_file_actions_addclosefrom_np(&files_, count);
-    if (error == 0 && options.is_daemon)
-      error = ::posix_spawn_file_actions_addchdir_np(&files_, "/");
-    return error;
-  }
-
-  void set_attributes(const SpawnOptions& options) {
-    sigset_t defaults = set_of(options.default_signals);
-    if (options.resets_signals) ::sigfillset(&defaults);
-    const sigset_t blocked = set_of(options.blocked_signals);
-    ::posix_spawnattr_setsigdefault(&attributes_, &defaults);
-    ::posix_spawnattr_setsigmask(&attributes_, &blocked);
-    const int flags = POSIX_SPAWN_SETSIGDEF |
-                      (options.resets_signals ? POSIX_SPAWN_SETSIGMASK : 0) |
-                      (options.is_daemon ? POSIX_SPAWN_SETSID : 0);
-    ::posix_spawnattr_setflags(&attributes_, static_cast<short>(flags));
-  }
-
-  posix_spawn_file_actions_t files_{};
-  posix_spawnattr_t attributes_{};
-  std::vector<UniqueFd> copies_;
+// All that the child needs. It shares this process's memory, so it may only make system calls.
+struct Start {
+  const char* path = nullptr;
+  const SpawnOptions* options = nullptr;
+  std::vector<char*> words;
+  std::vector<char*> variables;
+  std::vector<UniqueFd> sources;  // by the program's descriptor, and beyond all of those
+  UniqueFd errors;                // a pipe; likewise
+  sigset_t blocked{};
+  pid_t parent = ::getpid();
 };
+
+std::vector<char*> pointers_to(const std::vector<std::string>& texts) {
+  std::vector<char*> pointers;
+  pointers.reserve(texts.size() + 1);
+  for (const std::string& text : texts)
+    pointers.push_back(const_cast<char*>(text.c_str()));
+  pointers.push_back(nullptr);
+  return pointers;
+}
+
+bool copy_descriptors(Start& start, int errors) {
+  const std::vector<int>& wanted = start.options->descriptors;
+  const auto beyond = [&](int fd) {
+    return UniqueFd(::fcntl(fd, F_DUPFD_CLOEXEC, static_cast<int>(wanted.size()) + 1));
+  };
+  start.errors = beyond(errors);
+  for (const int source : wanted) {
+    const int mode = start.sources.empty() ? O_RDONLY : O_WRONLY;
+    UniqueFd& copy = start.sources.emplace_back();
+    if (source == SpawnOptions::kInherit) continue;
+    const bool is_null = source == SpawnOptions::kDevNull;
+    const UniqueFd null(is_null ? ::open("/dev/null", mode | O_CLOEXEC) : -1);
+    copy = beyond(is_null ? null.get() : source);
+    if (!copy) return false;
+  }
+  return start.errors.get() >= 0;
+}
+
+// No handler of the parent may run in the child.
+void set_signals(const Start& start) {
+  const SpawnOptions& options = *start.options;
+  for (int signal = 1; signal < NSIG; ++signal) {
+    struct sigaction action{};
+    if (::sigaction(signal, nullptr, &action) != 0 || action.sa_handler == SIG_DFL) continue;
+    if (action.sa_handler == SIG_IGN && !options.resets_signals &&
+        std::ranges::count(options.default_signals, signal) == 0) {
+      continue;
+    }
+    action = {};
+    ::sigaction(signal, &action, nullptr);
+  }
+  ::sigprocmask(SIG_SETMASK, &start.blocked, nullptr);
+}
+
+[[noreturn, gnu::noinline, gnu::no_sanitize_address]] void become_program(const Start& start) {
+  const SpawnOptions& options = *start.options;
+  const int count = static_cast<int>(start.sources.size());
+  int errors = start.errors.get();
+  bool ok = true;
+  for (int target = 0; ok && target < count; ++target)
+    ok = !start.sources[target] || ::dup2(start.sources[target].get(), target) >= 0;
+  if (ok && options.closes_other_descriptors) {
+    errors = ::dup3(errors, count, O_CLOEXEC);
+    ::closefrom(count + 1);
+  }
+  if (ok && options.is_daemon) ok = ::setsid() >= 0 && ::chdir("/") == 0;
+  if (ok && options.signal_at_parents_end != 0) {
+    ok = ::prctl(PR_SET_PDEATHSIG, options.signal_at_parents_end) == 0 &&
+         ::getppid() == start.parent;
+  }
+  if (ok) {
+    set_signals(start);
+    ::execve(start.path, start.words.data(),
+             options.environment ? start.variables.data() : environ);
+  }
+  const int error = errno;
+  (void)!::write(errors, &error, sizeof error);
+  ::_exit(127);
+}
+
+// Returns the child, or -1 and sets errno.
+[[gnu::noinline]] pid_t fork_program(Start& start) {
+  sigset_t all;
+  sigset_t before;
+  ::sigfillset(&all);
+  ::pthread_sigmask(SIG_SETMASK, &all, &before);
+  start.blocked = before;
+  if (start.options->resets_signals) {
+    ::sigemptyset(&start.blocked);
+    for (const int signal : start.options->blocked_signals)
+      ::sigaddset(&start.blocked, signal);
+  }
+  // NOLINTBEGIN(clang-analyzer-*, bugprone-unsafe-functions): the child only makes system calls
+  const pid_t child = ::vfork();
+  if (child == 0) become_program(start);
+  // NOLINTEND(clang-analyzer-*, bugprone-unsafe-functions)
+  ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  return child;
+}
 
 }  // namespace
 
 Result<pid_t> spawn(const std::string& path, const std::vector<std::string>& words,
                     const SpawnOptions& options) {
-  pid_t pid = -1;
-  const int error = Spawner().run(pid, path, words, options);
-  if (error == 0) return pid;
-  return fail(ErrorCode::kUnavailable,
-              "cannot start " + path + ": " + std::generic_category().message(error));
+  const auto failed = [&](int error) {
+    return fail(ErrorCode::kUnavailable,
+                "cannot start " + path + ": " + std::generic_category().message(error));
+  };
+  Start start{.path = path.c_str(), .options = &options, .words = pointers_to(words)};
+  if (options.environment) start.variables = pointers_to(*options.environment);
+  std::array<int, 2> pipe{};
+  if (::pipe2(pipe.data(), O_CLOEXEC) != 0) return failed(errno);
+  const UniqueFd errors(pipe[0]);
+  if (!copy_descriptors(start, UniqueFd(pipe[1]).get())) return failed(errno);
+  const pid_t child = fork_program(start);
+  if (child < 0) return failed(errno);
+  start.errors = {};
+  int error = 0;
+  while (::read(errors.get(), &error, sizeof error) < 0 && errno == EINTR) {
+  }
+  if (error == 0) return child;
+  ::waitpid(child, nullptr, 0);
+  return failed(error);
 }
 
 }  // namespace sluice::config

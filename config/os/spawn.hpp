@@ -5,6 +5,7 @@
 
 #include <sys/types.h>
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,9 +20,10 @@ struct SpawnOptions {
 
   // Descriptors of this process that become the program's 0, 1, 2 and so on.
   std::vector<int> descriptors;
-  bool closes_other_descriptors = false;  // even those without close-on-exec
-  bool has_empty_environment = false;
-  bool is_daemon = false;  // gets a session of its own, and / as its directory
+  bool closes_other_descriptors = false;                // even those without close-on-exec
+  std::optional<std::vector<std::string>> environment;  // NAME=VALUE
+  bool is_daemon = false;         // gets a session of its own, and / as its directory
+  int signal_at_parents_end = 0;  // it gets this one when the calling thread ends, in any way
 
   bool resets_signals = false;       // none is ignored, and only `blocked_signals` are blocked
   std::vector<int> blocked_signals;  // with `resets_signals`

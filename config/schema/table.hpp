@@ -52,6 +52,10 @@ inline constexpr std::tuple kRouterKeys{
          .change = Change::kLive,
          .max_items = kMaxNextHops,
          .omit_empty = true}},
+    Key{"kernel",
+        &Router::kernel,
+        {.help = "Whether the ports have host interfaces in the kernel. Without them the router "
+                 "needs no privilege, and can have only local ports; sluice dev runs it so."}},
 };
 
 inline constexpr std::tuple kDataplaneKeys{

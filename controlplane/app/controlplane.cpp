@@ -15,6 +15,7 @@
 
 #include "config/process/hangup.hpp"
 #include "config/process/log.hpp"
+#include "config/without_kernel.hpp"
 #include "controlplane/app/impl.hpp"
 #include "controlplane/app/notify.hpp"
 #include "sluice/base/clock.hpp"
@@ -44,6 +45,21 @@ void ControlPlane::Impl::begin_serving() {
   const std::uint64_t confirm_by = now_ns + config_now.leases.restart_grace_s * kNsPerSecond;
   registry.leases.keep_restored_until(confirm_by);
   link_starter->begin(now_ns, confirm_by, exchange.settles_by_ns());
+}
+
+void ControlPlane::Impl::listen_to_kernel() {
+  netlink ? netlink->start(*host) : local_network->start(*host);
+  const Status ok =
+      netlink ? refusals->start() : refusals->start(config::host_socket(config_now.router));
+  if (!ok) {
+    spdlog::warn("event=refusals_unheard error={} effect={}", quoted_value(ok.error().message()),
+                 quoted_value("agents that have stopped continue to get messages for their "
+                              "capabilities until their leases end"));
+  }
+  if (const Status watches = netlink ? arp_watch->start() : Status(); !watches) {
+    spdlog::warn("event=address_conflicts_unheard error={}",
+                 quoted_value(watches.error().message()));
+  }
 }
 
 // ---- running -----------------------------------------------------------------------------------
@@ -152,7 +168,7 @@ Status ControlPlane::Impl::can_restart() {
   return fail(ErrorCode::kUnavailable,
               "systemd has not started this router, so nothing would start it again after "
               "--restart; nothing was changed. Leave out --restart, then stop and start "
-              "sluice-dataplane and sluice-controlplane yourself",
+              "sluice-dataplane and sluice-controlplane, or 'sluice dev', yourself",
               ErrorSource::kLocal);
 }
 
@@ -189,7 +205,7 @@ void ControlPlane::Impl::stop() {
       timer.cancel();
       link->stop();
       images->manager().stop();
-      netlink->stop();
+      if (netlink) netlink->stop();
       refusals->stop();
       arp_watch->stop();
       io.stop();
@@ -226,15 +242,7 @@ Status ControlPlane::run() {
                self.version_, self.config_now.router.name, self.in_effect.file,
                self.registry.agents().size(), self.peers->all().size(), self.config_now.api.socket);
   self.wait_signal();
-  self.netlink->start(*self.host);
-  if (auto ok = self.refusals->start(); !ok) {
-    spdlog::warn("event=refusals_unheard error={} effect={}", quoted_value(ok.error().message()),
-                 quoted_value("agents that have stopped continue to get messages for their "
-                              "capabilities until their leases end"));
-  }
-  if (auto ok = self.arp_watch->start(); !ok) {
-    spdlog::warn("event=address_conflicts_unheard error={}", quoted_value(ok.error().message()));
-  }
+  self.listen_to_kernel();
   if (self.cluster) self.cluster->start();
   self.begin_serving();
   self.tick();

@@ -25,6 +25,7 @@
 #include "controlplane/delivery/selectors/linked_selectors.hpp"
 #include "controlplane/registry/revoked_leases.hpp"
 #include "controlplane/routing/host/arp_watch.hpp"
+#include "controlplane/routing/host/local_network.hpp"
 #include "controlplane/routing/host/netlink.hpp"
 #include "controlplane/routing/host/refusals.hpp"
 #include "controlplane/routing/image/linked_image_manager.hpp"
@@ -70,7 +71,8 @@ struct ControlPlane::Impl final : public Runtime {
   Tenants tenants;
   Registry registry{sip_key};
   std::unique_ptr<RevokedLeases> revoked;
-  std::unique_ptr<Netlink> netlink;
+  std::unique_ptr<Netlink> netlink;  // one of these two, by router.kernel
+  std::unique_ptr<LocalNetwork> local_network;
   std::unique_ptr<Host> host;
   std::unique_ptr<NextHopTable> next_hops;
   std::unique_ptr<Peers> peers;
@@ -124,6 +126,8 @@ struct ControlPlane::Impl final : public Runtime {
   static Time now() { return {monotonic_ns(), realtime_ns()}; }
 
   Status wire();
+  Result<Kernel*> make_kernel();
+  void listen_to_kernel();
   Status make_link_observers();
   void connect_parts();
   void enforce_revocations();

@@ -15,11 +15,10 @@ Status ControlPlane::Impl::wire() {
   auto opened = Persistence::open(config_now);
   if (!opened) return std::unexpected(opened.error());
   persistence = std::move(*opened);
-  auto kernel = Netlink::create(io);
+  auto kernel = make_kernel();
   if (!kernel) return fail(std::move(kernel.error()), "host");
-  netlink = std::move(*kernel);
 
-  host = std::make_unique<Host>(*netlink, places.host_ports(config_now.ports));
+  host = std::make_unique<Host>(**kernel, places.host_ports(config_now.ports));
   apply_routing(config_now, *host);
   next_hops = std::make_unique<NextHopTable>(programmer, *host, registry.contacts,
                                              places.vlans(config_now.ports));
@@ -82,6 +81,22 @@ Status ControlPlane::Impl::wire() {
   }
   make_reload();
   return start_servers();
+}
+
+Result<Kernel*> ControlPlane::Impl::make_kernel() {
+  if (!config_now.router.kernel) {
+    local_network = std::make_unique<LocalNetwork>(io, [this] {
+      std::vector<std::string> names(host->port_count());
+      for (std::size_t port = 0; port < names.size(); ++port)
+        names[port] = host->interface(static_cast<std::uint16_t>(port));
+      return names;
+    });
+    return local_network.get();
+  }
+  auto opened = Netlink::create(io);
+  if (!opened) return std::unexpected(opened.error());
+  netlink = std::move(*opened);
+  return netlink.get();
 }
 
 // These parts subscribe to the link, which tells them its state and events in this order.

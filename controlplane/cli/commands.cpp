@@ -313,6 +313,10 @@ constexpr Command kCommands[] = {
      "make this machine a router: choose cards, cores and memory, write the configuration, and "
      "start it, also at each boot; without options, ask, or use the configuration that exists",
      kNoParameters, kSetupOptions, set_up},
+    {"dev", "",
+     "run a router with gateway and console for development, without privileges: until Ctrl-C, or "
+     "around one command, as in 'sluice dev -- pytest'",
+     kDevParameters, kDevOptions, run_for_development},
     {"status", "",
      "show problems and the state of the router: processes, link, tables, ports, workers",
      kNoParameters, kStatusOptions, status},

@@ -21,6 +21,11 @@ int main(int argc, char** argv) {
   };
   environment.err = [](std::string_view text) { std::fwrite(text.data(), 1, text.size(), stderr); };
   environment.terminal = ::isatty(STDOUT_FILENO) == 1;
+  if (const char* file = std::getenv("SLUICE_CONFIG"); file != nullptr && *file != '\0') {
+    environment.default_config = file;
+    // If the file is gone, commands must not reach the machine's own router instead.
+    environment.default_socket.clear();
+  }
   environment.release = sluice::build::release();
   environment.commit = sluice::build::commit();
   environment.edit = sluice::cli::edit_file;

@@ -1,6 +1,7 @@
 # The `sluice` command: table, parser, renderers, the agent's side. Sees the API's schema and the SDK; the store
 # in store/ only, for what must work without a control plane.
 subdir('setup')
+subdir('dev')
 cli_lib = static_library('sluice-cli',
   'commands.cpp', 'complete.cpp', 'man.cpp',
   'agents/agent_commands.cpp', 'agents/agent_import.cpp', 'agents/capability_commands.cpp', 'agents/dead_commands.cpp',
@@ -28,12 +29,12 @@ cli_lib = static_library('sluice-cli',
   'traffic/ping_route.cpp', 'traffic/router_links.cpp', 'traffic/selector_record.cpp', 'traffic/send.cpp',
   'traffic/traffic.cpp',
   dependencies: [api_proto_dep, agent_sdk_dep, agent_dep, config_dep, formats_dep, store_dep, fmt_dep,
-    cpp.find_library('civetweb', has_headers: 'civetweb.h')], link_with: setup_lib,
+    cpp.find_library('civetweb', has_headers: 'civetweb.h')], link_with: [dev_lib, setup_lib],
   override_options: grouped + seldom_run)
 cli_dep = declare_dependency(link_with: cli_lib,
   dependencies: [api_proto_dep, agent_sdk_dep, agent_dep, config_dep, formats_dep, store_dep, fmt_dep])
 sluice_command = executable('sluice', 'main.cpp', dependencies: [cli_dep, version_dep],
-  link_args: router_link_args, install: true)
+  link_whole: processor_check, install: true)
 
 # The console's pages need no building. A command that is not installed finds them through this link.
 install_subdir('console/pages', strip_directory: true, install_dir: get_option('datadir') / 'sluice' / 'console')

@@ -43,8 +43,9 @@ inline constexpr Parameter kGatewayValues[] = {
      false, true}};
 inline constexpr Parameter kGatewayNames[] = {
     {"KEY", Kind::kText, "such as limits.agents", false, true}};
-inline constexpr Option kGatewayOptions[] = {{"file", "FILE", Form::kValue, Kind::kFile,
-                                              "the gateway's configuration",
-                                              "/etc/sluice/gateway.yaml"}};
+inline constexpr Option kGatewayOptions[] = {
+    {"file", "FILE", Form::kValue, Kind::kFile,
+     "the gateway's configuration; default: gateway.yaml beside the file that SLUICE_CONFIG names, "
+     "or /etc/sluice/gateway.yaml"}};
 
 }  // namespace sluice::cli

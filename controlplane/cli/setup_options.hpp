@@ -1,4 +1,4 @@
-// The arguments and options of setup, report and answer: a part of the command table
+// The arguments and options of setup, dev, report and answer: a part of the command table
 // (commands.cpp), which alone includes it. Plain constants; any thread.
 #pragma once
 
@@ -44,6 +44,23 @@ inline constexpr Option kSetupOptions[] = {
      "only give the dataplane's systemd unit the privileges that this configuration needs"},
     {"at-boot", "", Form::kFlag, Kind::kText,
      "only take the same cards and huge pages again; sluice-machine.service runs this"}};
+
+inline constexpr Parameter kDevParameters[] = {
+    {"COMMAND", Kind::kAnyText,
+     "after --: a program and its arguments; it gets the variables that --env prints, and its exit "
+     "status is returned",
+     true, true}};
+inline constexpr Option kDevOptions[] = {
+    {"dir", "DIR", Form::kValue, Kind::kFile,
+     "folder for configuration, key, data and logs; default: ~/.local/state/sluice/dev, and with "
+     "COMMAND a temporary one"},
+    {"listen", "ADDRESS", Form::kValue, Kind::kText,
+     "where the gateway listens; port 0 is a free one; beyond loopback it takes plain HTTP; "
+     "default: 127.0.0.1:7680, and with COMMAND a free port"},
+    {"share", "DIR", Form::kValue, Kind::kFile,
+     "put the router's socket and a readable dev.agent there, for other users and containers"},
+    {"env", "", Form::kFlag, Kind::kText,
+     "start nothing; wait for the router in DIR, and print the variables that lead to it"}};
 
 inline constexpr Parameter kReportFile[] = {
     {"FILE", Kind::kFile, "file to write; -: standard output; default: sluice-report-TIME.txt",

@@ -150,7 +150,7 @@ void DeviceResets::follow_mac_addresses() {
     if (port == nullptr) continue;
     parts_.tables.adjacencies.set_source_mac(index, port->mac);
     HostInterface& interface = parts_.host.interfaces()[index];
-    if (interface.mac() == port->mac) continue;
+    if (!parts_.ports.options().config->router.kernel || interface.mac() == port->mac) continue;
     // The kernel now asks for its neighbours again, from which they learn the new address.
     const auto ok = interface.set_mac(port->mac);
     spdlog::warn("event=mac_changed port={} mac={}{}", port->wanted.name,

@@ -187,6 +187,10 @@ void Manager::serve_signals() {
 
 void Manager::start_successor() {
   if (parts_.successor.pid() != 0) return;
+  if (!parts_.ports.options().config->router.kernel) {
+    return parts_.successor.give_up(
+        "a router without the kernel's network cannot replace it; start 'sluice dev' again");
+  }
   if (stands_by_) {
     replace_again_ = true;
     return;

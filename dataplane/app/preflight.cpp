@@ -89,7 +89,7 @@ void check_manager(const PreflightContext& context) {
     context.fail("manager",
                  "the workers poll on every core, so no core is left for the manager thread",
                  "remove a core from dataplane.workers, or set dataplane.idle to adaptive");
-  } else if (shared) {
+  } else if (shared && context.config.router.kernel) {  // otherwise it is for development
     context.warn("manager", "every core has a worker, so the manager thread shares one",
                  "for steady latency, remove a core from dataplane.workers");
   } else {
@@ -233,15 +233,21 @@ void check_other(const PreflightContext& context) {
 struct Check {
   std::string_view name;
   void (*run)(const PreflightContext& context);
+  bool is_for_kernel = false;  // concerns only host interfaces
 };
 
 // In the order in which a user should fix the problems.
 constexpr std::array kChecks = {
-    Check{"privileges", check_privileges}, Check{"run-dir", check_run_dir},
-    Check{"single", check_other},          Check{"cores", check_workers},
-    Check{"manager", check_manager},       Check{"memory", check_memory},
-    Check{"buffers", check_buffers},       Check{"tun", check_tun},
-    Check{"ports", detail::check_ports},   Check{"interfaces", detail::check_interfaces},
+    Check{"privileges", check_privileges, true},
+    Check{"run-dir", check_run_dir},
+    Check{"single", check_other},
+    Check{"cores", check_workers},
+    Check{"manager", check_manager},
+    Check{"memory", check_memory},
+    Check{"buffers", check_buffers},
+    Check{"tun", check_tun, true},
+    Check{"ports", detail::check_ports},
+    Check{"interfaces", detail::check_interfaces, true},
 };
 
 }  // namespace
@@ -270,7 +276,7 @@ PreflightReport preflight(const config::Config& config, const Machine& machine) 
   PreflightReport report;
   const PreflightContext context{config, machine, report.findings};
   for (const auto& check : kChecks)
-    check.run(context);
+    if (config.router.kernel || !check.is_for_kernel) check.run(context);
   return report;
 }
 

@@ -15,6 +15,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <optional>
 #include <thread>
 #include <utility>
 
@@ -56,6 +57,12 @@ std::vector<std::jthread> delete_interfaces(std::vector<HostInterface> interface
   return deletions;
 }
 
+// A router without interfaces does not wait for the kernel, and changes none of its settings.
+std::optional<ShortKernelWaits> short_waits_for(const config::Config& config) {
+  if (!config.router.kernel) return std::nullopt;
+  return std::optional<ShortKernelWaits>(std::in_place);
+}
+
 }  // namespace
 
 struct Router::Step {
@@ -77,7 +84,7 @@ Router::Router(const config::Config& config, const Machine& machine, ProcessLog&
 
 Status Router::start() {
   const auto done = [this] {
-    const ShortKernelWaits waits;
+    const auto waits = short_waits_for(config_);
     return run_steps();
   }();
   if (done || !predecessor_) return done;
@@ -141,7 +148,7 @@ void Router::run() {
   // not lost.
   for (int i = 0; i < kAnnouncements && apply_->announce_stop(); ++i)
     std::this_thread::sleep_for(kAnnounceAgain);
-  const ShortKernelWaits waits;
+  const auto waits = short_waits_for(config_);
   release_devices();
   spdlog::info("event=stopped");
 }
@@ -308,8 +315,7 @@ Status Router::make_host_interfaces() {
     Result<HostInterface> interface =
         predecessor_ ? HostInterface::share(std::move(inheritance_.host_interfaces[port]),
                                             wanted.host_interface)
-                     : HostInterface::open(wanted.host_interface, ports_->table().port[port].mac,
-                                           wanted.mtu);
+                     : HostInterface::open(config_.router, wanted, ports_->table().port[port].mac);
     if (!interface) return std::unexpected(interface.error());
     if (predecessor_ && is_exclusive(wanted)) {  // the stand-in has another MAC address
       ports_->at(port)->mac = interface->mac();
@@ -330,6 +336,11 @@ Status Router::make_host_traffic() {
                              .sender = std::move(senders),
                              .mempool = mempools_->of(memory_.nodes.front()),
                              .counters = &status_->segment().counters[link::kManagerCounters]};
+  if (!config_.router.kernel) {
+    options.answers_arp_for = [this](std::uint16_t port, const IpAddress& address) {
+      return tables_->forwarding.load()->port[port].is_local(address);
+    };
+  }
   host_ = std::make_unique<HostTraffic>(std::move(options), std::exchange(interfaces_, {}));
   return {};
 }

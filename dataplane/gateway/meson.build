@@ -27,7 +27,7 @@ gateway_dep = declare_dependency(link_with: [gateway_lib, gateway_codec_lib],
 
 sluice_gateway = executable('sluice-gateway', 'main.cpp', 'server.cpp', 'sockets.cpp',
   dependencies: [gateway_dep, process_dep, dependency('libssl', include_type: 'system'), systemd_dep, version_dep],
-  override_options: grouped, link_args: router_link_args, install: true, install_dir: get_option('sbindir'))
+  override_options: grouped, link_whole: processor_check, install: true, install_dir: get_option('sbindir'))
 
 install_man('../../config/deploy/man/sluice-gateway.8')
 configure_file(input: '../../config/deploy/systemd/sluice-gateway.service', output: 'sluice-gateway.service',

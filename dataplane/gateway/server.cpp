@@ -142,6 +142,11 @@ Status Loop::open() {
 void Loop::run() {
   spdlog::info("event=started listen={} url={} tls={}", to_string(settings_.listen), settings_.url,
                tls_ ? "yes" : "no");
+  if (settings_.insecure) {
+    spdlog::warn(
+        "event=insecure effect=\"whoever can read the network gets passes and messages\" "
+        "remedy=\"beyond development, set certificate and key, and unset insecure\"");
+  }
   ::sd_notify(0, "READY=1");
   std::array<epoll_event, 64> events{};
   for (int count = 0;;) {
@@ -398,11 +403,10 @@ void Loop::reload() {
   }
   if (next->listen != settings_.listen || next->metrics_listen != settings_.metrics_listen ||
       next->router != settings_.router || next->behind_proxy != settings_.behind_proxy ||
-      !*tls != !tls_) {
+      next->insecure != settings_.insecure || !*tls != !tls_) {
     spdlog::error(
-        "event=reload_failed error=\"listen, metrics-listen, router, behind-proxy and whether "
-        "there "
-        "is a certificate change only with a restart\"");
+        "event=reload_failed error=\"listen, metrics-listen, router, behind-proxy, insecure and "
+        "whether there is a certificate change only with a restart\"");
     return;
   }
   tls_ = std::move(*tls);

@@ -6,7 +6,9 @@
 #include <net/if.h>
 #include <net/if_arp.h>
 #include <sys/ioctl.h>
+#include <sys/socket.h>
 #include <sys/uio.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <array>
@@ -14,6 +16,7 @@
 #include <cstring>
 #include <utility>
 
+#include "config/without_kernel.hpp"
 #include "dataplane/io/interface_request.hpp"
 
 namespace sluice::dataplane {
@@ -38,6 +41,16 @@ Result<HostInterface> HostInterface::open(const std::string& name, const MacAddr
   HostInterface interface(std::move(fd), name);
   if (auto ok = interface.attach(); !ok) return std::unexpected(ok.error());
   if (auto ok = interface.set_up(mac, mtu); !ok) return std::unexpected(ok.error());
+  return interface;
+}
+
+Result<HostInterface> HostInterface::open(const config::Router& router, const config::Port& port,
+                                          const MacAddress& mac) {
+  if (router.kernel) return open(port.host_interface, mac, port.mtu);
+  UniqueFd socket(::socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (!socket) return failed(port.host_interface, "cannot open a socket", "");
+  HostInterface interface(std::move(socket), port.host_interface);
+  interface.socket_ = config::host_socket(router);
   return interface;
 }
 
@@ -118,6 +131,7 @@ MacAddress HostInterface::mac() const noexcept {
 }
 
 Status HostInterface::set_mtu(std::uint32_t mtu) {
+  if (!socket_.empty()) return {};
   const UniqueFd control = control_socket();
   auto request = request_for(name_);
   request.ifr_mtu = static_cast<int>(mtu);
@@ -136,7 +150,16 @@ bool HostInterface::write(std::span<const Piece> pieces) noexcept {
   if (pieces.size() > vector.size()) return false;
   for (std::size_t i = 0; i < pieces.size(); ++i)
     vector[i] = {const_cast<void*>(pieces[i].data), pieces[i].bytes};
-  return ::writev(fd_.get(), vector.data(), static_cast<int>(pieces.size())) > 0;
+  if (socket_.empty())
+    return ::writev(fd_.get(), vector.data(), static_cast<int>(pieces.size())) > 0;
+  // The socket is not connected, because the control plane may start later, or again.
+  sockaddr_un to{.sun_family = AF_UNIX};
+  socket_.copy(to.sun_path, sizeof to.sun_path - 1);
+  const msghdr message{.msg_name = &to,
+                       .msg_namelen = sizeof to,
+                       .msg_iov = vector.data(),
+                       .msg_iovlen = pieces.size()};
+  return ::sendmsg(fd_.get(), &message, 0) > 0;
 }
 
 // Before Linux 5.0, the interface always has a carrier.

@@ -2,6 +2,9 @@
 // frames other than messages, so that the kernel manages addresses, neighbours and routes. Manager
 // thread only. The interface is persistent: if the dataplane is killed, the interface and its
 // addresses remain. At an orderly stop, remove() deletes the interface.
+//
+// A router without the kernel's network has a socket in its place, which passes the frames to the
+// control plane (config/without_kernel.hpp). Nothing comes back, and it has no settings.
 #pragma once
 
 #include <cstddef>
@@ -9,6 +12,7 @@
 #include <span>
 #include <string>
 
+#include "config/config.hpp"
 #include "sluice/base/result.hpp"
 #include "sluice/base/unique_fd.hpp"
 #include "sluice/wire/inet.hpp"
@@ -24,6 +28,9 @@ class HostInterface {
   // complete checksums.
   static Result<HostInterface> open(const std::string& name, const MacAddress& mac,
                                     std::uint32_t mtu);
+  // Opens the interface of this port, or the socket in its place.
+  static Result<HostInterface> open(const config::Router& router, const config::Port& port,
+                                    const MacAddress& mac);
 
   // Shares an interface with the process that made it; two processes can read from it.
   static HostInterface share(UniqueFd fd, const std::string& name);
@@ -63,6 +70,7 @@ class HostInterface {
   UniqueFd fd_;  // the interface stays after it is closed
   std::string name_;
   std::uint32_t index_ = 0;
+  std::string socket_;  // empty: it is an interface
 };
 
 }  // namespace sluice::dataplane

@@ -4,8 +4,11 @@
 #include <rte_ring.h>
 
 #include <array>
+#include <bit>
 #include <cstring>
+#include <utility>
 
+#include "sluice/wire/arp.hpp"
 #include "sluice/wire/inet.hpp"
 
 namespace sluice::dataplane {
@@ -66,6 +69,7 @@ void HostTraffic::to_kernel(rte_mbuf& frame) noexcept {
                         ? options_.ports->index_of_dpdk_port[frame.port]
                         : kNoPort;
   if (port >= interfaces_.size()) return;
+  if (options_.answers_arp_for && answer_arp(port, frame)) return;
   const auto vlan = options_.ports->port[port].vlan;
   bool taken = false;
   if (vlan == 0) {
@@ -77,6 +81,28 @@ void HostTraffic::to_kernel(rte_mbuf& frame) noexcept {
     taken = type == kEtherTypeVlan && write(port, frame, 0);
   }
   if (!taken) link::add(options_.counters->port[port].to_host_dropped, 1);
+}
+
+// Returns false if the frame is not ARP. A program counts as attached once it has the answer, so it
+// gets none before the control plane has set the address.
+bool HostTraffic::answer_arp(std::uint16_t port, const rte_mbuf& frame) noexcept {
+  struct Frame {
+    EthernetHeader ethernet;
+    ArpPacket arp;
+  };
+  if (frame.data_len < sizeof(Frame)) return false;
+  auto [ethernet, arp] = load<Frame>(rte_pktmbuf_mtod(&frame, const void*));
+  if (ethernet.type != Big16(kEtherTypeArp)) return false;
+  if (!arp.is_ipv4() || arp.operation != Big16(ArpPacket::kQuestion) ||
+      !options_.answers_arp_for(port, IpAddress::v4(arp.target))) {
+    return true;
+  }
+  arp.operation = Big16(ArpPacket::kAnswer);
+  std::swap(arp.sender, arp.target);
+  ethernet.destination = arp.target_mac = arp.sender_mac;
+  ethernet.source = arp.sender_mac = options_.ports->port[port].mac;
+  send(port, std::bit_cast<std::array<std::uint8_t, sizeof(Frame)>>(Frame{ethernet, arp}));
+  return true;
 }
 
 // Writes the frame to the kernel without the `vlan_bytes` after the MAC addresses.

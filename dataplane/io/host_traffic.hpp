@@ -7,6 +7,7 @@
 #include <rte_mempool.h>
 
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <vector>
 
@@ -23,6 +24,8 @@ struct HostTrafficOptions {
   std::vector<std::uint16_t> sender;  // by port: the worker that transmits frames from the kernel
   rte_mempool* mempool = nullptr;
   link::WorkerCounters* counters = nullptr;  // the manager's
+  // Set if no kernel answers ARP: whether a port has this address.
+  std::function<bool(std::uint16_t, const IpAddress&)> answers_arp_for = {};
 };
 
 class HostTraffic {
@@ -52,6 +55,7 @@ class HostTraffic {
 
  private:
   void to_kernel(rte_mbuf& frame) noexcept;
+  bool answer_arp(std::uint16_t port, const rte_mbuf& frame) noexcept;
   bool write(std::uint16_t port, const rte_mbuf& frame, std::uint32_t vlan_bytes) noexcept;
 
   HostTrafficOptions options_;

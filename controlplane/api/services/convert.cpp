@@ -227,11 +227,13 @@ void fill_port(const Subsystems& subsystems, std::uint32_t port, proto::Port& to
   to.set_name(configured.name);
   to.set_role(std::string(config::to_string(configured.role)));
   to.set_device(configured.device);
-  to.set_host_interface(configured.host_interface);
   to.set_mtu(configured.mtu);
   to.set_vlan(configured.vlan);
   to.set_source_guard(configured.source_guard);
-  to.set_host_ifindex(subsystems.host.ifindex(static_cast<std::uint16_t>(port)));
+  if (subsystems.runtime.config().router.kernel) {
+    to.set_host_interface(configured.host_interface);
+    to.set_host_ifindex(subsystems.host.ifindex(static_cast<std::uint16_t>(port)));
+  }
   for (const auto& own : subsystems.host.addresses(static_cast<std::uint16_t>(port)))
     to.add_addresses(fmt::format("{}/{}", to_string(own.address), own.prefix_length));
   to.set_socket(-1);

@@ -89,10 +89,9 @@ Outcome write_file(Context& c, History& history, std::string text, std::string h
     print_written(c, history, *number);
     return kDone;
   }
-  c.print(
-      fmt::format("revision {} is in {}\nStart the router: systemctl start sluice-dataplane "
-                  "sluice-controlplane\n",
-                  *number, history.file()));
+  c.print(fmt::format("revision {} is in {}\nStart the router: {}\n", *number, history.file(),
+                      valid->router.kernel ? "systemctl start sluice-dataplane sluice-controlplane"
+                                           : "sluice dev"));
   return kDone;
 }
 

@@ -5,10 +5,12 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
 
 #include "config/gateway.hpp"
 #include "config/os/read_file.hpp"
 #include "config/os/whole_file.hpp"
+#include "config/without_kernel.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 
@@ -18,6 +20,15 @@ namespace {
 
 bool exists(const std::string& path) {
   return ::access(path.c_str(), F_OK) == 0;
+}
+
+std::string beside(const std::string& file, const char* name) {
+  return std::filesystem::path(file).replace_filename(name);
+}
+
+std::string path_for(const Context& c) {
+  return c.args.has("file") ? c.args.text("file")
+                            : beside(c.environment.default_config, "gateway.yaml");
 }
 
 // The gateway's user must be able to read a new file, which has no secret.
@@ -33,7 +44,7 @@ Status replace(const std::string& path, const std::string& text) {
 }
 
 Outcome change(Context& c, const config::GatewayChanges& changes) {
-  const std::string path = c.args.text("file");
+  const std::string path = path_for(c);
   const auto text = exists(path) ? config::read_file(path, 1 << 20) : std::string();
   if (!text) return std::unexpected(text.error());
   const auto next = config::change_gateway(*text, path, changes);
@@ -62,6 +73,9 @@ Outcome change(Context& c, const config::GatewayChanges& changes) {
     c.print(json.member("needs_restart", !is_live).end_object().take());
   } else if (*next == *text) {
     c.print("nothing to change\n");
+  } else if (config::lacks_kernel(beside(path, "sluice.yaml"))) {
+    c.print(
+        fmt::format("changed {}\nThis change needs a new start of: sluice dev\n", printable(path)));
   } else {
     c.print(fmt::format("changed {}\nThis change needs: systemctl {} sluice-gateway\n",
                         printable(path), is_live ? "reload" : "restart"));
@@ -74,7 +88,7 @@ Outcome change(Context& c, const config::GatewayChanges& changes) {
 }  // namespace gateway_file
 
 Outcome gateway_show(Context& c) {
-  const std::string path = c.args.text("file");
+  const std::string path = gateway_file::path_for(c);
   if (!gateway_file::exists(path)) {
     return fail(ErrorCode::kNotFound, path + " does not exist; run: sluice setup --gateway");
   }

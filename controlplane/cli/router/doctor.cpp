@@ -8,8 +8,11 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
+#include <filesystem>
 
+#include "config/gateway.hpp"
 #include "config/load/device_names.hpp"
+#include "config/without_kernel.hpp"
 #include "controlplane/cli/config/router_network.hpp"
 #include "controlplane/cli/router/doctor_host.hpp"
 #include "controlplane/cli/router/doctor_program.hpp"
@@ -60,6 +63,17 @@ Findings check_host(config::Config config, const Host& host) {
   return found;
 }
 
+Findings check_gateway(const std::string& router_file) {
+  const std::string file = std::filesystem::path(router_file).replace_filename("gateway.yaml");
+  const auto gateway = config::load_gateway(file);
+  if (!gateway || !gateway->insecure || !gateway->certificate.empty()) return {};
+  return {{Severity::kHarms, "gateway",
+           fmt::format("takes plain HTTP at {}, so whoever can read that network gets passes and "
+                       "messages",
+                       to_string(gateway->listen)),
+           "beyond development: sluice gateway set insecure=false certificate=FILE key=FILE"}};
+}
+
 Findings examine(const Context& c) {
   const Host host;
   const std::chrono::nanoseconds limit =
@@ -105,6 +119,8 @@ Findings examine(const Context& c) {
     const std::string state = config ? config->router.state_dir : config::Router().state_dir;
     found.push_back(no_answer(status.error(), runs, state, host));
   }
+  append(found, check_gateway(file));
+  if (config && !config->router.kernel) advise_for_development(found);
   std::ranges::stable_sort(found, {}, &Finding::severity);
   return found;
 }
@@ -154,8 +170,14 @@ void write_problems(JsonWriter& json, const Findings& findings) {
   json.end_array();
 }
 
+bool may_examine(const Context& c) {
+  return ::geteuid() == 0 ||
+         config::lacks_kernel(c.args.has("config") ? c.args.text("config")
+                                                   : c.environment.default_config);
+}
+
 Outcome doctor(Context& c) {
-  if (::geteuid() != 0) {
+  if (!may_examine(c)) {
     return fail(ErrorCode::kPermissionDenied, "some checks need root; run: sudo sluice doctor");
   }
   const auto findings = examine(c);

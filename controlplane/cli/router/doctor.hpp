@@ -38,8 +38,14 @@ bool is_wrong(const Findings& findings) noexcept;
 // Writes the member "problems": a list with an object for each finding except PASS.
 void write_problems(JsonWriter& json, const Findings& findings);
 
+struct Context;
+// Whether this user can read the logs and the state: root can, and whoever runs `sluice dev`.
+bool may_examine(const Context& c);
+
 // Returns what is wrong with a running router, worst first.
 Findings problems_of(const api::StatusReply& status);
+// Rewrites the remedies that start a daemon, for a router without the kernel's network.
+void advise_for_development(Findings& findings);
 // Returns a finding for each of these passes, whose end is near.
 Findings ending_passes(const api::ListPassesReply& ending);
 // Returns the settings that would keep several tenants apart, but are not used.

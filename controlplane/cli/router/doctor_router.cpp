@@ -9,6 +9,7 @@
 
 #include "controlplane/cli/router/doctor.hpp"
 #include "controlplane/cli/router/doctor_host.hpp"
+#include "controlplane/cli/router/port_text.hpp"
 #include "controlplane/cli/shell/text.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/clock.hpp"
@@ -227,7 +228,7 @@ void add_members(const api::Port& port, Findings& to) {
 
 void add_ports(const api::DataplaneStatus& dataplane, Findings& to) {
   for (const auto& port : dataplane.ports()) {
-    if (port.host_ifindex() == 0) {
+    if (has_host_interface(port) && port.host_ifindex() == 0) {
       to.push_back({Severity::kStops, "port " + port.name(),
                     fmt::format("the control plane does not see the interface {}, so no agent is "
                                 "reached: somebody deleted it, or the two processes run in "
@@ -246,6 +247,17 @@ void add_ports(const api::DataplaneStatus& dataplane, Findings& to) {
 
 }  // namespace
 
+void advise_for_development(Findings& findings) {
+  for (Finding& finding : findings) {
+    std::string& remedy = finding.remedy;
+    const auto restart =
+        std::min({remedy.find("systemctl"), remedy.find("sluice-dataplane &"),
+                  remedy.find("sluice-controlplane &"), remedy.find("sluice dataplane replace")});
+    if (restart != std::string::npos)
+      remedy.replace(restart, remedy.size(), "start sluice dev anew");
+  }
+}
+
 Findings problems_of(const api::StatusReply& status) {
   Findings found;
   add_link(status, found);
@@ -257,6 +269,8 @@ Findings problems_of(const api::StatusReply& status) {
   add_ports(status.dataplane(), found);
   add_tables(status.dataplane().tables(), found);
   if (status.has_renewals()) add_load(status, found);
+  const auto& ports = status.dataplane().ports();
+  if (!ports.empty() && !has_host_interface(ports[0])) advise_for_development(found);
   std::ranges::stable_sort(found, {}, &Finding::severity);
   return found;
 }

@@ -29,6 +29,7 @@ std::string render_list(const api::ListPortsReply& r, const Paint& paint) {
                device_text(p), printable(p.host_interface()), joined(p.addresses()),
                fmt::format("{}/{}", p.rx_queues(), p.tx_queues()), joined(p.workers())});
   }
+  table.drop_if_empty("HOST INTERFACE");
   return table.text(paint);
 }
 
@@ -59,8 +60,10 @@ std::string render_port(const api::ListPortsReply& r, const Paint& paint) {
     fields.add("device", fmt::format("{}, driver {}", device_text(p), printable(p.driver())));
     if (!p.bond().lacp_rate().empty()) fields.add("LACP rate", printable(p.bond().lacp_rate()));
     fields.add("mac", p.mac());
-    fields.add("host interface",
-               fmt::format("{}, index {}", printable(p.host_interface()), p.host_ifindex()));
+    if (has_host_interface(p)) {
+      fields.add("host interface",
+                 fmt::format("{}, index {}", printable(p.host_interface()), p.host_ifindex()));
+    }
     fields.add("addresses", joined(p.addresses()));
     fields.add("mtu", fmt::format("{} bytes", p.mtu()));
     fields.add("vlan", p.vlan() == 0 ? "untagged" : std::to_string(p.vlan()));

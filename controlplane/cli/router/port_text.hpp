@@ -16,6 +16,11 @@ inline bool is_usable(const api::BondMember& member) {
   return member.state() == "active" || member.state() == "standby";
 }
 
+// A router without the kernel's network has none.
+inline bool has_host_interface(const api::Port& port) {
+  return !port.host_interface().empty();
+}
+
 // Safe to print. For a bond: "lacp, 1 of 2 members".
 inline std::string device_text(const api::Port& port) {
   if (!port.has_bond()) return printable(port.device());

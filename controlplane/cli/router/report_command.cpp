@@ -5,10 +5,12 @@
 #include <unistd.h>
 
 #include <ctime>
+#include <filesystem>
 #include <fstream>
 
 #include "config/os/host_name.hpp"
 #include "config/os/whole_file.hpp"
+#include "controlplane/cli/router/doctor.hpp"
 #include "controlplane/cli/router/report_secrets.hpp"
 #include "controlplane/cli/setup/cards.hpp"
 #include "controlplane/cli/setup/daemons.hpp"
@@ -68,7 +70,7 @@ class Reporter {
     } else {
       add("router", "it does not answer: " + status.error().message());
     }
-    add_logs(checked.config.log.file);
+    checked.config.router.kernel ? add_logs(checked.config.log.file) : add_development_logs();
     return std::move(text_);
   }
 
@@ -188,6 +190,13 @@ class Reporter {
     if (status.has_cluster()) add_command({"cluster", "check"});
   }
 
+  void add_development_logs() {
+    for (const char* name : {"dataplane.log", "controlplane.log", "gateway.log"}) {
+      const std::string file = std::filesystem::path(file_).replace_filename(name);
+      if (system_.machine().exists(file)) add(file, end_of_file(file));
+    }
+  }
+
   void add_logs(const std::string& log_file) {
     const bool has_systemd = system_.machine().exists("/run/systemd/system");
     for (const char* unit : {"sluice-machine", "sluice-dataplane", "sluice-controlplane"}) {
@@ -221,7 +230,7 @@ class Reporter {
 }  // namespace reporting
 
 Outcome write_report(Context& c) {
-  if (::geteuid() != 0) {
+  if (!may_examine(c)) {
     return fail(ErrorCode::kPermissionDenied,
                 "only root can read the logs and the router's state; run: sudo sluice report");
   }

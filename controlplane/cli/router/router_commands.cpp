@@ -136,6 +136,7 @@ std::string port_table(const api::DataplaneStatus& d, const Paint& paint) {
                device_text(p), printable(p.host_interface()),
                fmt::format("{}", fmt::join(p.addresses(), " "))});
   }
+  table.drop_if_empty("HOST INTERFACE");
   if (table.empty()) return {};
   return '\n' + table.text(paint);
 }

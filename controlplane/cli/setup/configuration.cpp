@@ -14,6 +14,7 @@
 namespace sluice::cli::setup {
 namespace {
 
+using config::is_local_device;
 using config::Value;
 using Values = std::vector<Value>;
 
@@ -38,11 +39,6 @@ Value map(std::string key, Values keys) {
   return {.kind = Value::Kind::kMap, .key = std::move(key), .children = std::move(keys)};
 }
 
-bool is_local(std::string_view device) {
-  const auto parsed = config::parse_device(device);
-  return parsed && !parsed->is_pci() && parsed->driver->is_local;
-}
-
 // Leaves out the places, which are in a text that the user has not seen.
 Result<config::Config> checked(const std::string& text, const std::string& file) {
   auto result = config::check_text(text, file);
@@ -57,7 +53,8 @@ class Composer {
  public:
   Composer(const System& system, const Cards& cards, const Wishes& wishes)
       : system_(system), cards_(cards), wishes_(wishes), ports_(wishes.ports) {
-    if (std::ranges::none_of(ports_, [](const auto& port) { return is_local(port.devices[0]); }))
+    if (std::ranges::none_of(ports_,
+                             [](const auto& port) { return is_local_device(port.devices[0]); }))
       ports_.push_back({"local", {"local"}, {"169.254.1.1/24"}, {}});
     std::map<int, std::uint32_t> mbit;
     for (auto& port : ports_) {
@@ -261,7 +258,7 @@ std::string beside(const std::string& file, const std::string& name) {
 
 const config::Port* local_port_of(const config::Config& config) {
   const auto port = std::ranges::find_if(
-      config.ports, [](const auto& one) { return is_local(one.device) && !one.gateway; });
+      config.ports, [](const auto& one) { return is_local_device(one.device) && !one.gateway; });
   return port == config.ports.end() ? nullptr : &*port;
 }
 

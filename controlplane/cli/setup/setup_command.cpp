@@ -10,6 +10,7 @@
 #include <iostream>
 
 #include "config/os/check_run.hpp"
+#include "config/without_kernel.hpp"
 #include "controlplane/cli/setup/kernel.hpp"
 #include "controlplane/cli/setup/plan.hpp"
 #include "controlplane/cli/shell/context.hpp"
@@ -279,6 +280,12 @@ Outcome set_up(Context& c) {
   if (starts && ::access(config::path_of_program("sluice-dataplane").c_str(), X_OK) != 0) {
     return fail(ErrorCode::kNotFound,
                 "this machine has only the command; a router also needs the package sluice");
+  }
+  if (!c.args.has("config") && !c.args.has("list") &&
+      config::lacks_kernel(c.environment.default_config)) {
+    return fail(
+        ErrorCode::kUnsupported,
+        "SLUICE_CONFIG names the router of 'sluice dev'; for a full one, unset the variable");
   }
   setup::ThisSystem system;
   return setup::run(c, system);

@@ -22,8 +22,8 @@ struct Environment {
   // Lets the user change a file in an editor; returns its exit status.
   std::function<int(const std::string& file)> edit;
   std::string default_config = std::string(config::kDefaultPath);
-  std::string default_socket = "/run/sluice/api.sock";
-  std::string release;  // of this program
+  std::string default_socket = "/run/sluice/api.sock";  // empty: only that of default_config
+  std::string release;                                  // of this program
   std::string commit;
 };
 

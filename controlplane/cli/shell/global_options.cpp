@@ -9,8 +9,8 @@ constexpr Option kGlobal[] = {
      "the control plane's socket; default: api.socket in the configuration, or "
      "/run/sluice/api.sock"},
     {"config", "FILE", Form::kValue, Kind::kFile,
-     "configuration file that provides the path of the socket and other defaults; default: "
-     "/etc/sluice/sluice.yaml"},
+     "configuration file that provides the path of the socket and other defaults; default: the "
+     "variable SLUICE_CONFIG, or /etc/sluice/sluice.yaml"},
     {"json", "", Form::kFlag, Kind::kText, "print JSON instead of text"},
     {"timeout", "SECONDS", Form::kValue, Kind::kDuration, "how long to wait for an answer", "10"},
     {"no-color", "", Form::kFlag, Kind::kText, "print without colours"},

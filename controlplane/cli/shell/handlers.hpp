@@ -14,6 +14,8 @@ Outcome version(Context& c);
 // setup_command.cpp, report_command.cpp
 Outcome set_up(Context& c);
 Outcome write_report(Context& c);
+// dev_command.cpp
+Outcome run_for_development(Context& c);
 // doctor.cpp
 Outcome doctor(Context& c);
 // console_command.cpp

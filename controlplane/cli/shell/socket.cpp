@@ -44,7 +44,7 @@ Error explain(int number, const std::string& path) {
       return {ErrorCode::kUnavailable,
               start +
                   "it is not running, or uses another run-dir; start it with 'systemctl start "
-                  "sluice-controlplane'",
+                  "sluice-controlplane', or for development with 'sluice dev'",
               ErrorSource::kRemote, true};
     case EACCES:
     case EPERM:
@@ -69,7 +69,13 @@ Error explain(int number, const std::string& path) {
 Status check_socket(const std::string& path) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
-  if (path.empty() || path.size() >= sizeof address.sun_path) {
+  if (path.empty()) {
+    return fail(ErrorCode::kUnavailable,
+                "the file that SLUICE_CONFIG names is missing or not valid; start 'sluice dev' "
+                "again, correct the file, or unset the variable",
+                ErrorSource::kRemote, true);
+  }
+  if (path.size() >= sizeof address.sun_path) {
     return fail(ErrorCode::kInvalidArgument,
                 fmt::format("the path of a unix socket must have 1 to {} bytes: '{}'",
                             sizeof address.sun_path - 1, path));

@@ -173,6 +173,15 @@ std::string Paint::with(std::string_view code, std::string_view text) const {
   return on_ ? fmt::format("\x1b[{}m{}\x1b[0m", code, text) : std::string(text);
 }
 
+void Table::drop_if_empty(std::string_view heading) {
+  const auto column = std::ranges::find(headings_, heading) - headings_.begin();
+  const auto is_empty = [&](const auto& row) { return row.begin()[column].empty(); };
+  if (!std::ranges::all_of(rows_, is_empty)) return;
+  headings_.erase(headings_.begin() + column);
+  for (auto& row : rows_)
+    row.erase(row.begin() + column);
+}
+
 std::string Table::text(const Paint& paint) const {
   std::vector<std::size_t> widths;
   std::vector<bool> right;

@@ -61,6 +61,8 @@ class Table {
   explicit Table(std::vector<std::string> headings) : headings_(std::move(headings)) {}
   void row(std::vector<std::string> cells) { rows_.push_back(std::move(cells)); }
   bool empty() const noexcept { return rows_.empty(); }
+  // Removes this column if all its cells are empty.
+  void drop_if_empty(std::string_view heading);
   std::string text(const Paint& paint) const;
 
  private:

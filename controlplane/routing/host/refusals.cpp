@@ -5,6 +5,9 @@
 #include <netinet/icmp6.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
 
 #include <array>
 #include <cerrno>
@@ -12,6 +15,7 @@
 #include <utility>
 
 #include "sluice/base/bytes.hpp"
+#include "sluice/base/unique_fd.hpp"
 #include "sluice/wire/envelope.hpp"
 #include "sluice/wire/flow_port.hpp"
 
@@ -77,15 +81,13 @@ bool set_filter(int socket, Family family) {
   return ::setsockopt(socket, SOL_RAW, ICMP_FILTER, &filter, sizeof filter) == 0;
 }
 
-IpAddress address_of(const sockaddr_storage& from) {
-  if (from.ss_family == AF_INET) {
-    const auto& v4 = reinterpret_cast<const sockaddr_in&>(from);
-    return IpAddress::v4(load<Big32>(&v4.sin_addr));
-  }
-  IpAddress address;
-  std::memcpy(address.bytes.data(), &reinterpret_cast<const sockaddr_in6&>(from).sin6_addr,
-              address.bytes.size());
-  return address;
+// Returns the IP packet in an Ethernet frame; nothing unless it is ICMP over IPv4.
+std::span<const std::uint8_t> icmp_in_frame(std::span<const std::uint8_t> frame) {
+  if (frame.size() < sizeof(EthernetHeader) + sizeof(Ipv4Header)) return {};
+  const auto packet = frame.subspan(sizeof(EthernetHeader));
+  const bool is_icmp = load<EthernetHeader>(frame.data()).type == Big16(kEtherTypeIpv4) &&
+                       load<Ipv4Header>(packet.data()).protocol == IPPROTO_ICMP;
+  return is_icmp ? packet : std::span<const std::uint8_t>();
 }
 
 }  // namespace
@@ -143,6 +145,23 @@ Status Refusals::start() {
   return v4 ? v6 : v4;
 }
 
+Status Refusals::start(const std::string& host_socket) {
+  sockaddr_un address{.sun_family = AF_UNIX};
+  host_socket.copy(address.sun_path, sizeof address.sun_path - 1);
+  ::unlink(address.sun_path);
+  UniqueFd socket(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  // The file gets the socket's mode, so no other user can report that an agent has ended.
+  if (!socket || ::fchmod(socket.get(), 0600) != 0 ||
+      ::bind(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0) {
+    return fail(ErrorCode::kUnavailable,
+                fmt::format("cannot receive at {}: {}", host_socket, std::strerror(errno)));
+  }
+  gets_frames_ = true;
+  v4_.assign(socket.release());
+  wait(v4_, Family::kIpv4);
+  return {};
+}
+
 void Refusals::stop() {
   asio::error_code ignored;
   v4_.close(ignored);
@@ -180,19 +199,22 @@ void Refusals::wait(asio::posix::stream_descriptor& socket, Family family) {
 void Refusals::read(int socket, Family family) {
   std::array<std::uint8_t, kMostRead> buffer;
   for (int turn = 0; turn < kReadAtOnce; ++turn) {
-    sockaddr_storage from{};
+    sockaddr_in6 from{};  // IPv4 packets name their source themselves
     socklen_t from_bytes = sizeof from;
     const auto got = ::recvfrom(socket, buffer.data(), buffer.size(), 0,
                                 reinterpret_cast<sockaddr*>(&from), &from_bytes);
     if (got < 0 && errno == EINTR) continue;
     if (got <= 0) return;
     std::span<const std::uint8_t> packet(buffer.data(), static_cast<std::size_t>(got));
+    auto source = load<IpAddress>(&from.sin6_addr);
+    if (gets_frames_) packet = icmp_in_frame(packet);
     if (family == Family::kIpv4) {  // the kernel passes the IP header, too
-      const std::size_t header = (packet[0] & 15u) * 4;
-      if (packet.size() < header) continue;
-      packet = packet.subspan(header);
+      const auto ip = read_ip_header(family, packet);
+      if (!ip || packet.size() < ip->header_bytes) continue;
+      source = ip->source;
+      packet = packet.subspan(ip->header_bytes);
     }
-    if (const auto refusal = parse_refusal(address_of(from), packet)) handler_(*refusal);
+    if (const auto refusal = parse_refusal(source, packet)) handler_(*refusal);
     if (const auto path = parse_too_big(family, packet, message_port_)) on_narrow_(*path);
   }
 }

@@ -10,6 +10,7 @@
 #include <functional>
 #include <optional>
 #include <span>
+#include <string>
 
 #include "controlplane/routing/host/next_hop.hpp"
 #include "sluice/base/ids.hpp"
@@ -46,6 +47,8 @@ class Refusals {
   // Error: kUnavailable, if the process may not open such sockets (CAP_NET_RAW). The sockets that
   // could be opened are used.
   Status start();
+  // Instead, for a router without the kernel's network: receives the dataplane's frames here.
+  Status start(const std::string& host_socket);
   void stop();
 
  private:
@@ -58,6 +61,7 @@ class Refusals {
   std::uint16_t message_port_;
   Handler handler_;
   OnNarrow on_narrow_;
+  bool gets_frames_ = false;
 };
 
 }  // namespace sluice::controlplane

@@ -332,8 +332,9 @@ bool Connection::answers_by_itself() {
   } else if (is_for_metrics_) {
     refuse(Refusal::kNotFound, "here are only /metrics and /healthz");
   } else if (request_.count("host") != 1 ||
-             !is_host_of(url(),
-                         target_host_ ? *target_host_ : request_.header("host").value_or(""))) {
+             !(server_.settings.insecure ||
+               is_host_of(url(),
+                          target_host_ ? *target_host_ : request_.header("host").value_or("")))) {
     refuse(Refusal::kHost, "the header Host is not that of gateway.url");
   } else if (has_origin_ && request_.method == "OPTIONS") {
     const std::array headers{

@@ -59,10 +59,12 @@ TEST(Spawn, SaysWhyAProgramCannotStart) {
             "cannot start /bin/true: Bad file descriptor");
 }
 
-TEST(Spawn, PassesTheEnvironmentOrNone) {
+TEST(Spawn, PassesTheEnvironmentOrAnother) {
   ::setenv("SLUICE_SPAWN_TEST", "yes", 1);
   EXPECT_EQ(shell("echo $SLUICE_SPAWN_TEST"), "yes\n");
-  EXPECT_EQ(output_of("/usr/bin/env", {"env"}, {.has_empty_environment = true}), "");
+  using Lines = std::vector<std::string>;
+  EXPECT_EQ(output_of("/usr/bin/env", {"env"}, {.environment = Lines()}), "");
+  EXPECT_EQ(output_of("/usr/bin/env", {"env"}, {.environment = Lines{"A=b c"}}), "A=b c\n");
   ::unsetenv("SLUICE_SPAWN_TEST");
 }
 

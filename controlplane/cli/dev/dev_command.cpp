@@ -1,0 +1,220 @@
+// dev: a router for an ordinary user, until Ctrl-C or around one command
+#include <fmt/format.h>
+
+#include <cstdlib>
+#include <filesystem>
+
+#include "config/gateway.hpp"
+#include "config/os/check_run.hpp"
+#include "config/os/private_file.hpp"
+#include "config/os/read_file.hpp"
+#include "controlplane/cli/dev/router.hpp"
+#include "controlplane/cli/setup/system.hpp"
+#include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/handlers.hpp"
+
+namespace sluice::cli {
+namespace dev {
+namespace {
+
+constexpr const char* kVariablesFile = "/dev.env";  // lines NAME=VALUE, without quotes
+constexpr std::uint16_t kConsolePort = 9465;
+constexpr int kCannotRun = 126;  // as in a shell
+constexpr int kNoSuchCommand = 127;
+
+std::string folder_of(const std::string& file) {
+  return std::filesystem::path(file).parent_path();
+}
+
+std::string for_shell(std::string_view value) {
+  std::string text = "'";
+  for (const char c : value)
+    text += c == '\'' ? R"('\'')" : std::string(1, c);
+  return text + "'";
+}
+
+std::string variables_text(const Context& c, const Variables& variables) {
+  JsonWriter json(false);
+  json.begin_object();
+  std::string lines;
+  for (const auto& [name, value] : variables) {
+    if (!value.empty()) json.member(name, value);
+    lines += value.empty() ? fmt::format("unset {}\n", name)
+                           : fmt::format("export {}={}\n", name, for_shell(value));
+  }
+  return c.json ? json.end_object().take() : lines;
+}
+
+// ---- --env
+
+Result<std::string> folder_to_ask(const Context& c) {
+  if (c.args.has("dir")) return c.args.text("dir");
+  std::string named = folder_of(c.environment.default_config);
+  return state_of(named) != State::kStopped ? named : usual_folder();
+}
+
+Outcome print_variables(Context& c) {
+  using namespace std::chrono_literals;
+  if (c.args.has("COMMAND") || c.args.has("listen") || c.args.has("share"))
+    return wrong_usage("--env starts nothing, so it takes only --dir");
+  const auto folder = folder_to_ask(c);
+  if (!folder) return std::unexpected(folder.error());
+  // A script may ask before its `sluice dev &` has begun.
+  const auto until =
+      std::chrono::steady_clock::now() + (c.args.has("timeout") ? c.args.duration("timeout") : 3s);
+  for (State state{}; (state = state_of(*folder)) != State::kReady; c.environment.sleep(10ms)) {
+    if (state == State::kStarting || std::chrono::steady_clock::now() < until) continue;
+    return fail(ErrorCode::kUnavailable,
+                fmt::format("no router runs in {}; start one with: sluice dev{}", *folder,
+                            c.args.has("dir") ? " --dir " + for_shell(*folder) : ""));
+  }
+  const auto text = config::read_file(*folder + kVariablesFile, config::kMaxFileBytes);
+  if (!text) return std::unexpected(text.error());
+  Variables variables;
+  for (const std::string& line : setup::split(*text, '\n')) {
+    const std::size_t sign = line.find('=');
+    if (sign != std::string::npos)
+      variables.emplace_back(line.substr(0, sign), line.substr(sign + 1));
+  }
+  c.print(variables_text(c, variables));
+  return kDone;
+}
+
+Status keep_variables(Folder& folder, const Variables& variables) {
+  std::string text;
+  for (const auto& [name, value] : variables)
+    text += fmt::format("{}={}\n", name, value);
+  folder.remove_at_end(folder.path() + kVariablesFile);
+  return config::replace_private_file(folder.path() + kVariablesFile, text);
+}
+
+// ---- running
+
+// Returns nullopt if the gateway is not installed, and was not asked for.
+Result<std::optional<ReservedPort>> reserve_gateway(const Context& c) {
+  std::optional<Endpoint> wanted = config::Gateway().listen;
+  if (c.args.has("listen")) {
+    wanted = parse_listen(c.args.text("listen"), *wanted);
+    if (!wanted) return wrong_usage("--listen must be like 127.0.0.1:7680, 0.0.0.0:7680 or 7680");
+  } else if (c.args.has("COMMAND")) {
+    wanted->port = 0;
+  }
+  if (const auto ok = check_installed("sluice-gateway", "sluice-gateway"); !ok) {
+    if (c.args.has("listen")) return std::unexpected(ok.error());
+    c.environment.err(fmt::format("warning: no HTTP and no MCP: {}\n", ok.error().message()));
+    return std::nullopt;
+  }
+  auto reserved = reserve(*wanted);
+  if (reserved) return std::move(*reserved);
+  return fail(ErrorCode::kUnavailable,
+              fmt::format("cannot listen at {}: {}; name another address with --listen, or a free "
+                          "port with --listen 0",
+                          to_string(*wanted), reserved.error().message()));
+}
+
+Result<ReservedPort> reserve_console(const Context& c) {
+  const IpAddress loopback = config::Gateway().listen.address;
+  if (!c.args.has("COMMAND") && !c.args.has("dir")) {
+    if (auto usual = reserve({loopback, kConsolePort})) return usual;
+  }
+  auto free = reserve({loopback, 0});
+  if (free) return free;
+  return fail(free.error(), "cannot listen at 127.0.0.1; is the interface lo up?");
+}
+
+// Logs never get the pass, nor the console's secret.
+std::string welcome(const Context& c, const Folder& folder, const Variables& variables) {
+  const auto value_of = [&](std::string_view name) {
+    return std::ranges::find(variables, name, &Variables::value_type::first)->second;
+  };
+  const std::string url = value_of("SLUICE_URL");
+  Fields fields;
+  fields.add("files and logs", printable(folder.path()));
+  if (!url.empty()) fields.add("gateway", fmt::format("{0}, and MCP at {0}/mcp", url));
+  fields.add("console", c.environment.terminal ? value_of("SLUICE_CONSOLE")
+                                               : "its link is the variable SLUICE_CONSOLE");
+  std::string text = fmt::format(
+      "{}\n\n{}\nIn another shell, get the pass and the addresses, and try it:\n"
+      "  eval \"$(sluice dev --env{})\"\n"
+      "  sluice ask @{} --data hello\n",
+      c.paint.strong("The router is ready. Ctrl-C ends it."), fields.text(c.paint),
+      c.args.has("dir") ? " --dir " + printable(for_shell(folder.path())) : "", kEcho);
+  if (url.empty()) return text;
+  return text + fmt::format("  curl -H \"Authorization: Bearer $SLUICE_PASS\" -d hello {}/any/{}\n",
+                            url, kEcho);
+}
+
+// The command finds `sluice` even if that is not installed. gRPC is silenced only for this program.
+Variables for_command(Variables variables) {
+  const char* path = std::getenv("PATH");
+  if (path != nullptr && find_program("sluice").empty()) {
+    variables.emplace_back(
+        "PATH", fmt::format("{}:{}", path, folder_of(config::path_of_program("sluice"))));
+  }
+  const char* verbosity = std::getenv("GRPC_VERBOSITY");
+  if (verbosity != nullptr && std::string_view(verbosity) == "NONE")
+    variables.emplace_back("GRPC_VERBOSITY", "");
+  return variables;
+}
+
+Outcome run_command(Context& c, Processes& processes, const std::string& program,
+                    const Variables& variables) {
+  const auto ok = processes.start_command(program, c.args.all("COMMAND"), for_command(variables));
+  if (ok) return processes.wait_for_end();
+  c.environment.err(fmt::format("sluice: {}\n", printable(ok.error().message())));
+  return kCannotRun;
+}
+
+// `program`: the command's; empty if there is none.
+Outcome run_router(Context& c, const std::string& program) {
+  const auto path = c.args.has("dir") || !program.empty() ? c.args.text("dir") : usual_folder();
+  if (!path) return std::unexpected(path.error());
+  const auto opened = Folder::open(*path, c.args.text("share"));
+  if (!opened) return std::unexpected(opened.error());
+  Folder& folder = **opened;
+  const auto gateway = reserve_gateway(c);
+  if (!gateway) return std::unexpected(gateway.error());
+  const auto console = reserve_console(c);
+  if (!console) return std::unexpected(console.error());
+  Addresses addresses{.console = console->endpoint};
+  if (const auto& port = *gateway) addresses.gateway = port->endpoint;
+  Processes processes(folder);
+  const auto variables = start_router(folder, processes, addresses);
+  if (processes.stop_signal() != 0) return program.empty() ? kDone : 128 + processes.stop_signal();
+  if (!variables) return std::unexpected(variables.error());
+  if (auto ok = keep_variables(folder, *variables); !ok) return std::unexpected(ok.error());
+  if (addresses.gateway && !config::is_loopback(addresses.gateway->address)) {
+    c.environment.err(fmt::format(
+        "warning: the gateway takes plain HTTP at {}; use it only on a network that you trust\n",
+        to_string(*addresses.gateway)));
+  }
+  folder.set_ready(true);
+  if (program.empty())
+    c.print(c.json ? variables_text(c, *variables) : welcome(c, folder, *variables));
+  Outcome outcome =
+      program.empty() ? processes.wait_for_end() : run_command(c, processes, program, *variables);
+  folder.set_ready(false);
+  return outcome;
+}
+
+}  // namespace
+}  // namespace dev
+
+Outcome run_for_development(Context& c) {
+  if (c.args.has("config") || c.args.has("socket"))
+    return wrong_usage("this command keeps its configuration in a folder; name that with --dir");
+  if (c.args.has("env")) return dev::print_variables(c);
+  for (const char* program : {"sluice-dataplane", "sluice-controlplane", "sluice-rules"})
+    if (auto ok = dev::check_installed(program, "sluice"); !ok) return std::unexpected(ok.error());
+  if (!c.args.has("COMMAND")) return dev::run_router(c, {});
+  const std::string name = c.args.text("COMMAND");
+  std::string program = dev::find_program(name);
+  if (program.empty() && name == "sluice") program = config::path_of_program(name);
+  if (!program.empty()) return dev::run_router(c, program);
+  c.environment.err(fmt::format("sluice: there is no program '{}'; {}\n", printable(name),
+                                name.contains(' ') ? "for a line of shell, write: -- sh -c 'LINE'"
+                                                   : "install it, or give its path"));
+  return dev::kNoSuchCommand;
+}
+
+}  // namespace sluice::cli

@@ -1,0 +1,24 @@
+// The configuration of `sluice dev`. Missing files are written; those that exist stay, except for
+// the keys that depend on this start. One thread.
+#pragma once
+
+#include <string>
+
+#include "config/config.hpp"
+#include "config/gateway.hpp"
+#include "controlplane/cli/dev/folder.hpp"
+
+namespace sluice::cli::dev {
+
+inline constexpr std::string_view kRouterFile = "sluice.yaml";
+inline constexpr std::string_view kGatewayFile = "gateway.yaml";
+
+// The result has a tenant and a port for programs.
+Result<config::Config> configure_router(const Folder& folder);
+// `port`: the router's port for gateways.
+Result<config::Gateway> configure_gateway(const Folder& folder, const config::Port& port,
+                                          const Endpoint& listen);
+// Returns the secret in this file, which gets a random one if it is missing.
+Result<std::string> secret_in(const std::string& file);
+
+}  // namespace sluice::cli::dev

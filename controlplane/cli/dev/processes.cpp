@@ -1,0 +1,229 @@
+#include "controlplane/cli/dev/processes.hpp"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <pthread.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <ranges>
+#include <set>
+#include <sstream>
+
+#include "config/os/machine.hpp"
+#include "config/os/spawn.hpp"
+#include "controlplane/cli/setup/system.hpp"
+
+namespace sluice::cli::dev {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+using namespace std::chrono_literals;
+
+constexpr auto kLongestStart = 120s;
+constexpr auto kLongestEnd = 3s;  // of each process; then it is killed
+constexpr auto kLookAgain = 5ms;
+
+Words environment_with(const Variables& variables) {
+  Words lines;
+  for (char** line = environ; *line != nullptr; ++line) {
+    const std::string_view text = *line;
+    const auto name = text.substr(0, text.find('='));
+    if (std::ranges::count(variables, name, &Variables::value_type::first) == 0)
+      lines.emplace_back(text);
+  }
+  for (const auto& [name, value] : variables)
+    if (!value.empty()) lines.push_back(fmt::format("{}={}", name, value));
+  return lines;
+}
+
+}  // namespace
+
+std::string find_program(const std::string& name) {
+  const auto is_file = [](const std::string& path) {
+    std::error_code ignored;
+    return std::filesystem::is_regular_file(path, ignored);
+  };
+  if (name.contains('/')) return is_file(name) ? name : "";
+  const char* folders = std::getenv("PATH");
+  for (const auto& folder : setup::split(folders != nullptr ? folders : "/usr/bin:/bin", ':')) {
+    std::string path = fmt::format("{}/{}", folder.empty() ? "." : folder, name);
+    if (is_file(path) && ::access(path.c_str(), X_OK) == 0) return path;
+  }
+  return {};
+}
+
+Processes::Processes(const Folder& folder) : folder_(folder) {
+  ::sigemptyset(&signals_);
+  for (const int signal : {SIGCHLD, SIGINT, SIGTERM, SIGQUIT})
+    ::sigaddset(&signals_, signal);
+  struct sigaction hangup{};
+  ::sigaction(SIGHUP, nullptr, &hangup);
+  if (hangup.sa_handler != SIG_IGN) ::sigaddset(&signals_, SIGHUP);  // nohup
+  ::pthread_sigmask(SIG_BLOCK, &signals_, nullptr);
+  std::signal(SIGCHLD, SIG_DFL);
+  std::signal(SIGPIPE, SIG_IGN);
+  ::prctl(PR_SET_CHILD_SUBREAPER, 1);
+  // Each thread's stack would take 2 MB of memory. Children inherit the setting.
+  lacked_huge_pages_ = ::prctl(PR_GET_THP_DISABLE, 0, 0, 0, 0) > 0;
+  ::prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
+}
+
+Processes::~Processes() {
+  end(SIGTERM, [this] { return command_and_orphans(); });
+  for (const Child& child : children_ | std::views::reverse)
+    end(child.daemon.end_signal,
+        [&] { return std::vector<pid_t>(child.pid != 0 ? 1 : 0, child.pid); });
+}
+
+std::string Processes::log_of(const std::string& name) const {
+  return folder_.file(name + ".log");
+}
+
+Status Processes::start(Daemon daemon) {
+  const std::string path = log_of(daemon.name);
+  const UniqueFd log(
+      ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600));
+  if (!log) {
+    return fail(ErrorCode::kUnavailable,
+                fmt::format("cannot write {}: {}; name another folder with --dir", path,
+                            std::strerror(errno)));
+  }
+  // Under systemd they would speak for the unit. The others are those of another router.
+  const Variables unset = {
+      {"NOTIFY_SOCKET", ""}, {"WATCHDOG_USEC", ""}, {"SLUICE_PASS", ""}, {"SLUICE_ROUTERS", ""}};
+  const auto pid = config::spawn(
+      daemon.words[0], daemon.words,
+      {.descriptors = {config::SpawnOptions::kDevNull, log.get(), log.get(), folder_.lock()},
+       .closes_other_descriptors = true,
+       .environment = environment_with(unset),
+       .is_daemon = true,  // so that Ctrl-C reaches the command while the router still runs
+       .signal_at_parents_end = SIGKILL,
+       .resets_signals = true});
+  if (!pid) return std::unexpected(pid.error());
+  children_.push_back({std::move(daemon), *pid});
+  return {};
+}
+
+Status Processes::start_command(const std::string& path, const Words& words,
+                                const Variables& variables) {
+  ::prctl(PR_SET_THP_DISABLE, lacked_huge_pages_ ? 1 : 0, 0, 0, 0);
+  config::SpawnOptions options{.environment = environment_with(variables),
+                               .signal_at_parents_end = SIGTERM,
+                               .resets_signals = true};
+  if (::sigismember(&signals_, SIGHUP) == 0) options.blocked_signals = {SIGHUP};
+  const auto pid = config::spawn(path, words, options);
+  if (!pid) return std::unexpected(pid.error());
+  command_ = *pid;
+  return {};
+}
+
+bool Processes::has_said(const std::string& name, std::string_view text) const {
+  const auto runs = [&](const Child& child) { return child.daemon.name == name && child.pid != 0; };
+  return std::ranges::none_of(children_, runs) ||
+         config::Machine().read(log_of(name)).contains(text);
+}
+
+Error Processes::failure_of(const Child& child, const std::string& what) const {
+  constexpr std::size_t kLines = 5;
+  const std::string log = config::Machine().read(log_of(child.daemon.name));
+  return {ErrorCode::kUnavailable,
+          fmt::format("the {} {}; its log ends with:\n{}", child.daemon.name, what,
+                      setup::last_lines(log, kLines))};
+}
+
+Status Processes::wait_until(std::string_view what, const std::function<bool()>& is_done) {
+  const auto deadline = Clock::now() + kLongestStart;
+  while (!failure_ && stop_signal_ == 0 && !is_done()) {
+    if (Clock::now() >= deadline) {
+      const auto late = std::ranges::find_if(
+          children_, [&](const Child& child) { return child.daemon.name == what; });
+      failure_ = failure_of(*late, "does not get ready");
+    }
+    wait(kLookAgain);
+  }
+  return failure_ ? std::unexpected(*failure_) : Status();
+}
+
+Result<int> Processes::wait_for_end() {
+  while (!failure_ && !command_status_ && (command_ != 0 || stop_signal_ == 0))
+    wait(1h);
+  if (failure_) return std::unexpected(*failure_);
+  return command_status_.value_or(0);
+}
+
+void Processes::wait(std::chrono::milliseconds longest) {
+  const timespec time{.tv_sec = longest / 1s,
+                      .tv_nsec = std::chrono::nanoseconds(longest % 1s).count()};
+  siginfo_t info{};
+  const int signal = ::sigtimedwait(&signals_, &info, &time);
+  if (signal > 0 && signal != SIGCHLD) {
+    stop_signal_ = signal;
+    // The keys of a terminal have reached the command, too.
+    const bool is_key = info.si_code == SI_KERNEL && signal != SIGHUP;
+    if (command_ != 0 && !is_key) ::kill(command_, signal);
+  }
+  reap();
+}
+
+void Processes::reap() {
+  int status = 0;
+  for (pid_t pid = 0; (pid = ::waitpid(-1, &status, WNOHANG)) > 0;) {
+    if (pid == command_) {
+      command_ = 0;
+      command_status_ = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+    }
+    const auto child = std::ranges::find(children_, pid, &Child::pid);
+    if (child == children_.end()) continue;
+    child->pid = 0;
+    // A service manager sends its signal to all processes.
+    if (!child->daemon.is_needed || failure_ || stop_signal_ != 0) continue;
+    failure_ = failure_of(*child, WIFEXITED(status)
+                                      ? fmt::format("has ended with status {}", WEXITSTATUS(status))
+                                      : fmt::format("was ended by signal {}", WTERMSIG(status)));
+  }
+}
+
+void Processes::end(int first_signal, const std::function<std::vector<pid_t>()>& remaining) {
+  const auto deadline = Clock::now() + kLongestEnd;
+  std::set<pid_t> asked;
+  for (auto pids = remaining(); !pids.empty(); pids = remaining()) {
+    const bool is_late = Clock::now() >= deadline;
+    bool can_wait = false;  // not for a program of another user, such as sudo
+    for (const pid_t pid : pids) {
+      const int signal = is_late ? SIGKILL : asked.insert(pid).second ? first_signal : 0;
+      can_wait = ::kill(pid, signal) == 0 || can_wait;
+    }
+    if (!can_wait) return;
+    wait(20ms);
+  }
+}
+
+// What has left this session is meant to stay, such as a build server, or is one of the daemons.
+std::vector<pid_t> Processes::command_and_orphans() const {
+  std::vector<pid_t> found;
+  if (command_ != 0) found.push_back(command_);
+  if (command_ == 0 && !command_status_) return found;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at("/proc", error), end; !error && at != end;
+       at.increment(error)) {
+    const auto pid = static_cast<pid_t>(setup::number_in(at->path().filename().string()));
+    if (pid == 0 || pid == command_ || ::getsid(pid) != ::getsid(0)) continue;
+    std::string line;
+    std::getline(std::ifstream(at->path() / "stat"), line);
+    std::istringstream after_name(line.substr(line.rfind(')') + 1));
+    char state = 0;
+    pid_t parent = 0;
+    if (after_name >> state >> parent && parent == ::getpid()) found.push_back(pid);
+  }
+  return found;
+}
+
+}  // namespace sluice::cli::dev

@@ -1,0 +1,75 @@
+// The processes of `sluice dev`: the router's programs, the user's command, and what that leaves
+// behind. They end with this process, however it ends. It can be process 1 of a container. Main
+// thread only; create it before any other thread, because it blocks the signals that it waits for.
+#pragma once
+
+#include <sys/types.h>
+
+#include <chrono>
+#include <csignal>
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "controlplane/cli/dev/folder.hpp"
+#include "sluice/base/result.hpp"
+
+namespace sluice::cli::dev {
+
+using Words = std::vector<std::string>;
+using Variables = std::vector<std::pair<std::string, std::string>>;  // an empty value unsets one
+
+struct Daemon {
+  std::string name;       // its output goes to NAME.log in the folder
+  Words words;            // the first one is a path
+  bool is_needed = true;  // its end is a failure of the router
+  int end_signal = SIGTERM;
+};
+
+// Searches PATH, as a shell does; empty if there is no such program.
+std::string find_program(const std::string& name);
+
+class Processes {
+ public:
+  explicit Processes(const Folder& folder);
+  ~Processes();  // ends them all, the latest first
+  Processes(const Processes&) = delete;
+  Processes& operator=(const Processes&) = delete;
+
+  Status start(Daemon daemon);
+  Status start_command(const std::string& path, const Words& words, const Variables& variables);
+  // Whether this daemon has logged the text, or has ended.
+  bool has_said(const std::string& name, std::string_view text) const;
+
+  // Both fail if a daemon ends that is needed. This one returns early after a signal to stop.
+  Status wait_until(std::string_view what, const std::function<bool()>& is_done);
+  // Returns the command's exit status, as a shell would; without a command 0, after a signal.
+  Result<int> wait_for_end();
+  int stop_signal() const noexcept { return stop_signal_; }  // 0: none has come
+
+ private:
+  struct Child {
+    Daemon daemon;
+    pid_t pid = 0;  // 0: it has ended
+  };
+
+  std::string log_of(const std::string& name) const;
+  Error failure_of(const Child& child, const std::string& what) const;
+  void wait(std::chrono::milliseconds longest);
+  void reap();
+  void end(int first_signal, const std::function<std::vector<pid_t>()>& remaining);
+  std::vector<pid_t> command_and_orphans() const;
+
+  const Folder& folder_;
+  sigset_t signals_{};
+  std::vector<Child> children_;
+  pid_t command_ = 0;  // while it runs
+  std::optional<int> command_status_;
+  std::optional<Error> failure_;
+  int stop_signal_ = 0;
+  bool lacked_huge_pages_ = false;  // transparent ones, when this process began
+};
+
+}  // namespace sluice::cli::dev

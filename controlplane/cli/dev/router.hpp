@@ -1,0 +1,27 @@
+// Starts the programs of `sluice dev`, each when what it needs is ready. Main thread only.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "controlplane/cli/dev/folder.hpp"
+#include "controlplane/cli/dev/listener.hpp"
+#include "controlplane/cli/dev/processes.hpp"
+
+namespace sluice::cli::dev {
+
+inline constexpr std::string_view kEcho = "dev/echo";  // a capability that always answers
+
+// Fails unless this daemon of Sluice is installed.
+Status check_installed(const std::string& program, std::string_view package);
+
+struct Addresses {
+  std::optional<Endpoint> gateway;  // nullopt: it is not installed
+  Endpoint console;
+};
+
+// Returns the variables by which programs find the router. They mean nothing if `processes` has got
+// a signal to stop.
+Result<Variables> start_router(Folder& folder, Processes& processes, const Addresses& addresses);
+
+}  // namespace sluice::cli::dev
