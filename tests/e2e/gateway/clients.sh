@@ -7,7 +7,7 @@ clients=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 sdk=$("$clients/../../../scripts/npm-modules" --sdk)
 # shellcheck source=tests/e2e/gateway/gateway.sh
 . "$clients/gateway.sh"
-unset no_proxy NO_PROXY SLUICE_PASS SLUICE_ROUTERS
+unset no_proxy NO_PROXY SLUICE_PASS SLUICE_ROUTERS SLUICE_URL
 
 ln -s "$sdk" "$work/node_modules"
 cp "$clients/clients_agent.mjs" "$work"

@@ -12,7 +12,10 @@ const LONGEST_PAUSE_MS = 10_000;
 const LAST_NUMBER = 0xffff0000;
 
 export interface Options {
-  /** The URLs of gateways, such as wss://agents.example.com, best first. In Node.js by default SLUICE_ROUTERS. */
+  /**
+   * The URLs of gateways, such as wss://agents.example.com, best first. In Node.js by default SLUICE_ROUTERS, or
+   * SLUICE_URL if that has no URL.
+   */
   routers?: string | readonly string[];
   /** From `sluice pass create`. A function is asked for each connection. In Node.js by default SLUICE_PASS. */
   pass?: string | (() => string | Promise<string>);

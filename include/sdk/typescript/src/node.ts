@@ -28,6 +28,11 @@ async function read(file: string): Promise<Map<string, string>> {
   throw new SluiceError('a gateway sees all payloads, so an agent with payload-keys cannot use one');
 }
 
+function gatewaysOfEnvironment(): string | undefined {
+  const {SLUICE_ROUTERS: routers, SLUICE_URL: url} = process.env;
+  return routers?.includes('://') ? routers : url || routers;
+}
+
 export function connect(options: string | Options = {}): Promise<Agent> {
   let values: Map<string, string> | undefined;
   return Agent.open(options, {
@@ -42,7 +47,7 @@ export function connect(options: string | Options = {}): Promise<Agent> {
         ...given,
         name: given.name ?? values?.get('name'),
         pass: given.pass ?? values?.get('pass') ?? process.env.SLUICE_PASS,
-        routers: given.routers ?? values?.get('routers') ?? process.env.SLUICE_ROUTERS,
+        routers: given.routers ?? values?.get('routers') ?? gatewaysOfEnvironment(),
       };
     },
   });

@@ -5,6 +5,7 @@ import gc
 import itertools
 import json
 import logging
+import os
 import pathlib
 import random
 import sys
@@ -150,6 +151,21 @@ class AgentTest(Case):
             gc.collect()
             logging.getLogger("asyncio").error("the end")
         self.assertEqual([line for line in logs.output if "Unclosed" in line], [])
+
+    async def test_the_variables_name_a_gateway_unless_options_or_file_name_routers(self):
+        url, peers = await self.gateway()
+        url, other = url.replace("ws:", "http:"), url + "/other"
+        for variables in ({"SLUICE_URL": url}, {"SLUICE_ROUTERS": "/run/local", "SLUICE_URL": url},
+                          {"SLUICE_ROUTERS": url, "SLUICE_URL": other}, {"SLUICE_ROUTERS": url, "SLUICE_URL": ""}):
+            with unittest.mock.patch.dict(os.environ, {"SLUICE_PASS": PASS, **variables}, clear=True):
+                opening = asyncio.create_task(sluice.Agent(open_timeout_ms=60000).__aenter__())
+                self.assertEqual((await (await peers.get()).confirm(HELLO))["pass"], PASS)
+                await (await opening).close(0)
+        with unittest.mock.patch.dict(os.environ, {"SLUICE_PASS": PASS, "SLUICE_URL": url}, clear=True), \
+                tempfile.NamedTemporaryFile("w") as file:
+            print("routers: 10.0.0.1", file=file, flush=True)
+            for agent in sluice.Agent(file.name), sluice.Agent(routers="10.0.0.1"):
+                self.assertIn("libsluice-agent", await self.fails(agent.__aenter__(), "system"))
 
     async def test_a_request_has_its_options_and_its_reply_is_joined(self):
         agent, peer = await self.open()

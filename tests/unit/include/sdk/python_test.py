@@ -78,6 +78,11 @@ class AgentTest(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(sluice._native.hash_of("order-1000"), 0x3eea954bd040ef8f)
         self.assertEqual(sluice._native.hash_of(7), 7)
 
+    def test_the_library_uses_the_routers_of_the_environment_before_its_gateway(self):
+        with unittest.mock.patch.dict(os.environ, SLUICE_ROUTERS=self.address, SLUICE_URL="http://127.0.0.1:0"), \
+                sluice.sync.Agent(name="python/test/direct/1", tenant=1) as agent:
+            self.assertIn("resent", agent.counters())  # a client of a gateway has no such counter
+
     async def test_a_record_reaches_those_who_want_it(self):
         async with self.agent("billing") as billing, self.agent("shop") as shop:
             got = asyncio.Queue()

@@ -148,6 +148,26 @@ it('both parsers, with messages that are cut and damaged at random', () => {
   assert.throws(() => reader(assert.fail)(Buffer.from('827f0000000002000000', 'hex')), /too long/);
 });
 
+it('the variables name a gateway, unless options or file name routers', async (t) => {
+  const before = process.env;
+  t.after(() => process.env = before);
+  const {url: socketUrl, accept} = await gateway(t);
+  const url = socketUrl.replace('ws:', 'http:');
+  for (const variables of [{SLUICE_URL: url}, {SLUICE_ROUTERS: '/run/local', SLUICE_URL: url},
+    {SLUICE_ROUTERS: url, SLUICE_URL: `${url}/other`}, {SLUICE_ROUTERS: url, SLUICE_URL: ''}]) {
+    process.env = {SLUICE_PASS: PASS, ...variables};
+    const opening = connect({openTimeoutMs: 50_000});
+    assert.equal((await (await accept()).confirm(Kind.hello)).pass, PASS);
+    await (await opening).close(0);
+  }
+  process.env = {SLUICE_PASS: PASS, SLUICE_URL: url};
+  const file = `${mkdtempSync('agent-')}/direct.agent`;
+  writeFileSync(file, 'routers: 10.0.0.1\n');
+  for (const given of [file, {routers: '10.0.0.1'}]) {
+    await assert.rejects(connect(given), {reason: 'invalid', message: /URL of a gateway/});
+  }
+});
+
 it('opening fails with the reason', async (t) => {
   await assert.rejects(connect({routers: '10.0.0.1', pass: PASS}), {reason: 'invalid', message: /URL of a gateway/});
   const {url, accept, stop} = await gateway(t);
