@@ -7,8 +7,7 @@ modules=$("$(dirname "$0")/../../../scripts/npm-modules" "$(dirname "$0")/../../
 . "$(dirname "$0")/bridges.sh"
 server=$(script_with_modules "$modules" ../../interop/a2a/server.mjs)
 for name in a b c; do start "server-$name" "${node[@]}" "$server" "$name"; done
-start_gateway_router
-start_gateway g 8443 tls
+start_dev 8443 tls
 pass_file poet --offer poet
 extension=https://example.org/rhyme/v1  # the servers demand it
 for name in a b c; do

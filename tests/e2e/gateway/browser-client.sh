@@ -6,8 +6,7 @@
 . "$source_root/tests/e2e/console/browser.sh"
 
 place_of[r]=desk
-start_gateway_router
-start_gateway g 8443 tls 'origins: ["http://127.0.0.1:8000"]'
+start_dev 8443 tls 'origins: ["http://127.0.0.1:8000"]'
 start_peer
 
 mkdir "$work/site"

@@ -3,11 +3,15 @@
 # Functions for scenarios with a gateway; includes tests/e2e/router.sh.
 #
 #   . "$(dirname "$0")/gateway.sh"
-#   start_gateway_router                      # router r with the ports "local" and "gateway"
-#   start_gateway g 8443 tls                  # or "plain"; then ${url_of[g]} is its address
+#   start_dev 8443 tls                        # or "plain": router r and gateway g; ${url_of[g]} is its address
 #   pass=$(make_pass web --offer 'web/**')    # of the service e2e/test/web
 #   pass_file echo --offer echo               # $work/echo.agent, for a program at the port "local"
 #   curl -H "Authorization: Bearer $pass" -d hello "${url_of[g]}/any/echo"
+#
+# A scenario that stops or kills one of the programs starts them itself:
+#
+#   start_gateway_router                      # router r with the ports "local" and "gateway"
+#   start_gateway g 8443 tls
 
 # shellcheck source=tests/e2e/router.sh
 declare -F write_router >/dev/null || . "$(dirname "${BASH_SOURCE[0]}")/../router.sh"
@@ -71,6 +75,16 @@ run_gateway() {
 start_gateway() {
   write_gateway "$@"
   run_gateway "$1"
+}
+
+# start_dev PORT tls|plain [LINE OF gateway]...: router r and gateway g, by `sluice dev` with $work as its folder.
+start_dev() {
+  write_gateway g "$@"
+  mv "$work/g.yaml" "$work/gateway.yaml"
+  ln -s gateway.log "$work/g.log"
+  ln -s "$work/dev.run" /run/r
+  start_in "$(gateway_place g)" dev "$sluice" dev --dir "$work" --listen "$1"
+  "$sluice" dev --dir "$work" --env --timeout 60 >/dev/null
 }
 
 # make_pass SHORT [OPTION...]: prints a pass of tenant 1 for the service e2e/test/SHORT.

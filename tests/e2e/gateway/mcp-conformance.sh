@@ -9,8 +9,7 @@ modules=$("$here/../../../scripts/npm-modules" "$here/../../support/npm") || exi
 suite=$("$here/../../../scripts/npm-modules" "$here/conformance")/.bin/conformance || exit 1
 # shellcheck source=tests/e2e/gateway/bridges.sh
 . "$here/bridges.sh"
-start_gateway_router
-start_gateway g 8080 plain 'url: http://127.0.0.1:7001' 'origins: ["http://127.0.0.1:7001"]'
+start_dev 8080 plain 'url: http://127.0.0.1:7001' 'origins: ["http://127.0.0.1:7001"]'
 start server env PASS="$(make_pass client)" "$new_node" "$(script_with_modules "$modules" conformance/server.mjs)" \
   7000 7001 8080
 wait_for 30 logged server listening

@@ -3,8 +3,7 @@
 # to what the pass allows.
 # shellcheck source=tests/e2e/gateway/bridges.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/bridges.sh"
-start_gateway_router
-start_gateway g 8443 tls
+start_dev 8443 tls
 pass_file servers --offer 'mcp/*' --offer shout
 start servers /usr/bin/python3 -B "$source_root/tests/e2e/gateway/mcp_servers.py" "$work/servers.agent"
 pass=$(make_pass client)

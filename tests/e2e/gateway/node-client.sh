@@ -3,8 +3,7 @@
 # shellcheck source=tests/e2e/gateway/clients.sh
 . "$(dirname "$0")/clients.sh"
 
-start_gateway_router
-start_gateway g 8443 tls
+start_dev 8443 tls
 start_peer
 client_file node g
 both_ways node "${node_agent[@]}"

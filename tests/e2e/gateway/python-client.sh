@@ -9,8 +9,7 @@ check "pip installs the package" /usr/bin/python3 -m pip install --no-index --no
   --no-cache-dir --disable-pip-version-check --target "$PYTHONPATH" "$work/source"
 check "as one for every system" grep -q '^Tag: py3-none-any' "$PYTHONPATH"/sluice_agent-*.dist-info/WHEEL
 
-start_gateway_router
-start_gateway g 8443 tls
+start_dev 8443 tls
 start_peer
 client_file python g
 both_ways python "${python_agent[@]}"
