@@ -67,6 +67,8 @@ scenarios_by_suite = {
     ['commands/loadtest-run', [sluice_loadtest], 120, 'searches the highest rate without loss'],
     ['console/console', [slow_agent, agent_burst], 670],
     ['console/console-guards', [], 200],
+    ['dev/dev-life', [if_gateway], 300],
+    ['dev/dev-use', [if_gateway, if_plain_library], 300],
     ['files/saved-files', [sluice_loadtest], 220],
     ['gateway/a2a-gateway', [if_gateway, if_plain_library], 300],
     ['gateway/browser-client', [if_gateway, if_plain_library], 400],

@@ -55,6 +55,26 @@ TEST(Routes, MistakesSayWhatToDo) {
   }
 }
 
+TEST(Routes, ARouterWithoutTheKernelHasOnlyLocalPorts) {
+  const auto with = [](const std::string& router, const std::string& more) {
+    return "router: {kernel: false" + router + "}\ndataplane: {workers: [1]}\nports:\n" +
+           "  - {name: a, device: local, routers: true, addresses: [10.0.1.1/24]}\n" + more + "\n";
+  };
+  EXPECT_FALSE(good(with("", "")).router.kernel);
+  const std::vector<std::pair<std::string, std::string>> rows = {
+      {with("", "  - {name: b, device: net_tap0}"), "ports[1].device"},
+      {with("", R"(  - {name: b, members: ["0000:01:00.0", "0000:01:00.1"]})"), "ports[1].members"},
+      {with(", service-addresses: [10.9.0.1]", ""), "router.service-addresses"},
+      {with(", gateways: [10.0.1.2]", ""), "router.gateways"},
+      {with("", "routes: [{to: 10.50.0.0/16, via: [10.0.1.2]}]"), "routes"},
+      {with("", "peers: [{name: s, address: 10.0.1.2}]"), "peers"},
+      {with("", "cluster: {bind: 10.0.1.1, encryption: false}"), "cluster.bind"}};
+  for (const auto& [text, key] : rows) {
+    const std::string mistake = only_mistake(text);
+    EXPECT_TRUE(mistake.contains(key) && mistake.contains("router.kernel is false")) << mistake;
+  }
+}
+
 TEST(Routes, AClusterOverUplinksKnowsTheServiceAddress) {
   const Config config = good(with_uplinks(
       "router: {service-addresses: [10.255.0.1]}\ncluster: {bind: 0.0.0.0, encryption: false}"));

@@ -1,5 +1,6 @@
 test('routing', executable('routing_test',
-  'host/host_test.cpp', 'host/messages_test.cpp', 'host/netlink_test.cpp', 'host/refusals_test.cpp',
+  'host/host_test.cpp', 'host/local_network_test.cpp', 'host/messages_test.cpp', 'host/netlink_test.cpp',
+  'host/refusals_test.cpp',
   'host/uplinks_test.cpp', 'image/build_job_test.cpp', 'image/ids_file_test.cpp', 'image/image_builder_test.cpp',
   'image/image_events_test.cpp', 'image/image_manager_test.cpp', 'link/applied_waiters_test.cpp',
   'link/full_tables_test.cpp', 'link/link_starter_test.cpp', 'link/link_test.cpp', 'link/port_links_test.cpp',

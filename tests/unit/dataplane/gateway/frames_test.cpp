@@ -478,6 +478,7 @@ TEST(GatewayFile, RefusesWhatWouldShowPassesAndKeepsComments) {
   EXPECT_EQ(error(R"(listen: "[::1]:80", metrics-listen: off)"), "");
   EXPECT_THAT(error("listen: 10.0.0.1:80"), HasSubstr("gateway.listen: is not on loopback"));
   EXPECT_THAT(error("listen: 0.0.0.0:80, behind-proxy: true"), HasSubstr("url: is missing"));
+  EXPECT_EQ(error("listen: 0.0.0.0:80, insecure: true"), "");
   EXPECT_THAT(error("certificate: a"), HasSubstr("key: is missing"));
   EXPECT_THAT(error("url: agents.example"), HasSubstr("must be like"));
   EXPECT_THAT(error("origins: [https://a.example/]"), HasSubstr("without a path"));
