@@ -141,8 +141,8 @@ class AgentTest(Case):
         self.assertIn("needs a pass", await self.fails(opened(routers=url, token="f" * 64), "invalid"))
         await self.fails(opened(routers=f"{url}/other", pass_=PASS, open_timeout_ms=300), "unreachable")
         with tempfile.NamedTemporaryFile("w") as file:
-            print(f"{PASS}\nrouters: {url}\npayload-keys: keys", file=file, flush=True)
-            self.assertIn("payload-keys", await self.fails(opened(file.name), "invalid"))
+            print(f"---\n{PASS}\nrouters: {url}\npayload-keys: keys", file=file, flush=True)
+            self.assertIn("sees all payloads", await self.fails(opened(file.name), "invalid"))
         with self.assertLogs("asyncio", "ERROR") as logs:  # where aiohttp reports what was left open
             opening = asyncio.create_task(opened(routers=url, pass_=PASS, open_timeout_ms=60000))
             await (await peers.get()).send(FAIL, 1, {"reason": "denied", "detail": "it has ended", "retryable": False})

@@ -352,7 +352,7 @@ it('closing gives up when its time is over', async (t) => {
 it('the next gateway gets name, new pass, offers, and the calls that have waited', async (t) => {
   const second = await gateway(t);
   const file = `${mkdtempSync('agent-')}/web.agent`;
-  writeFileSync(file, `\ufeff# a comment\r\n${PASS}\r\n`, 'utf16le');
+  writeFileSync(file, `\ufeff---\r\n# a comment\r\n${PASS}\r\n`, 'utf16le');
   const {first, peer, agent, hello, serve, ask} = await open(t, {file, others: [second.url]});
   assert.deepEqual(hello, {pass: PASS, parallel: 1000});
   let signal;
