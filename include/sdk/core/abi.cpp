@@ -166,9 +166,10 @@ int sluice_open(const sluice_options* options, sluice_agent** agent, sluice_erro
       const Error& wrong = identity.error();
       return tell(error, Error(wrong.code(), agent::without_passes(wrong.message())));
     }
+    std::string name = identity->name;
     auto core = Core::open(std::move(*identity), core_options(*all));
     if (!core) return tell(error, core.error());
-    *agent = new sluice_agent{std::move(*core)};
+    *agent = new sluice_agent{std::move(*core), std::move(name)};
     return 0;
   });
 }
@@ -439,6 +440,10 @@ void sluice_id(const sluice_agent* agent, uint8_t id[16]) {
   if (id == nullptr) return;
   const Id own = agent != nullptr ? agent->core->id() : Id{};
   std::memcpy(id, own.bytes.data(), sizeof own);
+}
+
+const char* sluice_name(const sluice_agent* agent) {
+  return agent != nullptr ? agent->name.c_str() : "";
 }
 
 const char* sluice_version(void) {

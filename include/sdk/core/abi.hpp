@@ -17,6 +17,7 @@
 
 struct sluice_agent {
   std::shared_ptr<sluice::agentlib::Core> core;
+  std::string name;
 };
 
 namespace sluice::agentlib {

@@ -167,6 +167,22 @@ class AgentTest(Case):
             for agent in sluice.Agent(file.name), sluice.Agent(routers="10.0.0.1"):
                 self.assertIn("libsluice-agent", await self.fails(agent.__aenter__(), "system"))
 
+    async def test_the_gateway_gives_name_and_id_and_ready_waits_for_its_answer_to_an_offer(self):
+        agent, peer = await self.open()
+        self.assertEqual((agent.name, agent.id), ("a/b/c/chosen", FROM))
+        agent.serve("a")(str)
+        ready = asyncio.create_task(agent.ready())
+        while (offer := await peer.expect(OFFER)).fields["capabilities"] != ["a"]:
+            pass
+        self.assertFalse(ready.done())
+        await peer.send(READY, offer.call)
+        await ready
+        agent.serve("b")(str)
+        while (offer := await peer.expect(OFFER)).fields["capabilities"] != ["a", "b"]:
+            pass
+        await peer.send(FAIL, offer.call, {"reason": "denied", "detail": "not b"})
+        self.assertEqual(await self.fails(agent.ready(), "denied"), "not b")
+
     async def test_a_request_has_its_options_and_its_reply_is_joined(self):
         agent, peer = await self.open()
         request = asyncio.create_task(agent.request("@a", {"b": 1}, 50, conversation=7, type=5, repeatable=True))

@@ -83,6 +83,15 @@ class AgentTest(unittest.IsolatedAsyncioTestCase):
                 sluice.sync.Agent(name="python/test/direct/1", tenant=1) as agent:
             self.assertIn("resent", agent.counters())  # a client of a gateway has no such counter
 
+    async def test_an_agent_knows_its_name_and_id(self):
+        async with self.agent("server") as server:
+            server.serve("who")(lambda message: message.sender)
+            await server.ready()
+            with self.sync_agent("asker") as asker:
+                reply = await asyncio.to_thread(asker.request, "@who")
+                self.assertEqual((server.name, asker.name), ("python/test/server/1", "python/test/asker/1"))
+                self.assertEqual((server.id, asker.id), (reply.sender, reply.text))
+
     async def test_a_record_reaches_those_who_want_it(self):
         async with self.agent("billing") as billing, self.agent("shop") as shop:
             got = asyncio.Queue()
