@@ -41,10 +41,10 @@ RULES = [
      "workers take no locks; one writer, RCU readers"),
     # config/schema/node.cpp: throwing is the only way to stop yaml-cpp's parser from within its events.
     # zeroed_memory.hpp, id_index.hpp: throw when memory runs out, as standard containers do.
-    # agent.hpp, agent_message.hpp: for programs of others, which expect exceptions.
+    # agent.hpp and the headers beside it: for programs of others, which expect exceptions.
     ("throw", PRODUCT,
      r"config/schema/node\.cpp|controlplane/(store/overlay/zeroed_memory|registry/id_index)\.hpp"
-     r"|include/sluice/agent(_message)?\.hpp",
+     r"|include/sluice/agent(_message|_testing)?\.hpp",
      r"\bthrow\b",
      "errors are values (Result, verdict)"),
     ("catch", r"(include|dataplane)/", r"dataplane/(app/|main)|include/(sdk/|sluice/agent)",
