@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "sdk/core/abi.hpp"
+#include "sdk/core/abi_testing.hpp"
 #include "sdk/core/io/core.hpp"
 #include "sluice/agent.h"
 #include "sluice/agent/conversation.hpp"
@@ -324,7 +325,7 @@ int sluice_fd(sluice_agent* agent) {
 int sluice_reply(sluice_agent* agent, const sluice_message* request, const void* data, size_t size,
                  uint32_t flags, sluice_error* error) {
   return guarded(error, kFailed, [&] {
-    if (!is_usable(agent, error)) return kFailed;
+    if (!is_made_by_hand(request) && !is_usable(agent, error)) return kFailed;
     // A message in parts may be refused although no reply is requested: its sender is then informed
     // that it was not read.
     const std::uint32_t answers = (flags & SLUICE_REFUSE) != 0
@@ -338,8 +339,11 @@ int sluice_reply(sluice_agent* agent, const sluice_message* request, const void*
       return tell(error, SLUICE_TOO_LARGE,
                   "a reply can be at most 16 MiB long; send a longer one in parts");
     }
-    Payload payload = agent->core->reply_payload(message_of(request), bytes_of(data, size));
-    switch (agent->core->reply(request->id, std::move(payload), flags)) {
+    const Bytes bytes = bytes_of(data, size);
+    switch (is_made_by_hand(request)
+                ? record_reply(message_of(request), bytes, flags)
+                : agent->core->reply(
+                      request->id, agent->core->reply_payload(message_of(request), bytes), flags)) {
       case ReplyOutcome::kTaken:
         // Release the owner here, so that sluice_free() need not check whether the request was
         // answered.
@@ -393,14 +397,15 @@ int sluice_accept_parts(sluice_agent* agent, sluice_error* error) {
 int sluice_read(sluice_agent* agent, const sluice_message* message, sluice_message** part,
                 int wait_ms, sluice_error* error) {
   return guarded(error, kFailed, [&] {
-    if (!is_usable(agent, error)) return kFailed;
+    if (!is_made_by_hand(message) && !is_usable(agent, error)) return kFailed;
     if (message == nullptr || part == nullptr || (message->flags & SLUICE_PART) == 0) {
       return tell(error, SLUICE_INVALID, "this message has no further parts");
     }
     Message& first = message_of(message);
     if (first.was_read) return tell(error, SLUICE_INVALID, "the last part was read already");
     MessagePtr next;
-    switch (agent->core->read(message->id, deadline_of(wait_ms), next)) {
+    switch (is_made_by_hand(message) ? read_added_part(first, next)
+                                     : agent->core->read(message->id, deadline_of(wait_ms), next)) {
       case ReadOutcome::kPart:
         first.was_read = (next->flags & SLUICE_LAST) != 0;
         *part = next.release();

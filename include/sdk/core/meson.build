@@ -12,7 +12,7 @@ agent_engine_lib = static_library('sluice-agent-engine',
 agent_engine_dep = declare_dependency(link_with: agent_engine_lib, dependencies: [contracts_dep, zstd_dep])
 
 agent_lib = static_library('sluice-agent',
-  'abi.cpp', 'abi_selectors.cpp', 'driver/driver.cpp', 'driver/sealer.cpp',
+  'abi.cpp', 'abi_selectors.cpp', 'abi_testing.cpp', 'driver/driver.cpp', 'driver/sealer.cpp',
   'io/bulk.cpp', 'io/core.cpp', 'io/links.cpp', 'io/parts.cpp', 'io/publishing.cpp', 'io/reading.cpp',
   'io/serving.cpp', 'io/waiting.cpp', 'local/attachment.cpp', 'local/framing.cpp',
   'session/identity.cpp', 'session/replies.cpp', 'session/selectors.cpp', 'session/session.cpp',
@@ -29,7 +29,7 @@ agent_shared = shared_library('sluice-agent',
   dependencies: [crypto_dep, threads_dep, zstd_dep], soversion: '0', install: true)
 
 install_headers('../../sluice/agent.h', '../../sluice/agent.hpp', '../../sluice/agent_message.hpp',
-  subdir: 'sluice')
+  '../../sluice/agent_testing.hpp', subdir: 'sluice')
 install_subdir('../examples', strip_directory: true,
   install_dir: get_option('datadir') / 'doc' / 'libsluice-dev' / 'examples')
 # Needs the package cffi (python3-cffi) when it runs. Debian's Python looks for modules of /usr and of /usr/local in
@@ -42,7 +42,8 @@ if python.found()
     '../python/sluice/_upload.py', '../python/sluice/sync.py', '../python/sluice/py.typed',
     '../python/sluice/_calls.py', '../python/sluice/_connection.py', '../python/sluice/_frames.py',
     '../python/sluice/_gateway.py', '../python/sluice/_identity.py', '../python/sluice/_link.py',
-    '../python/sluice/_message.py', '../python/sluice/_native.py', '../python/sluice/_offers.py')
+    '../python/sluice/_message.py', '../python/sluice/_native.py', '../python/sluice/_offers.py',
+    '../python/sluice/testing.py')
   install_data(python_sources, install_dir: modules / 'sluice')
   # For pip, with the library inside: ninja python-wheel
   python_wheel = custom_target('wheel',

@@ -80,8 +80,8 @@ export class Call {
   #waiting: (() => void)[] = [];
   #aborter: AbortController | undefined;
 
-  constructor(readonly connection: Connection, readonly mode: string, timeoutMs: number | undefined,
-              readonly onEnd?: (call: Call) => void) {
+  constructor(readonly connection: Pick<Connection, 'send' | 'calls'>, readonly mode: string,
+              timeoutMs: number | undefined, readonly onEnd?: (call: Call) => void) {
     this.#deadline = timeoutMs === undefined ? undefined : performance.now() + timeoutMs;
   }
 

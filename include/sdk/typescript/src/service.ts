@@ -192,19 +192,7 @@ export class Service {
       else if (!call.failure) hasPlace = await new Promise<boolean>((resolve) => served.queue.set(call, resolve));
       if (!hasPlace || call.failure) return;
       this.accepted.set(call, true);
-      const input = new Input(data, call);
-      let result = served.handler(input);
-      if (typeof (result as PromiseLike<Payload> | undefined)?.then === 'function') result = await result;
-      const parts = partsOf(result);
-      if (parts) {
-        for await (const part of parts) {
-          if (input.wantsReply ? !await call.write(bytesOf(part)) : call.failure) break;
-        }
-      } else if (input.wantsReply) {
-        call.send(Kind.part, bytesOf(result), true);
-        call.end();
-      }
-      call.end(Kind.part);
+      await answer(served.handler, new Input(data, call), call);
     } catch (error) {
       if (!call.failure) {
         this.reporter.count('handler_failed');
@@ -217,6 +205,22 @@ export class Service {
       this.#check();
     }
   }
+}
+
+/** @internal Runs a handler, and sends what it returns or yields. */
+export async function answer(handler: Handler, input: Input, call: Call): Promise<void> {
+  let result = handler(input);
+  if (typeof (result as PromiseLike<Payload> | undefined)?.then === 'function') result = await result;
+  const parts = partsOf(result);
+  if (parts) {
+    for await (const part of parts) {
+      if (input.wantsReply ? !await call.write(bytesOf(part)) : call.failure) break;
+    }
+  } else if (input.wantsReply) {
+    call.send(Kind.part, bytesOf(result), true);
+    call.end();
+  }
+  call.end(Kind.part);
 }
 
 /** Gives a handler's place to the call that has waited longest. */

@@ -6,6 +6,7 @@ import {mkdtempSync, readFileSync, writeFileSync} from 'node:fs';
 import process from 'node:process';
 import test from 'node:test';
 import {connect} from 'sluice-agent';
+import * as testing from 'sluice-agent/testing';
 import {WebSocketServer} from 'ws';
 import {Kind, decode, header} from './node_modules/sluice-agent/dist/frames.js';
 import {reader} from './node_modules/sluice-agent/dist/websocket.js';
@@ -388,4 +389,31 @@ it('a broken frame and a revoked pass end the connection, and closing does not w
   assert.equal(warnings.at(-1), 'this agent gets no messages: revoked');
   await first.accept();
   await agent.close();
+});
+
+it('a handler alone gets a message that is made by hand', async () => {
+  const options = {capability: 'a/b', sender: FROM, type: 7, timeoutMs: 600_000};
+  const made = testing.message({n: 1}, options);
+  const reply = await testing.handle(async (input) => [input.json(), input.capability, input.sender, input.type,
+    input.wantsReply, input.timeLeftMs > 0, input.signal.aborted], made);
+  assert.deepEqual([reply.json(), reply.parts.length, reply.error],
+    [[{n: 1}, 'a/b', FROM, 7, true, true, false], 1, undefined]);
+  await assert.rejects(testing.handle(String, made), /a new message/);
+  assert.deepEqual((await testing.handle(() => undefined, testing.message())).parts, []);
+});
+
+it('a handler alone reads parts, streams more than its first credit, and fails with its text', async (t) => {
+  const {warn} = console;
+  t.after(() => console.warn = warn);
+  const warnings = [];
+  console.warn = (_, cause) => warnings.push(cause.message);
+  const reply = await testing.handle(async function* (input) {
+    const reused = new Uint8Array(1);
+    for await (const part of input) yield reused.fill(part.data.length + 48);
+    throw new Error('no more');
+  }, testing.message(['a', '', 'abc'].values()));
+  assert.deepEqual([reply.parts.map((part) => part.text), reply.text, reply.error, warnings],
+    [['1', '0', '3'], '103', 'no more', ['no more']]);
+  const flood = await testing.handle(() => Array(9).fill(QUARTER).values(), testing.message());
+  assert.equal(flood.data.length, 9 * QUARTER.length);
 });

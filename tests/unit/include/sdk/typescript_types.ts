@@ -1,5 +1,6 @@
 // Is only compiled: the installed package has types, which need none of Node.js.
 import {SluiceError, connect, type Agent, type Message} from 'sluice-agent';
+import {handle, message as made} from 'sluice-agent/testing';
 
 const agent: Agent = await connect({routers: ['wss://agents.example.com'], pass: async () => 'sluice-pass1.a.b'});
 await agent.serve('count', async function* (message) {
@@ -15,3 +16,4 @@ try {
   // @ts-expect-error: there is no such reason
   if (error instanceof SluiceError && error.reason === 'late') console.log(error.retryable);
 }
+console.log((await handle((input) => input.capability, made('a', {capability: 'b'}))).parts[0]?.text);

@@ -1,0 +1,162 @@
+// The C interface for tests of handlers: a requester without a network.
+#include "sdk/core/abi_testing.hpp"
+
+#include <algorithm>
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sdk/core/abi.hpp"
+
+namespace sluice::agentlib {
+namespace {
+
+// Lives until sluice_test_free(). Its request has only a weak pointer, so either may go first.
+class TestRequester final : public sluice_test_reply, public RequestOwner {
+ public:
+  static std::shared_ptr<TestRequester> create() {
+    auto requester = std::make_shared<TestRequester>();
+    requester->text = "";
+    requester->error = "the other agent did not answer";  // as when a request is freed too early
+    requester->self_ = requester;
+    return requester;
+  }
+  // Returns nullptr after the end of the call.
+  static std::shared_ptr<TestRequester> of(const Message& request) noexcept {
+    return std::static_pointer_cast<TestRequester>(request.owner.lock());
+  }
+  void destroy() const noexcept { const auto last = std::move(self_); }
+
+  void add(MessagePtr part) {
+    const std::lock_guard guard(mutex_);
+    unread_.push_back(std::move(part));
+    unread_.back()->part = ++added_;
+  }
+
+  ReadOutcome read(MessagePtr& part) {
+    const std::lock_guard guard(mutex_);
+    if (unread_.empty()) return ReadOutcome::kEnd;
+    part = std::move(unread_.front());
+    unread_.pop_front();
+    part->flags = SLUICE_PART;
+    if (unread_.empty()) part->flags |= SLUICE_LAST;
+    return ReadOutcome::kPart;
+  }
+
+  ReplyOutcome take(Bytes data, std::uint32_t flags) {
+    const std::lock_guard guard(mutex_);
+    if (has_ended_) return ReplyOutcome::kNobodyWaits;
+    has_ended_ = (flags & (SLUICE_PART | SLUICE_LAST | SLUICE_REFUSE)) != SLUICE_PART;
+    const std::string_view piece(reinterpret_cast<const char*>(data.data()), data.size());
+    if ((flags & SLUICE_REFUSE) != 0) {
+      error = refusal_.assign(piece).c_str();
+      return ReplyOutcome::kTaken;
+    }
+    if (!has_ended_ || !piece.empty()) keep(piece);
+    if (has_ended_) error = nullptr;
+    return ReplyOutcome::kTaken;
+  }
+
+  void freed(std::uint64_t, bool) noexcept override {}
+  void done(Message&, bool) noexcept override {}
+
+ private:
+  void keep(std::string_view piece) {
+    sluice_message& part = pieces_.emplace_back(sluice_message{}, std::string(piece)).first;
+    part.data = pieces_.back().second.c_str();
+    part.size = piece.size();
+    part.part = static_cast<std::uint32_t>(count);
+    pointers_.push_back(&part);
+    parts = pointers_.data();
+    count = pointers_.size();
+    text = joined_.append(piece).c_str();
+    size = joined_.size();
+  }
+
+  mutable std::shared_ptr<TestRequester> self_;
+  std::mutex mutex_;
+  std::deque<MessagePtr> unread_;  // the request's further parts
+  std::uint32_t added_ = 0;
+  std::deque<std::pair<sluice_message, std::string>> pieces_;  // of the reply; they never move
+  std::vector<const sluice_message*> pointers_;
+  std::string joined_;
+  std::string refusal_;
+  bool has_ended_ = false;
+};
+
+// Returns nullptr after an error.
+MessagePtr copy_as_message(const void* data, std::size_t size, sluice_error* error) {
+  if (data == nullptr && size != 0) {
+    return tell(error, SLUICE_INVALID, "the data is missing"), nullptr;
+  }
+  if (size > SLUICE_MAX_MESSAGE_BYTES) {
+    return tell(error, SLUICE_TOO_LARGE, "a message or a part has at most 16 MiB"), nullptr;
+  }
+  MessagePtr message = Message::create(size);
+  if (!message) return tell_system(error, "out of memory"), nullptr;
+  std::ranges::copy(bytes_of(data, size), message->bytes());
+  message->id = kMadeByHand;
+  return message;
+}
+
+}  // namespace
+
+ReplyOutcome record_reply(const Message& request, Bytes data, std::uint32_t flags) {
+  const auto requester = TestRequester::of(request);
+  return requester ? requester->take(data, flags) : ReplyOutcome::kNobodyWaits;
+}
+
+ReadOutcome read_added_part(const Message& request, MessagePtr& part) {
+  const auto requester = TestRequester::of(request);
+  return requester ? requester->read(part) : ReadOutcome::kCancelled;
+}
+
+#pragma GCC visibility push(default)
+extern "C" {
+
+int sluice_test_message(const void* data, size_t size, sluice_message** message,
+                        const sluice_test_reply** reply, sluice_error* error) {
+  return guarded(error, kFailed, [&] {
+    if (message == nullptr || reply == nullptr) {
+      return tell(error, SLUICE_INVALID, "the pointer for the message or the reply is null");
+    }
+    *message = nullptr;
+    *reply = nullptr;
+    MessagePtr request = copy_as_message(data, size, error);
+    if (!request) return kFailed;
+    const auto requester = TestRequester::create();
+    request->flags = SLUICE_ANSWER_WANTED;
+    request->owner = requester;
+    *message = request.release();
+    *reply = requester.get();
+    return 0;
+  });
+}
+
+int sluice_test_add_part(sluice_message* message, const void* data, size_t size,
+                         sluice_error* error) {
+  return guarded(error, kFailed, [&] {
+    const auto requester =
+        is_made_by_hand(message) ? TestRequester::of(static_cast<Message&>(*message)) : nullptr;
+    if (!requester) {
+      return tell(error, SLUICE_INVALID, "this is no open request of sluice_test_message()");
+    }
+    MessagePtr part = copy_as_message(data, size, error);
+    if (!part) return kFailed;
+    requester->add(std::move(part));
+    message->flags |= SLUICE_PART;
+    return 0;
+  });
+}
+
+void sluice_test_free(const sluice_test_reply* reply) {
+  if (reply != nullptr) static_cast<const TestRequester*>(reply)->destroy();
+}
+
+}  // extern "C"
+#pragma GCC visibility pop
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,22 @@
+// Requests that a test has made by hand (sluice_test_message()): what sluice_reply() and
+// sluice_read() do for them in place of an agent. Any thread.
+#pragma once
+
+#include <cstdint>
+
+#include "sdk/core/io/core.hpp"
+#include "sluice/agent.h"
+
+namespace sluice::agentlib {
+
+// No id of Slots, whose lower half is an index.
+inline constexpr std::uint64_t kMadeByHand = UINT64_MAX;
+
+inline bool is_made_by_hand(const sluice_message* message) noexcept {
+  return message != nullptr && message->id == kMadeByHand;
+}
+
+ReplyOutcome record_reply(const Message& request, Bytes data, std::uint32_t flags);
+ReadOutcome read_added_part(const Message& request, MessagePtr& part);
+
+}  // namespace sluice::agentlib

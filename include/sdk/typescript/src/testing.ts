@@ -1,0 +1,78 @@
+// Tests of a handler, without an agent or a gateway. The handler runs by the same code as in an agent.
+//
+//     const reply = await handle(translate, message('Good morning'));
+//     assert.equal(reply.text, 'Bonjour');
+import {Call, Input, Message} from './call.js';
+import {SluiceError, textOf} from './error.js';
+import {EMPTY, Kind} from './frames.js';
+import {bytesOf, partsOf, type Payload} from './payload.js';
+import {answer, type Handler} from './service.js';
+
+export interface MessageOptions {
+  capability?: string;
+  sender?: string;
+  type?: number;
+  timeoutMs?: number;
+}
+
+const NOBODY = '00000000-0000-0000-0000-000000000000';
+/** Of the messages that are not handled yet. */
+const requests = new WeakMap<Input, {call: Call; written: Message[]}>();
+
+/** What the requester would have got. Its content is all parts, joined. */
+export class Reply extends Message {
+  readonly parts: Message[];
+  /** The text of the requester's error. */
+  readonly error: string | undefined;
+
+  /** @internal */
+  constructor(parts: Message[], error?: string) {
+    const joined = new Uint8Array(parts.reduce((size, {data}) => size + data.length, 0));
+    let at = 0;
+    for (const {data} of parts) {
+      joined.set(data, at);
+      at += data.length;
+    }
+    super(joined, {from: NOBODY});
+    this.parts = parts;
+    this.error = error;
+  }
+}
+
+/** Makes a request. An iterator gives a message in parts, as a handler with `parts: true` gets it. */
+export function message(payload?: Payload, {capability, sender = NOBODY, type, timeoutMs}: MessageOptions = {}): Input {
+  const parts = partsOf(payload) ?? [payload];
+  if (!(Symbol.iterator in parts)) throw new SluiceError('the parts of a message for a test come from an iterator');
+  const [first = EMPTY, ...further] = Array.from(parts, (part) => new Uint8Array(bytesOf(part)));
+  const written: Message[] = [];
+  const call = new Call({
+    calls: new Map(),
+    send(kind, last, _number, _fields, data = EMPTY) {
+      if (kind !== Kind.part || (last && data.length === 0)) return;
+      written.push(new Message(new Uint8Array(data), {from: NOBODY}));
+    },
+  }, 'request', timeoutMs);
+  call.number = 2;
+  call.fields = {from: sender, capability, type};
+  const frame = {call: call.number, last: false, fields: {}, payload: EMPTY};
+  call.take({...frame, kind: Kind.credit, fields: {bytes: Infinity}});
+  for (const part of further) call.take({...frame, kind: Kind.part, payload: part});
+  call.take({...frame, kind: Kind.part, last: true});
+  const input = new Input(first, call);
+  requests.set(input, {call, written});
+  return input;
+}
+
+/** Runs a handler as an agent does. A message can be handled once. */
+export async function handle(handler: Handler, input: Input): Promise<Reply> {
+  const request = requests.get(input);
+  if (!request) throw new SluiceError('handle() needs a new message from message()');
+  requests.delete(input);
+  try {
+    await answer(handler, input, request.call);
+    return new Reply(request.written);
+  } catch (error) {
+    console.warn('sluice: the handler has failed', error);
+    return new Reply(request.written, textOf(error));
+  }
+}

@@ -1,0 +1,91 @@
+// Tests of a C++17 handler, without an agent or a router. The handler runs in the calling thread,
+// by the same code as in an Agent.
+//
+//   const sluice::TestReply reply = sluice::test_handle(translate, sluice::test_message("Hello"));
+//   assert(reply.text == "Bonjour" && !reply.error);
+#pragma once
+
+#include <sluice/agent.h>
+#include <sluice/agent_message.hpp>
+
+#include <cstddef>
+#include <initializer_list>
+#include <memory>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace sluice {
+inline namespace agent_0 {
+
+// What the requester would have got.
+struct TestReply {
+  std::string text;  // all parts, joined
+  std::vector<std::string> parts;
+  std::optional<std::string> error;  // the text of the requester's error
+};
+
+// A request that is made by hand.
+class TestMessage : public Message {
+ public:
+  explicit TestMessage(std::string_view data) {
+    sluice_error error;
+    const sluice_test_reply* reply = nullptr;
+    if (sluice_test_message(data.data(), data.size(), &fields_, &reply, &error)) throw Error(error);
+    reply_.reset(reply);
+    Message::operator=(Message(fields_));
+  }
+
+  // For a handler that takes a Reader.
+  void add_part(std::string_view data) {
+    sluice_error error;
+    if (sluice_test_add_part(fields_, data.data(), data.size(), &error) != 0) throw Error(error);
+  }
+  // To set `capability`, `from`, `type` and `deadline_ns`.
+  sluice_message& fields() noexcept { return *fields_; }
+
+  TestReply reply() const {
+    TestReply all{std::string(reply_->text, reply_->size), {}, {}};
+    for (std::size_t i = 0; i < reply_->count; ++i) {
+      const sluice_message& part = *reply_->parts[i];
+      all.parts.emplace_back(static_cast<const char*>(part.data), part.size);
+    }
+    if (reply_->error != nullptr) all.error = reply_->error;
+    return all;
+  }
+
+ private:
+  sluice_message* fields_ = nullptr;
+  std::unique_ptr<const sluice_test_reply, decltype(&sluice_test_free)> reply_{nullptr,
+                                                                               sluice_test_free};
+};
+
+inline TestMessage test_message(std::string_view data) {
+  return TestMessage(data);
+}
+
+// A message in parts, for a handler that takes a Reader.
+inline TestMessage test_message(std::initializer_list<std::string_view> parts) {
+  TestMessage message(parts.size() == 0 ? std::string_view() : *parts.begin());
+  for (std::size_t i = 1; i < parts.size(); ++i)
+    message.add_part(parts.begin()[i]);
+  return message;
+}
+
+// Takes any handler that Agent::serve() takes. A message can be handled once.
+template <class Handler>
+TestReply test_handle(Handler handler, TestMessage&& message) {
+  const AnyHandler any(std::move(handler), nullptr);
+  const TestMessage request(std::move(message));
+  if (!any.reads() && (request.get()->flags & SLUICE_PART) != 0) {
+    throw std::invalid_argument("a message in parts needs a handler that takes a Reader");
+  }
+  any.handle(nullptr, request);
+  return request.reply();
+}
+
+}  // namespace agent_0
+}  // namespace sluice

@@ -1,0 +1,87 @@
+// Handlers in C++ and C with messages that are made by hand. No agent is open.
+#include <gmock/gmock.h>
+
+#include <stdexcept>
+#include <string>
+#include <utility>
+
+#include "sluice/agent_testing.hpp"
+
+namespace {
+
+TEST(HandlerAlone, SeesTheMessageAndItsReplyIsKept) {
+  auto message = sluice::test_message("hello");
+  message.fields().capability = "greet";
+  const auto reply = sluice::test_handle(
+      [](const sluice::Message& got) { return std::string(got.capability()).append(got.text()); },
+      std::move(message));
+  EXPECT_EQ(reply.text, "greethello");
+  EXPECT_THAT(reply.parts, ::testing::ElementsAre("greethello"));
+  EXPECT_FALSE(reply.error);
+
+  const auto empty = sluice::test_handle([](const sluice::Message&) {}, sluice::test_message(""));
+  EXPECT_THAT(empty.parts, ::testing::IsEmpty());
+  EXPECT_FALSE(empty.error);
+}
+
+TEST(HandlerAlone, ReadsPartsAndThoseBeforeAFailureAreKept) {
+  const auto reply = sluice::test_handle(
+      [](sluice::Reader& reader, sluice::Parts& parts) {
+        for (sluice::Message part; reader.next(part);)
+          parts.write(part.text());
+        throw std::runtime_error("no more");
+      },
+      sluice::test_message({"a", "", "bc"}));
+  EXPECT_THAT(reply.parts, ::testing::ElementsAre("a", "", "bc"));
+  EXPECT_EQ(reply.text, "abc");
+  EXPECT_EQ(reply.error, "no more");
+  EXPECT_THROW(sluice::test_handle([](const sluice::Message&) {}, sluice::test_message({"a", "b"})),
+               std::invalid_argument);
+}
+
+TEST(HandlerAlone, WhatARequesterWouldNotGetIsAnError) {
+  const auto unended =
+      sluice::test_handle([](const sluice::Message&, sluice::Parts& parts) { parts.write("a"); },
+                          sluice::test_message(""));
+  EXPECT_EQ(unended.error, "the other agent did not answer");
+  const auto large = sluice::test_handle(
+      [](const sluice::Message&) { return std::string(SLUICE_MAX_MESSAGE_BYTES + 1, 'x'); },
+      sluice::test_message(""));
+  EXPECT_THAT(large.error.value_or(""), ::testing::HasSubstr("16 MiB"));
+}
+
+TEST(HandlerAlone, InCTheReplyOutlivesTheMessageAndEndsOnce) {
+  sluice_message* message = nullptr;
+  const sluice_test_reply* reply = nullptr;
+  sluice_error error;
+  ASSERT_EQ(sluice_test_message("ab", 2, &message, &reply, &error), 0);
+  EXPECT_EQ(sluice_reply(nullptr, message, message->data, 1, SLUICE_PART, &error), 0);
+  EXPECT_EQ(sluice_reply(nullptr, message, "c", 1, SLUICE_PART | SLUICE_LAST, &error), 0);
+  EXPECT_EQ(sluice_reply(nullptr, message, "d", 1, 0, &error), -1);
+  EXPECT_EQ(error.reason, SLUICE_CANCELLED);
+  sluice_free(message);
+  EXPECT_STREQ(reply->text, "ac");
+  ASSERT_EQ(reply->count, 2U);
+  EXPECT_STREQ(static_cast<const char*>(reply->parts[1]->data), "c");
+  EXPECT_EQ(reply->error, nullptr);
+  sluice_test_free(reply);
+}
+
+TEST(HandlerAlone, InCFreeingTheReplyCancelsTheCall) {
+  sluice_message* message = nullptr;
+  sluice_message* part = nullptr;
+  const sluice_test_reply* reply = nullptr;
+  sluice_error error;
+  EXPECT_EQ(sluice_test_message(nullptr, 1, &message, &reply, &error), -1);
+  EXPECT_EQ(sluice_test_add_part(nullptr, "b", 1, &error), -1);
+  ASSERT_EQ(sluice_test_message("a", 1, &message, &reply, &error), 0);
+  ASSERT_EQ(sluice_test_add_part(message, "b", 1, &error), 0);
+  sluice_test_free(reply);
+  EXPECT_EQ(sluice_read(nullptr, message, &part, -1, &error), -1);
+  EXPECT_EQ(error.reason, SLUICE_CANCELLED);
+  EXPECT_EQ(sluice_reply(nullptr, message, "", 0, 0, &error), -1);
+  EXPECT_EQ(error.reason, SLUICE_CANCELLED);
+  sluice_free(message);
+}
+
+}  // namespace

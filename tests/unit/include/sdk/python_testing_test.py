@@ -1,0 +1,54 @@
+"""Handlers in Python with messages that are made by hand: python_testing_test.py SOURCE."""
+
+import sys
+import unittest
+
+sys.path.insert(0, f"{sys.argv[1]}/include/sdk/python")
+sys.modules["cffi"] = sys.modules["aiohttp"] = None  # it needs neither
+from sluice.testing import handle, handle_sync, message  # noqa: E402
+
+FROM = "0f8fad5b-d9cb-469f-a165-70867728950e"
+
+
+def describe(got):
+    return [got.json(), got.capability, got.sender, got.type, got.wants_reply, got.time_left is None]
+
+
+class HandlerTest(unittest.IsolatedAsyncioTestCase):
+    async def both(self, handler, request):
+        return await handle(handler, request), handle_sync(handler, request)
+
+    async def test_the_handler_sees_what_was_given(self):
+        for reply in await self.both(describe, message({"n": 1}, capability="a/b", sender=FROM, type=7, timeout=600)):
+            self.assertEqual(reply.json(), [{"n": 1}, "a/b", FROM, 7, True, False])
+            self.assertEqual((len(reply.parts), reply.error), (1, None))
+        self.assertEqual(describe(message("2"))[:2], [2, None])
+
+    async def test_nothing_is_an_empty_reply(self):
+        for reply in await self.both(lambda _: None, message()):
+            self.assertEqual((bytes(reply), reply.parts, reply.error), (b"", [], None))
+
+    async def test_parts_are_read_and_those_before_a_failure_are_kept(self):
+        async def upper(got):
+            reused = bytearray()
+            async for part in got:
+                reused[:] = bytes(part).upper()
+                yield reused
+            raise KeyError("more")
+
+        with self.assertLogs("sluice", "ERROR"):
+            reply = await handle(upper, message(iter(["a", "", "bc"])))
+        self.assertEqual([part.text for part in reply.parts], ["A", "", "BC"])
+        self.assertEqual((reply.text, reply.error), ("ABC", "KeyError: 'more'"))
+        reply = handle_sync(lambda got: [part.text for part in got], message(iter(["a", "b"])))
+        self.assertEqual(reply.json(), ["a", "b"])
+
+    async def test_what_an_agent_could_not_send_is_an_error(self):
+        for result, text in ({1}, "JSON"), (bytes((16 << 20) + 1), "16 MiB"):
+            with self.assertLogs("sluice", "ERROR"):
+                for reply in await self.both(lambda _: result, message()):
+                    self.assertIn(text, reply.error)
+
+
+if __name__ == "__main__":
+    unittest.main(argv=sys.argv[:1], verbosity=2)
