@@ -266,6 +266,8 @@ def check_sluice(words: list[str], known: Known) -> Iterator[str]:
     while index < len(words):
         word = words[index]
         index += 1
+        if word == "--":  # another program follows
+            break
         if word.startswith("--"):
             option, equals, _ = word.partition("=")
             options.append(option)
@@ -467,6 +469,7 @@ CASES: list[tuple[str, str | None]] = [
     ("[a](design.md#no-such-heading)", "anchor: design.md has no heading"),
     ("`sluice agent list --tenant 1 --json`", None),
     ("`sluice COMMAND --help`", None),
+    ("`sluice dev -- node --test`", None),
     ("`sluice agent add\\|delete`", None),
     ("`sluice agnt list`", "command: there is no 'sluice agnt'"),
     ("`sluice agent lst`", "command: there is no 'sluice agent lst'"),
