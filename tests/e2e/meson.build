@@ -96,6 +96,7 @@ scenarios_by_suite = {
     ['rack/routes', [], 230],
     ['rack/setup', [], 400],
     ['rack/uplinks', [], 260],
+    ['sdk/first-agents', [if_gateway], 400],
     ['services/a2a', [agent_shared], 250],
     ['services/bad-replica', [if_plain_library], 260],
     ['services/calls-failover', [agent_shared], 120, 'measures the pause of a failover'],

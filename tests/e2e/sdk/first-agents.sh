@@ -1,0 +1,48 @@
+#!/usr/bin/env bash
+# The install lines and first examples of config/manual/agents.md and clients.md, as they are written, under
+# `sluice dev` and without the C library.
+# shellcheck source=tests/e2e/sdk/user.sh disable=SC2317  # functions are called by name
+. "$(dirname "$0")/user.sh"
+
+for page in agents.md clients.md; do
+  take_blocks "$page"
+  for block in "${blocks[@]}"; do save "$block" || true; done
+done
+
+# The packages as they are in this tree, committed or not.
+export CLONE=$work/clone REPOSITORY=file://$work/clone
+mkdir "$CLONE"
+(cd "$source_root" && cp -r --parents include/sdk/python include/sdk/typescript/{*.json,src} "$CLONE")
+git -C "$CLONE" init --quiet
+git -C "$CLONE" add .
+git -C "$CLONE" -c user.name=test -c user.email=test@example.com commit --quiet --no-gpg-sign --message test
+
+# In place of the registries: Debian's wheels and modules, and the pinned compiler.
+cp -a "$compiler_modules" "$CLONE/include/sdk/typescript"
+export PIP_NO_INDEX=1 PIP_FIND_LINKS=/usr/share/python-wheels PIP_NO_CACHE_DIR=1 npm_config_offline=true
+python3 -m venv --system-site-packages --without-pip "$work/venv"
+export PATH=$work/venv/bin:$PATH
+pip() { python3 -m pip "$@"; }
+
+check "the line for pip installs the package" eval "$(line_of clients.md '^pip install')"
+check "in the virtual environment" grep "^$work/venv/" <(python3 -c 'import sluice; print(sluice.__file__)')
+echo '{"private": true}' >package.json
+check "the line for npm installs the package" eval "$(line_of clients.md '^npm install')"
+rm -rf "$CLONE"
+
+start dev bash -c "exec $(line_of agents.md '^sluice dev$')"
+eval "$(line_of agents.md '^eval ')"
+is "both pages take the variables in the same way" "$(line_of clients.md '^eval ')" "$(line_of agents.md '^eval ')"
+
+eval "$(line_of agents.md '^python3 translate')" >"$work/translate.log" 2>&1
+pid_of[translate]=$!
+wait_for 60 sluice agent resolve translate/en-fr
+is "the command asks the agent in Python" "$(eval "$(line_of agents.md '^sluice ask')")" Bonjour
+is "and so does Python" "$(python3 ask.py)" Bonjour
+
+start upper node upper.mjs
+check "the agent in Node.js asks" wait_for 60 logged upper '^Good morning$'
+is "and answers" "$(sluice ask @web/upper --data hello)" HELLO
+stop upper TERM 30
+is "and ends after SIGTERM" "$exit_status" 0
+finish
