@@ -97,6 +97,7 @@ scenarios_by_suite = {
     ['rack/setup', [], 400],
     ['rack/uplinks', [], 260],
     ['sdk/first-agents', [if_gateway], 400],
+    ['sdk/testing-page', [if_gateway, if_plain_library], 400],
     ['services/a2a', [agent_shared], 250],
     ['services/bad-replica', [if_plain_library], 260],
     ['services/calls-failover', [agent_shared], 120, 'measures the pause of a failover'],
