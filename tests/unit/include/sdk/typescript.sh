@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs typescript_test.mjs beside the package as `npm pack` and `npm install` leave it, and compiles a program with its
+# Runs typescript_test.mjs beside the package as `npm pack` and `npm install` leave it, and compiles programs with its
 # types.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../../../.." && pwd)
@@ -19,4 +19,7 @@ cp "$(dirname "$0")/typescript_test.mjs" "$work"
 cp "$(dirname "$0")/typescript_types.ts" "$work/types.mts"
 cd "$work"
 "$tools/.bin/tsc" --strict --noEmit --module nodenext --target es2022 --skipDefaultLibCheck types.mts
+cp "$root/include/sdk/examples/replicas/caller.ts" caller.mts
+"$tools/.bin/tsc" --strict --noEmit --module nodenext --target es2022 --skipLibCheck \
+  --typeRoots "$tools/@types" caller.mts
 node typescript_test.mjs "$root/tests/golden/gateway"
