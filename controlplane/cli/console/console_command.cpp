@@ -1,6 +1,7 @@
 // console: serves the pages until it is stopped
 #include <fmt/format.h>
 #include <pthread.h>
+#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -133,6 +134,7 @@ Outcome serve(Context& c, SiteOptions options, std::uint16_t port) {
   if (!server) return std::unexpected(server.error());
   sampler.sample_after({});
   print_link(c, (*server)->port(), secret);
+  ::sd_notify(0, "READY=1");
   if (c.environment.terminal) c.environment.err("open this link in a browser; Ctrl-C ends\n");
   // A little later than an open page would ask.
   constexpr std::chrono::milliseconds kWithoutPage{1200};
