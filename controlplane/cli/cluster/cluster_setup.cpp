@@ -194,7 +194,7 @@ Status take_up(Context& c, RouterFiles& files, std::string_view command) {
 }
 
 constexpr std::string_view kStart =
-    "Start the router: systemctl start sluice-dataplane sluice-controlplane\n";
+    "Start the router: systemctl enable --now sluice-dataplane sluice-controlplane\n";
 
 void print_lines(Context& c, const Report& report) {
   for (const std::string& line : report.lines)

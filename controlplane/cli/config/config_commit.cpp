@@ -90,8 +90,9 @@ Outcome write_file(Context& c, History& history, std::string text, std::string h
     return kDone;
   }
   c.print(fmt::format("revision {} is in {}\nStart the router: {}\n", *number, history.file(),
-                      valid->router.kernel ? "systemctl start sluice-dataplane sluice-controlplane"
-                                           : "sluice dev"));
+                      valid->router.kernel
+                          ? "systemctl enable --now sluice-dataplane sluice-controlplane"
+                          : "sluice dev"));
   return kDone;
 }
 

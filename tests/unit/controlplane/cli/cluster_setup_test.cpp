@@ -67,7 +67,7 @@ TEST_F(ClusterSetup, TheFirstRouterBeforeItsStart) {
   ASSERT_EQ(ran.status, kDone) << ran.err;
   EXPECT_EQ(read(file_), before_ + "    routers: true\ncluster:\n  bind: 0.0.0.0\n");
   EXPECT_EQ(std::filesystem::status(file_).permissions(), std::filesystem::perms(0640));
-  EXPECT_NE(ran.out.find("systemctl start sluice-dataplane sluice-controlplane"),
+  EXPECT_NE(ran.out.find("systemctl enable --now sluice-dataplane sluice-controlplane"),
             std::string::npos);
   const auto at = ran.out.find("sluice1.");
   ASSERT_NE(at, std::string::npos) << ran.out;

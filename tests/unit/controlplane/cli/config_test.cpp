@@ -225,7 +225,7 @@ TEST_F(Configure, ANewRouterWithoutAnEditor) {
   good({"add", "ports.left", "device=net_tap0,iface=wire0", "addresses=10.0.1.1/24"});
   good({"add", "ports.right", "device=net_tap1,iface=wire1", "addresses=10.0.2.1/24"});
   good({"add", "tenants.research", "rate=1M"});
-  EXPECT_NE(good({"commit"}).find("systemctl start"), std::string::npos);
+  EXPECT_NE(good({"commit"}).find("systemctl enable --now"), std::string::npos);
   const auto config = config::load(file(), config::Files::kSkip);
   ASSERT_TRUE(config) << config.error().message();
   EXPECT_EQ(config->ports.size(), 2u);
