@@ -84,6 +84,8 @@ gmock_dep = dependency('gmock', include_type: 'system', required: get_option('te
 # Contracts: headers only, seen by both processes, agents and tests.
 contracts_dep = declare_dependency(include_directories: sluice_inc)
 
+subdir('config/deploy/agents')
+
 # On a host of agents there is no DPDK, gRPC or Hyperscan.
 if get_option('agent-only')
   subdir('include/sdk/core')
