@@ -29,12 +29,16 @@ machine_by() {
 }
 discard() { power_off "$1" && rm -rf "${roots:?}/$1"; }
 ours() { installed "$1" | grep sluice | xargs; }
-running() { on "$1" systemctl list-units --state=active,activating --plain --no-legend 'sluice*' | cut -d . -f 1 | xargs; }
+running() {
+  on "$1" systemctl list-units --state=active,activating --plain --no-legend 'sluice*' | cut -d . -f 1 | xargs
+}
 by_http() {
   [ "$(curl -sS --noproxy '*' -H "Authorization: Bearer $(<"$roots/$1/etc/sluice/first/gateway.pass")" -d hello \
     "http://127.0.0.1:7680/any/${2:-echo}")" = hello ]
 }
-start_echo() { on "$1" systemd-run --quiet --unit echo -p Restart=on-failure sluice answer echo --file /etc/sluice/first/echo.agent; }
+start_echo() {
+  on "$1" systemd-run --quiet --unit echo -p Restart=on-failure sluice answer echo --file /etc/sluice/first/echo.agent
+}
 
 # ---- The command alone, on a machine without systemd.
 power_on bare
@@ -114,7 +118,8 @@ done | /usr/share/sluice-bridge/example-mcp-server
 SH
 chmod 755 "$roots/host/usr/local/bin/slow-server"
 service_on host tools 'sluice-bridge $AGENT_FILE --mcp demo -- slow-server' --offer 'mcp/*' --router ws://127.0.0.1:7680
-check "its bridge serves, as a service" wait_for 60 on host journalctl --unit sluice-agent@tools --grep 'serving mcp/demo'
+check "its bridge serves, as a service" \
+  wait_for 60 on host journalctl --unit sluice-agent@tools --grep 'serving mcp/demo'
 shout http://127.0.0.1:7680 "$(<"$roots/router/etc/sluice/first/gateway.pass")" >"$work/shouted" &
 call=$! state=$roots/host/var/lib/private/sluice-agent/tools
 wait_for 30 test -e "$state/called"
@@ -217,12 +222,15 @@ on router systemctl enable --quiet --now sluice-console
 start_echo router
 wait_for 30 by_http router
 processes() { on router systemctl show --value -p MainPID "$@"; }
-units=$(running router) dataplane=$(processes sluice-dataplane) others=$(processes sluice-{controlplane,gateway,console})
+units=$(running router) dataplane=$(processes sluice-dataplane)
+others=$(processes sluice-{controlplane,gateway,console})
 upgraded "a router in service"
 is "the same units run" "$(running router)" "$units"
-is "and are enabled" "$(on router systemctl is-enabled sluice-{dataplane,controlplane,gateway,console} | sort -u)" enabled
+is "and are enabled" \
+  "$(on router systemctl is-enabled sluice-{dataplane,controlplane,gateway,console} | sort -u)" enabled
 is "the dataplane forwards on" "$(processes sluice-dataplane)" "$dataplane"
-check "the others have restarted" not grep -xFf <(grep . <<<"$others") <(processes sluice-{controlplane,gateway,console})
+check "the others have restarted" \
+  not grep -xFf <(grep . <<<"$others") <(processes sluice-{controlplane,gateway,console})
 check "the dataplane is replaced" on router sluice dataplane replace
 check "the gateway answers" wait_for 30 by_http router
 discard router
@@ -238,7 +246,7 @@ discard router
 
 # ---- Any other line.
 while read -r line; do
-  [ -z "${made_by[$line]:-}" ] && [ "$line" != "$alone" ] && [ "$line" != "$upgrade" ] || continue
+  [[ -z ${made_by[$line]:-} && $line != "$alone" && $line != "$upgrade" ]] || continue
   machine_by other "$line"
   discard other
 done < <(sed -n '/^apt install .*\.deb/ {s/ *#.*//; s#build-package/##g; p}' "$source_root/README.md" "$manual"/*.md)

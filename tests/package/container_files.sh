@@ -96,12 +96,12 @@ check "Kubernetes refuses a capability, so its verdict counts" \
 check "and a wrong field" refuses_change s/startupProbe/startProbe/ 'unknown field'
 for name in dev agents; do
   accepted "$files/kubernetes/$name.yaml" >"$work/$name.json"
-  is "it accepts $name.yaml, whose containers are the image, read-only" "$(query '[(.items // [.])[].spec.template.spec |
+  is "it accepts $name.yaml, with the image read-only" "$(query '[(.items // [.])[].spec.template.spec |
     (.initContainers + .containers)[]? | "\(.image) \(.securityContext.readOnlyRootFilesystem)"] | unique[]' \
     "$work/$name.json")" "sluice true"
 done
-kill9 apiserver
-kill9 etcd
+kill9 apiserver 2>/dev/null
+kill9 etcd 2>/dev/null
 
 # ---- dev.yaml.
 of_pod() { query '(.items // [.])[] | select(.kind == "Deployment").spec.template.spec | '"$2" "$work/$1.json"; }

@@ -21,6 +21,7 @@ load_image() {
   mount --bind "$("${buildah[@]}" mount sluice)" "$rootfs"
   "${buildah[@]}" inspect sluice | query .Docker.config >"$work/image.json"
   mapfile -t image_environment < <(of_image '.Env[]')
+  # shellcheck disable=SC2034  # for scenarios
   image_user=$(of_image '.User | split(":")[0]')
 }
 of_image() { query "$1" "$work/image.json"; }

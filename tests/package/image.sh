@@ -20,7 +20,8 @@ is "no key, no state and nothing setuid" "$(find "$rootfs"/{tmp,share,etc/sluice
 tools=/run/tools
 mkdir -p "$tools"/{bin,lib}
 cp -rL "$modules" "$source_root/tests/e2e/dev/requests.sh" "$tools/"
-cc -o "$tools/ask-c" "$source_root/tests/e2e/dev/ask.c" -I "$source_root/include" "$rootfs"/usr/lib/*/libsluice-agent.so.0
+cc -o "$tools/ask-c" "$source_root/tests/e2e/dev/ask.c" -I "$source_root/include" \
+  "$rootfs"/usr/lib/*/libsluice-agent.so.0
 for name in node curl; do
   cp "$(command -v $name)" "$tools/lib/"
   ldd "$tools/lib/$name" | awk '$3 ~ /^\// {print $3}' | xargs cp -n -t "$tools/lib"
@@ -38,16 +39,16 @@ is "and under buildah run" "$("${buildah[@]}" run --isolation chroot --cap-drop 
 
 # As much of docker as the manual's lines use.
 docker() {
-  local words detach=no
+  local words name detach=no
   [ "$1" = run ] || { in_container "${@:2}"; return; }
   while [ "$1" != sluice ]; do
-    case $1 in -d) detach=yes ;; --name) shift ;; esac
+    case $1 in -d) detach=yes ;; --name) name=$2 && shift ;; esac
     shift
   done
   shift
   mapfile -t words < <(of_image '.Entrypoint[]'; [ $# -gt 0 ] || of_image '.Cmd[]')
-  if [ $detach = yes ]; then
-    run_container - sluice "$image_user" --tmpfs /tmp -- "${words[@]}" "$@"
+  if [ "$detach" = yes ]; then
+    run_container - "$name" "$image_user" --tmpfs /tmp -- "${words[@]}" "$@"
   else
     confine "$image_user" --tmpfs /tmp -- "${words[@]}" "$@"
     "${confined[@]}"
@@ -58,9 +59,9 @@ passes=()
 for start in first second; do
   eval "$(block containers.md 'docker run -d')" >"$work/reply"
   is "three call a tool, at the $start start" "$(query '.result.content[0].text' "$work/reply")" hello
-  passes+=("$(in_container sluice cat /tmp/sluice/dev/dev.key)" "$SLUICE_PASS")
-  check "SIGTERM ends it" stop_container sluice
+  passes+=("$(in_container router cat /tmp/sluice/dev/dev.key)" "$SLUICE_PASS")
+  check "SIGTERM ends it" stop_container router
 done
 is "two starts have different keys and passes" "$(printf '%s\n' "${passes[@]}" | sort -u | grep -c .)" 4
-check "the log has none" not grep -Ff <(printf '%s\n' "${passes[@]}") "$work/sluice.log"
+check "the log has none" not grep -Ff <(printf '%s\n' "${passes[@]}") "$work/router.log"
 finish

@@ -80,4 +80,5 @@ enter() {
 on() { enter "$1" /root /proc/self/ns/net "${@:2}"; }
 apt_on() { enter "$1" "$2" /proc/self/fd/9 bash -ec "$3"; }
 
+# shellcheck disable=SC2016  # for dpkg-query
 installed() { on "$1" dpkg-query -W -f '${db:Status-Status} ${Package}\n' | sed -n 's/^installed //p'; }
