@@ -19,8 +19,8 @@ check "quickstart succeeds from any directory" succeeds
 is "the last line shows the result" "$(last_line)" "quickstart: delivered 1000 of 1000 messages"
 check "it shows the latency" grep -qE 'latency p99 +[0-9,.]+ us' "$work/out"
 check "it shows the drops" grep -q 'nothing was dropped' "$work/out"
-check "it shows the trace of a message" grep -qE '^ +egress +forward' "$work/out"
-check "which came after the others" grep -qE '^ +message.payload +5 bytes' "$work/out"
+check "it prints at most 40 lines besides its progress" test "$(grep -vcE '[0-9] s' "$work/out")" -le 40
+is "what it says to try next works" "$(grep ' dev -- ' "$work/out" | sh 2>/dev/null)" hello
 check "it leaves nothing behind" nothing_left
 
 "${run[@]}" >"$work/out" 2>&1 </dev/null &
@@ -29,7 +29,9 @@ wait_for 20 grep -q '^4/5' "$work/out"
 kill -KILL "$killed"
 # A child of the killed process may run longer and still hold the inherited lock.
 flock --no-fork /run/sluice-quickstart.lock sleep 3 &
-check "quickstart succeeds after a killed run" succeeds --keep
+check "quickstart succeeds after a killed run" succeeds --keep --trace
+check "--trace shows the path of a message" grep -qE '^ +egress +forward' "$work/out"
+check "which came after the others" grep -qE '^ +message.payload +5 bytes' "$work/out"
 is "the last line shows the result again" "$(last_line)" "quickstart: delivered 1000 of 1000 messages"
 check "--keep leaves the router running" pgrep -f sluice-dataplane
 link=$(grep -o 'http://127.0.0.1:.*' "$work/out")
