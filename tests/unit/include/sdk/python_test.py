@@ -91,6 +91,8 @@ class AgentTest(unittest.IsolatedAsyncioTestCase):
                 reply = await asyncio.to_thread(asker.request, "@who")
                 self.assertEqual((server.name, asker.name), ("python/test/server/1", "python/test/asker/1"))
                 self.assertEqual((server.id, asker.id), (reply.sender, reply.text))
+                server.name = asker.id = "mine"  # as programs for earlier releases may do
+                self.assertEqual((server.name, asker.id), ("mine", "mine"))
 
     async def test_a_record_reaches_those_who_want_it(self):
         async with self.agent("billing") as billing, self.agent("shop") as shop:
