@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The install lines and first examples of config/manual/agents.md and clients.md, as they are written, under
+# The install lines and first examples of README.md, config/manual/agents.md and clients.md, as they are written, under
 # `sluice dev` and without the C library.
 # shellcheck source=tests/e2e/sdk/user.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/user.sh"
@@ -45,4 +45,11 @@ check "the agent in Node.js asks" wait_for 60 logged upper '^Good morning$'
 is "and answers" "$(sluice ask @web/upper --data hello)" HELLO
 stop upper TERM 30
 is "and ends after SIGTERM" "$exit_status" 0
+
+take_blocks README.md "$source_root/README.md"
+save "${blocks[0]}"
+start greet bash -c "exec $(line_of README.md '^python3 ' | sed 's/&.*//')"
+wait_for 60 sluice agent resolve greet
+is "the README's agent answers the command" "$(eval "$(line_of README.md '^sluice ask')")" 'Hello, Ada'
+is "and curl" "$(eval "$(line_of README.md '^curl')" 2>/dev/null)" 'Hello, Ada'
 finish

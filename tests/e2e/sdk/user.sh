@@ -18,11 +18,11 @@ ln -s /usr/bin/{python3,pytest} "$work/bin"  # Debian's, which have the modules
 export PATH=$work/bin:$PATH XDG_STATE_HOME=$work/state TMPDIR=$work PYTHONDONTWRITEBYTECODE=1
 cd "$work/project" || exit
 
-# take_blocks PAGE: sets `blocks` to the files NUMBER.LANGUAGE, which have the page's blocks of code.
+# take_blocks PAGE [FILE]: sets `blocks` to the files NUMBER.LANGUAGE, which have the page's blocks of code.
 take_blocks() {
   mkdir "$work/$1"
   awk -v folder="$work/$1" '/^```/ {file = file ? "" : sprintf("%s/%02d.%s", folder, ++n, substr($0, 4)); next}
-    file {print > file}' "$source_root/config/manual/$1"
+    file {print > file}' "${2:-$source_root/config/manual/$1}"
   blocks=("$work/$1"/*)
 }
 
