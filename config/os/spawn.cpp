@@ -62,10 +62,10 @@ void set_signals(const Start& start) {
   for (int signal = 1; signal < NSIG; ++signal) {
     struct sigaction action{};
     if (::sigaction(signal, nullptr, &action) != 0 || action.sa_handler == SIG_DFL) continue;
-    if (action.sa_handler == SIG_IGN && !options.resets_signals &&
-        std::ranges::count(options.default_signals, signal) == 0) {
-      continue;
-    }
+    const bool is_kept = options.resets_signals
+                             ? std::ranges::count(options.kept_signals, signal) != 0
+                             : std::ranges::count(options.default_signals, signal) == 0;
+    if (action.sa_handler == SIG_IGN && is_kept) continue;
     action = {};
     ::sigaction(signal, &action, nullptr);
   }

@@ -27,6 +27,7 @@ struct SpawnOptions {
 
   bool resets_signals = false;       // none is ignored, and only `blocked_signals` are blocked
   std::vector<int> blocked_signals;  // with `resets_signals`
+  std::vector<int> kept_signals;     // likewise: these stay ignored if they are
   std::vector<int> default_signals;  // have their default action, even if this process ignores them
 };
 

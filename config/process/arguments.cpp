@@ -4,6 +4,8 @@
 #include <getopt.h>
 #include <unistd.h>
 
+#include <cstdio>
+
 #include "config/config.hpp"
 #include "config/process/journal.hpp"
 
@@ -92,7 +94,7 @@ std::optional<int> answer(const Arguments& arguments, const Program& program) {
 int complain(const Program& program, std::string_view message) {
   std::string text = fmt::format("{}: {}\n", program.name, message);
   if (is_journal(STDERR_FILENO)) text = with_priority(JournalPriority::kError, text);
-  fmt::print(stderr, "{}", text);
+  std::fwrite(text.data(), 1, text.size(), stderr);  // fmt would throw on a full disk
   return kExitFailed;
 }
 

@@ -163,7 +163,8 @@ Status LocalPort::listen() {
   } else if (errno != EEXIST) {
     return system_error("cannot make " + folder.string());
   }
-  ::unlink(options_.socket.c_str());
+  std::error_code ignored;
+  if (std::filesystem::is_socket(options_.socket, ignored)) ::unlink(options_.socket.c_str());
   UniqueFd made(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!made || ::bind(made.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0 ||
       ::chmod(options_.socket.c_str(), 0666) != 0 || ::listen(made.get(), kMostPrograms) != 0) {

@@ -1,6 +1,10 @@
 // dev: a router for an ordinary user, until Ctrl-C or around one command
+#include <fcntl.h>
 #include <fmt/format.h>
+#include <pthread.h>
+#include <unistd.h>
 
+#include <csignal>
 #include <cstdlib>
 #include <filesystem>
 
@@ -33,11 +37,25 @@ std::string for_shell(std::string_view value) {
   return text + "'";
 }
 
+// Otherwise curl and the clients would send the pass to the user's proxy.
+Variables past_proxies(Variables variables) {
+  if ((variable("http_proxy") + variable("HTTP_PROXY") + variable("all_proxy") +
+       variable("ALL_PROXY"))
+          .empty())
+    return variables;
+  std::string hosts = variable("no_proxy").empty() ? variable("NO_PROXY") : variable("no_proxy");
+  if (hosts == "*" || setup::has(setup::split(hosts, ','), "127.0.0.1")) return variables;
+  hosts += hosts.empty() ? "127.0.0.1" : ",127.0.0.1";
+  for (const char* name : {"no_proxy", "NO_PROXY"})
+    variables.emplace_back(name, hosts);
+  return variables;
+}
+
 std::string variables_text(const Context& c, const Variables& variables) {
   JsonWriter json(false);
   json.begin_object();
   std::string lines;
-  for (const auto& [name, value] : variables) {
+  for (const auto& [name, value] : past_proxies(variables)) {
     if (!value.empty()) json.member(name, value);
     lines += value.empty() ? fmt::format("unset {}\n", name)
                            : fmt::format("export {}={}\n", name, for_shell(value));
@@ -60,8 +78,7 @@ Outcome print_variables(Context& c) {
   const auto folder = folder_to_ask(c);
   if (!folder) return std::unexpected(folder.error());
   // A script may ask before its `sluice dev &` has begun.
-  const auto until =
-      std::chrono::steady_clock::now() + (c.args.has("timeout") ? c.args.duration("timeout") : 3s);
+  const auto until = std::chrono::steady_clock::now() + c.args.duration("timeout");
   for (State state{}; (state = state_of(*folder)) != State::kReady; c.environment.sleep(10ms)) {
     if (state == State::kStarting || std::chrono::steady_clock::now() < until) continue;
     return fail(ErrorCode::kUnavailable,
@@ -151,10 +168,8 @@ Variables for_command(Variables variables) {
     variables.emplace_back(
         "PATH", fmt::format("{}:{}", path, folder_of(config::path_of_program("sluice"))));
   }
-  const char* verbosity = std::getenv("GRPC_VERBOSITY");
-  if (verbosity != nullptr && std::string_view(verbosity) == "NONE")
-    variables.emplace_back("GRPC_VERBOSITY", "");
-  return variables;
+  if (variable("GRPC_VERBOSITY") == "NONE") variables.emplace_back("GRPC_VERBOSITY", "");
+  return past_proxies(std::move(variables));
 }
 
 Outcome run_command(Context& c, Processes& processes, const std::string& program,
@@ -166,7 +181,7 @@ Outcome run_command(Context& c, Processes& processes, const std::string& program
 }
 
 // `program`: the command's; empty if there is none.
-Outcome run_router(Context& c, const std::string& program) {
+Outcome run_router(Context& c, const std::string& program, bool& was_interrupted) {
   const auto path = c.args.has("dir") || !program.empty() ? c.args.text("dir") : usual_folder();
   if (!path) return std::unexpected(path.error());
   const auto opened = Folder::open(*path, c.args.text("share"));
@@ -180,6 +195,7 @@ Outcome run_router(Context& c, const std::string& program) {
   if (const auto& port = *gateway) addresses.gateway = port->endpoint;
   Processes processes(folder);
   const auto variables = start_router(folder, processes, addresses);
+  was_interrupted = processes.was_interrupted();
   if (processes.stop_signal() != 0) return program.empty() ? kDone : 128 + processes.stop_signal();
   if (!variables) return std::unexpected(variables.error());
   if (auto ok = keep_variables(folder, *variables); !ok) return std::unexpected(ok.error());
@@ -194,6 +210,24 @@ Outcome run_router(Context& c, const std::string& program) {
   Outcome outcome =
       program.empty() ? processes.wait_for_end() : run_command(c, processes, program, *variables);
   folder.set_ready(false);
+  was_interrupted = processes.was_interrupted();
+  return outcome;
+}
+
+Outcome run(Context& c, const std::string& program) {
+  // No file of the router may take the place of a standard stream that is closed.
+  for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; ++fd)
+    if (::fcntl(fd, F_GETFD) < 0) ::open("/dev/null", O_RDWR);
+  bool was_interrupted = false;
+  Outcome outcome = run_router(c, program, was_interrupted);
+  if (!was_interrupted || outcome.value_or(0) != 128 + SIGINT) return outcome;
+  // A shell's script goes on after Ctrl-C, unless its program dies of the signal.
+  sigset_t interrupt;
+  ::sigemptyset(&interrupt);
+  ::sigaddset(&interrupt, SIGINT);
+  std::signal(SIGINT, SIG_DFL);
+  ::pthread_sigmask(SIG_UNBLOCK, &interrupt, nullptr);
+  std::raise(SIGINT);
   return outcome;
 }
 
@@ -206,11 +240,11 @@ Outcome run_for_development(Context& c) {
   if (c.args.has("env")) return dev::print_variables(c);
   for (const char* program : {"sluice-dataplane", "sluice-controlplane", "sluice-rules"})
     if (auto ok = dev::check_installed(program, "sluice"); !ok) return std::unexpected(ok.error());
-  if (!c.args.has("COMMAND")) return dev::run_router(c, {});
+  if (!c.args.has("COMMAND")) return dev::run(c, {});
   const std::string name = c.args.text("COMMAND");
   std::string program = dev::find_program(name);
   if (program.empty() && name == "sluice") program = config::path_of_program(name);
-  if (!program.empty()) return dev::run_router(c, program);
+  if (!program.empty()) return dev::run(c, program);
   c.environment.err(fmt::format("sluice: there is no program '{}'; {}\n", printable(name),
                                 name.contains(' ') ? "for a line of shell, write: -- sh -c 'LINE'"
                                                    : "install it, or give its path"));

@@ -124,7 +124,10 @@ Result<config::Config> configure_router(const Folder& folder) {
       return std::unexpected(ok.error());
   }
   auto config = config::load(file, config::Files::kStart);
-  return config ? config : wrong_file(config.error().message(), file);
+  if (config) return config;
+  const std::string key = folder.file("dev.key");
+  return wrong_file(config.error().message(),
+                    config.error().message().starts_with(key) ? key : file);
 }
 
 Result<config::Gateway> configure_gateway(const Folder& folder, const config::Port& port,

@@ -29,11 +29,6 @@ constexpr std::string_view kTemporaryName = "sluice-dev.";
 constexpr const char* kTemporaryMark = "/.temporary";  // locked while the folder is in use
 constexpr std::size_t kLongestSocketFolder = 84;       // leaves room for /local/ and a port's name
 
-std::string variable(const char* name) {
-  const char* value = std::getenv(name);
-  return value != nullptr ? value : "";
-}
-
 // Unlike flock(), these locks can be tested without being taken.
 bool lock_byte(int fd, int command, off_t byte) {
   struct flock range{.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = byte, .l_len = 1};
@@ -98,6 +93,11 @@ void remove_abandoned(const std::string& place) {
 
 }  // namespace
 
+std::string variable(const char* name) {
+  const char* value = std::getenv(name);
+  return value != nullptr ? value : "";
+}
+
 Result<std::string> usual_folder() {
   if (const auto state = variable("XDG_STATE_HOME"); state.starts_with('/'))
     return state + "/sluice/dev";
@@ -158,6 +158,14 @@ Result<std::string> Folder::make_temporary() {
 Status Folder::take(const std::string& path) {
   constexpr int kTries = 300;
   path_ = path;
+  // A folder that has no lock yet may be a project of the user's.
+  const auto has = [&](const char* name) { return ::access(file(name).c_str(), F_OK) == 0; };
+  for (const char* name : {"dev.env", "dev.agent", "dev.run", "dataplane.log", "controlplane.log",
+                           "gateway.log", "console.log", "echo.log"}) {
+    if (!has(name) || has(kLockFile + 1)) continue;
+    return fail(ErrorCode::kAlreadyExists,
+                fmt::format("{} would be overwritten; name another folder with --dir", file(name)));
+  }
   lock_ = open_lock(path + kLockFile, O_RDWR | O_CREAT);
   if (!lock_) return unusable("dir", path, errno);
   for (int tries = 1; !take_lock(lock_, kRuns); ++tries) {

@@ -13,6 +13,8 @@
 
 namespace sluice::cli::dev {
 
+// Of the environment; empty if it is not set.
+std::string variable(const char* name);
 // sluice/dev below XDG_STATE_HOME.
 Result<std::string> usual_folder();
 

@@ -44,6 +44,24 @@ Words environment_with(const Variables& variables) {
   return lines;
 }
 
+// What has left this session is meant to stay, such as a build server, or is one of the daemons.
+std::vector<pid_t> children_in_session() {
+  std::vector<pid_t> found;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at("/proc", error), end; !error && at != end;
+       at.increment(error)) {
+    const auto pid = static_cast<pid_t>(setup::number_in(at->path().filename().string()));
+    if (pid == 0 || ::getsid(pid) != ::getsid(0)) continue;
+    std::string line;
+    std::getline(std::ifstream(at->path() / "stat"), line);
+    std::istringstream after_name(line.substr(line.rfind(')') + 1));
+    char state = 0;
+    pid_t parent = 0;
+    if (after_name >> state >> parent && parent == ::getpid()) found.push_back(pid);
+  }
+  return found;
+}
+
 }  // namespace
 
 std::string find_program(const std::string& name) {
@@ -60,9 +78,9 @@ std::string find_program(const std::string& name) {
   return {};
 }
 
-Processes::Processes(const Folder& folder) : folder_(folder) {
+Processes::Processes(const Folder& folder) : folder_(folder), inherited_(children_in_session()) {
   ::sigemptyset(&signals_);
-  for (const int signal : {SIGCHLD, SIGINT, SIGTERM, SIGQUIT})
+  for (const int signal : {SIGCHLD, SIGINT, SIGTERM, SIGQUIT, SIGUSR1, SIGUSR2})
     ::sigaddset(&signals_, signal);
   struct sigaction hangup{};
   ::sigaction(SIGHUP, nullptr, &hangup);
@@ -115,11 +133,11 @@ Status Processes::start(Daemon daemon) {
 Status Processes::start_command(const std::string& path, const Words& words,
                                 const Variables& variables) {
   ::prctl(PR_SET_THP_DISABLE, lacked_huge_pages_ ? 1 : 0, 0, 0, 0);
-  config::SpawnOptions options{.environment = environment_with(variables),
-                               .signal_at_parents_end = SIGTERM,
-                               .resets_signals = true};
-  if (::sigismember(&signals_, SIGHUP) == 0) options.blocked_signals = {SIGHUP};
-  const auto pid = config::spawn(path, words, options);
+  const auto pid = config::spawn(path, words,
+                                 {.environment = environment_with(variables),
+                                  .signal_at_parents_end = SIGTERM,
+                                  .resets_signals = true,
+                                  .kept_signals = {SIGHUP}});
   if (!pid) return std::unexpected(pid.error());
   command_ = *pid;
   return {};
@@ -133,6 +151,13 @@ bool Processes::has_said(const std::string& name, std::string_view text) const {
 
 Error Processes::failure_of(const Child& child, const std::string& what) const {
   constexpr std::size_t kLines = 5;
+  constexpr std::uintmax_t kLittleBytes = 1 << 20;
+  std::error_code error;
+  if (std::filesystem::space(folder_.path(), error).available < kLittleBytes) {
+    return {ErrorCode::kExhausted, fmt::format("the {} {}, and the disk of {} is full; free some "
+                                               "space, or name another folder with --dir",
+                                               child.daemon.name, what, folder_.path())};
+  }
   const std::string log = config::Machine().read(log_of(child.daemon.name));
   return {ErrorCode::kUnavailable,
           fmt::format("the {} {}; its log ends with:\n{}", child.daemon.name, what,
@@ -164,11 +189,12 @@ void Processes::wait(std::chrono::milliseconds longest) {
                       .tv_nsec = std::chrono::nanoseconds(longest % 1s).count()};
   siginfo_t info{};
   const int signal = ::sigtimedwait(&signals_, &info, &time);
-  if (signal > 0 && signal != SIGCHLD) {
-    stop_signal_ = signal;
-    // The keys of a terminal have reached the command, too.
-    const bool is_key = info.si_code == SI_KERNEL && signal != SIGHUP;
-    if (command_ != 0 && !is_key) ::kill(command_, signal);
+  was_interrupted_ = was_interrupted_ || signal == SIGINT;
+  // The keys of a terminal have reached the command, too, which may go on.
+  const bool is_commands = command_ != 0 && info.si_code == SI_KERNEL && signal != SIGHUP;
+  if (signal > 0 && signal != SIGCHLD && !is_commands) {
+    if (signal != SIGUSR1 && signal != SIGUSR2) stop_signal_ = signal;
+    if (command_ != 0) ::kill(command_, signal);
   }
   reap();
 }
@@ -206,23 +232,11 @@ void Processes::end(int first_signal, const std::function<std::vector<pid_t>()>&
   }
 }
 
-// What has left this session is meant to stay, such as a build server, or is one of the daemons.
 std::vector<pid_t> Processes::command_and_orphans() const {
-  std::vector<pid_t> found;
-  if (command_ != 0) found.push_back(command_);
-  if (command_ == 0 && !command_status_) return found;
-  std::error_code error;
-  for (std::filesystem::directory_iterator at("/proc", error), end; !error && at != end;
-       at.increment(error)) {
-    const auto pid = static_cast<pid_t>(setup::number_in(at->path().filename().string()));
-    if (pid == 0 || pid == command_ || ::getsid(pid) != ::getsid(0)) continue;
-    std::string line;
-    std::getline(std::ifstream(at->path() / "stat"), line);
-    std::istringstream after_name(line.substr(line.rfind(')') + 1));
-    char state = 0;
-    pid_t parent = 0;
-    if (after_name >> state >> parent && parent == ::getpid()) found.push_back(pid);
-  }
+  if (command_ == 0 && !command_status_) return {};
+  std::vector<pid_t> found = children_in_session();
+  std::erase_if(found, [this](pid_t pid) { return std::ranges::count(inherited_, pid) != 0; });
+  if (command_ != 0 && std::ranges::count(found, command_) == 0) found.push_back(command_);
   return found;
 }
 

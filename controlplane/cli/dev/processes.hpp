@@ -48,6 +48,7 @@ class Processes {
   // Returns the command's exit status, as a shell would; without a command 0, after a signal.
   Result<int> wait_for_end();
   int stop_signal() const noexcept { return stop_signal_; }  // 0: none has come
+  bool was_interrupted() const noexcept { return was_interrupted_; }
 
  private:
   struct Child {
@@ -63,12 +64,14 @@ class Processes {
   std::vector<pid_t> command_and_orphans() const;
 
   const Folder& folder_;
+  const std::vector<pid_t> inherited_;  // children from before exec(), such as a shell's tee
   sigset_t signals_{};
   std::vector<Child> children_;
   pid_t command_ = 0;  // while it runs
   std::optional<int> command_status_;
   std::optional<Error> failure_;
   int stop_signal_ = 0;
+  bool was_interrupted_ = false;
   bool lacked_huge_pages_ = false;  // transparent ones, when this process began
 };
 

@@ -1,5 +1,8 @@
 // Linked into the router's programs, and compiled for any x86-64: ends them with a remedy on a
 // processor that lacks the instructions of x86-64-v3, before they use one.
+#ifndef _Bool
+#define _Bool bool  // NOLINT: glibc's header uses it, and clang has it only in C
+#endif
 #include <sys/platform/x86.h>
 #include <unistd.h>
 

@@ -11,11 +11,15 @@ nothing_is_left() { nothing_runs && ! find "$home/tmp" -mindepth 1 | grep .; }
 is "the command has input, output and its own arguments" \
   "$(echo in | dev -- sh -c 'cat; printf "[%s]" "$@"' - '' --json 'a b' 2>&1 | xargs)" 'in [][--json][a b]'
 is "its status is returned" "$(status_of dev -- sh -c 'exit 42') $(status_of dev -- sh -c 'kill -9 $$')" '42 137'
-is "it inherits no descriptor, and no blocked or ignored signal" \
-  "$(dev -- sh -c 'ls -l /proc/$$/fd | grep -cE "socket|lock|sluice"; exec grep -E "^Sig(Blk|Ign)" /proc/self/status' |
-    tr -cd 1-9)" ''
-dev -- sh -c 'sluice answer left & (sh -c "trap \"\" TERM; sleep 1000" &); sleep 0.2' &>/dev/null
+is "it inherits no descriptor" "$(dev -- sh -c 'ls -l /proc/$$/fd | grep -cE "dev\.lock|\.log$|eventfd"' || true)" 0
+read -r blocked ignored <<<"$(dev -- awk '/^Sig(Blk|Ign)/ {printf "0x%s ", $2}' /proc/self/status)"
+is "and no blocked or ignored signal" "${ignored:+$(((blocked | ignored) & 0x7fffffff))}" 0
+dev -- sh -c 'sluice answer left & (sh -c "trap \"\" TERM; touch deaf; sleep 1000" &)
+  until [ -e deaf ]; do sleep 0.05; done' &>/dev/null
 check "what it leaves behind is ended" nothing_is_left
+
+"${as_user[@]}" sh -c 'sleep 999 & exec sluice dev -- true'
+check "but not what its shell had started before" kill "$(pgrep -f '^sleep 999')"
 
 # Each offers the same capability, waits for the others, and must get only its own replies.
 for n in 1 2 3 4; do
@@ -58,6 +62,21 @@ lines = os.fdopen(terminal, "rb")
 lines.readline()
 os.write(terminal, b"\x03")
 print(lines.readline().decode().replace("^C", "").strip(), os.waitpid(pid, 0)[1])')" 'once.end. 0'
+
+dies_of() { "${as_user[@]}" /usr/bin/python3 -c 'import subprocess, sys; print(subprocess.call(sys.argv[1:]))' "$@"; }
+is "it dies of the SIGINT that ends its command, so that a script stops" \
+  "$(dies_of sluice dev -- sh -c 'kill -INT $PPID; exec sleep 1000')" -2
+is "nohup protects the command" \
+  "$("${as_user[@]}" nohup sluice dev -- sh -c 'kill -HUP $PPID $$; echo alive' 2>&1 </dev/null)" alive
+is "SIGUSR1 is passed on" "$(status_of dev -- sh -c 'trap "exit 7" USR1; kill -USR1 $PPID; sleep 1000 & wait')" 7
+is "the pass does not go to a proxy" \
+  "$("${as_user[@]}" http_proxy=http://127.0.0.1:3128 no_proxy=a.example sluice dev -- \
+    sh -c 'curl -fsS -H "Authorization: Bearer $SLUICE_PASS" -d "$no_proxy" "$SLUICE_URL/any/dev/echo"')" \
+  a.example,127.0.0.1
+start dev sh -c 'exec "$@" >&-' - "${as_user[@]}" sluice dev --dir kept
+dev --dir kept --env --timeout 60 >/dev/null
+stop dev
+check "without standard output, no file gets its text" not test -s kept/dev.lock
 
 start dev unshare --pid --fork --mount-proc "${as_user[@]}" sluice dev --dir kept
 check "it runs as process 1" dev --dir kept --env --timeout 60
@@ -105,6 +124,16 @@ refuses "a file that is no program" 126 'denied' dev -- kept/sluice.yaml
 sed '/kernel:/d' kept/sluice.yaml >full/sluice.yaml
 chown -R nobody full
 refuses "the folder of a full router" 1 'full router.*--dir' dev --dir full
+mkdir project
+echo mine | tee project/dev.env >project/gateway
+chown -R nobody project
+refuses "a folder with the user's own files" 1 'dev.env would be overwritten.*--dir' dev --dir project
+is "which a shared folder keeps, too" "$(status_of dev --share project -- true) $(cat project/gateway)" '1 mine'
+: >kept/dev.key
+refuses "an empty key" 1 'correct [^ ]*/dev.key' dev --dir kept
+mkdir small
+mount -t tmpfs -o size=32k tmpfs small
+refuses "a full disk" 1 'is full.*--dir|No space' dev --dir small -- true
 echo 'nonsense: 1' >>kept/sluice.yaml
 refuses "a broken file" 1 'sluice.yaml:[0-9]+.*delete it' dev --dir kept
 refuses "a processor without AVX2" 1 "AVX2.*'host'" "${as_user[@]}" GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX2 sluice dev

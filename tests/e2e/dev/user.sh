@@ -20,7 +20,8 @@ cd "$home"
 [ ! -d /dev/net ] || mount -t tmpfs tmpfs /dev/net
 
 as_user=(taskset -c "$(taskset -cp $$ | sed 's/.*[ ,-]//')" setpriv --reuid nobody --regid nogroup --clear-groups
-  --bounding-set -all --no-new-privs env -i "HOME=$home" "TMPDIR=$home/tmp" "PATH=$prefix/bin:$PATH")
+  --bounding-set -all --no-new-privs env -i --default-signal "HOME=$home" "TMPDIR=$home/tmp"
+  "PATH=$prefix/bin:$PATH")
 
 # The memory of the user's processes in MB. Pages that several of them share count once.
 memory_mb() {

@@ -31,6 +31,7 @@ check "the line for npm installs the package" eval "$(line_of clients.md '^npm i
 rm -rf "$CLONE"
 
 start dev bash -c "exec $(line_of agents.md '^sluice dev$')"
+sluice dev --env --timeout 60 >/dev/null
 eval "$(line_of agents.md '^eval ')"
 is "both pages take the variables in the same way" "$(line_of clients.md '^eval ')" "$(line_of agents.md '^eval ')"
 

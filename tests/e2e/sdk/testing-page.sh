@@ -29,7 +29,7 @@ check "and it leaves no router" not pgrep -f 'sluice-(dataplane|controlplane|gat
 rm conftest.py
 
 # The last step of the job; first-agents.sh has the line for pip. There is no engine, so the container is played by
-# what the image runs. Its socket is out of reach, and Python has no C library.
+# what the image runs. Its socket is out of reach, so Python must not use its C library.
 docker() {
   case $* in
     load) cat ;;
@@ -38,7 +38,7 @@ docker() {
     *) return 1 ;;
   esac
 }
-export IMAGE_URL=file:///dev/null SLUICE_AGENT_LIBRARY=/not/installed
+export IMAGE_URL=file:///dev/null
 job() { eval "$(sed '1,/run: |$/d' "$work"/testing.md/*.yml)" && [ -n "${SLUICE_URL:-}" ]; }
 check "the job passes the tests through the gateway" job
 finish

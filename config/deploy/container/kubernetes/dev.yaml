@@ -33,7 +33,7 @@ spec:
           ports:
             - {name: gateway, containerPort: 7680}
           startupProbe:
-            exec: {command: [sluice, dev, --env]}
+            exec: {command: [sh, -c, "sluice dev --env >/dev/null"]}
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: 60

@@ -66,7 +66,7 @@ TEST_F(LocalNetworks, OnlyProgramsAreReached) {
   EXPECT_EQ(addresses_[0], port_a().addresses);
   const NextHop third = hop_to("169.254.1.12");
   EXPECT_EQ(third.state, NextHop::State::kUp);
-  EXPECT_EQ(to_string(third.mac), "02:53:6c:6f:63:02");
+  EXPECT_EQ(sluice::to_string(third.mac), "02:53:6c:6f:63:02");
   EXPECT_EQ(third.source, ip("169.254.1.9"));
   EXPECT_EQ(hop_to("169.254.1.8").state, NextHop::State::kFailed);
   for (const char* elsewhere : {"169.254.1.9", "169.254.2.2", "10.0.0.1", "fd00::1"})
