@@ -38,22 +38,22 @@ std::vector<char*> pointers_to(const std::vector<std::string>& texts) {
   return pointers;
 }
 
-bool copy_descriptors(Start& start, int errors) {
-  const std::vector<int>& wanted = start.options->descriptors;
-  const auto beyond = [&](int fd) {
-    return UniqueFd(::fcntl(fd, F_DUPFD_CLOEXEC, static_cast<int>(wanted.size()) + 1));
-  };
-  start.errors = beyond(errors);
-  for (const int source : wanted) {
+// Copies a descriptor to a number that the program's own cannot overwrite.
+UniqueFd copy_beyond(const SpawnOptions& options, int fd) {
+  return UniqueFd(::fcntl(fd, F_DUPFD_CLOEXEC, static_cast<int>(options.descriptors.size()) + 1));
+}
+
+bool copy_descriptors(Start& start) {
+  for (const int source : start.options->descriptors) {
     const int mode = start.sources.empty() ? O_RDONLY : O_WRONLY;
     UniqueFd& copy = start.sources.emplace_back();
     if (source == SpawnOptions::kInherit) continue;
     const bool is_null = source == SpawnOptions::kDevNull;
     const UniqueFd null(is_null ? ::open("/dev/null", mode | O_CLOEXEC) : -1);
-    copy = beyond(is_null ? null.get() : source);
+    copy = copy_beyond(*start.options, is_null ? null.get() : source);
     if (!copy) return false;
   }
-  return start.errors.get() >= 0;
+  return true;
 }
 
 // No handler of the parent may run in the child.
@@ -129,9 +129,10 @@ Result<pid_t> spawn(const std::string& path, const std::vector<std::string>& wor
   Start start{.path = path.c_str(), .options = &options, .words = pointers_to(words)};
   if (options.environment) start.variables = pointers_to(*options.environment);
   std::array<int, 2> pipe{};
-  if (::pipe2(pipe.data(), O_CLOEXEC) != 0) return failed(errno);
+  if (!copy_descriptors(start) || ::pipe2(pipe.data(), O_CLOEXEC) != 0) return failed(errno);
   const UniqueFd errors(pipe[0]);
-  if (!copy_descriptors(start, UniqueFd(pipe[1]).get())) return failed(errno);
+  start.errors = copy_beyond(options, UniqueFd(pipe[1]).get());
+  if (!start.errors) return failed(errno);
   const pid_t child = fork_program(start);
   if (child < 0) return failed(errno);
   start.errors = {};

@@ -154,7 +154,7 @@ std::string welcome(const Context& c, const Folder& folder, const Variables& var
       "{}\n\n{}\nIn another shell, get the pass and the addresses, and try it:\n"
       "  eval \"$(sluice dev --env{})\"\n"
       "  sluice ask @{} --data hello\n",
-      c.paint.strong("The router is ready. Ctrl-C ends it."), fields.text(c.paint),
+      c.paint.strong("The router is ready. Ctrl-C or SIGTERM ends it."), fields.text(c.paint),
       c.args.has("dir") ? " --dir " + printable(for_shell(folder.path())) : "", kEcho);
   if (url.empty()) return text;
   return text + fmt::format("  curl -H \"Authorization: Bearer $SLUICE_PASS\" -d hello {}/any/{}\n",
@@ -245,6 +245,8 @@ Outcome run_for_development(Context& c) {
   std::string program = dev::find_program(name);
   if (program.empty() && name == "sluice") program = config::path_of_program(name);
   if (!program.empty()) return dev::run(c, program);
+  if (name == "start" || name == "stop" || name == "up" || name == "down")
+    return wrong_usage("'sluice dev' alone starts the router, and Ctrl-C or SIGTERM ends it");
   c.environment.err(fmt::format("sluice: there is no program '{}'; {}\n", printable(name),
                                 name.contains(' ') ? "for a line of shell, write: -- sh -c 'LINE'"
                                                    : "install it, or give its path"));

@@ -3,7 +3,10 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <cstdlib>
+#include <filesystem>
 #include <system_error>
 
 #include "config/schema/endpoint_hint.hpp"
@@ -37,6 +40,19 @@ Result<std::string> socket_of(const Invocation& args, const Environment& environ
   // `sluice config` also writes files that are not valid yet, for which no control plane can run.
   if (args.noun == "config") return path + "/api.sock";
   return fail(ErrorCode::kNotFound, config.error().message(), ErrorSource::kConfig);
+}
+
+// SLUICE_CONFIG alone, as in the image, also names the agent of `sluice dev`.
+void add_development_agent(Invocation& args, const Environment& environment) {
+  constexpr std::string_view kAgents[] = {"ask", "answer", "ping", "send", "listen"};
+  if (!environment.default_socket.empty() || std::ranges::count(kAgents, args.noun) == 0 ||
+      args.has("file") || args.has("name") || args.has("id") ||
+      std::getenv(agent::kPassVariable) != nullptr) {
+    return;
+  }
+  const std::string file =
+      std::filesystem::path(environment.default_config).replace_filename("dev.agent");
+  if (::access(file.c_str(), R_OK) == 0) args.values["file"] = {file};
 }
 
 std::string help_for(const Invocation& args) {
@@ -96,6 +112,7 @@ int run(std::span<const std::string> words, const Environment& environment) {
                      fmt::format("{}\nsee '{}'", args.error().message, args.error().help));
   }
   warn_of_addresses(*args, environment);
+  add_development_agent(*args, environment);
   Output output(environment.out);
   const auto outcome = perform(*args, environment, output);
   if (output.error() != 0) return cannot_write(environment, output.error());

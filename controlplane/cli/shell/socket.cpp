@@ -44,7 +44,7 @@ Error explain(int number, const std::string& path) {
       return {ErrorCode::kUnavailable,
               start +
                   "it is not running, or uses another run-dir; start it with 'systemctl start "
-                  "sluice-controlplane', or for development with 'sluice dev'",
+                  "sluice-controlplane', or run 'sluice dev' and: eval \"$(sluice dev --env)\"",
               ErrorSource::kRemote, true};
     case EACCES:
     case EPERM:

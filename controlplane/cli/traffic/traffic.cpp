@@ -219,7 +219,9 @@ Result<OwnAgent> own_agent(const Context& c, bool sends_data) {
 
 Status check_agent_is_given(const Context& c) {
   if (c.args.has("file") || std::getenv(agent::kPassVariable) != nullptr) return {};
-  return wrong_usage("specify the agent to act as: --file FILE, or the variable SLUICE_PASS");
+  return wrong_usage(
+      "specify the agent to act as: --file FILE, or the variable SLUICE_PASS; for 'sluice dev', "
+      "run: eval \"$(sluice dev --env)\"");
 }
 
 UniqueFd wait_for_turn(const Context& c) {

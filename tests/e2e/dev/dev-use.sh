@@ -72,6 +72,8 @@ ping @dev/echo --count 2 --interval 0.01
 send @dev/echo --count 2
 backup backup.sluice
 LIST
+is "SLUICE_CONFIG alone is enough to ask" \
+  "$("${as_user[@]}" "SLUICE_CONFIG=$SLUICE_CONFIG" sluice ask @dev/echo --data hi)" hi
 check "a report has the router's logs" says 'event=link_ready' s report -
 check "the dataplane is not replaced" says "start 'sluice dev' again" s dataplane replace
 check "setup leaves this router alone" says 'unset the variable' s setup --local
@@ -92,7 +94,7 @@ check "the router notices a killed program at its next message" wait_for 10 is_n
 commit() { s config add "$@" && s config commit; }
 check "a content rule is added" commit rules.no-secrets tenant=1 literal=secret action=drop
 check "and refuses a request" wait_for 30 says 'refused by a rule' s ask @dev/echo --data secret
-check "a port is added" commit ports.more device=local addresses=169.254.3.1/24 descriptors=256
+check "a port is added" commit ports.more device=local_more addresses=169.254.3.1/24 descriptors=256
 is "and carries requests" \
   "$("${shell[@]}" "SLUICE_ROUTERS=${SLUICE_ROUTERS%/*}/more" sluice ask @dev/echo --data hi)" hi
 check "a card is refused" says 'router.kernel is false' commit ports.card device=net_tap0

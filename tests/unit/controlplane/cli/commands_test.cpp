@@ -489,6 +489,8 @@ TEST(CommandTable, EveryCommandHasATest) {
       "doctor",
       // setup/ and tests/e2e/rack/setup.sh
       "setup", "report", "answer",
+      // tests/e2e/dev/
+      "dev",
       // console_test.cpp and tests/e2e/console/
       "console",
       // tests/e2e/tenants/passes.sh

@@ -31,8 +31,8 @@ TEST_F(Errors, NoControlPlane) {
   EXPECT_EQ(ran.status, kFailed);
   EXPECT_EQ(ran.err,
             "sluice: cannot reach the control plane at /nowhere/api.sock: it is not running, or "
-            "uses another run-dir; start it with 'systemctl start sluice-controlplane', or for "
-            "development with 'sluice dev'\n");
+            "uses another run-dir; start it with 'systemctl start sluice-controlplane', or run "
+            "'sluice dev' and: eval \"$(sluice dev --env)\"\n");
   EXPECT_EQ(ran.out, "");
 }
 
