@@ -67,7 +67,7 @@ std::unexpected<Error> unusable(std::string_view option, const std::string& path
 Result<std::string> make_folder(std::string_view option, const std::string& path, fs::perms mode) {
   std::error_code error;
   if (fs::create_directories(path, error)) fs::permissions(path, mode, error);
-  const std::string whole = error ? fs::path() : fs::canonical(path, error);
+  std::string whole = error ? fs::path() : fs::canonical(path, error);
   if (error) return unusable(option, path, error.value());
   if (::access(whole.c_str(), W_OK | X_OK) != 0) return unusable(option, path, errno);
   return whole;
