@@ -1,4 +1,5 @@
-// Finds the TCP addresses of gateway and console before they start. Any thread.
+// Finds the TCP addresses of gateway and console before they start, so that routers that start at
+// the same time do not meet. Any thread; no state.
 #pragma once
 
 #include <optional>

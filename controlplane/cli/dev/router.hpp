@@ -1,4 +1,5 @@
-// Starts the programs of `sluice dev`, each when what it needs is ready. Main thread only.
+// Starts the programs of `sluice dev`, each when what it needs is ready, and makes the pass for
+// agents. Main thread only.
 #pragma once
 
 #include <optional>

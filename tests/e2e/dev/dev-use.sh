@@ -33,7 +33,8 @@ is "the folder is the usual one, and private" "$(stat -c '%n %a' "${SLUICE_CONFI
 is "the gateway has the usual address" "$SLUICE_URL" http://127.0.0.1:7680
 check "it takes at most 200 MB" jq -en "$(memory_mb) <= 200"
 wait_for 10 logged dev curl
-is "the commands that it prints work" "$("${as_user[@]}" sh -ec "$(sed -n 's/^  //p' "$work/dev.log")" 2>/dev/null)" hellohello
+is "the commands that it prints work" \
+  "$("${as_user[@]}" sh -ec "$(sed -n 's/^  //p' "$work/dev.log")" 2>/dev/null)" hellohello
 check "no log has the pass or the console's secret" \
   not grep -F -e "${SLUICE_PASS##*.}" -e "${SLUICE_CONSOLE##*=}" "$work/dev.log" "$folder"/*.log
 is "no log has a warning about the router" \
