@@ -100,7 +100,8 @@ void Reload::apply(config::Config wanted, const Reloader::Done& done) {
   const auto join = parts_.prepare_join(next);
   if (!join) return done(refuse_reload(join.error()));
   parts_.ports.carry_out(std::move(plan), [this, join, done](Result<config::Takeover> taken) {
-    done(taken ? apply_now(std::move(taken.value()), *join) : refuse_reload(taken.error()));
+    if (!taken) return done(refuse_reload(taken.error()));
+    done(apply_now(std::move(*taken), *join));
   });
 }
 
