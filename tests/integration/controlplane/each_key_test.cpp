@@ -51,6 +51,7 @@ const std::map<std::string, std::vector<Words>> kBeside = {
     {"ports[0].lacp-rate", {{"delete", "ports[0].device"}, {"set", "ports[0].members", "abc"}}},
     {"ports[0].gateway", {{"set", "ports[0].device", "local"}, kAddSubnet}},
     {"router.gateways", {kAddSubnet}},
+    {"router.kernel", {{"set", "ports[0].device", "local"}, kAddSubnet, {"delete", "peers"}}},
     {"routes[0].to", {kAddSubnet, kAddRoute}},
     {"routes[0].via", {kAddSubnet, kAddRoute}},
     {"routes[0].port", {kAddSubnet, kAddRoute}},
