@@ -12,8 +12,8 @@ from collections.abc import AsyncIterator
 import aiohttp
 import sluice
 from aiohttp import web
-from sluice_bridge_common import client, logs
-from sluice_bridge_common.command import LAST_S, STOP_S, header, take_signals
+from sluice_bridge_common import client, headers, logs
+from sluice_bridge_common.command import LAST_S, STOP_S, take_signals
 from yarl import URL
 
 from . import framing
@@ -98,8 +98,9 @@ def parse(arguments: list[str] | None = None) -> argparse.Namespace:
                         help="offer the capability, and pass requests for it to the A2A server at URL; if URL has "
                              "no path, the server's card names it; without a capability: requests to the agent itself, "
                              "which otherwise go to the first server")
-    parser.add_argument("--header", metavar="'NAME: VALUE'", type=header, action="append", default=[],
-                        help="send this header to the servers of --serve, such as 'Authorization: Bearer ...'")
+    parser.add_argument("--header", metavar="'NAME: VALUE'", type=headers.option, action="append", default=[],
+                        help="send this header to the servers of --serve, and put in variables, which ps does not "
+                             "show: 'Authorization: Bearer ${TOKEN}'")
     parser.add_argument("--pass-header", metavar="NAME", type=header_name, action="append",
                         default=list(framing.EXTENSIONS),
                         help="pass this header of clients on to the server; both bridges need the option")

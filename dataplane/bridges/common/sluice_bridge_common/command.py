@@ -1,18 +1,10 @@
-"""What both commands do alike: the option --header, and how signals stop them."""
+"""How signals stop both commands."""
 
-import argparse
 import asyncio
 import signal
 
 STOP_S = 20  # for the running requests
 LAST_S = 1  # for the errors of those that are given up
-
-
-def header(text: str) -> tuple[str, str]:
-    name, colon, value = text.partition(":")
-    if not colon or not name.strip() or not text.isprintable():
-        raise argparse.ArgumentTypeError(f"'{text}' is not NAME: VALUE")
-    return name.strip(), value.strip()
 
 
 def take_signals(stopped: asyncio.Event, hurry: asyncio.Event) -> None:

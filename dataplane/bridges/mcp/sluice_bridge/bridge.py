@@ -21,6 +21,7 @@ PROBE_S = 3  # some older servers say nothing to a method that they do not know
 # Before a server is tried again. The longest pause depends on whether it has served in its last life, in an earlier
 # one, or never or refuses.
 FIRST_PAUSE_S, LONGEST_PAUSES_S = 0.2, (2.0, 5.0, 30.0)
+REFUSED_S = 10  # before a server is offered again that the router has refused; the pass may have been replaced
 PARALLEL = 1000
 ANSWERS_S = 5
 CLOSE_MS = 2 * STOP_S * 1000  # the bridge keeps the time itself
@@ -31,7 +32,7 @@ log = logging.getLogger("sluice-bridge")
 class Bridge:
     """The library cannot take back an offer, so the agent lives only as long as the server.
 
-    `keeps_trying`: run() fails only for a sluice.Error that is not retryable, even if the server has never served.
+    `keeps_trying`: run() never fails, because other servers go on beside this one.
     `on_change` is called when `state` or `last_error` has changed."""
 
     def __init__(self, description: Description, agent_file: str | None, *, keeps_trying: bool = False,
@@ -68,9 +69,14 @@ class Bridge:
                     raise
                 is_refused = isinstance(error, Refused) or bool(self._description.command) and not self._served
                 self._note_end(f"the server does not respond: {error}")
-            except sluice.Error as error:
-                if not error.retryable or not (self._served or self._keeps_trying):
+            except Exception as error:
+                is_passing = isinstance(error, sluice.Error) and error.retryable
+                if not (self._keeps_trying or is_passing and self._served):
                     raise
+                if not isinstance(error, sluice.Error) and str(error) != self._problem:
+                    log.exception("mcp/%s meets a fault of the bridge", self._description.name)
+                if not is_passing:
+                    self._quiet_until = max(self._quiet_until, time.monotonic() + REFUSED_S)
                 self._note_end(str(error))
             longest_s = LONGEST_PAUSES_S[2 if is_refused else 0 if self._served > served else 1]
             pause_s = FIRST_PAUSE_S if time.monotonic() > began + 30 else min(2 * pause_s, longest_s)

@@ -1,7 +1,14 @@
 """What a user says of one server, by options or in a list of servers."""
 
 import dataclasses
+import re
 from collections.abc import Mapping
+
+MOST_NAME = 24
+
+
+def is_server_name(name: object) -> bool:
+    return isinstance(name, str) and len(name) <= MOST_NAME and bool(re.fullmatch("[a-z0-9-]+", name))
 
 
 @dataclasses.dataclass(frozen=True, repr=False)

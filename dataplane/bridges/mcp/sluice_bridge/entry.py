@@ -9,7 +9,9 @@ import shutil
 from collections.abc import Collection
 from typing import Any
 
-from . import headers, jsonc, variables
+from sluice_bridge_common import headers
+
+from . import jsonc, variables
 from .description import Description
 from .passwords import passwords_in
 

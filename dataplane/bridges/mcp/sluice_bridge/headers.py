@@ -1,36 +1,18 @@
-"""The headers that a user gives for a server with a URL. They hold passwords, so no message quotes a value."""
+"""The headers for a server with a URL, and their files. They hold passwords, so no message quotes a value."""
 
 import argparse
 import logging
 import os
-import re
 import stat
+
+from sluice_bridge_common.headers import parsed
 
 from .description import Description
 from .messages import Down
 
-TOKEN = r"[-!#$%&'*+.^_`|~0-9A-Za-z]+"  # RFC 9110, 5.6.2
 MOST_FILE_BYTES = 64 << 10
 
 log = logging.getLogger("sluice-bridge")
-
-
-def parsed(line: str) -> tuple[str, str] | None:
-    name, colon, value = (part.strip() for part in line.partition(":"))
-    return (name, value) if colon and re.fullmatch(TOKEN, name) and value.isprintable() else None
-
-
-def option(text: str) -> tuple[str, str]:
-    """The type of --header."""
-    def value_of(variable: re.Match[str]) -> str:
-        if variable[1] not in os.environ:
-            log.warning("--header: the variable %s is not set, so its name is sent", variable[1])
-            return variable[0]
-        return os.environ[variable[1]].strip()
-
-    if not (header := parsed(re.sub(r"\$\{([A-Za-z_]\w*)\}", value_of, text))):
-        raise argparse.ArgumentTypeError("it is not NAME: VALUE in one line")
-    return header
 
 
 def file_option(path: str) -> str:

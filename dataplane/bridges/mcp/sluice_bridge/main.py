@@ -11,12 +11,13 @@ import shutil
 import sys
 
 import sluice
-from sluice_bridge_common import logs
+from sluice_bridge_common import headers, logs
 from sluice_bridge_common.command import take_signals
 
-from . import a2a_alias, headers, overview, report, server_list, survey
+from . import a2a_alias, overview, report, server_list, survey
 from .bridge import Bridge
-from .description import Description
+from .description import MOST_NAME, Description, is_server_name
+from .headers import file_option
 from .jsonc import Invalid
 from .messages import Down, Refused
 from .supervisor import Supervisor
@@ -53,8 +54,8 @@ log = logging.getLogger("sluice-bridge")
 
 def server_of(text: str) -> tuple[str, str]:
     name, equals, url = text.partition("=")
-    if not re.fullmatch("[a-z0-9-]{1,24}", name):
-        raise argparse.ArgumentTypeError("NAME has 1 to 24 small letters, digits and hyphens")
+    if not is_server_name(name):
+        raise argparse.ArgumentTypeError(f"NAME has 1 to {MOST_NAME} small letters, digits and hyphens")
     if equals and not re.fullmatch(r"https?://[^/?#\s]+\S*", url):
         raise argparse.ArgumentTypeError(f"'{url}' is not a URL such as http://127.0.0.1:9000/mcp")
     return name, url
@@ -95,7 +96,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--header", metavar="'NAME: VALUE'", type=headers.option, action="append", default=[],
                         help="send this header to the server at URL; the bridge puts in variables, which ps does not "
                              "show: 'Authorization: Bearer ${TOKEN}'")
-    parser.add_argument("--header-file", metavar="FILE", type=headers.file_option, action="append", default=[],
+    parser.add_argument("--header-file", metavar="FILE", type=file_option, action="append", default=[],
                         help="send the headers of this file, one in each line; it is read again when it changes")
     parser.add_argument("--check", action="store_true", help="with --config: start nothing, but name each mistake")
     parser.add_argument("--url", help=f"with --list: the gateway; default: SLUICE_URL, or {survey.USUAL_URL}")

@@ -3,8 +3,9 @@
 import textwrap
 from typing import Any
 
+from .description import is_server_name
 from .messages import Json
-from .survey import Survey, is_server_name, items_in
+from .survey import Survey, items_in
 
 # A server without a serving replica has the first of these states that one of its bridges reports.
 STATES = ("starting", "silent", "down", "invalid", "stopping", "stopped", "disabled")

@@ -15,6 +15,7 @@ from .link import Link
 from .messages import (PREFIX, TOO_DEEP, TOO_LARGE, VERSION, Down, Failure, Json, Message, Refused, Rejected,
                        SessionLost, error_for)
 from .questions import ASKING, Call, Questions, capabilities_for
+from .waiting import first_of
 from .watch import Watch
 from .web import Web
 
@@ -157,23 +158,13 @@ class Server:
         wants_log = request.get("params", "_meta", PREFIX + "logLevel") is not None
         async with contextlib.aclosing(self._source_for(request, sender)) as replies:
             while True:
-                reply = await self._until_leaving(replies) if is_endless else await replies.__anext__()
-                if reply is None or reply.get("method") == "notifications/cancelled":  # the end of a subscription
+                reply = await (first_of(anext(replies), self._leaving.wait()) if is_endless else anext(replies))
+                if reply is True or reply.get("method") == "notifications/cancelled":  # the end of a subscription
                     reply = Message.of(id=0, result={"resultType": "complete", "_meta": {PREFIX + "subscriptionId": 0}})
                 if wants_log or reply.get("method") != "notifications/message":
                     yield self._for_caller(request, reply)
                 if reply.is_response:
                     return
-
-    async def _until_leaving(self, replies: AsyncGenerator[Message, None]) -> Message | None:
-        reply, leaving = asyncio.ensure_future(anext(replies)), asyncio.ensure_future(self._leaving.wait())
-        try:
-            await asyncio.wait({reply, leaving}, return_when=asyncio.FIRST_COMPLETED)
-            return reply.result() if reply.done() else None
-        finally:
-            leaving.cancel()
-            if reply.cancel():
-                await asyncio.wait({reply})
 
     async def _exchange(self, request: Message, call: Call | None = None,
                         is_again: bool = False) -> AsyncGenerator[Message, None]:

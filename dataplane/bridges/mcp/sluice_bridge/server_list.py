@@ -9,11 +9,11 @@ from typing import Any
 from sluice_bridge_common import logs
 
 from . import jsonc, variables
+from .description import MOST_NAME, is_server_name
 from .entry import URL, Entry, EntryReader
 from .jsonc import Invalid, Object
 
 MOST_SERVERS = 100  # each is an agent, and most are processes
-MOST_NAME = 24
 
 
 def fitted(name: str) -> str:
@@ -21,7 +21,7 @@ def fitted(name: str) -> str:
     letters = "".join(c for c in unicodedata.normalize("NFKD", name.casefold()) if not unicodedata.combining(c))
     plain = re.sub("[^-a-z0-9]+", "-", letters)
     plain = plain if plain == name else plain.strip("-")
-    if 0 < len(plain) <= MOST_NAME:
+    if is_server_name(plain):
         return plain
     digits = hashlib.sha256(name.encode(errors="replace")).hexdigest()[:4]
     return f"{plain[-(MOST_NAME - 5):].strip('-') or 'server'}-{digits}"  # long names begin with their vendor

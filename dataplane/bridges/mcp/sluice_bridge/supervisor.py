@@ -22,7 +22,6 @@ from .waiting import first_of
 
 LOOK_S = 0.5  # a file is read when it has been the same for so long, because editors write in steps
 READY_S = 20  # for servers that are still starting
-REFUSED_S = 10  # before a server is offered again that the router has refused; the pass may have been replaced
 
 log = logging.getLogger("sluice-bridge")
 
@@ -125,7 +124,7 @@ class Supervisor:
             if entry.description and entry.name not in self._current:
                 bridge = Bridge(dataclasses.replace(entry.description, **self._common), self._agent_file,
                                 keeps_trying=True, on_change=self._changed.set)
-                task = asyncio.create_task(self._keep_running(entry.name, bridge))
+                task = asyncio.create_task(bridge.run())
                 self._current[entry.name] = Running(entry.description, bridge, task)
 
     def _log_news(self, entry: Entry, before: Entry) -> None:
@@ -138,16 +137,6 @@ class Supervisor:
                 log.warning("mcp/%s: %s", entry.name, warning)
 
     # ---- The servers.
-
-    async def _keep_running(self, name: str, bridge: Bridge) -> None:
-        while not bridge.stopped.is_set():
-            try:
-                await bridge.run()
-            except Exception as error:  # whatever it is, the other servers go on
-                if str(error) != bridge.last_error:
-                    log.error("mcp/%s is not offered: %s", name, error, exc_info=not isinstance(error, sluice.Error))
-                bridge.state, bridge.last_error, bridge.last_error_at = "down", str(error), time.time()
-                await first_of(bridge.stopped.wait(), asyncio.sleep(REFUSED_S))
 
     def _retire(self) -> None:
         """A server goes on while its successor starts. If the two cannot run at once, the successor fails, and is

@@ -6,7 +6,6 @@ import contextlib
 import dataclasses
 import json
 import os
-import re
 from collections.abc import AsyncGenerator
 from typing import Any
 
@@ -14,6 +13,7 @@ import aiohttp
 from sluice._identity import identity_of, routers_of
 from sluice_bridge_common import client
 
+from .description import is_server_name
 from .messages import PREFIX, VERSION, Json, Message
 from .report import CAPABILITY
 
@@ -44,10 +44,6 @@ class Survey:
 
 def items_in(values: Any, kind: type) -> list[Any]:
     return [value for value in values if isinstance(value, kind)] if isinstance(values, list) else []
-
-
-def is_server_name(name: object) -> bool:
-    return isinstance(name, str) and bool(re.fullmatch("[a-z0-9-]{1,24}", name))
 
 
 def gateway_and_pass(file: str | None, url: str | None) -> tuple[str, str]:

@@ -10,9 +10,9 @@ from collections.abc import AsyncGenerator, AsyncIterator, Iterator
 import aiohttp
 from sluice_bridge_common import client, events
 from sluice_bridge_common.client import HEADERS
+from sluice_bridge_common.headers import TOKEN
 
 from .description import Description
-from .headers import TOKEN
 from .link import Link, Pace
 from .messages import (TOO_LARGE, VERSION, Down, Message, Refused, SessionLost, cancellation_of, unreadable,
                        why_unreadable)

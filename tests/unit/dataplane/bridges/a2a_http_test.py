@@ -122,6 +122,13 @@ class CardTest(OneServer):
                 main.parse(["x.agent", "--listen", "0", *option])
             self.assertIn(option[1], said.getvalue())
 
+    def test_a_header_takes_variables_and_its_mistakes_show_no_password(self):
+        with mock.patch.dict("os.environ", TOKEN="t"):
+            self.assertEqual(main.parse(["x.agent", "--listen", "0", "--header", "A: ${TOKEN}"]).header, [("A", "t")])
+        with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()) as said:
+            main.parse(["x.agent", "--listen", "0", "--header", "Bearer hunter2"])
+        self.assertNotIn("hunter2", said.getvalue())
+
 
 class HeaderTest(OneServer):
     async def test_extensions_in_both_directions(self):

@@ -1,0 +1,36 @@
+"""The headers that a user gives a bridge for its server. They hold passwords, so no message quotes a value."""
+
+import argparse
+import logging
+import os
+import re
+
+TOKEN = r"[-!#$%&'*+.^_`|~0-9A-Za-z]+"  # RFC 9110, 5.6.2
+
+log = logging.getLogger(__name__)
+
+
+def parsed(line: str) -> tuple[str, str] | None:
+    name, colon, value = (part.strip() for part in line.partition(":"))
+    return (name, value) if colon and re.fullmatch(TOKEN, name) and value.isprintable() else None
+
+
+def lacks_braces(text: str) -> bool:
+    """Whether it seems to have a variable as a shell takes it. Within a word, $ may be a letter of a password."""
+    names = re.findall(r"(?<![^\s=:/@])\$([A-Za-z_]\w*)(?![^\s:/@&])", text)
+    return any(name.isupper() or name in os.environ for name in names)
+
+
+def option(text: str) -> tuple[str, str]:
+    """The type of --header."""
+    def value_of(variable: re.Match[str]) -> str:
+        if variable[1] not in os.environ:
+            log.warning("--header: the variable %s is not set, so its name is sent", variable[1])
+            return variable[0]
+        return os.environ[variable[1]].strip()
+
+    if not (header := parsed(re.sub(r"\$\{([A-Za-z_]\w*)\}", value_of, text))):
+        raise argparse.ArgumentTypeError("it is not NAME: VALUE in one line")
+    if lacks_braces(text):
+        log.warning("--header: $NAME is sent as it is; for a variable, write ${NAME}")
+    return header
