@@ -12,13 +12,13 @@ def _for_json_rpc(interfaces: object, binding: str) -> list[dict[str, Any]]:
     return [entry for entry in entries if isinstance(entry, dict) and entry.get(binding, "JSONRPC") == "JSONRPC"]
 
 
-def endpoint(card: dict[str, Any], number: int) -> str | None:
-    """Returns the address for JSON-RPC, if possible the one for this version of A2A."""
+def endpoints(card: dict[str, Any], number: int) -> list[str]:
+    """Returns the addresses for JSON-RPC, first those for this version of A2A."""
     interfaces = _for_json_rpc(card.get("supportedInterfaces"), "protocolBinding")
     interfaces += _for_json_rpc([card], "preferredTransport")
     interfaces += _for_json_rpc(card.get("additionalInterfaces"), "transport")
     interfaces.sort(key=lambda entry: version.number_of(str(entry.get("protocolVersion"))) != (number or version.V0_3))
-    return next((entry["url"] for entry in interfaces if isinstance(entry.get("url"), str)), None)
+    return [entry["url"] for entry in interfaces if isinstance(entry.get("url"), str)]
 
 
 def with_address(card: dict[str, Any], address: str) -> dict[str, Any]:

@@ -95,8 +95,8 @@ def parse(arguments: list[str] | None = None) -> argparse.Namespace:
     parser.add_argument("--listen", metavar="[HOST:]PORT", type=listen_address,
                         help="take requests of A2A clients here; HOST is 127.0.0.1 unless given")
     parser.add_argument("--serve", metavar="[CAPABILITY=]URL", type=served, action="append", default=[],
-                        help="offer the capability, and pass requests for it to the A2A server at URL; if URL has "
-                             "no path, the server's card names it; without a capability: requests to the agent itself, "
+                        help="offer the capability, and pass requests for it to the A2A server at URL; URL may "
+                             "also be that of its card; without a capability: requests to the agent itself, "
                              "which otherwise go to the first server")
     parser.add_argument("--header", metavar="'NAME: VALUE'", type=headers.option, action="append", default=[],
                         help="send this header to the servers of --serve, and put in variables, which ps does not "

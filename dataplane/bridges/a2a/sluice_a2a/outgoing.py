@@ -9,13 +9,12 @@ import aiohttp
 import sluice
 from sluice_bridge_common import logs
 from sluice_bridge_common.client import HEADERS, bodies, read
-from yarl import URL
 
-from . import card, framing, rpc, version
+from . import framing, rpc, version
 from .peers import Peers
+from .places import Places, is_elsewhere
 from .recent import Recent
 
-ELSEWHERE = (301, 302, 307, 308, 404, 405)  # the server takes no calls at this path
 FOR_THE_CLIENT = (401, 403, 429)  # only the client can act on these
 MOST_SUBJECTS = 100_000  # the server itself is asked for those that were forgotten
 log = logging.getLogger("sluice-a2a")
@@ -26,9 +25,8 @@ class Server:
 
     def __init__(self, session: aiohttp.ClientSession, url: str) -> None:
         self._session = session
-        self._url = URL(url)
+        self._places = Places(session, url)
         self._answers = True
-        self._endpoints: Recent[int, URL] = Recent(16)  # by version
         self._served: Recent[str, bool] = Recent(MOST_SUBJECTS)
 
     def has_served(self, key: str) -> bool:
@@ -38,7 +36,7 @@ class Server:
         """Yields the parts of the reply. An empty body asks for the agent card."""
         try:
             if not call.body:
-                yield await self._card(call.version)
+                yield await self._places.card(call.version)
             else:
                 async with contextlib.aclosing(self._call(call, is_framed)) as parts:
                     async for part in parts:
@@ -55,7 +53,7 @@ class Server:
         """Logs when the server stops or starts to respond, but not each failed request."""
         if self._answers != (error is None):
             self._answers = error is None
-            log.warning("%s %s", self._url, "answers again" if error is None else f"does not answer: {error}")
+            log.warning("%s %s", self._places.url, "answers again" if error is None else f"does not answer: {error}")
 
     async def _call(self, call: rpc.Call, is_framed: bool) -> AsyncGenerator[bytes, None]:
         learns = call.method in rpc.SENDS
@@ -93,7 +91,7 @@ class Server:
         for name in call.headers.keys() & framing.EXTENSIONS:  # in addition to those of --header
             headers[name] = ", ".join([*self._session.headers.getall(name, []), headers[name]])
         tried = set()
-        async with contextlib.aclosing(self._candidates(call.version)) as candidates:
+        async with contextlib.aclosing(self._places.for_calls(call.version)) as candidates:
             async for url in candidates:
                 if url in tried:
                     continue
@@ -103,38 +101,11 @@ class Server:
                 if response.status >= 300:
                     async with response:
                         failure = await read(response)
-                if response.status not in ELSEWHERE or rpc.is_error(failure or b""):
+                if not is_elsewhere(response.status, failure or b""):
                     if failure is None:
-                        self._endpoints.put(call.version, url)
+                        self._places.known.put(call.version, url)
                     break
         return response, failure
-
-    async def _candidates(self, number: int) -> AsyncGenerator[URL, None]:
-        """Yields where the server may take calls. A path in --serve goes before that of the card. The card's host is
-        never used: it is often a public name, and must not get the headers of --header."""
-        if known := self._endpoints.get(number):
-            yield known
-        if self._url.path_qs != "/":
-            yield self._url
-        try:
-            named = URL(card.endpoint(rpc.parse(await self._card(number)), number) or "")
-        except (LookupError, ValueError, aiohttp.ClientError):
-            named = URL()
-        if named.raw_path not in ("", "/"):
-            path = "/" + named.raw_path.lstrip("/")
-            yield self._url.with_path(path, encoded=True).with_query(named.query or self._url.query)
-        yield self._url
-
-    async def _card(self, number: int) -> bytes:
-        # The card can be beside the address for JSON-RPC, or anywhere above it. The root may be another agent's.
-        steps = self._url.raw_path.rstrip("/").split("/")
-        for length in range(len(steps), 0, -1):
-            for path in card.PATHS:
-                url = self._url.with_path("/".join(steps[:length]) + path, encoded=True).with_query(self._url.query)
-                async with self._session.get(url, headers=version.headers_of(number)) as response:
-                    if response.status == 200 and rpc.parse(body := await read(response)):
-                        return body
-        raise LookupError("the A2A server has no agent card")
 
 
 class Outgoing:

@@ -1,14 +1,26 @@
 """The HTTP client with which a bridge calls its server: JSON-RPC in a POST, and one body or events as the reply."""
 
+import urllib.parse
 from collections.abc import AsyncIterator
 
 import aiohttp
 from aiohttp.abc import AbstractCookieJar
 from aiohttp.typedefs import LooseHeaders
+from yarl import URL
 
 from . import MAX_BYTES, events
 
 HEADERS = {"Content-Type": "application/json", "Accept": f"application/json, {events.MEDIA_TYPE}"}
+
+
+def url_of(text: str) -> URL:
+    """Keeps the escapes of path and query, which URL() rewrites: a server may route by them, or have signed them.
+    Raises ValueError."""
+    if "%" not in text:
+        return URL(text)
+    given, checked = urllib.parse.urlsplit(text), urllib.parse.urlsplit(str(URL(text)))
+    path, query = (urllib.parse.quote(part, safe="%/?:@!$&'()*+,;=[]") for part in (given.path, given.query))
+    return URL(checked._replace(path=path, query=query).geturl(), encoded=True)
 
 
 def session(headers: LooseHeaders, cookies: AbstractCookieJar | None = None) -> aiohttp.ClientSession:

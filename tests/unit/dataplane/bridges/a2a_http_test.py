@@ -11,7 +11,7 @@ from unittest import mock
 from a2a_rig import ANY, Rig, message
 
 from aiohttp import web
-from sluice_a2a import card, incoming, main
+from sluice_a2a import card, incoming, main, outgoing, rpc
 
 V1 = {"A2A-Version": "1.0"}
 
@@ -69,14 +69,40 @@ class PathTest(Rig):
         server.card_path = None
         await self.reaches(server)
 
+    async def test_several_agents_of_one_host(self):
+        async def route(request):
+            if request.method == "GET" and request.raw_path in cards:
+                name, path = cards[request.raw_path]
+                return web.json_response({"name": name, "url": "https://public.invalid" + path})
+            is_called = request.method == "POST" and request.raw_path in agents
+            return web.json_response({"name": agents[request.raw_path]}) if is_called else web.Response(status=404)
+
+        async def name_in(server, body):
+            with contextlib.suppress(LookupError, ValueError):
+                return [json.loads(part) async for part in server.answer(rpc.Call(body, 0, {}), False)][0]["name"]
+
+        new, old = card.PATHS
+        cards = {new: ("front", "/rpc"), old: ("outdated", "/rpc"), "/a/bill" + old: ("bill", "/a/bill/rpc"),
+                 "/cards/v1": ("far", "/far%3Aa?k=%2F"), "/cards/v2": ("root", "/"), "/lost" + new: ("lost", "/")}
+        agents = {"/": "root", "/rpc": "front", "/inner": "front", "/a/bill/rpc": "bill", "/far%3Aa?k=%2F": "far"}
+        host = await self.server("host")
+        host.route = route
+        for given, wanted in (("", ["front"] * 2), ("/rpc", ["front"] * 2), ("/inner", ["front"] * 2),
+                              ("/a/bill", ["bill"] * 2), ("/a/bill/rpc", ["bill"] * 2), ("/a/bill/rpc/", ["bill"] * 2),
+                              ("/a/bil", [None] * 2), ("/rp", [None] * 2), ("/a/bill/x", [None] * 2),
+                              ("/cards/v1", ["far"] * 2), ("/cards/v2", ["root"] * 2), (new, ["front"] * 2),
+                              ("/lost", ["lost", None])):
+            server = outgoing.Server(self.client, host.url + given)
+            self.assertEqual([await name_in(server, body) for body in (b"", b"{}")], wanted, given)
+
     def test_the_interface_of_the_version(self):
         both = {"supportedInterfaces": [{"url": "grpc", "protocolBinding": "GRPC", "protocolVersion": "1.0"},
                                         {"url": "old", "protocolBinding": "JSONRPC", "protocolVersion": "0.3"},
                                         {"url": "new", "protocolBinding": "JSONRPC", "protocolVersion": "1.0"}]}
-        self.assertEqual([card.endpoint(both, number) for number in (0, 3, 256, 512)], ["old", "old", "new", "old"])
+        self.assertEqual([card.endpoints(both, number)[0] for number in (0, 3, 256, 512)], ["old", "old", "new", "old"])
         old = {"url": "grpc", "preferredTransport": "GRPC",
                "additionalInterfaces": [{"url": "b", "transport": "JSONRPC"}]}
-        self.assertEqual([card.endpoint(one, 0) for one in (old, {"url": "a"}, {"url": 1})], ["b", "a", None])
+        self.assertEqual([card.endpoints(one, 0) for one in (old, {"url": "a"}, {"url": 1})], [["b"], ["a"], []])
 
 
 class OneServer(Rig):

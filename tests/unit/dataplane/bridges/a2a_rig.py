@@ -45,7 +45,7 @@ class Server:
         self.instead = None  # a handler of all calls
         self.go_on = asyncio.Event()
         self.url = None
-        self.runner = web.ServerRunner(web.Server(self.route, access_log=None))
+        self.runner = web.ServerRunner(web.Server(lambda request: self.route(request), access_log=None))
 
     async def start(self):
         await self.runner.setup()
