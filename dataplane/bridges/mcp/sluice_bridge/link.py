@@ -34,11 +34,13 @@ class Link(abc.ABC):
         self.version: str | None = None  # what was agreed with an older server; None: none was
         self.heard = 0  # counts the server's messages
         self.is_doubted = False  # a connection has failed; the Watch resets it
+        self.doubts_session = False  # a ping will tell whether the server has forgotten it
         self.quiet_until = 0.0  # by time.monotonic(): the server has asked for a pause
         # Gets the requests of an older server, and their cancellations. The number is that of the bridge's request to
         # which one belongs, if the transport tells.
         self.on_request: Callable[[Message, int | None], None] = lambda message, number: None
         self.end: asyncio.Future[str] = asyncio.get_running_loop().create_future()  # why the link has ended
+        self._open: dict[int, "Open"] = {}
 
     @abc.abstractmethod
     def exchange(self, request: Message) -> AsyncGenerator[Message, None]:
@@ -58,7 +60,7 @@ class Link(abc.ABC):
             self.end.set_result(why)
 
     async def expect_requests(self) -> None:
-        """Returns when the server has a way to send requests of its own."""
+        """Returns when the server has a way to send what is no part of a reply."""
 
     def is_frozen(self) -> bool:
         """Whether the server is known to be unable to work."""
@@ -75,12 +77,19 @@ class Open:
     replies: asyncio.Queue[Message | Down | Refused] = dataclasses.field(default_factory=asyncio.Queue)
     waiting_bytes: int = 0
 
+    def put(self, message: Message) -> None:
+        if message.is_response or self.waiting_bytes <= MOST_WAITING_BYTES:
+            self.waiting_bytes += len(message.text)
+            self.replies.put_nowait(message)
+
+    async def get(self) -> Message:
+        if isinstance(message := await self.replies.get(), Exception):
+            raise message
+        self.waiting_bytes -= len(message.text)
+        return message
+
 
 class Channel(Link):
-    def __init__(self) -> None:
-        super().__init__()
-        self._open: dict[int, Open] = {}
-
     async def exchange(self, request: Message) -> AsyncGenerator[Message, None]:
         number = request.get("id")
         waiting = self._open[number] = Open(request)
@@ -88,11 +97,11 @@ class Channel(Link):
         try:
             await self.notify(request)
             while is_open:
-                message = await waiting.replies.get()
-                if isinstance(message, Exception):
+                try:
+                    message = await waiting.get()
+                except (Down, Refused):
                     is_open = False
-                    raise message
-                waiting.waiting_bytes -= len(message.text)
+                    raise
                 is_open = not message.is_response
                 yield message
         finally:
@@ -118,10 +127,9 @@ class Channel(Link):
             return False
         number = self._number_of(message)
         waiting = self._open.get(number) if isinstance(number, int) else None
-        if waiting is None or not message.is_response and waiting.waiting_bytes > MOST_WAITING_BYTES:
+        if waiting is None:
             return False
-        waiting.waiting_bytes += len(message.text)
-        waiting.replies.put_nowait(message)
+        waiting.put(message)
         return message.is_response
 
     def _take_unreadable(self, data: bytes, why: str) -> None:

@@ -113,8 +113,8 @@ class Questions:
 
     async def begin(self, call: Call, replies: AsyncGenerator[Message, None]) -> AsyncGenerator[Message, None]:
         """Yields the replies of the server up to its response, or a response that requires input."""
+        await self._link.expect_requests()
         if call.kinds:
-            await self._link.expect_requests()
             await self._take_turn(call)
             call.task = asyncio.create_task(self._collect(call, replies))
         async with contextlib.aclosing(self._attend(call) if call.kinds else self._run(call, replies)) as passed:

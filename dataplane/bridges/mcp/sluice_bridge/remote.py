@@ -114,7 +114,7 @@ def failure_of(response: aiohttp.ClientResponse) -> Down | Refused:
 def target_of(response: aiohttp.ClientResponse) -> URL | None:
     if response.status in (301, 302, 303, 307, 308) and "Location" in response.headers:
         with contextlib.suppress(ValueError):
-            return response.url.join(URL(response.headers["Location"]))
+            return response.url.join(client.url_of(response.headers["Location"]))
     return None
 
 
@@ -123,7 +123,7 @@ class Remote:
 
     def __init__(self, description: Description, link: Link) -> None:
         try:
-            url = URL(description.url)
+            url = client.url_of(description.url)
             self._login = aiohttp.BasicAuth.from_url(url)
             self.url = url.with_user(None)
         except ValueError as error:

@@ -4,6 +4,7 @@ progress tokens are replaced by numbers of the bridge."""
 import asyncio
 import contextlib
 import itertools
+import re
 from collections.abc import AsyncGenerator, Callable, Collection
 
 import sluice
@@ -49,6 +50,7 @@ class Server:
         self._discovered: Json = {}  # what an older server has said of itself, in the new form
         self._sessions = 0
         self._initializing = asyncio.Lock()
+        self._checking = asyncio.Lock()
         self._leaving = asyncio.Event()
 
     @property
@@ -169,6 +171,8 @@ class Server:
     async def _exchange(self, request: Message, call: Call | None = None,
                         is_again: bool = False) -> AsyncGenerator[Message, None]:
         """Sends a request, and a second time only if the server has refused it for what the bridge can mend."""
+        if self._link.doubts_session and request.get("method") != "ping":
+            await self._check_session()
         session, sent = self._sessions, self._for_server(request)
         if call is not None:
             call.number = sent.get("id")
@@ -186,8 +190,6 @@ class Server:
             if is_again:
                 raise
             await self._begin_again(session)
-            if call is not None and call.kinds:
-                await self._link.expect_requests()
         async with contextlib.aclosing(self._exchange(request, call, is_again=True)) as replies:
             async for reply in replies:
                 yield reply
@@ -252,6 +254,13 @@ class Server:
             with contextlib.suppress(asyncio.TimeoutError, Refused):
                 await asyncio.wait_for(learn({} if schemas is None else schemas), LIST_S)
 
+    async def _check_session(self) -> None:
+        """If the ping finds it lost, it is begun again."""
+        async with self._checking:
+            if self._link.doubts_session:
+                with contextlib.suppress(Failure, asyncio.TimeoutError):
+                    await asyncio.wait_for(self._ask("ping"), LIST_S)
+
     async def _begin_again(self, lost_session: int) -> None:
         try:
             await self._initialize(lost_session)
@@ -264,10 +273,9 @@ class Server:
         async with self._initializing:
             if self._sessions != lost_session:  # another request has noticed it first
                 return
-            request = Message.of(id=next(self._numbers), method="initialize", params={
-                "protocolVersion": OLD_VERSION, "capabilities": capabilities_for(self._description.asks),
-                "clientInfo": {"name": "sluice-bridge", "version": sluice.version()}})
-            reply = await response_of(self._link.exchange(request))
+            reply = await self._propose(OLD_VERSION)
+            if older := older_version_in(reply):
+                reply = await self._propose(older)
             version, offered = reply.get("result", "protocolVersion"), reply.get("result", "capabilities")
             if not isinstance(version, str) or not version.isprintable() or not isinstance(offered, dict):
                 why = reply.get("error", "message") or "its reply is not valid"
@@ -284,6 +292,19 @@ class Server:
                 self._discovered["_meta"] = {PREFIX + "serverInfo": about}
             if isinstance(instructions := reply.get("result", "instructions"), str):
                 self._discovered["instructions"] = instructions
+            await self._link.expect_requests()
+
+    async def _propose(self, version: str) -> Message:
+        return await response_of(self._link.exchange(Message.of(id=next(self._numbers), method="initialize", params={
+            "protocolVersion": version, "capabilities": capabilities_for(self._description.asks),
+            "clientInfo": {"name": "sluice-bridge", "version": sluice.version()}})))
+
+
+def older_version_in(refusal: Message) -> str | None:
+    """A server should answer with a version of its own, but some refuse, and name theirs. Returns the latest."""
+    named = refusal.get("error", "data", "supported") or refusal.get("error", "data", "supportedVersions")
+    return max((one for one in (named if isinstance(named, list) else [named])
+                if isinstance(one, str) and re.fullmatch(r"\d{4}-\d\d-\d\d", one) and one < OLD_VERSION), default=None)
 
 
 async def response_of(replies: AsyncGenerator[Message, None]) -> Message:

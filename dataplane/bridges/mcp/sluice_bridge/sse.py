@@ -7,7 +7,7 @@ import logging
 from collections.abc import AsyncIterator
 from typing import Any
 
-from sluice_bridge_common import events
+from sluice_bridge_common import client, events
 from yarl import URL
 
 from .description import Description
@@ -77,7 +77,7 @@ class Sse(Channel):
         """Returns whether it has ended a request."""
         if name == b"endpoint" and not self._endpoint.done():
             try:
-                endpoint = url.join(URL(data.decode().strip())).with_user(None)
+                endpoint = url.join(client.url_of(data.decode().strip())).with_user(None)
             except ValueError as error:
                 raise Rejected("the endpoint that it names is no URL") from error
             if not is_same_site(url, endpoint):

@@ -5,6 +5,7 @@ import base64
 import contextlib
 import json
 import re
+import time
 from collections.abc import AsyncGenerator, AsyncIterator, Iterator
 
 import aiohttp
@@ -13,17 +14,19 @@ from sluice_bridge_common.client import HEADERS
 from sluice_bridge_common.headers import TOKEN
 
 from .description import Description
-from .link import Link, Pace
+from .link import Link, Open, Pace
 from .messages import (TOO_LARGE, VERSION, Down, Message, Refused, SessionLost, cancellation_of, unreadable,
                        why_unreadable)
 from .remote import Remote, failure_of
+from .waiting import first_of
 
 SESSION = "Mcp-Session-Id"
 NAMED_BY = {"tools/call": "name", "prompts/get": "name", "resources/read": "uri",
             "tasks/get": "taskId", "tasks/update": "taskId", "tasks/cancel": "taskId"}
 RESUME_S, SOONEST_RESUME_S, LATEST_RESUME_S = 1.0, 0.1, 60.0  # unless the server names a time, and its limits
 MOST_FAILED_RESUMES = 3
-LISTEN_S = 2  # for the stream of the server's own requests to open
+LISTEN_S, SHORT_LISTEN_S = 2, 0.1  # for the server's own stream to open; the second once that has been too short
+PASSING = (409, 429, 502, 503, 504)  # after these, that stream is asked for again
 
 
 def header_value(value: object) -> str:
@@ -59,12 +62,18 @@ class Web(Link):
         self._knocking = asyncio.create_task(self._remote.knock())
         self._listening: asyncio.Task[None] | None = None
         self._has_listened = asyncio.Event()
+        self._listen_s: float = LISTEN_S
+        self._relisten_s = RESUME_S
+        self._bears_ping = False
 
     async def exchange(self, request: Message) -> AsyncGenerator[Message, None]:
         self._check_open()
-        is_open, decoder = True, events.Decoder()
+        is_open, replies = True, self._replies_to(request, events.Decoder())
+        waiting = self._open[request.get("id")] = Open(request)
+        if self._session_id and request.get("params", "_meta", "progressToken") is not None:
+            replies = joined(replies, waiting)
         try:
-            async with contextlib.aclosing(self._replies_to(request, decoder)) as messages:
+            async with contextlib.aclosing(replies) as messages:
                 async for message in messages:
                     if self._is_own(message):
                         self.on_request(message, request.get("id"))
@@ -78,6 +87,7 @@ class Web(Link):
             is_open = False
             raise
         finally:
+            del self._open[request.get("id")]
             # For a new server, the closed connection says it.
             if is_open and self.version and (cancellation := cancellation_of(request)):
                 self.tell(cancellation)
@@ -96,28 +106,45 @@ class Web(Link):
         self._remote.abort()
 
     async def expect_requests(self) -> None:
-        """Many servers send them on a stream apart from the call's. It is opened only when a caller can answer."""
+        """Many servers send their requests, and some their progress, on a stream apart from the call's."""
         if self._session_id is None:
             return
         if self._listening is None:
             self._has_listened.clear()
             self._listening = asyncio.create_task(self._listen())
         if not self._has_listened.is_set():
-            with contextlib.suppress(asyncio.TimeoutError):
-                await asyncio.wait_for(self._has_listened.wait(), LISTEN_S)
+            try:
+                await asyncio.wait_for(self._has_listened.wait(), self._listen_s)
+            except asyncio.TimeoutError:  # its head may come only with the first event
+                self._listen_s = SHORT_LISTEN_S
             self._has_listened.set()
 
     async def _listen(self) -> None:
-        with contextlib.suppress(Down, Refused):
-            async with self._remote.request("GET", self._session_headers() | {"Accept": events.MEDIA_TYPE}) as response:
-                self._has_listened.set()
-                if response.status != 429 and response.content_type != events.MEDIA_TYPE:
-                    return  # it has none, so it is not asked again
-                async for message in self._read(response, events.Decoder()):
-                    if self._is_own(message):
-                        self.on_request(message, None)
-        self._has_listened.set()
-        self._listening = None
+        """Requests may count against a quota, so a stream that has ended is opened again only for calls."""
+        while True:
+            began = time.monotonic()
+            with contextlib.suppress(Down, Refused):
+                headers = self._session_headers() | {"Accept": events.MEDIA_TYPE}
+                async with self._remote.request("GET", headers) as response:
+                    self._has_listened.set()
+                    if response.status not in PASSING and response.content_type != events.MEDIA_TYPE:
+                        return  # it has none, so it is not asked again
+                    async for message in self._read(response, events.Decoder()):
+                        self._take_apart(message)
+            self._has_listened.set()
+            left_s = max(began + self._relisten_s, self.quiet_until) - time.monotonic()
+            self._relisten_s = min(2 * self._relisten_s, LATEST_RESUME_S) if left_s > 0 else RESUME_S
+            await asyncio.sleep(left_s)
+            if not self._open or self.end.done():
+                self._listening = None
+                return
+
+    def _take_apart(self, message: Message) -> None:
+        token = message.get("params", "progressToken")
+        if self._is_own(message):
+            self.on_request(message, None)
+        elif message.get("method") == "notifications/progress" and isinstance(token, int) and token in self._open:
+            self._open[token].put(message)
 
     def _is_own(self, message: Message) -> bool:
         return message.is_request or self.version is not None and message.get("method") == "notifications/cancelled"
@@ -130,6 +157,7 @@ class Web(Link):
                     self._begin_session(response.headers.get(SESSION))
                 if response.status == 429:
                     raise failure_of(response)
+                self._check_breakdown(request, response)
                 async with contextlib.aclosing(self._read(response, decoder)) as messages:
                     async for message in messages:
                         self._check_session(response, message)
@@ -186,6 +214,17 @@ class Web(Link):
             self._listening.cancel()
             self._listening = None
 
+    def _check_breakdown(self, request: Message, response: aiohttp.ClientResponse) -> None:
+        """Some servers answer 500 for a session that they have forgotten, but so do others for a tool that has run.
+        Only a ping tells them apart, if the server has borne one before."""
+        is_broken = response.status == 500 and SESSION in response.request_info.headers
+        if request.get("method") != "ping":
+            self.doubts_session |= is_broken and self._bears_ping
+            return
+        self.doubts_session, self._bears_ping = is_broken and self._bears_ping, not is_broken
+        if self.doubts_session:
+            raise SessionLost("it has forgotten the session", has_run=False)
+
     @staticmethod
     def _check_session(response: aiohttp.ClientResponse, reply: Message | None) -> None:
         if SESSION in response.request_info.headers:  # many servers have another status in place of 404
@@ -226,6 +265,21 @@ class Web(Link):
         finally:
             self.give_up("the bridge has left it")
             await self._remote.close()
+
+
+async def joined(replies: AsyncGenerator[Message, None], apart: Open) -> AsyncGenerator[Message, None]:
+    """Yields the messages of both as they come. `replies` ends only with an error."""
+    async with contextlib.aclosing(replies):
+        while True:
+            reply = asyncio.ensure_future(anext(replies))
+            try:
+                while not reply.done() or not apart.replies.empty():
+                    if isinstance(first := await first_of(apart.get(), asyncio.wait({reply})), Message):
+                        yield first
+            finally:
+                reply.cancel()
+                await asyncio.gather(reply, return_exceptions=True)
+            yield reply.result()
 
 
 def messages_in(body: bytes, is_meant: bool) -> list[Message]:

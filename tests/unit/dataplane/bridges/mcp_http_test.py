@@ -45,7 +45,8 @@ class HttpTest(McpRig):
                                                        if not name.lower().endswith("_proxy")}, clear=True))
         self.enterContext(mock.patch.multiple(remote, NEAR_KNOCK_S=0.1))
         self.enterContext(mock.patch.multiple(watch, TICK_S=0.05, IDLE_LIMIT=600, METERED_ASK_AFTER=10000))
-        self.methods = []
+        self.enterContext(mock.patch.object(transport, "LISTEN_S", 20))
+        self.methods, self.apart = [], []
 
     async def serve(self, route, tls=None):
         """Returns its address."""
@@ -56,8 +57,13 @@ class HttpTest(McpRig):
         return f"127.0.0.1:{self.runner.addresses[0][1]}"
 
     def old_server(self, answer):
-        """`answer` gets the calls of tools, and each GET without a body."""
+        """`answer` gets the calls of tools, responses, and each GET that resumes a stream. The streams of the others
+        are in `apart`."""
         async def route(http):
+            if http.method == "GET" and "Last-Event-ID" not in http.headers:
+                self.apart.append(stream := await open_events(http))
+                await self.until(lambda: stream not in self.apart or http.transport is None)
+                return stream
             body = await http.json() if http.method == "POST" else {"method": http.method}
             self.methods.append(body.get("method"))
             if body.get("method") in ("tools/call", "GET", None):
@@ -154,29 +160,105 @@ class HttpTest(McpRig):
         self.assertEqual(len(numbers), 2)
 
     async def test_questions_come_on_either_stream(self):
-        self.enterContext(mock.patch.object(transport, "LISTEN_S", 20))
-        apart, answers = [], asyncio.Queue()
+        answers = asyncio.Queue()
 
         async def answer(http, body):
             if "method" not in body:
                 answers.put_nowait(body["result"])
                 return web.Response(status=202)
             stream = await open_events(http)
-            if http.method == "GET":
-                apart.append(stream)
-                await asyncio.Future()
-            way = apart[0] if body["params"]["name"] == "apart" else stream
+            way = self.apart[0] if body["params"]["name"] == "apart" else stream
             await way.write(event(id=0, method="elicitation/create", params={}).encode())
             await stream.write(event(id=body["id"], result=await answers.get()).encode())
             return stream
 
         await self.start_old(answer)
-        self.assertNotIn("GET", self.methods)
         for name in ("apart", "within"):
             asked = await self.ask("tools/call", {PREFIX + "clientCapabilities": {"elicitation": {}}}, name=name)
             done = await self.ask("tools/call", name=name, requestState=asked["requestState"],
                                   inputResponses=dict.fromkeys(asked["inputRequests"], {"said": name}))
             self.assertEqual(done["said"], name)
+
+    async def test_progress_and_pings_come_on_the_servers_own_stream_also_after_its_end(self):
+        self.enterContext(mock.patch.multiple(transport, RESUME_S=0.01, LATEST_RESUME_S=0.01))
+        pongs, has_progress = asyncio.Queue(), asyncio.Queue()
+
+        async def answer(_, body):
+            if "method" not in body:
+                pongs.put_nowait(body["id"])
+                return web.Response(status=202)
+            token = body["params"]["_meta"]["progressToken"]
+            for step in (1, 2):
+                await self.until(lambda: self.apart)
+                for one in (token + 1000, [], token):
+                    await self.apart[0].write(event(method="notifications/progress", params={
+                        "progressToken": one, "progress": step}).encode())
+                await self.apart[0].write(event(id="p", method="ping").encode())
+                await has_progress.get()
+                self.assertEqual(await pongs.get(), "p")
+                self.apart.clear()
+            return result_for(body, {})
+
+        await self.start_old(answer)
+        for _ in range(2):
+            stream = self.stream("tools/call", {"progressToken": "mine"})
+            for step in (1, 2):
+                self.assertEqual(json.loads(bytes(await anext(stream)))["params"],
+                                 {"progressToken": "mine", "progress": step})
+                has_progress.put_nowait(None)
+            self.assertEqual(["result" in json.loads(bytes(part)) async for part in stream], [True])
+
+    async def test_after_status_500_no_call_is_repeated_and_only_a_lost_session_is_begun_again(self):
+        broken = set()
+
+        async def answer(_, body):
+            return result_for(body, {"done": 1})
+
+        async def route(http):
+            method = (await http.json()).get("method") if http.method == "POST" else None
+            if method == "initialize":
+                broken.clear()
+            if method in broken:
+                self.methods.append(method)
+                return web.Response(status=500)
+            return await self.old_server(answer)(http)
+
+        bridge = await self.start("--mcp", f"t=http://{await self.serve(route)}/")
+        await self.until(lambda: "ping" in self.methods)
+        for failing, sessions in (({"tools/call"}, 0), ({"tools/call", "ping"}, 1), ({"tools/call", "ping"}, 1)):
+            await self.ask("tools/list")
+            self.methods.clear()
+            broken.update(failing)
+            self.assertRegex((await self.ask("tools/call"))["message"], "may have run.* 500 ")
+            broken.intersection_update(failing if sessions else ())
+            for result in await asyncio.gather(*(self.ask("tools/call") for _ in range(3))):
+                self.assertIn("done", result)
+            self.assertEqual([*map(self.methods.count, ("tools/call", "initialize")), bridge.starts], [4, sessions, 1])
+
+    async def test_a_server_that_refuses_the_version_gets_the_latest_that_it_names(self):
+        async def answer(headers, body):
+            if "id" not in body:
+                return web.Response(status=202)
+            if "2025-03-26" in (headers.get("MCP-Protocol-Version"), body["params"].get("protocolVersion")):
+                return result_for(body, BEGUN | {"protocolVersion": "2025-03-26"})
+            error = {"code": -32602, "data": {"supported": ["2024-11-05", "2025-03-26", "2099-01-01", "1", None]}}
+            return web.json_response({"jsonrpc": "2.0", "id": body["id"], "error": error}, status=400)
+
+        await self.serve_http(answer)
+        self.assertEqual((await self.ask("tools/call"))["protocolVersion"], "2025-03-26")
+
+    async def test_the_escapes_of_a_url_stay_also_in_a_redirection(self):
+        async def answer(http, body):
+            return result_for(body, {"seen": http.raw_path})
+
+        async def route(http):
+            if http.raw_path == "/%C3%BC%3a?%2F":
+                return web.Response(status=307, headers={"Location": path})
+            return await self.old_server(answer)(http)
+
+        path = "/arn%3Aaws%2Fx/%7E?sig=a%2Fb%2Bc%3D%40&a=b+c"
+        await self.start("--mcp", f"t=http://{await self.serve(route)}/ü%3a?%2F")
+        self.assertEqual((await self.ask("tools/call"))["seen"], path)
 
     async def test_the_transport_of_2024(self):
         streams = []
