@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import logging
+import re
 import time
 from collections.abc import AsyncIterator, Callable
 
@@ -29,6 +30,10 @@ CLOSE_MS = 2 * STOP_S * 1000  # the bridge keeps the time itself
 log = logging.getLogger("sluice-bridge")
 
 
+def with_words(problem: str, words: str) -> str:
+    return f"{problem}; it has said: {words}" if words else problem
+
+
 class Bridge:
     """The library cannot take back an offer, so the agent lives only as long as the server.
 
@@ -41,6 +46,7 @@ class Bridge:
         self.state = "starting"  # then "serving", "silent" or "down", and at last "stopping" and "stopped"
         self.last_error = ""
         self.last_error_at: float | None = None
+        self.has_stand_in = False  # the server of an earlier entry runs until this one serves
         self.starts = 0
         self.version = ""
         self.hidden_tools: list[str] = []
@@ -62,13 +68,16 @@ class Bridge:
         while not self.stopped.is_set():
             began, served, is_refused = time.monotonic(), self._served, False
             self.starts += 1
+            self._log.take_last_words()
             try:
                 await self._serve_once()
             except Failure as error:
+                # Others read the reports, and only the passwords of a list are blanked in them.
+                words = self._log.take_last_words()
                 if self._description.command and not self._served and not self._keeps_trying:
-                    raise
+                    raise type(error)(with_words(str(error), words)) from error
                 is_refused = isinstance(error, Refused) or bool(self._description.command) and not self._served
-                self._note_end(f"the server does not respond: {error}")
+                self._note_end(f"the server has failed: {error}", words if self._keeps_trying else "")
             except Exception as error:
                 is_passing = isinstance(error, sluice.Error) and error.retryable
                 if not (self._keeps_trying or is_passing and self._served):
@@ -83,13 +92,16 @@ class Bridge:
             await first_of(self.stopped.wait(), asyncio.sleep(max(pause_s, self._quiet_until - time.monotonic())))
         self._enter("stopped")
 
-    def _note(self, problem: str, what: str) -> None:
+    def _note(self, problem: str, what: str, words: str = "") -> None:
+        self.last_error, self.last_error_at = with_words(problem, words), time.time()
+        problem += re.sub(r"\d+", "", words)  # a time or a process id is no news
         if problem != self._problem:
-            log.warning("mcp/%s %s: %s", self._description.name, what, problem)
-        self._problem, self.last_error, self.last_error_at = problem, problem, time.time()
+            log.warning("mcp/%s %s: %s", self._description.name, what, self.last_error)
+        self._problem = problem
 
-    def _note_end(self, problem: str) -> None:
-        self._note(problem, "is not offered")
+    def _note_end(self, problem: str, words: str = "") -> None:
+        self._note(problem, "stays as it was until its new entry serves" if self.has_stand_in else "is not offered",
+                   words)
         self._enter("down")
 
     def _note_failure(self, why: str) -> None:
@@ -207,13 +219,15 @@ class Bridge:
             await first_of(agent.ready(), self.stopped.wait())
             if not self.stopped.is_set():
                 log.info("serving mcp/%s from a server of MCP %s", self._description.name, server.version)
+                if server.is_empty:
+                    log.warning("mcp/%s is empty: it has no tools, resources or prompts", self._description.name)
                 self._served += 1
                 self._problem, self.version = "", server.version
                 self._enter("serving")
             await first_of(agent.run(), asyncio.shield(watching), self.stopped.wait())
             if watching.done():
                 self._knows_ping &= not server.watch.has_ended_at_first_request
-                self._note_end(f"the server does not respond: {watching.result()}")
+                self._note_end(f"the server has failed: {watching.result()}")
             else:
                 self._enter("stopping")
                 await first_of(self._finish(agent, server), self.hurry.wait())

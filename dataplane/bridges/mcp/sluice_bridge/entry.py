@@ -25,6 +25,9 @@ FOR_CLIENTS = ("alwaysAllow", "autoApprove", "description", "dev", "gallery", "i
 LOGINS = ("auth", "oauth", "headersHelper")
 TRANSPORTS = {"stdio": "stdio", "local": "stdio", "http": "http", "streamablehttp": "http", "remote": "http",
               "sse": "sse"}
+OF_SHELL = ("cd", "source", ".", "export", "exec")
+_QUOTED = re.compile(r"""\\.|'[^']*'|"(?:\\.|[^"\\])*"|\$\{[^}]*\}""")
+_OPERATOR = re.compile(r"&&|;\s|\s(?:[|&<]|\d?>)")
 
 
 @dataclasses.dataclass
@@ -70,7 +73,8 @@ class EntryReader:
         url, kind = self._one_of(URL), self._one_of(TYPE)
         has_command = self._has("command")
         if has_command == self._has(url):
-            raise self._invalid("command", 'it needs either "command" or "url"')
+            raise self._invalid("command", f'it has both "command" and "{url}"; remove one' if has_command
+                                else 'it needs either "command" or "url"')
         transport = TRANSPORTS.get(re.sub("[-_ ]", "", self._text(kind)).lower()) if self._has(kind) else ""
         if transport is None:
             raise self._invalid(kind, f'"{kind}" must be stdio, http or sse')
@@ -102,7 +106,8 @@ class EntryReader:
         return found
 
     def _with_command(self, common: Description, of_file: dict[str, str]) -> Description:
-        env = of_file | self._pairs("env")
+        env = of_file | {name: at_home(value) if value and value.startswith("~/") else value
+                         for name, value in self._pairs("env").items()}
         if not all(re.fullmatch("[^=\0\ud800-\udfff]+", name) for name in env):
             raise self._invalid("env", '"env" must be like {"NAME": "value"}')
         cwd = self._path_in("cwd") if self._has("cwd") else self._workspace
@@ -111,6 +116,9 @@ class EntryReader:
         command += [at_home(self._expanded("args", word, env)) for word in self._texts("args")]
         if re.match(variables.NAME + "=", command[0]):
             raise self._invalid("command", '"command" begins with a variable; put that into "env"')
+        if command[0] in OF_SHELL or len(written) > 1 and _OPERATOR.search(_QUOTED.sub("x", self._text("command"))):
+            raise self._invalid("command", '"command" is a line for a shell; use "cwd" and "env", or write '
+                                           '"command": "sh", "args": ["-c", "LINE"]')
         if "://" in command[0]:
             raise self._invalid("command", '"command" is a URL; write "url" in its place')
         program = os.path.join(cwd, command[0]) if "/" in command[0] else command[0]
@@ -200,10 +208,16 @@ class EntryReader:
     def _expanded(self, key: str, text: str, kept: Collection[str] = (), line: int = 0) -> str:
         if re.search("[\0\ud800-\udfff]", text):
             raise self._invalid(key, f'"{key}" has a null character, or half of a surrogate pair', line)
+        if headers.lacks_braces(text) and not (key in ("command", "args") and self._runs_shell()):
+            self._warn(key, f'in "{key}", $NAME stays as it is; for a variable, write ${{NAME}}', line)
         try:
             return self._variables.expand(text, kept)
         except variables.Unknown as error:
             raise self._invalid(key, f'in "{key}", {error}', line) from None
+
+    def _runs_shell(self) -> bool:
+        line = " ".join([self._text("command"), *self._texts("args")])
+        return bool(re.search(r"\b(?:ba|da|z|fi)?sh (?:-\S+ )*-[a-z]*c ", line))
 
     # ---- Messages.
 
@@ -221,8 +235,9 @@ class EntryReader:
     def _at(self, key: str, text: str, line: int = 0) -> str:
         return f"{self._path}:{line or self._members.lines.get(key, self._members.line)}: {text}"
 
-    def _warn(self, key: str, text: str) -> None:
-        self._entry.warnings.append(self._at(key, text))
+    def _warn(self, key: str, text: str, line: int = 0) -> None:
+        if (warning := self._at(key, text, line)) not in self._entry.warnings:
+            self._entry.warnings.append(warning)
 
     def _invalid(self, key: str, text: str, line: int = 0) -> jsonc.Invalid:
         return jsonc.Invalid(self._at(key, text, line))

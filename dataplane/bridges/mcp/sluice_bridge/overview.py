@@ -49,6 +49,8 @@ def _server_of(name: str, rows: list[tuple[Json, Json]], survey: Survey) -> Json
         state = "degraded" if idle or any(note["tool"] is None for note in left_out) else "serving"
     left_out += said_by_bridges("hidden_tools", "its bridge is told to hide it")
     left_out += said_by_bridges("missing_tools", "its bridge is told to offer or hide it, but the server has none")
+    if state == "serving" and name in survey.empty and not left_out:
+        state = "empty"
     errors = [bridge["last_error"] for bridge in bridges if bridge["last_error"]]
     return {"name": name, "state": state, "replicas": serving + idle, "serving": serving,
             "tools": [tool for tool in survey.tools if tool.startswith(name + "__")],
@@ -93,7 +95,8 @@ def _lines_of(server: Json, width: int) -> list[str]:
         return [f"{server['name']}: disabled"]
     lines = [f"{server['name']}: {server['state']}, {server['serving']} of {_counted(server['replicas'], 'replica')}, "
              f"{_counted(len(server['tools']), 'tool')}"]
-    lines += _field("tools", ", ".join(tool.partition("__")[2] for tool in server["tools"]), width)
+    tools_text = ", ".join(tool.partition("__")[2] for tool in server["tools"])
+    lines += _field("tools", "none, and no resources or prompts" if server["state"] == "empty" else tools_text, width)
     for label, key in (("left out", "left_out"), ("mended", "mended")):
         by_reason: dict[str, list[str]] = {}
         for note in server[key]:

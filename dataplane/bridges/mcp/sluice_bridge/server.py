@@ -41,6 +41,7 @@ class Server:
     def __init__(self, link: Link, description: Description, on_failure: Callable[[str], None]) -> None:
         self.tools: list[str] | None = None  # all that it has, if the bridge had to know them
         self.has_answered_probe = False
+        self._announced: object = None  # its capabilities
         self.questions = Questions(link, description.asks)
         self._link = link
         self._description = description
@@ -56,6 +57,13 @@ class Server:
     @property
     def version(self) -> str:
         return self._link.version or VERSION
+
+    @property
+    def is_empty(self) -> bool:
+        """As far as the greeting has shown."""
+        if not isinstance(self._announced, dict) or self._announced.keys() & {"prompts", "resources"}:
+            return False
+        return "tools" not in self._announced if self.tools is None else not self.tools
 
     async def greet(self, probe_s: float, knows_ping: bool) -> bool:
         """Finds out the server's version, and waits so long for an answer in the new form; 0: does not ask for one.
@@ -160,7 +168,8 @@ class Server:
         wants_log = request.get("params", "_meta", PREFIX + "logLevel") is not None
         async with contextlib.aclosing(self._source_for(request, sender)) as replies:
             while True:
-                reply = await (first_of(anext(replies), self._leaving.wait()) if is_endless else anext(replies))
+                coming = anext(replies)
+                reply = await first_of(coming, self._leaving.wait()) if is_endless else await coming
                 if reply is True or reply.get("method") == "notifications/cancelled":  # the end of a subscription
                     reply = Message.of(id=0, result={"resultType": "complete", "_meta": {PREFIX + "subscriptionId": 0}})
                 if wants_log or reply.get("method") != "notifications/message":
@@ -230,12 +239,15 @@ class Server:
 
     async def _discover(self) -> bool:
         try:
-            versions = (await self._ask("server/discover")).get("result", "supportedVersions")
+            reply = await self._ask("server/discover")
         except Failure as error:  # by HTTP, an older server may fail in any way at a method that it does not know
             if self._link.quiet_until or isinstance(error, Down) and not (self._link.is_metered and error.has_run):
                 raise
             return False
-        return isinstance(versions, list) and VERSION in versions
+        if not isinstance(versions := reply.get("result", "supportedVersions"), list) or VERSION not in versions:
+            return False
+        self._announced = reply.get("result", "capabilities")
+        return True
 
     async def _learn_tools(self) -> None:
         """Headers repeat some arguments, and only the tools' schemas say which."""
@@ -280,7 +292,7 @@ class Server:
             if not isinstance(version, str) or not version.isprintable() or not isinstance(offered, dict):
                 why = reply.get("error", "message") or "its reply is not valid"
                 raise Refused(f"it refuses to begin: {why!s:.200}")
-            self._link.version = version
+            self._link.version, self._announced = version, offered
             await self._link.notify(Message.of(method="notifications/initialized"))
             self._sessions += 1
             # Without their options, for which the bridge would have to subscribe in the name of all callers.

@@ -16,6 +16,13 @@ from .jsonc import Invalid, Object
 MOST_SERVERS = 100  # each is an agent, and most are processes
 
 
+class Listing(list[Entry]):
+    def __init__(self) -> None:
+        super().__init__()
+        self.clashes: list[str] = []  # of names; each makes the whole list invalid
+        self.warning = ""
+
+
 def fitted(name: str) -> str:
     """Returns a name that mcp/NAME can have."""
     letters = "".join(c for c in unicodedata.normalize("NFKD", name.casefold()) if not unicodedata.combining(c))
@@ -27,40 +34,56 @@ def fitted(name: str) -> str:
     return f"{plain[-(MOST_NAME - 5):].strip('-') or 'server'}-{digits}"  # long names begin with their vendor
 
 
-def read(path: str, may_be_pipe: bool = False) -> list[Entry]:
+def read(path: str, may_be_pipe: bool = False) -> Listing:
     """Raises Invalid if the file as a whole is."""
+    entries = _read(path, may_be_pipe)
+    if entries.clashes:
+        raise Invalid(entries.clashes[0])
+    return entries
+
+
+def _read(path: str, may_be_pipe: bool) -> Listing:
     whole = jsonc.parse(jsonc.text_of(path, may_be_pipe), path)
     if not isinstance(whole, Object):
         raise Invalid(f'{path}:1: expected an object such as {{"mcpServers": {{...}}}}')
     top = whole["mcp"] if "mcpServers" not in whole and _is_section(whole.get("mcp")) else whole  # VS Code's settings
-    found = list(_servers_in(top, path))
+    entries = Listing()
+    if _has_projects(top):
+        entries.warning = (f'{path}:{top.lines["projects"]}: the servers below "projects" are not read; copy the '
+                           '"mcpServers" of a project into a file .mcp.json in its folder, and name that')
+    found = list(_servers_in(top, path, entries))
     if len(found) > MOST_SERVERS:
         raise Invalid(f"{path}:{found[MOST_SERVERS][1]}: it has {len(found)} servers, but a bridge takes at most "
                       f"{MOST_SERVERS}; divide the list among several bridges")
     workspace, inputs = variables.workspace_of(path), _defaults_of(top.get("inputs"))
-    entries: dict[str, tuple[int, Entry]] = {}
+    lines: dict[str, int] = {}
     for given, line, members in found:
         name = fitted(given)
         if isinstance(members, Object):
             entry = EntryReader(path, name, members, workspace, inputs).read()
         else:
             entry = Entry(name, error=f'{path}:{line}: expected an object with "command" or "url"')
-        if name in entries:
-            raise Invalid(f"{path}:{line}: this server and that of line {entries[name][0]} would both be mcp/{name}; "
-                          "rename one")
-        entries[name] = line, entry
-    return [entry for _, entry in entries.values()]
+        if name in lines:
+            entries.clashes.append(f"{path}:{line}: this server and that of line {lines[name]} would both be "
+                                   f"mcp/{name}; rename one")
+        lines.setdefault(name, line)
+        entries.append(entry)
+    return entries
 
 
 def check(path: str) -> int:
     """Prints what the list would offer, and returns the exit status. Raises Invalid."""
-    entries = read(path, may_be_pipe=True)
+    entries = _read(path, may_be_pipe=True)
     for entry in entries:
         way = "disabled" if not entry.description else "by stdio" if entry.description.command else "by HTTP"
         problem = entry.error or entry.obstacle
         for text in (f"error: {problem}" if problem else way, *(f"warning: {text}" for text in entry.warnings)):
             print(logs.plain(f"mcp/{entry.name}: {text}"))
-    wrong = sum(bool(entry.error or entry.obstacle) for entry in entries)
+    for clash in entries.clashes[:MOST_SERVERS]:
+        print(logs.plain(f"error: {clash}"))
+    if entries.warning:
+        print(logs.plain(f"warning: {entries.warning}"))
+    wrong = len(entries) if entries.clashes else sum(bool(entry.error or entry.obstacle) for entry in entries)
     print(logs.plain(f"{path}: {wrong} of {len(entries)} servers cannot be offered" if wrong
                      else f"{path} is valid" + ("" if entries else ", but has no server")))
     return 1 if wrong else 0
@@ -74,20 +97,26 @@ def _is_server(value: Any) -> bool:
     return isinstance(value, Object) and any(key in value for key in ("command", *URL))
 
 
-def _servers_in(top: Object, path: str) -> Iterator[tuple[str, int, Any]]:
+def _has_projects(top: Object) -> bool:
+    """As ~/.claude.json has."""
+    projects = top.get("projects")
+    return isinstance(projects, Object) and any(isinstance(one, Object) and one.get("mcpServers")
+                                                for one in projects.values())
+
+
+def _servers_in(top: Object, path: str, listing: Listing) -> Iterator[tuple[str, int, Any]]:
     """Yields name, line and value."""
     keys = [key for key in ("mcpServers", "servers") if key in top]
     for key, line in top.repeated:
         if key in keys:
             raise Invalid(f'{path}:{line}: "{key}" is already in line {top.lines[key]}; put all servers into one')
     if not keys and not (top and all(map(_is_server, top.values()))):  # the plugins of Claude have only the servers
-        raise Invalid(f'{path}:{top.line}: expected "mcpServers" or "servers" at the top level')
+        raise Invalid(listing.warning or f'{path}:{top.line}: expected "mcpServers" or "servers" at the top level')
     for key, servers in [(key, top[key]) for key in keys] or [("", top)]:
         if not isinstance(servers, Object):
             raise Invalid(f'{path}:{top.lines[key]}: "{key}" must be an object such as {{"NAME": {{"command": ...}}}}')
-        for name, line in servers.repeated:
-            raise Invalid(f"{path}:{line}: the server {fitted(name)} is already in line {servers.lines[name]}; "
-                          "rename or remove one")
+        listing.clashes += [f"{path}:{line}: the server {fitted(name)} is already in line {servers.lines[name]}; "
+                            "rename or remove one" for name, line in servers.repeated]
         for name, members in servers.items():
             if isinstance(members, Object) or not name.startswith(tuple("_$/#")):  # comments in strict JSON
                 yield name, servers.lines[name], members

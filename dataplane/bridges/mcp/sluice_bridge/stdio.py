@@ -125,7 +125,7 @@ class Stdio(Channel):
                 lines, rest = [*lines, rest], b""
             for line in lines:
                 if text := line.decode(errors="replace").rstrip():
-                    self._log.write(text)
+                    self._log.write_stderr(text)
                 await pace.spend(len(line))
             if not chunk:
                 return

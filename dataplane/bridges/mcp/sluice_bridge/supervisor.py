@@ -5,6 +5,7 @@ import contextlib
 import dataclasses
 import logging
 import os
+import re
 import time
 from typing import Any
 
@@ -22,6 +23,8 @@ from .waiting import first_of
 
 LOOK_S = 0.5  # a file is read when it has been the same for so long, because editors write in steps
 READY_S = 20  # for servers that are still starting
+# In the error of a server that cannot run beside its predecessor.
+EXCLUSIVE = re.compile(r"already (?:in use|running)|EADDRINUSE|(?<![-./\w])lock(?:ed|file)?(?![-./\w])", re.I)
 
 log = logging.getLogger("sluice-bridge")
 
@@ -31,6 +34,19 @@ class Running:
     description: Description
     bridge: Bridge
     task: asyncio.Task[None]
+
+    @property
+    def is_offered(self) -> bool:
+        return self.bridge.state in ("serving", "silent") and not self.bridge.stopped.is_set()
+
+
+def is_in_the_way(earlier: Running, successor: Running) -> bool:
+    """Whether the successor fails although it starts as the earlier one has, or for a port or lock that is taken."""
+    if not successor.description.command or successor.bridge.state != "down":
+        return False
+    is_same = all(getattr(earlier.description, name) == getattr(successor.description, name)
+                  for name in ("command", "env", "cwd"))
+    return is_same or bool(EXCLUSIVE.search(successor.bridge.last_error))
 
 
 class Supervisor:
@@ -46,6 +62,7 @@ class Supervisor:
         self._earlier: list[Running] = []  # whose entries have changed or gone
         self._entries: dict[str, Entry] = {}
         self._problem = ""  # of the whole file
+        self._warning = ""
         self._error_at = time.time()  # of the latest mistake in an entry
         self._is_followed = os.path.isfile(path)
         self._seen = self._taken = self._stamps()
@@ -108,11 +125,13 @@ class Supervisor:
                 log.error("the servers stay as they are: %s", error)
             self._problem = str(error)
 
-    def _take(self, entries: list[Entry]) -> None:
+    def _take(self, entries: server_list.Listing) -> None:
         before, self._entries = self._entries, {entry.name: entry for entry in entries}
         if self._problem:
             log.info("%s is valid again", self._path)
-        self._problem = ""
+        if entries.warning and not self._warning:
+            log.warning("%s", entries.warning)
+        self._problem, self._warning = "", entries.warning
         self.passwords.add(password for entry in entries for password in entry.passwords)
         for name, running in list(self._current.items()):
             entry = self._entries.get(name, Entry(name))
@@ -122,10 +141,17 @@ class Supervisor:
         for entry in entries:
             self._log_news(entry, before.get(entry.name, Entry(entry.name)))
             if entry.description and entry.name not in self._current:
-                bridge = Bridge(dataclasses.replace(entry.description, **self._common), self._agent_file,
-                                keeps_trying=True, on_change=self._changed.set)
-                task = asyncio.create_task(bridge.run())
-                self._current[entry.name] = Running(entry.description, bridge, task)
+                self._current[entry.name] = self._start(entry.description)
+
+    def _start(self, description: Description) -> Running:
+        stand_in = self._stand_in_for(description.name)
+        if stand_in and stand_in.description == description:  # the change is taken back
+            self._earlier.remove(stand_in)
+            return stand_in
+        bridge = Bridge(dataclasses.replace(description, **self._common), self._agent_file, keeps_trying=True,
+                        on_change=self._changed.set)
+        bridge.has_stand_in = stand_in is not None
+        return Running(description, bridge, asyncio.create_task(bridge.run()))
 
     def _log_news(self, entry: Entry, before: Entry) -> None:
         if entry.error and entry.error != before.error:
@@ -134,18 +160,22 @@ class Supervisor:
             log.error("mcp/%s %s: %s", entry.name, outcome, entry.error)
         for warning in entry.warnings:
             if warning not in before.warnings:
-                log.warning("mcp/%s: %s", entry.name, warning)
+                log.warning("mcp/%s may have a mistake: %s", entry.name, warning)
 
     # ---- The servers.
 
+    def _stand_in_for(self, name: str) -> Running | None:
+        return next((one for one in self._earlier if one.description.name == name and one.is_offered), None)
+
     def _retire(self) -> None:
-        """A server goes on while its successor starts. If the two cannot run at once, the successor fails, and is
-        tried again when the first has ended."""
+        """A server goes on until its successor serves, or has failed because the two cannot run at once."""
         self._earlier = [running for running in self._earlier if not running.task.done()]
         for running in self._earlier:
             successor = self._current.get(running.description.name)
-            if not successor or successor.bridge.state != "starting" or running.bridge.state != "serving":
+            if not successor or not running.is_offered or successor.is_offered or is_in_the_way(running, successor):
                 running.bridge.stopped.set()
+        for name, running in self._current.items():
+            running.bridge.has_stand_in = self._stand_in_for(name) is not None
 
     async def _stop_all(self) -> None:
         every = [*self._current.values(), *self._earlier]
@@ -161,7 +191,10 @@ class Supervisor:
         rows = []
         for name, entry in self._entries.items():
             if running := self._current.get(name):
-                row = report.row_of_bridge(name, running.bridge)
+                row = report.row_of_bridge(name, (self._stand_in_for(name) or running).bridge)
+                if running.bridge.has_stand_in and running.bridge.last_error:
+                    row |= report.row_of(name, row["state"], f"its new entry fails: {running.bridge.last_error}",
+                                         running.bridge.last_error_at)
             else:
                 row = report.row_of(name, "invalid" if entry.error else "disabled")
             if entry.error:

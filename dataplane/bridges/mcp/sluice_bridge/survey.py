@@ -22,6 +22,8 @@ FIRST_PASS = "/etc/sluice/first/gateway.pass"
 REPORTS_S = 3
 LONGEST_S = 30  # of one request
 SERVERS_AT_ONCE = 12  # each may have 1 MiB of tools, and a reply 16 MiB
+OTHER_LISTS = {"prompts/list": "prompts", "resources/list": "resources",
+               "resources/templates/list": "resourceTemplates"}
 
 
 class Failed(Exception):
@@ -39,6 +41,7 @@ class Survey:
     tools: list[str] = dataclasses.field(default_factory=list)  # as NAME__TOOL
     left_out: list[Json] = dataclasses.field(default_factory=list)
     mended: list[Json] = dataclasses.field(default_factory=list)
+    empty: list[str] = dataclasses.field(default_factory=list)  # servers that list nothing of any kind
     warnings: list[str] = dataclasses.field(default_factory=list)
 
 
@@ -135,16 +138,29 @@ class _Asker:
         if len(reports) < expected:
             self._warn(f"{expected - len(reports)} of {expected} bridges have not answered: they hang, or have ended")
 
-    async def _list_tools(self, names: list[str]) -> None:
+    async def _list(self, method: str, names: list[str]) -> Message:
         meta = {PREFIX + "protocolVersion": VERSION, PREFIX + "clientCapabilities": {}, "sluice/explain": True}
-        request = {"jsonrpc": "2.0", "id": 1, "method": "tools/list", "params": {"_meta": meta}}
-        headers = {**client.HEADERS, "MCP-Protocol-Version": VERSION, "Mcp-Method": "tools/list"}
+        request = {"jsonrpc": "2.0", "id": 1, "method": method, "params": {"_meta": meta}}
+        headers = {**client.HEADERS, "MCP-Protocol-Version": VERSION, "Mcp-Method": method}
+        async with self._turns:
+            reply = await self._reply("POST", "/mcp?servers=" + ",".join(names), data=json.dumps(request),
+                                      headers=headers)
+        if "result" not in reply.value:
+            raise Failed(str(reply.get("error", "message"))[:300])
+        return reply
+
+    async def _look_for_others(self, name: str) -> None:
+        """For a server without tools."""
+        with contextlib.suppress(Failed):
+            for method, key in OTHER_LISTS.items():
+                reply = await self._list(method, [name])
+                if reply.get("result", key) or reply.get("result", "_meta", "sluice/leftOut"):
+                    return
+            self._found.empty.append(name)
+
+    async def _list_tools(self, names: list[str]) -> None:
         try:
-            async with self._turns:
-                reply = await self._reply("POST", "/mcp?servers=" + ",".join(names), data=json.dumps(request),
-                                          headers=headers)
-            if "result" not in reply.value:
-                raise Failed(str(reply.get("error", "message"))[:300])
+            reply = await self._list("tools/list", names)
         except Failed as error:
             self._warn(f"the tools of {', '.join(names)} are missing: {error}")
             return
@@ -153,3 +169,6 @@ class _Asker:
         self._found.tools += [str(tool.get("name")) for tool in items_in(reply.get("result", "tools"), dict)]
         self._found.left_out += items_in(reply.get("result", "_meta", "sluice/leftOut"), dict)
         self._found.mended += items_in(reply.get("result", "_meta", "sluice/mended"), dict)
+        known = [tool.partition("__")[0] for tool in self._found.tools]
+        known += [str(note.get("server")) for note in self._found.left_out]
+        await asyncio.gather(*map(self._look_for_others, set(names).difference(known)))

@@ -12,7 +12,8 @@ from unittest import mock
 
 from mcp_rig import SOURCE, STDIO, McpRig
 
-from sluice_bridge import process, stdio, watch
+import sluice
+from sluice_bridge import process, stdio, supervisor, watch
 from sluice_bridge.bridge import Bridge
 from sluice_bridge.description import Description
 from sluice_bridge.link import Channel
@@ -215,6 +216,42 @@ class LifeTest(McpRig):
                 self.assertLess(len([reply async for reply in unread]), 20)
         self.assertEqual(len(logged.output), BURST + 1)
         self.assertIn("lines are left out", logged.output[-1])
+
+    async def test_a_changed_server_goes_on_until_its_successor_serves(self):
+        def save(**members):
+            (self.folder / "next").write_text(json.dumps({"servers": {"t": members}}))
+            (self.folder / "next").rename(file)
+
+        async def fails_with(text):
+            await self.until(lambda: text in running._report()["servers"][0]["error"])
+            running._retire()
+            self.assertEqual((running._report()["servers"][0]["state"], (await self.call("tell"))["pid"]),
+                             ("serving", pid))
+
+        def saying(text):
+            return {"command": "sh", "args": ["-c", f"echo {text} $KEY >&2; exit 3"], "env": {"KEY": "hunter2"}}
+
+        agent, names, file = sluice.Agent, iter(range(1000)), self.folder / "mcp.json"
+        self.enterContext(mock.patch("sluice.Agent",  # each needs a name of its own at the toy router
+                                     lambda _, **more: agent(self.agent_file(f"a{next(names)}"), **more)))
+        self.enterContext(mock.patch.object(supervisor, "LOOK_S", 0.02))
+        good = {"command": STDIO[0], "args": [STDIO[1], "old"]}
+        save(**good)
+        running = supervisor.Supervisor(str(file), None, silence_s=6000)
+        self.addAsyncCleanup(asyncio.wait_for, asyncio.create_task(running.run()), 30)
+        self.addCleanup(running.stopped.set)
+        pid = await self.process_after(None)
+        for members, text in (({"command": "mistyped"}, "its new entry fails: the server has failed: mistyped cannot"),
+                              (saying("no key"), "status 3; it has said: no key ***"), ({}, "it needs either")):
+            save(**members)
+            await fails_with(text)
+        save(**good)
+        await self.until(lambda: not running._report()["servers"][0]["error"] and not running._earlier)
+        self.assertEqual((await self.call("tell"))["pid"], pid)
+        for members in (good | {"env": {"A": "1"}}, saying("Address already in use")):
+            pid = (await self.call("tell"))["pid"]
+            save(**members)
+            await self.have_ended([pid])
 
     async def test_no_server_outlives_its_bridge(self):
         for number, status in ((signal.SIGHUP, 0), (signal.SIGKILL, -signal.SIGKILL)):

@@ -17,6 +17,7 @@ from sluice_bridge import main, overview, report, server_list  # noqa: E402
 from sluice_bridge.description import Description  # noqa: E402
 from sluice_bridge.jsonc import Invalid  # noqa: E402
 from sluice_bridge.passwords import Passwords  # noqa: E402
+from sluice_bridge.server_log import ServerLog  # noqa: E402
 from sluice_bridge.survey import Survey, gateway_and_pass  # noqa: E402
 
 SECRET = "hunter2-hunter2"
@@ -79,6 +80,7 @@ class ListTest(unittest.TestCase):
                 (" " * (1 << 20) + CLEAN, " has more than 1 MiB"), (many(10_000), ":1: it has 10000 servers"),
                 ('{"servers": {"a": {},\n"a": {}}}', ":2: the server a is already in line 1"),
                 ('{"servers": {"a_b": {}},\n"mcpServers": {"A b": {}}}', ":1: .* line 2 would both be mcp/a-b"),
+                ('{\n"projects": {"/a": {"mcpServers": {"a": {}}}}}', ':2: the servers below "projects"'),
                 ('{"servers": {},\n"servers": {}}', ':2: "servers" is already in line 1')):
             with self.assertRaisesRegex(Invalid, "mcp.json" + message) as raised:
                 self.read(content)
@@ -86,7 +88,9 @@ class ListTest(unittest.TestCase):
 
     def test_a_mistake_in_an_entry_concerns_only_that_and_shows_no_value(self):
         for members, message in (
-                ({}, '3: it needs either "command" or "url"'), ({"command": "sh", "url": "http://h"}, "4: it needs"),
+                ({}, '3: it needs either "command" or "url"'), ({"command": "sh", "url": "http://h"}, "4: it has both"),
+                *(({"command": line}, "4: .* for a shell") for line in (
+                    f"cd {SECRET} && x", "cd", "a&&b c", "x | y", "x; y", "x 2>/dev/null", "source a")),
                 ({"command": ["sh"]}, '4: "command" must be a text'),
                 ({"command": "${EMPTY}"}, '4: "command" is empty'),
                 ({"command": f"KEY={SECRET} sh"}, '4: .* into "env"'), ({"command": f"sh '{SECRET}"}, "4: a quote"),
@@ -121,6 +125,10 @@ class ListTest(unittest.TestCase):
                 ({"command": "./my tool"}, "command", ("./my tool",)),
                 ({"command": "~/x", "args": ["~/y", "~z"]}, "command", ("/home/u/x", "/home/u/y", "~z")),
                 ({"command": "x", "args": ["${A}${1}$B"], "env": {"A": "1"}}, "command", ("x", "${A}${1}$B")),
+                ({"command": "sh -c 'a && b' h?a&b"}, "command", ("sh", "-c", "a && b", "h?a&b")),
+                ({"command": "x", "env": {"A": "~/d", "B": "~", "C": "a~/"}}, "env",
+                 {"A": "/home/u/d", "B": "~", "C": "a~/"}),
+                ({"command": "x", "cwd": "~/d"}, "cwd", "/home/u/d"),
                 ({"command": "x", "cwd": "a/../b"}, "cwd", f"{self.folder}/b"),
                 ({"command": "x", "envFile": ".env", "env": {"F": "${A}", "G": None}}, "env",
                  {"A": "1", "B": "x # y", "C": 'l\n"m\nn', "D": "", "E": "a#b", "F": "1", "G": None}),
@@ -161,6 +169,35 @@ class ListTest(unittest.TestCase):
                                            'mcp/b: error: mcp.json:1: the folder of "cwd" does not exist\n'
                                            "mcp.json: 2 of 2 servers cannot be offered\n"))
 
+    def test_a_clash_of_names_hides_no_other_mistake(self):
+        self.file.write_text('{"servers": {"a": {"command": "sh"},\n"a": {"command": "sh"},\n"A": {},\n"b": {}},\n'
+                             '"projects": {"/a": {"mcpServers": {"a": {}}}}}')
+        status, printed = self.check()
+        self.assertEqual(status, 1)
+        for text in (":2: the server a is already", ":3: .* both be mcp/a", ":3: it needs", ":4: it needs",
+                     'warning: mcp.json:5: .* "projects"', "3 of 3 servers cannot"):
+            self.assertRegex(printed, text)
+
+    def test_a_variable_without_braces_gets_a_warning(self):
+        for members, count in (({"url": "http://h", "headers": {"A": "Bearer $HUNTER"}}, 1),
+                               ({"url": "http://h?a=$HUNTER&b"}, 1), ({"command": "$HOME/x"}, 1),
+                               ({"command": "sh", "args": ["-c", "x $B"], "env": {"B": "$HUNTER"}}, 1),
+                               ({"command": "x", "args": ["--key=$HUNTER"]}, 1), ({"command": "bash -lc '$A'"}, 0),
+                               ({"command": "x", "env": {"A": "pa$SW", "B": "$2b$x", "C": "${HOME}", "D": "$ref"}}, 0)):
+            warnings = self.entry(**members).warnings
+            self.assertEqual(["write ${NAME}" in text and "HUNTER" not in text for text in warnings], [True] * count,
+                             members)
+
+    def test_the_last_words_of_a_server_are_those_that_tell_something(self):
+        for text, wanted in (("a\nTraceback\n  File\nKeyError: 1", "KeyError: 1"), ("  only", "only"),
+                             ("Error: no module\nRequire stack:\n- /a\n  at b {\n}\nNode.js v22", "Error: no module"),
+                             ("npm error code E404\nnpm error 404\nnpm error A complete log", "npm error code E404"),
+                             ("a" * 290 + " " + SECRET, "a" * 290 + " ...")):
+            server_log = ServerLog("t")
+            for line in text.split("\n"):
+                server_log.write_stderr(line)
+            self.assertEqual([server_log.take_last_words() for _ in range(2)], [wanted, ""])
+
     def test_passwords_are_blanked_and_other_values_stay(self):
         for members in ({"command": "x", "env": {"ANY": SECRET, "MODE": "production", "DIR": "/srv/shared/files"}},
                         {"command": "x", "args": ["--api-key", SECRET, "/srv/shared/files"]},
@@ -197,7 +234,7 @@ class ListTest(unittest.TestCase):
 class OverviewTest(unittest.TestCase):
     def test_it_joins_gateway_and_bridges_and_their_texts_stay_text(self):
         found = overview.overview_of(Survey(
-            members={"a": 2, "old": 2, "slow": 1}, tools=["a__x", "a__y__z", "old__x"],
+            members={"a": 2, "old": 2, "slow": 1, "void": 1}, tools=["a__x", "a__y__z", "old__x"], empty=["void"],
             left_out=[{"server": "a", "tool": "\x1b[2J", "why": "odd"}, {"server": "slow", "why": "too slow"}],
             reports=[{"host": "h", "agent": "1", "problem": "f:1: no\nJSON", "servers": [
                          {"name": "a", "state": "serving", "hidden_tools": ["w"], "error": "early", "error_age_s": 900},
@@ -219,6 +256,8 @@ old: serving, 2 of 2 replicas, 1 tool
   tools       x
 slow: degraded, 1 of 1 replica, 0 tools
   left out    all tools: too slow
+void: empty, 1 of 1 replica, 0 tools
+  tools       none, and no resources or prompts
 warning: the bridge on h keeps its earlier list: f:1: no?JSON""")
 
 

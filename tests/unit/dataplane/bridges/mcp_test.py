@@ -128,9 +128,9 @@ class BridgeTest(McpRig):
                          [{"resultType": "complete", "_meta": {PREFIX + "subscriptionId": "ü"}}])
 
     async def test_a_command_that_is_no_server_ends_the_bridge(self):
-        for command in ("/nonexistent", "true"):
-            with self.assertRaises(Down):
-                await life.Bridge(Description("t", (command,)), self.agent_file("bridge")).run()
+        for command in ("/nonexistent",), ("sh", "-c", "echo no key >&2"):
+            with self.assertRaisesRegex(Down, "cannot be started|it has said: no key"):
+                await life.Bridge(Description("t", command), self.agent_file("bridge")).run()
 
 
 class QuestionTest(McpRig):
