@@ -8,7 +8,8 @@ if python.found()
   install_data('mcp/sluice-bridge', install_dir: get_option('bindir'), install_mode: 'rwxr-xr-x')
   install_subdir('mcp/sluice_bridge', install_dir: modules, exclude_directories: '__pycache__')
   install_man('../../config/deploy/man/sluice-bridge.1')
-  # For `sluice dev` in a build directory.
-  configure_file(input: 'mcp/uninstalled.sh', output: 'sluice-bridge',
-    configuration: {'source': meson.project_source_root(), 'build': meson.project_build_root()})
+  foreach command : ['mcp/sluice-bridge', 'a2a/sluice-a2a']
+    configure_file(input: 'uninstalled.sh', output: command.split('/')[1],
+      configuration: {'source': meson.project_source_root(), 'build': meson.project_build_root(), 'command': command})
+  endforeach
 endif

@@ -284,6 +284,13 @@ class CommandTest(unittest.TestCase):
             self.assertEqual(done.stdout.split()[:2], ["usage:", program], done.stderr)
         self.assertFalse(a2a_alias.is_meant(["file", "--mcp", "t", "--", "server", "--listen", "0"]))
 
+    def test_both_run_from_a_clone_and_name_a_missing_module(self):
+        for command in ("mcp/sluice-bridge", "a2a/sluice-a2a"):
+            for options, wanted in (("-BE", "^usage: "), ("-BES", "^[^\n]* install the package python3-aiohttp\n$")):
+                done = subprocess.run([sys.executable, options, SOURCE / "dataplane/bridges" / command, "--help"],
+                                      capture_output=True, text=True, check=False, timeout=60)
+                self.assertRegex(done.stdout + done.stderr, wanted)
+
     def test_only_those_options_need_the_other_bridge(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "bin"
         shutil.copytree(SOURCE / "dataplane/bridges/mcp", folder)
