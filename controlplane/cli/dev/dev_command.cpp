@@ -7,6 +7,7 @@
 #include <csignal>
 #include <cstdlib>
 #include <filesystem>
+#include <functional>
 
 #include "config/gateway.hpp"
 #include "config/os/check_run.hpp"
@@ -168,7 +169,7 @@ std::string welcome(const Context& c, const Folder& folder, const Variables& var
 // Also finds our commands in a build directory; empty if there is no such program.
 std::string find_command(const std::string& name) {
   std::string found = find_program(name);
-  const bool is_ours = name == "sluice" || name == kBridge;
+  const bool is_ours = name == "sluice" || name == kBridge || name == "sluice-a2a";
   return found.empty() && is_ours ? find_program(config::path_of_program(name)) : found;
 }
 
@@ -185,11 +186,18 @@ Variables for_command(Variables variables) {
 }
 
 Outcome run_command(Context& c, Processes& processes, const std::string& program,
-                    const Variables& variables) {
+                    const Variables& variables, const std::function<void()>& meanwhile) {
   const auto ok = processes.start_command(program, c.args.all("COMMAND"), for_command(variables));
-  if (ok) return processes.wait_for_end();
+  if (ok) return processes.wait_for_end(meanwhile);
   c.environment.err(fmt::format("sluice: {}\n", printable(ok.error().message())));
   return kCannotRun;
+}
+
+std::function<void()> printer_of(Context& c, BridgeLog& log) {
+  return [&c, &log] {
+    for (const std::string& text : log.news())
+      c.environment.err(fmt::format("{}: {}\n", kBridge, printable(text)));
+  };
 }
 
 // `program`: the command's; empty if there is none.
@@ -225,8 +233,9 @@ Outcome run_router(Context& c, const std::string& program, bool& was_interrupted
   folder.set_ready(true);
   if (program.empty())
     c.print(c.json ? variables_text(c, *variables) : welcome(c, folder, *variables, *servers));
-  Outcome outcome =
-      program.empty() ? processes.wait_for_end() : run_command(c, processes, program, *variables);
+  const auto meanwhile = c.args.has("mcp") ? printer_of(c, servers->log) : nullptr;
+  Outcome outcome = program.empty() ? processes.wait_for_end(meanwhile)
+                                    : run_command(c, processes, program, *variables, meanwhile);
   folder.set_ready(false);
   was_interrupted = processes.was_interrupted();
   return outcome;
@@ -263,6 +272,8 @@ Outcome run_for_development(Context& c) {
   }
   if (!c.args.has("COMMAND")) return dev::run(c, {});
   const std::string name = c.args.text("COMMAND");
+  if ((name.ends_with(".json") || name.ends_with(".jsonc")) && ::access(name.c_str(), X_OK) != 0)
+    return wrong_usage(fmt::format("for a list of MCP servers, write: sluice dev --mcp {}", name));
   const std::string program = dev::find_command(name);
   if (!program.empty()) return dev::run(c, program);
   if (name == "start" || name == "stop" || name == "up" || name == "down")

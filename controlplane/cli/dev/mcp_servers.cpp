@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 
 #include <filesystem>
+#include <fstream>
 #include <map>
 
 #include "config/os/check_run.hpp"
-#include "config/os/machine.hpp"
 #include "controlplane/cli/dev/router.hpp"
 #include "controlplane/cli/setup/system.hpp"
 
@@ -15,7 +15,7 @@ namespace {
 
 constexpr const char* kBridgeDaemon = "bridge";
 constexpr std::string_view kBridgeSays = "sluice-bridge: ";
-constexpr std::string_view kBridgeIsReady = "sluice-bridge: ready: ";
+constexpr std::string_view kReady = "ready: ";
 
 // The one that belongs to this command comes first.
 std::string path_of_bridge() {
@@ -25,14 +25,19 @@ std::string path_of_bridge() {
 
 McpServers servers_in_log(const std::string& path) {
   McpServers servers;
+  servers.log = BridgeLog(path);
   std::map<std::string, std::string> problems;  // the last one of each server
-  for (const std::string& line : setup::split(config::Machine().read(path), '\n')) {
-    if (!line.starts_with(kBridgeSays)) continue;
-    if (line.starts_with(kBridgeIsReady)) servers.summary = line.substr(kBridgeIsReady.size());
-    const std::string text = line.substr(kBridgeSays.size());
+  for (const std::string& text : servers.log.news()) {
     const std::string server = text.substr(0, text.find(' '));
-    if (text.starts_with(server + " is not offered: ")) problems[server] = text;
-    if (text.starts_with("serving mcp/")) problems.erase(setup::split(text, ' ').at(1));
+    if (text.starts_with(kReady)) {
+      servers.summary = text.substr(kReady.size());
+    } else if (text.starts_with("serving mcp/")) {
+      problems.erase(setup::split(text, ' ').at(1));
+    } else if (text.starts_with(server + " is not offered: ")) {
+      problems[server] = text;
+    } else {
+      servers.problems.push_back(text);
+    }
   }
   for (const auto& [server, text] : problems)
     servers.problems.push_back(text);
@@ -42,6 +47,20 @@ McpServers servers_in_log(const std::string& path) {
 }
 
 }  // namespace
+
+Words BridgeLog::news() {
+  Words found;
+  std::ifstream file(path_);
+  file.seekg(static_cast<std::streamoff>(offset_));
+  for (std::string line; std::getline(file, line) && !file.eof();) {
+    offset_ += line.size() + 1;
+    if (!line.starts_with(kBridgeSays)) continue;
+    std::string text = line.substr(kBridgeSays.size());
+    const bool is_servers = text.starts_with("mcp/") && text.find(':') < text.find(' ');
+    if (!is_servers) found.push_back(std::move(text));
+  }
+  return found;
+}
 
 Status check_mcp_list(const std::string& file) {
   if (path_of_bridge().empty()) return check_installed(kBridge, kBridge);
@@ -64,8 +83,9 @@ Result<McpServers> start_mcp_servers(Processes& processes, Variables variables,
                                .end_signal = SIGINT,
                                .variables = std::move(variables)});
   if (ok) {
+    const std::string ready = fmt::format("{}{}", kBridgeSays, kReady);
     ok = processes.wait_until(kBridgeDaemon,
-                              [&] { return processes.has_said(kBridgeDaemon, kBridgeIsReady); });
+                              [&] { return processes.has_said(kBridgeDaemon, ready); });
   }
   if (!ok) return std::unexpected(ok.error());
   return servers_in_log(processes.log_of(kBridgeDaemon));

@@ -2,7 +2,9 @@
 // list; what is known here comes from its log. Main thread only.
 #pragma once
 
+#include <cstddef>
 #include <string>
+#include <utility>
 
 #include "controlplane/cli/dev/processes.hpp"
 
@@ -10,9 +12,21 @@ namespace sluice::cli::dev {
 
 inline constexpr const char* kBridge = "sluice-bridge";
 
+// What the bridge itself says, without the output of its servers.
+class BridgeLog {
+ public:
+  explicit BridgeLog(std::string path = {}) : path_(std::move(path)) {}
+  Words news();  // the whole lines since the last call
+
+ private:
+  std::string path_;
+  std::size_t offset_ = 0;
+};
+
 struct McpServers {
   std::string summary;  // such as "2 of 3 servers are offered; files is down"
   Words problems;
+  BridgeLog log;  // has been read as far as these two tell
 };
 
 // Finds what would fail anyway, before the router is started.

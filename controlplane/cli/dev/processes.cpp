@@ -178,9 +178,11 @@ Status Processes::wait_until(std::string_view what, const std::function<bool()>&
   return failure_ ? std::unexpected(*failure_) : Status();
 }
 
-Result<int> Processes::wait_for_end() {
-  while (!failure_ && !command_status_ && (command_ != 0 || stop_signal_ == 0))
-    wait(1h);
+Result<int> Processes::wait_for_end(const std::function<void()>& meanwhile) {
+  while (!failure_ && !command_status_ && (command_ != 0 || stop_signal_ == 0)) {
+    if (meanwhile) meanwhile();
+    wait(meanwhile ? 250ms : 1h);
+  }
   if (failure_) return std::unexpected(*failure_);
   return command_status_.value_or(0);
 }

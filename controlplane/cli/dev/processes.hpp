@@ -48,7 +48,8 @@ class Processes {
   // Both fail if a daemon ends that is needed. This one returns early after a signal to stop.
   Status wait_until(std::string_view what, const std::function<bool()>& is_done);
   // Returns the command's exit status, as a shell would; without a command 0, after a signal.
-  Result<int> wait_for_end();
+  // `meanwhile`, if there is one, is called a few times a second.
+  Result<int> wait_for_end(const std::function<void()>& meanwhile);
   int stop_signal() const noexcept { return stop_signal_; }  // 0: none has come
   bool was_interrupted() const noexcept { return was_interrupted_; }
 

@@ -1,6 +1,9 @@
 // status, version
 #include <fmt/format.h>
 
+#include <algorithm>
+
+#include "config/os/device.hpp"
 #include "controlplane/cli/config/config_changes.hpp"
 #include "controlplane/cli/router/doctor.hpp"
 #include "controlplane/cli/router/port_text.hpp"
@@ -154,6 +157,15 @@ std::string worker_table(const api::DataplaneStatus& d, const Paint& paint) {
   return '\n' + table.text(paint);
 }
 
+std::string where_messages_come(const api::StatusReply& s) {
+  const auto is_local = [](const api::Port& port) {
+    return config::is_local_device(port.device());
+  };
+  const auto& ports = s.dataplane().ports();
+  if (!ports.empty() && std::ranges::all_of(ports, is_local)) return "only on local ports";
+  return fmt::format("on UDP port {}", s.message_port());
+}
+
 std::string render(const api::StatusReply& s, const Findings& problems,
                    const std::vector<std::string>& notices, const Paint& paint) {
   Fields fields;
@@ -165,8 +177,8 @@ std::string render(const api::StatusReply& s, const Findings& problems,
   for (const std::string& notice : notices)
     fields.add("notice", paint.warn(printable(notice)));
   const auto& cp = s.control_plane();
-  fields.add("router", fmt::format("{}, id {}, messages on UDP port {}", printable(s.router_name()),
-                                   bytes_as_text(s.router_id()), s.message_port()));
+  fields.add("router", fmt::format("{}, id {}, messages {}", printable(s.router_name()),
+                                   bytes_as_text(s.router_id()), where_messages_come(s)));
   fields.add("control plane",
              fmt::format("{}, pid {}, up {}, {} of memory", printable(cp.version()), cp.pid(),
                          duration_text(cp.uptime_ns()), bytes_text(cp.memory_bytes())));

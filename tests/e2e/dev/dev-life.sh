@@ -120,6 +120,7 @@ refuses "a name beyond the limit" 1 'too long.*--dir' dev --dir "$(printf 'x%.0s
 refuses "no home" 1 '--dir' "${as_user[@]}" HOME= sluice dev
 refuses "a missing command" 127 'install it' dev -- no-such-program
 refuses "a verb" 2 SIGTERM dev stop
+refuses "a list in place of a command" 2 'dev --mcp mcp.json' dev mcp.json
 refuses "a line of shell" 127 'sh -c' dev -- 'echo hi'
 refuses "a file that is no program" 126 'denied' dev -- kept/sluice.yaml
 sed '/kernel:/d' kept/sluice.yaml >full/sluice.yaml

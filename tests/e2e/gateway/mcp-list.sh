@@ -42,6 +42,7 @@ starts() { [ "$(uniq inner/starts | xargs)" = "$1" ]; }
 grep_list() { "${bridge[@]}" --list | tee "$work/listed" | grep -- "$1"; }
 
 check "a server answers, although others fail" wait_for 60 call steady
+check "the status names no UDP port" grep 'messages only on local ports' <("$sluice" status)
 check "it has its folder and its variables" starts one
 check "sluice dev names the others" wait_for 20 logged dev 'warning: mcp/wrong .*mcp.json:5: .*UNSET is not set'
 check "a hidden tool is listed as left out" wait_for 60 lists few '.tools == [] and .left_out[0].tool == "shout"'
@@ -65,13 +66,19 @@ check "also as text" wait_for 60 grep_list '^steady: degraded, 1 of 2 replicas, 
 stop far
 
 before=$(wc -l <inner/starts)
-save '"ends": {"command": "${EXAMPLE}"}' '"new": {"command": "${EXAMPLE}"}' '"mute": {"command": "sleep 1000"}'
+save '"ends": {"command": "${EXAMPLE}"}' '"new": {"command": "${EXAMPLE}"}' '"mute": {"command": "sleep 1000"}' \
+  '"void": {"command": "sh", "args": ["-c", "${EXAMPLE} | sed -u s/tools/none/"]}'
 check "a new server is offered, beside one that never answers" wait_for 60 call new
 check "and so is a corrected one" wait_for 60 call ends
+check "sluice dev tells of the change" wait_for 20 logged dev 'sluice-bridge: serving mcp/new'
+check "a server that has nothing is listed as empty" wait_for 60 lists void '.state == "empty"'
+check "and sluice dev says so" wait_for 20 logged dev 'mcp/void is empty'
 check "a removed one goes" wait_for 60 not ask agent resolve mcp/few
 cp $list good
 echo '{"servers": ' >$list
 check "an invalid file is reported" wait_for 60 grep_list 'keeps its earlier list: .*mcp.json:2:1'
+check "also by sluice dev" wait_for 20 logged dev 'the servers stay as they are'
+check "which leaves out what servers print" not logged dev 'mcp/ends: '
 check "and the servers stay" call new
 is "the unchanged one was never started again" "$(wc -l <inner/starts)" "$before"
 mv good $list
