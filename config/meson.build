@@ -16,7 +16,7 @@ config_lib = static_library('sluice-config',
   'load/check_bonds.cpp', 'load/check_devices.cpp', 'load/check_interfaces.cpp', 'load/check_machine.cpp',
   'load/check_routes.cpp', 'load/checks.cpp', 'load/drop_ins.cpp', 'load/load.cpp', 'load/reachable.cpp',
   'load/reader.cpp', 'load/resolve.cpp', 'load/router_endpoints.cpp', 'load/rule_lines.cpp', 'load/rules.cpp',
-  'os/check_run.cpp', 'os/host_name.cpp', 'os/missing_address.cpp',
+  'os/check_run.cpp', 'os/host_name.cpp', 'os/missing_address.cpp', 'os/mounts.cpp',
   'schema/endpoint_hint.cpp', 'schema/keys.cpp', 'schema/man.cpp', 'schema/node.cpp', 'schema/report.cpp',
   'schema/value.cpp', 'schema/yaml_hints.cpp',
   dependencies: config_deps, link_whole: config_agents_lib, override_options: grouped + seldom_run + ['unity_size=40'])

@@ -7,10 +7,10 @@
 #include <sys/vfs.h>
 
 #include <cerrno>
-#include <filesystem>
 #include <string>
 #include <string_view>
 
+#include "config/os/mounts.hpp"
 #include "config/os/read_file.hpp"
 #include "sluice/base/result.hpp"
 #include "sluice/base/text.hpp"
@@ -20,8 +20,8 @@ namespace sluice::config {
 
 inline constexpr std::string_view kFileOfEveryStore = "MANIFEST";
 
-// The file has a line with the directory of the store. If that is not on the disk of the state
-// directory, a second one says where its disk is mounted.
+// The file has a line with the directory of the store. If that is not on the mount of the state
+// directory, a second one has its mount point.
 inline std::string store_mark(const std::string& state_dir) {
   return state_dir + "/store.expected";
 }
@@ -36,24 +36,9 @@ inline std::string marked_store(const std::string& state_dir) {
   return text.substr(0, text.find('\n'));
 }
 
-inline dev_t device_of(const std::filesystem::path& path) {
-  struct stat about{};
-  return ::stat(path.c_str(), &about) == 0 ? about.st_dev : 0;
-}
-
-// The highest directory above this one on its file system. Bind mounts, as systemd makes them for
-// a unit, do not change it.
-inline std::string top_of_disk(const std::string& directory) {
-  std::error_code error;
-  auto at = std::filesystem::canonical(directory, error);
-  while (at.has_relative_path() && device_of(at.parent_path()) == device_of(at))
-    at = at.parent_path();
-  return at;
-}
-
 inline std::string mark_for(const std::string& state_dir, const std::string& directory) {
-  const bool has_own_disk = device_of(state_dir) != device_of(directory);
-  return directory + "\n" + (has_own_disk ? top_of_disk(directory) + "\n" : "");
+  const std::string mounted = mount_point_of(directory);
+  return directory + "\n" + (mounted != mount_point_of(state_dir) ? mounted + "\n" : "");
 }
 
 // Refuses a store that lies under the mount point of the real one: what was left when it moved.
@@ -62,7 +47,7 @@ inline Status check_store_not_covered(const std::string& state_dir, const std::s
   std::string_view lines = text;
   if (cut(lines, '\n') != directory) return {};
   const std::string mounted(cut(lines, '\n'));
-  const std::string top = top_of_disk(directory);
+  const std::string top = mount_point_of(directory);
   if (top.empty() || mounted == top || !mounted.starts_with(top == "/" ? top : top + "/"))
     return {};
   return fail(ErrorCode::kNotFound,

@@ -101,6 +101,18 @@ stop r-cp
 umount /run/r/state/store
 check "what is left under the mount point of its disk is no store" start_refused "$work/r.yaml" \
   'may have an old store, because no disk is mounted at /run/r/state/store'
+mkdir -m 700 /run/r/state/elsewhere
+cp -a "$work/moved/." /run/r/state/elsewhere
+for source in elsewhere store; do
+  mount --bind /run/r/state/$source /run/r/state/store
+  if [ $source = store ]; then
+    check "nor is what a bind mount has covered" start_refused "$work/r.yaml" 'may have an old store'
+  else
+    start_controlplane r
+    stop r-cp
+  fi
+  umount /run/r/state/store
+done
 mv /run/r/state/store "$work/away"
 check "a missing store is no first start" start_refused "$work/r.yaml" \
   'has no store, but this router has had one.*rm /run/r/state/store.expected'
