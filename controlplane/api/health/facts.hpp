@@ -64,6 +64,7 @@ struct GatewayFacts {
   std::string port;  // of the router; empty: there is no such file, or it is for another router
   std::string file;
   std::string file_error;
+  std::string tls_error;     // why it cannot use the certificate and key that are on disk
   std::string other_router;  // the socket in that file, if it is of no port for gateways
   Answer answer = Answer::kUnknown;
   bool is_attached = false;

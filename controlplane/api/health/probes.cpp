@@ -96,8 +96,8 @@ void read_metrics(std::string_view text, const config::GatewayLimits& limits, Ga
       {"memory-mb", value("memory_bytes") >> 20, limits.memory_mb}};
 }
 
-std::string stamp_of(const std::vector<std::string>& files, const config::LoadedFiles& loaded) {
-  std::string stamp = to_string(id_of_name(loaded.text));
+std::string stamp_of(const std::vector<std::string>& files, std::string_view text) {
+  std::string stamp = to_string(id_of_name(text));
   for (const std::string& file : files) {
     struct stat about{};
     if (::stat(file.c_str(), &about) != 0) about = {};
@@ -118,6 +118,28 @@ bool can_be_loaded(const std::vector<std::string>& files) {
   return bytes > config::kMaxCopiedBytes || config::check(files.front()).ok();
 }
 
+// Finds out whether the gateway would start again with its certificate and key. If neither is in
+// sight, the gateway has another view of the files, as in a container.
+void check_tls_files(const config::Gateway& settings, const GatewayLook& before,
+                     GatewayLook& look) {
+  constexpr std::string_view kFault = "sluice-gateway: ";
+  const std::vector<std::string> files = {settings.certificate, settings.key};
+  if (std::ranges::none_of(files, [](const auto& one) { return ::access(one.c_str(), F_OK) == 0; }))
+    return;
+  look.tls_stamp = stamp_of(files, {});
+  if (look.tls_stamp == before.tls_stamp) {
+    look.facts.tls_error = before.facts.tls_error;
+    return;
+  }
+  auto run = config::CheckRun::start(config::path_of_program("sluice-gateway"),
+                                     {"--check", "--config", look.facts.file});
+  if (!run) return;
+  const auto checked =
+      run->finish(std::chrono::steady_clock::now() + std::chrono::seconds(kAnswerSeconds));
+  if (!checked.status) look.tls_stamp.clear();
+  if (checked.status == 1) look.facts.tls_error = after(checked.text, kFault);
+}
+
 }  // namespace
 }  // namespace probing
 
@@ -135,15 +157,15 @@ std::optional<DiskSpace> look_at_disk(const std::string& use, const std::string&
 FileVerdict look_at_files(const std::string& file, const config::LoadedFiles& loaded,
                           const FileVerdict& before) {
   if (loaded.text.empty()) return {};  // it came from no file
-  if (probing::stamp_of(before.files, loaded) == before.stamp) return before;
+  if (probing::stamp_of(before.files, loaded.text) == before.stamp) return before;
   FileVerdict verdict{.files = {file}, .stamp = {}};
-  const std::string own_stamp = probing::stamp_of(verdict.files, loaded);
+  const std::string own_stamp = probing::stamp_of(verdict.files, loaded.text);
   const auto parsed = config::load(file, config::Files::kSkip);
   if (parsed) {
     for (const std::string& name : config::named_files(*parsed))
       verdict.files.push_back(config::beside_configuration(file, name));
   }
-  verdict.stamp = probing::stamp_of(verdict.files, loaded);
+  verdict.stamp = probing::stamp_of(verdict.files, loaded.text);
   if (!verdict.stamp.starts_with(own_stamp)) verdict.stamp.clear();  // changed meanwhile
   verdict.is_invalid =
       !loaded.changed(file).empty() && (!parsed || !probing::can_be_loaded(verdict.files));
@@ -157,7 +179,8 @@ std::uint32_t overdue_trial(const std::string& file) {
 }
 
 GatewayLook look_at_gateway(const std::string& file,
-                            const std::map<std::string, std::string>& ports) {
+                            const std::map<std::string, std::string>& ports,
+                            const GatewayLook& before) {
   GatewayLook look;
   look.has_file = !ports.empty() && ::access(file.c_str(), F_OK) == 0;
   if (!look.has_file) return look;
@@ -177,6 +200,7 @@ GatewayLook look_at_gateway(const std::string& file,
       look.facts.port = name;
   }
   if (look.facts.port.empty()) look.facts.other_router = settings->router;
+  if (!look.facts.port.empty()) probing::check_tls_files(*settings, before, look);
   const std::optional<Endpoint> listen = settings->metrics_listen;
   if (look.facts.port.empty() || !listen) return look;
   std::string metrics;

@@ -30,10 +30,12 @@ std::uint32_t overdue_trial(const std::string& file);
 struct GatewayLook {
   bool has_file = false;
   GatewayFacts facts;
+  std::string tls_stamp;  // certificate and key are checked again only when this has changed
 };
 // `ports`: the names of the router's ports for gateways, by the paths of their sockets.
 GatewayLook look_at_gateway(const std::string& file,
-                            const std::map<std::string, std::string>& ports);
+                            const std::map<std::string, std::string>& ports,
+                            const GatewayLook& before = {});
 
 // Empty unless systemd runs, and the directory has a file for a unit.
 std::vector<AgentUnit> look_at_units(const std::string& directory);

@@ -78,6 +78,9 @@ void gateway_files_bad(const Facts& facts, Found& found) {
   if (!facts.gateway.file_error.empty()) {
     found.add("gateway", "its file is not valid: " + facts.gateway.file_error,
               for_its_file(facts, kCorrectAndReload));
+  } else if (!facts.gateway.tls_error.empty()) {
+    found.add("gateway", "it cannot start again: " + facts.gateway.tls_error,
+              for_its_file(facts, kCorrectAndReload));
   } else if (facts.gateway.reload_failed) {
     found.add("gateway",
               "it has refused its changed file or certificate, and goes on with the old ones",
@@ -154,7 +157,7 @@ constexpr Row kRows[] = {
      "The gateway is at 90 % of its limit of connections, agents or memory",
      "raise the limit with `sluice gateway set`", gateway_nearly_full},
     {"gateway_files_bad", Severity::kHarms, {"SluiceGatewayFilesBad", "15m"},
-     "The gateway's file is not valid, or its last reload has failed",
+     "The gateway's file, certificate or key is not valid, or its last reload has failed",
      kCorrectAndReload, gateway_files_bad},
     {"certificate_ended", Severity::kStops, {"SluiceCertificateEnded", "1m"},
      "The gateway's certificate, or that of its issuer, has expired",

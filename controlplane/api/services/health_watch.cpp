@@ -126,8 +126,10 @@ void HealthWatch::ask_probes() {
   std::map<std::string, std::string> ports;
   for (const config::Port& port : config.ports)
     if (port.gateway) ports[config.router.run_dir + "/local/" + port.name] = port.name;
-  probes_->gateway.ask([file = watching::beside(runtime.config_file(), "gateway.yaml"),
-                        ports](const auto&) { return health::look_at_gateway(file, ports); });
+  probes_->gateway.ask(
+      [file = watching::beside(runtime.config_file(), "gateway.yaml"), ports](const auto& before) {
+        return health::look_at_gateway(file, ports, before);
+      });
 }
 
 health::Facts HealthWatch::gather() {

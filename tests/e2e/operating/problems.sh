@@ -77,8 +77,8 @@ options bob 10.77.1.1
 set_clock $((44 * 3600))
 check "an agent is refused" not in_host h1 "$sluice" ping router/r "${given[@]}" --count 1
 mv "$work/gateway.key" "$work/good.key"
+expect "they go, and three others come, also without a reload" certificate_ends clock_stepped gateway_files_bad
 kill -HUP "${pid_of[gateway]}"
-expect "they go, and three others come" certificate_ends clock_stepped gateway_files_bad
 
 set_clock 0
 mv "$work/good.key" "$work/gateway.key"

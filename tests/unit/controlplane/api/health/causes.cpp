@@ -174,6 +174,7 @@ const std::vector<Cause>& all_causes() {
       {"gateway_nearly_full", "90 % of limits.agents",
        [](R& r) { r.facts.gateway.limits[0].used = 90; }},
       {"gateway_files_bad", "line 2", [](R& r) { r.facts.gateway.file_error = "line 2"; }},
+      {"gateway_files_bad", "no key", [](R& r) { r.facts.gateway.tls_error = "no key"; }},
       {"gateway_files_bad", "the old ones", [](R& r) { r.facts.gateway.reload_failed = true; }},
       {"certificate_ended", "expired 1 d ago",
        [](R& r) { r.facts.gateway.certificate_ends_s = kNowS - kDayS; }},
