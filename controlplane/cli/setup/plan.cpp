@@ -114,6 +114,10 @@ class Planner {
     if (is_configured && !has_gateway_) {
       plan_.notes.push_back(fmt::format(
           "The gateway of {} has no port; to add one, run: sluice setup --gateway", file));
+    } else if (text && has_port && !has_gateway_) {
+      plan_.notes.push_back(fmt::format(
+          "The gateway of {} is not started, because its gateway.router is not in {}/local", file,
+          next_.config.router.run_dir));
     }
     return {};
   }

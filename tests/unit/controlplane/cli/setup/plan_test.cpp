@@ -1,6 +1,7 @@
 // What `sluice setup` does to a machine, also twice, backwards, and when a step fails.
 #include <sys/stat.h>
 
+#include <fstream>
 #include <numeric>
 
 #include "controlplane/cli/setup/kernel.hpp"
@@ -270,6 +271,17 @@ TEST_F(SetupPlan, AGatewayThatIsConfiguredIsAPartOfTheRouter) {
   ASSERT_EQ(set_up(wishes), "");
   EXPECT_TRUE(written().ports.back().gateway);
   EXPECT_EQ(written().ports.back().addresses, before.addresses);
+}
+
+TEST_F(SetupPlan, SaysWhyAGatewayIsNotStarted) {
+  Wishes wishes = one_port_;
+  wishes.with_gateway = true;
+  ASSERT_EQ(set_up(wishes), "");
+  std::ofstream(system_.machine().path("/etc/sluice/gateway.yaml"))
+      << "gateway: {router: /run/other/local/gateway}\n";
+  const auto plan = plan_setup(system_, wish({}));
+  ASSERT_TRUE(plan);
+  EXPECT_THAT(plan->notes, testing::Contains(HasSubstr("gateway.router is not in /run/sluice")));
 }
 
 TEST_F(SetupPlan, TheGatewaysUserCannotReadKeysInTheConfiguration) {
