@@ -170,7 +170,7 @@ class CallHandler final : public Handler {
   // Servers of A2A 1.0 refuse a stream with one body. Some clients of 0.3 read only an event.
   void finish(std::string_view response) {
     quiet_.stop();
-    if (in_events_ || (rpc_.form == Form::kStream && ask_.type < kVersion1)) {
+    if (in_events_ || (rpc_.form == Form::kStream && ask_.type < kA2aVersion1)) {
       take_event({.data = response, .from = {}, .is_last = true});
     } else {
       exchange_.respond(200, "application/json", response, headers());

@@ -12,8 +12,6 @@
 
 namespace sluice::gateway::a2a {
 
-inline constexpr std::uint16_t kVersion1 = 0x100;  // as a2a_version_of() has it
-
 enum class Form : std::uint8_t {
   kBody,
   kStream,

@@ -13,7 +13,7 @@ constexpr std::size_t kOpenRounds = 6;
 std::string question_about(const Rpc& rpc, std::uint16_t version) {
   auto params = JsonWriter::object();
   params.raw("tenant", rpc.tenant.raw()).member("historyLength", 0);
-  const char* method = version >= kVersion1 ? "GetTask" : "tasks/get";
+  const char* method = version >= kA2aVersion1 ? "GetTask" : "tasks/get";
   if (rpc.task.empty()) {
     method = "ListTasks";
     params.member("contextId", rpc.context).member("pageSize", 1);
@@ -38,7 +38,7 @@ Search::Search(Exchange& exchange, std::string_view capability, const Rpc& rpc,
       to_(std::string("*").append(capability)),
       // A2A 0.3 has no call that asks for a context, but many servers know both versions.
       version_(std::max<std::uint16_t>(a2a_version_of(exchange.request()),
-                                       rpc.task.empty() ? kVersion1 : 0)),
+                                       rpc.task.empty() ? kA2aVersion1 : 0)),
       question_(question_about(rpc, version_)),
       until_ns_(std::max(until_ns, from_ns + kRoundNs)),
       on_end_(std::move(on_end)),

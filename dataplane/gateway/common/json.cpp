@@ -269,4 +269,26 @@ void write_fields(JsonWriter& json, const AllBut& members) {
     if (std::ranges::find(members.names, name) == members.names.end()) json.raw(name, value.raw());
 }
 
+std::string_view first_bytes(std::string_view text, std::size_t most) noexcept {
+  while (most > 0 && most < text.size() && (text[most] & 0xc0) == 0x80)
+    --most;
+  return text.substr(0, most);
+}
+
+std::string response_with(Json id, std::string_view result) {
+  auto response = JsonWriter::object();
+  return response.member("jsonrpc", "2.0").raw("id", id.raw()).raw("result", result).take();
+}
+
+std::string response_with_error(Json id, std::string_view error) {
+  auto response = JsonWriter::object();
+  return response.member("jsonrpc", "2.0").raw("id", id.raw()).raw("error", error).take();
+}
+
+std::string error_response(Json id, int code, std::string_view message, std::string_view data) {
+  auto error = JsonWriter::object();
+  error.raw("code", std::to_string(code)).member("message", message).raw("data", data);
+  return response_with_error(id, error.take());
+}
+
 }  // namespace sluice::gateway

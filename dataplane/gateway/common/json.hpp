@@ -77,6 +77,16 @@ inline std::vector<Json> elements_of(Json value) {
 }
 bool is_array_of_texts(Json value);
 
+// Returns the beginning of a text in UTF-8, without a part of a character.
+std::string_view first_bytes(std::string_view text, std::size_t most) noexcept;
+
+// The responses of JSON-RPC 2.0. `result` and `error` are JSON, and so is `data` unless it is
+// empty.
+inline constexpr int kInternalErrorCode = -32603;
+std::string response_with(Json id, std::string_view result);
+std::string response_with_error(Json id, std::string_view error);
+std::string error_response(Json id, int code, std::string_view message, std::string_view data = {});
+
 // For JsonWriter::fields(): the members of an object, but not those with these names. It lasts for
 // one expression.
 struct AllBut {

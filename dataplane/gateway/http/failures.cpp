@@ -26,19 +26,12 @@ std::string details_of(const Failure& failure) {
 
 // Returns nothing unless the request is one of JSON-RPC.
 std::optional<std::string> rpc_error_for(const Request& request, const Failure& failure) {
-  constexpr int kInternalError = -32603;
   const JsonObject call = JsonObject::parse(request.body).value_or(JsonObject());
   const Json id = call["id"];
   if (!call["jsonrpc"] || (!id.is_text() && !id.is_number())) return std::nullopt;
-  auto error = JsonWriter::object();
-  error.member("code", kInternalError)
-      .member("message", detail_of(failure))
-      .raw("data", a2a_version_of(request) >= 0x100 ? details_of(failure) : to_json(failure));
-  return JsonWriter::object()
-      .member("jsonrpc", "2.0")
-      .raw("id", id.raw())
-      .raw("error", error.take())
-      .take();
+  const bool is_typed = a2a_version_of(request) >= kA2aVersion1;
+  return error_response(id, kInternalErrorCode, detail_of(failure),
+                        is_typed ? details_of(failure) : to_json(failure));
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include "dataplane/gateway/common/json.hpp"
 #include "dataplane/gateway/http/connection.hpp"
 #include "dataplane/gateway/http/metrics.hpp"
 #include "sluice/agent/pass.hpp"
@@ -29,7 +30,7 @@ std::string_view without_port(std::string_view host) noexcept {
 
 std::string cited_value(std::string_view text) {
   constexpr std::size_t kMostBytes = 100;
-  return fmt::format("'{}'", agent::without_passes(std::string(text)).substr(0, kMostBytes));
+  return fmt::format("'{}'", first_bytes(agent::without_passes(std::string(text)), kMostBytes));
 }
 
 bool is_of_oauth(std::string_view path) noexcept {
@@ -163,7 +164,7 @@ IpAddress Connection::client_address() const {
     spdlog::warn(
         "event=bad_forwarded_for value={} effect=\"such clients share the limits of the proxy's "
         "address\" remedy=\"let the proxy append the client's IP address to X-Forwarded-For\"",
-        json_text(agent::without_passes(std::string(last)).substr(0, 100)));
+        json_text(first_bytes(agent::without_passes(std::string(last)), 100)));
   }
   return from_;
 }

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "dataplane/gateway/common/json.hpp"
 #include "dataplane/gateway/http/routes.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/expression.hpp"
@@ -173,7 +174,7 @@ bool Listings::may_log(const std::string& subject) {
 void Listings::log_left_out(const std::string& address, const Failure& why) {
   if (!may_log(address)) return;
   spdlog::warn("event=left_out address={} reason={}", json_text(agent::without_passes(address)),
-               json_text(detail_of(why).substr(0, 200)));
+               json_text(first_bytes(detail_of(why), 200)));
 }
 
 std::unique_ptr<Handler> serve_capabilities(Exchange& exchange) {

@@ -21,5 +21,6 @@ bool is_card_call(const Request& request);
 std::unique_ptr<Handler> serve_if_a2a(Exchange& exchange);
 // The version of A2A that a request names, as the type of its message; 0: none.
 std::uint16_t a2a_version_of(const Request& request);
+inline constexpr std::uint16_t kA2aVersion1 = 0x100;
 
 }  // namespace sluice::gateway

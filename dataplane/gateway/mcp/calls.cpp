@@ -33,9 +33,7 @@ class CallHandler final : public RequestHandler {
   void on_drain() override {
     if (message_.method != "subscriptions/listen" || has_ended()) return;
     call_.reset();
-    auto meta = JsonWriter::object();
-    meta.raw("io.modelcontextprotocol/subscriptionId", message_.id.raw());
-    answer(JsonWriter::object().member("resultType", "complete").raw("_meta", meta.take()).take());
+    answer(end_of_subscription(message_));
   }
 
  private:
@@ -281,11 +279,8 @@ class CallHandler final : public RequestHandler {
       return;
     }
     if (const Json error = (*said)["error"]; error.is_object()) {
-      return respond(status_for(members_of(error)["code"].raw()), JsonWriter::object()
-                                                                      .member("jsonrpc", "2.0")
-                                                                      .raw("id", message_.id.raw())
-                                                                      .raw("error", error.raw())
-                                                                      .take());
+      return respond(status_for(members_of(error)["code"].raw()),
+                     response_with_error(message_.id, error.raw()));
     }
     if (!(*said)["result"].is_object())
       return reject_reply("the server's reply is no response of MCP");

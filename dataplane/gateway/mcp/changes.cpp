@@ -88,16 +88,9 @@ class ChangesHandler final : public RequestHandler {
       notify(fmt::format("{}/list_changed", list), {});
   }
 
-  std::string subscription() const {
-    if (message_.is_old) return {};
-    return JsonWriter::object()
-        .raw("io.modelcontextprotocol/subscriptionId", message_.id.raw())
-        .take();
-  }
-
   void notify(std::string_view what, std::string_view honoured) {
     auto params = JsonWriter::object();
-    params.raw("notifications", honoured).raw("_meta", subscription());
+    params.raw("notifications", honoured).raw("_meta", subscription_meta(message_));
     exchange_.event("message",
                     JsonWriter::object()
                         .member("jsonrpc", "2.0")
@@ -109,12 +102,7 @@ class ChangesHandler final : public RequestHandler {
 
   void finish() {
     if (has_ended()) return;
-    if (!message_.is_old) {
-      return answer(JsonWriter::object()
-                        .member("resultType", "complete")
-                        .raw("_meta", subscription())
-                        .take());
-    }
+    if (!message_.is_old) return answer(end_of_subscription(message_));
     end();
     exchange_.end();
   }

@@ -51,6 +51,7 @@ class JoinedHandler final : public RequestHandler {
     if (!gather({kind_})) return;
     if (kind_ == ListKind::kInstructions) return greet();  // also if it has none of them
     if (const auto failure = failure_to_gather()) return fail(*failure);
+    if (kind_ == ListKind::kTools && !place_.chosen.empty()) log_missing();
     const std::string entries = joined_entries();
     if (const auto failure = exchange_.charge(entries.size())) return fail(*failure);
     const bool explains = message_.meta["sluice/explain"].is_true();
@@ -58,6 +59,14 @@ class JoinedHandler final : public RequestHandler {
                .raw(form_of(kind_).member, entries)
                .raw("_meta", explains ? explanation() : "")
                .take());
+  }
+
+  // A name in ?servers= may be mistyped, and hosts show nothing but a shorter list.
+  void log_missing() {
+    for (const Gathered& one : gathered_) {
+      if (const auto& failure = one.awaited->failure)
+        Listings::of(exchange_)->log_left_out("@mcp/" + one.server, *failure);
+    }
   }
 
   void greet() {

@@ -201,21 +201,15 @@ std::string request_of(std::string_view id, std::string_view method, JsonWriter 
       .take();
 }
 
-std::string response_with(Json id, std::string_view result) {
-  return JsonWriter::object()
-      .member("jsonrpc", "2.0")
-      .raw("id", id.raw())
-      .raw("result", result)
-      .take();
+std::string subscription_meta(const Message& listen) {
+  if (listen.is_old) return {};
+  return JsonWriter::object().raw("io.modelcontextprotocol/subscriptionId", listen.id.raw()).take();
 }
 
-std::string error_response(Json id, Code code, std::string_view message, std::string_view data) {
-  auto error = JsonWriter::object();
-  error.raw("code", std::to_string(code)).member("message", message).raw("data", data);
+std::string end_of_subscription(const Message& listen) {
   return JsonWriter::object()
-      .member("jsonrpc", "2.0")
-      .raw("id", id.raw())
-      .raw("error", error.take())
+      .member("resultType", "complete")
+      .raw("_meta", subscription_meta(listen))
       .take();
 }
 

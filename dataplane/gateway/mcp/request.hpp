@@ -26,7 +26,7 @@ enum Code : std::int16_t {
   kInvalidRequest = -32600,
   kMethodNotFound = -32601,
   kInvalidParams = -32602,
-  kInternalError = -32603,
+  kInternalError = kInternalErrorCode,
   kHeaderMismatch = -32020,
   kMissingCapability = -32021,
   kUnsupportedVersion = -32022,
@@ -70,10 +70,9 @@ bool is_server_name(std::string_view name);
 // the client with what an old one lacks, and without the extensions that are not announced.
 std::string request_of(std::string_view id, std::string_view method, JsonWriter params,
                        const JsonObject& meta);
-std::string response_with(Json id, std::string_view result);
-// `data`: JSON, or empty.
-std::string error_response(Json id, Code code, std::string_view message,
-                           std::string_view data = {});
+// The _meta of what belongs to a subscription, which is empty for an old client; and its result.
+std::string subscription_meta(const Message& listen);
+std::string end_of_subscription(const Message& listen);
 // The result of a tool that consists of this text.
 std::string text_result(std::string_view text, bool is_error);
 

@@ -208,7 +208,8 @@ class ServerLists::Fetch {
     fresh_ns_ = was_turned_away ? 0 : failure ? kFreshNs / 5 : kFreshNs;
     watched_ns_ = was_turned_away ? 0 : failure ? kWatchedNs / 4 : kWatchedNs;
     if (failure && !was_turned_away && !last_ && !draft_.list.entries.empty()) {
-      leave_out({}, "the rest of its list: " + detail_of(*failure).substr(0, kMostQuotedBytes));
+      leave_out({}, "the rest of its list: " +
+                        std::string(first_bytes(detail_of(*failure), kMostQuotedBytes)));
       failure.reset();
     }
     if (!failure) keep_draft();
@@ -325,12 +326,6 @@ std::uint64_t ServerLists::changes_of(const std::string& server) const {
 void ServerLists::doubt(const std::string& server) {
   const auto fetch = fetches_.find({server, ListKind::kTools});
   if (fetch != fetches_.end()) fetch->second->is_doubted = true;
-}
-
-std::string_view first_bytes(std::string_view text, std::size_t most) noexcept {
-  while (most > 0 && most < text.size() && (text[most] & 0xc0) == 0x80)
-    --most;
-  return text.substr(0, most);
 }
 
 }  // namespace sluice::gateway::mcp

@@ -1,6 +1,7 @@
 // What one agent remembers of MCP servers: their tools, prompts, resources and instructions. A list
 // is fetched once for all requests that want it. Hosts list only once, so while a server is slow,
-// busy or failing, its last list stands in for a new one. One thread.
+// busy or failing, its last list stands in for a new one. As the agent's only state of MCP, this
+// also has the open calls of its old clients. One thread.
 #pragma once
 
 #include <array>
@@ -69,8 +70,5 @@ class ServerLists {
   std::vector<std::string> servers_;
   std::map<Key, std::shared_ptr<Fetch>> fetches_;
 };
-
-// Returns the beginning of a text in UTF-8, without a part of a character.
-std::string_view first_bytes(std::string_view text, std::size_t most) noexcept;
 
 }  // namespace sluice::gateway::mcp
