@@ -84,7 +84,8 @@ Result<std::vector<std::string>> take_tenants(RouterFiles& files, const std::str
         return fail(ErrorCode::kAlreadyExists,
                     fmt::format("this router's tenant {} ({}) is not the cluster's tenant {} ({}): "
                                 "number, name or keys differ. With --replace-tenants the cluster's "
-                                "takes its place, and credentials of the old key no longer work",
+                                "takes its place, and credentials of the old key no longer work; "
+                                "`sluice setup` then renews those that it has made",
                                 other.id, other.name, tenant.id, tenant.name));
       }
       if (other.id == tenant.id && other.name == tenant.name) {

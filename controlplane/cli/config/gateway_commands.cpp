@@ -80,6 +80,13 @@ Outcome change(Context& c, const config::GatewayChanges& changes) {
     c.print(fmt::format("changed {}\nThis change needs: systemctl {} sluice-gateway\n",
                         printable(path), is_live ? "reload" : "restart"));
     if (is_live) c.print("If an earlier change still waits for a restart, restart instead.\n");
+    const std::string pid_file =
+        std::filesystem::path(after->router).parent_path().replace_filename("gateway.pid");
+    if (exists(pid_file)) {
+      c.print(fmt::format("If it runs without its unit: kill {}$(cat {}){}\n",
+                          is_live ? "-HUP " : "", printable(pid_file),
+                          is_live ? "" : ", and after its end: sluice setup"));
+    }
   }
   return kDone;
 }

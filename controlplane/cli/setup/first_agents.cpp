@@ -124,6 +124,22 @@ Result<std::string> first_pass(const System& system, const config::Config& confi
   return pass ? *pass + '\n' : pass;
 }
 
+bool is_of_replaced_key(const System& system, const std::string& path, const config::Tenant& tenant,
+                        const std::string& file) {
+  if (!tenant.previous_token_key.empty() || !tenant.previous_token_key_file.empty()) return false;
+  const auto key = key_of(system, tenant, file);
+  if (!key) return false;
+  const std::string text = system.machine().read(path);
+  std::string_view lines = text;
+  const std::string_view first = cut(lines, '\n');
+  if (const auto pass = agent::parse_pass(first))
+    return pass->claims.key != 0 && pass->claims.key != agent::key_id(*key);
+  constexpr std::string_view kName = "name: ";
+  if (!first.starts_with(kName) || !text.contains("\ntoken: ")) return false;
+  const Id id = id_of_name(first.substr(kName.size()));
+  return !text.contains(hex_of(agent::make_token(*key, tenant.id, id)));
+}
+
 Status send_first_request(const System& system, const config::Config& config,
                           const std::string& file) {
   constexpr std::string_view kText = "hello";

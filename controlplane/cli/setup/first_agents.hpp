@@ -27,6 +27,10 @@ Result<std::string> agent_text(const System& system, const FirstAgent& agent,
 // The text of a file with only a pass of the first tenant, which may call all and offer nothing.
 Result<std::string> first_pass(const System& system, const config::Config& config,
                                const std::string& file);
+// Whether the token or pass in one of these files was made with a key that the tenant has no more,
+// as after `sluice cluster join --replace-tenants`.
+bool is_of_replaced_key(const System& system, const std::string& path, const config::Tenant& tenant,
+                        const std::string& file);
 // Lets two agents of their own exchange a request and its reply through the local port of the
 // running router. first_agents() must not be empty.
 Status send_first_request(const System& system, const config::Config& config,

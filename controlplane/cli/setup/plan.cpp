@@ -208,12 +208,17 @@ class Planner {
     }
   }
 
+  bool is_outdated(const std::string& path) const {
+    return is_of_replaced_key(system_, path, next_.config.tenants.front(), wishes_.file);
+  }
+
   // A configuration that setup has not touched gets no files, and neither does a router in service
   // whose files somebody has deleted.
   void add_agents() {
     for (auto& agent : first_agents(next_.config, wishes_.file)) {
       const bool exists = system_.machine().exists(agent.file);
-      if (next_.is_changed() || (!exists && running_ == 0 && next_.is_from_setup())) {
+      if (next_.is_changed() || is_outdated(agent.file) ||
+          (!exists && running_ == 0 && next_.is_from_setup())) {
         add(secret_change(
             system_, agent.file, "the agent " + agent.name,
             [&system = system_, agent, tenant = next_.config.tenants.front(), file = wishes_.file] {
@@ -294,7 +299,8 @@ class Planner {
     if (!old) add(file_change(system_, file, *text));
     plan_.gateway_url = gateway->url;
     const std::string pass = beside(wishes_.file, "first/gateway.pass");
-    const bool gets_pass = !old && !first_agents(config, wishes_.file).empty();
+    const bool gets_pass =
+        !first_agents(config, wishes_.file).empty() && (!old || is_outdated(pass));
     if (gets_pass) {
       add(secret_change(system_, pass, "a pass that may call all in the first tenant",
                         [&system = system_, config, path = wishes_.file] {

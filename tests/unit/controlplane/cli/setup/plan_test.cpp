@@ -273,6 +273,22 @@ TEST_F(SetupPlan, AGatewayThatIsConfiguredIsAPartOfTheRouter) {
   EXPECT_EQ(written().ports.back().addresses, before.addresses);
 }
 
+TEST_F(SetupPlan, RenewsItsCredentialsWhenTheKeyWasReplaced) {
+  Wishes wishes = one_port_;
+  wishes.with_gateway = true;
+  ASSERT_EQ(set_up(wishes), "");
+  for (const char* file : {"/etc/sluice/first/echo.agent", "/etc/sluice/first/gateway.pass"}) {
+    const std::string before = system_.machine().read(file);
+    ASSERT_EQ(set_up(wish({})), "");
+    EXPECT_EQ(system_.machine().read(file), before);
+    std::string key = system_.machine().read("/etc/sluice/main.key");
+    std::ranges::rotate(key.begin(), key.begin() + 1, key.end() - 1);
+    ASSERT_TRUE(system_.write_file("/etc/sluice/main.key", key, 0600));
+    ASSERT_EQ(set_up(wish({})), "");
+    EXPECT_NE(system_.machine().read(file), before);
+  }
+}
+
 TEST_F(SetupPlan, SaysWhyAGatewayIsNotStarted) {
   Wishes wishes = one_port_;
   wishes.with_gateway = true;
