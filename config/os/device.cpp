@@ -199,8 +199,15 @@ std::string why_unusable(std::string_view text, std::uint32_t mtu) {
                        device->name, key);
   }
   if (driver.max_mtu == 0 || mtu <= driver.max_mtu) return {};
-  return fmt::format("{} truncates longer frames, so its mtu must not exceed {}", driver.name,
-                     driver.max_mtu);
+  auto why = fmt::format("{} truncates longer frames, so its mtu must not exceed {}", driver.name,
+                         driver.max_mtu);
+  if (driver.name != "net_af_packet") return why;
+  // A slot of its ring has a header and the frame, and four slots fill whole pages.
+  const std::uint32_t slot_bytes = (mtu + 84 + 1023) / 1024 * 1024;
+  if (device->argument("framesz") == std::to_string(slot_bytes) && device->argument("blocksz"))
+    return {};
+  return fmt::format("{}, unless the device has framesz={},blocksz={}", why, slot_bytes,
+                     4 * slot_bytes);
 }
 
 bool is_local_device(std::string_view device) {

@@ -7,6 +7,8 @@
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
 #include <spdlog/spdlog.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <array>
@@ -21,6 +23,7 @@
 #include "dataplane/io/multicast_groups.hpp"
 #include "dataplane/io/partial_checksum.hpp"
 #include "dataplane/io/xdp_program.hpp"
+#include "sluice/base/unique_fd.hpp"
 #include "sluice/route/limits.hpp"
 
 // Special properties of the drivers in DPDK 22.11:
@@ -184,7 +187,7 @@ Status OpenPort::configure() {
     shared.emplace(interface, interface_index);
   }
   if (driver == "net_af_xdp") had_xdp_program_ = xdp_program_of(interface_index) != 0;
-  DeviceWish wish{.mtu = wanted.mtu,
+  DeviceWish wish{.mtu = is_beyond_driver(wanted.mtu) ? RTE_ETHER_MTU : wanted.mtu,
                   .descriptors = wanted.descriptors,
                   .queues = {wanted.rx_queues, serving,
                              static_cast<std::uint16_t>(options_.worker_nodes.size())},
@@ -232,10 +235,23 @@ Status OpenPort::apply_plan() {
   if (code != 0) return failed("cannot configure the queues", code);
   if (auto ok = set_up_queues(); !ok) return ok;
   if (bond) return {};  // its driver sets the members' MTU when it starts them
-  if (code = ::rte_eth_dev_set_mtu(id, static_cast<std::uint16_t>(plan.conf.rxmode.mtu));
-      refused(code))
-    return failed("cannot set the MTU", code);
+  if (code = tell_mtu(wanted.mtu); refused(code)) return failed("cannot set the MTU", code);
   return {};
+}
+
+// net_af_packet refuses an MTU above 1500, but passes whatever fits its slots.
+bool OpenPort::is_beyond_driver(std::uint32_t mtu) const {
+  return driver == "net_af_packet" && mtu > RTE_ETHER_MTU;
+}
+
+// Returns 0, or the negative error.
+int OpenPort::tell_mtu(std::uint32_t mtu) const {
+  if (!is_beyond_driver(mtu)) return ::rte_eth_dev_set_mtu(id, static_cast<std::uint16_t>(mtu));
+  ifreq request{};
+  interface.copy(request.ifr_name, IF_NAMESIZE - 1);
+  request.ifr_mtu = static_cast<int>(mtu);
+  const UniqueFd socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  return socket && ::ioctl(socket.get(), SIOCSIFMTU, &request) == 0 ? 0 : -errno;
 }
 
 // Configures the port without receive interrupts, which some drivers do not have, or only with
@@ -434,7 +450,7 @@ void OpenPort::stop() noexcept {
 
 Status OpenPort::set_mtu(std::uint32_t mtu) {
   const std::lock_guard lock(driver_in_use);
-  const int code = ::rte_eth_dev_set_mtu(id, static_cast<std::uint16_t>(mtu));
+  const int code = tell_mtu(mtu);
   // The kernel's end of a TAP device can be in another namespace, where its host sets the MTU.
   const bool elsewhere = code == -ENODEV && driver == "net_tap";
   if (!refused(code) || elsewhere) return {};

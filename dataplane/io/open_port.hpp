@@ -104,6 +104,8 @@ struct OpenPort {
       : wanted(port), options_(options), pools_(pools) {}
   Status configure();
   Status apply_plan();
+  bool is_beyond_driver(std::uint32_t mtu) const;
+  int tell_mtu(std::uint32_t mtu) const;
   Status poll_instead();
   Status set_up_queues();
   Status open_local();
