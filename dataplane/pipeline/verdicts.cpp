@@ -7,12 +7,15 @@
 #include <bit>
 #include <utility>
 
+#include "dataplane/pipeline/active_rules.hpp"
 #include "dataplane/pipeline/dead_letter.hpp"
 #include "dataplane/pipeline/hold_deadline.hpp"
 #include "dataplane/pipeline/notice.hpp"
 #include "dataplane/pipeline/police.hpp"
 #include "dataplane/pipeline/rewrite.hpp"
 #include "dataplane/pipeline/turn_around.hpp"
+#include "sluice/wire/content.hpp"
+#include "sluice/wire/terms.hpp"
 
 namespace sluice::dataplane {
 namespace {
@@ -145,6 +148,22 @@ void begin_message_trace(Lane& lane, const Burst& burst, unsigned i, const Envel
                       .detail = batch.parsed(i).envelope_offset()});
 }
 
+std::uint32_t terms_for(Lane& lane, const Burst& burst, const Envelope& asking) noexcept {
+  const Tables& tables = *lane.config.tables;
+  Action route;
+  if (burst.routes != nullptr) burst.routes->lookup_burst(&asking.source, 1, &route);
+  if (route.kind() != ActionKind::kAdjacency || route.tenant() != asking.tenant.get()) return 0;
+  // Pairs with the release store that published the rules. The MTU is a value by itself.
+  const ActiveRules* rules = tables.rules.load(std::memory_order_acquire);
+  std::uint32_t given =
+      __atomic_load_n(&tables.adjacencies.at(route.index()).mtu, __ATOMIC_RELAXED);
+  if (rules == nullptr || rules->set().has_rules(asking.tenant.raw()) == 0)
+    given |= terms::kNoRules;
+  const Tenants& tenants = *burst.state->tenants;
+  if (meter_of(lane, tenants, tenants.index_of(route.tenant())) == nullptr) given |= terms::kNoRate;
+  return given;
+}
+
 }  // namespace
 
 void begin_flagged_trace(Lane& lane, const Burst& burst, unsigned i) noexcept {
@@ -237,12 +256,14 @@ void answer_echo(Lane& lane, const Burst& burst, unsigned i) noexcept {
   std::uint8_t* start = frame_start(*frame);
   std::uint8_t* at = start + parsed.envelope_offset();
   auto envelope = load<Envelope>(at);
-  const std::uint64_t before = checksum_add(at, offsetof(Envelope, payload_length));
+  const std::uint64_t before = checksum_add(at, offsetof(Envelope, destination));
+  if (envelope.message_type.get() == agent_frame::kMessageType && envelope.sequence.get() == 0)
+    envelope.sequence.set(terms_for(lane, burst, envelope));
   envelope.type = std::to_underlying(MessageType::kEchoReply);
   envelope.hop_limit = kFirstHopLimit;
   std::swap(envelope.source, envelope.destination);
   store(at, envelope);
-  const std::uint64_t after = checksum_add(at, offsetof(Envelope, payload_length));
+  const std::uint64_t after = checksum_add(at, offsetof(Envelope, destination));
 
   const std::uint16_t from = load<UdpHeader>(start + parsed.udp_offset()).source_port.get();
   const std::uint16_t to = answer_port(*burst.state, start, parsed);

@@ -3,6 +3,7 @@
 
 #include "dataplane/pipeline/active_rules.hpp"
 #include "sluice/wire/content.hpp"
+#include "sluice/wire/terms.hpp"
 #include "tests/golden/row.hpp"
 #include "tests/unit/dataplane/rules/compiled_rules.hpp"
 
@@ -70,6 +71,24 @@ TEST_F(Rules, DropOnlyWhatMatches) {
   EXPECT_NE(world_.counters().find("0.rule=1"), std::string::npos) << world_.counters();
   EXPECT_EQ(matches(0), 1u);
   EXPECT_EQ(scans(), 2u);
+}
+
+TEST_F(Rules, TheTermsSayWhetherTheTenantHasSome) {
+  Packet ping = World::message(kSender, World::router_id());
+  ping.envelope.type = std::to_underlying(MessageType::kEcho);
+  ping.envelope.message_type.set(agent_frame::kMessageType);
+  ping.envelope.sequence.set(0);
+  const auto pong = [&](std::uint32_t given) {
+    Packet turned = World::turned(ping);
+    turned.envelope.type = std::to_underlying(MessageType::kEchoReply);
+    turned.envelope.hop_limit = 64;
+    turned.envelope.sequence.set(given);
+    std::swap(turned.envelope.source, turned.envelope.destination);
+    return std::vector<Output>{{0, build(turned)}};
+  };
+  EXPECT_EQ(send(ping), pong(1500 | terms::kNoRules | terms::kNoRate));
+  use({{.pattern = "secret"}});
+  EXPECT_EQ(send(ping), pong(1500 | terms::kNoRate));
 }
 
 TEST_F(Rules, SenderIsToldIfItAsked) {

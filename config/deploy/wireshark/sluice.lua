@@ -88,6 +88,7 @@ local frame = header("frame.", {
   {"flags.answer_wanted", 1, 1, "bool", "Answer wanted", 8, nil, 8},
   {"flags.error", 1, 1, "bool", "Text of an error", 8, nil, 16},
   {"flags.more", 1, 1, "bool", "Parts follow", 8, nil, 32},
+  {"flags.again", 1, 1, "bool", "The next request needs no offer", 8, nil, 64},
   {"message_type", 2, 2, "uint16", "Message type"},
   {"packet", 4, 4, "uint32", "Packet"},
   {"incarnation", 8, 8, "uint64", "Incarnation"},
@@ -345,7 +346,7 @@ local function show_frame(tvb, at, size, envelope_flags, pinfo, parent, root)
   elseif kind ~= ACKNOWLEDGEMENT and kind < AT_WORK then
     text = text .. ", transfer " .. tostring(tvb(at + 32, 8):uint64())
   end
-  if flags >= 64 then tree:add_proto_expert_info(malformed, "Flags that must be 0 are set") end
+  if flags >= 128 then tree:add_proto_expert_info(malformed, "Flags that must be 0 are set") end
 
   local sealed = tvb(at + 54, 2):uint() ~= 0 or has(envelope_flags, ENCRYPTED)
   local message_type = tvb(at + 2, 2):uint()
@@ -355,6 +356,9 @@ local function show_frame(tvb, at, size, envelope_flags, pinfo, parent, root)
   elseif kind == AT_WORK then
     for i = at, at + size - 8, 8 do tree:add(fields["frame.working"], tvb(i, 8)) end
     if size % 8 ~= 0 then tree:add_proto_expert_info(malformed, "The list of transfers ends within a number") end
+  elseif kind == PIECE and size >= whole + FRAME_BYTES and tvb(at + whole, 1):uint() == 16 + PIECE then
+    show_payload(message_type, true, tvb, at, whole, pinfo, parent, root)
+    return text .. "; " .. show_frame(tvb, at + whole, size - whole, envelope_flags, pinfo, parent, root)
   else
     if (kind == PIECE or kind == OFFER) and offset + size > whole then
       tree:add_proto_expert_info(malformed, "The piece ends behind the end of the message")

@@ -8,6 +8,7 @@ agent_engine_lib = static_library('sluice-agent-engine',
   'engine/compression.cpp', 'engine/control.cpp', 'engine/engine.cpp',
   'engine/closing.cpp', 'engine/counters.cpp', 'engine/intake.cpp', 'engine/serving.cpp',
   'engine/output.cpp', 'engine/parts.cpp', 'engine/receive.cpp', 'engine/replies.cpp', 'engine/sender.cpp',
+  'engine/sharing.cpp',
   dependencies: [contracts_dep, zstd_dep], cpp_args: agent_args,
   override_options: grouped + ['unity_size=32'])  # Meson 1.0 cannot link it whole if its last group is full
 agent_engine_dep = declare_dependency(link_with: agent_engine_lib, dependencies: [contracts_dep, zstd_dep])

@@ -32,7 +32,10 @@ inline constexpr std::uint8_t kError = 16;  // the reply is the text of an error
 // The first part of a message whose other parts follow with kPart, numbered from 1. Only for agents
 // with agent_feature::kParts.
 inline constexpr std::uint8_t kMore = 32;
-inline constexpr std::uint8_t kReserved = 0xc0;
+// In a request to a member: its sender has a run, and would send the next one without an offer. In
+// the reply: it may. Only for agents with agent_feature::kRuns.
+inline constexpr std::uint8_t kAgain = 64;
+inline constexpr std::uint8_t kReserved = 0x80;
 }  // namespace frame_flag
 
 // The features that an agent supports. It reports them in the field `extra` of acknowledgements and
@@ -44,6 +47,11 @@ inline constexpr std::uint32_t kParts = 2;        // accepts messages in parts
 inline constexpr std::uint32_t kReturns = 4;
 // Follows invitations, and returns those that it does not need: see kInvitationSize.
 inline constexpr std::uint32_t kTurns = 8;
+inline constexpr std::uint32_t kRuns = 16;    // knows frame_flag::kAgain
+inline constexpr std::uint32_t kShared = 32;  // takes several whole messages in one datagram
+// Eight bits have the largest datagram for its host's interface, in units; 0: an MTU of 1500.
+inline constexpr unsigned kJumboShift = 8;
+inline constexpr std::uint32_t kJumboUnit = 64;
 // The bits from this one on have the seconds for which the agent asks to be waited for if it is
 // silent; 0: the usual time.
 inline constexpr unsigned kPatienceShift = 16;

@@ -6,6 +6,7 @@
 #include "sluice/agent/refusal.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/protobuf.hpp"
+#include "sluice/wire/terms.hpp"
 
 namespace sluice::agentlib::fleet {
 namespace {
@@ -107,6 +108,7 @@ void Routers::take(std::size_t router, Address from, const std::string& datagram
   if (envelope.destination != id_of_router(router)) return forward(in, datagram);
   Envelope reply = envelope;
   reply.type = std::to_underlying(MessageType::kEchoReply);
+  reply.sequence.set(1500 | terms::kNoRules | (rate_ ? 0 : terms::kNoRate));
   answer(in, reply, {}, 0);
 }
 

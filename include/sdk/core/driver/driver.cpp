@@ -4,8 +4,13 @@
 #include <span>
 #include <tuple>
 
+#include "sluice/wire/terms.hpp"
+
 namespace sluice::agentlib {
 namespace {
+
+// For so long a new content rule or rate can miss some messages of a busy agent.
+constexpr std::uint64_t kTermsNs = 100 * kNsPerMs;
 
 // Either the other agent or a router answers such a datagram.
 bool wants_answer(const Datagram& datagram) noexcept {
@@ -82,6 +87,7 @@ void Driver::attached(std::size_t router, const Endpoint& address, std::uint64_t
   session_.renew(now_ns);
   if (router != router_) return;
   engine_.options().datagram_bytes = network_.datagram_bytes(router_);
+  forget_terms();
   engine_.repeat_all(now_ns);
 }
 
@@ -133,7 +139,12 @@ void Driver::send(std::uint64_t now_ns) {
     // Unsent datagrams are resent later, in smaller pieces if the interface has another MTU.
     const std::uint32_t most = network_.datagram_bytes(router_);
     engine_.options().datagram_bytes = std::min(engine_.options().datagram_bytes, most);
+    forget_terms();
     session_.suspect(now_ns);
+  }
+  if (engine_.needs_terms() && now_ns >= terms_asked_ns_ + kTermsNs / 2) {
+    terms_asked_ns_ = now_ns;
+    send_echo(router_, now_ns);
   }
 }
 
@@ -275,8 +286,28 @@ void Driver::measure(std::size_t index, const Envelope& answer, std::uint64_t no
   } else if (type == MessageType::kEchoReply && answer.source == router.id) {
     const std::uint64_t sent_ns = answer.routing_key.get();
     if (sent_ns < now_ns) router.watch.measured(now_ns - sent_ns);
+    if (index == router_ && sent_ns <= now_ns) take_terms(answer.sequence.get(), sent_ns);
   }
   engine_.options().router_round_trip_ns = routers_[router_].watch.round_trip_ns();
+}
+
+void Driver::take_terms(std::uint32_t given, std::uint64_t asked_ns) {
+  constexpr std::uint32_t kHeaderBytes = 48;
+  const auto until_ns = [&](std::uint32_t needed) {
+    return (given & needed) == needed ? asked_ns + kTermsNs : 0;
+  };
+  EngineOptions& options = engine_.options();
+  options.runs_until_ns = until_ns(terms::kNoRules);
+  options.shares_until_ns = until_ns(terms::kNoRules | terms::kNoRate);
+  const std::uint32_t mtu = std::max(given & terms::kMtu, kHeaderBytes);
+  options.jumbo_bytes = std::min(options.interface_bytes, mtu - kHeaderBytes);
+}
+
+// The way to the router is new, or may have changed.
+void Driver::forget_terms() {
+  const std::uint32_t bytes = network_.interface_bytes(router_);
+  engine_.options().interface_bytes = bytes > 1500 ? bytes : 0;
+  take_terms(0, 0);
 }
 
 void Driver::send_echo(std::size_t router, std::uint64_t now_ns) {
@@ -305,6 +336,7 @@ void Driver::look_after_routers(std::uint64_t now_ns) {
     // message has carried this value yet.
     engine_.options().incarnation =
         incarnation_at(std::max(time_at(now_ns).epoch_ns, session_.last_request_ns()));
+    forget_terms();
   }
   if (std::exchange(is_registered_, session_.is_registered()) != session_.is_registered()) {
     router_event_ = Event{.kind = SLUICE_EVENT_ROUTER};
@@ -314,6 +346,7 @@ void Driver::look_after_routers(std::uint64_t now_ns) {
   routers_[router_].watch.heard(now_ns);
   engine_.options().is_router_silent = false;
   engine_.options().datagram_bytes = network_.datagram_bytes(router_);
+  forget_terms();
   engine_.repeat_all(now_ns);
   session_.renew_addresses(now_ns);
   router_event_ = Event{.kind = SLUICE_EVENT_ROUTER};

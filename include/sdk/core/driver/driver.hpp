@@ -102,6 +102,8 @@ class Driver {
   void report_load(bool is_renewal, std::uint64_t now_ns);
   void watch_router(std::uint64_t now_ns);
   void send_echo(std::size_t router, std::uint64_t now_ns);
+  void take_terms(std::uint32_t given, std::uint64_t asked_ns);
+  void forget_terms();
   void measure(std::size_t index, const Envelope& answer, std::uint64_t now_ns);
   void look_after_routers(std::uint64_t now_ns);
   void follow_denial(std::uint64_t now_ns);
@@ -130,6 +132,7 @@ class Driver {
   Silence silence_;
   std::optional<Failure> denial_;     // as the engine has it
   std::uint64_t key_refused_ns_ = 0;  // when calls were last sent again with another key
+  std::uint64_t terms_asked_ns_ = 0;
   std::optional<Event> router_event_;
   std::vector<Failure> warnings_;
 };

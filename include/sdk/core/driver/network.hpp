@@ -21,8 +21,10 @@ class Network {
   virtual Status send(std::size_t router, std::span<const Datagram> datagrams) = 0;
   // Switches to another source address if the host's address has changed. Returns whether it did.
   virtual bool choose_source(std::size_t router) = 0;
-  // The largest datagram for the MTU of this host's interface.
+  // The largest datagram that the way to the router is sure to take.
   virtual std::uint32_t datagram_bytes(std::size_t router) const = 0;
+  // The largest one for the MTU of this host's interface.
+  virtual std::uint32_t interface_bytes(std::size_t router) const { return datagram_bytes(router); }
   // The address and port from which datagrams go to the router; nullopt if no NAT can lie between.
   virtual std::optional<Endpoint> source(std::size_t /*router*/) const { return std::nullopt; }
 

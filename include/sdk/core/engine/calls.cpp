@@ -66,6 +66,7 @@ void Engine::begin(Call& call, std::uint64_t now_ns) {
   call.sign_ns = 0;
   call.offers = 0;
   call.shortest = {};
+  if (call.options.to.capability && continues_run(call, now_ns)) return;
   const bool is_to_one = !call.options.to.capability;
   Peer* peer = is_to_one ? add_peer(call.options.to.id, now_ns) : nullptr;
   if (is_to_one && peer == nullptr) {
@@ -102,6 +103,11 @@ void Engine::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   if (call.upload && (peer.features & agent_feature::kParts) == 0) return collect(call, now_ns);
   auto message = std::make_unique_for_overwrite<Outgoing>();
   message->flags = call.wants_reply() ? frame_flag::kAnswerWanted : 0;
+  // With the policy hash, a member that stands in for another one gets no more than this request.
+  if (call.run.left != 0 && call.members == 0 && call.offers <= 1 &&
+      (peer.features & agent_feature::kRuns) != 0) {
+    message->flags |= frame_flag::kAgain;
+  }
   message->type = call.options.type;
   message->priority = call.priority();
   const Payload& compressed = call.options.compressed;

@@ -239,7 +239,6 @@ void Engine::take_notice(const Received& in, std::uint64_t now_ns) {
     take_too_big(about.header_bytes() + about.payload_length.get(), now_ns);
   }
   const bool is_limited = reason == NoticeReason::kRateLimited;
-  const bool congested = reason == NoticeReason::kCongested || is_limited;
   if ((about.flags & message_flag::kCapability) != 0) {
     Call* call = offered_.find_by_sequence(about.sequence.get());
     if (call == nullptr) return;
@@ -257,24 +256,32 @@ void Engine::take_notice(const Received& in, std::uint64_t now_ns) {
       note_undelivered(*call, reason, now_ns);
     return;
   }
+  const std::uint32_t followers = peer->sender.followers_of(about.sequence.get());
+  for (std::uint32_t i = 0; i <= followers; ++i)
+    take_notice_of(*peer, about.sequence.get() + i, about, reason, now_ns);
+}
+
+void Engine::take_notice_of(Peer& peer, std::uint32_t packet, const Envelope& about,
+                            NoticeReason reason, std::uint64_t now_ns) {
+  const bool is_limited = reason == NoticeReason::kRateLimited;
+  const bool congested = reason == NoticeReason::kCongested || is_limited;
   const bool is_gone =
       reason == NoticeReason::kUnknownDestination || reason == NoticeReason::kUnreachable;
-  Outgoing* message = peer->sender.deny(about.sequence.get(), congested);
+  Outgoing* message = peer.sender.deny(packet, congested);
   if (message != nullptr && is_gone) {
-    peer->sender.hold(*message, kMissingNs / 2, now_ns);
+    peer.sender.hold(*message, kMissingNs / 2, now_ns);
   } else if (message != nullptr && is_limited && (message->flags & frame_flag::kReply) == 0) {
     take_rate_limit(about, now_ns);  // replies are not throttled: they end calls that have begun
-  } else if (message != nullptr &&
-             (reason != NoticeReason::kCongested || is_quiet(*peer, now_ns)) &&
+  } else if (message != nullptr && (reason != NoticeReason::kCongested || is_quiet(peer, now_ns)) &&
              (reason != NoticeReason::kTooBig || too_big_bytes_ <= PathSize::kLeast)) {
-    peer->sender.hold_longer(*message, now_ns);
+    peer.sender.hold_longer(*message, now_ns);
   }
   Call* call = message == nullptr ? nullptr : message->call;
   if (message != nullptr && message->is_own_part() && !is_gone) {
-    call = peer->calls.find(message->transfer);  // a rule may refuse a later part
+    call = peer.calls.find(message->transfer);  // a rule may refuse a later part
   }
   if (call != nullptr) note_undelivered(*call, reason, now_ns);
-  schedule(*peer);
+  schedule(peer);
 }
 
 void Engine::take_rate_limit(const Envelope& about, std::uint64_t now_ns) {
@@ -286,8 +293,7 @@ void Engine::take_rate_limit(const Envelope& about, std::uint64_t now_ns) {
 // datagram, so several notices about equal datagrams lower it only once.
 void Engine::take_too_big(std::size_t bytes, std::uint64_t now_ns) {
   constexpr std::uint64_t kRememberNs = 600 * kNsPerSecond;  // RFC 1191, 6.3
-  // The MTU of Ethernet, and the smallest ones of IPv6 and IPv4, without the headers.
-  constexpr std::uint32_t kSizes[] = {1500 - 48, PathSize::kNarrow, PathSize::kLeast};
+  constexpr std::uint32_t kSizes[] = {PathSize::kEthernet, PathSize::kNarrow, PathSize::kLeast};
   too_big_bytes_ = static_cast<std::uint32_t>(bytes);
   const auto next = std::ranges::find_if(kSizes, [&](std::uint32_t size) { return size < bytes; });
   if (next == std::end(kSizes)) return;

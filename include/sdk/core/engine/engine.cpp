@@ -82,6 +82,13 @@ void Engine::send_reply(Request& request, Payload&& payload, std::uint8_t flags,
   auto message = std::make_unique<Outgoing>();
   message->flags = frame_flag::kReply | flags;
   if (request.next_part != 0) message->flags |= frame_flag::kPart;
+  // Whoever waits for a turn goes first. As after an accept, a closing agent stays for the request.
+  if (request.is_of_run &&
+      (flags & (frame_flag::kLastPart | frame_flag::kError)) == frame_flag::kLastPart &&
+      !is_draining() && !admission_.has_tickets()) {
+    message->flags |= frame_flag::kAgain;
+    peer.promises.add(false, now_ns_);
+  }
   message->type = type;
   message->priority = request.priority;
   message->part = request.next_part++;
@@ -164,6 +171,7 @@ std::uint64_t Engine::next_ns() const noexcept {
 
 void Engine::advance(std::uint64_t now_ns) {
   now_ns_ = now_ns;
+  shared_.clear();
   if (options_.is_router_silent) outage_ns_ = now_ns;
   if (admission_.is_watch_due(now_ns)) return_stalled(now_ns);
   if (now_ns >= closing_.look_ns) watch_drain(now_ns);
@@ -306,7 +314,7 @@ void Engine::drop_old_pieces(Peer& peer, std::uint64_t now_ns) {
 // The other agent's program has restarted and remembers nothing.
 void Engine::restarted(Peer& peer, std::uint32_t first_new, std::uint64_t now_ns) {
   peer.packets = {};
-  peer.late.clear();
+  peer.overdue.clear();
   peer.features = 0;
   peer.knows_features = false;
   peer.knew_me_ns = 0;

@@ -42,7 +42,8 @@ struct EngineOptions {
   std::uint32_t socket_bytes = 128 << 10;  // size of the socket's receive buffer
   std::uint32_t max_peers = 200'000;
   std::uint32_t features = agent_feature::kCompression | agent_feature::kParts |
-                           agent_feature::kReturns | agent_feature::kTurns;
+                           agent_feature::kReturns | agent_feature::kTurns | agent_feature::kRuns |
+                           agent_feature::kShared;
   bool hands_out_parts = false;  // of messages, to be read by read(); otherwise they are joined
   std::uint64_t epoch_ns = 0;    // Unix time when the engine's clock was 0
   SipKey secret{};               // random; for numbers that other agents must not guess
@@ -51,6 +52,12 @@ struct EngineOptions {
   bool is_router_silent = false;           // such time is not the other agent's
   std::uint64_t close_timeout_ns = SLUICE_CLOSE_TIMEOUT_MS * kNsPerMs;
   bool warns = false;  // by SLUICE_EVENT_WARNING
+  // The largest datagram for this host's interface, if it has jumbo frames; otherwise 0.
+  std::uint32_t interface_bytes = 0;
+  // The router's terms (sluice/wire/terms.hpp).
+  std::uint32_t jumbo_bytes = 0;  // of pieces for agents that take so much
+  std::uint64_t runs_until_ns = 0;
+  std::uint64_t shares_until_ns = 0;
 };
 
 // For a program that starts at this time. A later start always has a higher one, also within the
@@ -161,7 +168,8 @@ class Engine {
   std::size_t waiting() const noexcept { return requests_.size() + posts_waiting_; }
   // Returns a datagram that tells the router how busy the agent is.
   Datagram load_report(std::uint8_t busy, std::uint64_t now_ns);
-  // Returns an echo request for a router. Its routing key is the time, which the reply repeats.
+  // Returns an echo request for a router, which also asks for its terms. Its routing key is the
+  // time, which the reply repeats.
   Datagram echo(const Id& router, std::uint64_t now_ns);
   // Returns the next event for the program, or with `own` for the library's own calls. Call
   // fetched() when the program has received such an event of the library; until then, the event's
@@ -185,6 +193,8 @@ class Engine {
   bool output(Datagram& datagram, std::uint64_t now_ns);
   std::uint64_t next_ns() const noexcept;
   void advance(std::uint64_t now_ns);
+  // Whether the router's terms have mattered since the last call.
+  bool needs_terms() noexcept { return std::exchange(needs_terms_, false); }
   // Resends everything unacknowledged. Call this after a change of the router.
   void repeat_all(std::uint64_t now_ns);
 
@@ -291,6 +301,7 @@ class Engine {
   void send_cancel(Peer& peer, std::uint64_t transfer);
 
   // offering.cpp: how a call finds its member
+  bool continues_run(Call& call, std::uint64_t now_ns);
   void offer(Call& call, std::uint64_t now_ns);
   std::uint64_t offer_wait_ns(const Call& call, std::uint64_t now_ns) const noexcept;
   std::uint32_t offer_bytes(const Call& call, std::uint64_t now_ns) const noexcept;
@@ -381,6 +392,8 @@ class Engine {
   void end_request(Peer& peer, std::uint64_t transfer);
   void take_list(Peer& peer, Bytes list, std::uint64_t now_ns);
   void take_notice(const Received& in, std::uint64_t now_ns);
+  void take_notice_of(Peer& peer, std::uint32_t packet, const Envelope& about, NoticeReason reason,
+                      std::uint64_t now_ns);
   void take_rate_limit(const Envelope& about, std::uint64_t now_ns);
   void take_too_big(std::size_t bytes, std::uint64_t now_ns);
   void note_undelivered(Call& call, NoticeReason reason, std::uint64_t now_ns);
@@ -400,9 +413,15 @@ class Engine {
   bool write_for(Peer& peer, Datagram& out, std::uint64_t now_ns);
   std::optional<Sender::Piece> next_piece(Peer& peer, std::uint64_t now_ns);
   void write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out, std::uint64_t now_ns);
+  static Bytes write_piece(Peer& peer, const Sender::Piece& piece, Frame& frame,
+                           std::uint64_t now_ns);
   void write_list(Peer& peer, Datagram& out, std::uint64_t now_ns);
   std::uint16_t credit() const noexcept;
-  std::uint32_t piece_bytes() const noexcept;
+  std::uint32_t piece_bytes(std::uint32_t jumbo_bytes = 0) const noexcept;
+
+  // sharing.cpp: several messages in one datagram
+  void share(Peer& peer, const Sender::Piece& first, Datagram& out, std::uint64_t now_ns);
+  void take_frames(Received in, std::uint64_t now_ns);
 
   void tell(sluice_event_kind kind, const Call& call, MessagePtr message, Failure&& failure);
 
@@ -416,6 +435,10 @@ class Engine {
   Slots<Call> calls_;
   Slots<Request> requests_;
   Offers offered_{options_.secret};
+  Runs runs_;
+  std::vector<Block> shared_;  // the bodies of shared datagrams, until the next input or advance
+  std::uint32_t chances_ = 0;  // to share one, which the terms did not allow
+  bool needs_terms_ = false;
   Fifo<Event, 1024> events_;
   Fifo<Event> own_events_;
   Fifo<Refusal> refusals_;

@@ -16,6 +16,24 @@ constexpr std::uint32_t kMembersTried = 8;  // in quick succession
 
 }  // namespace
 
+// Sends a request without an offer, if a member allows it. Rules of routers choose members by the
+// content of offers, so a tenant that has some makes no runs.
+bool Engine::continues_run(Call& call, std::uint64_t now_ns) {
+  const CallOptions& given = call.options;
+  call.run = {};
+  if (call.members != 0 || given.to.all || !call.wants_reply() || call.upload ||
+      call.has(SLUICE_REPEATABLE)) {
+    return false;
+  }
+  const auto [run, member] = runs_.next(given.to.id, given.conversation, now_ns);
+  if (run.left != 0) needs_terms_ = true;
+  if (now_ns >= options_.runs_until_ns) return false;
+  call.run = run;
+  Peer* peer = member ? find_peer(*member) : nullptr;
+  if (peer != nullptr) send_to(call, *peer, now_ns);
+  return peer != nullptr;
+}
+
 void Engine::offer(Call& call, std::uint64_t now_ns) {
   if (call.options.to.all && call.options.payload.size() > piece_bytes()) {
     offered_.remove(call);  // the path now only accepts smaller datagrams

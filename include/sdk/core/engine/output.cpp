@@ -33,9 +33,9 @@ bool Engine::output(Datagram& out, std::uint64_t now_ns) {
   return false;
 }
 
-std::uint32_t Engine::piece_bytes() const noexcept {
-  return std::min(options_.datagram_bytes, path_bytes_) - options_.sealed_bytes -
-         static_cast<std::uint32_t>(sizeof(Datagram::Head));
+std::uint32_t Engine::piece_bytes(std::uint32_t jumbo_bytes) const noexcept {
+  return std::min(std::max(options_.datagram_bytes, jumbo_bytes), path_bytes_) -
+         options_.sealed_bytes - static_cast<std::uint32_t>(sizeof(Datagram::Head));
 }
 
 // Returns how many KiB each expected sender of a long message may have in flight to this agent.
@@ -65,13 +65,16 @@ void Engine::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* peer,
   f.incarnation.set(options_.incarnation);
   f.credit.set(credit());
   const std::uint32_t features =
-      options_.features | (peer == nullptr ? 0 : peer->patience_s << agent_feature::kPatienceShift);
+      options_.features |
+      options_.interface_bytes / agent_feature::kJumboUnit << agent_feature::kJumboShift |
+      (peer == nullptr ? 0 : peer->patience_s << agent_feature::kPatienceShift);
   if (kind == FrameKind::kAck || kind == FrameKind::kAccept) f.extra.set(features);
   if (peer == nullptr || peer->incarnation == 0) f.map.set(features);
   if (peer == nullptr) return;
   f.next.set(peer->packets.next());
   if (peer->incarnation != 0) f.map.set(peer->packets.map());
   f.heard.set(static_cast<std::uint32_t>(peer->incarnation));
+  peer->unacknowledged = 0;
   peer->ack_now = !peer->accepted.empty() && peer->ack_now;
   if (peer->accepted.empty()) peer->ack_due_ns = kNever;
 }
@@ -160,6 +163,15 @@ bool Engine::write_offer(Datagram& out, std::uint64_t now_ns) {
 }
 
 bool Engine::write_for(Peer& peer, Datagram& out, std::uint64_t now_ns) {
+  if (!peer.overdue.empty()) {  // first, or their packets would count as lost
+    const bool ack_now = peer.ack_now || peer.ack_due_ns != kNever;  // for the other packets
+    const PacketWindow packets = peer.overdue.pop();
+    write_head(out, peer.id, FrameKind::kAck, &peer, now_ns);
+    out.head.frame.next.set(packets.next());
+    out.head.frame.map.set(packets.map());
+    peer.ack_now = ack_now;
+    return true;
+  }
   if (std::exchange(peer.list_now, false)) {
     write_list(peer, out, now_ns);
     return true;
@@ -177,17 +189,9 @@ bool Engine::write_for(Peer& peer, Datagram& out, std::uint64_t now_ns) {
     if (!peer.requests.empty()) out.head.envelope.flags = message_flag::kNotify;
     return true;
   }
-  if (!peer.late.empty()) {
-    const bool ack_now = peer.ack_now || peer.ack_due_ns != kNever;  // for the other packets
-    write_head(out, peer.id, FrameKind::kAck, &peer, now_ns);
-    out.head.frame.next.set(peer.late.back() + 1);
-    out.head.frame.map.set(1);
-    peer.late.pop_back();
-    peer.ack_now = ack_now;
-    return true;
-  }
   if (const auto piece = next_piece(peer, now_ns)) {
     write_piece(peer, *piece, out, now_ns);
+    if ((peer.features & agent_feature::kShared) != 0) share(peer, *piece, out, now_ns);
     return true;
   }
   if (std::exchange(peer.echo_now, false)) {
@@ -204,7 +208,13 @@ bool Engine::write_for(Peer& peer, Datagram& out, std::uint64_t now_ns) {
 std::optional<Sender::Piece> Engine::next_piece(Peer& peer, std::uint64_t now_ns) {
   peer.is_throttled = now_ns < peer.throttled_ns;
   if (peer.is_throttled) return std::nullopt;
-  auto piece = peer.sender.next(piece_bytes(), now_ns);
+  auto piece =
+      peer.sender.next(piece_bytes(std::min(options_.jumbo_bytes, peer.jumbo_bytes())), now_ns);
+  // The router may take longer pieces.
+  if (piece && piece->bytes.from != 0 && options_.interface_bytes > options_.datagram_bytes &&
+      peer.jumbo_bytes() != 0) {
+    needs_terms_ = true;
+  }
   if (piece && throttle_.is_on() && (piece->message->flags & frame_flag::kReply) == 0) {
     throttle_.sent(peer.throttled_ns, now_ns);
   }
@@ -216,14 +226,8 @@ void Engine::write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out,
                          std::uint64_t now_ns) {
   const Outgoing& message = *piece.message;
   if (piece.is_repeated) tally_.count(Counter::kResent);
-  Call* call = message.call;
-  if (call != nullptr && call->transfer == 0) {
-    call->transfer = message.transfer;
-    peer.calls.add(call->transfer, *call);
-  }
-  if (call != nullptr && !piece.is_repeated) call->turn_ns = peer.sender.progress_ns();
   write_head(out, peer.id, message.kind, &peer, now_ns);
-  out.body = message.payload.bytes().subspan(piece.bytes.from, piece.bytes.to - piece.bytes.from);
+  out.body = write_piece(peer, piece, out.head.frame, now_ns);
   out.alone = !peer.sender.path().may_join();
   Envelope& e = out.head.envelope;
   e.set_class_and_lifetime(message.priority, 0);
@@ -232,7 +236,17 @@ void Engine::write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out,
   e.payload_length.set(static_cast<std::uint16_t>(sizeof(Frame) + out.body.size()));
   e.sequence.set(piece.packet);
   if (message.key != 0) e.routing_key.set(message.key);
-  Frame& f = out.head.frame;
+}
+
+// Writes the fields that concern the piece, and returns its bytes.
+Bytes Engine::write_piece(Peer& peer, const Sender::Piece& piece, Frame& f, std::uint64_t now_ns) {
+  const Outgoing& message = *piece.message;
+  Call* call = message.call;
+  if (call != nullptr && call->transfer == 0) {
+    call->transfer = message.transfer;
+    peer.calls.add(call->transfer, *call);
+  }
+  if (call != nullptr && !piece.is_repeated) call->turn_ns = peer.sender.progress_ns();
   f.flags = message.flags;
   f.message_type.set(message.type);
   f.packet.set(piece.packet);
@@ -240,6 +254,7 @@ void Engine::write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out,
   f.offset.set(piece.bytes.from);
   f.size.set(message.payload.size());
   f.extra.set(call != nullptr ? left_ms(call->options.deadline_ns, now_ns) : message.part);
+  return message.payload.bytes().subspan(piece.bytes.from, piece.bytes.to - piece.bytes.from);
 }
 
 // A long list needs several datagrams.
@@ -291,7 +306,6 @@ Datagram Engine::echo(const Id& router, std::uint64_t now_ns) {
   e.type = std::to_underlying(MessageType::kEcho);
   e.flags = message_flag::kNotify;
   e.payload_length.set(0);
-  e.message_type.set(0);
   e.routing_key.set(now_ns);
   return out;
 }

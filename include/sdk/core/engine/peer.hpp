@@ -14,6 +14,7 @@
 #include "sdk/core/engine/intake.hpp"
 #include "sdk/core/engine/message.hpp"
 #include "sdk/core/engine/ranges.hpp"
+#include "sdk/core/engine/runs.hpp"
 #include "sdk/core/engine/sender.hpp"
 #include "sdk/core/engine/timers.hpp"
 #include "sdk/core/engine/windows.hpp"
@@ -191,6 +192,7 @@ struct Call : Timed, InBlock {
   std::uint64_t own_deadline_ns = kNever;  // without that of its parent
   std::vector<Id> asked;                   // members that keep its turn, the latest last
   Queue shortest;
+  Run run;
   bool is_idempotent = false;
   bool may_have_run = false;       // in an earlier attempt
   bool was_lost = false;           // with a member that had it
@@ -238,8 +240,9 @@ struct Request : InBlock {
   std::uint32_t place = 0;          // from its message, once the program has fetched that
   bool is_movable = false;          // its sender can ask another member if it is returned
   bool is_fetched = false;          // by the program
-  bool wants_reply = true;          // otherwise its sender only learns that all of it was read
-  std::unique_ptr<Input> input;     // nullptr: it came as a whole
+  bool is_of_run = false;
+  bool wants_reply = true;       // otherwise its sender only learns that all of it was read
+  std::unique_ptr<Input> input;  // nullptr: it came as a whole
 };
 
 // A message that has not arrived completely.
@@ -284,7 +287,8 @@ struct Peer : Timed {
   std::uint64_t invited_ns = 0;        // of the first invitation without an answer; 0: none
   std::uint64_t answer_ns = 0;         // that it needed to follow one
   std::uint32_t patience_s = 0;        // that this agent asks of it
-  std::vector<std::uint32_t> late;     // packets that need an acknowledgement of their own
+  Fifo<PacketWindow> overdue;          // acknowledgements of packets that `packets` cannot tell of
+  std::uint32_t unacknowledged = 0;    // packets
   bool tells_patience = false;
   bool ack_now = false;
   bool list_now = false;
@@ -300,6 +304,9 @@ struct Peer : Timed {
   Promises promises;
   TurnedAway turned_away;
 
+  std::uint32_t jumbo_bytes() const noexcept {
+    return (features >> agent_feature::kJumboShift & 0xff) * agent_feature::kJumboUnit;
+  }
   // Whether a piece of this part has arrived, but not all of it.
   bool has_begun(bool is_reply, std::uint64_t transfer, std::uint32_t part) const noexcept {
     return std::ranges::any_of(incoming, [&](const Incoming& one) {

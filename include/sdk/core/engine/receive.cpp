@@ -40,6 +40,7 @@ void take_features(Peer& peer, std::uint32_t word, std::uint64_t most_ns) noexce
 
 bool Engine::input(Bytes datagram, std::uint64_t now_ns) {
   now_ns_ = now_ns;
+  shared_.clear();
   const auto in = parse(datagram);
   if (!in) {
     ++counters_.malformed;
@@ -56,7 +57,7 @@ bool Engine::input(Bytes datagram, std::uint64_t now_ns) {
       } else if (is_mirrored(in->envelope)) {
         take_mirrored(*in);
       } else {
-        take_frame(*in, now_ns);
+        take_frames(*in, now_ns);
       }
       return true;
     case MessageType::kNotice:
@@ -170,10 +171,21 @@ Peer* Engine::heard(const Envelope& envelope, const Frame& frame, std::uint64_t 
 }
 
 void Engine::acknowledge_later(Peer& peer, const Frame& frame, bool soon, std::uint64_t now_ns) {
-  constexpr std::size_t kMostLate = 64;
+  constexpr std::size_t kMostOverdue = 64;
+  constexpr std::uint32_t kMostAtOnce = 56;  // of the 64 in a map; some may be lost or overtaken
   const std::uint32_t packet = frame.packet.get();
-  if (packet != 0 && !peer.packets.add(packet) && peer.late.size() < kMostLate)
-    peer.late.push_back(packet);
+  if (packet != 0) {
+    const bool has_room = peer.overdue.size() < kMostOverdue;
+    if (++peer.unacknowledged > kMostAtOnce && has_room) {
+      peer.overdue.push(peer.packets);
+      peer.unacknowledged = 1;
+    }
+    if (!peer.packets.add(packet) && has_room) {
+      PacketWindow late;
+      late.add(packet);
+      peer.overdue.push(late);
+    }
+  }
   if (soon) {
     peer.ack_now = true;
   } else {
@@ -357,6 +369,7 @@ void Engine::take_message(Peer& peer, const Received& in, const Frame& frame, Me
     request->wants_reply = wants_reply;
     request->peer = &peer;
     request->transfer = frame.transfer.get();
+    request->is_of_run = (frame.flags & frame_flag::kAgain) != 0;
     request->key = in.envelope.routing_key.get();
     request->priority = in.envelope.traffic_class();
     request->is_movable = !has_more && is_for_any_member(peer, in.envelope) &&
@@ -450,6 +463,10 @@ void Engine::take_reply_piece(Peer& peer, const Received& in, const Frame& frame
   acknowledge_later(peer, frame, is_long(in, frame) || (frame.flags & frame_flag::kPart) != 0,
                     now_ns);
   if (!got.message) return;
+  if ((frame.flags & frame_flag::kAgain) != 0) {
+    runs_.pause(call->options.to.id, call->options.conversation, peer.id,
+                std::exchange(call->run, {}), now_ns);
+  }
   take_reply(*call, *reply, frame, std::move(got.message), now_ns);
 }
 

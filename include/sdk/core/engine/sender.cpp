@@ -98,6 +98,36 @@ std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_
   return std::nullopt;
 }
 
+bool Sender::has_follower(const Piece& first, std::uint32_t used, std::uint32_t most,
+                          std::uint64_t now_ns) const noexcept {
+  if (ready_.empty() || !may_send() || path_.tries() != 0 || to_sound_.message != nullptr ||
+      next_packet_ == 0) {  // the numbers in a datagram have no gap
+    return false;
+  }
+  const auto is_plain = [](const Outgoing& message) {
+    return message.kind == FrameKind::kPiece && !message.payload.is_compressed();
+  };
+  const Outgoing& head = *first.message;
+  const Outgoing& next = *ready_.front();
+  return next.sent == 0 && next.hold_ns <= now_ns && is_plain(next) && is_plain(head) &&
+         !first.is_repeated && first.bytes.to - first.bytes.from == head.payload.size() &&
+         next.priority == head.priority && next.key == head.key &&
+         std::uint64_t{used} + sizeof(Frame) + next.payload.size() <=
+             std::min(most, size_.most(now_ns) - head_bytes_);
+}
+
+void Sender::note_shared(std::uint32_t followers, std::uint32_t bytes) noexcept {
+  const std::size_t first = log_.size() - 1 - followers;
+  log_[first].followers = static_cast<std::uint8_t>(followers);
+  for (std::size_t i = first; i < log_.size(); ++i)
+    log_[i].shared_bytes = bytes;
+}
+
+std::uint32_t Sender::followers_of(std::uint32_t packet) const noexcept {
+  const std::uint32_t age = next_packet_ - packet;
+  return age == 0 || age > log_.size() ? 0 : log_[log_.size() - age].followers;
+}
+
 Sender::Piece Sender::send(Outgoing& message, Range bytes, std::uint64_t now_ns) {
   const Piece piece = enter({&message, bytes, now_ns});
   if (message.sent == 0) message.first_packet = piece.packet;

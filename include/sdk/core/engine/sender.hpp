@@ -99,6 +99,14 @@ class Sender {
 
   // The next piece of at most `most` bytes, or nullopt if there is none or the window is full.
   std::optional<Piece> next(std::uint32_t most, std::uint64_t now_ns);
+  // Whether next() would give a whole message that fits behind `first`, whose datagram has `used`
+  // of `most` bytes. Only messages that are sent for the first time share one.
+  bool has_follower(const Piece& first, std::uint32_t used, std::uint32_t most,
+                    std::uint64_t now_ns) const noexcept;
+  // The last packet and so many before it are in one datagram, with `bytes` behind its first frame.
+  void note_shared(std::uint32_t followers, std::uint32_t bytes) noexcept;
+  // How many packets were in the datagram behind this one, if that is still known.
+  std::uint32_t followers_of(std::uint32_t packet) const noexcept;
   bool may_send() const noexcept { return probes_ != 0 || in_flight_bytes_ < path_.window(); }
 
   // Takes the fields `next` and `map` of a frame. Appends the messages that have arrived
@@ -147,6 +155,8 @@ class Sender {
     Range bytes;
     std::uint64_t time_ns = 0;
     bool is_sounding = false;  // see sound()
+    std::uint8_t followers = 0;
+    std::uint32_t shared_bytes = 0;  // see note_shared(); 0: it had a datagram of its own
   };
   // A packet whose bytes were sent again as a probe. A timeout does not mean that it is lost (RFC
   // 9002, 6.2), so its acknowledgement still counts.
@@ -174,7 +184,7 @@ class Sender {
   void settle(Sent& sent);  // it is no longer in flight
   void lose(Sent& sent);
   std::uint32_t datagram_bytes(const Sent& sent) const noexcept {
-    return sent.bytes.to - sent.bytes.from + head_bytes_;
+    return std::max(sent.bytes.to - sent.bytes.from, sent.shared_bytes) + head_bytes_;
   }
   void take_probed(std::uint32_t next, std::uint64_t map, std::uint64_t now_ns);
   void confirm(const Sent& probed, std::uint64_t now_ns);

@@ -340,7 +340,7 @@ ReplyOutcome Core::reply(std::uint64_t request, Payload payload, std::uint32_t f
     --writers_;
     now = monotonic_ns();
   }
-  go_on(now);
+  (flags & SLUICE_BATCH) != 0 ? add_to_batch(now) : go_on(now);
   return outcome;
 }
 

@@ -212,7 +212,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   Session& session_ = driver_.session();
   std::unordered_map<std::string, Target, TextHash, std::equal_to<>> targets_;  // by their text
   const std::pair<const std::string, Target>* last_target_ = nullptr;  // the last hit in targets_
-  unsigned batched_ = 0;  // calls with SLUICE_BATCH since the last go_on()
+  unsigned batched_ = 0;  // calls and replies with SLUICE_BATCH since the last go_on()
   std::uint64_t batch_due_ns_ = kNever;
   std::uint64_t looked_ns_ = 0;  // last check of the host's addresses and clock
   Reader reader_ = Reader::kNone;

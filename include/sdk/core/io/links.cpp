@@ -254,6 +254,13 @@ bool Links::follow_addresses() {
 }
 
 std::uint32_t Links::datagram_bytes(std::size_t router) const {
+  const std::uint32_t bytes = interface_bytes(router);
+  if (attachments_[router]) return bytes;
+  return std::min(bytes, kMtu - (routers_[router].address.is_v4() ? 28 : 48));
+}
+
+std::uint32_t Links::interface_bytes(std::size_t router) const {
+  constexpr std::uint32_t kJumboMtu = 9000;
   if (attachments_[router]) {
     return attachments_[router]->is_up() ? attachments_[router]->datagram_bytes() : kMtu - 28;
   }
@@ -266,7 +273,7 @@ std::uint32_t Links::datagram_bytes(std::size_t router) const {
   }
   const std::uint32_t headers = is_v4 ? 28 : 48;
   const std::uint32_t known = mtu > 500 ? static_cast<std::uint32_t>(mtu) : kMtu;
-  return std::min(known, kMtu) - headers;
+  return std::min(known, kJumboMtu) - headers;
 }
 
 std::uint32_t Links::buffer_bytes(std::size_t router) const {

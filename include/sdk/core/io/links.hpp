@@ -73,6 +73,7 @@ class Links final : public Network {
   bool follow_addresses();
 
   std::uint32_t datagram_bytes(std::size_t router) const override;
+  std::uint32_t interface_bytes(std::size_t router) const override;
   // The address of an attached router on this host.
   const Endpoint& address(std::size_t router) const { return attachments_[router]->router(); }
   // How many bytes of messages the socket holds until they are read.

@@ -70,6 +70,9 @@ class World {
     flush(index);
   }
   void offer(std::size_t agent, const Id& capability) { members_[capability].push_back(agent); }
+  void withdraw(std::size_t agent, const Id& capability) {
+    std::erase(members_[capability], agent);
+  }
 
   Engine& operator[](std::size_t agent) { return *agents_[agent].engine; }
   const Id& id(std::size_t agent) const { return agents_[agent].id; }
