@@ -3,7 +3,9 @@
 # object per result, for scripts/bench. Needs root; runs in namespaces of its own.
 #
 #   --smoke       a quick run; its figures are meaningless
-#   --runs N      default: 9        --seconds S   length of a run; default: 0.5
+#   --runs N      default: 9        --seconds S   length of a run, which a warm-up as long precedes; default: 0.5
+#   --mtu LIST    of all cables; default: 1500,9000
+#   --only REGEX  the rows whose "SYSTEM KIND BYTES" matches
 #
 # Asker and server are on hosts of their own, with a cable each to the machine in the middle:
 #
@@ -19,13 +21,15 @@
 #
 # The router's worker has the last core for itself, as on a real router. The other systems have all cores: the router
 # stands still meanwhile.
-runs=9 seconds=0.5
+runs=9 seconds=0.5 mtus=1500,9000 only=.
 read_options() {
   while [ $# -gt 0 ]; do
     case $1 in
       --smoke) runs=2 seconds=0.05 ;;
       --runs) runs=$2 && shift ;;
       --seconds) seconds=$2 && shift ;;
+      --mtu) mtus=$2 && shift ;;
+      --only) only=$2 && shift ;;
       --help) sed -n '2,/^runs=/s/^# \{0,1\}//p' "$0" && exit ;;
       *) echo "unknown option $1; see --help" >&2 && exit 2 ;;
     esac
@@ -33,6 +37,11 @@ read_options() {
   done
 }
 read_options "$@"
+if [[ $mtus = *,* ]]; then
+  for mtu in ${mtus//,/ }; do "$0" "$@" --mtu "$mtu" || exit; done
+  exit
+fi
+mtu=$mtus
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../../tests/e2e/router.sh"
 exec 3>&1 1>&2
@@ -45,6 +54,8 @@ for n in 1 2; do
   configure_link "h$n" "wire$n" "10.77.$n.2/24"
   configure_link "h$n" "eth$n" "10.78.$n.2/24"
   configure_link - "ip$n" "10.78.$n.1/24"
+  for cable in "port$n" "ip$n"; do ip link set "$cable" mtu "$mtu"; done
+  for cable in "wire$n" "eth$n"; do ip -n "h$n" link set "$cable" mtu "$mtu"; done
   ip -n "h$n" route add 10.78.0.0/16 via "10.78.$n.1"
   # Between network namespaces, Linux passes several UDP datagrams as one segment. The router must receive single
   # packets, as from a cable.
@@ -52,10 +63,12 @@ for n in 1 2; do
 done
 echo 1 >/proc/sys/net/ipv4/ip_forward
 echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore  # Linux must not answer for the router's addresses
+slots=
+[ "$mtu" = 1500 ] || slots=,framesz=9216,blocksz=36864
 write_router r <<YAML
 ports:
-  - {name: p1, device: "net_af_packet1,iface=port1", addresses: [10.77.1.1/24]}
-  - {name: p2, device: "net_af_packet2,iface=port2", addresses: [10.77.2.1/24]}
+  - {name: p1, device: "net_af_packet1,iface=port1$slots", mtu: $mtu, addresses: [10.77.1.1/24]}
+  - {name: p2, device: "net_af_packet2,iface=port2$slots", mtu: $mtu, addresses: [10.77.2.1/24]}
   - {name: local, device: local, mtu: 9000, addresses: [169.254.1.1/24]}
 $tenants
 YAML
@@ -75,10 +88,16 @@ done
 library=$(dirname "$(program libsluice-agent.so.0)")
 sluice_peer=$(program sluice_peer)
 grpc_peer=$(program grpc_peer)
-start_in h2 sluice-server "${beside_worker[@]}" "$sluice_peer" serve "$work/2.agent"
+start_in h2 sluice-server env OFFER=one "${beside_worker[@]}" "$sluice_peer" serve "$work/2.agent"
 start_in h2 grpc-server "$grpc_peer" serve 10.78.2.2:7700
-start sluice-local "${beside_worker[@]}" "$sluice_peer" serve "$work/local-server.agent"
+start sluice-local env OFFER=local-one "${beside_worker[@]}" "$sluice_peer" serve "$work/local-server.agent"
 start grpc-local "$grpc_peer" serve unix:/run/grpc.sock
+for n in {1..8}; do
+  ask agent token "bench/agent/member/$n" --tenant 1 --router 10.77.2.1 --file "$work/member$n.agent"
+  ask agent token "bench/agent/local/$n" --tenant 1 --router /run/r/local/local --file "$work/local$n.agent"
+  start_in h2 "member$n" env OFFER=eight "${beside_worker[@]}" "$sluice_peer" serve "$work/member$n.agent"
+  start "local$n" env OFFER=local-eight "${beside_worker[@]}" "$sluice_peer" serve "$work/local$n.agent"
+done
 systems=(sluice grpc sluice-local grpc-local)
 if command -v nats-server >/dev/null && nats_peer=$(program nats_peer 2>/dev/null); then
   systems+=(nats nats-local)
@@ -92,7 +111,7 @@ else
   note "NATS is not measured; 'scripts/install-deps bench' installs it"
 fi
 
-# ---- The clients: ask_SYSTEM requests|messages BYTES SECONDS prints the number per second.
+# ---- The clients: ask_SYSTEM KIND BYTES SECONDS prints the number per second.
 # shellcheck disable=SC2317  # called by name
 ask_sluice() { in_host h1 "${beside_worker[@]}" "$sluice_peer" ask "$work/1.agent" "$@"; }
 ask_grpc() { in_host h1 "$grpc_peer" ask 10.78.2.2:7700 "$@"; }
@@ -100,64 +119,83 @@ ask_grpc() { in_host h1 "$grpc_peer" ask 10.78.2.2:7700 "$@"; }
 ask_nats() { in_host h1 "$nats_peer" ask nats://10.78.1.1:4222 "$@"; }
 # shellcheck disable=SC2317
 ask_sluice-local() {
-  SERVER=bench/agent/server/2 "${beside_worker[@]}" "$sluice_peer" ask "$work/local-asker.agent" "$@"
+  SERVER=${SERVER:-bench/agent/server/2} "${beside_worker[@]}" "$sluice_peer" ask "$work/local-asker.agent" "$@"
 }
 # shellcheck disable=SC2317
 ask_grpc-local() { "$grpc_peer" ask unix:/run/grpc.sock "$@"; }
 # shellcheck disable=SC2317
 ask_nats-local() { "$nats_peer" ask nats://127.0.0.1:4223 "$@"; }
-# Measures one system. The router's dataplane is stopped while another system is measured, so that it uses no core.
-measure() {
-  local system=$1 status=0
-  shift
-  case $system in sluice*) "ask_$system" "$@" && return ;; esac
-  kill -STOP "${pid_of[r-dp]}"
-  "ask_$system" "$@" || status=$?
-  kill -CONT "${pid_of[r-dp]}"
-  return $status
-}
-# Measures gRPC with single packets, as on a cable, instead of TCP segments of 64 kB.
-ask_grpc_in_packets() {
+# gRPC with single packets, as on a cable, instead of TCP segments of 64 kB.
+# shellcheck disable=SC2317
+ask_grpc-in-packets() {
   local status=0
   for n in 1 2; do in_host "h$n" ethtool -K "eth$n" tso off; done
   ask_grpc "$@" || status=$?
   for n in 1 2; do in_host "h$n" ethtool -K "eth$n" tso on; done
   return $status
 }
-ask_python() {
+# shellcheck disable=SC2317
+ask_sluice-python() {
   in_host h1 env PYTHONPATH="$source_root/include/sdk/python" SLUICE_AGENT_LIBRARY="$library/libsluice-agent.so.0" \
-    taskset -c 0 "$source_root/perf/agent/python_peer.py" "$work/1.agent" "$@"
+    taskset -c 0 "$source_root/perf/agent/python_peer.py" "$work/1.agent" "${@:2}"
 }
 
-# report FILE NAME UNIT PARAMS [FILTER]: prints the result of the samples in the file; the filter changes each.
+# ---- The rows: SYSTEM KIND BYTES, and for a capability its name and how many members it has.
+rows=()
+add_row() { [[ ! $* =~ $only ]] || rows+=("$*"); }
+for system in "${systems[@]}"; do
+  [[ $mtu = 1500 || $system != *-local ]] || continue
+  add_row "$system" requests 1000
+  [[ $system = grpc* ]] || add_row "$system" messages 1000
+  [[ $system = nats* ]] || { add_row "$system" requests 10000000 && add_row "$system" parts 100; }
+  [[ $system = sluice* ]] || continue
+  place=
+  [ "$system" = sluice ] || place=local-
+  add_row "$system" 64 1000
+  for kind in requests 64; do
+    add_row "$system" $kind 1000 "@${place}one" 1
+    add_row "$system" $kind 1000 "@${place}eight" 8
+  done
+done
+add_row grpc-in-packets requests 10000000
+add_row sluice-python 64 1000
+
+# measure SECONDS ROW...: the router's dataplane is stopped while another system is measured, so that it uses no core.
+measure() {
+  local status=0
+  [[ $2 = sluice* ]] || kill -STOP "${pid_of[r-dp]}"
+  (
+    [ $# = 4 ] || export SERVER=$5
+    "ask_$2" "$3" "$4" "$1"
+  ) || status=$?
+  kill -CONT "${pid_of[r-dp]}"
+  return $status
+}
+# report ROW...: prints the result of its samples.
 report() {
-  [ -s "$work/$1" ] || return 0
-  jq -cs --arg name "$2" --arg unit "$3" --argjson params "$4" "map(${5:-.})"' | sort |
-    {name: $name, params: $params, unit: $unit, min: first, median: .[length / 2 | floor], max: last, runs: length}' \
-    "$work/$1" >&3
+  jq -cs --arg system "$1" --arg kind "$2" --argjson bytes "$3" --argjson members "${5:-null}" --argjson mtu "$mtu" '
+    (if $bytes > 1e6 then ["there_and_back", "ms"] elif $kind == "64" then ["requests", "requests/s"]
+     else [$kind, $kind + "/s"] end) as [$name, $unit] |
+    map(if $unit == "ms" then 1000 / . else . end) | sort |
+    {name: "agent_\($name)", unit: $unit, min: first, median: .[length / 2 | floor], max: last, runs: length,
+     params: ({system: ($system | sub("-python|-in-packets"; "")), bytes: $bytes, members: $members,
+               agents: (1 + ($members // 1)), mtu: (if $system | endswith("-local") then null else $mtu end),
+               at_once: (if $kind == "64" then 64 else null end),
+               asker: (if $system == "sluice-python" then "python" else null end),
+               packets: (if $system == "grpc-in-packets" then $mtu else null end)} | with_entries(select(.value)))}' \
+    "$work/samples $*" >&3
 }
 
 # shellcheck disable=SC2317
 answers() { "ask_$1" requests 1 0.001; }
+# shellcheck disable=SC2317
+has_members() { [ "$(ask capability members "$1" --tenant 1 | grep -c '^bench/agent/')" = 8 ]; }
 for system in "${systems[@]}"; do check "$system answers" wait_for 20 answers "$system"; done
+for capability in eight local-eight; do check "$capability has its members" wait_for 20 has_members $capability; done
+# shellcheck disable=SC2086  # a row is several words
 for ((run = 1; run <= runs; run++)); do
-  for system in "${systems[@]}"; do
-    measure "$system" requests 1000 "$seconds" >>"$work/requests-$system"
-    [[ $system = grpc* ]] || measure "$system" messages 1000 "$seconds" >>"$work/messages-$system"
-    [[ $system = nats* ]] || measure "$system" requests 10000000 "$seconds" >>"$work/large-$system"
-  done
-  ask_grpc_in_packets requests 10000000 "$seconds" >>"$work/large-packets"
-  ask_python 1000 "$seconds" >>"$work/python"
+  for row in "${rows[@]}"; do measure "$seconds" $row >>"$work/samples $row"; done
 done
-for system in "${systems[@]}"; do
-  report "requests-$system" agent_requests requests/s "{\"system\": \"$system\", \"bytes\": 1000}"
-done
-report python agent_requests requests/s '{"system": "sluice", "bytes": 1000, "asker": "python", "at_once": 64}'
-for system in "${systems[@]}"; do
-  report "messages-$system" agent_messages messages/s "{\"system\": \"$system\", \"bytes\": 1000}"
-done
-for system in "${systems[@]}"; do
-  report "large-$system" agent_there_and_back ms "{\"system\": \"$system\", \"bytes\": 10000000}" '1000 / .'
-done
-report large-packets agent_there_and_back ms '{"system": "grpc", "bytes": 10000000, "packets": 1500}' '1000 / .'
+# shellcheck disable=SC2086
+for row in "${rows[@]}"; do report $row; done
 finish

@@ -35,6 +35,20 @@ class Client {
     return answer.data().size();
   }
 
+  std::uint64_t parts(const std::string& payload, sluice::perf::Clock::time_point until) {
+    Payload question;
+    question.set_data(payload);
+    std::uint64_t count = 0;
+    while (sluice::perf::Clock::now() < until) {
+      grpc::ClientContext context;
+      const auto reader = stub_->AskInParts(&context, question);
+      for (Payload part; reader->Read(&part);)
+        ++count;
+      if (!reader->Finish().ok()) throw std::runtime_error("a stream has failed");
+    }
+    return count;
+  }
+
  private:
   std::unique_ptr<Echo::Stub> stub_;
 };
@@ -42,6 +56,12 @@ class Client {
 class Server final : public Echo::Service {
   grpc::Status Ask(grpc::ServerContext*, const Payload* question, Payload* answer) override {
     *answer = *question;
+    return grpc::Status::OK;
+  }
+  grpc::Status AskInParts(grpc::ServerContext*, const Payload* question,
+                          grpc::ServerWriter<Payload>* writer) override {
+    for (std::uint64_t part = 0; part < sluice::perf::kParts; ++part)
+      writer->Write(*question);
     return grpc::Status::OK;
   }
 };

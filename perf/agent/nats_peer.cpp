@@ -44,10 +44,10 @@ class Connection {
   std::uint64_t messages(const std::string& payload, sluice::perf::Clock::time_point until) {
     // A server drops messages for a slow subscriber. So the client regularly sends a request, and
     // waits until the subscriber has replied.
-    constexpr std::uint64_t kAtOnce = 10'000;
+    constexpr std::uint64_t kBetweenRequests = 10'000;
     std::uint64_t count = 0;
     while (sluice::perf::Clock::now() < until) {
-      for (std::uint64_t i = 0; i < kAtOnce; ++i, ++count) {
+      for (std::uint64_t i = 0; i < kBetweenRequests; ++i, ++count) {
         check(natsConnection_Publish(connection_, kSubject, payload.data(),
                                      static_cast<int>(payload.size())));
       }

@@ -1,5 +1,5 @@
 // The agents' library. WHERE is an agent's file. The environment variable SERVER names the agent
-// that answers.
+// or capability that answers, and OFFER a capability that a server offers.
 #include <cstddef>
 #include <cstdlib>
 #include <string>
@@ -8,6 +8,8 @@
 #include "sluice/agent.h"
 
 namespace {
+
+using sluice::perf::Clock;
 
 const char* server() {
   const char* name = std::getenv("SERVER");
@@ -35,44 +37,67 @@ class Agent {
     return size;
   }
 
-  // Each message is acknowledged; up to kOnTheirWay are in flight at the same time. They are
-  // sent in batches, as the library of NATS does it by itself.
-  std::uint64_t messages(const std::string& payload, sluice::perf::Clock::time_point until) {
-    constexpr std::uint64_t kOnTheirWay = 256;
-    sluice_call call{};
-    call.size = sizeof call;
-    call.to = server_;
-    call.flags = SLUICE_BATCH;
-    call.data = payload.data();
-    call.data_size = payload.size();
-    std::uint64_t sent = 0;
-    std::uint64_t arrived = 0;
-    while (arrived < sent || sluice::perf::Clock::now() < until) {
-      const bool goes_on = sluice::perf::Clock::now() < until;
-      for (; goes_on && sent < arrived + kOnTheirWay; ++sent)
-        check(sluice_submit(agent_, &call, &error_) != 0);
-      sluice_event event;
-      for (int wait_ms = -1; sluice_next(agent_, &event, wait_ms) == 1; wait_ms = 0) {
-        if (event.kind == SLUICE_EVENT_FAILED) throw std::runtime_error(event.error.text);
-        arrived += event.kind == SLUICE_EVENT_DELIVERED ? 1 : 0;
-      }
-    }
-    return arrived;
+  // Each message is acknowledged. They are sent in batches, as the library of NATS does it by
+  // itself.
+  std::uint64_t messages(const std::string& payload, Clock::time_point until) {
+    return call_until(payload, SLUICE_BATCH, 256, until);
+  }
+  std::uint64_t at_once(const std::string& payload, Clock::time_point until) {
+    return call_until(payload, SLUICE_BATCH | SLUICE_ANSWER_WANTED, sluice::perf::kAtOnce, until);
+  }
+  std::uint64_t parts(const std::string& payload, Clock::time_point until) {
+    return call_until(payload, SLUICE_ANSWER_WANTED | SLUICE_PART, 1, until) * sluice::perf::kParts;
   }
 
   void serve() {
+    if (const char* capability = std::getenv("OFFER"))
+      check(sluice_serve(agent_, capability, &error_) == 0);
     sluice_event event;
     while (sluice_next(agent_, &event, -1) == 1) {
       if (event.kind != SLUICE_EVENT_MESSAGE) continue;
-      const sluice_message* request = event.message;
-      if ((request->flags & SLUICE_ANSWER_WANTED) != 0) {
-        check(sluice_reply(agent_, request, request->data, request->size, 0, &error_) == 0);
-      }
+      if ((event.message->flags & SLUICE_ANSWER_WANTED) != 0) answer(*event.message);
       sluice_free(event.message);
     }
   }
 
  private:
+  // Keeps `most` calls on their way, and returns how many have ended.
+  std::uint64_t call_until(const std::string& payload, std::uint32_t flags, std::uint64_t most,
+                           Clock::time_point until) {
+    sluice_call call{};
+    call.size = sizeof call;
+    call.to = server_;
+    call.flags = flags;
+    call.data = payload.data();
+    call.data_size = payload.size();
+    std::uint64_t sent = 0;
+    std::uint64_t ended = 0;
+    while (ended < sent || Clock::now() < until) {
+      const bool goes_on = Clock::now() < until;
+      for (; goes_on && sent < ended + most; ++sent)
+        check(sluice_submit(agent_, &call, &error_) != 0);
+      sluice_event event;
+      for (int wait_ms = ended < sent ? -1 : 0; sluice_next(agent_, &event, wait_ms) == 1;
+           wait_ms = 0) {
+        if (event.kind == SLUICE_EVENT_FAILED) throw std::runtime_error(event.error.text);
+        if (event.kind == SLUICE_EVENT_DELIVERED || event.kind == SLUICE_EVENT_REPLY) ++ended;
+        sluice_free(event.message);
+      }
+    }
+    return ended;
+  }
+
+  void answer(const sluice_message& request) {
+    const auto reply = [&](std::uint32_t flags) {
+      check(sluice_reply(agent_, &request, request.data, request.size, flags, &error_) == 0);
+    };
+    if (*static_cast<const char*>(request.data) != sluice::perf::kInParts)
+      return reply(SLUICE_BATCH);
+    for (std::uint64_t part = 1; part < sluice::perf::kParts; ++part)
+      reply(SLUICE_PART | SLUICE_BATCH);
+    reply(SLUICE_PART | SLUICE_LAST);
+  }
+
   void check(bool good) const {
     if (!good) throw std::runtime_error(error_.text);
   }

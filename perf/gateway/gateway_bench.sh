@@ -108,7 +108,8 @@ measure_post() {
       cost[$system]="$got | .cpu_us[0]"
       [ "$system" != sluice ] || keep gateway_router_us_per_request us '' "$got | .cpu_us[1]"
       keep gateway_cpu_us_per_request us "system: \"$system\"" "${cost[$system]}"
-      got=$("${load[@]}" post "$system" "${url[$system]}" 1 "$seconds")
+      # The threads on which Node.js compiles and collects would take the shared core for a millisecond at a time.
+      got=$(node --single-threaded "$work/load/load.mjs" post "$system" "${url[$system]}" 1 "$seconds")
       keep gateway_p99_us us "system: \"$system\"" "$got | .p99_us"
     done
     [ "$systems" = sluice ] || keep gateway_cpu_against_nginx ratio '' "(${cost[sluice]}) / (${cost[nginx]})"
