@@ -103,6 +103,9 @@ class Call:
         self.id = number if type(number) in (str, int, float) else None
         self.method = method if isinstance(method, str) else ""
         self.params = object_of(request.get("params"))
+        # An agent has no header for the version, and without one a server assumes 0.3, which has no such method.
+        if not self.version and self.method in METHODS and "/" not in self.method:
+            self.version = version.V1_0
 
     @property
     def is_1_0(self) -> bool:

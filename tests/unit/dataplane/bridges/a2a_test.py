@@ -141,6 +141,10 @@ class BridgeTest(unittest.IsolatedAsyncioTestCase):
             parts = [part.json() async for part in agent.stream("@translate/en-fr", {
                 "id": 1, "method": "message/stream", "params": ["one", "two"]})]
             self.assertEqual(parts, [{"result": "one"}, {"result": "two"}])
+            for method, kind, named in (("SendMessage", 0, "1.0"), ("GetTask", 0, "1.0"), ("message/send", 0, None),
+                                        ("Any", 0, None), ("SendMessage", 0x101, "1.1")):
+                await agent.request("@translate/en-fr", {"id": 1, "method": method, "params": {}}, type=kind)
+                self.assertEqual(self.server.versions[-1], named, method)
 
     async def test_events_arrive_one_by_one(self):
         call = {"id": 1, "method": "message/stream", "params": ["one", "two", "three"]}
