@@ -43,6 +43,12 @@ DEVICES='' check "missing devices are named" refused 'DEVICES must name two' sea
 STAND_IN=plain check "so is a Pktgen without Lua" refused 'not a Pktgen-DPDK with Lua' search
 STAND_IN=panics check "and its reason not to start" refused 'did not start; it said: !PANIC!: Cannot set MTU$' search
 STAND_IN=ends check "and its end" refused 'Pktgen has ended' search
+demo_without_router() (
+  sluice-dataplane() { echo "no memory"; }
+  export -f sluice-dataplane
+  timeout 60 "$kit" demo
+)
+check "the demo ends with the log of a router that does not start" refused '^no memory' demo_without_router
 runs() { grep -qsa "^lua5.4.$stand_in" /proc/[0-9]*/cmdline; }
 for signal in TERM KILL; do
   STAND_IN=slow start "$signal" "$kit" search "$work/messages.pcap" --rate 1k --seconds 600
