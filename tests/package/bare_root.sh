@@ -30,7 +30,8 @@ machine_by() {
 discard() { power_off "$1" && rm -rf "${roots:?}/$1"; }
 ours() { installed "$1" | grep sluice | xargs; }
 running() {
-  on "$1" systemctl list-units --state=active,activating --plain --no-legend 'sluice*' | cut -d . -f 1 | xargs
+  on "$1" systemctl list-units --state=active,activating --plain --no-legend 'sluice*' |
+    sed 's/ .*//; s/\.service$//' | xargs
 }
 by_http() {
   [ "$(curl -sS --noproxy '*' -H "Authorization: Bearer $(<"$roots/$1/etc/sluice/first/gateway.pass")" -d hello \
@@ -66,7 +67,7 @@ is "it has all packages" "$(ours router)" "$(basename -a "$1"/*.deb | cut -d _ -
 is "nothing runs" "$(running router)" ""
 is "no router is enabled" "$(on router systemctl is-enabled sluice-{dataplane,controlplane,console} | xargs)" \
   "disabled disabled disabled"
-for unit in sluice-{dataplane,controlplane,machine,console,gateway,agent@x,agent@mcp}.service; do
+for unit in sluice-{dataplane,controlplane,machine,console,gateway,agent@x,agent@mcp}.service sluice-machine.timer; do
   # It only warns of a key that this systemd does not know.
   is "systemd knows all of $unit" "$(on router systemd-analyze verify --man=no "$unit" 2>&1 || echo failed)" ""
 done
@@ -135,7 +136,8 @@ on host systemctl start sluice-agent@tools
 # The lines of mcp-lists.md, with the pass from the router.
 list_of() { echo "{\"mcpServers\": {\"$1\": {\"command\": \"/usr/share/sluice-bridge/example-mcp-server\"}}}"; }
 list_of first >"$roots/host/root/mcp.json"
-on router sluice pass create acme/prod/mcp --tenant 1 --file mcp.agent --offer 'mcp/*' --router ws://127.0.0.1:7680 >"$work/out"
+on router sluice pass create acme/prod/mcp --tenant 1 --file mcp.agent --offer 'mcp/*' --router ws://127.0.0.1:7680 \
+  >"$work/out"
 install -m 600 "$roots/router/root/mcp.agent" "$roots/host/etc/sluice/agents/"
 check "the lines for a list of servers" on host bash -ec "$(block mcp-lists.md 'enable --now' | grep -v 'pass create')"
 check "offer its server" wait_for 60 on router sluice agent resolve mcp/first
@@ -146,16 +148,36 @@ is "which stops and disables the service" \
   "$(running host)$(find "$roots/host/etc/systemd" "$roots/host/usr/lib/python3" -name 'sluice*')" ""
 discard host
 
+# ---- A list of servers on the router's host. Like npx, its command puts a program into its home, and runs that.
+cat >"$roots/router/root/mcp.json" <<'JSON'
+{"mcpServers": {"demo": {"command": "sh", "args": ["-c", "cp $0 ~/server && exec ~/server", "${SERVER}"]}}}
+JSON
+echo SERVER=/usr/share/sluice-bridge/example-mcp-server >"$roots/router/etc/sluice/agents/mcp.env"
+check "all lines for a list of servers" on router bash -ec "$(block mcp-lists.md 'enable --now')"
+check "give a tool that answers" \
+  wait_for 60 shouts http://127.0.0.1:7680 "$(<"$roots/router/etc/sluice/first/gateway.pass")"
+is_listed() { grep '^demo: serving' <(on router sluice-bridge --list); }
+check "and that the operator sees" wait_for 30 is_listed
+check "the bridge is removed" apt_on router / 'apt remove sluice-bridge'
+is "which stops that list" "$(on router systemctl is-active sluice-agent@mcp)" inactive
+
+# ---- A card that is missing at the boot is looked for until it is there.
+looked_twice() { [ "$(on router journalctl --unit sluice-machine | grep -c 'is no longer at')" -ge 2 ]; }
+echo 'card ffff:ff:1f.7 eth9 e1000e 8086:10d3 02:00:00:00:00:09' >"$roots/router/etc/sluice/taken"
+check "a missing card fails its unit" not on router systemctl start sluice-machine
+check "the timer tries again" wait_for 60 looked_twice
+: >"$roots/router/etc/sluice/taken"
+check "until nothing is missing" wait_for 60 on router systemctl is-active sluice-machine
+
 # ---- Removing a package stops its units.
 on router sluice backup /packages/router-a.backup >"$work/out"
 cp -a "$roots/router/etc/sluice/first" "$work/"
-# As on a router that has taken a card.
-on router sh -c 'touch /etc/sluice/taken && systemctl start sluice-machine'
+machine="sluice-machine sluice-machine.timer"
 is "all units run" "$(running router)" \
-  "sluice-agent@echo sluice-console sluice-controlplane sluice-dataplane sluice-gateway sluice-machine"
+  "sluice-agent@echo sluice-console sluice-controlplane sluice-dataplane sluice-gateway $machine"
 check "the gateway is removed" apt_on router / 'apt remove sluice-gateway'
 is "and stopped" "$(running router)" \
-  "sluice-agent@echo sluice-console sluice-controlplane sluice-dataplane sluice-machine"
+  "sluice-agent@echo sluice-console sluice-controlplane sluice-dataplane $machine"
 cp "$roots/router/etc/sluice/sluice.yaml" "$work/before"
 check "the router is removed" apt_on router / 'apt remove sluice sluice-agent-service'
 is "and nothing runs" "$(running router)" ""
@@ -170,7 +192,7 @@ discard router
 # ---- A restore, and the first tool.
 machine_by router "$(line_of store.md)"
 check "the other lines of store.md restore the router" \
-  enter router /packages /proc/self/ns/net bash -ec "$(block store.md 'sluice restore' | tail -n +2)"
+  enter router /packages /proc/self/ns/net bash -ec "$(block store.md 'apt install' | tail -n +2)"
 power_off router
 power_on router
 cp -a "$work/first" "$roots/router/etc/sluice/"
