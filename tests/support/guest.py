@@ -35,7 +35,13 @@ def relay(path, pipe, out):
 def run(pipe, out, line, seconds):
     mark = uuid.uuid4().hex
     end = time.monotonic() + seconds
-    with open(out, "rb") as log, open(pipe, "wb", 0) as shell:
+    try:
+        lines = os.open(pipe, os.O_WRONLY | os.O_NONBLOCK)  # or it waits for ever if the relay has ended
+    except OSError as error:
+        sys.stderr.write(f"guest: no relay takes '{line}': {error}\n")
+        return 125
+    os.set_blocking(lines, True)
+    with open(out, "rb") as log, open(lines, "wb", 0) as shell:
         log.seek(0, os.SEEK_END)
         # In two halves, so that an echo of the line does not look like its end.
         shell.write(f"{{ {line}\n}} </dev/null 2>&1; echo {mark[:16]}''{mark[16:]}=$?\n".encode())

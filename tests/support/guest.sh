@@ -91,6 +91,7 @@ start_guest() {
   mkfifo "$work/guest-shell.in"
   for attempt in 1 2; do
     : >"$work/guest-console.log"
+    rm -f "$work/guest.sock" # that of a killed machine refuses the relay
     start guest qemu-system-x86_64 -accel tcg,thread=multi -cpu max -smp 2 -m 1536 \
       -nodefaults -no-reboot -display none \
       -machine q35,kernel-irqchip=off -device intel-iommu,intremap=off,caching-mode=on,device-iotlb=on \
