@@ -20,6 +20,7 @@ scenarios_by_suite = {
     ['agents', [echo_agent], 180],
     ['agents-failover', [echo_agent, agent_burst], 120, 'measures the pause of a failover'],
     ['base', [], 220],
+    ['busy-caller', [echo_agent, agent_shared], 200],
     ['capability', [], 170],
     ['capability-fleet', [], 120, 'a stream must lose nothing, and members leave while it flows'],
     ['clock', [clock_shift], 230],
