@@ -204,7 +204,8 @@ std::string why_unusable(std::string_view text, std::uint32_t mtu) {
   if (driver.name != "net_af_packet") return why;
   // A slot of its ring has a header and the frame, and four slots fill whole pages.
   const std::uint32_t slot_bytes = (mtu + 84 + 1023) / 1024 * 1024;
-  if (device->argument("framesz") == std::to_string(slot_bytes) && device->argument("blocksz"))
+  if (device->argument("framesz") == std::to_string(slot_bytes) &&
+      device->argument("blocksz") == std::to_string(4 * slot_bytes))
     return {};
   return fmt::format("{}, unless the device has framesz={},blocksz={}", why, slot_bytes,
                      4 * slot_bytes);
