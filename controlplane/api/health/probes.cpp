@@ -126,7 +126,7 @@ void check_tls_files(const config::Gateway& settings, const GatewayLook& before,
   const std::vector<std::string> files = {settings.certificate, settings.key};
   if (std::ranges::none_of(files, [](const auto& one) { return ::access(one.c_str(), F_OK) == 0; }))
     return;
-  look.tls_stamp = stamp_of(files, {});
+  look.tls_stamp = stamp_of({settings.certificate, settings.key, look.facts.file}, {});
   if (look.tls_stamp == before.tls_stamp) {
     look.facts.tls_error = before.facts.tls_error;
     return;

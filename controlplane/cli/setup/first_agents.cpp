@@ -133,9 +133,11 @@ bool is_of_replaced_key(const System& system, const std::string& path, const con
   std::string_view lines = text;
   const std::string_view first = cut(lines, '\n');
   if (const auto pass = agent::parse_pass(first))
-    return pass->claims.key != 0 && pass->claims.key != agent::key_id(*key);
+    return pass->claims.tenant == tenant.id && pass->claims.key != 0 &&
+           pass->claims.key != agent::key_id(*key);
   constexpr std::string_view kName = "name: ";
-  if (!first.starts_with(kName) || !text.contains("\ntoken: ")) return false;
+  if (!first.starts_with(kName) || !text.contains(fmt::format("\ntenant: {}\ntoken: ", tenant.id)))
+    return false;
   const Id id = id_of_name(first.substr(kName.size()));
   return !text.contains(hex_of(agent::make_token(*key, tenant.id, id)));
 }

@@ -212,8 +212,8 @@ class Planner {
     return is_of_replaced_key(system_, path, next_.config.tenants.front(), wishes_.file);
   }
 
-  // A configuration that setup has not touched gets no files, and neither does a router in service
-  // whose files somebody has deleted.
+  // A configuration that setup has not touched gets no new files, and neither does a router in
+  // service whose files somebody has deleted.
   void add_agents() {
     for (auto& agent : first_agents(next_.config, wishes_.file)) {
       const bool exists = system_.machine().exists(agent.file);
