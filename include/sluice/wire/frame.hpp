@@ -49,7 +49,7 @@ inline constexpr std::uint32_t kReturns = 4;
 inline constexpr std::uint32_t kTurns = 8;
 inline constexpr std::uint32_t kRuns = 16;    // knows frame_flag::kAgain
 inline constexpr std::uint32_t kShared = 32;  // takes several whole messages in one datagram
-// Eight bits have the largest datagram for its host's interface, in units; 0: an MTU of 1500.
+// Eight bits have the largest datagram between it and its router, in units; 0: an MTU of 1500.
 inline constexpr unsigned kJumboShift = 8;
 inline constexpr std::uint32_t kJumboUnit = 64;
 // The bits from this one on have the seconds for which the agent asks to be waited for if it is

@@ -142,7 +142,9 @@ void Driver::send(std::uint64_t now_ns) {
     forget_terms();
     session_.suspect(now_ns);
   }
-  if (engine_.needs_terms() && now_ns >= terms_asked_ns_ + kTermsNs / 2) {
+  const bool asks_mtu = mtu_questions_ != 0 && is_registered_;
+  if ((engine_.needs_terms() || asks_mtu) && now_ns >= terms_asked_ns_ + kTermsNs / 2) {
+    if (asks_mtu) --mtu_questions_;
     terms_asked_ns_ = now_ns;
     send_echo(router_, now_ns);
   }
@@ -300,14 +302,18 @@ void Driver::take_terms(std::uint32_t given, std::uint64_t asked_ns) {
   options.runs_until_ns = until_ns(terms::kNoRules);
   options.shares_until_ns = until_ns(terms::kNoRules | terms::kNoRate);
   const std::uint32_t mtu = std::max(given & terms::kMtu, kHeaderBytes);
-  options.jumbo_bytes = std::min(options.interface_bytes, mtu - kHeaderBytes);
+  const std::uint32_t bytes =
+      std::max(options.datagram_bytes, std::min(interface_bytes_, mtu - kHeaderBytes));
+  options.jumbo_bytes = bytes > PathSize::kUsualMtu ? bytes : 0;
+  if (given != 0) mtu_questions_ = 0;
 }
 
 // The way to the router is new, or may have changed.
 void Driver::forget_terms() {
-  const std::uint32_t bytes = network_.interface_bytes(router_);
-  engine_.options().interface_bytes = bytes > 1500 ? bytes : 0;
+  interface_bytes_ = network_.interface_bytes(router_);
   take_terms(0, 0);
+  mtu_questions_ =
+      interface_bytes_ > std::max(engine_.options().datagram_bytes, PathSize::kUsualMtu) ? 3 : 0;
 }
 
 void Driver::send_echo(std::size_t router, std::uint64_t now_ns) {

@@ -133,6 +133,8 @@ class Driver {
   std::optional<Failure> denial_;     // as the engine has it
   std::uint64_t key_refused_ns_ = 0;  // when calls were last sent again with another key
   std::uint64_t terms_asked_ns_ = 0;
+  std::uint32_t interface_bytes_ = 0;
+  std::uint32_t mtu_questions_ = 0;  // that are left, to learn whether the router has jumbo frames
   std::optional<Event> router_event_;
   std::vector<Failure> warnings_;
 };

@@ -82,6 +82,7 @@ class Admission {
   // Whether take_invitation() has something to do.
   bool is_due() const noexcept { return is_due_; }
   bool has_tickets() const noexcept { return listed_ != 0; }
+  bool has_turns_open() const noexcept { return listed_ != 0 || !invitations_.empty(); }
   // Whether tickets wait until a thread of the program asks for a message in vain.
   bool seeks_idle_thread() const noexcept {
     return listed_ != 0 && ready_.empty() && !is_blocked_ && !backlog_.is_idle();

@@ -104,10 +104,8 @@ void Engine::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   auto message = std::make_unique_for_overwrite<Outgoing>();
   message->flags = call.wants_reply() ? frame_flag::kAnswerWanted : 0;
   // With the policy hash, a member that stands in for another one gets no more than this request.
-  if (call.run.left != 0 && call.members == 0 && call.offers <= 1 &&
-      (peer.features & agent_feature::kRuns) != 0) {
+  if (call.run.left != 0 && call.members == 0 && call.offers <= 1)
     message->flags |= frame_flag::kAgain;
-  }
   message->type = call.options.type;
   message->priority = call.priority();
   const Payload& compressed = call.options.compressed;

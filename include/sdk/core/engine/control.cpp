@@ -161,6 +161,11 @@ bool Engine::take_unreadable(Bytes datagram, std::uint64_t now_ns) {
   Peer* peer = is_refusal ? add_peer(in->envelope.source, now_ns) : nullptr;
   if (peer == nullptr) return true;
   take_refusal(*peer, frame, now_ns);
+  for (Frame further = frame;
+       const std::uint32_t packet : peer->sender.followers_of(frame.offset.get())) {
+    further.offset.set(packet);
+    take_refusal(*peer, further, now_ns);
+  }
   schedule(*peer);
   return true;
 }
@@ -256,9 +261,9 @@ void Engine::take_notice(const Received& in, std::uint64_t now_ns) {
       note_undelivered(*call, reason, now_ns);
     return;
   }
-  const std::uint32_t followers = peer->sender.followers_of(about.sequence.get());
-  for (std::uint32_t i = 0; i <= followers; ++i)
-    take_notice_of(*peer, about.sequence.get() + i, about, reason, now_ns);
+  take_notice_of(*peer, about.sequence.get(), about, reason, now_ns);
+  for (const std::uint32_t packet : peer->sender.followers_of(about.sequence.get()))
+    take_notice_of(*peer, packet, about, reason, now_ns);
 }
 
 void Engine::take_notice_of(Peer& peer, std::uint32_t packet, const Envelope& about,

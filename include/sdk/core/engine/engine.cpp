@@ -85,7 +85,7 @@ void Engine::send_reply(Request& request, Payload&& payload, std::uint8_t flags,
   // Whoever waits for a turn goes first. As after an accept, a closing agent stays for the request.
   if (request.is_of_run &&
       (flags & (frame_flag::kLastPart | frame_flag::kError)) == frame_flag::kLastPart &&
-      !is_draining() && !admission_.has_tickets()) {
+      !is_draining() && !admission_.has_turns_open()) {
     message->flags |= frame_flag::kAgain;
     peer.promises.add(false, now_ns_);
   }

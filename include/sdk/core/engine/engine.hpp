@@ -52,10 +52,8 @@ struct EngineOptions {
   bool is_router_silent = false;           // such time is not the other agent's
   std::uint64_t close_timeout_ns = SLUICE_CLOSE_TIMEOUT_MS * kNsPerMs;
   bool warns = false;  // by SLUICE_EVENT_WARNING
-  // The largest datagram for this host's interface, if it has jumbo frames; otherwise 0.
-  std::uint32_t interface_bytes = 0;
   // The router's terms (sluice/wire/terms.hpp).
-  std::uint32_t jumbo_bytes = 0;  // of pieces for agents that take so much
+  std::uint32_t jumbo_bytes = 0;  // the largest datagram to and from it; 0: no jumbo frames
   std::uint64_t runs_until_ns = 0;
   std::uint64_t shares_until_ns = 0;
 };
@@ -413,8 +411,8 @@ class Engine {
   bool write_for(Peer& peer, Datagram& out, std::uint64_t now_ns);
   std::optional<Sender::Piece> next_piece(Peer& peer, std::uint64_t now_ns);
   void write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out, std::uint64_t now_ns);
-  static Bytes write_piece(Peer& peer, const Sender::Piece& piece, Frame& frame,
-                           std::uint64_t now_ns);
+  static Bytes fill_frame(Peer& peer, const Sender::Piece& piece, Frame& frame,
+                          std::uint64_t now_ns);
   void write_list(Peer& peer, Datagram& out, std::uint64_t now_ns);
   std::uint16_t credit() const noexcept;
   std::uint32_t piece_bytes(std::uint32_t jumbo_bytes = 0) const noexcept;

@@ -66,7 +66,7 @@ void Engine::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* peer,
   f.credit.set(credit());
   const std::uint32_t features =
       options_.features |
-      options_.interface_bytes / agent_feature::kJumboUnit << agent_feature::kJumboShift |
+      options_.jumbo_bytes / agent_feature::kJumboUnit << agent_feature::kJumboShift |
       (peer == nullptr ? 0 : peer->patience_s << agent_feature::kPatienceShift);
   if (kind == FrameKind::kAck || kind == FrameKind::kAccept) f.extra.set(features);
   if (peer == nullptr || peer->incarnation == 0) f.map.set(features);
@@ -74,7 +74,7 @@ void Engine::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* peer,
   f.next.set(peer->packets.next());
   if (peer->incarnation != 0) f.map.set(peer->packets.map());
   f.heard.set(static_cast<std::uint32_t>(peer->incarnation));
-  peer->unacknowledged = 0;
+  peer->first_unacknowledged = 0;
   peer->ack_now = !peer->accepted.empty() && peer->ack_now;
   if (peer->accepted.empty()) peer->ack_due_ns = kNever;
 }
@@ -210,11 +210,6 @@ std::optional<Sender::Piece> Engine::next_piece(Peer& peer, std::uint64_t now_ns
   if (peer.is_throttled) return std::nullopt;
   auto piece =
       peer.sender.next(piece_bytes(std::min(options_.jumbo_bytes, peer.jumbo_bytes())), now_ns);
-  // The router may take longer pieces.
-  if (piece && piece->bytes.from != 0 && options_.interface_bytes > options_.datagram_bytes &&
-      peer.jumbo_bytes() != 0) {
-    needs_terms_ = true;
-  }
   if (piece && throttle_.is_on() && (piece->message->flags & frame_flag::kReply) == 0) {
     throttle_.sent(peer.throttled_ns, now_ns);
   }
@@ -227,7 +222,7 @@ void Engine::write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out,
   const Outgoing& message = *piece.message;
   if (piece.is_repeated) tally_.count(Counter::kResent);
   write_head(out, peer.id, message.kind, &peer, now_ns);
-  out.body = write_piece(peer, piece, out.head.frame, now_ns);
+  out.body = fill_frame(peer, piece, out.head.frame, now_ns);
   out.alone = !peer.sender.path().may_join();
   Envelope& e = out.head.envelope;
   e.set_class_and_lifetime(message.priority, 0);
@@ -239,7 +234,7 @@ void Engine::write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out,
 }
 
 // Writes the fields that concern the piece, and returns its bytes.
-Bytes Engine::write_piece(Peer& peer, const Sender::Piece& piece, Frame& f, std::uint64_t now_ns) {
+Bytes Engine::fill_frame(Peer& peer, const Sender::Piece& piece, Frame& f, std::uint64_t now_ns) {
   const Outgoing& message = *piece.message;
   Call* call = message.call;
   if (call != nullptr && call->transfer == 0) {
@@ -248,6 +243,9 @@ Bytes Engine::write_piece(Peer& peer, const Sender::Piece& piece, Frame& f, std:
   }
   if (call != nullptr && !piece.is_repeated) call->turn_ns = peer.sender.progress_ns();
   f.flags = message.flags;
+  // The agent may have restarted with an older release.
+  if ((peer.features & agent_feature::kRuns) == 0)
+    f.flags &= static_cast<std::uint8_t>(~frame_flag::kAgain);
   f.message_type.set(message.type);
   f.packet.set(piece.packet);
   f.transfer.set(message.transfer);

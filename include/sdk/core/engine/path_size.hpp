@@ -12,8 +12,9 @@ namespace sluice::agentlib {
 
 class PathSize {
  public:
-  // The MTU of Ethernet, and the smallest ones of IPv6 and IPv4, without the headers of IP and UDP.
-  static constexpr std::uint32_t kEthernet = 1500 - 48;
+  static constexpr std::uint32_t kUsualMtu = 1500;
+  // That MTU, and the smallest ones of IPv6 and IPv4, without the headers of IP and UDP.
+  static constexpr std::uint32_t kEthernet = kUsualMtu - 48;
   static constexpr std::uint32_t kNarrow = 1280 - 48;
   static constexpr std::uint32_t kLeast = 576 - 28;
 
@@ -60,7 +61,7 @@ class PathSize {
 
  private:
   static std::uint32_t below(std::uint32_t bytes) noexcept {
-    if (bytes > 1500) return kEthernet;
+    if (bytes > kUsualMtu) return kEthernet;
     return bytes > kNarrow ? kNarrow : kLeast;
   }
 

@@ -288,7 +288,7 @@ struct Peer : Timed {
   std::uint64_t answer_ns = 0;         // that it needed to follow one
   std::uint32_t patience_s = 0;        // that this agent asks of it
   Fifo<PacketWindow> overdue;          // acknowledgements of packets that `packets` cannot tell of
-  std::uint32_t unacknowledged = 0;    // packets
+  std::uint32_t first_unacknowledged = 0;  // packet; 0: none
   bool tells_patience = false;
   bool ack_now = false;
   bool list_now = false;

@@ -36,6 +36,25 @@ void take_features(Peer& peer, std::uint32_t word, std::uint64_t most_ns) noexce
   peer.borne_ns = std::max(peer.borne_ns, std::min(asked_ns, most_ns));
 }
 
+// An acknowledgement tells of 64 packets, so those that would leave it get one of their own.
+void note_packet(Peer& peer, std::uint32_t packet) {
+  constexpr std::size_t kMostOverdue = 64;
+  Fifo<PacketWindow>& overdue = peer.overdue;
+  const bool has_room = overdue.size() < kMostOverdue;
+  std::uint32_t& first = peer.first_unacknowledged;
+  if (first != 0 && packets_between(first, packet) >= 64) {
+    if (has_room) overdue.push(peer.packets);
+    first = 0;
+  }
+  if (peer.packets.add(packet)) {
+    if (first == 0 || packets_between(packet, first) > 0) first = packet;
+  } else if (has_room) {
+    const PacketWindow* last = overdue.empty() ? nullptr : &overdue[overdue.size() - 1];
+    if (last == nullptr || last->next() != packet || last->map() >> 63 != 0) overdue.push({});
+    overdue[overdue.size() - 1].add(packet);
+  }
+}
+
 }  // namespace
 
 bool Engine::input(Bytes datagram, std::uint64_t now_ns) {
@@ -171,21 +190,7 @@ Peer* Engine::heard(const Envelope& envelope, const Frame& frame, std::uint64_t 
 }
 
 void Engine::acknowledge_later(Peer& peer, const Frame& frame, bool soon, std::uint64_t now_ns) {
-  constexpr std::size_t kMostOverdue = 64;
-  constexpr std::uint32_t kMostAtOnce = 56;  // of the 64 in a map; some may be lost or overtaken
-  const std::uint32_t packet = frame.packet.get();
-  if (packet != 0) {
-    const bool has_room = peer.overdue.size() < kMostOverdue;
-    if (++peer.unacknowledged > kMostAtOnce && has_room) {
-      peer.overdue.push(peer.packets);
-      peer.unacknowledged = 1;
-    }
-    if (!peer.packets.add(packet) && has_room) {
-      PacketWindow late;
-      late.add(packet);
-      peer.overdue.push(late);
-    }
-  }
+  if (frame.packet.get() != 0) note_packet(peer, frame.packet.get());
   if (soon) {
     peer.ack_now = true;
   } else {
@@ -463,9 +468,9 @@ void Engine::take_reply_piece(Peer& peer, const Received& in, const Frame& frame
   acknowledge_later(peer, frame, is_long(in, frame) || (frame.flags & frame_flag::kPart) != 0,
                     now_ns);
   if (!got.message) return;
-  if ((frame.flags & frame_flag::kAgain) != 0) {
-    runs_.pause(call->options.to.id, call->options.conversation, peer.id,
-                std::exchange(call->run, {}), now_ns);
+  if (call->options.to.capability) {
+    const Run run = (frame.flags & frame_flag::kAgain) != 0 ? std::exchange(call->run, {}) : Run();
+    runs_.replied(call->options.to.id, call->options.conversation, peer.id, run, now_ns);
   }
   take_reply(*call, *reply, frame, std::move(got.message), now_ns);
 }

@@ -37,8 +37,10 @@ class Runs {
   Next next(const Id& capability, std::uint64_t conversation, std::uint64_t now_ns) {
     if (addresses_.size() > kMostAddresses) addresses_.clear();
     Address& address = addresses_[capability];
-    if (now_ns >= address.called_ns + kNsPerSecond) address.calls = 0;
-    address.called_ns = now_ns;
+    if (now_ns >= address.replied_ns + kPauseNs) {
+      if (now_ns >= address.replied_ns + kNsPerSecond) address.calls = 0;
+      return {};
+    }
     if (now_ns >= address.halved_ns + kNsPerSecond)
       address.calls = std::min(address.calls + 1, kMostCalls * kCallsPerStep);
     Fifo<Paused>& paused = address.paused;
@@ -53,12 +55,14 @@ class Runs {
     return {{now_ns + kLongestNs, std::max(address.calls / kCallsPerStep, 1U) - 1}, std::nullopt};
   }
 
-  // The member has replied, and takes another request.
-  void pause(const Id& capability, std::uint64_t conversation, const Id& member, const Run& run,
-             std::uint64_t now_ns) {
+  // A member has replied. `run`: empty unless it takes another request.
+  void replied(const Id& capability, std::uint64_t conversation, const Id& member, const Run& run,
+               std::uint64_t now_ns) {
     const auto known = addresses_.find(capability);
-    if (known == addresses_.end() || run.left == 0) return;
+    if (known == addresses_.end()) return;
     Address& address = known->second;
+    address.replied_ns = now_ns;
+    if (run.left == 0) return;
     if (now_ns + kPauseNs <= run.until_ns) {
       if (address.paused.size() < kMostPaused)
         address.paused.push({member, conversation, now_ns + kPauseNs, run});
@@ -80,9 +84,9 @@ class Runs {
     Run run;
   };
   struct Address {
-    std::uint64_t called_ns = 0;
+    std::uint64_t replied_ns = 0;
     std::uint64_t halved_ns = 0;
-    std::uint32_t calls = 0;
+    std::uint32_t calls = 0;  // that followed a reply at once
     Fifo<Paused> paused;
   };
 

@@ -118,14 +118,17 @@ bool Sender::has_follower(const Piece& first, std::uint32_t used, std::uint32_t 
 
 void Sender::note_shared(std::uint32_t followers, std::uint32_t bytes) noexcept {
   const std::size_t first = log_.size() - 1 - followers;
-  log_[first].followers = static_cast<std::uint8_t>(followers);
-  for (std::size_t i = first; i < log_.size(); ++i)
+  for (std::size_t i = first; i < log_.size(); ++i) {
     log_[i].shared_bytes = bytes;
+    if (i != first) log_[i].message->follows = next_packet_ - 1 - followers;
+  }
 }
 
-std::uint32_t Sender::followers_of(std::uint32_t packet) const noexcept {
-  const std::uint32_t age = next_packet_ - packet;
-  return age == 0 || age > log_.size() ? 0 : log_[log_.size() - age].followers;
+std::vector<std::uint32_t> Sender::followers_of(std::uint32_t packet) const {
+  std::vector<std::uint32_t> found;
+  for (const auto& message : messages_)
+    if (message->follows == packet && packet != 0) found.push_back(message->first_packet);
+  return found;
 }
 
 Sender::Piece Sender::send(Outgoing& message, Range bytes, std::uint64_t now_ns) {
@@ -485,7 +488,7 @@ void Sender::begin_again_if_missing(Outgoing& message) {
   const bool lacks_piece = message.denied != 0 && message.first_repeat == 0;  // it had no copy
   if (!lacks_piece && !message.is_certainly_missing()) return;
   message.doubt_ns = kNever;
-  message.next = message.sent = message.denied = message.first_repeat = 0;
+  message.next = message.sent = message.denied = message.first_repeat = message.follows = 0;
   message.packets = {};
   queue(message);
 }

@@ -68,6 +68,7 @@ struct Outgoing : InBlock {
   std::uint32_t denied = 0;                       // packets that certainly did not arrive
   std::uint32_t first_packet = 0;
   std::uint32_t last_packet = 0;
+  std::uint32_t follows = 0;        // the packet whose datagram had the first one; 0: none
   std::uint32_t first_repeat = 0;   // the first packet with bytes that were sent before; 0: none
   std::uint64_t heard_ns = 0;       // when a piece was last acknowledged; 0: none yet
   std::uint64_t hold_ns = 0;        // nothing is sent before this time
@@ -105,8 +106,8 @@ class Sender {
                     std::uint64_t now_ns) const noexcept;
   // The last packet and so many before it are in one datagram, with `bytes` behind its first frame.
   void note_shared(std::uint32_t followers, std::uint32_t bytes) noexcept;
-  // How many packets were in the datagram behind this one, if that is still known.
-  std::uint32_t followers_of(std::uint32_t packet) const noexcept;
+  // The packets that were in the datagram behind this one, as far as their messages are open.
+  std::vector<std::uint32_t> followers_of(std::uint32_t packet) const;
   bool may_send() const noexcept { return probes_ != 0 || in_flight_bytes_ < path_.window(); }
 
   // Takes the fields `next` and `map` of a frame. Appends the messages that have arrived
@@ -154,8 +155,7 @@ class Sender {
     Outgoing* message = nullptr;  // nullptr: acknowledged, lost or removed
     Range bytes;
     std::uint64_t time_ns = 0;
-    bool is_sounding = false;  // see sound()
-    std::uint8_t followers = 0;
+    bool is_sounding = false;        // see sound()
     std::uint32_t shared_bytes = 0;  // see note_shared(); 0: it had a datagram of its own
   };
   // A packet whose bytes were sent again as a probe. A timeout does not mean that it is lost (RFC

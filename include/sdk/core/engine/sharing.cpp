@@ -8,16 +8,21 @@
 #include "sdk/core/engine/engine.hpp"
 
 namespace sluice::agentlib {
+namespace {
+constexpr std::uint32_t kMostFollowers = 31;
+}
 
 // `out` has `first`, the piece that the sender has just given.
 void Engine::share(Peer& peer, const Sender::Piece& first, Datagram& out, std::uint64_t now_ns) {
-  constexpr std::uint32_t kMostFollowers = 31;
   constexpr std::uint32_t kWorthAsking = 64;
-  const bool may_share = now_ns < options_.shares_until_ns;
-  const std::uint32_t most = piece_bytes(
-      std::min(may_share ? options_.jumbo_bytes : options_.interface_bytes, peer.jumbo_bytes()));
+  // At a local port, pieces may be longer than the other host takes; nothing small should become
+  // so.
+  const std::uint32_t head = sizeof(Datagram::Head) + options_.sealed_bytes;
+  const std::uint32_t most = std::min(piece_bytes(options_.jumbo_bytes),
+                                      std::max(peer.jumbo_bytes(), PathSize::kEthernet) - head);
   auto used = static_cast<std::uint32_t>(out.body.size());
   if (!peer.sender.has_follower(first, used, most, now_ns)) return;
+  const bool may_share = now_ns < options_.shares_until_ns;
   if (may_share || ++chances_ % kWorthAsking == 0) needs_terms_ = true;
   if (!may_share) return;
   std::byte* body = shared_.emplace_back(make_block(most)).get();
@@ -26,7 +31,7 @@ void Engine::share(Peer& peer, const Sender::Piece& first, Datagram& out, std::u
   do {
     const Sender::Piece piece = *peer.sender.next(most, now_ns);
     Frame frame = out.head.frame;
-    const Bytes bytes = write_piece(peer, piece, frame, now_ns);
+    const Bytes bytes = fill_frame(peer, piece, frame, now_ns);
     store(body + used, frame);
     if (!bytes.empty()) std::memcpy(body + used + sizeof frame, bytes.data(), bytes.size());
     used += static_cast<std::uint32_t>(sizeof frame + bytes.size());
@@ -38,12 +43,13 @@ void Engine::share(Peer& peer, const Sender::Piece& first, Datagram& out, std::u
 
 // A piece with more bytes than its message has the next frame behind these.
 void Engine::take_frames(Received in, std::uint64_t now_ns) {
-  for (;;) {
+  for (std::uint32_t followers = 0;; ++followers) {
     const Bytes all = in.payload;
     const auto frame = load<Frame>(all.data());
     const std::size_t own = sizeof frame + frame.size.get();
-    if (frame.kind() != FrameKind::kPiece || own >= all.size() ||
-        !has_frame({in.envelope, all.subspan(own)})) {
+    if (frame.kind() != FrameKind::kPiece || own >= all.size() || followers == kMostFollowers ||
+        !has_frame({in.envelope, all.subspan(own)}) ||
+        load<Frame>(all.data() + own).kind() != FrameKind::kPiece) {
       return take_frame(in, now_ns);
     }
     in.payload = all.first(own);

@@ -66,6 +66,16 @@ TEST_F(RunsTest, EachCallIsOfferedWithoutTheRoutersWordOrToAnOlderMember) {
   EXPECT_TRUE(world_[asker_].needs_terms());
 }
 
+TEST_F(RunsTest, ACallerWithPausesAsksForNothing) {
+  const Member& only = member(0);
+  for (int i = 0; i < 600; ++i) {
+    call(1);
+    run(10 * kNsPerMs);
+  }
+  EXPECT_FALSE(world_[asker_].needs_terms());
+  EXPECT_EQ(only.begun, 600U);
+}
+
 TEST_F(RunsTest, MembersKeepTheirWeightsHoweverLongTheyTake) {
   for (const std::size_t at_once : {1U, 16U}) {
     for (const std::uint64_t takes_ns : {std::uint64_t{0}, kNsPerMs, 8 * kNsPerMs}) {

@@ -18,7 +18,7 @@ class SharingTest : public ServiceFixture {
   SharingTest() {
     EngineOptions& options = world_[asker_].options();
     options.shares_until_ns = kNever;
-    options.interface_bytes = options.jumbo_bytes = kJumbo;
+    options.jumbo_bytes = kJumbo;
     world_.weather().most_bytes = kJumbo;
     world_.watch = [this](const std::string& bytes) {
       longest_ = std::max(longest_, bytes.size());
@@ -26,7 +26,7 @@ class SharingTest : public ServiceFixture {
   }
 
   // A member that the asker has heard.
-  Member& known(const EngineOptions& options = {.interface_bytes = kJumbo}) {
+  Member& known(const EngineOptions& options = {.jumbo_bytes = kJumbo}) {
     Member& added = member(0, 0, options);
     ask(name(added), 0);
     run(5 * kNsPerMs);
@@ -65,6 +65,8 @@ TEST_F(SharingTest, MessagesShareADatagramAsFarAsBothAgentsAndTheRouterAllow) {
   EXPECT_EQ(send(known(), 8, 100, true), 2U) << "a datagram has one traffic class";
   EXPECT_EQ(send(known({}), 8, 600), 4U) << "its host has an MTU of 1500";
   EXPECT_EQ(send(known({.features = kOldFeatures}), 8, 100), 8U);
+  world_[asker_].options().datagram_bytes = kJumbo;
+  EXPECT_EQ(send(known({}), 8, 600), 4U) << "also from a local port";
   world_[asker_].options().shares_until_ns = 0;
   EXPECT_EQ(send(known(), 8, 100), 8U);
   run(kNsPerSecond);
@@ -73,7 +75,7 @@ TEST_F(SharingTest, MessagesShareADatagramAsFarAsBothAgentsAndTheRouterAllow) {
 }
 
 TEST_F(SharingTest, ABusySenderAsksForTheTerms) {
-  world_[asker_].options().shares_until_ns = world_[asker_].options().jumbo_bytes = 0;
+  world_[asker_].options().shares_until_ns = 0;
   send(known({}), 200, 1000);
   run(kNsPerSecond);
   EXPECT_FALSE(world_[asker_].needs_terms()) << "no two of them fit";
@@ -91,11 +93,9 @@ TEST_F(SharingTest, LongMessagesUseJumboFramesOnlyIfBothHostsAndTheRouterHaveThe
     return longest_;
   };
   EXPECT_EQ(longest_to(known({})), 1472U);
-  EXPECT_FALSE(world_[asker_].needs_terms());
   EXPECT_GT(longest_to(known()), 8800U);
   world_[asker_].options().jumbo_bytes = 0;
   EXPECT_EQ(longest_to(known()), 1472U);
-  EXPECT_TRUE(world_[asker_].needs_terms());
 }
 
 TEST_F(SharingTest, EachMessageArrivesOnceOnEveryPath) {
@@ -128,8 +128,19 @@ TEST_F(SharingTest, ANoticeIsAboutAllMessagesOfItsDatagram) {
     EXPECT_EQ(failure.delivered, SLUICE_NOT_DELIVERED);
 }
 
+TEST_F(SharingTest, ALateNoticeIsAboutThemAllToo) {
+  const Member& to = known();
+  world_.weather().delay_ns = 200 * kNsPerMs;  // as long as a router holds them
+  world_.forget(to.agent);
+  ASSERT_EQ(send(to, 8, 100), 1U);
+  run(4 * kNsPerSecond);
+  ASSERT_EQ(failures_.size(), 8U);
+  for (const Failure& failure : failures_)
+    EXPECT_EQ(failure.delivered, SLUICE_NOT_DELIVERED);
+}
+
 TEST_F(SharingTest, MorePacketsThanOneAcknowledgementTellsOfAreNotSentAgain) {
-  Member& to = known({.socket_bytes = 1 << 20, .interface_bytes = kJumbo});
+  Member& to = known({.socket_bytes = 1 << 20, .jumbo_bytes = kJumbo});
   send(to, 900, 100);
   run(kNsPerSecond);  // the window grows
   std::vector<std::string> held;

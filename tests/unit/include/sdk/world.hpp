@@ -70,6 +70,7 @@ class World {
     flush(index);
   }
   void offer(std::size_t agent, const Id& capability) { members_[capability].push_back(agent); }
+  void forget(std::size_t agent) { by_id_.erase(id(agent)); }
   void withdraw(std::size_t agent, const Id& capability) {
     std::erase(members_[capability], agent);
   }
