@@ -10,8 +10,11 @@ subdir('app')
 subdir('bridges')
 subdir('gateway')
 
+# Of an inline function, the linker keeps the first copy that it meets. So the fast path comes first, or it would call
+# those of the libraries that are optimised little.
 sluice_dataplane = executable('sluice-dataplane', 'main.cpp', dependencies: [app_dep, version_dep],
-  override_options: seldom_run, link_whole: processor_check, install: true, install_dir: get_option('sbindir'))
+  override_options: seldom_run, link_whole: [processor_check, table_lib, pipeline_lib, worker_lib], install: true,
+  install_dir: get_option('sbindir'))
 
 # Beside the dataplane, which starts it.
 sluice_rules = executable('sluice-rules', 'rules/program/program.cpp', 'rules/program/restrict.cpp',
