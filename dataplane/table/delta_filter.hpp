@@ -23,21 +23,27 @@ class DeltaFilter {
   // false positives; with half as many, 2 %.
   static Result<std::unique_ptr<DeltaFilter>> create(std::size_t ids, int numa_node);
 
-  // For readers. Returns false if no id with this hash has been added, as far as this thread can
-  // see.
-  bool may_have(const Hash128& hash) const noexcept {
-    // Relaxed: a worker that does not see the bit yet only misses a route that was added at this
-    // moment.
-    const std::uint64_t word = std::atomic_ref(const_cast<std::uint64_t&>(words_[word_of(hash)]))
-                                   .load(std::memory_order_relaxed);
-    return (word >> first_bit(hash) & word >> second_bit(hash) & 1) != 0;
-  }
+  // For readers: the filter as a value that a loop can keep in registers. The default one has every
+  // id.
+  struct View {
+    // Returns false if no id with this hash has been added, as far as this thread can see.
+    bool may_have(const Hash128& hash) const noexcept {
+      // Relaxed: a worker that does not see the bit yet only misses a route that was added at this
+      // moment.
+      const std::uint64_t word = __atomic_load_n(&words[word_of(hash) & mask], __ATOMIC_RELAXED);
+      return (word >> first_bit(hash) & word >> second_bit(hash) & 1) != 0;
+    }
+
+    const std::uint64_t* words = &kFull;
+    std::size_t mask = 0;
+  };
+  View view() const noexcept { return {&words_[0], mask_}; }
 
   // For the writer. Call this before adding the id to the delta.
   void add(const Hash128& hash) noexcept {
     const std::uint64_t bits = std::uint64_t{1} << first_bit(hash) | std::uint64_t{1}
                                                                          << second_bit(hash);
-    std::atomic_ref word(words_[word_of(hash)]);
+    std::atomic_ref word(words_[word_of(hash) & mask_]);
     const std::uint64_t before = word.load(std::memory_order_relaxed);
     if ((before & bits) == bits) return;  // count each id only once
     word.store(before | bits, std::memory_order_relaxed);
@@ -50,7 +56,9 @@ class DeltaFilter {
   DeltaFilter(NodeArray<std::uint64_t> words, std::size_t ids)
       : words_(std::move(words)), mask_(words_.size() - 1), made_for_(ids) {}
 
-  std::size_t word_of(const Hash128& hash) const noexcept { return hash.hi >> 32 & mask_; }
+  static constexpr std::uint64_t kFull = UINT64_MAX;
+
+  static std::size_t word_of(const Hash128& hash) noexcept { return hash.hi >> 32; }
   static unsigned first_bit(const Hash128& hash) noexcept { return hash.lo >> 40 & 63; }
   static unsigned second_bit(const Hash128& hash) noexcept { return hash.lo >> 48 & 63; }
 

@@ -3,6 +3,7 @@
 // object. Needs no EAL.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <span>
@@ -11,6 +12,7 @@
 
 #include "dataplane/table/image_load.hpp"
 #include "dataplane/table/node_array.hpp"
+#include "sluice/base/scratch.hpp"
 #include "sluice/route/action.hpp"
 
 namespace sluice::dataplane {
@@ -27,28 +29,25 @@ class ImageTable {
   // For readers. Returns the action in the image, with the index of the adjacency table and without
   // a sync id; the kind is kNone if the image does not have the key. A key that is not in the image
   // is mistaken for another one with probability 2^-40.
-  Action find(const Hash128& hash) const noexcept { return translated(view_.find(hash)); }
+  Action find(const Hash128& hash) const noexcept {
+    return translated(&changes_[0], view_.find(hash));
+  }
   bool contains(const Hash128& hash) const noexcept { return view_.find(hash) != 0; }
 
-  // Looks up a burst of at most index::kMaxPhfBurst keys in three passes: locate() prefetches the
-  // pilots, fetch() prefetches the records, and read() reads them one by one. Do other work between
-  // the passes while the memory loads.
-  void locate(const Hash128* hashes, unsigned n, std::uint32_t* at) const noexcept {
-    view_.function().locate(hashes, n, at);
-  }
-  void fetch(const Hash128* hashes, unsigned n, std::uint32_t* at) const noexcept {
-    view_.function().slots(hashes, at, n, [&](unsigned i, std::uint32_t slot) {
-      at[i] = slot;
-      view_.prefetch(slot);
-    });
-  }
-  // Does not branch on whether the key was found, nor on the action: both depend on the traffic, so
-  // such branches would be unpredictable.
-  Action read(std::uint32_t at, const Hash128& hash) const noexcept {
-    const std::uint8_t* record = view_.record(at);
-    const std::uint64_t mine = -static_cast<std::uint64_t>(index::Record::matches(record, hash));
-    return translated(index::Record::value(record) & mine);
-  }
+  // What the passes of a burst's look-up pass on to the next.
+  struct Located {
+    std::array<std::uint64_t, index::kMaxPhfBurst> pilots;  // their indexes
+    std::array<const std::uint8_t*, index::kMaxPhfBurst> records;
+  };
+  using Hashes = Scratch<Hash128, index::kMaxPhfBurst>;
+  // Looks up n keys in three passes: locate() prefetches the pilots of function(), fetch()
+  // prefetches the records, and read() reads them. Do other work between the passes while the
+  // memory loads.
+  static void locate(const index::PhfView& phf, const Hashes& hashes, unsigned n,
+                     Located& located) noexcept;
+  void fetch(const Hashes& hashes, unsigned n, Located& located) const noexcept;
+  void read(const Hashes& hashes, unsigned n, const Located& located, Action* out) const noexcept;
+  const index::PhfView& function() const noexcept { return view_.function(); }
 
   // The functions below are for the manager thread.
   const std::shared_ptr<LoadedImage>& loaded() const noexcept { return loaded_; }
@@ -57,22 +56,22 @@ class ImageTable {
   std::uint8_t sync_id() const noexcept { return sync_id_; }
 
  private:
-  ImageTable(std::shared_ptr<LoadedImage> loaded, NodeArray<std::uint32_t> low_bits)
-      : view_(loaded->view), low_bits_(std::move(low_bits)), loaded_(std::move(loaded)) {}
+  ImageTable(std::shared_ptr<LoadedImage> loaded, NodeArray<std::uint32_t> changes)
+      : view_(loaded->view), changes_(std::move(changes)), loaded_(std::move(loaded)) {}
 
-  // Replaces the position in the dictionary by the slot of the adjacency. Kind and index are the
-  // low 24 bits of an action. The loader has checked that the index of an adjacency is in the
-  // dictionary, and that any other index is 0, which is always in the array.
-  Action translated(std::uint64_t action) const noexcept {
-    const Action stored = Action::from_bits(action);
-    const std::uint64_t adjacency =
-        -static_cast<std::uint64_t>(stored.kind() == ActionKind::kAdjacency) & kLowBits;
-    return Action::from_bits((action & ~adjacency) | (low_bits_[stored.index()] & adjacency));
+  // Replaces the position in the dictionary by the slot of the adjacency, without a branch. The
+  // loader has checked that the index of an adjacency is in the dictionary, that any other index is
+  // 0, and that no other kind has the bit of kAdjacency; this bit carries into the index.
+  static Action translated(const std::uint32_t* changes, std::uint64_t action) noexcept {
+    constexpr std::uint64_t kKind = std::to_underlying(ActionKind::kAdjacency);
+    constexpr std::uint64_t kOne = Action(ActionKind::kNone, 1, 0, 0, 0).bits();
+    constexpr std::uint64_t kMask = (kMaxAdjacencies - 1) * kOne | kKind;
+    return Action::from_bits(action ^ changes[((action & kMask) + kOne - kKind) / kOne]);
   }
-  static constexpr std::uint64_t kLowBits = 0xffffff;
 
   index::RouteImageView view_;
-  NodeArray<std::uint32_t> low_bits_;  // kind and slot by dictionary position; never empty
+  // The bits of kind and index that change: none, then those for each position of the dictionary.
+  NodeArray<std::uint32_t> changes_;
   // The members below are used only by the manager thread.
   std::shared_ptr<LoadedImage> loaded_;
   std::vector<std::uint32_t> slots_;

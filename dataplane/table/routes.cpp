@@ -1,6 +1,6 @@
 #include "dataplane/table/routes.hpp"
 
-#include <bit>
+#include "sluice/base/scratch.hpp"
 
 namespace sluice::dataplane {
 
@@ -13,22 +13,23 @@ void Routes::begin(const Id* ids, unsigned n, Lookup& lookup) const noexcept {
   }
   const Hash128* hashes = lookup.hashes.at;
   hasher().burst(ids, lookup.hashes.at, n);
-  image_->locate(hashes, n, lookup.records.data());
-  std::uint64_t recent = 0;
-  for (unsigned i = 0; i < n; ++i)
-    recent |= std::uint64_t{filter_ == nullptr || filter_->may_have(hashes[i])} << i;
-  unsigned count = 0;
-  for (; recent != 0; recent &= recent - 1, ++count) {
-    const int i = std::countr_zero(recent);
-    lookup.recent[count] = static_cast<std::uint8_t>(i);
-    lookup.signatures[count] = hashes[i].signature();
+  ImageTable::locate(image_->function(), lookup.hashes, n, lookup.in_image);
+  const DeltaFilter::View filter = filter_ == nullptr ? DeltaFilter::View{} : filter_->view();
+  std::size_t recent = 0;
+#pragma GCC unroll 4
+  for (std::size_t i = 0; i < n; ++i) {
+    lookup.recent[recent] = static_cast<std::uint8_t>(i);
+    recent += filter.may_have(hashes[i]) ? 1 : 0;
   }
+  for (std::size_t k = 0; k < recent; ++k)
+    lookup.signatures[k] = hashes[lookup.recent[k]].signature();
+  const auto count = static_cast<unsigned>(recent);
   lookup.recent_count = count;
   if (count != 0) delta_->prefetch(lookup.signatures.data(), count, lookup.in_delta);
 }
 
 void Routes::advance(unsigned n, Lookup& lookup) const noexcept {
-  if (image_ != nullptr) image_->fetch(lookup.hashes.at, n, lookup.records.data());
+  if (image_ != nullptr) image_->fetch(lookup.hashes, n, lookup.in_image);
   const unsigned count = image_ == nullptr ? n : lookup.recent_count;
   if (count != 0) delta_->locate(lookup.signatures.data(), count, lookup.in_delta);
 }
@@ -36,8 +37,7 @@ void Routes::advance(unsigned n, Lookup& lookup) const noexcept {
 void Routes::finish(const Id* ids, unsigned n, const Lookup& lookup, Action* out) const noexcept {
   if (image_ == nullptr)
     return delta_->read(ids, lookup.signatures.data(), n, lookup.in_delta, out);
-  for (unsigned i = 0; i < n; ++i)
-    out[i] = image_->read(lookup.records[i], lookup.hashes.at[i]);
+  image_->read(lookup.hashes, n, lookup.in_image, out);
   const unsigned count = lookup.recent_count;
   if (count == 0) return;
   Scratch<Id, kMaxBurst> some;

@@ -11,7 +11,6 @@
 #include "dataplane/table/delta_filter.hpp"
 #include "dataplane/table/image_table.hpp"
 #include "dataplane/table/route_table.hpp"
-#include "sluice/base/scratch.hpp"
 
 namespace sluice::dataplane {
 
@@ -27,8 +26,8 @@ class Routes {
 
   // A look-up of a burst between begin() and finish().
   struct Lookup {
-    Scratch<Hash128, kMaxBurst> hashes;            // only with an image
-    std::array<std::uint32_t, kMaxBurst> records;  // of the image
+    ImageTable::Hashes hashes;  // only with an image
+    ImageTable::Located in_image;
     // The ids that the delta may contain: their signatures and, with an image, their positions.
     std::array<std::uint32_t, kMaxBurst> signatures;
     std::array<std::uint8_t, kMaxBurst> recent;

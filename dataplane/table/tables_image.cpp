@@ -181,22 +181,23 @@ bool Tables::prune(unsigned max, std::size_t& erased) {
   if (!readers.passed(pruning_.token)) return false;
   std::array<Id, Routes::kMaxBurst> ids;
   std::array<Action, Routes::kMaxBurst> recent;
-  std::array<Hash128, Routes::kMaxBurst> hashes;
-  std::array<std::uint32_t, Routes::kMaxBurst> at;
+  std::array<Action, Routes::kMaxBurst> said;  // by the image
+  ImageTable::Hashes hashes;
+  ImageTable::Located located;
   auto walk = RouteTable::Walk::kRoute;
   while (walk == RouteTable::Walk::kRoute) {
     unsigned n = 0;
     while (n < Routes::kMaxBurst && (walk = delta_->walk(pruning_.cursor, max, ids[n],
                                                          recent[n])) == RouteTable::Walk::kRoute)
       ++n;
-    delta_->hasher().burst(ids.data(), hashes.data(), n);
     if (image_) {
-      image_->locate(hashes.data(), n, at.data());
-      image_->fetch(hashes.data(), n, at.data());
+      delta_->hasher().burst(ids.data(), hashes.at, n);
+      ImageTable::locate(image_->function(), hashes, n, located);
+      image_->fetch(hashes, n, located);
+      image_->read(hashes, n, located, said.data());
     }
     for (unsigned i = 0; i < n; ++i) {
-      const Action said = image_ ? image_->read(at[i], hashes[i]) : Action{};
-      if (!says_the_same(recent[i], said)) continue;
+      if (!says_the_same(recent[i], said[i])) continue;
       unreference(delta_->erase(ids[i]));
       ++erased;
     }

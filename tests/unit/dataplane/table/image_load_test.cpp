@@ -255,14 +255,37 @@ TEST_F(ImageTableTest, OtherKindsAreNotTranslated) {
 TEST_F(ImageTableTest, BurstsSayWhatSingleLookUpsSay) {
   const auto image = table(file_of(3000), {1, 2, 3, 4, 5});
   for (unsigned n = 1; n <= index::kMaxPhfBurst; ++n) {
-    std::vector<Hash128> hashes;
+    ImageTable::Hashes hashes;
     for (unsigned i = 0; i < n; ++i)
-      hashes.push_back(hasher_(id_of(n * 97 + i * 31)));
-    std::uint32_t at[index::kMaxPhfBurst];
-    image->locate(hashes.data(), n, at);
-    image->fetch(hashes.data(), n, at);
+      hashes.at[i] = hasher_(id_of(n * 97 + i * 31));
+    ImageTable::Located located;
+    std::vector<Action> found(n);
+    ImageTable::locate(image->function(), hashes, n, located);
+    image->fetch(hashes, n, located);
+    image->read(hashes, n, located, found.data());
     for (unsigned i = 0; i < n; ++i)
-      ASSERT_EQ(image->read(at[i], hashes[i]), image->find(hashes[i])) << n << " " << i;
+      ASSERT_EQ(found[i], image->find(hashes.at[i])) << n << " " << i;
+  }
+}
+
+TEST_F(ImageTableTest, BurstsFindThePilotsOfImagesOfAnySize) {
+  std::mt19937_64 random(1);
+  const auto up_to = [&](std::uint32_t most) {
+    return static_cast<std::uint32_t>(random() % most + 1);
+  };
+  const std::uint8_t never_read = 0;
+  for (int round = 0; round < 1000; ++round) {
+    const std::uint32_t buckets = up_to(index::kMaxPhfSlotsPerPart);
+    const index::PhfView phf({up_to(index::kMaxPhfParts), buckets, buckets}, &never_read,
+                             &never_read);
+    ImageTable::Hashes hashes;
+    for (Hash128& hash : hashes.at)
+      hash = {random(), random()};
+    hashes.at[0].lo = UINT64_MAX;
+    ImageTable::Located located;
+    ImageTable::locate(phf, hashes, index::kMaxPhfBurst, located);
+    for (unsigned i = 0; i < index::kMaxPhfBurst; ++i)
+      ASSERT_EQ(located.pilots[i], phf.pilot_index(hashes.at[i])) << round << " " << i;
   }
 }
 

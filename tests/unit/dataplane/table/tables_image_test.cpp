@@ -449,9 +449,9 @@ TEST(DeltaFilter, NeverForgets) {
   EXPECT_FALSE(filter->worn());
   unsigned wrong = 0;
   for (std::uint64_t id = 0; id < 10'000; ++id)
-    ASSERT_TRUE(filter->may_have(hasher(id_of(id)))) << id;
+    ASSERT_TRUE(filter->view().may_have(hasher(id_of(id)))) << id;
   for (std::uint64_t id = 10'000; id < 110'000; ++id)
-    wrong += filter->may_have(hasher(id_of(id))) ? 1 : 0;
+    wrong += filter->view().may_have(hasher(id_of(id))) ? 1 : 0;
   EXPECT_LT(wrong, 8'000U) << "of 100 000";
   for (int i = 0; i < 10; ++i)
     for (std::uint64_t id = 0; id < 10'000; ++id)
