@@ -17,6 +17,7 @@
 #include "sluice/base/ids.hpp"
 #include "sluice/route/action.hpp"
 #include "sluice/route/adjacency.hpp"
+#include "sluice/route/group.hpp"
 
 namespace sluice::dataplane {
 
@@ -30,6 +31,20 @@ struct Arrivals {
   Words headroom;   // bytes of the buffer before the frame
 };
 
+// The destinations of a burst's messages, or their sources, with the routes that pass B has found.
+struct alignas(kCacheLineBytes) Ends {
+  std::array<Id, kMaxBurst> id;
+  std::array<Action, kMaxBurst> action;
+  std::array<const Adjacency*, kMaxBurst> adjacency;
+  RouteCache::Lookup lookup;
+  bool
+      is_followed;  // what the actions lead to has been prefetched, and they have not changed since
+};
+static_assert(kMaxBurst <= Routes::kMaxBurst);
+
+// By policy: a bit for each message that goes to one member of a group with that policy.
+using MessagesByPolicy = std::array<std::uint64_t, kMaxMemberPolicy + 1>;
+
 // Every frame keeps its position. A frame that is no message leaves a gap: the vector stages still
 // read its row, although the buffer may already belong to others, and ignore what they find. The
 // same goes for the rows from `count` up to the next multiple of eight.
@@ -41,13 +56,15 @@ struct alignas(kCacheLineBytes) Batch {
   IpAddress sender(std::size_t i) const noexcept {
     return source_address(envelope[i] + kUdpAt, arrivals[i / kRows].layouts.family(i % kRows));
   }
+  // What the vector path follows: the routes of the destinations, with members instead of groups.
+  const Action* next_hops() const noexcept { return keyed ? chosen.data() : to.action.data(); }
 
   unsigned count = 0;             // of frames
+  std::uint32_t bytes = 0;        // of all frames
   std::uint64_t for_station = 0;  // bit per frame whose Ethernet header is that of a message
   std::uint64_t messages = 0;     // bit per frame that is a message
   std::uint64_t routed = 0;       // bit per message whose destination matters
   std::uint64_t plain = 0;        // bit per message that the vector path may handle
-  std::uint64_t padded = 0;       // bit per plain message whose frame is longer than its datagram
   std::uint64_t traced = 0;       // bit per message that is being traced
   std::uint64_t refused = 0;      // bit per message that a content rule refuses; see `refusal`
   // Whether some message is for a capability. If so, ids of capabilities are replaced by their keys
@@ -58,17 +75,13 @@ struct alignas(kCacheLineBytes) Batch {
   std::array<std::uint8_t*, kMaxBurst> envelope;  // where it starts
   std::array<Arrivals, kMaxBurst / kRows> arrivals;
   std::array<DropReason, kMaxBurst> refusal;
-  // The destination ids. If sources are checked, each destination id is followed by its source id,
-  // so that one lookup reads both from consecutive memory.
-  alignas(kCacheLineBytes) std::array<Id, 2 * kMaxBurst> id;
-  alignas(kCacheLineBytes) std::array<Action, 2 * kMaxBurst> action;
-  std::array<RouteCache::Lookup, 2 * kMaxBurst / Routes::kMaxBurst> lookup;  // of the ids
-  std::array<const Adjacency*, 2 * kMaxBurst> adjacency;  // by the actions' index
+  Ends to;
+  Ends from;  // without source guard, only the ids
 
-  bool groups_prefetched = false;               // by advance_resolve(), for select()
-  std::uint64_t to_one = 0;                     // bit per message for one member of a capability
-  std::array<Action, kMaxBurst> route;          // before select() replaced a group by its member
-  std::array<std::uint32_t, kMaxBurst> member;  // chosen by select(), or kNobody
+  std::uint64_t to_one = 0;  // bit per message for one member of a capability
+  MessagesByPolicy by_policy{};
+  alignas(kCacheLineBytes) std::array<Action, kMaxBurst> chosen;  // see next_hops()
+  std::array<std::uint32_t, kMaxBurst> member;                    // chosen by select(), or kNobody
 };
 
 }  // namespace sluice::dataplane

@@ -14,12 +14,28 @@ namespace {
 // What the mbufs say about eight frames.
 struct Buffers {
   explicit Buffers(rte_mbuf* const* frames) noexcept {
-    static_assert(offsetof(rte_mbuf, nb_segs) ==
-                  offsetof(rte_mbuf, data_off) + sizeof(std::uint32_t));
-    const Columns place = load_columns(frames, offsetof(rte_mbuf, data_off));
-    headroom = place.at[0] & 0xffff;
-    bytes = load_columns(frames, offsetof(rte_mbuf, pkt_len)).at[0];
-    unchained_bytes = bytes & equal(place.at[1] & 0xffff, 1);
+    // Words 0, 1 and 5 of the eight from data_off on.
+    constexpr std::size_t kAt = offsetof(rte_mbuf, data_off);
+    static_assert(offsetof(rte_mbuf, nb_segs) == kAt + 4 &&
+                  offsetof(rte_mbuf, pkt_len) == kAt + 20);
+    const auto words = [&](unsigned row) {
+      return load<Words>(reinterpret_cast<const std::uint8_t*>(frames[row]) + kAt);
+    };
+    const auto pair = [&](unsigned row) {
+      return _mm256_unpacklo_epi32(as_vector(words(row)), as_vector(words(row + 1)));
+    };
+    const __m256i ab = pair(0);
+    const __m256i cd = pair(2);
+    const __m256i ef = pair(4);
+    const __m256i gh = pair(6);
+    const __m256i first = _mm256_unpackhi_epi64(ab, cd);
+    const __m256i last = _mm256_unpackhi_epi64(ef, gh);
+    headroom = as_words(_mm256_permute2x128_si256(_mm256_unpacklo_epi64(ab, cd),
+                                                  _mm256_unpacklo_epi64(ef, gh), 0x20)) &
+               0xffff;
+    bytes = as_words(_mm256_permute2x128_si256(first, last, 0x31));
+    const Words segments = as_words(_mm256_permute2x128_si256(first, last, 0x20)) & 0xffff;
+    unchained_bytes = bytes & equal(segments, 1);
   }
 
   Words headroom;
@@ -40,20 +56,20 @@ bool parse_frame(Lane& lane, const Burst& burst, unsigned i) noexcept {
   rte_mbuf* frame = lane.batch.frame[i];
   const FrameView view{lane.batch.start[i], frame->data_len, frame->nb_segs != 1};
   if (pass_latency_probe(lane, burst, frame, view.data)) return false;
-  const Parsed parsed = parse(view, burst.reception);
+  const Parsed parsed =
+      parse(view, reception_of(*burst.state, *lane.config.ports, burst.ingress, burst.now_ns));
   if (parsed.kind == FrameKind::kHost) to_host(lane, frame);
   if (parsed.kind == FrameKind::kDrop) drop_frame(lane, burst, i, parsed);
   return parsed.kind == FrameKind::kMessage;
 }
 
-// Handles the frames that are not plain. Those with a bit in `valid` are known to be messages.
-void classify_others(Lane& lane, const Burst& burst, std::uint64_t others,
-                     std::uint64_t valid) noexcept {
+// Handles the frames that are not plain.
+void classify_others(Lane& lane, const Burst& burst, std::uint64_t others) noexcept {
   Batch& batch = lane.batch;
   for (; others != 0; others &= others - 1) {
     const auto i = static_cast<unsigned>(std::countr_zero(others));
     const std::uint64_t bit = std::uint64_t{1} << i;
-    if ((valid & bit) == 0 && !parse_frame(lane, burst, i)) continue;
+    if ((batch.messages & bit) == 0 && !parse_frame(lane, burst, i)) continue;
     const auto& envelope = header_at<Envelope>(batch.envelope[i]);
     batch.messages |= bit;
     if (!ends_here(static_cast<MessageType>(envelope.type))) batch.routed |= bit;
@@ -95,36 +111,44 @@ void locate_envelopes(Lane& lane, const Burst& burst, rte_mbuf* const* frames,
   batch.for_station = for_station & first_bits(n);
 }
 
-void classify(Lane& lane, const Burst& burst) noexcept {
+void match_frames(Lane& lane, const Burst& burst) noexcept {
+  static_assert(RouteCache::kAtOnce == kRows);
   Batch& batch = lane.batch;
   const PlainPattern& pattern = lane.plain_pattern[burst.ingress];
   const unsigned n = batch.count;
+  std::uint64_t others = 0;
   std::uint64_t valid = 0;
-  std::uint64_t plain = 0;
-  std::uint64_t padded = 0;
   Words bytes{};
   Arrivals* arrivals = batch.arrivals.data();
   for (std::size_t first = 0; first < n; first += kRows, ++arrivals) {
+    lane.route_cache.prefetch(batch.to.id.data(), first, batch.to.lookup);
     const Buffers buffers(&batch.frame[first]);
     arrivals->headroom = buffers.headroom;
     bytes += buffers.bytes;
+    lane.route_cache.prefetch(batch.from.id.data(), first, batch.from.lookup);
     const PlainFrames found =
         match_plain(&batch.envelope[first], arrivals->layouts, buffers.unchained_bytes, pattern,
                     burst.now_ns, arrivals->origins);
+    if (found.plain == kAllRows) continue;
+    others |= std::uint64_t{found.plain ^ kAllRows} << first;
     valid |= std::uint64_t{found.valid} << first;
-    plain |= std::uint64_t{found.plain} << first;
-    padded |= std::uint64_t{found.padded} << first;
   }
+  const unsigned filled_up = -n % kRows;
+  batch.bytes = sum_of(bytes) - filled_up * batch.frame[0]->pkt_len;
+  batch.plain = ~others & batch.for_station;
+  batch.messages = batch.plain | (valid & batch.for_station);
+}
+
+void classify(Lane& lane, const Burst& burst) noexcept {
+  Batch& batch = lane.batch;
   if (!burst.counted) {
-    const unsigned filled_up = -n % kRows;
-    lane.tally.frames += n;
-    lane.tally.bytes += sum_of(bytes) - filled_up * batch.frame[0]->pkt_len;
+    lane.tally.frames += batch.count;
+    lane.tally.bytes += batch.bytes;
   }
-  batch.messages = batch.routed = batch.plain = plain & batch.for_station;
-  batch.padded = padded;
+  batch.routed = batch.plain;
   batch.traced = 0;
-  if (const std::uint64_t others = first_bits(n) & ~batch.plain; others != 0) [[unlikely]]
-    classify_others(lane, burst, others, valid & batch.for_station);
+  if (const std::uint64_t others = first_bits(batch.count) & ~batch.plain; others != 0) [[unlikely]]
+    classify_others(lane, burst, others);
 }
 
 }  // namespace sluice::dataplane

@@ -11,7 +11,11 @@ namespace sluice::dataplane {
 // envelopes are if they are messages. Fills up the last group of eight rows with the first frame.
 void locate_envelopes(Lane& lane, const Burst& burst, rte_mbuf* const* frames, unsigned n) noexcept;
 
-// Checks the frames of the batch, and passes on or drops those that are no messages.
+// Finds the plain frames, and most other messages. Follows begin_resolve(), and spreads the
+// prefetches of the route cache over its work. Counts and sends nothing.
+void match_frames(Lane& lane, const Burst& burst) noexcept;
+
+// Counts the frames, parses the rest, and passes on or drops those that are no messages.
 void classify(Lane& lane, const Burst& burst) noexcept;
 
 }  // namespace sluice::dataplane

@@ -45,11 +45,12 @@ constexpr std::uint32_t word_of(std::uint8_t a, std::uint8_t b, std::uint8_t c,
   return a | std::uint32_t{b} << 8 | std::uint32_t{c} << 16 | std::uint32_t{d} << 24;
 }
 
-// Reads 16 bytes at address_of(row) for each of eight rows.
-template <class AddressOf>
-[[gnu::always_inline]] inline Columns load_columns_of(const AddressOf& address_of) noexcept {
+// Reads 16 bytes at `offset` of each of eight rows.
+template <class Row>
+[[gnu::always_inline]] inline Columns load_columns(Row* const* rows,
+                                                   std::ptrdiff_t offset) noexcept {
   const auto half = [&](unsigned row) {
-    return _mm_loadu_si128(reinterpret_cast<const __m128i*>(address_of(row)));
+    return load<__m128i>(reinterpret_cast<const std::uint8_t*>(rows[row]) + offset);
   };
   const auto pair = [&](unsigned row) {
     return _mm256_inserti128_si256(_mm256_castsi128_si256(half(row)), half(row + 4), 1);
@@ -68,43 +69,33 @@ template <class AddressOf>
            as_words(_mm256_unpackhi_epi64(ab_last, cd_last))}};
 }
 
-// Reads 16 bytes at `offset` of each of eight rows. Every kStride-th pointer in `rows` is used.
-template <unsigned kStride = 1, class Row>
-[[gnu::always_inline]] inline Columns load_columns(Row* const* rows,
-                                                   std::ptrdiff_t offset) noexcept {
-  return load_columns_of([&](unsigned row) {
-    return reinterpret_cast<const std::uint8_t*>(rows[kStride * row]) + offset;
-  });
-}
+// The reverse: 16 bytes for each of eight rows, to be written one by one.
+class RowBytes {
+ public:
+  [[gnu::always_inline]] explicit RowBytes(const Columns& columns) noexcept {
+    const __m256i first = as_vector(columns.at[0]);
+    const __m256i second = as_vector(columns.at[1]);
+    const __m256i third = as_vector(columns.at[2]);
+    const __m256i fourth = as_vector(columns.at[3]);
+    const __m256i ab_first = _mm256_unpacklo_epi32(first, second);
+    const __m256i cd_first = _mm256_unpackhi_epi32(first, second);
+    const __m256i ab_last = _mm256_unpacklo_epi32(third, fourth);
+    const __m256i cd_last = _mm256_unpackhi_epi32(third, fourth);
+    pairs_[0] = _mm256_unpacklo_epi64(ab_first, ab_last);
+    pairs_[1] = _mm256_unpackhi_epi64(ab_first, ab_last);
+    pairs_[2] = _mm256_unpacklo_epi64(cd_first, cd_last);
+    pairs_[3] = _mm256_unpackhi_epi64(cd_first, cd_last);
+  }
 
-// Returns words `kFirst`, `kFirst` + 2, ... of the sixteen in `a` and `b`.
-template <unsigned kFirst>
-inline Words every_second(Words a, Words b) noexcept {
-  constexpr unsigned k = kFirst;
-  return __builtin_shufflevector(a, b, k, k + 2, k + 4, k + 6, k + 8, k + 10, k + 12, k + 14);
-}
+  [[gnu::always_inline]] void write(unsigned row, std::uint8_t* to) const noexcept {
+    const __m256i pair = pairs_[row % 4];
+    _mm_storeu_si128(reinterpret_cast<__m128i*>(to),
+                     row < 4 ? _mm256_castsi256_si128(pair) : _mm256_extracti128_si256(pair, 1));
+  }
 
-// Writes 16 bytes at `offset` of each of eight rows.
-[[gnu::always_inline]] inline void store_columns(std::uint8_t* const* rows, std::ptrdiff_t offset,
-                                                 const Columns& columns) noexcept {
-  const __m256i first = as_vector(columns.at[0]);
-  const __m256i second = as_vector(columns.at[1]);
-  const __m256i third = as_vector(columns.at[2]);
-  const __m256i fourth = as_vector(columns.at[3]);
-  const __m256i ab_first = _mm256_unpacklo_epi32(first, second);
-  const __m256i cd_first = _mm256_unpackhi_epi32(first, second);
-  const __m256i ab_last = _mm256_unpacklo_epi32(third, fourth);
-  const __m256i cd_last = _mm256_unpackhi_epi32(third, fourth);
-  const auto put = [&](unsigned row, __m256i pair) {
-    _mm_storeu_si128(reinterpret_cast<__m128i*>(rows[row] + offset), _mm256_castsi256_si128(pair));
-    _mm_storeu_si128(reinterpret_cast<__m128i*>(rows[row + 4] + offset),
-                     _mm256_extracti128_si256(pair, 1));
-  };
-  put(0, _mm256_unpacklo_epi64(ab_first, ab_last));
-  put(1, _mm256_unpackhi_epi64(ab_first, ab_last));
-  put(2, _mm256_unpacklo_epi64(cd_first, cd_last));
-  put(3, _mm256_unpackhi_epi64(cd_first, cd_last));
-}
+ private:
+  __m256i pairs_[4];  // rows i and i + 4
+};
 
 // A mask has all bits set in some rows, and none in the others.
 inline Words equal(Words words, std::uint32_t value) noexcept {
@@ -113,18 +104,31 @@ inline Words equal(Words words, std::uint32_t value) noexcept {
 inline Words choose(Words mask, Words if_set, Words if_clear) noexcept {
   return as_words(_mm256_blendv_epi8(as_vector(if_clear), as_vector(if_set), as_vector(mask)));
 }
+// Returns the first two bytes of each word in `first` with the last two of that in `last`.
+inline Words join_halves(Words first, Words last) noexcept {
+  return as_words(_mm256_blend_epi16(as_vector(first), as_vector(last), 0xaa));
+}
 // Shifts each word by its own count; a count above 31 gives 0.
 inline Words shift_right(Words words, Words counts) noexcept {
   return as_words(_mm256_srlv_epi32(as_vector(words), as_vector(counts)));
 }
 
-// Returns a bit for each row of the mask.
+// Returns a bit for each row of the mask; any word counts whose highest bit is set.
 inline unsigned rows_of(Words mask) noexcept {
   return static_cast<unsigned>(_mm256_movemask_ps(_mm256_castsi256_ps(as_vector(mask))));
+}
+// The reverse.
+inline Words mask_of(unsigned rows) noexcept {
+  return ~equal(Words{1, 2, 4, 8, 16, 32, 64, 128} & rows, 0);
 }
 // Returns a bit for each row whose word is zero.
 inline unsigned rows_of_zeros(Words words) noexcept {
   return rows_of(equal(words, 0));
+}
+// Returns a bit for each row whose word is that of the first row.
+inline unsigned rows_like_first(Words words) noexcept {
+  const __m256i first = _mm256_broadcastd_epi32(_mm256_castsi256_si128(as_vector(words)));
+  return rows_of(reinterpret_cast<Words>(words == as_words(first)));
 }
 
 // Returns the words for use one by one. Loading each from memory is cheaper than the extraction
@@ -134,6 +138,13 @@ template <class Word = std::uint32_t>
   auto each = load<std::array<Word, kRows>>(&words);
   asm("" : "+m"(each));
   return each;
+}
+
+// Returns a copy of eight pointers, which the compiler can keep in registers across stores and
+// fences.
+template <class Row>
+[[gnu::always_inline]] inline std::array<Row*, kRows> in_registers(Row* const* rows) noexcept {
+  return {rows[0], rows[1], rows[2], rows[3], rows[4], rows[5], rows[6], rows[7]};
 }
 
 // Returns the pointers that have a bit in `wanted`, and `instead` in place of the others.
@@ -158,23 +169,26 @@ inline void advance_rows(std::uint8_t* const* rows, Words bytes, std::uint8_t** 
   advance(kAddresses, _mm256_extracti128_si256(as_vector(bytes), 1));
 }
 
-// Returns the number in network byte order that begins at byte `kAt` (0 or 2) of each word.
-template <unsigned kAt>
-inline Words big16(Words words) noexcept {
-  constexpr int kLow = kAt + 1;
-  constexpr int kHigh = kAt;
-  constexpr auto word = [](int i) {
-    return static_cast<int>(word_of(static_cast<std::uint8_t>(4 * i + kLow),
-                                    static_cast<std::uint8_t>(4 * i + kHigh), 0x80, 0x80));
-  };
-  const __m256i order =
-      _mm256_setr_epi32(word(0), word(1), word(2), word(3), word(0), word(1), word(2), word(3));
-  return as_words(_mm256_shuffle_epi8(as_vector(words), order));
+// Makes each word of four of its own bytes, which are given by their positions.
+inline constexpr std::uint8_t kZeroByte = 0x80;
+template <std::uint8_t... kFrom>
+inline Words pick_bytes(Words words) noexcept {
+  constexpr std::uint32_t kFirst = word_of(kFrom...);
+  constexpr Words kOrder = Words{0, 4, 8, 12, 0, 4, 8, 12} * word_of(1, 1, 1, 1) + kFirst;
+  return as_words(_mm256_shuffle_epi8(as_vector(words), as_vector(kOrder)));
 }
-// The reverse: puts numbers below 65,536 there, and clears the other two bytes.
-template <unsigned kAt>
-inline Words to_big16(Words numbers) noexcept {
-  return big16<0>(numbers) << 8 * kAt;
+template <std::uint8_t kAt>
+inline Words byte_at(Words words) noexcept {
+  return pick_bytes<kAt, kZeroByte, kZeroByte, kZeroByte>(words);
+}
+// Returns the number in network byte order that begins at byte `kAt` of each word.
+template <std::uint8_t kAt>
+inline Words big16(Words words) noexcept {
+  return pick_bytes<kAt + 1, kAt, kZeroByte, kZeroByte>(words);
+}
+// The reverse, for the last two bytes; the first two become 0.
+inline Words to_last_big16(Words numbers) noexcept {
+  return pick_bytes<kZeroByte, kZeroByte, 1, 0>(numbers);
 }
 inline std::uint32_t sum_of(Words words) noexcept {
   const __m256i all = as_vector(words);
@@ -187,14 +201,18 @@ inline std::uint32_t sum_of(Words words) noexcept {
 // Sums for internet checksums (RFC 1071): add_halves() of all words that a checksum covers, added
 // together, then folded to 16 bits. The result is 0 only if all words are 0.
 inline Words add_halves(Words words) noexcept {
-  return (words & 0xffff) + (words >> 16);
+  // The instruction takes signed halves, so each is lowered by 2^15 first.
+  const __m256i sums = _mm256_madd_epi16(as_vector(words ^ 0x80008000U), _mm256_set1_epi16(1));
+  return as_words(sums) + 0x10000;
 }
 inline Words add_halves(const Columns& columns) noexcept {
   return add_halves(columns.at[0]) + add_halves(columns.at[1]) + add_halves(columns.at[2]) +
          add_halves(columns.at[3]);
 }
-inline Words fold(Words sum) noexcept {
-  return add_halves(add_halves(sum));
+// The result is in the last two bytes, where the headers have their checksums. The first two only
+// provide the carry.
+inline Words fold_to_last(Words sum) noexcept {
+  return sum + pick_bytes<2, 3, 0, 1>(sum);
 }
 
 }  // namespace sluice::dataplane

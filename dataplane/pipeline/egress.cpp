@@ -153,7 +153,7 @@ void Egress::flush_port(unsigned port, Tally& tally) noexcept {
   Buffer& buffer = buffer_[port];
   const std::uint32_t n = buffer.count;
   if (n == 0) return;
-  auto& tags = tags_[port];
+  auto& tags = buffer.tag;
   const bool through = !own_queue(port);
   if (through) [[unlikely]] {
     for (std::uint32_t i = 0; i < n; ++i)
@@ -161,7 +161,7 @@ void Egress::flush_port(unsigned port, Tally& tally) noexcept {
   }
   std::uint32_t sent = 0;
   if ((backlogged_ >> port & 1) == 0) [[likely]]
-    sent = transmit(port, buffer.frame.data(), tags.data(), n, buffer.bytes);
+    sent = transmit(port, buffer.frame.data(), tags.data(), n, sum_of(buffer.bytes));
   if (through) [[unlikely]] {
     for (std::uint32_t i = 0; i < sent; ++i)
       tally.of(role_of(tags[i])) -= 1;  // the other worker will count the frame
@@ -172,7 +172,7 @@ void Egress::flush_port(unsigned port, Tally& tally) noexcept {
     wait(port, buffer.frame[i]);
   }
   buffer.count = 0;
-  buffer.bytes = 0;
+  buffer.bytes = Words{};
 }
 
 void Egress::wait(unsigned port, rte_mbuf* frame) noexcept {

@@ -78,37 +78,32 @@ class Egress {
   // Adds a frame of length `bytes` to the buffer of `port`, which must be usable. The caller has
   // already counted the frame under its role.
   void add(unsigned port, rte_mbuf* frame, std::uint32_t bytes, std::uint32_t tag) noexcept {
-    append(port, frame, bytes, tag);
-    touch(1u << port);
-  }
-  // The two halves of add(), for a series of frames: call append() for each frame, then touch()
-  // with a bit for each port before flush().
-  void append(unsigned port, rte_mbuf* frame, std::uint32_t bytes, std::uint32_t tag) noexcept {
-    Buffer& buffer = buffer_[port];
-    buffer.bytes += bytes;
-    tags_[port][buffer.count] = tag;
+    Buffer& buffer = touch(port);
+    buffer.bytes += Words{bytes};
+    buffer.tag[buffer.count] = tag;
     buffer.frame[buffer.count++] = frame;
   }
-  // Appends eight frames; `bytes` is their length in total.
-  void append(unsigned port, rte_mbuf* const* frames, std::uint32_t bytes, Words tags) noexcept {
-    Buffer& buffer = buffer_[port];
+  // The same for eight frames.
+  void add(unsigned port, rte_mbuf* const* frames, Words bytes, Words tags) noexcept {
+    Buffer& buffer = touch(port);
     const std::uint32_t count = buffer.count;
     buffer.count = count + kRows;
     buffer.bytes += bytes;
-    std::memcpy(&tags_[port][count], &tags, sizeof tags);
+    store(&buffer.tag[count], tags);
     std::memcpy(&buffer.frame[count], frames, kRows * sizeof(rte_mbuf*));
   }
-  // Appends those of eight frames that have a bit in `rows`. Needs room for all eight.
-  void append_rows(unsigned port, rte_mbuf* const* frames, unsigned rows, std::uint32_t bytes,
-                   Words tags) noexcept {
-    Buffer& buffer = buffer_[port];
+  // The same for those of eight frames that the mask chooses.
+  void add_rows(unsigned port, rte_mbuf* const* frames, Words mask, Words bytes,
+                Words tags) noexcept {
+    Buffer& buffer = touch(port);
+    const unsigned rows = rows_of(mask);
     std::uint32_t count = buffer.count;
     const auto four = [&](rte_mbuf* const* from, unsigned chosen, __m128 their_tags) {
       const Packing& packing = kPackings[chosen];
       store(&buffer.frame[count],
             as_words(_mm256_permutevar8x32_epi32(as_vector(load<Words>(from)),
                                                  as_vector(load<Words>(&packing.pointers)))));
-      _mm_storeu_ps(reinterpret_cast<float*>(&tags_[port][count]),
+      _mm_storeu_ps(reinterpret_cast<float*>(&buffer.tag[count]),
                     _mm_permutevar_ps(their_tags, load<__m128i>(&packing.words)));
       count += static_cast<std::uint32_t>(std::popcount(chosen));
     };
@@ -116,9 +111,8 @@ class Egress {
     four(frames, rows & 15, _mm256_castps256_ps128(all_tags));
     four(frames + 4, rows >> 4, _mm256_extractf128_ps(all_tags, 1));
     buffer.count = count;
-    buffer.bytes += bytes;
+    buffer.bytes += bytes & mask;
   }
-  void touch(std::uint32_t ports) noexcept { touched_ |= ports; }
   static constexpr std::uint32_t tag(unsigned ingress, FrameRole role,
                                      unsigned traffic_class) noexcept {
     return ingress | static_cast<std::uint32_t>(role) << 8 | traffic_class << 16;
@@ -153,13 +147,17 @@ class Egress {
 
  private:
   struct alignas(kCacheLineBytes) Buffer {
+    Words bytes{};  // the sum of these
     std::uint32_t count = 0;
-    std::uint32_t bytes = 0;
-    std::array<rte_mbuf*, kBuffer> frame;
+    // add_rows() writes beyond the last frame.
+    std::array<rte_mbuf*, kBuffer + kRows> frame;
+    std::array<std::uint32_t, kBuffer + kRows> tag;
   };
-  static_assert(sizeof(Buffer) == 1024,
-                "the size must be a power of two, so that indexing is a shift");
 
+  Buffer& touch(unsigned port) noexcept {
+    touched_ |= 1U << port;
+    return buffer_[port];
+  }
   bool own_queue(unsigned port) const noexcept { return ways_[port].tx_queue != kNoQueue; }
   std::uint32_t direct_ports() const noexcept;
   unsigned transmit(unsigned port, rte_mbuf** frames, std::uint32_t* tags, unsigned n,
@@ -185,7 +183,6 @@ class Egress {
   std::array<PortEgress, kMaxPorts> ways_;
   std::array<std::unique_ptr<ClassQueue>, kMaxPorts> queue_;  // only for reachable ports
   std::array<Buffer, kMaxPorts> buffer_;
-  std::array<std::array<std::uint32_t, 2 * kMaxBurst>, kMaxPorts> tags_;  // of the buffers' frames
 };
 
 }  // namespace sluice::dataplane

@@ -36,7 +36,7 @@ inline DropReason check_source(Lane& lane, const Burst& burst, unsigned i,
                                const Message& message) noexcept {
   const std::uint16_t tenant = message.envelope.tenant.get();
   if (burst.guard) {
-    const Action route = lane.batch.action[i * burst.stride() + 1];
+    const Action route = lane.batch.from.action[i];
     if (!source_matches(*lane.config.tables, route, burst.ingress, message.sender.address,
                         message.sender.udp_port, tenant) &&
         !is_from_router(*burst.state, message)) {
@@ -147,36 +147,30 @@ void send_message(Lane& lane, const Burst& burst, unsigned i, const Target& targ
                   Egress::tag(burst.ingress, FrameRole::kForwarded, envelope.traffic_class()));
 }
 
-// Adds eight messages that are all ready to the buffers of their ports.
-void append_by_port(Lane& lane, PlainWay& way, unsigned first, const PlainResult& result) noexcept {
-  for (unsigned left = kAllRows; left != 0;) {
-    const std::uint32_t port = result.port[std::countr_zero(left)];
-    const Words same = equal(result.port, port);
-    lane.egress.append_rows(port, &lane.batch.frame[first], rows_of(same),
-                            sum_of(result.bytes & same), result.tag);
-    way.used_ports |= 1U << port;
-    left &= ~rows_of(same);
+// Adds the messages in `rows`, which are ready, to the buffers of their ports.
+void add_by_port(Lane& lane, unsigned first, unsigned rows, const PlainResult& result) noexcept {
+  const Words wanted = mask_of(rows);
+  while (rows != 0) {
+    const std::uint32_t port = result.port[std::countr_zero(rows)];
+    const Words same = equal(result.port, port) & wanted;
+    lane.egress.add_rows(port, &lane.batch.frame[first], same, result.bytes, result.tag);
+    rows &= ~rows_of(same);
   }
-  way.sent += kRows;
 }
 
 }  // namespace
 
-void finish_rows(Lane& lane, const Burst& burst, PlainWay& way, unsigned first,
+void finish_rows(Lane& lane, const Burst& burst, unsigned first,
                  const PlainResult& result) noexcept {
-  if (result.ready == kAllRows) return append_by_port(lane, way, first, result);
   const unsigned messages = static_cast<unsigned>(lane.batch.messages >> first) & kAllRows;
-  for (unsigned left = messages & ~result.dropped; left != 0; left &= left - 1) {
-    const auto row = static_cast<unsigned>(std::countr_zero(left));
-    if ((result.ready >> row & 1) == 0) {
-      forward_general(lane, burst, first + row);
-      continue;
-    }
-    lane.egress.append(result.port[row], lane.batch.frame[first + row], result.bytes[row],
-                       result.tag[row]);
-    way.used_ports |= 1U << result.port[row];
+  unsigned ready = result.ready;
+  for (unsigned left = messages & ~ready & ~result.dropped;; left &= left - 1) {
+    const unsigned before = ready & (left ^ (left - 1));  // all, if none is left
+    add_by_port(lane, first, before, result);
+    ready &= ~before;
+    if (left == 0) return;
+    forward_general(lane, burst, first + static_cast<unsigned>(std::countr_zero(left)));
   }
-  way.sent += static_cast<unsigned>(std::popcount(result.ready));
 }
 
 void forward_general(Lane& lane, const Burst& burst, unsigned i) noexcept {
@@ -184,8 +178,7 @@ void forward_general(Lane& lane, const Burst& burst, unsigned i) noexcept {
   const Message message = read_message(lane.batch.start[i], parsed, burst.ingress);
   if (take_probe(lane, burst, i, message) || take_load_report(lane, burst, i, message)) return;
   lane.tally.general += burst.released || burst.waited ? 0 : 1;
-  const Batch& batch = lane.batch;
-  const Action action = batch.keyed ? batch.route[i] : batch.action[i * burst.stride()];
+  const Action action = lane.batch.to.action[i];
   if (is_traced(lane, i)) {
     trace_step(lane, i,
                {.stage = TraceStage::kResolve,

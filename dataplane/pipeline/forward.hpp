@@ -6,6 +6,7 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 
@@ -22,42 +23,46 @@ void forward_general(Lane& lane, const Burst& burst, unsigned i) noexcept;
 // Values that forward_plain() needs for every message of a burst.
 struct PlainWay {
   PlainWay(const Lane& lane, const Burst& burst) noexcept
-      : clear_ports(lane.egress.clear_ports()),
-        tag(Egress::tag(burst.ingress, FrameRole::kForwarded, 0)),
-        message_port_raw(Big16(burst.state->message_port).raw()),
-        ingress(burst.ingress) {}
+      : actions(lane.batch.next_hops()),
+        clear_ports(Words{} + lane.egress.clear_ports()),
+        tag(Words{} + Egress::tag(burst.ingress, FrameRole::kForwarded, 0)),
+        message_port(Words{} + Big16(burst.state->message_port).raw()),
+        ipv4_on_ingress(AdjacencyWords::ipv4_on(burst.ingress)) {}
 
-  std::uint32_t clear_ports;
-  std::uint32_t tag;
-  std::uint32_t message_port_raw;
-  std::uint32_t ingress;
-  // Results of the burst.
-  std::uint32_t used_ports = 0;  // for Egress::touch()
-  unsigned sent = 0;             // by the vector path
+  const Action* actions;
+  Words clear_ports;
+  Words tag;
+  Words message_port;
+  Words ipv4_on_ingress;
 };
 
-// The result of forward_plain() for eight messages. It has not changed messages without a bit.
+// What the vector path has made of eight messages. It has not changed messages without a bit.
 struct PlainResult {
-  unsigned ready = 0;    // bit per message that has to be added to the egress buffer
-  unsigned dropped = 0;  // bit per message that was dropped
   Words port;
   Words bytes;
-  Words tag;  // see Egress::tag()
+  Words tag;         // see Egress::tag()
+  unsigned ready;    // bit per message that has to be added to the egress buffer
+  unsigned dropped;  // bit per message that was dropped
 };
+
+// Adds the messages that are ready to the egress buffers, and passes the others to the general
+// path, all in their order.
+void finish_rows(Lane& lane, const Burst& burst, unsigned first,
+                 const PlainResult& result) noexcept;
 
 // Returns the UDP ports for eight next hops, as ports_towards() does for one.
 [[gnu::always_inline]] inline Words ports_towards(const std::uint8_t* const* envelopes,
                                                   const AdjacencyWords& hops,
                                                   const ActionWords& routes,
-                                                  std::uint32_t message_port_raw) noexcept {
-  const Words to_agents = routes.raw_port() << 16 | message_port_raw;
+                                                  Words message_port) noexcept {
+  const Words to_agents = routes.agent << 16 | message_port;
   const Words is_agent = equal(hops.router_port(), 0);
   if (rows_of(is_agent) == kAllRows) return to_agents;
   static_assert(kFlowPorts == 256 && kFirstFlowPort % kFlowPorts == 0);
   constexpr std::ptrdiff_t kEndOfKey = offsetof(Envelope, routing_key) + sizeof(Big64);
   const Words flow = load_columns(envelopes, kEndOfKey - 16).at[3] >> 24;
   return choose(is_agent, to_agents,
-                to_big16<2>(hops.router_port()) | flow << 8 | kFirstFlowPort >> 8);
+                to_last_big16(hops.router_port()) | flow << 8 | kFirstFlowPort >> 8);
 }
 
 // Tells the mbufs in `rows` where their frames begin and end now.
@@ -77,7 +82,6 @@ using WayRows = std::array<const Adjacency*, kRows>;
 
 // Chooses the ways of eight messages, as way_out() does for one if all ports are usable, and puts
 // their ports into `hops`. An adjacency with one way is its own way.
-template <unsigned kStride>
 [[gnu::always_inline]] inline void choose_ways(const WaySets& sets,
                                                const std::uint8_t* const* envelopes,
                                                const Adjacency* const* adjacencies,
@@ -86,79 +90,73 @@ template <unsigned kStride>
   const unsigned single = rows_of_zeros(hops.port() / kMaxPorts);
   if (single == kAllRows) {
     for (std::size_t row = 0; row < kRows; ++row)
-      ways[row] = adjacencies[kStride * row];
+      ways[row] = adjacencies[row];
     return;
   }
-  const Words buckets = flow_buckets(envelopes, routes.raw_port() << 16 | hops.address_sum());
+  const Words buckets = flow_buckets(envelopes, routes.agent << 16 | hops.address_sum());
   const auto places = in_memory(hops.port() * WaySets::kBuckets + buckets);
   for (unsigned row = 0; row < kRows; ++row)
     ways[row] = &sets.way_at(places[row]);
-  each_bit(single, [&](std::size_t row) { ways[row] = adjacencies[kStride * row]; });
+  each_bit(single, [&](std::size_t row) { ways[row] = adjacencies[row]; });
   hops.leave_by(load_columns(ways.data(), AdjacencyWords::kAt));
 }
 
-// Looks at the eight messages from `first` on. Handles the messages that have a bit in `plain` and
-// need no special treatment. Without kSpread, adjacencies with several ways need such treatment.
-template <bool kGuard, bool kSpread>
-[[gnu::always_inline]] inline PlainResult forward_plain(Lane& lane, const Burst& burst,
-                                                        const PlainWay& way, std::size_t first,
-                                                        unsigned plain) noexcept {
-  constexpr unsigned kStride = kGuard ? 2 : 1;
+// Forwards the eight messages from `first` on: on the vector path those that have a bit in `plain`
+// and need no special treatment. Without kSpread, adjacencies with several ways need such
+// treatment.
+template <bool kSpread>
+[[gnu::always_inline]] inline void forward_plain(Lane& lane, const Burst& burst,
+                                                 const PlainWay& way, std::size_t first,
+                                                 unsigned plain) noexcept {
   Batch& batch = lane.batch;
   const Arrivals& in = batch.arrivals[first / kRows];
-  std::uint8_t* const* envelopes = &batch.envelope[first];
-  const Adjacency* const* next_hops = &batch.adjacency[kStride * first];
-  const RouteWords<kGuard> routes(&batch.action[kStride * first]);
-  const Columns udp = load_columns(envelopes, kUdpAt);
-  const Words tenant = big16<0>(load_columns(envelopes, offsetof(Envelope, tenant)).at[0]);
-  const unsigned at_home = rows_of_zeros(routes.to.tenant() ^ tenant);
+  const WaySets& sets = lane.config.tables->adjacencies.ways();
   unsigned proven = kAllRows;
-  if constexpr (kGuard && kSpread) {
-    const auto& behind = lane.config.tables->adjacencies.ways().behind(way.ingress);
-    proven =
-        rows_of_zeros(wrong_sources(next_hops + 1, routes.from, in, udp.at[0], tenant, behind));
-  } else if constexpr (kGuard) {
-    proven = rows_of_zeros(
-        wrong_sources(next_hops + 1, routes.from, in, udp.at[0], tenant, way.ingress));
+  if (burst.guard) {
+    const Action* actions = &batch.from.action[first];
+    const Adjacency* const* hosts = &batch.from.adjacency[first];
+    proven = rows_of_zeros(kSpread ? wrong_sources(actions, hosts, in, sets.behind(burst.ingress))
+                                   : wrong_sources(actions, hosts, in, way.ipv4_on_ingress));
   }
 
-  AdjacencyWords hops(load_columns<kStride>(next_hops, AdjacencyWords::kAt));
+  std::uint8_t* const* envelopes = &batch.envelope[first];
+  const Adjacency* const* next_hops = &batch.to.adjacency[first];
+  const ActionWords routes(way.actions + first);
+  const unsigned at_home = rows_of_zeros((routes.agent ^ in.origins.tenant) >> 16);
+  AdjacencyWords hops(load_columns(next_hops, AdjacencyWords::kAt));
   WayRows ways;
-  if constexpr (kSpread) {
-    choose_ways<kStride>(lane.config.tables->adjacencies.ways(), envelopes, next_hops, routes.to,
-                         hops, ways);
-  }
+  if constexpr (kSpread) choose_ways(sets, envelopes, next_hops, routes, hops, ways);
   const Layouts out = hops.layouts();
-  const Words udp_bytes = big16<0>(udp.at[1]);
-  const Words headroom = in.headroom + in.layouts.bytes - out.bytes;
-  const Words below_mtu = hops.mtu() - out.l3_bytes - udp_bytes;
-  const Words traffic_class = udp.at[2] >> 29;
-  PlainResult result{
-      .port = hops.port(), .bytes = out.bytes + udp_bytes, .tag = traffic_class << 16 | way.tag};
-  Words wrong = routes.to.not_adjacency() | hops.not_up() | (headroom | below_mtu) >> 31;
-  wrong |= ~shift_right(Words{} + way.clear_ports, result.port) & 1;
-  result.ready = rows_of_zeros(wrong) & plain;
+  const Words udp_bytes = big16<0>(in.origins.length_and_checksum);
+  const Words shorter = in.layouts.bytes - out.bytes;
+  const Words below_mtu = hops.mtu() - out.l3_bytes() - udp_bytes;
+  Words wrong =
+      routes.not_adjacency() | hops.not_up() | ((in.headroom + shorter) | below_mtu) >> 31;
+  wrong |= ~shift_right(way.clear_ports, hops.port()) & 1;
+  Policed policed{.accepted = rows_of_zeros(wrong) & plain, .dropped = 0};
 
-  if (burst.extra_checks || (result.ready & ~(proven & at_home)) != 0) [[unlikely]] {
-    const Policed policed = police_plain(lane, burst, static_cast<unsigned>(first), result.ready,
-                                         {.proven = proven, .at_home = at_home}, tenant, udp.at[0]);
-    result.ready = policed.accepted;
-    result.dropped = policed.dropped;
+  if (burst.extra_checks || (policed.accepted & ~(proven & at_home)) != 0) [[unlikely]] {
+    policed = police_plain(lane, burst, static_cast<unsigned>(first), policed.accepted,
+                           {.proven = proven, .at_home = at_home});
   }
+  const unsigned ready = policed.accepted;
+  lane.tally.of(FrameRole::kForwarded) += static_cast<unsigned>(std::popcount(ready));
 
-  const Words ports = ports_towards(envelopes, hops, routes.to, way.message_port_raw);
-  rewrite_plain<kStride, kSpread>(
-      envelopes, result.ready, in.origins, udp,
-      {next_hops, out, hops.address_sum(), ports, kSpread ? ways.data() : nullptr}, lane.no_frame);
-  const unsigned same_place = rows_of_zeros(out.bytes ^ in.layouts.bytes);
-  if (((~same_place | static_cast<unsigned>(batch.padded >> first)) & result.ready) != 0)
-    set_frames(&batch.frame[first], result.ready, headroom, result.bytes);
-  return result;
+  const Words bytes = out.bytes + udp_bytes;
+  if ((ready & ~rows_of_zeros(shorter | in.origins.padding)) != 0)
+    set_frames(&batch.frame[first], ready, in.headroom + shorter, bytes);
+  const Words ports = ports_towards(envelopes, hops, routes, way.message_port);
+  rewrite_plain(envelopes, ready, in.origins,
+                {next_hops, kSpread ? ways.data() : next_hops, out, hops.address_sum(), ports},
+                lane.no_frame);
+
+  const Words traffic_class = in.origins.first >> 29;
+  const Words tag = traffic_class << 16 | way.tag;
+  const Words port = hops.port();
+  if ((ready & rows_like_first(port)) == kAllRows)
+    return lane.egress.add(port[0], &batch.frame[first], bytes, tag);
+  finish_rows(lane, burst, static_cast<unsigned>(first),
+              {port, bytes, tag, ready, policed.dropped});
 }
-
-// Adds the messages that are ready to the egress buffers, and passes the others to the general
-// path, all in their order.
-void finish_rows(Lane& lane, const Burst& burst, PlainWay& way, unsigned first,
-                 const PlainResult& result) noexcept;
 
 }  // namespace sluice::dataplane

@@ -111,7 +111,6 @@ Burst begin_burst(Lane& lane, std::uint16_t port, std::uint64_t now_tsc, Arrival
   burst.now_ns = lane.clock.ns(now_tsc);
   burst.usable_ports = lane.egress.usable_ports();
   burst.hears_routers = !burst.released && (burst.state->peers->ports() >> port & 1) != 0;
-  burst.reception = reception_of(*burst.state, *lane.config.ports, port, burst.now_ns);
   return burst;
 }
 

@@ -60,9 +60,6 @@ struct Burst {
   std::uint64_t now_ns = 0;        // since the Unix epoch
   std::uint32_t usable_ports = 0;  // Egress::usable_ports()
   bool hears_routers = false;      // signs of life of other routers are expected on this port
-  Reception reception;
-  // Number of ids per message in Batch::id.
-  unsigned stride() const noexcept { return guard ? 2 : 1; }
 };
 
 // The large arrays of a lane.

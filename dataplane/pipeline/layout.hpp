@@ -28,18 +28,19 @@ struct Layouts {
   Layouts() = default;
   // `ipv6` has all bits set in each row of that family.
   Layouts(Words l2, Words ipv6) noexcept
-      : six(ipv6),
-        l3_bytes((ipv6 & std::uint32_t{sizeof(Ipv6Header) - sizeof(Ipv4Header)}) +
-                 std::uint32_t{sizeof(Ipv4Header)}),
-        bytes(l2 + l3_bytes),
-        six_rows(rows_of(ipv6)) {}
+      : six(ipv6), bytes(l2 + l3_bytes()), six_rows(rows_of(ipv6)) {}
 
+  Words l3_bytes() const noexcept {
+    return (six & std::uint32_t{sizeof(Ipv6Header) - sizeof(Ipv4Header)}) +
+           std::uint32_t{sizeof(Ipv4Header)};
+  }
   // Returns what parse() does for a valid message in this row, whose envelope is at `envelope`.
   Parsed parsed(std::size_t row, const std::uint8_t* envelope) const noexcept {
+    const std::size_t l3 = family(row) == Family::kIpv4 ? sizeof(Ipv4Header) : sizeof(Ipv6Header);
     return {.kind = FrameKind::kMessage,
             .has_envelope = true,
-            .l2_bytes = static_cast<std::uint8_t>(bytes[row] - l3_bytes[row]),
-            .l3_bytes = static_cast<std::uint8_t>(l3_bytes[row]),
+            .l2_bytes = static_cast<std::uint8_t>(bytes[row] - l3),
+            .l3_bytes = static_cast<std::uint8_t>(l3),
             .udp_bytes = header_at<UdpHeader>(envelope + kUdpAt).length.get()};
   }
   Family family(std::size_t row) const noexcept {
@@ -49,7 +50,6 @@ struct Layouts {
   bool has_ipv6() const noexcept { return six_rows != 0; }
 
   Words six;
-  Words l3_bytes;
   Words bytes;  // before the UDP header
   unsigned six_rows;
 };

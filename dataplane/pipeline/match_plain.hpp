@@ -4,6 +4,7 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -43,17 +44,37 @@ struct PlainPattern {
   std::array<std::array<std::uint32_t, 4>, kMaxAcceptedAddresses> ipv6{};
 };
 
-// What later stages need of the IP headers of eight plain frames, in one form for both families.
+// The headers of eight plain frames, as far as later stages need them, in one form for both
+// families.
 struct Origins {
-  Columns source;     // as in an adjacency; of an IPv4 address, only the first word is set
+  // Reads the beginnings of the envelopes; match_plain() fills in the rest.
+  [[gnu::always_inline]] void read(const std::uint8_t* const* envelopes) noexcept {
+    static_assert(offsetof(Envelope, tenant) == 2 * sizeof(std::uint32_t));
+    const Columns columns = load_columns(envelopes, 0);
+    first = columns.at[0];
+    second = columns.at[1];
+    tenant = columns.at[2] << 16;
+  }
+  // Returns a bit for each envelope that has the flag.
+  template <std::uint8_t kFlag>
+  unsigned flagged() const noexcept {
+    return rows_of(first << std::countl_zero(word_of(0, 0, kFlag, 0)));
+  }
+
+  Words first;   // of the envelope: version and length, type, flags, class and lifetime
+  Words second;  // hop limit, reason, payload length
+  Words tenant;  // in the last two bytes
+  Words ports;   // of UDP
+  Words length_and_checksum;
+  Words padding;      // bytes of the frame behind its datagram
   Words address_sum;  // add_halves() of both addresses
   Words service;      // type of service or traffic class, in the second byte
+  Columns source;     // as in an adjacency; of an IPv4 address, only the first word is set
 };
 
 struct PlainFrames {
-  unsigned valid;   // bit per frame that is a message
-  unsigned plain;   // bit per frame that is plain
-  unsigned padded;  // bit per frame with more bytes than its datagram
+  unsigned valid;  // bit per frame that is a message
+  unsigned plain;  // bit per frame that is plain
 };
 
 // Returns a word for each row, which is 0 if `matches` finds one of `addresses` in it. Rows in
@@ -72,23 +93,23 @@ template <class Address, class Matches>
 // The next two functions check the IP headers of one family. They return a word for each row, which
 // is not 0 if a header of that family is wrong or for somebody else.
 [[gnu::always_inline]] inline Words match_ipv4(const std::uint8_t* const* envelopes, Words six,
-                                               Words udp_bytes, const PlainPattern& port,
+                                               Words source, Words destination, Words udp_bytes,
+                                               const PlainPattern& port,
                                                Origins& origins) noexcept {
-  constexpr std::ptrdiff_t kDestination =
-      kIpv4At + std::ptrdiff_t{offsetof(Ipv4Header, destination)};
   const Columns ip = load_columns(envelopes, kIpv4At);
-  const Words destination = load_columns(envelopes, kDestination).at[0];
-  const Words address_sum = add_halves(ip.at[3]) + add_halves(destination);
-  origins.source.at[0] = ip.at[3];
+  const Words address_sum = add_halves(source) + add_halves(destination);
+  const Words service = ip.at[0] & word_of(0, 0xff, 0, 0);
+  origins.source.at[0] = source;
   origins.address_sum = address_sum;
-  origins.service = ip.at[0] & word_of(0, 0xff, 0, 0);
+  origins.service = service;
 
-  Words wrong = (ip.at[0] ^ 0x45) & 0xff;         // options, too
-  wrong |= ip.at[1] & word_of(0, 0, 0x3f, 0xff);  // fragments
-  wrong |= (ip.at[2] ^ word_of(0, kIpProtocolUdp, 0, 0)) & word_of(0, 0xff, 0, 0);
+  Words wrong = (ip.at[0] ^ 0x45) & 0xff;  // options, too
   wrong |= big16<2>(ip.at[0]) ^ (udp_bytes + std::uint32_t{sizeof(Ipv4Header)});
-  wrong |= fold(add_halves(ip.at[0]) + add_halves(ip.at[1]) + add_halves(ip.at[2]) + address_sum) ^
-           0xffff;
+  wrong |= ip.at[1] & word_of(0, 0, 0x3f, 0xff);  // fragments
+  const Words sum = add_halves(ip.at[0]) + add_halves(ip.at[1]) + add_halves(ip.at[2]);
+  wrong |= (join_halves(ip.at[2], fold_to_last(sum + address_sum)) ^
+            word_of(0, kIpProtocolUdp, 0xff, 0xff)) &
+           word_of(0, 0xff, 0xff, 0xff);
   return (wrong & ~six) | not_among(std::span(port.ipv4.data(), port.ipv4_count), six,
                                     [&](std::uint32_t own) { return equal(destination, own); });
 }
@@ -135,41 +156,46 @@ template <class Address, class Matches>
   return ended;
 }
 
-// Checks everything behind the Ethernet headers of eight frames, which locate() has looked at.
-// `bytes` are the lengths of the frames. For each frame, collects all bits that must be zero in one
-// word.
+// Checks everything behind the Ethernet headers of eight frames, which locate() and Origins::read()
+// have looked at. `bytes` are the lengths of the frames. For each frame, collects all bits that
+// must be zero in one word.
 [[gnu::always_inline]] inline PlainFrames match_plain(const std::uint8_t* const* envelopes,
                                                       const Layouts& layouts, Words bytes,
                                                       const PlainPattern& port,
                                                       std::uint64_t now_ns,
                                                       Origins& origins) noexcept {
-  const Columns udp = load_columns(envelopes, kUdpAt);
-  const Words first = udp.at[2];   // of the envelope: version and length, type, flags, lifetime
-  const Words second = udp.at[3];  // hop limit, reason, payload length
+  const Words first = origins.first;
+  const Words second = origins.second;
+  const Words lifetime = first >> 24 & 31;
+  Words wrong{};
+  if (rows_of_zeros(lifetime) != kAllRows) wrong = expired_rows(envelopes, lifetime, now_ns);
+  // With the addresses, if they are those of IPv4.
+  const Columns udp = load_columns(envelopes, kUdpAt - std::ptrdiff_t{2 * sizeof(Big32)});
+  origins.ports = udp.at[2];
+  origins.length_and_checksum = udp.at[3];
 
-  Words wrong = (udp.at[0] ^ port.message_port) & word_of(0, 0, 0xff, 0xff);
-  wrong |= (first ^ kEnvelopeVersion << 4) & word_of(0xf0, 0, message_flag::kReserved, 0);
-  wrong |= second & word_of(0, 0xff, 0, 0);
+  constexpr std::uint32_t kFixed = word_of(0xf0, 0, message_flag::kReserved, 0);
+  wrong |= (first ^ kEnvelopeVersion << 4) & kFixed;
+  wrong |= join_halves(second & word_of(0, 0xff, 0, 0), udp.at[2] ^ port.message_port);
 
-  const Words udp_bytes = big16<0>(udp.at[1]);
+  const Words udp_bytes = big16<0>(udp.at[3]);
   const Words header = (first & 15) * std::uint32_t{kHeaderUnitBytes};
   const Words options = header - std::uint32_t{kEnvelopeBytes};
   const Words padding = bytes - layouts.bytes - udp_bytes;
   const Words unused = udp_bytes - std::uint32_t{sizeof(UdpHeader)} - header - big16<2>(second);
   const Words hops_left = (second & 0xff) - 1;
   wrong |= (options | padding | unused | hops_left) >> 31;  // none of them may be negative
+  origins.padding = padding;
 
-  const Words lifetime = first >> 24 & 31;
-  if (rows_of_zeros(lifetime) != kAllRows) wrong |= expired_rows(envelopes, lifetime, now_ns);
-  if (layouts.has_ipv4()) wrong |= match_ipv4(envelopes, layouts.six, udp_bytes, port, origins);
-  if (layouts.has_ipv6()) wrong |= match_ipv6(envelopes, layouts.six, udp.at[1], port, origins);
+  if (layouts.has_ipv4())
+    wrong |= match_ipv4(envelopes, layouts.six, udp.at[0], udp.at[1], udp_bytes, port, origins);
+  if (layouts.has_ipv6()) wrong |= match_ipv6(envelopes, layouts.six, udp.at[3], port, origins);
   // A message with the trace flag is not plain, because it may leave a record.
   static_assert(std::to_underlying(MessageType::kData) == 0);
   const unsigned plain = rows_of_zeros(wrong | (first & word_of(0, 0xff, message_flag::kTrace, 0)));
-  const unsigned valid = plain == kAllRows
-                             ? plain
-                             : rows_of_zeros(wrong | (kMaxMessageType - (first >> 8 & 0xff)) >> 31);
-  return {.valid = valid, .plain = plain, .padded = rows_of_zeros(padding) ^ kAllRows};
+  if (plain == kAllRows) return {.valid = plain, .plain = plain};
+  return {.valid = rows_of_zeros(wrong | (kMaxMessageType - byte_at<1>(first)) >> 31),
+          .plain = plain};
 }
 
 }  // namespace sluice::dataplane

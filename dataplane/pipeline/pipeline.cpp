@@ -18,26 +18,21 @@ namespace {
 
 // Forgets that the ids of released messages were missing, because they have been found. When such
 // an id is missing again, its messages must wait again.
-void forget_found(Lane& lane, const Burst& burst) noexcept {
+void forget_found(Lane& lane) noexcept {
   const Batch& batch = lane.batch;
   each_bit(batch.routed, [&](std::size_t i) {
-    const std::size_t at = i * burst.stride();
-    const ActionKind found = (batch.keyed ? batch.route[i] : batch.action[at]).kind();
+    const ActionKind found = batch.to.action[i].kind();
     if (found != ActionKind::kNone && found != ActionKind::kDeleted)
-      lane.negative.forget(batch.id[at]);
+      lane.negative.forget(batch.to.id[i]);
   });
 }
 
 void process(Lane& lane, std::uint16_t port, rte_mbuf** frames, unsigned n, std::uint64_t now_tsc,
              Arrival arrival) noexcept {
   const Burst burst = begin_burst(lane, port, now_tsc, arrival);
-  if (burst.guard) {
-    run_burst<true>(lane, burst, frames, n);
-  } else {
-    run_burst<false>(lane, burst, frames, n);
-  }
+  run_burst(lane, burst, frames, n);
   if (burst.released) [[unlikely]]
-    forget_found(lane, burst);
+    forget_found(lane);
   // Content rules do not apply to the copies, so this recursion ends.
   if (const unsigned copies = std::exchange(lane.copy_count, 0); copies != 0) [[unlikely]] {
     process(lane, port, lane.copies.data(), copies, now_tsc, Arrival::kReleased);

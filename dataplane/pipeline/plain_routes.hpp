@@ -15,38 +15,26 @@
 
 namespace sluice::dataplane {
 
-// Bits 0 to 31 of eight actions, and bits 32 to 63.
+// Eight actions.
 struct ActionWords {
-  Words low;
-  Words high;
+  [[gnu::always_inline]] explicit ActionWords(const Action* actions) noexcept {
+    const __m256i order = _mm256_setr_epi8(0, 1, 2, 3, 8, 9, 10, 11, 4, 3, 6, 5, 12, 11, 14, 13,  //
+                                           0, 1, 2, 3, 8, 9, 10, 11, 4, 3, 6, 5, 12, 11, 14, 13);
+    const auto four = [&](unsigned row) {
+      return _mm256_shuffle_epi8(
+          _mm256_set_m128i(load<__m128i>(actions + row + 4), load<__m128i>(actions + row)), order);
+    };
+    low = as_words(_mm256_unpacklo_epi64(four(0), four(2)));
+    agent = as_words(_mm256_unpackhi_epi64(four(0), four(2)));
+  }
 
   // Returns 0 for each action that leads to an adjacency.
   Words not_adjacency() const noexcept {
     return (low ^ static_cast<std::uint32_t>(ActionKind::kAdjacency)) & 15;
   }
-  Words tenant() const noexcept { return high >> 8 & 0xffff; }
-  // Returns the UDP port in network byte order.
-  Words raw_port() const noexcept { return (high & 0xff) | low >> 24 << 8; }
-};
 
-// The actions for the destinations of eight messages and, with source guard, for their sources;
-// each source follows its destination.
-template <bool kGuard>
-struct RouteWords {
-  explicit RouteWords(const Action* actions) noexcept {
-    if constexpr (kGuard) {
-      const Columns columns = load_columns_of([&](unsigned row) { return actions + 2 * row; });
-      to = {columns.at[0], columns.at[1]};
-      from = {columns.at[2], columns.at[3]};
-    } else {
-      const auto first = load<Words>(actions);
-      const auto last = load<Words>(actions + kRows / 2);
-      to = {every_second<0>(first, last), every_second<1>(first, last)};
-    }
-  }
-
-  ActionWords to;
-  ActionWords from;
+  Words low;    // bits 0 to 31
+  Words agent;  // UDP port and tenant, both in network byte order
 };
 
 // What determines whether eight adjacencies can be used, and for which messages.
@@ -65,10 +53,11 @@ class AdjacencyWords {
   Words not_up() const noexcept {
     return columns_.at[0] >> 24 ^ static_cast<std::uint32_t>(AdjacencyState::kUp);
   }
-  // Returns 0 for each adjacency that is in use, in any state, on that port and of the family that
-  // the mask `six` names.
-  Words not_on(std::uint32_t port, Words six) const noexcept {
-    const Words wanted = (six & (kIpv4 ^ kIpv6)) ^ (kIpv4 | port << 8);
+  static Words ipv4_on(std::uint32_t port) noexcept { return Words{} + (kIpv4 | port << 8); }
+  // Returns 0 for each adjacency that is in use, in any state, on the port that was given to
+  // ipv4_on(), and of the family that the mask `six` names.
+  Words not_on(Words ipv4_on_port, Words six) const noexcept {
+    const Words wanted = (six & (kIpv4 ^ kIpv6)) ^ ipv4_on_port;
     return equal(columns_.at[0] >> 24, 0) | ((columns_.at[1] ^ wanted) & 0xffff);
   }
   // The same where adjacencies may have several ways; `behind` is WaySets::behind() of the port.
@@ -87,7 +76,7 @@ class AdjacencyWords {
   Layouts layouts() const noexcept {
     return {columns_.at[0] >> 16 & 31, equal(columns_.at[1] & 0xff, kIpv6)};
   }
-  Words port() const noexcept { return columns_.at[1] >> 8 & 0xff; }
+  Words port() const noexcept { return byte_at<1>(columns_.at[1]); }
   Words router_port() const noexcept { return columns_.at[1] >> 16; }
   Words mtu() const noexcept { return columns_.at[2] & 0xffff; }
   Words address_sum() const noexcept { return columns_.at[2] >> 16; }

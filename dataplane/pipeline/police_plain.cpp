@@ -35,7 +35,7 @@ unsigned allowed_abroad(const Batch& batch, const Burst& burst, unsigned first, 
   unsigned allowed = 0;
   for (; rows != 0; rows &= rows - 1) {
     const auto row = static_cast<unsigned>(std::countr_zero(rows));
-    const std::uint16_t destination = batch.action[(first + row) * burst.stride()].tenant();
+    const std::uint16_t destination = batch.next_hops()[first + row].tenant();
     if (burst.state->tenants->allowed(static_cast<std::uint16_t>(tenant[row]), destination))
       allowed |= 1U << row;
   }
@@ -59,13 +59,15 @@ unsigned over_rate(Lane& lane, const Burst& burst, unsigned rows, Words tenant) 
 
 }  // namespace
 
-Policed police_plain(Lane& lane, const Burst& burst, unsigned first, unsigned rows, Passed passed,
-                     Words tenant, Words ports) noexcept {
+Policed police_plain(Lane& lane, const Burst& burst, unsigned first, unsigned rows,
+                     Passed passed) noexcept {
   const Batch& batch = lane.batch;
+  const Origins& origins = batch.arrivals[first / kRows].origins;
+  const Words tenant = big16<2>(origins.tenant);
   if (burst.trunk) {
     rows = from_peers(batch, burst, first, rows);
   } else if (const unsigned unproven = rows & ~passed.proven; unproven != 0) {
-    const unsigned maybe = burst.port->routers ? from_ports_of_routers(burst, ports) : 0;
+    const unsigned maybe = burst.port->routers ? from_ports_of_routers(burst, origins.ports) : 0;
     rows = (rows & passed.proven) | from_peers(batch, burst, first, unproven & maybe);
   }
   rows =

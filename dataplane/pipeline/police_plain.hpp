@@ -12,20 +12,21 @@
 namespace sluice::dataplane {
 
 // Source guard. Returns 0 for each message whose source id belongs to a host behind the ingress
-// port with the message's source address, UDP port and tenant. Every second element of
-// `adjacencies` is the adjacency of a source. `ports` are both UDP ports of each message. `ingress`
-// is as for AdjacencyWords::not_on().
+// port with the message's source address, UDP port and tenant. `actions` and `adjacencies` are
+// those of the sources. `ingress` is as for AdjacencyWords::not_on().
 template <class Ingress>
-[[gnu::always_inline]] inline Words wrong_sources(const Adjacency* const* adjacencies,
-                                                  const ActionWords& routes, const Arrivals& in,
-                                                  Words ports, Words tenant,
+[[gnu::always_inline]] inline Words wrong_sources(const Action* actions,
+                                                  const Adjacency* const* adjacencies,
+                                                  const Arrivals& in,
                                                   const Ingress& ingress) noexcept {
-  const AdjacencyWords hosts(load_columns<2>(adjacencies, AdjacencyWords::kAt));
-  const Columns address = load_columns<2>(adjacencies, offsetof(Adjacency, destination));
+  const ActionWords routes(actions);
+  const auto lines = in_registers(adjacencies);
+  const AdjacencyWords hosts(load_columns(lines.data(), AdjacencyWords::kAt));
+  const Columns address = load_columns(lines.data(), offsetof(Adjacency, destination));
   const Columns& sender = in.origins.source;
-  Words wrong = routes.not_adjacency() | (routes.tenant() ^ tenant) |
-                ((routes.raw_port() ^ ports) & 0xffff) | hosts.not_on(ingress, in.layouts.six) |
-                (address.at[0] ^ sender.at[0]);
+  Words wrong = routes.not_adjacency() |
+                (routes.agent ^ join_halves(in.origins.ports, in.origins.tenant)) |
+                hosts.not_on(ingress, in.layouts.six) | (address.at[0] ^ sender.at[0]);
   if (in.layouts.has_ipv6()) {
     wrong |= in.layouts.six & ((address.at[1] ^ sender.at[1]) | (address.at[2] ^ sender.at[2]) |
                                (address.at[3] ^ sender.at[3]));
@@ -46,7 +47,7 @@ struct Policed {
 // The checks that most bursts do not need, for the messages in `rows` of the eight from `first` on:
 // whether another router is the sender, whether a tenant may address another one, and rates. Drops
 // the messages that exceed a rate.
-Policed police_plain(Lane& lane, const Burst& burst, unsigned first, unsigned rows, Passed passed,
-                     Words tenant, Words ports) noexcept;
+Policed police_plain(Lane& lane, const Burst& burst, unsigned first, unsigned rows,
+                     Passed passed) noexcept;
 
 }  // namespace sluice::dataplane

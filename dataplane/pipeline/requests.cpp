@@ -28,7 +28,7 @@ bool is_registered_sender(const Lane& lane, const Burst& burst, unsigned i,
   if (burst.routes == nullptr) return false;
   Action route;
   if (burst.guard) {
-    route = lane.batch.action[i * burst.stride() + 1];
+    route = lane.batch.from.action[i];
   } else {
     burst.routes->lookup_burst(&message.envelope.source, 1, &route);
   }
@@ -108,7 +108,7 @@ link::Beat beat_of(const Lane& lane, const Burst& burst, unsigned i, const Messa
                        : IpAddress::v6(header_at<Ipv6Header>(ip).destination),
           .mac = header_at<EthernetHeader>(start).source,
           .udp_port = message.sender.udp_port,
-          .vlan = burst.reception.vlan,
+          .vlan = lane.config.ports->port[burst.ingress].vlan,
           .port = static_cast<std::uint8_t>(burst.ingress),
           .kind = standby ? link::BeatKind::kStandby : link::BeatKind::kFirst,
           .tenant = message.envelope.tenant.get(),

@@ -7,7 +7,6 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
-#include <cstring>
 
 #include "dataplane/pipeline/columns.hpp"
 #include "dataplane/pipeline/layout.hpp"
@@ -28,61 +27,80 @@ class NoFrame {
 };
 
 // How eight messages leave.
-template <unsigned kStride>
 struct Departures {
-  const Adjacency* const* adjacencies;  // every kStride-th one is used
+  const Adjacency* const* adjacencies;
+  const Adjacency* const* ways;  // have the Ethernet headers; may be the same
   Layouts layouts;
-  Words address_sum;                       // of the adjacencies
-  Words ports;                             // both UDP ports, in the order of memory
-  const Adjacency* const* ways = nullptr;  // one per row, with its Ethernet header; see kSpread
-
-  const Adjacency& adjacency(unsigned row) const noexcept { return *adjacencies[kStride * row]; }
+  Words address_sum;  // of the adjacencies
+  Words ports;        // both UDP ports, in the order of memory
 };
 
-// Returns the new UDP checksums (RFC 1624, equation 3), for messages whose hop limit is lowered by
-// one. A checksum of 0, which means that there is none, remains 0.
-inline Words updated_checksums(Words checksum, Words sum_before, Words sum_after) noexcept {
-  constexpr std::uint32_t kZero = 32 * 0xffff;  // in one's complement; above each sum of old words
-  const Words updated = fold((checksum ^ 0xffff) + (kZero - 1 - sum_before) + sum_after) ^ 0xffff;
-  return (updated | (equal(updated, 0) & 0xffff)) & ~equal(checksum, 0);
+// Returns the UDP lengths with the new checksums (RFC 1624), for messages whose hop limit is
+// lowered by one. A checksum of 0, which means that there is none, remains 0.
+[[gnu::always_inline]] inline Words with_updated_checksums(const Origins& from,
+                                                           const Departures& to) noexcept {
+  constexpr std::uint32_t kZero = 32 * 0xffff;  // in one's complement; above each sum of new words
+  const Words checksum = from.length_and_checksum >> 16;
+  // The sum is above 0, so the result is never 0.
+  const Words updated = fold_to_last(checksum + from.address_sum + add_halves(from.ports) +
+                                     (kZero + 1) - to.address_sum - add_halves(to.ports));
+  return join_halves(from.length_and_checksum, updated & ~equal(checksum, 0));
 }
 
-// Identification becomes 0, with the flag "don't fragment".
-template <unsigned kStride>
-[[gnu::always_inline]] inline void write_ipv4(std::uint8_t* const* envelopes,
-                                              const Departures<kStride>& to, Words service,
-                                              Words udp_bytes) noexcept {
-  constexpr std::uint32_t kFragment = std::uint32_t{Big16(kDontFragment).raw()} << 16;
-  constexpr std::uint32_t kTtlAndProtocol = kTimeToLive | kIpProtocolUdp << 8;
-  const Words first = to_big16<2>(udp_bytes + std::uint32_t{sizeof(Ipv4Header)}) | service | 0x45;
-  const Words sum = to.address_sum + add_halves(first) + ((kFragment >> 16) + kTtlAndProtocol);
-  const Words third = ~fold(sum) << 16 | kTtlAndProtocol;
-  // The last word is overwritten by the source address.
-  store_columns(envelopes, kIpv4At, {{first, Words{} + kFragment, third, third}});
-  for (unsigned row = 0; row < kRows; ++row) {
-    const Adjacency& line = to.adjacency(row);
-    _mm_storeu_si64(
-        envelopes[row] + kIpv4At + offsetof(Ipv4Header, source),
-        _mm_unpacklo_epi32(load<__m128i>(&line.source), load<__m128i>(&line.destination)));
+// The new IP headers of eight messages. Identification becomes 0, with the flag "don't fragment".
+class Ipv4Headers {
+ public:
+  [[gnu::always_inline]] Ipv4Headers(const Origins& from, const Departures& to) noexcept
+      : starts_(columns(from, to)) {}
+
+  [[gnu::always_inline]] void write(unsigned row, std::uint8_t* envelope,
+                                    const Adjacency& line) const noexcept {
+    const __m128i addresses =
+        _mm_unpacklo_epi32(load<__m128i>(&line.source), load<__m128i>(&line.destination));
+    starts_.write(row, envelope + kIpv4At);
+    _mm_storeu_si64(envelope + kIpv4At + offsetof(Ipv4Header, source), addresses);
   }
-}
+
+ private:
+  [[gnu::always_inline]] static Columns columns(const Origins& from,
+                                                const Departures& to) noexcept {
+    constexpr std::uint32_t kFragment = std::uint32_t{Big16(kDontFragment).raw()} << 16;
+    constexpr std::uint32_t kTtlAndProtocol = kTimeToLive | kIpProtocolUdp << 8;
+    const Words total = big16<0>(from.length_and_checksum) + std::uint32_t{sizeof(Ipv4Header)};
+    const Words first = to_last_big16(total) | from.service | 0x45;
+    const Words sum = to.address_sum + add_halves(first) + ((kFragment >> 16) + kTtlAndProtocol);
+    const Words third = join_halves(Words{} + kTtlAndProtocol, ~fold_to_last(sum));
+    return {{first, Words{} + kFragment, third, third}};  // the last is overwritten by an address
+  }
+
+  RowBytes starts_;
+};
 
 // The flow label becomes 0.
-template <unsigned kStride>
-[[gnu::always_inline]] inline void write_ipv6(std::uint8_t* const* envelopes,
-                                              const Departures<kStride>& to, Words service,
-                                              Words raw_udp_bytes) noexcept {
-  static_assert(offsetof(Adjacency, destination) == offsetof(Adjacency, source) + 16);
-  const Words first = service >> 12 | (service & 0x0f00) << 4 | 0x60;
-  const Words second = raw_udp_bytes | word_of(0, 0, kIpProtocolUdp, kTimeToLive);
-  // Half of this is overwritten by the addresses.
-  store_columns(envelopes, kIpv6At, {{first, second, first, second}});
-  for (unsigned row = 0; row < kRows; ++row) {
-    const auto* line = reinterpret_cast<const std::uint8_t*>(&to.adjacency(row));
-    store(envelopes[row] + kIpv6At + offsetof(Ipv6Header, source),
-          load<Words>(line + offsetof(Adjacency, source)));
+class Ipv6Headers {
+ public:
+  [[gnu::always_inline]] explicit Ipv6Headers(const Origins& from) noexcept
+      : starts_(columns(from)) {}
+
+  [[gnu::always_inline]] void write(unsigned row, std::uint8_t* envelope,
+                                    const Adjacency& line) const noexcept {
+    static_assert(offsetof(Adjacency, destination) == offsetof(Adjacency, source) + 16);
+    const auto addresses =
+        load<Words>(reinterpret_cast<const std::uint8_t*>(&line) + offsetof(Adjacency, source));
+    starts_.write(row, envelope + kIpv6At);
+    store(envelope + kIpv6At + offsetof(Ipv6Header, source), addresses);
   }
-}
+
+ private:
+  [[gnu::always_inline]] static Columns columns(const Origins& from) noexcept {
+    const Words first = from.service >> 12 | (from.service & 0x0f00) << 4 | 0x60;
+    const Words second =
+        join_halves(from.length_and_checksum, Words{} + word_of(0, 0, kIpProtocolUdp, kTimeToLive));
+    return {{first, second, first, second}};  // half of this is overwritten by the addresses
+  }
+
+  RowBytes starts_;
+};
 
 // Gives the messages in `rows` a checksum, which IPv6 requires. This reads their payloads.
 inline void add_checksums(std::uint8_t* const* envelopes, unsigned rows,
@@ -96,41 +114,50 @@ inline void add_checksums(std::uint8_t* const* envelopes, unsigned rows,
 }
 
 // Rewrites the messages that have a bit in `ready`; their buffers must have room for the new
-// headers. `udp` are the columns at kUdpAt. kSpread: the Ethernet headers are those of `to.ways`.
-template <unsigned kStride, bool kSpread = false>
+// headers. Goes row by row, so that each pointer is loaded once.
 [[gnu::always_inline]] inline void rewrite_plain(std::uint8_t* const* all, unsigned ready,
-                                                 const Origins& from, const Columns& udp,
-                                                 const Departures<kStride>& to,
+                                                 const Origins& from, const Departures& to,
                                                  NoFrame& nowhere) noexcept {
   Rows some;
   if (ready != kAllRows) [[unlikely]]
     some = only_rows(all, ready, nowhere.envelope());
   std::uint8_t* const* envelopes = ready == kAllRows ? all : some.data();
-
-  const Words checksum = udp.at[1] >> 16;
-  const Words raw_udp_bytes = udp.at[1] & 0xffff;
-  const Words updated = updated_checksums(checksum, from.address_sum + add_halves(udp.at[0]),
-                                          to.address_sum + add_halves(to.ports));
-  store_columns(envelopes, kUdpAt,
-                {{to.ports, raw_udp_bytes | updated << 16, udp.at[2], udp.at[3] - 1}});
-
-  // 32 bytes, whatever the length of the Ethernet header; the IP header overwrites the excess.
   const auto starts =
       in_memory<std::int32_t>(-(to.layouts.bytes + std::uint32_t{sizeof(UdpHeader)}));
-  for (unsigned row = 0; row < kRows; ++row)
-    store(envelopes[row] + starts[row], load<Words>(kSpread ? to.ways[row] : &to.adjacency(row)));
-
-  const Words udp_bytes = big16<0>(udp.at[1]);
-  if (!to.layouts.has_ipv6()) return write_ipv4(envelopes, to, from.service, udp_bytes);
+  const RowBytes udp(
+      Columns{{to.ports, with_updated_checksums(from, to), from.first, from.second - 1}});
+  const auto write_all = [&](const auto& write_ip) __attribute__((always_inline)) {
+#pragma GCC unroll 8
+    for (unsigned row = 0; row < kRows; ++row) {
+      std::uint8_t* envelope = envelopes[row];
+      const Adjacency* line = to.adjacencies[row];
+      // 32 bytes, whatever the length of the Ethernet header; the IP header overwrites the excess.
+      store(envelope + starts[row], load<Words>(to.ways[row]));
+      write_ip(row, envelope, *line);
+      udp.write(row, envelope + kUdpAt);
+    }
+  };
+  const auto of_family = [](const auto& headers) {
+    return [&](unsigned row, std::uint8_t* envelope, const Adjacency& line) {
+      headers.write(row, envelope, line);
+    };
+  };
   const unsigned six = ready & to.layouts.six_rows;
+  if (six == 0) return write_all(of_family(Ipv4Headers(from, to)));
+  const Ipv6Headers ipv6(from);
   if (six == ready) {
-    write_ipv6(envelopes, to, from.service, raw_udp_bytes);
+    write_all(of_family(ipv6));
   } else {
-    write_ipv4(only_rows(all, ready & ~six, nowhere.envelope()).data(), to, from.service,
-               udp_bytes);
-    write_ipv6(only_rows(all, six, nowhere.envelope()).data(), to, from.service, raw_udp_bytes);
+    const Ipv4Headers ipv4(from, to);
+    const Rows fours = only_rows(all, ready & ~six, nowhere.envelope());
+    const Rows sixes = only_rows(all, six, nowhere.envelope());
+    write_all([&](unsigned row, std::uint8_t*, const Adjacency& line) {
+      ipv4.write(row, fours[row], line);
+      ipv6.write(row, sixes[row], line);
+    });
   }
-  if (const unsigned without = rows_of_zeros(checksum) & six; without != 0) [[unlikely]]
+  const unsigned without = rows_of_zeros(from.length_and_checksum >> 16) & six;
+  if (without != 0) [[unlikely]]
     add_checksums(all, without, to.address_sum);
 }
 

@@ -112,10 +112,9 @@ bool sent_by_agent(const Lane& lane, const Burst& burst, unsigned i) noexcept {
   const Message message =
       read_message(frame_start(*lane.batch.frame[i]), lane.batch.parsed(i), burst.ingress);
   if (is_from_router(*burst.state, message)) return false;
-  return !burst.guard ||
-         source_matches(*lane.config.tables, lane.batch.action[i * burst.stride() + 1],
-                        burst.ingress, message.sender.address, message.sender.udp_port,
-                        message.envelope.tenant.get());
+  return !burst.guard || source_matches(*lane.config.tables, lane.batch.from.action[i],
+                                        burst.ingress, message.sender.address,
+                                        message.sender.udp_port, message.envelope.tenant.get());
 }
 
 // Makes the general path drop message i.
@@ -143,9 +142,7 @@ class Matched {
       case RuleAction::kCount:
         return;
       case RuleAction::kClass:
-        return change_envelope(udp(), [&](Envelope& envelope) {
-          envelope.set_class_and_lifetime(rule_.traffic_class, envelope.lifetime_code());
-        });
+        return set_class();
       case RuleAction::kLimit:
         if (!within_limit()) refuse(DropReason::kRuleLimit);
         return;
@@ -176,19 +173,29 @@ class Matched {
     return meter.take(bucket_, burst_.now_tsc) != 0;
   }
 
+  // The message stays on the vector path, which has read its headers.
+  void set_class() noexcept {
+    change_envelope(udp(), [&](Envelope& envelope) {
+      envelope.set_class_and_lifetime(rule_.traffic_class, envelope.lifetime_code());
+    });
+    Origins& origins = lane_.batch.arrivals[i_ / kRows].origins;
+    origins.first[i_ % kRows] = load<std::uint32_t>(lane_.batch.envelope[i_]);
+    origins.length_and_checksum[i_ % kRows] =
+        load<std::uint32_t>(udp() + offsetof(UdpHeader, length));
+  }
+
   void steer() noexcept {
     change_envelope(udp(), [&](Envelope& envelope) {
       address_to(
           envelope, rule_.address,
           static_cast<std::uint8_t>(~(message_flag::kCapability | message_flag::kAllMembers)));
     });
-    const unsigned at = i_ * burst_.stride();
+    Ends& to = lane_.batch.to;
     const Message message =
         read_message(frame_start(*lane_.batch.frame[i_]), lane_.batch.parsed(i_), burst_.ingress);
-    lane_.batch.id[at] = lookup_id(*burst_.state, message);
-    if (burst_.routes != nullptr) {
-      burst_.routes->lookup_burst(&lane_.batch.id[at], 1, &lane_.batch.action[at]);
-    }
+    to.id[i_] = lookup_id(*burst_.state, message);
+    if (burst_.routes != nullptr) burst_.routes->lookup_burst(&to.id[i_], 1, &to.action[i_]);
+    to.is_followed = false;
     leave_plain_path();
   }
 

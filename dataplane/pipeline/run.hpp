@@ -11,46 +11,32 @@
 #include "dataplane/pipeline/peer_life.hpp"
 #include "dataplane/pipeline/resolve.hpp"
 #include "dataplane/pipeline/rules.hpp"
-#include "dataplane/pipeline/select.hpp"
 
 namespace sluice::dataplane {
 
-template <bool kGuard, bool kSpread>
+template <bool kSpread>
 [[gnu::always_inline]] inline void forward_burst(Lane& lane, const Burst& burst) noexcept {
-  PlainWay way(lane, burst);
+  const PlainWay way(lane, burst);
   const Batch& batch = lane.batch;
-  const unsigned count = batch.count;
-  for (unsigned first = 0; first < count; first += kRows) {
+  const std::size_t count = batch.count;
+  for (std::size_t first = 0; first < count; first += kRows) {
     const unsigned plain = static_cast<unsigned>(batch.plain >> first) & kAllRows;
     if (plain == 0) {
-      finish_rows(lane, burst, way, first, PlainResult{});
-      continue;
-    }
-    const PlainResult result = forward_plain<kGuard, kSpread>(lane, burst, way, first, plain);
-    const std::uint32_t port = result.port[0];
-    if ((result.ready & rows_of_zeros(result.port ^ port)) == kAllRows) {
-      lane.egress.append(port, &batch.frame[first], sum_of(result.bytes), result.tag);
-      way.used_ports |= 1U << port;
-      way.sent += kRows;
+      finish_rows(lane, burst, static_cast<unsigned>(first), PlainResult{});
     } else {
-      finish_rows(lane, burst, way, first, result);
+      forward_plain<kSpread>(lane, burst, way, first, plain);
     }
   }
-  lane.egress.touch(way.used_ports);
-  lane.tally.of(FrameRole::kForwarded) += way.sent;
 }
 
 // A function of its own, so that routers without equal routes do not pay for them.
-template <bool kGuard>
-[[gnu::noinline]] void forward_spread_burst(Lane& lane, const Burst& burst) noexcept {
-  forward_burst<kGuard, true>(lane, burst);
+[[gnu::noinline]] inline void forward_spread_burst(Lane& lane, const Burst& burst) noexcept {
+  forward_burst<true>(lane, burst);
 }
 
-template <bool kGuard>
-inline void police_rewrite_egress(Lane& lane, const Burst& burst) noexcept {
-  if (lane.config.tables->adjacencies.ways().any())
-    return forward_spread_burst<kGuard>(lane, burst);
-  forward_burst<kGuard, false>(lane, burst);
+[[gnu::noinline]] inline void police_rewrite_egress(Lane& lane, const Burst& burst) noexcept {
+  if (lane.config.tables->adjacencies.ways().any()) return forward_spread_burst(lane, burst);
+  forward_burst<false>(lane, burst);
 }
 
 // Sends the frames of the last burst and publishes its counts, unless that is already done.
@@ -60,22 +46,21 @@ inline void send_kept(Lane& lane) noexcept {
   lane.tally.publish(lane.config.counters->port[std::exchange(lane.kept_port, kNoPort)]);
 }
 
-// The look-ups begin before the frames are checked: the table's buckets load while the last burst
-// is sent, and its entries while the frames are classified.
-template <bool kGuard>
+// The look-ups begin before the frames are checked: their first lines load during the checks, and
+// what these lead to while the last burst is sent.
 inline void classify_and_begin_resolve(Lane& lane, const Burst& burst, rte_mbuf** frames,
                                        unsigned n) noexcept {
   locate_envelopes(lane, burst, frames, n);
-  begin_resolve<kGuard>(lane, burst);
+  begin_resolve(lane, burst);
+  match_frames(lane, burst);
+  advance_resolve(lane, burst);
   send_kept(lane);
-  advance_resolve<kGuard>(lane, burst);
   classify(lane, burst);
 }
 
 // Leaves the burst's frames and counts to send_kept().
-template <bool kGuard>
 inline void run_burst(Lane& lane, const Burst& burst, rte_mbuf** frames, unsigned n) noexcept {
-  classify_and_begin_resolve<kGuard>(lane, burst, frames, n);
+  classify_and_begin_resolve(lane, burst, frames, n);
   // Every frame that is not for the kernel counts as a message, even if it is too malformed to be
   // recognised as one.
   const unsigned messages = n - lane.for_host_count;
@@ -86,15 +71,12 @@ inline void run_burst(Lane& lane, const Burst& burst, rte_mbuf** frames, unsigne
   // Traced messages use the general path, because it records their steps. If there is no route
   // table, all messages use the general path.
   lane.batch.plain = burst.routes == nullptr ? 0 : lane.batch.plain & ~lane.batch.traced;
-  finish_resolve<kGuard>(lane, burst);
+  finish_resolve(lane, burst);
   lane.batch.refused = 0;
   if (burst.rules != nullptr) [[unlikely]]
     apply_rules(lane, burst);
-  if (lane.batch.keyed) {
-    select<kGuard>(lane);
-    find_adjacencies<kGuard>(lane);
-  }
-  police_rewrite_egress<kGuard>(lane, burst);
+  follow_routes(lane, burst);
+  police_rewrite_egress(lane, burst);
   flush_host(lane);
   lane.kept_port = burst.ingress;
 }

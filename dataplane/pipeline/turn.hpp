@@ -110,6 +110,16 @@ class Turns {
   }
 
  private:
+  // [n][i] is i % n.
+  static constexpr auto kRemainders = [] {
+    std::array<std::array<std::uint8_t, 2 * Turn::kAhead>, Turn::kAhead + 1> all{};
+    for (std::size_t n = 1; n < all.size(); ++n) {
+      for (std::size_t i = 0; i < all[n].size(); ++i)
+        all[n][i] = static_cast<std::uint8_t>(i % n);
+    }
+    return all;
+  }();
+
   // Reads the rest of one cache line of slots, or a smaller group in a circle. Returns false if the
   // group has no slots.
   bool refill(Turn& turn, std::uint32_t group) noexcept {
@@ -135,25 +145,20 @@ class Turns {
     if (turn.position >= range.count) turn.position = 0;  // for next_slots()
     return true;
   }
+  // If there are fewer than kAhead new members, the first elements repeat some of them, as second
+  // candidates of the policy kLeast.
   void read_rest(Turn& turn, const SlotRange& range) const noexcept {
+    const std::uint32_t at = turn.position;
     const bool small = range.count < Turn::kAhead;
-    const std::uint32_t begin = small ? 0 : turn.position;
-    const std::uint32_t end = std::min((turn.position | (Turn::kAhead - 1)) + 1, range.count);
-    std::uint32_t at = turn.position;
-    const auto put = [&](unsigned i) {
-      turn.set_number(i, slots_->member(range.first + at));
-      at = at + 1 < end ? at + 1 : begin;
-    };
-    // If there are fewer than kAhead new members, the first elements repeat others, as second
-    // candidates of the policy kLeast.
-    const unsigned spare = small ? 0 : Turn::kAhead - (end - turn.position);
-    for (unsigned i = 0; i < spare; ++i)
-      put(i);
-    if (!small) at = turn.position;
-    for (unsigned i = spare; i < Turn::kAhead; ++i)
-      put(i);
+    const std::uint32_t begin = small ? 0 : at;
+    const std::uint32_t n = std::min((at | (Turn::kAhead - 1)) + 1, range.count) - begin;
+    const std::uint32_t spare = small ? 0 : Turn::kAhead - n;
+    const std::uint8_t* order = &kRemainders[n][small ? at : n - kRemainders[n][spare]];
+    const std::atomic<std::uint32_t>* slots = slots_->slot_line(range.first + begin);
+    for (unsigned i = 0; i < Turn::kAhead; ++i)
+      turn.set_number(i, slots[order[i]].load(std::memory_order_relaxed));  // see member()
     turn.used = spare;
-    turn.position = small ? at : end;
+    turn.position = small ? order[Turn::kAhead] : at + n;
   }
   // Packs a whole cache line of slots into 3 bytes each. The last store overwrites `used`, which is
   // set afterwards.

@@ -226,7 +226,7 @@ void hold(Lane& lane, const Burst& burst, unsigned i) noexcept {
   const auto party = [&] { return party_of_tenant(*burst.state->tenants, tenant_at(lane, i)); };
   rte_ring* ring = lane.config.exits.to_hold;
   if (!has_place(ring, lane.hold_ring, party, lane.most_to_hold) || !give(ring, frame)) {
-    lane.negative.forget(lane.batch.id[i * burst.stride()]);
+    lane.negative.forget(lane.batch.to.id[i]);
     return drop(lane, burst, i, DropReason::kHoldFull, TraceStage::kResolve);
   }
   ++lane.tally.held;
@@ -235,7 +235,7 @@ void hold(Lane& lane, const Burst& burst, unsigned i) noexcept {
 }
 
 void hold_unknown(Lane& lane, const Burst& burst, unsigned i) noexcept {
-  const Id& id = lane.batch.id[i * burst.stride()];
+  const Id& id = lane.batch.to.id[i];
   switch (lane.negative.on_miss(id, burst.now_tsc, lane.hold_times, tenant_at(lane, i))) {
     case MissVerdict::kHold:
       return hold(lane, burst, i);

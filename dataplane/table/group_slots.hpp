@@ -82,9 +82,11 @@ class GroupSlots {
   SLUICE_UNSEEN_BY_TSAN static __m128i four_members(const void* line, std::size_t i) noexcept {
     return _mm_loadu_si128(static_cast<const __m128i*>(line) + i);
   }
-  // For prefetching.
+  // For prefetching, and for loops.
   const Head* heads() const noexcept { return &memory_.heads[0]; }
-  const void* slot_line(std::uint32_t slot) const noexcept { return &memory_.slots[slot]; }
+  const std::atomic<std::uint32_t>* slot_line(std::uint32_t slot) const noexcept {
+    return &memory_.slots[slot];
+  }
 
   // The functions below are for the writer.
   std::optional<std::uint32_t> find(const Id& key) const { return map_.find(key); }

@@ -1,7 +1,6 @@
 #include "dataplane/table/route_cache.hpp"
 
 #include "sluice/base/bytes.hpp"
-#include "sluice/base/prefetch.hpp"
 #include "sluice/base/quick_random.hpp"
 
 namespace sluice::dataplane {
@@ -9,10 +8,10 @@ namespace {
 
 // Returns a bit for each of n actions that is empty.
 std::uint64_t find_empty(const Action* actions, std::size_t n) noexcept {
-  constexpr std::size_t kAtOnce = sizeof(__m256i) / sizeof(Action);
+  constexpr std::size_t kInVector = sizeof(__m256i) / sizeof(Action);
   std::uint64_t empty = 0;
   std::size_t i = 0;
-  for (; i + kAtOnce <= n; i += kAtOnce) {
+  for (; i + kInVector <= n; i += kInVector) {
     const __m256i zero = _mm256_cmpeq_epi64(load<__m256i>(actions + i), _mm256_setzero_si256());
     empty |= static_cast<std::uint64_t>(_mm256_movemask_pd(_mm256_castsi256_pd(zero))) << i;
   }
@@ -38,35 +37,34 @@ void RouteCache::Trial::restart() noexcept {
   asked_ = missed_ = 0;
 }
 
-void RouteCache::InTables::begin(const Routes& routes, const Id* all, std::uint64_t some) noexcept {
-  which = some;
-  if (some == 0) return;
+void RouteCache::InTables::gather(const Routes& routes, const Id* all) noexcept {
   Id* next = ids.at;
-  each_bit(some, [&](std::size_t i) { *next++ = all[i]; });
-  routes.begin(ids.at, static_cast<unsigned>(std::popcount(some)), lookup);
+  each_bit(which, [&](std::size_t i) { *next++ = all[i]; });
+  routes.begin(ids.at, static_cast<unsigned>(std::popcount(which)), lookup);
 }
 
-void RouteCache::InTables::finish(const Routes& routes, Action* out) const noexcept {
-  if (which == 0) return;
+void RouteCache::InTables::scatter(const Routes& routes, Action* out) const noexcept {
   Scratch<Action, Routes::kMaxBurst> found;
   routes.finish(ids.at, static_cast<unsigned>(std::popcount(which)), lookup, found.at);
   const Action* next = found.at;
   each_bit(which, [&](std::size_t i) { out[i] = *next++; });
 }
 
-void RouteCache::begin_cached(const Routes& routes, const Id* ids, Lookup& lookup) const noexcept {
-  const Set* sets = &sets_[0];
+bool RouteCache::advance_cached(const Routes& routes, const Id* ids, Lookup& lookup,
+                                Action* out) const noexcept {
+  const __m256i salt = salt_vector();
+  // Stays only if every id is found: the kinds that are kept have this bit in common.
+  std::uint64_t all = std::to_underlying(ActionKind::kAdjacency);
+  static_assert(
+      (std::to_underlying(ActionKind::kAdjacency) & std::to_underlying(ActionKind::kGroup)) != 0);
   each_bit(lookup.cached, [&](std::size_t i) {
-    lookup.sets[i] = &sets[set_of(RouteChanges::part_of(ids[i]))];
-    prefetch_far(lookup.sets[i]);
+    const std::uint64_t bits = find(*lookup.sets[i], ids[i], salt);
+    out[i] = Action::from_bits(bits);
+    all &= bits;
   });
-  lookup.others.begin(routes, ids, first_bits(lookup.count) & ~lookup.cached);
-}
-
-void RouteCache::advance_cached(const Routes& routes, const Id* ids, Lookup& lookup,
-                                const Action* out) noexcept {
-  lookup.missed.begin(routes, ids, find_empty(out, lookup.count) & lookup.cached);
+  lookup.missed.begin(routes, ids, all != 0 ? 0 : find_empty(out, lookup.count) & lookup.cached);
   lookup.others.advance(routes);
+  return (lookup.missed.which | lookup.others.which) == 0;
 }
 
 void RouteCache::finish_cached(const Routes& routes, const Id* ids, Lookup& lookup,

@@ -20,6 +20,7 @@
 #include "sluice/base/bit_set.hpp"
 #include "sluice/base/cacheline.hpp"
 #include "sluice/base/ids.hpp"
+#include "sluice/base/prefetch.hpp"
 #include "sluice/base/scratch.hpp"
 #include "sluice/route/worker_caches.hpp"
 
@@ -64,11 +65,18 @@ class RouteCache {
   };
   // The look-up of some of a burst's ids in the tables.
   struct InTables {
-    void begin(const Routes& routes, const Id* all, std::uint64_t some) noexcept;
+    void begin(const Routes& routes, const Id* all, std::uint64_t some) noexcept {
+      which = some;
+      if (which != 0) gather(routes, all);
+    }
     void advance(const Routes& routes) noexcept {
       if (which != 0) routes.advance(static_cast<unsigned>(std::popcount(which)), lookup);
     }
-    void finish(const Routes& routes, Action* out) const noexcept;
+    void finish(const Routes& routes, Action* out) const noexcept {
+      if (which != 0) scatter(routes, out);
+    }
+    void gather(const Routes& routes, const Id* all) noexcept;
+    void scatter(const Routes& routes, Action* out) const noexcept;
 
     std::uint64_t which;  // bit per id
     Scratch<Id, Routes::kMaxBurst> ids;
@@ -84,7 +92,7 @@ class RouteCache {
     InTables others;  // the ids without a bit in `cached`
     InTables missed;  // one step behind these
   };
-  // Like the three steps of Routes.
+  // Like the three steps of Routes, but prefetch() must follow begin().
   void begin(const Routes& routes, const Id* ids, unsigned n, Kinds kinds,
              Lookup& lookup) const noexcept {
     lookup.count = n;
@@ -95,21 +103,26 @@ class RouteCache {
       lookup.cached &= lookup.kinds.keys | lookup.kinds.senders;
     }
     if (lookup.cached == 0) return routes.begin(ids, n, lookup.others.lookup);
-    begin_cached(routes, ids, lookup);
+    lookup.others.begin(routes, ids, first_bits(n) & ~lookup.cached);
   }
-  // Stores the actions of the ids that are looked for in the cache, and calls found(action) for
-  // each. The action of a miss is empty until finish().
-  template <class Found>
-  void advance(const Routes& routes, const Id* ids, Lookup& lookup, Action* out,
-               const Found& found) const noexcept {
-    if (lookup.cached == 0) return routes.advance(lookup.count, lookup.others.lookup);
-    const __m256i salt = salt_vector();
-    each_bit(lookup.cached, [&](std::size_t i) {
-      const Action action = Action::from_bits(find(*lookup.sets[i], ids[i], salt));
-      out[i] = action;
-      found(action);
-    });
-    advance_cached(routes, ids, lookup, out);
+  // Begins to load the copies of the kAtOnce ids from `first` on. Do other work between the calls:
+  // the processor stands still if it has to wait for many lines at a time.
+  static constexpr unsigned kAtOnce = 8;
+  [[gnu::always_inline]] void prefetch(const Id* ids, std::size_t first,
+                                       Lookup& lookup) const noexcept {
+    each_bit(lookup.cached >> first & first_bits(kAtOnce),
+             [sets = &sets_[0], some = ids + first, found = &lookup.sets[first]](std::size_t i) {
+               const Set* set = &sets[set_of(RouteChanges::part_of(some[i]))];
+               prefetch_far(set);
+               found[i] = set;
+             });
+  }
+  // Stores the actions of the ids that are looked for in the cache; that of a miss is empty until
+  // finish(). Returns whether all ids have theirs already.
+  bool advance(const Routes& routes, const Id* ids, Lookup& lookup, Action* out) const noexcept {
+    if (lookup.cached != 0) return advance_cached(routes, ids, lookup, out);
+    routes.advance(lookup.count, lookup.others.lookup);
+    return false;
   }
   // The action of an id without a bit in `needed` may stay empty.
   void finish(const Routes& routes, const Id* ids, Lookup& lookup, std::uint64_t needed,
@@ -122,7 +135,9 @@ class RouteCache {
                Kinds kinds = {}) noexcept {
     Lookup lookup;
     begin(routes, ids, n, kinds, lookup);
-    advance(routes, ids, lookup, out, [](Action) {});
+    for (std::size_t first = 0; first < n; first += kAtOnce)
+      prefetch(ids, first, lookup);
+    advance(routes, ids, lookup, out);
     finish(routes, ids, lookup, first_bits(n), out);
   }
 
@@ -168,11 +183,10 @@ class RouteCache {
     const auto halves = static_cast<unsigned>(_mm256_movemask_pd(_mm256_castsi256_pd(same)));
     return set.action[kAction[halves]];
   }
-  void begin_cached(const Routes& routes, const Id* ids, Lookup& lookup) const noexcept;
   void finish_cached(const Routes& routes, const Id* ids, Lookup& lookup, std::uint64_t needed,
                      Action* out) noexcept;
-  static void advance_cached(const Routes& routes, const Id* ids, Lookup& lookup,
-                             const Action* out) noexcept;
+  bool advance_cached(const Routes& routes, const Id* ids, Lookup& lookup,
+                      Action* out) const noexcept;
   void keep(const Id& id, Action action) noexcept;
   void forget_changed(const RouteChanges& changes, std::uint64_t count) noexcept;
 

@@ -77,7 +77,6 @@ struct Stages {
   double egress = 0;
 };
 
-template <bool kGuard>
 Stages run_stages(BenchWorld& world, const Setting& setting, std::uint64_t messages) {
   auto counters = std::make_unique<link::WorkerCounters>();
   PipelineConfig config{.tsc_hz = rte_get_tsc_hz(),
@@ -100,11 +99,12 @@ Stages run_stages(BenchWorld& world, const Setting& setting, std::uint64_t messa
         rte_eth_rx_burst(0, 0, frames.data(), static_cast<std::uint16_t>(setting.burst));
     const std::uint64_t t1 = rte_rdtsc();
     const Burst burst = begin_burst(*lane, 0, t1, Arrival::kQueue);
-    classify_and_begin_resolve<kGuard>(*lane, burst, frames.data(), n);
+    classify_and_begin_resolve(*lane, burst, frames.data(), n);
     const std::uint64_t t2 = rte_rdtsc();
-    finish_resolve<kGuard>(*lane, burst);
+    finish_resolve(*lane, burst);
+    follow_routes(*lane, burst);
     const std::uint64_t t3 = rte_rdtsc();
-    police_rewrite_egress<kGuard>(*lane, burst);
+    police_rewrite_egress(*lane, burst);
     const std::uint64_t t4 = rte_rdtsc();
     lane->egress.flush(lane->tally);
     lane->tally.publish(counters->port[0]);
@@ -199,8 +199,7 @@ void measure_stages(BenchWorld& world, const Setting& setting, const Options& op
   for (const char* name : names)
     stages.push_back(result(setting, name));
   for (int run = 0; run < options.runs; ++run) {
-    const Stages s = setting.guard ? run_stages<true>(world, setting, options.messages / 4)
-                                   : run_stages<false>(world, setting, options.messages / 4);
+    const Stages s = run_stages(world, setting, options.messages / 4);
     const std::array<double, 5> samples = {s.receive, s.classify, s.resolve, s.police_rewrite,
                                            s.egress};
     for (std::size_t i = 0; i < samples.size(); ++i)

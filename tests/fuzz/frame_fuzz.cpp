@@ -102,12 +102,14 @@ class EightFrames {
     }
     const unsigned for_station =
         locate(starts_.data(), pattern.station, layouts_, envelopes_.data());
+    origins_.read(envelopes_.data());
     found_ = match_plain(envelopes_.data(), layouts_, bytes, pattern, kNowNs, origins_);
     found_.valid &= for_station;
     found_.plain &= for_station;
   }
 
   const PlainFrames& found() const { return found_; }
+  std::uint32_t padding(unsigned row) const { return origins_.padding[row]; }
   Parsed parsed(unsigned row) const { return layouts_.parsed(row, envelopes_[row]); }
 
   // Rewrites the plain frames, each for another next hop, and compares all bytes of all buffers
@@ -141,13 +143,8 @@ class EightFrames {
     const Words buckets = flow_buckets(envelopes_.data(), sums);
     for (unsigned row = 0; row < kRows; ++row)
       FUZZ_REQUIRE(buckets[row] == flow_bucket(envelopes_[row], sums[row]));
-    const Columns udp = load_columns(envelopes_.data(), kUdpAt);
-    const Departures<1> leaving{adjacencies.data(), {l2_bytes, six}, sums, ports, ways.data()};
-    if (spread) {
-      rewrite_plain<1, true>(envelopes_.data(), found_.plain, origins_, udp, leaving, nowhere);
-    } else {
-      rewrite_plain<1>(envelopes_.data(), found_.plain, origins_, udp, leaving, nowhere);
-    }
+    rewrite_plain(envelopes_.data(), found_.plain, origins_,
+                  {adjacencies.data(), ways.data(), {l2_bytes, six}, sums, ports}, nowhere);
     FUZZ_REQUIRE(buffers_ == wanted);
   }
 
@@ -182,8 +179,7 @@ void check_vector_path(const std::vector<std::uint8_t>& frame, const Reception& 
   FUZZ_REQUIRE(eight.found().valid == (is_valid ? wanted : 0));
   FUZZ_REQUIRE(eight.found().plain == (is_plain ? wanted : 0));
   if (!is_plain) return;
-  FUZZ_REQUIRE((eight.found().padded & wanted) ==
-               (parsed.frame_bytes() < frame.size() ? wanted : 0));
+  FUZZ_REQUIRE(eight.padding(row) == frame.size() - parsed.frame_bytes());
   const unsigned kinds = random >> 32 & 0xffff;
   eight.check_rewrite((random >> 48 & 1) != 0 ? kinds : kinds % 4 * 0x5555,
                       (random >> 49 & 1) != 0);

@@ -110,6 +110,19 @@ TEST(Paths, SoDoesDataForCapabilities) {
   }});
 }
 
+// A member's action has the last byte of its id, by which the sender is told from most others.
+TEST(Paths, SoDoesDataForAMemberWhoseIdEndsLikeTheSenders) {
+  World world;
+  world.add_agent(kSender);
+  world.add_group(Traffic::capability(0), GroupPolicy::kRoundRobin,
+                  {{2, Family::kIpv6, kSender.number}});
+  Packet packet = World::message(kSender, Traffic::capability(0));
+  packet.envelope.flags = message_flag::kCapability;
+  world.receive(0, {build(packet)});
+  EXPECT_EQ(world.worker_counters().port[0].forwarded, 1U);
+  EXPECT_EQ(world.worker_counters().port[0].general, 0U);
+}
+
 TEST(Paths, ARateEndsAtTheSameMessage) {
   constexpr std::uint32_t kBurst = 777;
   const Outcome outcome = on_both_paths(

@@ -16,15 +16,14 @@ constexpr std::uint64_t first_bits(unsigned n) noexcept {
 // Calls visit(i) for each bit i that is set, in ascending order.
 template <class Visit>
 [[gnu::always_inline]] inline void each_bit(std::uint64_t bits, const Visit& visit) {
-  if ((bits & (bits + 1)) == 0) {  // the first n bits, as in a burst of similar messages
-    const auto n = static_cast<std::size_t>(std::popcount(bits));
-#pragma GCC unroll 4
-    for (std::size_t i = 0; i < n; ++i)
-      visit(i);
-    return;
+  std::size_t first = 0;
+  for (; (bits & 0xff) == 0xff; bits >>= 8, first += 8) {  // as in a burst of similar messages
+#pragma GCC unroll 8
+    for (std::size_t i = 0; i < 8; ++i)
+      visit(first + i);
   }
   for (; bits != 0; bits &= bits - 1)
-    visit(static_cast<std::size_t>(std::countr_zero(bits)));
+    visit(first + static_cast<std::size_t>(std::countr_zero(bits)));
 }
 
 }  // namespace sluice
