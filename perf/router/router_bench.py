@@ -19,7 +19,6 @@ import os
 import pathlib
 import shutil
 import signal
-import socket
 import statistics
 import subprocess
 import sys
@@ -27,25 +26,20 @@ import tempfile
 import time
 
 import callgrind
+import captures
 import traffic
+from programs import Program, fail, find, ratio, say
 
 WORK = pathlib.Path("/run/bench")
 PORT_MAC = "02:70:63:61:70:00"  # of every port of DPDK's pcap driver
 HUGE = pathlib.Path("/proc/sys/vm/nr_hugepages")
 FREE_HUGE = pathlib.Path("/sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages")
 INSIDE = "SLUICE_ROUTER_BENCH"  # set in the namespaces of the run
-MANY_AGENTS = 1_000_000  # more are routed by a route image
 HEARTBEAT_DROPS = ("punt_limited", "punt_full")
+# While the routes are programmed, look-ups miss, and the worker's route cache then rests for this many messages.
+CACHE_REST = callgrind.BURST * 140_000
 
-Setting = collections.namedtuple("Setting", "traffic agents guard workers")
-
-
-def say(text):
-    print(text, file=sys.stderr, flush=True)
-
-
-def fail(text):
-    sys.exit(f"router_bench: error: {text}")
+Setting = collections.namedtuple("Setting", "traffic agents guard workers senders messages")
 
 
 def options_of(words):
@@ -107,119 +101,43 @@ def options_of(words):
 def settings_of(options):
     """Returns the routers to measure, for each version."""
     guards = options.guard.split(",")
-    main = (min(*options.agents, MANY_AGENTS), "on" if "on" in guards else "off", min(options.workers))
-    return [Setting(kind, *rest) for rest in itertools.product(options.agents, guards, options.workers)
-            for kind in options.kinds if kind is traffic.REFERENCE or options.traffic is not None or rest == main]
+    main = (min(*options.agents, traffic.MANY_AGENTS), "on" if "on" in guards else "off", min(options.workers))
+    return [Setting(kind, *rest, senders, kind.count(rest[0], senders))
+            for rest in itertools.product(options.agents, guards, options.workers)
+            for kind in options.kinds if kind is traffic.REFERENCE or options.traffic is not None or rest == main
+            for senders in [kind.senders(rest[0], options.senders)]]
 
 
-def messages_for(agents, senders):
-    """Returns the number of different messages: more for more agents, so that the look-ups miss the caches as usual,
-    and at least one for each sender."""
-    return max(4096 if agents <= MANY_AGENTS else 65536, 1 << (senders - 1).bit_length())
+def buffers_for(setting):
+    return 16384 + 2 * setting.messages * setting.workers
 
 
-def buffers_for(setting, senders):
-    return 16384 + 2 * messages_for(setting.agents, senders) * setting.workers
-
-
-def memory_for(setting, senders):
+def memory_for(setting):
     """Returns the MiB of a router."""
     routes = setting.agents * 15 // (1 << 20) + 128 if setting.agents > 500_000 else 0
-    return 160 + buffers_for(setting, senders) * 2400 // (1 << 20) + routes
+    return 160 + buffers_for(setting) * 2400 // (1 << 20) + routes
+
+
+def reference_of(setting):
+    """Returns the params of the dpdk-testpmd that a router is compared with."""
+    return {"frames": setting.traffic.compared_with(), "messages": setting.messages, "workers": setting.workers}
+
+
+def testpmd_buffers(reference):
+    return 65536 + 2 * reference["messages"] * reference["workers"]
+
+
+def testpmd_memory(reference):
+    return 192 + testpmd_buffers(reference) * 2400 // (1 << 20)
+
+
+def modes_for(reference):
+    is_usual = reference["workers"] == 1 and reference["frames"] == traffic.REFERENCE.name
+    return ("5tswap", "io") if is_usual else ("5tswap",)
 
 
 def cpus():
     return sorted(os.sched_getaffinity(0))
-
-
-class Program:
-    """A DPDK program that is stopped (SIGSTOP) except while it is measured."""
-
-    def __init__(self, name, params, command, prefix, ports, log):
-        self.name, self.params, self.prefix, self.ports = name, params, prefix, ports
-        self.samples = []
-        self.facts = {}  # more params of the result
-        self.log = log
-        with open(log, "w", encoding="utf-8") as out:
-            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=out, stderr=out)
-        self.link = None
-
-    def wait_until(self, what, ready, seconds):
-        end = time.monotonic() + seconds
-        while not ready():
-            if self.process.poll() is not None or time.monotonic() > end:
-                text = self.log.read_text(encoding="utf-8", errors="replace")[-3000:]
-                fail(f"{self.name}: {what} did not come about\n{text}")
-            time.sleep(0.05)
-
-    def connect(self):
-        path = f"/var/run/dpdk/{self.prefix}/dpdk_telemetry.v2"
-        self.wait_until("its telemetry socket", lambda: os.path.exists(path), 60)
-        self.link = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        self.link.connect(path)
-        self.link.recv(16384)
-
-    def ask(self, port, field):
-        self.link.send(f"/ethdev/stats,{port}".encode())
-        return json.loads(self.link.recv(65536))["/ethdev/stats"][field]
-
-    def workers(self):
-        """Returns the files with the processor time of the workers' threads."""
-        found = []
-        for task in pathlib.Path(f"/proc/{self.process.pid}/task").iterdir():
-            if "-worker" in (task / "comm").read_text(encoding="utf-8"):
-                found.append(task / "schedstat")
-        return found
-
-    def sample(self):
-        """Returns time and processor time, both for the middle of the query, and the frames sent."""
-        files = self.workers()
-
-        def now():
-            return time.monotonic_ns(), sum(int(file.read_text().split()[0]) for file in files)
-
-        before = now()
-        sent = sum(self.ask(port, "opackets") for port in self.ports[1:])
-        after = now()
-        return (before[0] + after[0]) / 2, (before[1] + after[1]) / 2, sent
-
-    def measure(self, seconds, tsc_ghz, during):
-        self.process.send_signal(signal.SIGCONT)
-        time.sleep(min(0.1, seconds))  # fills the caches again
-        first = self.sample()
-        received = -self.ask(self.ports[0], "ipackets")  # inside the samples, so that no delay looks like a loss
-        if during:
-            thread = self.workers()[0].parent.name
-            subprocess.run(during.format(pid=self.process.pid, tid=thread), shell=True, check=False, stdout=sys.stderr)
-        else:
-            time.sleep(seconds)
-        received += self.ask(self.ports[0], "ipackets")
-        last = self.sample()
-        self.process.send_signal(signal.SIGSTOP)
-        wall, cpu, sent = (last[i] - first[i] for i in range(3))
-        if sent <= 0.9 * received:
-            fail(f"{self.name} {self.params}: of {received} messages only {sent} were forwarded")
-        self.samples.append(cpu * tsc_ghz / sent)
-        return f"{self.samples[-1]:6.1f} cycles, {100 * cpu / wall:3.0f} % of a core"
-
-    def stop(self):
-        self.process.send_signal(signal.SIGCONT)
-        self.process.kill()
-        self.process.wait()
-
-
-def ratio(one, other):
-    """Returns the median of the ratios of cycles in each round, so that slow changes of the machine cancel out."""
-    return statistics.median(a / b for a, b in zip(one.samples, other.samples))
-
-
-def find(name, *folders):
-    """Returns the path of the program, in the first folder of programs or build directory that has it."""
-    for folder, place in itertools.product(folders, ("", "dataplane", "controlplane", "controlplane/cli")):
-        path = folder / place / name
-        if path.is_file() and os.access(path, os.X_OK):
-            return str(path)
-    return fail(f"there is no {name} in {folders[0]}")
 
 
 def predict(workers, one, two, tsc_hz):
@@ -237,28 +155,27 @@ class Bench:
         self.huge = options.huge_pages != "off"
         self.programs = []
         self.tsc_ghz = None
-        self.captures = {}
+        self.references = []  # params, captures and facts for dpdk-testpmd
 
     # ---- The router.
 
     def uses_image(self, agents):
-        return self.options.route_image or agents > MANY_AGENTS
+        return self.options.route_image or agents > traffic.MANY_AGENTS
 
-    def configuration(self, number, setting, captures):
-        kind, agents, guard, workers = setting
-        senders = self.options.senders
+    def configuration(self, number, setting, files):
+        kind, agents, guard, workers, senders, _ = setting
         cores = cpus()[-workers:]
         image = self.uses_image(agents)
         # Routes that do not fit into the table are in an image from the start.
-        routes = min(max(1024, agents // 2), MANY_AGENTS) if image else max(131072, agents + senders + 4096)
+        routes = min(max(1024, agents // 2), traffic.MANY_AGENTS) if image else max(131072, agents + senders + 4096)
         dataplane = {"workers": cores, "idle": "adaptive", "huge-pages": "on" if self.huge else "off",
-                     "memory-mb": memory_for(setting, senders), "mbufs": buffers_for(setting, senders),
+                     "memory-mb": memory_for(setting), "mbufs": buffers_for(setting),
                      "routes": routes, "eal-args": ["--telemetry"]}
         if cpus()[0] not in cores:  # poll needs a core for the other threads
             dataplane |= {"manager-core": cpus()[0], "idle": "poll"}
         if kind.capabilities:
             dataplane["members"] = max(131072, agents)
-        device = "net_pcap0," + ",".join(f"rx_pcap={file}" for file in captures) + ",infinite_rx=1"
+        device = "net_pcap0," + ",".join(f"rx_pcap={file}" for file in files) + ",infinite_rx=1"
         return {"router": {"name": "bench", "run-dir": f"/run/b{number}", "state-dir": f"{WORK}/state{number}"},
                 "dataplane": dataplane,
                 "ports": [{"name": "in", "device": device} | kind.port(0, guard == "on"),
@@ -279,32 +196,40 @@ class Bench:
         return output
 
     def write_files(self, number, setting, own):
-        """Writes the configuration, agents and messages of a router. Returns configuration, neighbours and captures."""
-        kind, agents, _, workers = setting
+        """Writes the configuration, agents and messages of a router. Returns configuration, neighbours, captures, and
+        facts about their frames."""
+        kind, agents, _, workers, senders, messages = setting
         config = WORK / f"b{number}.yaml"
         config.write_text(json.dumps(self.configuration(number, setting, ["none"])), encoding="utf-8")
-        fleet = kind.fleet(agents, self.options.senders)
-        captures = [self.load("pcap", config, kind, *fleet, *kind.messages, "--pick", self.options.pick, "--count",
-                              str(messages_for(agents, self.options.senders)), "--seed", str(i + 1))
-                    for i in range(workers)]
+        fleet = kind.fleet(agents, senders)
         neighbors = self.load("neighbors", config, kind, *fleet)
-        listed = kind.agents(self.load("agents", config, kind, *fleet), own)
-        config.write_text(json.dumps(kind.routed(self.configuration(number, setting, captures)) | listed),
-                          encoding="utf-8")
-        return config, neighbors, captures
+        listed = self.load("agents", config, kind, *fleet)
+        pick = "turn" if kind.to_everybody else self.options.pick
+        files = [own / f"worker-{i}.pcap" for i in range(workers)]
+        frames = []
+        for seed, file in enumerate(files, 1):
+            made = kind.frames(self.load("pcap", config, kind, *fleet, *kind.messages, "--pick", pick, "--count",
+                                         str(messages), "--seed", str(seed)), listed)
+            captures.write(file, made)
+            frames += made
+        config.write_text(json.dumps(kind.routed(self.configuration(number, setting, files))
+                                     | kind.agents(listed, own)), encoding="utf-8")
+        facts = {"frame_bytes": round(sum(map(len, frames)) / len(frames)),
+                 "agents_touched": captures.touched(frames, agents, min(traffic.CAPABILITIES, agents))}
+        return config, neighbors, files, facts
 
     def router(self, folder, label, setting):
-        kind, agents, guard, workers = setting
+        kind, agents, guard, workers, senders, _ = setting
         number = len(self.programs)
         params = {"traffic": kind.name, "direction": kind.trunk, "guard": guard, "agents": agents,
-                  "senders": self.options.senders, "workers": workers, "version": label}
+                  "senders": senders, "workers": workers, "version": label}
         own = self.data / "-".join(str(value) for value in params.values() if value != "")
         shutil.rmtree(own, ignore_errors=True)
         own.mkdir()
-        config, neighbors, captures = self.write_files(number, setting, own)
-        messages = messages_for(agents, self.options.senders)
-        if kind is traffic.REFERENCE:
-            self.captures[messages, workers] = captures
+        config, neighbors, files, facts = self.write_files(number, setting, own)
+        reference = reference_of(setting)
+        if kind.name == reference["frames"] and all(reference != known for known, _, _ in self.references):
+            self.references.append((reference, files, {"frame_bytes": facts["frame_bytes"]}))
 
         space = f"b{number}"  # both processes need interfaces of their own
         subprocess.run(["ip", "netns", "add", space], check=True)
@@ -329,13 +254,12 @@ class Bench:
             if counter:
                 self.reload_when_ready(program, enter, [sluice, "--config", config], neighbors,
                                        lambda: config.write_text(json.dumps(whole), encoding="utf-8"))
-            general = self.prepare(enter, sluice, config, neighbors, agents)
+            general = self.prepare(enter, sluice, config, neighbors, agents, CACHE_REST if counter else 0)
         finally:
             control.kill()  # the dataplane forwards without it
             control.wait()
-        pcap_header, frame_header = 24, 16
-        program.facts = {"frame_bytes": round((captures[0].stat().st_size - pcap_header) / messages) - frame_header}
-        program.facts["routes"] = "image" if self.uses_image(agents) else "table"
+        program.reference = reference
+        program.facts = facts | {"routes": "image" if self.uses_image(agents) else "table"}
         if general is not None:
             program.facts["general_percent"] = round(100 * general, 1)
         if counter:
@@ -364,9 +288,10 @@ class Bench:
         program.samples = [count.total for count in counts]
         program.facts["without_libraries"] = round(statistics.median(count.own for count in counts), 1)
 
-    def prepare(self, enter, sluice, config, neighbors, agents):
-        """Waits until every message is forwarded. Returns the share of the general path from then on, if known."""
-        patience = 60 + agents // 50_000
+    def prepare(self, enter, sluice, config, neighbors, agents, enough):
+        """Waits until every message is forwarded, and more than `enough` have been. Returns the share of the general
+        path in these, if known."""
+        patience = 60 + agents // 50_000 + enough // 20_000
 
         def ask(*words):
             done = subprocess.run([*enter, sluice, *words, "--config", config, "--json"], capture_output=True,
@@ -389,33 +314,35 @@ class Bench:
             stats = ask("stats") if batched else None
             if stats is not None:
                 now = next(port for port in stats["ports"] if port["port"] == "in")["counters"]
-                if before is not None and lost(now) == lost(before) and now["forwarded"] > before["forwarded"]:
+                if before is None or lost(now) != lost(before):
+                    before = now
+                elif now["forwarded"] > before["forwarded"] + enough:
                     if now.get("general") is None:
                         return None
                     return min(1.0, (now["general"] - before["general"]) / (now["messages"] - before["messages"]))
-                before = now
-            time.sleep(0.1)
+            time.sleep(1 if enough else 0.1)
         log = (WORK / f"b{len(self.programs) - 1}-cp.log").read_text(errors="replace")[-3000:]
         drops = {drop["reason"]: drop["count"] for drop in before["drops"]} if before else {}
         return fail(f"the router did not forward all messages within {patience} s; dropped: {drops}\n{log}")
 
     # ---- The reference.
 
-    def testpmd(self, mode, messages, workers):
+    def testpmd(self, mode, reference, files, facts):
         number = len(self.programs)
-        pages = ["--in-memory", "--telemetry", "-m", "512"] if self.huge else ["--no-huge", "--no-shconf", "-m", "768"]
+        workers = reference["workers"]
+        pages = ["--in-memory", "--telemetry"] if self.huge else ["--no-huge", "--no-shconf"]
+        pages += ["-m", str(testpmd_memory(reference) * (1 if self.huge else 2))]
         cores = ",".join(f"{i}@{cpu}" for i, cpu in enumerate([cpus()[0], *cpus()[-workers:]]))
-        captures = ",".join(f"rx_pcap={file}" for file in self.captures[messages, workers])
+        queues = ",".join(f"rx_pcap={file}" for file in files)
         command = ["dpdk-testpmd", "--lcores", cores, "--no-pci", f"--file-prefix=t{number}", *pages,
-                   f"--vdev=net_pcap0,{captures},infinite_rx=1", "--vdev=net_null0,no-rx=1", "--",
+                   f"--vdev=net_pcap0,{queues},infinite_rx=1", "--vdev=net_null0,no-rx=1", "--",
                    f"--forward-mode={mode}", f"--nb-cores={workers}", f"--rxq={workers}", f"--txq={workers}",
-                   "--burst=32", f"--total-num-mbufs={65536 + 2 * messages * workers}", "--no-mlockall",
+                   "--burst=32", f"--total-num-mbufs={testpmd_buffers(reference)}", "--no-mlockall",
                    "--stats-period=3600"]
-        program = Program("testpmd_cycles_per_packet",
-                          {"mode": mode, "messages": messages, "workers": workers}, command,
-                          f"t{number}", (0, 1), WORK / f"t{number}.log")
+        program = Program("testpmd_cycles_per_packet", {"mode": mode} | reference, command, f"t{number}", (0, 1),
+                          WORK / f"t{number}.log")
         self.programs.append(program)
-        program.facts = {"frame_bytes": self.programs[0].facts["frame_bytes"]}
+        program.facts = facts
         program.connect()
         program.wait_until("its start", lambda: program.ask(1, "opackets") > 0, 60)
         program.process.send_signal(signal.SIGSTOP)
@@ -430,7 +357,7 @@ class Bench:
         if self.options.traffic is None and all(setting.traffic is traffic.REFERENCE for setting in settings):
             say("with so many agents, other kinds of traffic than ipv4 are measured only if --traffic names them")
         for setting in settings:
-            kind, agents, guard, workers = setting
+            kind, agents, guard, workers, _, _ = setting
             if workers > len(cpus()):
                 say(f"{workers} workers need as many CPUs; left out")
                 continue
@@ -443,9 +370,9 @@ class Bench:
         if self.options.no_testpmd or shutil.which("dpdk-testpmd") is None or len(cpus()) < 2:
             say("no reference: dpdk-testpmd is left out, or it is missing, or there is only one CPU")
             return
-        for messages, workers in self.captures:
-            for mode in ("5tswap", "io") if workers == 1 else ("5tswap",):
-                self.testpmd(mode, messages, workers)
+        for reference, files, facts in self.references:
+            for mode in modes_for(reference):
+                self.testpmd(mode, reference, files, facts)
 
     def run(self):
         for number in range(0 if self.options.instructions else self.options.runs):
@@ -464,10 +391,8 @@ class Bench:
 
         others = {}
         if "agents" in program.params:
-            messages = messages_for(program.params["agents"], self.options.senders)
-            others = {"against_ipv4": like(traffic=traffic.REFERENCE.name, direction=""),
-                      "against_5tswap": self.find_program(mode="5tswap", messages=messages,
-                                                          workers=program.params["workers"]),
+            others = {"against_ipv4": like(traffic=traffic.REFERENCE.name, direction="", senders=self.options.senders),
+                      "against_5tswap": self.find_program(mode="5tswap", **program.reference),
                       "against_other": like(version="other") if program.params["version"] == "this" else None}
         ratios = {name: round(ratio(program, other), 2) for name, other in others.items() if other}
         alone = like(workers=1)
@@ -509,8 +434,10 @@ class Bench:
 def reserve_pages(options):
     """Reserves the huge pages that the run needs; returns how many there were."""
     versions = 2 if options.against else 1
-    mib = versions * sum(memory_for(setting, options.senders) + 32 for setting in settings_of(options))
-    mib += 0 if options.no_testpmd else len(options.agents) * (len(options.workers) + 1) * 600
+    settings = settings_of(options)
+    mib = versions * sum(memory_for(setting) + 32 for setting in settings)
+    references = {str(reference): reference for reference in map(reference_of, settings) if not options.no_testpmd}
+    mib += sum(len(modes_for(reference)) * (testpmd_memory(reference) + 32) for reference in references.values())
     before = int(HUGE.read_text())
     missing = mib // 2 - int(FREE_HUGE.read_text())
     if missing > 0:

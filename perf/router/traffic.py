@@ -6,12 +6,16 @@ import math
 import pathlib
 from typing import Any, TextIO
 
+import captures
+
 IPV4 = ("10.1.0.1/16",), ("10.2.0.1/16",)
 IPV6 = ("fd00:1::1/64",), ("fd00:2::1/64",)
 SECOND_ADDRESS = "10.9.0.1"
 ROUTERS = 8  # behind a trunk
 AGENTS_PER_HOST = 64_000  # as in 'sluice loadtest'
 CAPABILITIES = 1000
+MANY_AGENTS = 1_000_000  # more are routed by a route image
+MOST_OF_FLEET = 131_072  # messages, each of which needs a buffer
 
 
 @dataclasses.dataclass(frozen=True)
@@ -28,6 +32,28 @@ class Traffic:
     capabilities: bool = False
     uplinks: bool = False
     messages: tuple[str, ...] = ()  # options of 'sluice loadtest pcap'
+    to_everybody: bool = False
+    calls: bool = False
+
+    def senders(self, agents: int, wanted: int) -> int:
+        return max(wanted, min(agents, MOST_OF_FLEET) // 2) if self.to_everybody else wanted
+
+    def count(self, agents: int, senders: int) -> int:
+        """Returns the number of different messages: at least one for each sender, and more for more agents."""
+        if self.to_everybody:
+            return max(min(agents, MOST_OF_FLEET), senders)
+        return max(4096 if agents <= MANY_AGENTS else 65536, 1 << (senders - 1).bit_length())
+
+    def frames(self, capture: pathlib.Path, listed: pathlib.Path) -> list[bytes]:
+        """Returns the frames for the router, from what 'sluice loadtest' has written."""
+        frames = captures.read(capture)
+        if self.calls:
+            return list(captures.calls(frames, captures.members(listed)))
+        return captures.shuffled(frames) if self.to_everybody else frames
+
+    def compared_with(self) -> str:
+        """Returns the name of the traffic whose frames dpdk-testpmd gets for the comparison."""
+        return self.name if self.to_everybody or self.calls else REFERENCE.name
 
     def fleet(self, agents: int, senders: int) -> list[str]:
         """Returns the options for all commands of 'sluice loadtest'."""
@@ -108,6 +134,10 @@ KINDS = (
     Traffic("capability", f"to {CAPABILITIES} capabilities, whose members take turns", capabilities=True),
     Traffic("general", "echo requests between agents, which take the general path", messages=("--type", "echo")),
     Traffic("library", "data as the agents' library sends it", messages=("--type", "library")),
+    Traffic("fleet", f"to each agent (at most {MOST_OF_FLEET}), from half as many senders: look-ups miss the caches",
+            to_everybody=True),
+    Traffic("calls", "the datagrams of calls by name and to capabilities, and heartbeats", capabilities=True,
+            calls=True, messages=("--type", "library")),
 )
 
 
