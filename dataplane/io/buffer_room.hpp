@@ -14,10 +14,10 @@ constexpr std::uint32_t frame_bytes(std::uint32_t mtu) noexcept {
 
 // Returns the buffer room that is enough for frames of this MTU on any card. Cards use only part of
 // a buffer: ixgbe, igb and igc use whole KiB; i40e, ice and iavf use multiples of 128 bytes. virtio
-// needs 12 bytes for its own header, and AF_PACKET wants room for a whole slot, with 66.
+// needs 12 bytes for its own header.
 constexpr std::uint32_t buffer_room(std::uint32_t mtu) noexcept {
   constexpr std::uint32_t kStep = 1024;
-  const std::uint32_t needed = frame_bytes(mtu) + 66;
+  const std::uint32_t needed = frame_bytes(mtu) + 12;
   return needed <= 2 * kStep ? 2 * kStep : (needed + kStep - 1) / kStep * kStep;
 }
 
