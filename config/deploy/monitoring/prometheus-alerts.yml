@@ -428,7 +428,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.instance }}: The gateway's file, certificate or key is not valid, or its last reload has failed
+            {{ $labels.instance }}: The gateway's file, certificate or key is not valid, or its last reload has
+            failed
           description: >-
             Run `sluice status` on the router. Remedy: correct what `sluice-gateway --check` or its log names, then:
             systemctl reload sluice-gateway.
