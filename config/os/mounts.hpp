@@ -1,4 +1,5 @@
-// Finds the mount on which a directory depends. Any thread; no state.
+// Finds the mount on which a directory depends, so that a start can tell whether it is missing. Any
+// thread; no state.
 #pragma once
 
 #include <string>

@@ -114,6 +114,7 @@ fi
 # ---- The clients: ask_SYSTEM KIND BYTES SECONDS prints the number per second.
 # shellcheck disable=SC2317  # called by name
 ask_sluice() { in_host h1 "${beside_worker[@]}" "$sluice_peer" ask "$work/1.agent" "$@"; }
+# shellcheck disable=SC2317
 ask_grpc() { in_host h1 "$grpc_peer" ask 10.78.2.2:7700 "$@"; }
 # shellcheck disable=SC2317
 ask_nats() { in_host h1 "$nats_peer" ask nats://10.78.1.1:4222 "$@"; }
@@ -132,7 +133,7 @@ ask_grpc-in-packets() {
   for n in 1 2; do in_host "h$n" ethtool -K "eth$n" tso off; done
   ask_grpc "$@" || status=$?
   for n in 1 2; do in_host "h$n" ethtool -K "eth$n" tso on; done
-  return $status
+  return "$status"
 }
 # shellcheck disable=SC2317
 ask_sluice-python() {
