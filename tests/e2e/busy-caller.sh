@@ -37,7 +37,7 @@ start_in h1 alice env PYTHONPATH="$source_root/include/sdk/python" \
 import sys, sluice.sync
 with sluice.sync.Agent(sys.argv[1]) as agent:
     while True:
-        print("steered", sum(agent.request("@echo", b"order") == b"steered" for _ in range(1000)))
+        print("steered", sum(agent.request("@echo", b"order").text == "steered" for _ in range(1000)))
 ' "$work/alice.agent"
 thousands() { grep -c steered "$work/alice.log" || true; }
 has_more_than() { [ "$(thousands)" -gt "$1" ]; }

@@ -67,7 +67,7 @@ stop far
 
 before=$(wc -l <inner/starts)
 save '"ends": {"command": "${EXAMPLE}"}' '"new": {"command": "${EXAMPLE}"}' '"mute": {"command": "sleep 1000"}' \
-  '"void": {"command": "sh", "args": ["-c", "${EXAMPLE} | sed -u s/tools/none/"]}'
+  '"void": {"command": "sh", "args": ["-c", "sed -u s/tools/none/ | ${EXAMPLE} | sed -u s/tools/none/"]}'
 check "a new server is offered, beside one that never answers" wait_for 60 call new
 check "and so is a corrected one" wait_for 60 call ends
 check "sluice dev tells of the change" wait_for 20 logged dev 'sluice-bridge: serving mcp/new'
