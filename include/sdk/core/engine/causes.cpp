@@ -77,6 +77,10 @@ Failure Engine::timeout_of(const Call& call) const {
 }
 
 std::string Engine::why_missing(const Call& call) const {
+  if (call.options.to.capability && call.peer != nullptr) {
+    const std::string name = name_of(call);
+    return "; the chosen member" + (name.empty() ? name : " of" + name) + " has gone";
+  }
   return name_of(call) +
          (call.options.is_member
               ? "; this agent is its only member, and never gets a message from itself"

@@ -312,6 +312,13 @@ void Engine::note_undelivered(Call& call, NoticeReason reason, std::uint64_t now
   switch (reason) {
     case NoticeReason::kUnknownDestination:
     case NoticeReason::kUnreachable:
+      // No router has chosen the member of a run for this request, so it now makes its offer.
+      if (call.options.to.capability && call.peer != nullptr && call.offers + call.members == 0 &&
+          was_delivered(call) == SLUICE_NOT_DELIVERED) {
+        Failure failure = timeout_of(call);
+        call.notice = NoticeReason::kNone;
+        return fail_or_ask_next(call, std::move(failure), now_ns);
+      }
       // The agent may still register, or another router may reach it, so the call goes on: see
       // advance().
       if (call.missing_ns == 0) call.missing_ns = now_ns;

@@ -29,9 +29,10 @@ void Engine::share(Peer& peer, const Sender::Piece& first, Datagram& out, std::u
   if (used != 0) std::memcpy(body, out.body.data(), used);
   std::uint32_t followers = 0;
   do {
-    const Sender::Piece piece = *peer.sender.next(most, now_ns);
+    const std::optional<Sender::Piece> piece = peer.sender.next(most, now_ns);
+    if (!piece) break;
     Frame frame = out.head.frame;
-    const Bytes bytes = fill_frame(peer, piece, frame, now_ns);
+    const Bytes bytes = fill_frame(peer, *piece, frame, now_ns);
     store(body + used, frame);
     if (!bytes.empty()) std::memcpy(body + used + sizeof frame, bytes.data(), bytes.size());
     used += static_cast<std::uint32_t>(sizeof frame + bytes.size());

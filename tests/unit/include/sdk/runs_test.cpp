@@ -122,6 +122,35 @@ TEST_F(RunsTest, AMemberThatEndsBetweenTwoCallsFailsNone) {
   EXPECT_EQ(next.begun, 50U);
 }
 
+TEST_F(RunsTest, AMemberThatTheRouterForgetsBetweenTwoCallsHoldsNoneUp) {
+  const Member& revoked = member(0);
+  call(1001);
+  const Member& next = member(0);
+  world_.withdraw(revoked.agent, capability_.id);
+  world_.forget(revoked.agent);
+  const std::uint64_t began_ns = world_.now_ns;
+  call(50);
+  EXPECT_EQ(next.begun, 50U);
+  EXPECT_LT(world_.now_ns - began_ns, 50 * kNsPerMs);
+}
+
+TEST_F(RunsTest, ARequestThatAForgottenMemberMayHaveIsNotRepeated) {
+  const Member& revoked = member(0);
+  call(1001);
+  const Member& next = member(0);
+  world_[asker_].note_name(capability_.id, "@work");
+  ask(capability_);
+  world_.withdraw(revoked.agent, capability_.id);
+  world_.forget(revoked.agent);
+  world_.deny(revoked.agent);
+  run(11 * kNsPerSecond);
+  ASSERT_EQ(failures_.size(), 1U);
+  EXPECT_EQ(failures_[0].delivered, SLUICE_MAYBE_DELIVERED);
+  EXPECT_TRUE(failures_[0].text.ends_with("the chosen member of '@work' has gone"))
+      << failures_[0].text;
+  EXPECT_EQ(next.begun, 0U);
+}
+
 TEST_F(RunsTest, APauseEndsTheRunSoThatADeadMemberTakesNoCall) {
   add_members(2);
   call(4110);
