@@ -27,8 +27,8 @@ static_assert(kMaxBurst % kRows == 0);
 // What pass A has found out about eight frames.
 struct Arrivals {
   Layouts layouts;
-  Origins origins;  // of plain frames
-  Words headroom;   // bytes of the buffer before the frame
+  Origins origins;
+  Words headroom;  // bytes of the buffer before the frame
 };
 
 // The destinations of a burst's messages, or their sources, with the routes that pass B has found.
@@ -37,8 +37,8 @@ struct alignas(kCacheLineBytes) Ends {
   std::array<Action, kMaxBurst> action;
   std::array<const Adjacency*, kMaxBurst> adjacency;
   RouteCache::Lookup lookup;
-  bool
-      is_followed;  // what the actions lead to has been prefetched, and they have not changed since
+  // `adjacency`, or what sort_by_policy() writes, fits the actions. Clear it when one changes.
+  bool is_followed;
 };
 static_assert(kMaxBurst <= Routes::kMaxBurst);
 

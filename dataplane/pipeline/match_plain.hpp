@@ -45,7 +45,7 @@ struct PlainPattern {
 };
 
 // The headers of eight plain frames, as far as later stages need them, in one form for both
-// families.
+// families. Pass C writes from this copy, so whatever changes a plain message must update it.
 struct Origins {
   // Reads the beginnings of the envelopes; match_plain() fills in the rest.
   [[gnu::always_inline]] void read(const std::uint8_t* const* envelopes) noexcept {

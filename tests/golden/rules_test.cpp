@@ -244,6 +244,13 @@ TEST_F(Rules, WhatTheLibrarySendsToOneAgentStaysThere) {
             2);
 }
 
+TEST_F(Rules, ADestinationInTheRouteCacheIsSteeredToo) {
+  use({{.pattern = "secret", .action = RuleAction::kSteer, .address = kCapability}});
+  const Packet offer = to_capability(frame(agent_frame::kOffer, 0, 99, 0), kOtherCapability);
+  for (int i = 0; i < 3; ++i)
+    EXPECT_EQ(send(offer)[0].where, 2) << i;
+}
+
 // Offers to a capability may go elsewhere, but not the acknowledgements and pieces that follow.
 TEST_F(Rules, EncryptedMessagesAreMatchedByTheirSenderOnly) {
   use({{.pattern = "", .action = RuleAction::kSteer, .address = kCapability}});
