@@ -32,16 +32,15 @@ REQUEST = Datagram(1, NOTIFY, frame_flags=8, has_payload=True)
 REPLY = Datagram(1, NOTIFY, frame_flags=1, has_payload=True)
 ACKNOWLEDGEMENT = Datagram(2)
 OFFER = Datagram(3, CAPABILITY | NOTIFY, frame_flags=8, has_payload=True)
-NEXT_OFFER = Datagram(3, CAPABILITY | NOTIFY, frame_flags=8)
 ACCEPT = Datagram(4)
 
-# How often each kind of call occurs, and what its caller and its server send at a time. A caller that calls again
-# acknowledges a reply with its next request.
-CALLS: tuple[tuple[int, list[list[Datagram]]], ...] = (
-    (2, [[REQUEST], [REPLY]]),  # by name, again
-    (1, [[REQUEST], [REPLY], [ACKNOWLEDGEMENT]]),  # by name, once
-    (4, [[REQUEST, NEXT_OFFER], [REPLY, ACCEPT]]),  # to a capability, again
-    (1, [[OFFER], [ACCEPT], [REQUEST], [REPLY], [ACKNOWLEDGEMENT]]),  # to a capability, once
+# How many of 64 calls are of each kind, and their datagrams. A caller that calls again acknowledges a reply with its
+# next request, and needs one offer for 32 requests to a capability (include/sdk/core/engine/runs.hpp).
+CALLS = (
+    (16, [REQUEST, REPLY]),  # by name, again
+    (8, [REQUEST, REPLY, ACKNOWLEDGEMENT]),  # by name, once
+    (31, [REQUEST, REPLY]),  # to a capability, within a run
+    (9, [OFFER, ACCEPT, REQUEST, REPLY, ACKNOWLEDGEMENT]),  # to a capability: eight once, and one begins a run
 )
 PAYLOAD_BYTES = (32, 1024)
 HEARTBEAT_EVERY = 1000  # datagrams: 100,000 agents beat every 10 s, and a worker forwards about 10 M a second
@@ -125,17 +124,12 @@ def calls(offers: list[bytes], peers: list[bytes]) -> Iterator[bytes]:
     A port sees one direction: its agents call those behind the other port, and serve their calls.
     """
     chance = random.Random(offers[0])
-    sendings = [sending for share, call in CALLS for sending in call * share]
-    waiting: list[bytes] = []
-    unused = iter(offers)
-    for number in range(1, len(offers) + 1):
+    mix = [what for share, call in CALLS for what in call * share]
+    for number, offer in enumerate(offers, 1):
         if number % HEARTBEAT_EVERY == 0:
-            yield heartbeat(next(unused))
-            continue
-        if not waiting:
-            offer, peer, size = next(unused), chance.choice(peers), chance.randint(*PAYLOAD_BYTES)
-            waiting = [datagram(offer, what, peer, size) for what in chance.choice(sendings)]
-        yield waiting.pop(0)
+            yield heartbeat(offer)
+        else:
+            yield datagram(offer, chance.choice(mix), chance.choice(peers), chance.randint(*PAYLOAD_BYTES))
 
 
 def shuffled(frames: list[bytes]) -> list[bytes]:

@@ -36,8 +36,8 @@ HUGE = pathlib.Path("/proc/sys/vm/nr_hugepages")
 FREE_HUGE = pathlib.Path("/sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages")
 INSIDE = "SLUICE_ROUTER_BENCH"  # set in the namespaces of the run
 HEARTBEAT_DROPS = ("punt_limited", "punt_full")
-# While the routes are programmed, look-ups miss, and the worker's route cache then rests for this many messages.
-CACHE_REST = callgrind.BURST * 140_000
+# While the routes are programmed, look-ups miss, and the worker's route cache then rests (Trial::kRest).
+CACHE_REST = callgrind.BURST * (131_072 + 9000)  # messages, with a margin
 
 Setting = collections.namedtuple("Setting", "traffic agents guard workers senders messages")
 
