@@ -5,7 +5,6 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <unordered_map>
 #include <vector>
 
 #include "controlplane/registry/agent.hpp"
@@ -16,6 +15,7 @@ class AgentCounts {
  public:
   void add(const Agent& agent) {
     ++by_kind_[static_cast<std::size_t>(agent.kind)];
+    if (by_tenant_.size() <= agent.tenant) by_tenant_.resize(agent.tenant + std::size_t{1});
     ++by_tenant_[agent.tenant];
     if (by_contact_.size() <= agent.contact) by_contact_.resize(agent.contact + std::size_t{1});
     ++by_contact_[agent.contact];
@@ -24,21 +24,20 @@ class AgentCounts {
   // The agent's data must be the same as in the call of add().
   void remove(const Agent& agent) {
     --by_kind_[static_cast<std::size_t>(agent.kind)];
-    if (--by_tenant_[agent.tenant] == 0) by_tenant_.erase(agent.tenant);
+    --by_tenant_[agent.tenant];
     --by_contact_[agent.contact];
     if (agent.standby) --standbys_;
   }
 
   std::size_t of(std::uint16_t tenant) const {
-    const auto at = by_tenant_.find(tenant);
-    return at == by_tenant_.end() ? 0 : at->second;
+    return tenant < by_tenant_.size() ? by_tenant_[tenant] : 0;
   }
   std::size_t of(AgentKind kind) const { return by_kind_[static_cast<std::size_t>(kind)]; }
   const std::vector<std::size_t>& by_contact() const { return by_contact_; }
   std::size_t standbys() const { return standbys_; }
 
  private:
-  std::unordered_map<std::uint16_t, std::size_t> by_tenant_;
+  std::vector<std::size_t> by_tenant_;
   std::array<std::size_t, 4> by_kind_{};
   std::vector<std::size_t> by_contact_;
   std::size_t standbys_ = 0;

@@ -20,7 +20,7 @@ namespace sluice::controlplane {
 
 class AgentTable {
  public:
-  explicit AgentTable(const SipKey& key) : index_(SipIdHash{key}, IdOf{&agents_}) {}
+  explicit AgentTable(const SipKey& key) : index_(AesIdHash(key), IdOf{&agents_}) {}
   AgentTable(const AgentTable&) = delete;
   AgentTable& operator=(const AgentTable&) = delete;
 
@@ -89,7 +89,7 @@ class AgentTable {
 
   SlotArray<Agent> agents_;
   NameArena names_;
-  IdIndex<SipIdHash, IdOf> index_;
+  IdIndex<AesIdHash, IdOf> index_;
   Capabilities capabilities_;
   AgentCounts counts_;
   std::vector<std::uint16_t> listed_;  // by block: agents that have not registered themselves

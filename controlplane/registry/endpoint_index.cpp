@@ -1,18 +1,15 @@
 #include "controlplane/registry/endpoint_index.hpp"
 
 #include <algorithm>
-#include <array>
 #include <bit>
 #include <new>
-#include <span>
 #include <utility>
 
-#include "sluice/base/bytes.hpp"
 #include "sluice/base/prefetch.hpp"
 
 namespace sluice::controlplane {
 
-EndpointIndex::EndpointIndex(const SipKey& key) : key_(key) {
+EndpointIndex::EndpointIndex(const SipKey& key) : hash_(key) {
   expect(0);
 }
 
@@ -27,11 +24,11 @@ void EndpointIndex::expect(std::size_t leases) {
   if (chains > kLeastChains) prefer_huge_pages(first_.get(), chains * sizeof(std::uint32_t));
 }
 
+// A CBC-MAC of two blocks: the address, then the port.
 std::uint32_t EndpointIndex::chain_of(const Endpoint& endpoint) const noexcept {
-  std::array<std::uint8_t, sizeof endpoint.address + sizeof endpoint.port> bytes{};
-  store(bytes.data(), endpoint.address);
-  store(bytes.data() + sizeof endpoint.address, endpoint.port);
-  return static_cast<std::uint32_t>(siphash24(key_, std::span(bytes))) & (chains_ - 1);
+  Hash128 block = hash_.hasher(Id{endpoint.address.bytes});
+  block.lo ^= endpoint.port;
+  return static_cast<std::uint32_t>(hash_(std::bit_cast<Id>(block))) & (chains_ - 1);
 }
 
 void EndpointIndex::prefetch(const Endpoint& endpoint) const noexcept {

@@ -10,7 +10,7 @@
 #include <memory>
 
 #include "controlplane/registry/chunked_array.hpp"
-#include "sluice/hash/siphash.hpp"
+#include "controlplane/registry/id_index.hpp"
 #include "sluice/route/limits.hpp"
 #include "sluice/wire/inet.hpp"
 
@@ -49,7 +49,7 @@ class EndpointIndex {
 
   std::uint32_t chain_of(const Endpoint& endpoint) const noexcept;
 
-  SipKey key_;
+  AesIdHash hash_;
   std::uint32_t chains_ = 0;  // a power of two
   // The first lease of each chain plus 1, so that untouched memory means kNoIndex.
   std::unique_ptr<std::uint32_t[], Free> first_;

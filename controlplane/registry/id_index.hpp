@@ -10,6 +10,7 @@
 #pragma once
 
 #include <algorithm>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
@@ -21,6 +22,7 @@
 #include "controlplane/registry/chunked_array.hpp"
 #include "sluice/base/ids.hpp"
 #include "sluice/base/prefetch.hpp"
+#include "sluice/hash/id_hash.hpp"
 #include "sluice/hash/siphash.hpp"
 #include "sluice/route/limits.hpp"
 
@@ -31,6 +33,14 @@ struct SipIdHash {
   std::uint64_t operator()(const Id& id) const noexcept {
     return siphash24(key, std::span(id.bytes));
   }
+};
+
+// Takes a tenth of the instructions of SipIdHash, but has 192 bytes.
+struct AesIdHash {
+  explicit AesIdHash(const SipKey& key) : hasher(IdHasher::create(std::bit_cast<HashKey>(key))) {}
+  std::uint64_t operator()(const Id& id) const noexcept { return hasher(id).lo; }
+
+  IdHasher hasher;
 };
 
 // `Hash` maps an id to 64 bits; `IdOf` returns the id of a slot: const Id& operator()(uint32_t).
@@ -88,13 +98,18 @@ class IdIndex {
     cell = (cell & ~table_.mask) | (to + 1);
   }
 
-  // Makes room for this many ids at once, if there are only few yet.
+  // Makes room for this many ids at once, if there are only few yet. Takes long for millions:
+  // it also gets the memory, for all of which the first insertions would wait otherwise.
   void reserve(std::size_t ids) {
     if (size_ > kFewIds) return;
     std::size_t cells = table_.size();
     while (ids * 4 > cells * 3)
       cells *= 2;
-    if (cells > table_.size()) grow(cells);
+    if (cells > table_.size()) {
+      grow(cells);
+      for (std::size_t at = 0; at < cells; at += kCellsPerPage)
+        table_.cells[at] = kEmpty;
+    }
     while (old_.size() != 0)
       move_cells();
   }

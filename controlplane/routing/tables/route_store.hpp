@@ -57,8 +57,7 @@ class RouteStore {
 
   explicit RouteStore(Connection& connection)
       // The index has a random key, because agents choose their ids.
-      : connection_(connection),
-        index_(Hash{IdHasher::create(HashKey{random_bytes<16>()})}, IdOf{this}) {}
+      : connection_(connection), index_(AesIdHash(SipKey::of(random_bytes<16>())), IdOf{this}) {}
   RouteStore(const RouteStore&) = delete;
   RouteStore& operator=(const RouteStore&) = delete;
 
@@ -123,10 +122,6 @@ class RouteStore {
   }
 
  private:
-  struct Hash {
-    IdHasher hasher;
-    std::uint64_t operator()(const Id& id) const noexcept { return hasher(id).lo; }
-  };
   struct IdOf {
     const RouteStore* store;
     const Id& operator()(std::uint32_t slot) const noexcept { return store->at(slot).id; }
@@ -134,7 +129,7 @@ class RouteStore {
 
   Connection& connection_;
   ChunkedArray<RouteEntry> entries_;
-  IdIndex<Hash, IdOf> index_;
+  IdIndex<AesIdHash, IdOf> index_;
   std::deque<std::uint32_t> free_;
   std::deque<std::uint32_t> queue_;
   std::uint64_t pushed_ = 0;

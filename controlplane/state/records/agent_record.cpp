@@ -36,10 +36,12 @@ class Reader {
   bool at_end() const { return bytes_.empty(); }
   template <class T>
   T get() {
-    T value = 0;
-    for (const auto byte : take(sizeof(T)))
-      value = static_cast<T>(value << 8 | byte);
-    return value;
+    const auto bytes = take(sizeof(T));
+    return ok_ ? load<Big<T>>(bytes.data()).get() : 0;
+  }
+  IpAddress address() {
+    const auto bytes = take(sizeof(IpAddress));
+    return ok_ ? load<IpAddress>(bytes.data()) : IpAddress();
   }
   std::string_view text(std::size_t size) {
     const auto bytes = take(size);
@@ -187,17 +189,13 @@ Result<std::variant<StoredAgent, StoredDeparted>> decode_agent(
   const auto name_bytes = reader.get<std::uint8_t>();
   const auto peer_bytes = reader.get<std::uint8_t>();
   agent.endpoint.port = reader.get<std::uint16_t>();
-  const auto address = reader.take(agent.endpoint.address.bytes.size());
-  std::copy(address.begin(), address.end(), agent.endpoint.address.bytes.begin());
+  agent.endpoint.address = reader.address();
   agent.added_s = reader.get<std::uint32_t>();
   agent.granted_s = reader.get<std::uint32_t>();
   agent.renewed_realtime_ns = reader.get<std::uint64_t>();
   agent.request_timestamp_ns = reader.get<std::uint64_t>();
   agent.moves = reader.get<std::uint32_t>();
-  if (has_contact) {
-    const auto contact = reader.take(agent.contact.bytes.size());
-    std::copy(contact.begin(), contact.end(), agent.contact.bytes.begin());
-  }
+  if (has_contact) agent.contact = reader.address();
   agent.credential.tenant = tenant;
   if (has_credential) get_credential(reader, agent.credential);
   agent.name = reader.text(name_bytes);

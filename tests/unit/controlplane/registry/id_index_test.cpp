@@ -1,6 +1,7 @@
 #include "controlplane/registry/id_index.hpp"
 
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 
 #include <algorithm>
 #include <cstdint>
@@ -106,6 +107,29 @@ TEST(IdIndex, NoInsertionMovesAll) {
     most = std::max(most, calls);
   }
   EXPECT_LT(most, 2'000);
+}
+
+// The first routes after a start are spread over the whole table, and are all added in one step.
+TEST(IdIndex, InsertionsDoNotWaitForReservedMemory) {
+  constexpr std::uint32_t kIds = 4'000;
+  const auto page_faults = [] {
+    rusage usage{};
+    ::getrusage(RUSAGE_THREAD, &usage);
+    return usage.ru_minflt;
+  };
+  std::vector<Id> records;
+  for (std::uint32_t slot = 0; slot < kIds; ++slot)
+    records.push_back(id_of(slot));
+  IdIndex<AesIdHash, IdOf> index(AesIdHash(kKey), {&records});
+  index.reserve(10'000'000);
+  [[maybe_unused]] const auto before = page_faults();
+  for (std::uint32_t slot = 0; slot < kIds; ++slot)
+    index.insert(slot);
+#ifndef SLUICE_SANITIZED  // a sanitizer has pages of its own for each that is used
+  EXPECT_LT(page_faults() - before, 16);
+#endif
+  for (std::uint32_t slot = 0; slot < kIds; ++slot)
+    ASSERT_EQ(index.find(records[slot]), slot);
 }
 
 }  // namespace

@@ -113,6 +113,16 @@ TEST_F(InBandChangesTest, ARequestFromAClockThatWasAheadIsStillRefusedWhenItsTim
   EXPECT_EQ(reply(start("a/b/c/1", {})).status(), agent::OK);
 }
 
+TEST(EndpointIndex, AddressAndPortBothChooseTheChain) {
+  EndpointIndex index(SipKey{1, 2});
+  std::uint32_t shared = 0;
+  for (std::uint32_t lease = 0; lease < 1024; ++lease) {
+    index.insert(lease, {IpAddress::v4(Big32(lease / 32)), static_cast<std::uint16_t>(lease % 32)});
+    if (index.next(lease) != kNoIndex) ++shared;
+  }
+  EXPECT_LT(shared, 8U);
+}
+
 TEST(EndpointIndex, ALeaseLeavesItsChainAtAnyPlace) {
   const Endpoint endpoint = *parse_endpoint("10.0.0.2:1");
   for (std::uint32_t gone = 0; gone < 3; ++gone) {
