@@ -304,6 +304,7 @@ class Engine {
   std::uint64_t offer_wait_ns(const Call& call, std::uint64_t now_ns) const noexcept;
   std::uint32_t offer_bytes(const Call& call, std::uint64_t now_ns) const noexcept;
   void take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  bool follows(const Peer& peer, std::uint64_t offer) const noexcept;
   void choose(Call& call, Peer& peer, std::uint64_t now_ns);
   void bind(Call& call, Peer& peer, std::uint64_t now_ns);
   void end_offer(Call& call, const Peer* chosen);

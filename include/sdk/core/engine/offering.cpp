@@ -99,13 +99,25 @@ void Engine::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
                          (!is_invitation || call->options.conversation == 0 ||
                           call->asked.empty() || call->asked.back() == peer.id);
   if (!is_wanted) {
-    if (is_invitation) return_ticket(peer, frame.transfer.get());
+    if (is_invitation && !follows(peer, frame.transfer.get()))
+      return_ticket(peer, frame.transfer.get());
     return;
+  }
+  if (is_invitation) {
+    peer.followed_offer = call->transfer;
+    peer.followed_call = call->id;
   }
   member_round_trip_ns_ = peer.sender.path().round_trip_ns();
   if (call->offers > 1 && now_ns >= call->started_ns + kFirstOfferNs && !is_invitation)
     silent_member_until_ns_ = now_ns + kRememberNs;
   call->is_direct && !is_invitation ? bind(*call, peer, now_ns) : choose(*call, peer, now_ns);
+}
+
+// Whether a call is on its way for this invitation, which has come again. If its ticket were
+// returned, the member would invite the next request, and this one would take that place.
+bool Engine::follows(const Peer& peer, std::uint64_t offer) const noexcept {
+  const Call* call = offer == peer.followed_offer ? calls_.find(peer.followed_call) : nullptr;
+  return call != nullptr && call->peer == &peer;
 }
 
 // Sends the message to a member that does not have it yet.

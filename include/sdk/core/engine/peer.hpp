@@ -286,6 +286,8 @@ struct Peer : Timed {
   std::uint64_t borne_ns = 0;          // for so long it may be silent; 0: the usual time
   std::uint64_t invited_ns = 0;        // of the first invitation without an answer; 0: none
   std::uint64_t answer_ns = 0;         // that it needed to follow one
+  std::uint64_t followed_offer = 0;    // the last one to which it has invited this agent
+  std::uint64_t followed_call = 0;     // that has followed this invitation
   std::uint32_t patience_s = 0;        // that this agent asks of it
   Fifo<PacketWindow> overdue;          // acknowledgements of packets that `packets` cannot tell of
   std::uint32_t first_unacknowledged = 0;  // packet; 0: none

@@ -57,6 +57,21 @@ TEST_P(TurnsTest, UrgentMessagesGoFirstButEveryEighthTurnIsTheOldests) {
   }
 }
 
+// A member repeats an invitation, for example when an offer crosses it.
+TEST_P(TurnsTest, ARepeatedInvitationCostsNobodyATurn) {
+  const Member& slow = single(2 * kNsPerSecond);
+  for (std::uint16_t type = 0; type < 13; ++type)
+    call(capability_, type, SLUICE_ANSWER_WANTED, type < 3 ? 0 : 4);
+  // The caller reads both copies before it sends anything.
+  world_.watch = [&](const std::string& bytes) {
+    const auto frame = load<Frame>(bytes.data() + sizeof(Envelope));
+    if (frame.kind() == FrameKind::kAccept && frame.size.get() == kInvitationSize)
+      world_[asker_].input(std::as_bytes(std::span(bytes)), world_.now_ns);
+  };
+  run(27 * kNsPerSecond);
+  EXPECT_THAT(slow.types, testing::ElementsAre(0, 3, 4, 5, 6, 7, 8, 9, 1, 10, 11, 12, 2));
+}
+
 TEST_P(TurnsTest, SendsQueueAtOnceAndDoNotKeepRequestsOut) {
   const Member& slow = single(2 * kNsPerSecond);
   for (std::uint16_t type = 0; type < 6; ++type) {
