@@ -8,7 +8,7 @@
 #   --only 'PART...'  post, node or idle; the last takes minutes, which Node.js needs for its handshakes
 #
 #   post   client - gateway - router - agent in C; client - nginx with one worker - a second nginx. The processor time
-#          is that of the process in the middle, with 32 kept connections; the latency is with one
+#          is that of the process in the middle, with 32 kept connections; the latency is with one, five times as long
 #   node   requests between two programs in Node.js, each with the library of its system, over WebSockets
 #   idle   the server's resident memory with so many clients, each of which has connected and then waits
 #
@@ -108,8 +108,9 @@ measure_post() {
       cost[$system]="$got | .cpu_us[0]"
       [ "$system" != sluice ] || keep gateway_router_us_per_request us '' "$got | .cpu_us[1]"
       keep gateway_cpu_us_per_request us "system: \"$system\"" "${cost[$system]}"
-      # The threads on which Node.js compiles and collects would take the shared core for a millisecond at a time.
-      got=$(node --single-threaded "$work/load/load.mjs" post "$system" "${url[$system]}" 1 "$seconds")
+      # Node.js compiles the client for a millisecond at a time, on the shared core. In a short run, or on threads of its
+      # own, this would delay more than one request in a hundred.
+      got=$(node --single-threaded "$work/load/load.mjs" post "$system" "${url[$system]}" 1 "$(jq -n "5 * $seconds")")
       keep gateway_p99_us us "system: \"$system\"" "$got | .p99_us"
     done
     [ "$systems" = sluice ] || keep gateway_cpu_against_nginx ratio '' "(${cost[sluice]}) / (${cost[nginx]})"
