@@ -10,7 +10,8 @@ agent_engine_lib = static_library('sluice-agent-engine',
   'engine/output.cpp', 'engine/parts.cpp', 'engine/receive.cpp', 'engine/replies.cpp', 'engine/sender.cpp',
   'engine/sharing.cpp',
   dependencies: [contracts_dep, zstd_dep], cpp_args: agent_args,
-  override_options: grouped + ['unity_size=32'])  # Meson 1.0 cannot link it whole if its last group is full
+  # Meson 1.0 cannot link it whole if its last group is full.
+  override_options: grouped + long_tested + ['unity_size=32'])
 agent_engine_dep = declare_dependency(link_with: agent_engine_lib, dependencies: [contracts_dep, zstd_dep])
 
 agent_lib = static_library('sluice-agent',
