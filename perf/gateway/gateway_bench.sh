@@ -108,8 +108,8 @@ measure_post() {
       cost[$system]="$got | .cpu_us[0]"
       [ "$system" != sluice ] || keep gateway_router_us_per_request us '' "$got | .cpu_us[1]"
       keep gateway_cpu_us_per_request us "system: \"$system\"" "${cost[$system]}"
-      # Node.js compiles the client for a millisecond at a time, on the shared core. In a short run, or on threads of its
-      # own, this would delay more than one request in a hundred.
+      # Node.js compiles the client for a millisecond at a time, on the shared core. In a short run, or on threads
+      # of its own, this would delay more than one request in a hundred.
       got=$(node --single-threaded "$work/load/load.mjs" post "$system" "${url[$system]}" 1 "$(jq -n "5 * $seconds")")
       keep gateway_p99_us us "system: \"$system\"" "$got | .p99_us"
     done
