@@ -14,6 +14,7 @@
 #include <string_view>
 #include <vector>
 
+#include "sluice/agent/seal.hpp"
 #include "sluice/base/ids.hpp"
 #include "sluice/base/result.hpp"
 #include "sluice/link/rule_messages.hpp"
@@ -174,6 +175,8 @@ struct Tenant {
   std::string previous_token_key;       // is accepted, but issues nothing
   std::string previous_token_key_file;
   bool tokens = true;  // false: only passes are accepted
+  Seal seal = Seal::kOff;
+  bool seal_readable = false;  // sealed payloads are proven, but not encrypted
 
   friend bool operator==(const Tenant&, const Tenant&) = default;
 };

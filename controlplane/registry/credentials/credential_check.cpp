@@ -129,7 +129,7 @@ std::expected<Proof, Denied> CredentialCheck::verify(const Envelope& envelope,
   auto proof = parts.claims.empty() ? verify_token(envelope, parts, tenant->second)
                                     : verify_pass(envelope, parts, tenant->second, realtime_ns);
   if (!proof) return proof;
-  if (proof->claims != nullptr && !proof->claims->call.empty() &&
+  if (proof->claims != nullptr && agent::limits_calls(*proof->claims) &&
       std::ranges::find(gateways_, from) == gateways_.end()) {
     return std::unexpected(deny(
         Denial::kPassUnsupported,

@@ -41,7 +41,7 @@ class Agent final : public Caller, private agentlib::Network {
 
   // Caller (calls.cpp, lookups.cpp)
   std::uint64_t pass_id() const override { return account_->pass.claims.id; }
-  bool limits_calls() const override { return !account_->pass.claims.call.empty(); }
+  bool limits_calls() const override { return agent::limits_calls(account_->pass.claims); }
   bool may_call(std::string_view capability) const override;
   std::expected<std::unique_ptr<Call>, Failure> ask(const Ask& ask, OnReply on_reply) override;
   std::unique_ptr<Lookup> resolve(std::string resolve, OnAnswer on_answer) override;

@@ -50,9 +50,12 @@ struct PassClaims {
   std::uint32_t instances = kDefaultInstances;
   std::uint32_t key = 0;               // key_id() of the tenant's key; 0: not stated
   bool has_unknown = false;            // it has a claim of a later release
-  std::vector<std::string> call = {};  // empty: all that its tenant may call
+  std::vector<std::string> call = {};  // empty: all that its tenant may call, or only `tools`
   // The selectors that it may name: see fits_want(). nullopt: all, as with passes of release 0.3.0.
   std::optional<std::vector<std::string>> want = std::nullopt;
+  bool sealed = false;                  // its holders take nothing in clear
+  bool users = false;                   // its instances are people: see user_instance()
+  std::vector<std::string> tools = {};  // as SERVER/TOOL
 
   friend bool operator==(const PassClaims&, const PassClaims&) = default;
 };
@@ -179,6 +182,21 @@ inline void take_offer(PassClaims& claims, std::string_view entry) {
 
 }  // namespace detail
 
+// Checks SERVER/TOOL, where TOOL may end in a star.
+inline Status check_tool_pattern(std::string_view pattern) {
+  const std::size_t slash = std::min(pattern.find('/'), pattern.size());
+  std::string_view tool = pattern.substr(std::min(slash + 1, pattern.size()));
+  const bool has_tool = !tool.empty();
+  if (tool.ends_with('*')) tool.remove_suffix(1);
+  const auto is_plain = [](char c) { return c != '*' && static_cast<unsigned char>(c) >= ' '; };
+  if (has_tool && check_capability_name(pattern.substr(0, slash)) &&
+      std::ranges::all_of(tool, is_plain)) {
+    return {};
+  }
+  return detail::bad_pass("a tool is given as SERVER/TOOL, with '*' only at the end, not as '" +
+                          std::string(pattern) + "'");
+}
+
 // Fails unless a router could accept these claims. The errors repeat the claims, so they are for
 // whoever makes a pass.
 inline Status check_claims(const PassClaims& claims) {
@@ -204,6 +222,8 @@ inline Status check_claims(const PassClaims& claims) {
       if (auto ok = check_capability_pattern(pattern); !ok) return ok;
     }
   }
+  for (const std::string& pattern : claims.tools)
+    if (auto ok = check_tool_pattern(pattern); !ok) return ok;
   return {};
 }
 
@@ -222,7 +242,10 @@ inline std::string write_claims(const PassClaims& claims) {
   for (const std::string& call : claims.call)
     writer.bytes(6, call);
   writer.number(7, claims.issued_s).number(8, claims.weight).number(9, claims.instances);
-  return writer.number(10, claims.key).take();
+  writer.number(10, claims.key).number(11, claims.sealed ? 1 : 0).number(12, claims.users ? 1 : 0);
+  for (const std::string& tool : claims.tools)
+    writer.bytes(13, tool);
+  return writer.take();
 }
 
 inline Result<PassClaims> read_claims(std::string_view bytes) {
@@ -265,6 +288,15 @@ inline Result<PassClaims> read_claims(std::string_view bytes) {
         break;
       case 10:
         take(claims.key, *field);
+        break;
+      case 11:
+        claims.sealed = field->value != 0;
+        break;
+      case 12:
+        claims.users = field->value != 0;
+        break;
+      case 13:
+        claims.tools.emplace_back(field->bytes);
         break;
       default:
         claims.has_unknown = true;
@@ -335,11 +367,35 @@ inline Lacks lacks_for(const PassClaims& claims, std::string_view capability) no
   return ok ? Lacks::kNothing : is_shard ? Lacks::kShard : Lacks::kOffer;
 }
 
-// Whether the pass allows calls to the capability with this valid name.
+inline bool limits_calls(const PassClaims& claims) noexcept {
+  return !claims.call.empty() || !claims.tools.empty();
+}
+
+// Whether the pass allows any call to the capability with this valid name.
 inline bool may_call(const PassClaims& claims, std::string_view capability) noexcept {
-  return claims.call.empty() || std::ranges::any_of(claims.call, [&](const std::string& call) {
-           return detail::fits_offer(call, capability);
-         });
+  return !limits_calls(claims) || std::ranges::any_of(claims.call, [&](const std::string& call) {
+    return detail::fits_offer(call, capability);
+  });
+}
+
+// Whether an entry of `tools` allows this tool of an MCP server.
+inline bool fits_tool(std::string_view pattern, std::string_view server,
+                      std::string_view tool) noexcept {
+  const std::size_t slash = pattern.find('/');
+  if (slash == std::string_view::npos || pattern.substr(0, slash) != server) return false;
+  pattern.remove_prefix(slash + 1);
+  return pattern.ends_with('*') ? tool.starts_with(pattern.substr(0, pattern.size() - 1))
+                                : tool == pattern;
+}
+
+// Like may_call(), but also true for an MCP server of which it allows some tools.
+inline bool may_reach(const PassClaims& claims, std::string_view capability) noexcept {
+  constexpr std::string_view kMcp = "mcp/";
+  return may_call(claims, capability) ||
+         (capability.starts_with(kMcp) &&
+          std::ranges::any_of(claims.tools, [&](std::string_view tool) {
+            return tool.substr(0, tool.find('/')) == capability.substr(kMcp.size());
+          }));
 }
 
 inline bool may_want(const PassClaims& claims, std::string_view selector) noexcept {
@@ -381,6 +437,42 @@ inline std::string new_instance_name(std::string_view service) {
     if (c != '/' && check_capability_name({&c, 1})) name += c;
   if (!name.ends_with('/')) name += '-';
   return name + key_id_text(load<std::uint32_t>(random_bytes<4>().data()));
+}
+
+// With the claim `users`, an instance is named user_instance(), this mark, and random digits.
+inline constexpr std::string_view kUserMark = ".gw-";
+
+// Writes each byte that a name cannot have, and the colon, as a colon and two hexadecimal digits.
+inline std::string user_instance(std::string_view user) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string text;
+  for (const char c : user) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (c != ':' && check_capability_name({&c, 1})) {
+      text += c;
+    } else {
+      text += {':', kDigits[byte >> 4], kDigits[byte & 15]};
+    }
+  }
+  return text;
+}
+
+// Returns the user after whom an instance is named; nothing if it is no such name.
+inline std::string user_of_instance(std::string_view instance) {
+  const std::size_t mark = instance.rfind(kUserMark);
+  if (mark == std::string_view::npos) return {};
+  std::string user;
+  for (std::size_t at = 0; at < mark; ++at) {
+    auto byte = static_cast<unsigned char>(instance[at]);
+    if (byte == ':') {
+      if (at + 3 > mark) return {};
+      const char* end = instance.data() + at + 3;
+      if (std::from_chars(end - 2, end, byte, 16).ptr != end || byte == 0) return {};
+      at += 2;
+    }
+    user += static_cast<char>(byte);
+  }
+  return user;
 }
 
 // Returns the error for a refusal with BAD_TOKEN that lacks RegisterReply.knows_passes.

@@ -49,6 +49,7 @@ inline constexpr std::uint32_t kReturns = 4;
 inline constexpr std::uint32_t kTurns = 8;
 inline constexpr std::uint32_t kRuns = 16;    // knows frame_flag::kAgain
 inline constexpr std::uint32_t kShared = 32;  // takes several whole messages in one datagram
+inline constexpr std::uint32_t kSeals = 64;   // it has a voucher, and answers a hello
 // Eight bits have the largest datagram between it and its router, in units; 0: an MTU of 1500.
 inline constexpr unsigned kJumboShift = 8;
 inline constexpr std::uint32_t kJumboUnit = 64;
@@ -91,8 +92,16 @@ enum class RefuseReason : std::uint8_t {
   kNoKey = 7,       // the receiver takes no messages without a key, or does not have this one
   kDamaged = 8,     // the message cannot be expanded
   kSuperseded = 9,  // the receiver knows a later incarnation of the sender, which is in `transfer`
+  kDenied = 10,     // the sender may not call this; `message_type` has a denied_type
 };
-inline constexpr std::uint8_t kMaxRefuseReason = 9;
+inline constexpr std::uint8_t kMaxRefuseReason = 10;
+
+// `message_type` of the refusal kDenied.
+namespace denied_type {
+inline constexpr std::uint16_t kCallers = 1;  // its service is not among the receiver's callers
+inline constexpr std::uint16_t kPass = 2;     // the claim `call` of its pass does not allow it
+inline constexpr std::uint16_t kClear = 3;    // the receiver takes only sealed messages for this
+}  // namespace denied_type
 
 struct Frame {
   std::uint8_t version_and_kind;  // version in bits 4-7, FrameKind in bits 0-3
