@@ -10,7 +10,9 @@
 #include <utility>
 
 #include "config/process/journal.hpp"
+#include "config/process/log_records.hpp"
 #include "config/process/log_thread.hpp"
+#include "sluice/base/text.hpp"
 #include "sluice/base/utf8.hpp"
 
 namespace sluice {
@@ -59,6 +61,16 @@ class WriterSink final : public spdlog::sinks::sink {
   void log(const spdlog::details::log_msg& message) override {
     const std::scoped_lock lock(mutex_);
     writer_->write(priority_of(message.level), line_of(*formatter_, message));
+  }
+  void log_all(std::string_view events) {
+    const std::scoped_lock lock(mutex_);
+    std::string start = line_of(*formatter_, {"", spdlog::level::info, ""});
+    start.pop_back();  // its line end
+    std::string lines;
+    lines.reserve(2 * events.size());
+    while (!events.empty())
+      lines.append(start).append(cut(events, '\n')) += '\n';
+    writer_->write(JournalPriority::kInfo, std::move(lines));
   }
   void flush() override { writer_->flush(); }
   void set_pattern(const std::string& pattern) override {
@@ -136,6 +148,11 @@ void log_at_any_level(std::string_view line) {
     sink->log(message);
     if (auto* own = dynamic_cast<WriterSink*>(sink.get())) own->writer().flush(kRecordPatience);
   }
+}
+
+void log_records(std::string_view events) {
+  for (const auto& sink : spdlog::default_logger_raw()->sinks())
+    if (auto* own = dynamic_cast<WriterSink*>(sink.get())) own->log_all(events);
 }
 
 std::string harmless(std::string_view text) {

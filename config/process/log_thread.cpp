@@ -58,6 +58,11 @@ void catch_sudden_ends() {
   }
 }
 
+// One entry can have several.
+std::uint64_t lines_in(std::string_view text) {
+  return std::max<std::uint64_t>(static_cast<std::uint64_t>(std::ranges::count(text, '\n')), 1);
+}
+
 Result<UniqueFd> open_file(const std::string& path) {
   const auto open = [&] {
     return ::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
@@ -97,8 +102,8 @@ class LogThread::Queue {
       if (entry.reopened && (path_.empty() || std::exchange(will_reopen_, true))) return;
       const bool is_full = bytes_ + entry.line.size() > log_writing::kMostWaitingBytes;
       if (is_full && !entry.reopened && !waiting_.empty()) {
-        ++waiting_.back().lost_behind;
-        ++lost_;
+        waiting_.back().lost_behind += log_writing::lines_in(entry.line);
+        lost_ += log_writing::lines_in(entry.line);
         return;
       }
       bytes_ += entry.line.size();
@@ -167,8 +172,8 @@ class LogThread::Queue {
 
   void put(JournalPriority priority, std::string_view line) {
     if (line.empty() || (tell_losses() && write_line(priority, line))) return;
-    ++untold_;
-    ++lost_;
+    untold_ += log_writing::lines_in(line);
+    lost_ += log_writing::lines_in(line);
   }
 
   bool tell_losses() {
@@ -180,7 +185,7 @@ class LogThread::Queue {
     return true;
   }
 
-  // One write(2) for each line, so that lines of several processes do not mix.
+  // One write(2) for each entry, so that lines of several processes do not mix.
   bool write_line(JournalPriority priority, std::string_view line) {
     const std::string marked = is_journal_ ? with_priority(priority, line) : std::string();
     for (std::string_view text = is_journal_ ? marked : line; !text.empty();) {
