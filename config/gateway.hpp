@@ -36,6 +36,29 @@ struct GatewayLimits {
   std::uint32_t unknown_passes_per_address = 5;
 };
 
+// What the users get whose token fits.
+struct Grant {
+  std::string claim = {};  // empty: everybody
+  std::string has = {};
+  std::vector<std::string> call = {};
+  std::vector<std::string> tools = {};
+
+  friend bool operator==(const Grant&, const Grant&) = default;
+};
+
+struct GatewaySignIn {
+  std::string issuer;  // empty: nobody signs in
+  std::string pass_file;
+  std::string ca_file;
+  std::vector<std::string> scopes;
+  std::vector<std::string> audiences;
+  std::string user_claim = "sub";
+  std::vector<std::string> blocked;
+  std::vector<Grant> grants;
+
+  friend bool operator==(const GatewaySignIn&, const GatewaySignIn&) = default;
+};
+
 struct Gateway {
   Endpoint listen{IpAddress::v4(Big32(std::uint32_t{0x7f000001})), 7680};
   std::string url;          // never empty; no slash at its end
@@ -46,10 +69,14 @@ struct Gateway {
   bool insecure = false;
   std::string router = "/run/sluice/local/gateway";
   std::optional<Endpoint> metrics_listen = Endpoint{listen.address, 9466};
+  std::string audit = "users";  // or "all", "off"
+  GatewaySignIn sign_in;
   GatewayLimits limits;
 };
 
 bool is_loopback(const IpAddress& address);
+// Whether the host of this URL is localhost or such an address.
+bool is_loopback_url(std::string_view url);
 
 // `file` names the text in errors, and relative paths begin at its directory.
 Result<Gateway> parse_gateway(std::string_view text, const std::string& file);

@@ -10,25 +10,29 @@
 #include "config/os/read_file.hpp"
 #include "config/schema/keys.hpp"
 #include "config/schema/table_gateway.hpp"
+#include "sluice/agent/pass.hpp"
 
 namespace sluice::config {
 namespace gateway_file {
 namespace {
 
-// Calls visit(name, rule, value) for each key.
-template <class G, class Visit>
-void each_key(G& gateway, const Visit& visit) {
-  const auto limit = [&](const auto& key) {
-    visit("limits." + std::string(key.name), key.rule, gateway.limits.*key.member);
-  };
+// Calls visit(name, rule, value) for each key, but not for lists of maps.
+template <class S, class Keys, class Visit>
+void each_key(S& section, const Keys& keys, const Visit& visit, const std::string& prefix = {}) {
   const auto entry = [&](const auto& key) {
+    const std::string name = prefix + std::string(key.name);
     if constexpr (requires { key.rule; }) {
-      visit(std::string(key.name), key.rule, gateway.*key.member);
-    } else {
-      std::apply([&](const auto&... keys) { (limit(keys), ...); }, key.keys);
+      visit(name, key.rule, section.*key.member);
+    } else if constexpr (!requires { key.by_name; }) {
+      each_key(section.*key.member, key.keys, visit, name + '.');
     }
   };
-  std::apply([&](const auto&... keys) { (entry(keys), ...); }, kGatewayKeys);
+  std::apply([&](const auto&... all) { (entry(all), ...); }, keys);
+}
+
+// Empty for a key of `gateway` itself.
+std::string section_of(const std::string& name) {
+  return name.contains('.') ? name.substr(0, name.find('.')) : std::string();
 }
 
 // Returns what follows the host and port, or nothing if the text is no plain URL.
@@ -44,6 +48,41 @@ std::optional<std::string_view> path_of(std::string_view url, bool any_scheme) {
   if (rest.empty() || rest.starts_with('/') || std::ranges::any_of(url, is_odd))
     return std::nullopt;
   return rest.substr(std::min(rest.find('/'), rest.size()));
+}
+
+void check_sign_in(const Node& document, Report& report, const GatewaySignIn& sign_in) {
+  const auto wrong = [&](const Steps& within, std::string message) {
+    Steps steps{"gateway", "sign-in"};
+    steps.insert(steps.end(), within.begin(), within.end());
+    report.add(mark_of(document, steps), text_of(steps), std::move(message));
+  };
+  if (sign_in.issuer.empty()) {
+    if (!sign_in.pass_file.empty() || !sign_in.grants.empty())
+      wrong({"issuer"}, "is missing; it is the value of the claim iss in the tokens");
+    return;
+  }
+  if (!path_of(sign_in.issuer, false) ||
+      (sign_in.issuer.starts_with("http:") && !is_loopback_url(sign_in.issuer))) {
+    wrong({"issuer"}, "must be like https://id.example.com/realms/acme; http only on loopback");
+  }
+  if (sign_in.pass_file.empty())
+    wrong({"pass-file"}, "is missing; it has a pass from 'sluice pass create --users'");
+  for (const std::string& scope : sign_in.scopes) {
+    const auto is_odd = [](char c) { return c <= ' ' || c > '~' || c == '"' || c == '\\'; };
+    if (std::ranges::any_of(scope, is_odd))
+      wrong({"scopes"}, config::cited(scope) + " must be one word, without quotes");
+  }
+  for (std::size_t i = 0; i < sign_in.grants.size(); ++i) {
+    const Grant& grant = sign_in.grants[i];
+    if (grant.claim.empty() != grant.has.empty())
+      wrong({"grants", i}, "needs both claim and has, or neither to fit everybody");
+    if (grant.call.empty() && grant.tools.empty())
+      wrong({"grants", i}, "gives nothing; it needs call or tools");
+    for (const std::string& tool : grant.tools) {
+      if (const auto ok = agent::check_tool_pattern(tool); !ok)
+        wrong({"grants", i, "tools"}, ok.error().message());
+    }
+  }
 }
 
 void complete(const Node& document, Report& report, Gateway& gateway) {
@@ -76,9 +115,12 @@ void complete(const Node& document, Report& report, Gateway& gateway) {
           config::cited(origin) + " must be like https://app.example.com, without a path");
   }
   if (gateway.metrics_listen == gateway.listen) wrong("metrics-listen", "is the same as listen");
+  check_sign_in(document, report, gateway.sign_in);
   const auto folder = std::filesystem::path(report.file()).parent_path();
-  for (std::string* path : {&gateway.certificate, &gateway.key})
+  for (std::string* path :
+       {&gateway.certificate, &gateway.key, &gateway.sign_in.pass_file, &gateway.sign_in.ca_file}) {
     if (!path->empty()) *path = folder / *path;
+  }
 }
 
 Status outcome_of(Report& report) {
@@ -93,7 +135,7 @@ Result<Value> value_of(const std::string& name, const std::string& text) {
   Report report{"the new value"};
   Value value;
   Gateway scratch;
-  each_key(scratch, [&]<class T>(const std::string& key, const Rule& rule, T& out) {
+  each_key(scratch, kGatewayKeys, [&]<class T>(const std::string& key, const Rule& rule, T& out) {
     if (key != name) return;
     Node node{.kind = Node::Kind::kScalar, .text = text};
     if constexpr (std::is_same_v<T, std::vector<std::string>>) {
@@ -118,8 +160,8 @@ Result<std::string> without(const std::string& text, const std::string& name) {
   auto document = parse_yaml(text, report);
   if (!document) return fail(ErrorCode::kInvalidArgument, "it is not valid YAML");
   Node* map = &*document;
-  for (const std::string_view key : {"gateway", "limits"}) {
-    if (key == "limits" && !name.contains('.')) break;
+  for (const std::string& key : {std::string("gateway"), section_of(name)}) {
+    if (key.empty()) break;
     const auto child = std::ranges::find(map->children, key, &Node::key);
     if (child == map->children.end()) return text;
     map = &*child;
@@ -135,6 +177,8 @@ Status check_name(const std::string& name) {
   std::ranges::transform(keys, names.begin(),
                          [](const GatewayKey& key) { return std::string_view(key.name); });
   if (std::ranges::find(names, name) != names.end()) return {};
+  if (name == "sign-in.grants")
+    return fail(ErrorCode::kInvalidArgument, "grants are a list of maps; use an editor");
   const std::string_view meant = nearest_key(name, names);
   return fail(ErrorCode::kInvalidArgument,
               fmt::format("unknown key {}; {}", config::cited(name),
@@ -147,6 +191,17 @@ Status check_name(const std::string& name) {
 
 bool is_loopback(const IpAddress& address) {
   return address.is_v4() ? address.v4_part().get() >> 24 == 127 : address == parse_ip("::1");
+}
+
+bool is_loopback_url(std::string_view url) {
+  const std::size_t colon = url.find("://");
+  if (colon == std::string_view::npos) return false;
+  url.remove_prefix(colon + 3);
+  const std::string_view host = url.substr(0, url.find_first_of("/?#"));
+  if (const auto endpoint = parse_endpoint(host, 1)) return is_loopback(endpoint->address);
+  return host == "localhost" ||
+         (host.starts_with("localhost:") &&
+          host.find_last_not_of("0123456789") == std::string_view("localhost").size());
 }
 
 Result<Gateway> parse_gateway(std::string_view text, const std::string& file) {
@@ -168,13 +223,14 @@ Result<Gateway> load_gateway(const std::string& file) {
 
 std::vector<GatewayKey> gateway_keys(const Gateway& gateway) {
   std::vector<GatewayKey> keys;
-  gateway_file::each_key(gateway, [&](std::string name, const Rule& rule, const auto& typed) {
-    Value value = write(rule, typed);
-    for (const Value& item : value.children)
-      value.text += (value.text.empty() ? "" : ",") + item.text;
-    keys.push_back({std::move(name), std::move(value.text), std::string(rule.help),
-                    rule.change == Change::kLive});
-  });
+  gateway_file::each_key(gateway, kGatewayKeys,
+                         [&](std::string name, const Rule& rule, const auto& typed) {
+                           Value value = write(rule, typed);
+                           for (const Value& item : value.children)
+                             value.text += (value.text.empty() ? "" : ",") + item.text;
+                           keys.push_back({std::move(name), std::move(value.text),
+                                           std::string(rule.help), rule.change == Change::kLive});
+                         });
   return keys;
 }
 
@@ -190,7 +246,8 @@ Result<std::string> change_gateway(std::string_view text, const std::string& fil
     if (given) {
       const auto value = gateway_file::value_of(name, *given);
       if (!value) return std::unexpected(value.error());
-      next = set_keys(*next, name.contains('.') ? Steps{"gateway", "limits"} : Steps{"gateway"},
+      const std::string section = gateway_file::section_of(name);
+      next = set_keys(*next, section.empty() ? Steps{"gateway"} : Steps{"gateway", section.c_str()},
                       {*value});
     } else {
       next = gateway_file::without(*next, name);

@@ -53,6 +53,39 @@ inline constexpr std::tuple kGatewayLimitKeys{
         gateway_limit("Of these, from one IPv4 address or IPv6 network (/64).", 1'000'000)},
 };
 
+constexpr Rule gateway_text(std::string_view help, const Syntax& syntax = kAnyText) noexcept {
+  return {.help = help, .change = Change::kLive, .syntax = &syntax};
+}
+
+inline constexpr Syntax kAuditWord{
+    [](std::string_view text) { return text == "users" || text == "all" || text == "off"; },
+    "users | all | off"};
+
+inline constexpr std::tuple kGrantKeys{
+    Key{"claim", &Grant::claim,
+        gateway_text("Claim of the token, or a path to it; without one, everybody fits.")},
+    Key{"has", &Grant::has, gateway_text("Its value, an item of its list, or a word of a scope.")},
+    Key{"call", &Grant::call,
+        gateway_text("Capabilities that users may call.", kCapabilityPattern)},
+    Key{"tools", &Grant::tools, gateway_text("Single tools, as SERVER/TOOL; * may end one.")},
+};
+
+inline constexpr std::tuple kSignInKeys{
+    Key{"issuer", &GatewaySignIn::issuer,
+        gateway_text("URL of the OAuth server whose tokens are accepted.")},
+    Key{"pass-file", &GatewaySignIn::pass_file,
+        gateway_text("File with the pass of all users, made with --users.", kAnyPath)},
+    Key{"ca-file", &GatewaySignIn::ca_file,
+        gateway_text("PEM file with the issuer's authority; default: the system's.", kAnyPath)},
+    Key{"scopes", &GatewaySignIn::scopes, gateway_text("Scopes that clients are told to ask for.")},
+    Key{"audiences", &GatewaySignIn::audiences,
+        gateway_text("Values of the claim aud that hold beside the gateway's URL.")},
+    Key{"user-claim", &GatewaySignIn::user_claim, gateway_text("Claim that names the user.")},
+    Key{"blocked", &GatewaySignIn::blocked,
+        gateway_text("Users who are refused although their token holds.")},
+    List{"grants", &GatewaySignIn::grants, kGrantKeys, "What users may call.", Change::kLive, ""},
+};
+
 inline constexpr std::tuple kGatewayKeys{
     Key{"listen", &Gateway::listen, {.help = "TCP address for HTTP and WebSocket."}},
     Key{"url",
@@ -85,6 +118,9 @@ inline constexpr std::tuple kGatewayKeys{
     Key{"metrics-listen",
         &Gateway::metrics_listen,
         {.help = "TCP address of the Prometheus endpoint, or off.", .word = "off"}},
+    Key{"audit", &Gateway::audit,
+        gateway_text("Whose calls get a line in the log: users, all or off.", kAuditWord)},
+    Section{"sign-in", &Gateway::sign_in, kSignInKeys, "How people sign in with OAuth.", ""},
     Section{"limits", &Gateway::limits, kGatewayLimitKeys, "What clients may use.", ""},
 };
 

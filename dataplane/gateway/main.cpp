@@ -14,6 +14,8 @@
 #include "config/process/hangup.hpp"
 #include "config/process/log.hpp"
 #include "dataplane/gateway/certificate.hpp"
+#include "dataplane/gateway/check_token.hpp"
+#include "dataplane/gateway/issuer.hpp"
 #include "dataplane/gateway/server.hpp"
 #include "dataplane/gateway/sockets.hpp"
 #include "sluice/agent/local_port.hpp"
@@ -25,10 +27,12 @@ namespace sluice::gateway {
 namespace {
 
 constexpr std::string_view kUsage =
-    "usage: sluice-gateway [--config FILE] [--check] [--user NAME] [--pid-file FILE]\n"
+    "usage: sluice-gateway [--config FILE] [--check | --check-token] [--user NAME] [--pid-file "
+    "FILE]\n"
     "\n"
     "  -c, --config FILE    configuration file, default /etc/sluice/gateway.yaml\n"
     "      --check          check the configuration and the certificate, and exit\n"
+    "      --check-token    say how the token on standard input would be treated, and exit\n"
     "      --user NAME      without systemd: become this user once the ports are open\n"
     "      --pid-file FILE  without systemd: lock this file, and write the process id into it\n"
     "  -V, --version        print the version\n"
@@ -39,19 +43,18 @@ constexpr std::string_view kUsage =
 struct Options {
   std::string file{config::kDefaultGatewayPath};
   bool only_checks = false;
+  bool checks_token = false;
   std::string user;
   std::string pid_file;
 };
 
 // Returns the exit status if there is nothing more to do.
 std::optional<int> read_options(int argc, char** argv, Options& options) {
-  static constexpr option kOptions[] = {{"config", required_argument, nullptr, 'c'},
-                                        {"check", no_argument, nullptr, 'k'},
-                                        {"user", required_argument, nullptr, 'u'},
-                                        {"pid-file", required_argument, nullptr, 'p'},
-                                        {"version", no_argument, nullptr, 'V'},
-                                        {"help", no_argument, nullptr, 'h'},
-                                        {nullptr, 0, nullptr, 0}};
+  static constexpr option kOptions[] = {
+      {"config", required_argument, nullptr, 'c'},   {"check", no_argument, nullptr, 'k'},
+      {"check-token", no_argument, nullptr, 't'},    {"user", required_argument, nullptr, 'u'},
+      {"pid-file", required_argument, nullptr, 'p'}, {"version", no_argument, nullptr, 'V'},
+      {"help", no_argument, nullptr, 'h'},           {nullptr, 0, nullptr, 0}};
   const auto wrong = [](const std::string& why) {
     fmt::print(stderr, "sluice-gateway: {}\n{}", why, kUsage);
     return kExitUsage;
@@ -65,6 +68,7 @@ std::optional<int> read_options(int argc, char** argv, Options& options) {
     if (letter == 'h' || letter == 'V') return kExitOk;
     if (letter == 'c') options.file = ::optarg;
     if (letter == 'k') options.only_checks = true;
+    if (letter == 't') options.checks_token = true;
     if (letter == 'u') options.user = ::optarg;
     if (letter == 'p') options.pid_file = ::optarg;
   }
@@ -103,7 +107,16 @@ Result<CertificateVerdict> read_files(const std::string& file) {
   const auto settings = config::load_gateway(file);
   const auto tls = settings ? tls_for(*settings) : std::unexpected(settings.error());
   if (!tls) return std::unexpected(tls.error());
-  return judge_certificate(tls->get(), *settings, realtime_ns() / kNsPerSecond);
+  const auto pass = read_users_pass(settings->sign_in);
+  if (!pass) return std::unexpected(pass.error());
+  const std::uint64_t now_s = realtime_ns() / kNsPerSecond;
+  CertificateVerdict verdict = judge_certificate(tls->get(), *settings, now_s);
+  if (pass->text.empty()) return verdict;
+  if (std::string warning = agent::pass_warning(pass->claims, now_s); !warning.empty())
+    verdict.warnings.push_back(std::move(warning));
+  if (settings->sign_in.grants.empty())
+    verdict.warnings.emplace_back("gateway.sign-in has no grants, so all users are refused");
+  return verdict;
 }
 
 // Root can read what the gateway cannot, so the files are read again as its user. Only the unit as
@@ -163,6 +176,11 @@ int main(int argc, char** argv) {
   sluice::gateway::Options options;
   if (const auto status = sluice::gateway::read_options(argc, argv, options)) return *status;
   if (options.only_checks) return sluice::gateway::check(options);
+  if (options.checks_token) {
+    const auto is_good = sluice::gateway::check_token(options.file);
+    if (!is_good) return sluice::complain({.name = "sluice-gateway"}, is_good.error().message());
+    return *is_good ? sluice::kExitOk : sluice::kExitFailed;
+  }
   const auto ok = sluice::gateway::run(options);
   return ok ? sluice::kExitOk : sluice::complain({.name = "sluice-gateway"}, ok.error().message());
 }

@@ -1,6 +1,9 @@
-# sluice-gateway. Where simdjson or Boost is missing, as after the plain quickstart, it is left out.
+# sluice-gateway. Where one of its libraries is missing, as after the plain quickstart, it is left out.
 simdjson_dep = dependency('simdjson', include_type: 'system', required: false)
-has_gateway = simdjson_dep.found() and cpp.has_header('boost/beast/version.hpp')
+cjose_dep = dependency('cjose', include_type: 'system', required: false)
+curl_dep = dependency('libcurl', version: '>=7.87', include_type: 'system', required: false)
+has_gateway = (simdjson_dep.found() and cjose_dep.found() and curl_dep.found() and
+  cpp.has_header('boost/beast/version.hpp'))
 if not has_gateway
   message('sluice-gateway is not built; its packages: scripts/install-deps gateway')
   subdir_done()
@@ -14,24 +17,30 @@ gateway_routes_lib = static_library('sluice-gateway-routes',
   'http/listings.cpp', 'mcp/calls.cpp', 'mcp/changes.cpp', 'mcp/entries.cpp', 'mcp/handler.cpp',
   'mcp/joined.cpp', 'mcp/links.cpp', 'mcp/request.cpp', 'mcp/routes.cpp', 'mcp/schemas.cpp', 'mcp/server_lists.cpp',
   dependencies: gateway_deps, override_options: grouped)
+gateway_sign_in_lib = static_library('sluice-gateway-sign-in',
+  'common/audit.cpp', 'sign_in/discovery.cpp', 'sign_in/keys.cpp', 'sign_in/sign_in.cpp', 'sign_in/token.cpp',
+  dependencies: gateway_deps + [cjose_dep], override_options: grouped)
 gateway_lib = static_library('sluice-gateway',
   'agents/agent.cpp', 'agents/calls.cpp', 'agents/lookups.cpp', 'agents/pool.cpp', 'agents/selector_jobs.cpp',
   'common/refusals.cpp', 'common/request.cpp',
-  'http/connection.cpp', 'http/failures.cpp', 'http/head.cpp', 'http/metrics.cpp', 'http/response.cpp',
-  'http/routes.cpp',
+  'http/admission.cpp', 'http/connection.cpp', 'http/failures.cpp', 'http/head.cpp', 'http/metrics.cpp',
+  'http/response.cpp', 'http/routes.cpp',
   'websocket/frame_socket.cpp', 'websocket/frames.cpp', 'websocket/frames_asking.cpp', 'websocket/frames_life.cpp',
   'websocket/frames_offers.cpp', 'websocket/frames_serving.cpp',
-  dependencies: gateway_deps, link_whole: [gateway_json_lib, gateway_routes_lib], override_options: grouped)
+  dependencies: gateway_deps, link_whole: [gateway_json_lib, gateway_routes_lib, gateway_sign_in_lib],
+  override_options: grouped)
 
 # By itself, because it takes long to compile.
 gateway_codec_lib = static_library('sluice-gateway-codec', 'codec/beast.cpp',
   dependencies: [contracts_dep, threads_dep],
   override_options: get_option('optimization') == '3' ? ['optimization=2'] : [])
 gateway_dep = declare_dependency(link_with: [gateway_lib, gateway_codec_lib],
-  dependencies: gateway_deps + [simdjson_dep])
+  dependencies: gateway_deps + [cjose_dep, config_dep, simdjson_dep])
 
-sluice_gateway = executable('sluice-gateway', 'certificate.cpp', 'main.cpp', 'server.cpp', 'sockets.cpp',
-  dependencies: [gateway_dep, process_dep, dependency('libssl', include_type: 'system'), systemd_dep, version_dep],
+sluice_gateway = executable('sluice-gateway',
+  'certificate.cpp', 'check_token.cpp', 'issuer.cpp', 'main.cpp', 'server.cpp', 'sockets.cpp',
+  dependencies: [gateway_dep, process_dep, curl_dep, dependency('libssl', include_type: 'system'), systemd_dep,
+                 version_dep],
   override_options: grouped, link_whole: processor_check, install: true, install_dir: get_option('sbindir'))
 
 install_man('../../config/deploy/man/sluice-gateway.8')

@@ -15,8 +15,10 @@
 #include <deque>
 
 #include "config/process/log.hpp"
+#include "config/process/log_records.hpp"
 #include "dataplane/gateway/certificate.hpp"
 #include "dataplane/gateway/http/connection.hpp"
+#include "dataplane/gateway/issuer.hpp"
 #include "dataplane/gateway/sockets.hpp"
 #include "sdk/core/local/attachment.hpp"
 #include "sluice/base/unique_fd.hpp"
@@ -29,6 +31,7 @@ constexpr std::uint64_t kFarewellNs = kNsPerSecond;     // after the time for dr
 constexpr std::uint64_t kHandshakeNs = 20 * kNsPerMs;   // of TCP, with a proxy
 // After the stop delay. A proxy must close its idle connections sooner.
 constexpr std::uint64_t kLastRequestNs = 2 * kNsPerSecond;
+constexpr std::uint64_t kLookAtPassNs = 2 * kNsPerSecond;
 constexpr int kMostRounds = 8;  // of a turn; then the ring, the timers and other clients come first
 
 struct Client {
@@ -49,6 +52,8 @@ class Loop final : public Server, private RouterLink {
       : settings_(std::move(settings)), file_(std::move(file)) {
     state_.log_lost = [&log] { return log.lost(); };
     state_.log_waits_ns = [&log] { return log.waits_ns(); };
+    pool_.audit().write = log_records;
+    pool_.sign_in().fetch = [this](const KeyRequest& request) { fetcher_.begin(request); };
   }
   Status open();
   void run() override;
@@ -90,6 +95,8 @@ class Loop final : public Server, private RouterLink {
     return judge_certificate(tls.get(), settings, realtime_ns() / kNsPerSecond);
   }
   void use(Tls tls);
+  void use(UsersPass pass);
+  void follow_users_pass();
   Status reload();
   void begin_stop(bool is_patient);
   void close_port();
@@ -118,6 +125,9 @@ class Loop final : public Server, private RouterLink {
                        port_timer_.after(kHandshakeNs);
                      }};
   Timer port_timer_{clock_, [this] { close_port(); }};
+  Timer pass_timer_{clock_, [this] { follow_users_pass(); }};
+  std::string pass_problem_;  // at the last look
+  KeyFetcher fetcher_;
   std::unique_ptr<Codec> codec_ = Codec::create();
   AgentPool pool_{settings_.limits, clock_, *this};
   ServerState state_{.settings = settings_, .pool = pool_, .codec = *codec_};
@@ -131,6 +141,9 @@ Status Loop::open() {
   auto tls = tls_for(settings_);
   if (!tls) return std::unexpected(tls.error());
   use(std::move(*tls));
+  auto pass = read_users_pass(settings_.sign_in);
+  if (!pass) return std::unexpected(pass.error());
+  pool_.sign_in().use(*std::move(pass));
   auto attachment = agentlib::Attachment::create(settings_.router);
   if (!attachment) return std::unexpected(attachment.error());
   attachment_ = std::move(*attachment);
@@ -150,7 +163,7 @@ Status Loop::open() {
   std::signal(SIGPIPE, SIG_IGN);
   signals_ = UniqueFd(::signalfd(-1, &taken, SFD_NONBLOCK | SFD_CLOEXEC));
   epoll_ = UniqueFd(::epoll_create1(EPOLL_CLOEXEC));
-  for (const int fd : {signals_.get(), listener_.get(), attachment_->fd()})
+  for (const int fd : {signals_.get(), listener_.get(), attachment_->fd(), fetcher_.fd()})
     if (!watch(EPOLL_CTL_ADD, fd, EPOLLIN)) return system_error("cannot wait for events");
   if (metrics_listener_ && !watch(EPOLL_CTL_ADD, metrics_listener_.get(), EPOLLIN))
     return system_error("cannot wait for events");
@@ -165,6 +178,7 @@ void Loop::run() {
         "event=insecure effect=\"whoever can read the network gets passes and messages\" "
         "remedy=\"beyond development, set certificate and key, and unset insecure\"");
   }
+  use(pool_.sign_in().pass());  // only now as the gateway's user
   ::sd_notify(0, "READY=1");
   std::array<epoll_event, 64> events{};
   for (int count = 0;;) {
@@ -245,6 +259,7 @@ void Loop::watch_attachment() {
 void Loop::take(const epoll_event& event) {
   const int fd = event.data.fd;
   if (fd == signals_.get()) return take_signal();
+  if (fd == fetcher_.fd()) return fetcher_.hand_over(pool_.sign_in());
   if (fd == listener_.get() || fd == metrics_listener_.get()) {
     accept(fd);
     return;
@@ -457,6 +472,28 @@ void Loop::use(Tls tls) {
     spdlog::warn("event=certificate_doubtful reason={}", quoted_value(warning));
 }
 
+// With the settings of sign-in.
+void Loop::use(UsersPass pass) {
+  pool_.audit().cover(settings_.audit);
+  pool_.sign_in().configure(settings_, std::move(pass));
+  pass_timer_.at(pool_.sign_in().is_on() ? clock_.now_ns() + kLookAtPassNs : kNever);
+  for (const auto& client : clients_)
+    if (client) client->connection->review();
+}
+
+void Loop::follow_users_pass() {
+  pass_timer_.after(kLookAtPassNs);
+  auto pass = read_users_pass(settings_.sign_in);
+  const std::string problem = pass ? "" : pass.error().message();
+  if (std::exchange(pass_problem_, problem) != problem && !pass) {
+    spdlog::warn("event=users_pass_unusable error={} effect=\"the earlier pass stays\"",
+                 quoted_value(problem));
+  }
+  if (!pass || pass->text == pool_.sign_in().pass().text) return;
+  spdlog::info("event=users_pass_changed pass={}", agent::pass_id_text(pass->claims.id));
+  pool_.sign_in().use(*std::move(pass));
+}
+
 // A certificate that clients refuse never replaces one that they accept.
 Status Loop::reload() {
   auto next = config::load_gateway(file_);
@@ -475,8 +512,11 @@ Status Loop::reload() {
     return fail(ErrorCode::kInvalidArgument, after.wrong_dates);
   if (before.wrong_dates.empty() && before.wrong_name.empty() && !after.wrong_name.empty())
     return fail(ErrorCode::kInvalidArgument, after.wrong_name);
+  auto pass = read_users_pass(next->sign_in);
+  if (!pass) return std::unexpected(pass.error());
   settings_ = std::move(*next);
   use(std::move(*tls));
+  use(*std::move(pass));
   fit_descriptors(settings_.limits);
   spdlog::info("event=reloaded url={}", settings_.url);
   return {};

@@ -1,4 +1,4 @@
-// The gateway's one thread: its sockets with TLS, the memory that it shares with the router, the
+// The gateway's main thread: its sockets with TLS, the memory that it shares with the router, the
 // clock and the signals. It reads the router's ring before any socket, so that clients cannot keep
 // its agents from their heartbeats.
 #pragma once

@@ -32,6 +32,7 @@ if get_option('fuzzing')
   }
   if has_gateway
     fuzz_targets += {'gateway_mcp': [[gateway_dep], meson.current_source_dir() / 'corpus' / 'gateway_mcp']}
+    fuzz_targets += {'gateway_token': [[gateway_dep], meson.current_source_dir() / 'corpus' / 'gateway_token']}
     fuzz_targets += {'gateway': [[gateway_dep], meson.current_source_dir() / 'corpus' / 'gateway']}
     fuzz_targets += {
       'gateway_connection': [[gateway_dep], meson.current_source_dir() / 'corpus' / 'gateway_connection']}

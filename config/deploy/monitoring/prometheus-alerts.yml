@@ -434,6 +434,16 @@ groups:
             Run `sluice status` on the router. Remedy: correct what `sluice-gateway --check` or its log names, then:
             systemctl reload sluice-gateway.
 
+      - alert: SluiceIssuerAway
+        expr: sluice_health_problems{problem="issuer_away"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }}: The gateway cannot fetch the keys of the issuer at which people sign in
+          description: >-
+            Run `sluice status` on the router. Remedy: correct what the gateway's log names with event=issuer_away.
+
       - alert: SluiceCertificateEnded
         expr: sluice_health_problems{problem="certificate_ended"} > 0
         for: 1m

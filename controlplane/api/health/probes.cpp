@@ -83,6 +83,8 @@ void read_metrics(std::string_view text, const config::GatewayLimits& limits, Ga
   };
   to.is_attached = value("attached") != 0;
   to.reload_failed = value("reload_failed") != 0;
+  to.issuer_is_away = value("issuer_away") != 0;
+  to.issuer_keys = value("issuer_keys");
   to.certificate_ends_s = value("certificate_end_seconds");
   to.certificate_lasts_s = value("certificate_lifetime_seconds");
   to.certificate_is_foreign = value("certificate_foreign") != 0;
@@ -118,15 +120,17 @@ bool can_be_loaded(const std::vector<std::string>& files) {
   return bytes > config::kMaxCopiedBytes || config::check(files.front()).ok();
 }
 
-// Finds out whether the gateway would start again with its certificate and key. If neither is in
+// Finds out whether the gateway would start again with its certificate, key and pass. If none is in
 // sight, the gateway has another view of the files, as in a container.
 void check_tls_files(const config::Gateway& settings, const GatewayLook& before,
                      GatewayLook& look) {
   constexpr std::string_view kFault = "sluice-gateway: ";
-  const std::vector<std::string> files = {settings.certificate, settings.key};
+  std::vector<std::string> files = {settings.certificate, settings.key, settings.sign_in.pass_file,
+                                    settings.sign_in.ca_file};
   if (std::ranges::none_of(files, [](const auto& one) { return ::access(one.c_str(), F_OK) == 0; }))
     return;
-  look.tls_stamp = stamp_of({settings.certificate, settings.key, look.facts.file}, {});
+  files.push_back(look.facts.file);
+  look.tls_stamp = stamp_of(files, {});
   if (look.tls_stamp == before.tls_stamp) {
     look.facts.tls_error = before.facts.tls_error;
     return;

@@ -88,6 +88,13 @@ void gateway_files_bad(const Facts& facts, Found& found) {
   }
 }
 
+void issuer_away(const Facts& facts, Found& found) {
+  if (!facts.gateway.issuer_is_away) return;
+  found.add("gateway", facts.gateway.issuer_keys == 0
+                           ? "it gets no keys from its issuer, so nobody can sign in"
+                           : "it gets no keys from its issuer; those that it has hold for a day");
+}
+
 // Returns the seconds until the end, which are negative after it; nothing without a certificate.
 std::optional<std::int64_t> certificate_left_s(const Facts& facts) {
   if (facts.gateway.certificate_ends_s == 0) return std::nullopt;
@@ -159,6 +166,9 @@ constexpr Row kRows[] = {
     {"gateway_files_bad", Severity::kHarms, {"SluiceGatewayFilesBad", "15m"},
      "The gateway's file, certificate or key is not valid, or its last reload has failed",
      kCorrectAndReload, gateway_files_bad},
+    {"issuer_away", Severity::kHarms, {"SluiceIssuerAway", "5m"},
+     "The gateway cannot fetch the keys of the issuer at which people sign in",
+     "correct what the gateway's log names with event=issuer_away", issuer_away},
     {"certificate_ended", Severity::kStops, {"SluiceCertificateEnded", "1m"},
      "The gateway's certificate, or that of its issuer, has expired",
      kRenew, certificate_ended},

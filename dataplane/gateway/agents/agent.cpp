@@ -16,10 +16,12 @@ constexpr std::uint64_t kClosingNs = 20 * kNsPerSecond;
 
 agentlib::Identity identity_for(const Account& account, const BindOptions& options) {
   const agent::PassClaims& claims = account.pass.claims;
-  const std::string instance =
-      options.instance.empty()
-          ? "gw-" + agent::pass_id_text(load<std::uint64_t>(random_bytes<8>().data()))
-          : options.instance;
+  std::string instance = options.instance;
+  if (instance.empty()) {
+    instance =
+        account.is_user() ? agent::user_instance(account.user).append(agent::kUserMark) : "gw-";
+    instance += agent::pass_id_text(load<std::uint64_t>(random_bytes<8>().data()));
+  }
   agentlib::Identity identity;
   identity.name = claims.service + '/' + instance;
   identity.id = id_of_name(identity.name);
@@ -49,11 +51,6 @@ agentlib::Driver driver_for(const Account& account, const BindOptions& options,
 
 Failure no_router() {
   return refused(Refusal::kNoRouter, "the gateway's router is not responding");
-}
-
-Failure pass_has_ended(const agent::PassClaims& claims) {
-  return refused(Refusal::kPassEnded,
-                 "the pass ended at " + agent::pass_date_text(claims.expires_s));
 }
 
 Failure failure_from(agentlib::Failure failure) {
@@ -155,7 +152,7 @@ void Agent::unregister() {
 
 std::optional<Failure> Agent::offer_pass(std::shared_ptr<Account> account) {
   const Status ok = session().offer_pass(account->pass, now_ns());
-  if (!ok) return refused(Refusal::kBadPass, ok.error().message());
+  if (!ok) return account->refusal(Refusal::kBadPass, ok.error().message());
   renewal_ = std::move(account);
   touch();
   return std::nullopt;
@@ -171,16 +168,17 @@ void Agent::watch_renewal() {
   if (!*outcome) {
     const Error& error = outcome->error();
     const bool is_full = error.code() == ErrorCode::kExhausted;
-    return owner->on_renewed(refused(is_full             ? Refusal::kInstances
-                                     : error.retryable() ? Refusal::kNoRouter
-                                                         : Refusal::kBadPass,
-                                     error.message()));
+    return owner->on_renewed(account->refusal(is_full             ? Refusal::kInstances
+                                              : error.retryable() ? Refusal::kNoRouter
+                                                                  : Refusal::kBadPass,
+                                              error.message()));
   }
   --account_->registered;
-  --account_->bindings;
+  --account_->usage->bindings;
   pool_.note_good(*account);
-  ++account->bindings;
+  ++account->usage->bindings;
   bindings_.front()->account_ = account_ = account;
+  bindings_.front()->take_token(std::move(bindings_.front()->next_token_));
   memory_.move_to(account);
   kept_memory_.move_to(account);
   if (selectors_) selectors_->move_to(account);
@@ -189,20 +187,18 @@ void Agent::watch_renewal() {
 
 void Agent::watch_session() {
   if (renewal_) watch_renewal();
-  const agent::PassClaims& claims = account_->pass.claims;
-  if (pool_.clock().epoch_ns() >= claims.expires_s * kNsPerSecond)
-    return end(pass_has_ended(claims));
+  if (const auto ended = account_->end_of_pass()) return end(ended);
   // What a pass may offer has been checked here, so a denial is never about that.
   const auto& error = session().error();
   const bool is_denied = error && error->code() == ErrorCode::kPermissionDenied;
   if (error && !error->retryable() && (is_denied || !is_offering_)) {
     was_refused_ = state_ == State::kOpening;
     const bool is_full = error->code() == ErrorCode::kExhausted;
-    return end(refused(is_full        ? Refusal::kInstances
-                       : !is_denied   ? Refusal::kDenied
-                       : was_refused_ ? Refusal::kBadPass
-                                      : Refusal::kPassEnded,
-                       error->message()));
+    return end(account_->refusal(is_full        ? Refusal::kInstances
+                                 : !is_denied   ? Refusal::kDenied
+                                 : was_refused_ ? Refusal::kBadPass
+                                                : Refusal::kPassEnded,
+                                 error->message()));
   }
   if (state_ == State::kOpening && session().is_registered()) {
     state_ = State::kOpen;

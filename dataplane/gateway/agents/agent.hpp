@@ -1,6 +1,6 @@
 // One agent of the gateway: the engine and the session of the agents' library, at a UDP port of the
-// link. It belongs to one WebSocket, or to all HTTP requests with one pass. Whoever changes its
-// engine or session calls touch(); it then gets a turn in AgentPool::work(). One thread.
+// link. It belongs to one WebSocket, or to all HTTP requests of one account. Whoever changes
+// its engine or session calls touch(); it then gets a turn in AgentPool::work(). One thread.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,6 @@ namespace sluice::gateway {
 class SelectorJobs;
 
 Failure no_router();
-Failure pass_has_ended(const agent::PassClaims& claims);
 Failure failure_from(agentlib::Failure failure);
 
 inline agentlib::Bytes bytes_in(std::string_view text) noexcept {
@@ -41,8 +40,11 @@ class Agent final : public Caller, private agentlib::Network {
 
   // Caller (calls.cpp, lookups.cpp)
   std::uint64_t pass_id() const override { return account_->pass.claims.id; }
-  bool limits_calls() const override { return agent::limits_calls(account_->pass.claims); }
+  bool limits_calls() const override;
   bool may_call(std::string_view capability) const override;
+  bool may_reach(std::string_view capability) const override;
+  bool may_use(std::string_view server, std::string_view tool) const override;
+  bool has_only_tools() const override;
   std::expected<std::unique_ptr<Call>, Failure> ask(const Ask& ask, OnReply on_reply) override;
   std::unique_ptr<Lookup> resolve(std::string resolve, OnAnswer on_answer) override;
   std::shared_ptr<void>& kept() override { return kept_; }
@@ -133,6 +135,7 @@ class Agent final : public Caller, private agentlib::Network {
   void set_timer();
 
   // calls.cpp
+  std::string denial_of(std::string_view name) const;
   std::expected<agentlib::CallOptions, Failure> options_of(const Ask& ask) const;
   bool hand_out_replies();
   void tell_room(std::uint64_t call);

@@ -65,6 +65,9 @@ struct Ask {
   std::uint64_t parent = 0;  // the engine's id of the request whose handler asks
   // With kPublish: the record is only the payload's beginning, and the message the rest.
   std::optional<std::size_t> record_bytes = std::nullopt;
+  // The route has read the payload: it greets an MCP server, lists its tools, or calls one that
+  // Caller::may_use(). Only such a call goes to a server of which single tools are allowed.
+  bool is_of_tools = false;
 };
 
 // A part of a reply. The last one ends the call, and may be empty. With "*" it is always empty, and
@@ -104,9 +107,16 @@ class Caller {
  public:
   // Of the pass; the default conversation of HTTP calls.
   virtual std::uint64_t pass_id() const = 0;
-  // Whether the pass has the claim `call`, and whether it allows this plain capability.
+  // Whether the pass or a user's grants limit calls, and whether both allow any call to this plain
+  // capability.
   virtual bool limits_calls() const = 0;
   virtual bool may_call(std::string_view capability) const = 0;
+  // Like may_call(), but also true for an MCP server of which some tools are allowed.
+  virtual bool may_reach(std::string_view capability) const = 0;
+  // `tool`: as the server names it.
+  virtual bool may_use(std::string_view server, std::string_view tool) const = 0;
+  // Whether may_call() is false for all.
+  virtual bool has_only_tools() const = 0;
 
   // Checks the rights and limits of the pass, and begins a call.
   virtual std::expected<std::unique_ptr<Call>, Failure> ask(const Ask& ask, OnReply on_reply) = 0;

@@ -124,7 +124,7 @@ class Agent::OpenCall final : public Call {
   void set_counted(bool is_counted) noexcept {
     if (std::exchange(is_counted_, is_counted) == is_counted) return;
     const std::size_t step = is_counted ? 1 : SIZE_MAX;
-    memory_.account().calls += step;
+    memory_.account().usage->calls += step;
     agent_.pool_.counters().open_calls += step;
   }
   void set_due(bool at_once) {
@@ -269,9 +269,49 @@ class Agent::OpenCall final : public Call {
   bool is_due_ = false;
 };
 
+bool Agent::limits_calls() const {
+  return account_->is_user() || agent::limits_calls(account_->pass.claims);
+}
+
 bool Agent::may_call(std::string_view capability) const {
   return !limits_calls() || (check_capability_name(capability).has_value() &&
-                             agent::may_call(account_->pass.claims, capability));
+                             agent::may_call(account_->pass.claims, capability) &&
+                             agent::may_call(account_->grants, capability));
+}
+
+bool Agent::may_reach(std::string_view capability) const {
+  return !limits_calls() || (check_capability_name(capability).has_value() &&
+                             agent::may_reach(account_->pass.claims, capability) &&
+                             agent::may_reach(account_->grants, capability));
+}
+
+bool Agent::may_use(std::string_view server, std::string_view tool) const {
+  if (!limits_calls()) return true;
+  const std::string capability = std::string("mcp/").append(server);
+  const auto allows = [&](const agent::PassClaims& claims) {
+    return agent::may_call(claims, capability) ||
+           std::ranges::any_of(claims.tools, [&](const std::string& pattern) {
+             return agent::fits_tool(pattern, server, tool);
+           });
+  };
+  return allows(account_->pass.claims) && allows(account_->grants);
+}
+
+bool Agent::has_only_tools() const {
+  const auto has_only = [](const agent::PassClaims& claims) {
+    return claims.call.empty() && !claims.tools.empty();
+  };
+  return has_only(account_->pass.claims) || has_only(account_->grants);
+}
+
+std::string Agent::denial_of(std::string_view name) const {
+  if (may_reach(name) && !may_call(name))
+    return fmt::format("only some tools of {} are allowed, at the addresses for MCP", name);
+  if (account_->is_user())
+    return fmt::format("this user may not call {}; see GET /capabilities", cited_text(name));
+  if (has_only_tools()) return "this pass may call only tools, at the addresses for MCP";
+  return fmt::format("this pass may call only {}; give the name of such a capability",
+                     fmt::join(account_->pass.claims.call, ", "));
 }
 
 std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) const {
@@ -295,11 +335,8 @@ std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) 
   } else {
     return wrong(expression.error().message());
   }
-  if (limits_calls() && !(to.capability && may_call(name))) {
-    return wrong(fmt::format("this pass may call only {}; give the name of such a capability",
-                             fmt::join(account_->pass.claims.call, ", ")),
-                 Refusal::kDenied);
-  }
+  if (limits_calls() && !(to.capability && (ask.is_of_tools ? may_reach(name) : may_call(name))))
+    return wrong(denial_of(name), Refusal::kDenied);
   if (ask.member && (to.all || !to.capability || ask.mode == Mode::kPost || ask.more))
     return wrong("a certain member takes only whole messages with confirmation");
   if (to.all && ask.mode == Mode::kSend)
@@ -332,8 +369,9 @@ std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) 
 std::optional<Failure> Agent::refusal_of_call() const {
   if (!is_open() || pool_.link().is_lost()) return no_router();
   const std::uint32_t most = pool_.limits().pass_calls;
-  if (account_->calls < most) return std::nullopt;
-  return refused(Refusal::kPassCalls, fmt::format("one pass may have {} open calls", most));
+  if (account_->usage->calls < most) return std::nullopt;
+  return refused(Refusal::kPassCalls,
+                 fmt::format("one {} may have {} open calls", account_->kind(), most));
 }
 
 std::expected<std::unique_ptr<Call>, Failure> Agent::ask(const Ask& ask, OnReply on_reply) {

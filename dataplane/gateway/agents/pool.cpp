@@ -1,6 +1,7 @@
 #include "dataplane/gateway/agents/pool.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
@@ -12,7 +13,6 @@
 namespace sluice::gateway {
 namespace {
 
-constexpr std::size_t kAddressBuckets = 4096;
 // Messages for an agent that has gone may still come, until its lease ends.
 constexpr std::uint64_t kPortRestNs = 60 * kNsPerSecond;
 constexpr std::uint64_t kGoodPassNs = 300 * kNsPerSecond;
@@ -21,20 +21,42 @@ constexpr std::uint64_t kSweepNs = 10 * kNsPerSecond;
 
 }  // namespace
 
+Account::Account(AgentPool& its_pool, const Id& its_key, agent::Pass its_pass, const Token* token)
+    : pool(its_pool), key(its_key), pass(std::move(its_pass)), usage(std::make_shared<Usage>()) {
+  if (token == nullptr) return;
+  user = token->user;
+  grants = token->rights;
+  usage = pool.users_.try_emplace(user, usage).first->second.lock();
+}
+
 Account::~Account() {
   pool.accounts_.erase(key);
+  if (is_user() && usage.use_count() == 1) pool.users_.erase(user);
+}
+
+// After a 401 a client would have its user sign in again and again.
+Failure Account::refusal(Refusal why, std::string detail) const {
+  if (!is_user() || (why != Refusal::kBadPass && why != Refusal::kPassEnded))
+    return refused(why, std::move(detail));
+  return refused(Refusal::kUsersPass, "the gateway's pass for users must be replaced: " + detail);
+}
+
+std::optional<Failure> Account::end_of_pass() const {
+  if (pool.clock().epoch_ns() < pass.claims.expires_s * kNsPerSecond) return std::nullopt;
+  return refusal(Refusal::kPassEnded,
+                 "the pass ended at " + agent::pass_date_text(pass.claims.expires_s));
 }
 
 void MemoryCharge::set(std::size_t bytes) noexcept {
   const std::size_t more = bytes - std::exchange(bytes_, bytes);  // wraps if it is less
-  account_->memory += more;
+  account_->usage->memory += more;
   account_->pool.counters().memory += more;
 }
 
 void MemoryCharge::move_to(std::shared_ptr<Account> account) noexcept {
-  account_->memory -= bytes_;
+  account_->usage->memory -= bytes_;
   account_ = std::move(account);
-  account_->memory += bytes_;
+  account_->usage->memory += bytes_;
 }
 
 std::optional<Failure> MemoryCharge::try_set(std::size_t bytes) {
@@ -46,10 +68,10 @@ std::optional<Failure> MemoryCharge::try_set(std::size_t bytes) {
 std::optional<Failure> MemoryCharge::excess(std::size_t more, std::size_t percent) const {
   const config::GatewayLimits& limits = account_->pool.limits();
   const auto share = [&](std::size_t mb) { return (mb << 20) * percent / 100; };
-  if (account_->memory + more > share(limits.pass_memory_mb)) {
+  if (account_->usage->memory + more > share(limits.pass_memory_mb)) {
     return refused(Refusal::kPassMemory,
-                   fmt::format("the messages of one pass may take {} MiB of the gateway's memory",
-                               limits.pass_memory_mb));
+                   fmt::format("the messages of one {} may take {} MiB of the gateway's memory",
+                               account_->kind(), limits.pass_memory_mb));
   }
   if (account_->pool.counters().memory + more <= share(limits.memory_mb)) return std::nullopt;
   return refused(Refusal::kMemory, "the gateway has no memory for more messages at present");
@@ -57,11 +79,11 @@ std::optional<Failure> MemoryCharge::excess(std::size_t more, std::size_t percen
 
 Binding::Binding(std::shared_ptr<Account> account, BindOptions options, BindingOwner& owner)
     : account_(std::move(account)), options_(std::move(options)), owner_(owner) {
-  ++account_->bindings;
+  ++account_->usage->bindings;
 }
 
 Binding::~Binding() {
-  --account_->bindings;
+  --account_->usage->bindings;
   if (agent_ != nullptr) {
     agent_->remove(*this);
   } else {
@@ -73,14 +95,25 @@ bool Binding::is_ready() const noexcept {
   return agent_ != nullptr && agent_->is_open();
 }
 
+const std::string& Binding::caller() {
+  if (caller_.empty()) {
+    caller_ = caller_fields(account_->user, token() != nullptr ? token()->client : "",
+                            account_->pass.claims.id);
+  }
+  return caller_;
+}
+
+void Binding::take_token(std::shared_ptr<const Token> token) {
+  options_.token = std::move(token);
+  caller_.clear();
+}
+
 AgentPool::AgentPool(const config::GatewayLimits& limits, Clock& clock, RouterLink& link,
                      PortRange ports)
     : limits_(limits),
       clock_(clock),
       link_(link),
       first_port_(ports.first),
-      secret_(SipKey::of(random_bytes<16>())),
-      checks_by_address_(kAddressBuckets, RateLimit(0, 1)),
       sweeper_(clock, [this] { sweep(); }),
       by_port_(ports.last - first_port_ + 1) {
   // An earlier gateway may have had the same address.
@@ -94,26 +127,33 @@ AgentPool::AgentPool(const config::GatewayLimits& limits, Clock& clock, RouterLi
 
 AgentPool::~AgentPool() = default;
 
-std::expected<std::shared_ptr<Account>, Failure> AgentPool::account_of(std::string_view text) {
-  const Id key = id_of_name(text);
+std::expected<std::shared_ptr<Account>, Failure> AgentPool::account_of(std::string_view text,
+                                                                       const Token* token) {
+  if (token != nullptr && !token->has_rights())
+    return std::unexpected(refused(Refusal::kDenied, "no grant of the gateway fits this user"));
+  if (token != nullptr) text = sign_in_.pass().text;
+  const Id key =
+      token == nullptr
+          ? id_of_name(text)
+          : id_of_name(fmt::format("{} {} {}\n{}", text, agent::user_instance(token->user),
+                                   fmt::join(token->rights.call, " "),
+                                   fmt::join(token->rights.tools, "\n")));
   const auto known = accounts_.find(key);
   std::shared_ptr<Account> account = known == accounts_.end() ? nullptr : known->second.lock();
   if (!account) {
     auto pass = agent::parse_pass(text);
     if (!pass) return std::unexpected(refused(Refusal::kBadPass, pass.error().message()));
-    account = std::make_shared<Account>(*this, key, std::move(*pass));
+    account = std::make_shared<Account>(*this, key, std::move(*pass), token);
     accounts_[key] = account;
   }
-  const agent::PassClaims& claims = account->pass.claims;
-  if (clock_.epoch_ns() >= claims.expires_s * kNsPerSecond)
-    return std::unexpected(pass_has_ended(claims));
+  if (auto ended = account->end_of_pass()) return std::unexpected(*std::move(ended));
   return account;
 }
 
 std::optional<Failure> AgentPool::refusal_of_binding(const Account& account) const {
-  if (account.bindings < limits_.pass_connections) return std::nullopt;
-  return refused(Refusal::kPassConnections,
-                 fmt::format("one pass may have {} connections", limits_.pass_connections));
+  if (account.usage->bindings < limits_.pass_connections) return std::nullopt;
+  return refused(Refusal::kPassConnections, fmt::format("one {} may have {} connections",
+                                                        account.kind(), limits_.pass_connections));
 }
 
 std::expected<std::unique_ptr<Binding>, Failure> AgentPool::bind(std::string_view text,
@@ -121,8 +161,11 @@ std::expected<std::unique_ptr<Binding>, Failure> AgentPool::bind(std::string_vie
                                                                  BindingOwner& owner) {
   if (is_draining_ && options.own_agent)
     return std::unexpected(refused(Refusal::kClosing, "this gateway is stopping"));
-  auto account = account_of(text);
+  auto account = account_of(text, options.token.get());
   if (!account) return std::unexpected(std::move(account.error()));
+  // The name says who the user is, so a client can only come back to one of its own.
+  if (options.token && agent::user_of_instance(options.instance) != options.token->user)
+    options.instance.clear();
   if (!options.instance.empty()) {
     const auto ok = check_agent_name((*account)->pass.claims.service + '/' + options.instance);
     if (!ok) return std::unexpected(refused(Refusal::kInvalid, ok.error().message()));
@@ -133,19 +176,25 @@ std::expected<std::unique_ptr<Binding>, Failure> AgentPool::bind(std::string_vie
   return binding;
 }
 
-std::optional<Failure> AgentPool::renew(Binding& binding, std::string_view text) {
-  auto found = account_of(text);
+std::optional<Failure> AgentPool::renew(Binding& binding, std::string_view text,
+                                        std::shared_ptr<const Token> token) {
+  auto found = account_of(text, token.get());
   if (!found) return std::move(found.error());
   const Account& account = **found;
-  if (auto refusal = *found == binding.account_ ? std::nullopt : refusal_of_binding(account))
-    return refusal;
+  if (account.user != binding.account_->user)
+    return refused(token ? Refusal::kBadToken : Refusal::kBadPass, "a connection keeps its user");
+  const bool is_counted = account.usage == binding.account_->usage;
+  if (auto refusal = is_counted ? std::nullopt : refusal_of_binding(account)) return refusal;
   const Verdict* verdict = verdict_of(account.key);
   if (verdict != nullptr && verdict->refusal) return verdict->refusal;
   if (link_.is_lost()) return no_router();
   const bool is_known = account.registered != 0 || verdict != nullptr;
-  if (auto refusal = is_known ? std::nullopt : count_check(binding.options_.from)) return refusal;
+  if (auto refusal = is_known ? std::nullopt : count_check(account, binding.options_.from))
+    return refusal;
   if (auto refusal = count_request(*binding.account_)) return refusal;
-  return binding.agent().offer_pass(std::move(*found));
+  if (auto refusal = binding.agent().offer_pass(std::move(*found))) return refusal;
+  binding.next_token_ = std::move(token);
+  return std::nullopt;
 }
 
 const AgentPool::Verdict* AgentPool::verdict_of(const Id& key) const {
@@ -175,7 +224,8 @@ std::optional<Failure> AgentPool::place(Binding& binding) {
     return refused(Refusal::kAgents, "the gateway has no room for another agent at present");
   }
   const bool is_known = account.registered != 0 || verdict != nullptr;
-  if (auto refusal = is_known ? std::nullopt : count_check(binding.options_.from)) return refusal;
+  if (auto refusal = is_known ? std::nullopt : count_check(account, binding.options_.from))
+    return refusal;
   if (auto refusal = count_request(account)) return refusal;
   const std::uint16_t port = free_ports_.front().port;
   free_ports_.pop_front();
@@ -197,23 +247,15 @@ std::optional<Failure> AgentPool::count_request(const Account& account) {
   RateLimit& limit = verdict->second.requests;
   limit.set(4 * std::max(limits_.pass_connections, kPerSecond), kNsPerSecond / kPerSecond);
   if (limit.allow(clock_.now_ns())) return std::nullopt;
-  return refused(Refusal::kPassRequests,
-                 "one pass may cause 100 new agents, offers and questions to the router a second");
+  return refused(
+      Refusal::kPassRequests,
+      fmt::format("one {} may cause 100 new agents, offers and questions to the router a second",
+                  account.kind()));
 }
 
-// Counts a pass about which the router must be asked, or refuses it.
-std::optional<Failure> AgentPool::count_check(const IpAddress& from) {
-  const auto network = std::span(from.bytes).first(from.is_v4() ? 16 : 8);
-  const auto allows = [&](RateLimit& limit, std::uint32_t per_second) {
-    limit.set(per_second, kNsPerSecond / per_second);
-    return limit.allow(clock_.now_ns());
-  };
-  if (allows(checks_by_address_[siphash24(secret_, network) % kAddressBuckets],
-             limits_.unknown_passes_per_address) &&
-      allows(checks_, limits_.unknown_passes)) {
-    return std::nullopt;
-  }
-  return refused(Refusal::kUnknownPasses, "too many new passes at once; try again in a second");
+// Counts a pass about which the router must be asked, or refuses it. A user's token has counted.
+std::optional<Failure> AgentPool::count_check(const Account& account, const IpAddress& from) {
+  return account.is_user() ? std::nullopt : checks_.count_pass(from);
 }
 
 // The router has registered one more agent with this pass.
@@ -237,12 +279,14 @@ void AgentPool::ended(Agent& agent, bool was_registered, const std::optional<Fai
   if (account.shared == &agent) account.shared = nullptr;
   if (was_registered) --account.registered;
   const auto refusal = failure ? failure->refusal : std::nullopt;
-  if (refusal == Refusal::kBadPass || refusal == Refusal::kPassEnded) {
+  if (refusal == Refusal::kBadPass || refusal == Refusal::kPassEnded ||
+      refusal == Refusal::kUsersPass) {
     if (account.registered == 0) verdicts_.erase(account.key);
     // The router may have refused only the name that a client has chosen.
     if (account.registered == 0 && !agent.has_chosen_name())
-      verdicts_[account.key] = {clock_.now_ns() + kBadPassNs,
-                                refused(Refusal::kBadPass, failure->detail)};
+      verdicts_[account.key] = {
+          clock_.now_ns() + kBadPassNs,
+          account.is_user() ? *failure : refused(Refusal::kBadPass, failure->detail)};
   } else if (was_registered && verdicts_.contains(account.key)) {
     verdicts_[account.key].until_ns = clock_.now_ns() + kGoodPassNs;
   }

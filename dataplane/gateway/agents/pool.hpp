@@ -1,7 +1,7 @@
 // The gateway's side of the router: the passes of its clients with what each of them uses, and
 // their agents, each at a UDP port of its own. A pass is checked by registering with it, so the
-// gateway needs no key. No sockets: give it each datagram, run the clock, and call work(). One
-// thread.
+// gateway needs no key. People who have signed in share one pass, but each has an account. No
+// sockets: give it each datagram, run the clock, and call work(). One thread.
 #pragma once
 
 #include <array>
@@ -18,13 +18,15 @@
 #include <vector>
 
 #include "config/gateway.hpp"
+#include "dataplane/gateway/common/audit.hpp"
+#include "dataplane/gateway/common/check_limits.hpp"
 #include "dataplane/gateway/common/clock.hpp"
 #include "dataplane/gateway/common/refusals.hpp"
+#include "dataplane/gateway/sign_in/sign_in.hpp"
 #include "sdk/core/engine/datagram.hpp"
 #include "sluice/agent/local_port.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/rate_limit.hpp"
-#include "sluice/hash/siphash.hpp"
 
 namespace sluice::agentlib {
 struct Event;
@@ -50,24 +52,38 @@ class RouterLink {
   ~RouterLink() = default;
 };
 
-// A pass that is in use. It has been read, but only a registered agent proves it.
+// What counts against the limits of one pass, or of one user.
+struct Usage {
+  std::size_t bindings = 0;
+  std::size_t calls = 0;
+  std::size_t memory = 0;
+};
+
+// A pass that is in use. It has been read, but only a registered agent proves it. A user has an
+// account for each set of grants among the tokens, so that an agent's rights never change.
 struct Account {
-  Account(AgentPool& its_pool, const Id& its_key, agent::Pass its_pass)
-      : pool(its_pool), key(its_key), pass(std::move(its_pass)) {}
+  // `token`: null for the holder of the pass.
+  Account(AgentPool& its_pool, const Id& its_key, agent::Pass its_pass, const Token* token);
   ~Account();
   Account(const Account&) = delete;
   Account& operator=(const Account&) = delete;
 
+  bool is_user() const noexcept { return !user.empty(); }
+  std::string_view kind() const noexcept { return is_user() ? "user" : "pass"; }
+  // Like refused(), but a user is told that a bad pass is the gateway's fault.
+  Failure refusal(Refusal why, std::string detail) const;
+  std::optional<Failure> end_of_pass() const;
+
   AgentPool& pool;
-  Id key;  // the hash of the whole text
+  Id key;  // the hash of the whole text, with user and grants
   agent::Pass pass;
+  std::string user;
+  agent::PassClaims grants;  // only `call` and `tools`; without a user they allow all
+  std::shared_ptr<Usage> usage;
   Agent* shared = nullptr;       // of its HTTP requests
   Agent* checker = nullptr;      // registers while the pass is unknown
   std::deque<Binding*> waiting;  // for the checker
   std::size_t registered = 0;    // agents
-  std::size_t bindings = 0;
-  std::size_t calls = 0;
-  std::size_t memory = 0;
 };
 
 // Counts bytes against the memory of a pass, and of all, for as long as it exists.
@@ -116,7 +132,8 @@ class BindingOwner {
 struct BindOptions {
   IpAddress from;
   bool own_agent = false;
-  std::string instance = {};  // of an own agent; empty: any
+  std::string instance = {};                     // of an own agent; empty: any
+  std::shared_ptr<const Token> token = nullptr;  // the user's, which stands in place of the pass
 };
 
 // A connection's use of a pass, which binds it to an agent.
@@ -132,12 +149,19 @@ class Binding {
   // get.
   bool is_ready() const noexcept;
   Agent& agent() const noexcept { return *agent_; }  // once it has been ready
+  const Token* token() const noexcept { return options_.token.get(); }
+  // Who calls, for Audit::add().
+  const std::string& caller();
 
  private:
   friend class Agent;
   friend class AgentPool;
+  void take_token(std::shared_ptr<const Token> token);
+
   std::shared_ptr<Account> account_;
   BindOptions options_;
+  std::shared_ptr<const Token> next_token_;  // of the renewal that the router has not answered
+  std::string caller_;
   BindingOwner& owner_;
   Agent* agent_ = nullptr;
 };
@@ -177,7 +201,9 @@ class AgentPool {
 
   // Gives an own agent, which is ready, another pass of its service. Unless that is refused at
   // once, the owner gets on_renewed() when the router has answered; the old pass holds until then.
-  std::optional<Failure> renew(Binding& binding, std::string_view pass);
+  // A user can only show another token.
+  std::optional<Failure> renew(Binding& binding, std::string_view pass,
+                               std::shared_ptr<const Token> token = nullptr);
 
   // Counts a new agent, offer or lookup of a pass, or refuses it: all passes share what the
   // router takes from one address, and the UDP ports.
@@ -199,6 +225,8 @@ class AgentPool {
   Clock& clock() const noexcept { return clock_; }
   RouterLink& link() const noexcept { return link_; }
   Counters& counters() noexcept { return counters_; }
+  SignIn& sign_in() noexcept { return sign_in_; }
+  Audit& audit() noexcept { return audit_; }
   std::size_t agents() const noexcept { return agent_count_; }
   std::size_t passes() const noexcept { return accounts_.size(); }
 
@@ -217,11 +245,12 @@ class AgentPool {
     std::uint64_t from_ns;
   };
 
-  std::expected<std::shared_ptr<Account>, Failure> account_of(std::string_view pass);
+  std::expected<std::shared_ptr<Account>, Failure> account_of(std::string_view pass,
+                                                              const Token* token);
   std::optional<Failure> refusal_of_binding(const Account& account) const;
   const Verdict* verdict_of(const Id& key) const;
   std::optional<Failure> place(Binding& binding);
-  std::optional<Failure> count_check(const IpAddress& from);
+  std::optional<Failure> count_check(const Account& account, const IpAddress& from);
   void note_good(Account& account);
   void registered(Agent& agent);
   // The agent has ended, or has left before the router's answer.
@@ -236,13 +265,14 @@ class AgentPool {
   const std::size_t first_port_;
   Counters counters_;
   std::unordered_map<Id, std::weak_ptr<Account>, IdHash> accounts_;
+  std::unordered_map<std::string, std::weak_ptr<Usage>> users_;
   std::unordered_map<Id, Verdict, IdHash> verdicts_;
   std::unordered_map<Id, Agent*, IdHash> by_id_;  // those that have been registered
   std::deque<FreePort> free_ports_;
   std::deque<Agent*> touched_;
-  SipKey secret_;
-  RateLimit checks_{0, 1};
-  std::vector<RateLimit> checks_by_address_;  // by a hash, which bounds the memory
+  CheckLimits checks_{limits_, clock_};
+  SignIn sign_in_{clock_, checks_};
+  Audit audit_{clock_};
   Timer sweeper_;
   std::size_t agent_count_ = 0;
   bool is_draining_ = false;

@@ -138,6 +138,8 @@ std::expected<std::unique_ptr<Call>, Failure> SelectorJobs::begin(const Ask& ask
         refused(Refusal::kInvalid, ask.priority > SLUICE_HIGHEST_PRIORITY
                                        ? "priority must be a number from 0 to 7"
                                        : "selectors and records must be sent whole, not in parts");
+  } else if (account_->is_user()) {
+    refusal = refused(Refusal::kDenied, "users cannot want selectors or publish records");
   } else if (!changes && agent_.limits_calls()) {
     refusal =
         refused(Refusal::kDenied,

@@ -1,5 +1,7 @@
 #include "dataplane/gateway/common/refusals.hpp"
 
+#include <algorithm>
+
 #include "dataplane/gateway/common/json.hpp"
 #include "sdk/core/engine/failure.hpp"
 #include "sluice/agent/pass.hpp"
@@ -36,6 +38,28 @@ std::string_view name_of(sluice_reason reason) noexcept {
 std::string_view name_of(sluice_delivered delivered) noexcept {
   if (delivered == SLUICE_DELIVERED) return "yes";
   return delivered == SLUICE_NOT_DELIVERED ? "no" : "unknown";
+}
+
+std::string without_credentials(std::string text) {
+  constexpr std::string_view kBegin = "eyJ";  // of each JWT
+  constexpr std::string_view kLetters =
+      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.";
+  for (std::size_t at = 0; (at = text.find(kBegin, at)) != std::string::npos;) {
+    at += kBegin.size();
+    const std::size_t size = std::min(text.find_first_not_of(kLetters, at), text.size()) - at;
+    if (std::string_view(text).substr(at, size).contains(".eyJ")) {
+      text.replace(at, size, "***");
+    } else {
+      at += size;
+    }
+  }
+  return agent::without_passes(std::move(text));
+}
+
+std::string cited_text(std::string_view text) {
+  constexpr std::size_t kMostBytes = 100;
+  return std::string("'").append(first_bytes(without_credentials(std::string(text)), kMostBytes)) +
+         '\'';
 }
 
 std::string detail_of(const Failure& failure) {

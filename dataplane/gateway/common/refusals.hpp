@@ -35,6 +35,8 @@ namespace sluice::gateway {
   ROW(kNoPass, "no_pass", 401, SLUICE_DENIED)                 \
   ROW(kBadPass, "bad_pass", 401, SLUICE_DENIED)               \
   ROW(kPassEnded, "pass_ended", 401, SLUICE_DENIED)           \
+  ROW(kBadToken, "bad_token", 401, SLUICE_DENIED)             \
+  ROW(kTokenEnded, "token_ended", 401, SLUICE_DENIED)         \
   ROW(kDenied, "denied", 403, SLUICE_DENIED)                  \
   ROW(kUnknownPasses, "unknown_passes", 429, SLUICE_BUSY)     \
   ROW(kPassCalls, "pass_calls", 429, SLUICE_BUSY)             \
@@ -47,6 +49,8 @@ namespace sluice::gateway {
   ROW(kAgents, "agents", 503, SLUICE_BUSY)                    \
   ROW(kMemory, "memory", 503, SLUICE_BUSY)                    \
   ROW(kNoRouter, "no_router", 503, SLUICE_UNREACHABLE)        \
+  ROW(kNoIssuer, "no_issuer", 503, SLUICE_UNREACHABLE)        \
+  ROW(kUsersPass, "users_pass", 503, SLUICE_UNREACHABLE)      \
   ROW(kClosing, "closing", 503, SLUICE_CLOSED)                \
   ROW(kMcpHeader, "mcp_header", 400, SLUICE_INVALID)          \
   ROW(kMcpVersion, "mcp_version", 400, SLUICE_INVALID)
@@ -101,6 +105,10 @@ unsigned status_of(const Failure& failure) noexcept;
 // The name that clients know, such as "lost contact".
 std::string_view name_of(sluice_reason reason) noexcept;
 std::string_view name_of(sluice_delivered delivered) noexcept;
+// Returns the text with stars in place of passes and tokens, which people give by mistake as names.
+std::string without_credentials(std::string text);
+// A stranger's text for an error: short, in quotes, and without credentials.
+std::string cited_text(std::string_view text);
 // The detail as a client or the log may get it: short, and without passes.
 std::string detail_of(const Failure& failure);
 // {"reason": ..., "detail": ..., "delivered": "yes" | "no" | "unknown", "retryable": ...}, and

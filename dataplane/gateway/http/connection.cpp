@@ -60,6 +60,7 @@ void Connection::set_stranger(bool is_stranger) {
 void Connection::drop(std::optional<Refusal> why) {
   if (state_ == State::kOver) return;
   // One that is closing has had its reason.
+  if (why && record_) record_->end(row_of(*why).label, SLUICE_MAYBE_DELIVERED);
   if (why && (state_ != State::kClosing || why == Refusal::kSlowReader)) count(*why);
   state_ = State::kOver;
   --server_.connections;
@@ -76,6 +77,7 @@ void Connection::close() {
 
 // In this order, because each uses those behind it.
 void Connection::release() {
+  end_record();
   handler_.reset();
   websocket_.reset();
   request_ = {};
@@ -259,33 +261,13 @@ bool Connection::has_room_for_member() {
     keeps_alive_ = false;
     refuse(Refusal::kConnections, "the gateway has no room for another connection");
   }
-  return state_ == State::kHead;
-}
-
-void Connection::check_pass() {
-  constexpr std::string_view kScheme = "Bearer ";
-  const std::string_view given = request_.header("authorization").value_or("");
-  if (!equal_ignoring_case(given.substr(0, kScheme.size()), kScheme))
-    return refuse(Refusal::kNoPass, "send a pass in the header 'Authorization: Bearer PASS'");
-  if (!has_room_for_member()) return;
-  if (!binding_ || given != authorization_) {
-    binding_.reset();
-    auto binding =
-        server_.pool.bind(trimmed(given.substr(kScheme.size())), {.from = client_address()}, *this);
-    if (!binding || !(*binding)->is_ready()) set_stranger(true);
-    if (!binding) return fail(binding.error());
-    binding_ = std::move(*binding);
-    authorization_ = given;
-    request_memory_.emplace(binding_->account());
-    output_memory_.emplace(binding_->account());
-  }
-  state_ = State::kPass;
-  if (binding_->is_ready()) begin_body();
+  return state_ <= State::kKey;
 }
 
 void Connection::begin_body() {
   set_stranger(false);
   state_ = State::kBody;
+  if (server_.pool.audit().covers(binding_->token() != nullptr)) begin_record();
   timer_.after(limits().body_pause_s * kNsPerSecond);
   const auto expect = request_.header("expect");
   if (!expect || !is_http11_ || reader_->is_complete() ||

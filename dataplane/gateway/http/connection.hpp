@@ -62,10 +62,13 @@ class Connection final : private Exchange,
   void drain();
   // The time for draining is over.
   void give_up();
+  // The settings of sign-in have changed. A user who has lost by that keeps only calls that end.
+  void review();
 
  private:
   enum class State : std::uint8_t {
     kHead,
+    kKey,   // of its token is being fetched
     kPass,  // is being checked
     kBody,
     kAnswer,  // a route has the request
@@ -82,10 +85,11 @@ class Connection final : private Exchange,
   Clock& clock() override { return server_.pool.clock(); }
   IpAddress client_address() const override;
   std::string_view url() const override { return server_.settings.url; }
+  CallRecord* record() override { return record_ ? &*record_ : nullptr; }
   void respond(unsigned status, std::string_view type, std::string_view body,
                Headers headers) override;
   void fail(const Failure& failure) override;
-  void count(Refusal refusal) override { server_.pool.counters().count(refusal); }
+  void count(Refusal refusal) override;
   std::optional<Failure> charge(std::size_t bytes) override;
   void begin(std::string_view type, Headers headers) override;
   void write(std::string_view bytes) override;
@@ -112,7 +116,6 @@ class Connection final : private Exchange,
   bool read_head(std::string_view& input);
   bool read_body(std::string_view& input);
   bool takes_body(std::uint64_t bytes);
-  void check_pass();
   void begin_body();
   void upgrade();
   bool has_room_for_member();
@@ -122,10 +125,16 @@ class Connection final : private Exchange,
   std::uint64_t idle_ns() const noexcept;
   void release();
 
+  // admission.cpp
+  void check_pass();
+  bool bind(std::string_view authorization);
+  void begin_record();
+  void end_record();
+
   // head.cpp
   void judge_head();
   bool answers_by_itself();
-  void refuse_path();
+  void answer_other_path();
 
   // response.cpp
   bool is_answering() const noexcept { return state_ <= State::kAnswer; }
@@ -154,6 +163,8 @@ class Connection final : private Exchange,
 
   std::string authorization_;  // that has got the binding
   std::unique_ptr<Binding> binding_;
+  std::shared_ptr<Timer> key_timer_;  // from its first token
+  std::optional<CallRecord> record_;
   std::optional<MemoryCharge> output_memory_;
   std::optional<MemoryCharge> request_memory_;
 

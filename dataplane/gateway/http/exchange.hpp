@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "dataplane/gateway/agents/caller.hpp"
+#include "dataplane/gateway/common/audit.hpp"
 #include "dataplane/gateway/common/clock.hpp"
 #include "dataplane/gateway/common/refusals.hpp"
 #include "dataplane/gateway/common/request.hpp"
@@ -31,6 +32,8 @@ class Exchange {
   virtual IpAddress client_address() const = 0;
   // gateway.url, without a slash at its end.
   virtual std::string_view url() const = 0;
+  // Null unless the request gets a line in the log. A route adds what path and response do not say.
+  virtual CallRecord* record() { return nullptr; }
 
   // The whole response. `type` may be empty if the body is.
   virtual void respond(unsigned status, std::string_view type, std::string_view body,

@@ -5,6 +5,7 @@
 
 #include "dataplane/gateway/common/json.hpp"
 #include "dataplane/gateway/http/routes.hpp"
+#include "dataplane/gateway/sign_in/discovery.hpp"
 
 namespace sluice::gateway {
 namespace {
@@ -55,14 +56,17 @@ LastEvent last_event_for(const Request& request, const Failure& failure) {
   return {is_mcp ? "message" : "error", *std::move(error)};  // clients of MCP skip other names
 }
 
-std::string challenge_for(const Failure& failure) {
+std::string challenge_for(const config::Gateway& settings, const Request& request,
+                          const Failure& failure) {
   constexpr std::size_t kMostBytes = 200;
   if (!failure.refusal) return "Bearer";  // a handler's own status
   std::string text = detail_of(failure).substr(0, kMostBytes);
   std::ranges::replace_if(
       text, [](char c) { return c < ' ' || c > '~' || c == '"' || c == '\\'; }, '?');
   const char* error = failure.refusal == Refusal::kNoPass ? "" : "error=\"invalid_token\", ";
-  return std::string("Bearer ") + error + "error_description=\"" + text + '"';
+  const std::string way =
+      settings.sign_in.issuer.empty() ? "" : sign_in_parameters(settings, request.path) + ", ";
+  return "Bearer " + way + error + "error_description=\"" + text + '"';
 }
 
 }  // namespace sluice::gateway

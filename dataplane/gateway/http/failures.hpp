@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "config/gateway.hpp"
 #include "dataplane/gateway/common/refusals.hpp"
 #include "dataplane/gateway/common/request.hpp"
 
@@ -20,6 +21,7 @@ struct LastEvent {
 LastEvent last_event_for(const Request& request, const Failure& failure);
 
 // The value of WWW-Authenticate (RFC 6750, 3).
-std::string challenge_for(const Failure& failure);
+std::string challenge_for(const config::Gateway& settings, const Request& request,
+                          const Failure& failure);
 
 }  // namespace sluice::gateway

@@ -9,6 +9,7 @@
 #include "dataplane/gateway/common/json.hpp"
 #include "dataplane/gateway/http/connection.hpp"
 #include "dataplane/gateway/http/metrics.hpp"
+#include "dataplane/gateway/sign_in/discovery.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/json_writer.hpp"
 #include "sluice/base/text.hpp"
@@ -26,11 +27,6 @@ std::pair<std::string_view, std::string_view> parts_of_url(std::string_view url)
 std::string_view without_port(std::string_view host) noexcept {
   const std::size_t last = host.find_last_not_of("0123456789");
   return last != std::string_view::npos && host[last] == ':' ? host.substr(0, last) : host;
-}
-
-std::string cited_value(std::string_view text) {
-  constexpr std::size_t kMostBytes = 100;
-  return fmt::format("'{}'", first_bytes(agent::without_passes(std::string(text)), kMostBytes));
 }
 
 bool is_of_oauth(std::string_view path) noexcept {
@@ -87,25 +83,33 @@ void Connection::judge_head() {
   if (answers_by_itself()) return;
   if (request_.path == "/connect") return upgrade();
   route_ = route_of(request_.path);
-  if (route_ == nullptr) return refuse_path();
+  if (route_ == nullptr) return answer_other_path();
   if (takes_body(reader_->length().value_or(0))) check_pass();
 }
 
-void Connection::refuse_path() {
+void Connection::answer_other_path() {
   if (!is_of_oauth(request_.path)) {
     return refuse(Refusal::kNotFound,
                   fmt::format("there is no path {}; the paths are /any/, /all/, /agent/, /publish, "
                               "/affected, /capabilities, /mcp and /connect, below {}",
-                              cited_value(request_.path), url()));
+                              cited_text(request_.path), url()));
+  }
+  if (const auto metadata = resource_metadata(server_.settings, request_.path)) {
+    if (request_.method != "GET" && request_.method != "HEAD")
+      return refuse(Refusal::kMethod, "use GET for the metadata");
+    return respond(200, "application/json", *metadata, {});
   }
   // After a status 401, hosts of MCP look for a server of OAuth, and show only this error.
-  constexpr std::string_view kText =
-      "this gateway takes a pass, not OAuth, and the pass is missing, has ended or is not valid: "
-      "send a good one in the header 'Authorization: Bearer PASS'";
-  std::string problem = to_json(refused(Refusal::kNotFound, std::string(kText)));
+  const std::string& issuer = server_.settings.sign_in.issuer;
+  const std::string text =
+      issuer.empty()
+          ? "this gateway takes a pass, not OAuth, and the pass is missing, has ended or is not "
+            "valid: send a good one in the header 'Authorization: Bearer PASS'"
+          : "people sign in at " + issuer +
+                "; a client finds that by /.well-known/oauth-protected-resource (MCP 2025-06-18)";
+  std::string problem = to_json(refused(Refusal::kNotFound, text));
   problem.pop_back();
-  problem +=
-      fmt::format(R"(,"error":"invalid_request","error_description":{}}})", json_text(kText));
+  problem += fmt::format(R"(,"error":"invalid_request","error_description":{}}})", json_text(text));
   count(Refusal::kNotFound);
   respond(404, "application/problem+json", problem + '\n', {});
 }
@@ -121,7 +125,7 @@ bool Connection::answers_by_itself() {
   const bool looks = request_.method == "GET" || request_.method == "HEAD";
   const std::string_view host = target_host_ ? *target_host_ : request_.header("host").value_or("");
   if (origin && !has_origin_) {
-    refuse(Refusal::kOrigin, "the origin " + cited_value(*origin) + " is not in gateway.origins");
+    refuse(Refusal::kOrigin, "the origin " + cited_text(*origin) + " is not in gateway.origins");
   } else if (request_.path == "/healthz") {
     const bool is_well = server_.is_attached && !server_.is_stopping();
     respond(is_well ? 200 : 503, "text/plain",
@@ -139,7 +143,7 @@ bool Connection::answers_by_itself() {
     refuse(Refusal::kHost,
            fmt::format("the request is for the host {}, but gateway.url is {}; a proxy must "
                        "forward the client's header Host",
-                       cited_value(host), url()));
+                       cited_text(host), url()));
   } else if (has_origin_ && request_.method == "OPTIONS") {
     const std::array headers{
         Header{"Access-Control-Allow-Methods", "GET, POST, DELETE"},

@@ -43,7 +43,7 @@ class CapabilitiesHandler final : public Handler {
  private:
   void answer() {
     if (const auto& failure = awaited_->failure) return exchange_.fail(*failure);
-    exchange_.respond(200, "application/json", awaited_->list.to_json(), {});
+    exchange_.respond(200, "application/json", awaited_->list.to_json(exchange_.caller()), {});
   }
 
   Exchange& exchange_;
@@ -105,7 +105,7 @@ class Listings::CapabilityFetch {
     while (const auto field = reader.next()) {
       if (field->number == kName) {
         const std::string_view name = field_in(field->bytes, 1).bytes;
-        if (owner_.caller_.may_call(name) && (name != kBridgeReports || name == pattern_))
+        if (owner_.caller_.may_reach(name) && (name != kBridgeReports || name == pattern_))
           list.names.emplace_back(name, field_in(field->bytes, 2).value);
       } else if (field->number == kSilent && std::ranges::count(list.silent, field->bytes) == 0) {
         list.silent.emplace_back(field->bytes);
@@ -121,11 +121,13 @@ class Listings::CapabilityFetch {
   Timer forget_;
 };
 
-std::string CapabilityList::to_json() const {
-  std::vector<std::string> entries(names.size());
-  std::ranges::transform(names, entries.begin(), [](const auto& one) {
-    return JsonWriter::object().member("name", one.first).member("members", one.second).take();
-  });
+std::string CapabilityList::to_json(const Caller& caller) const {
+  std::vector<std::string> entries;
+  for (const auto& [name, members] : names) {
+    if (caller.may_call(name))
+      entries.push_back(
+          JsonWriter::object().member("name", name).member("members", members).take());
+  }
   std::vector<std::string> routers(silent.size());
   std::ranges::transform(silent, routers.begin(), json_text);
   return JsonWriter::object()

@@ -41,13 +41,14 @@ struct Awaited {
   }
 };
 
-// The first capabilities that a pass may call, behind a given name.
+// The first capabilities that a pass may reach, behind a given name.
 struct CapabilityList {
   std::vector<std::pair<std::string, std::uint64_t>> names;  // with the number of members
   std::string next;                                          // not empty: there may be more
   std::vector<std::string> silent;                           // routers
 
-  std::string to_json() const;
+  // Has those that the caller may call.
+  std::string to_json(const Caller& caller) const;
 };
 
 class Listings {

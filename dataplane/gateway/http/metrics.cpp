@@ -20,6 +20,12 @@ Value certificate_end(const ServerState& server) {
   return server.certificate_ends_s != 0 ? Value(server.certificate_ends_s) : std::nullopt;
 }
 
+template <auto kFunction>
+Value of_sign_in(const ServerState& server) {
+  const SignIn& sign_in = server.pool.sign_in();
+  return sign_in.is_on() ? Value((sign_in.*kFunction)()) : std::nullopt;
+}
+
 constexpr std::array kMetrics{
     Metric{"sluice_gateway_attached", "Whether the gateway is attached to its router.",
            [](const ServerState& server) -> Value { return server.is_attached ? 1 : 0; }},
@@ -29,7 +35,7 @@ constexpr std::array kMetrics{
            [](const ServerState& server) -> Value { return server.strangers.size(); }},
     Metric{"sluice_gateway_agents", "Agents of clients.",
            [](const ServerState& server) -> Value { return server.pool.agents(); }},
-    Metric{"sluice_gateway_passes", "Passes in use.",
+    Metric{"sluice_gateway_passes", "Passes and users that are active.",
            [](const ServerState& server) -> Value { return server.pool.passes(); }},
     Metric{"sluice_gateway_open_calls", "Calls of clients that have not ended.",
            counted<&Counters::open_calls>},
@@ -52,6 +58,16 @@ constexpr std::array kMetrics{
              return certificate_end(server) ? Value(server.certificate_is_foreign ? 1 : 0)
                                             : std::nullopt;
            }},
+    Metric{"sluice_gateway_issuer_away", "Whether the last request for the issuer's keys failed.",
+           of_sign_in<&SignIn::issuer_is_away>},
+    Metric{"sluice_gateway_issuer_keys", "Keys of the issuer that the gateway has.",
+           of_sign_in<&SignIn::keys>},
+    Metric{"sluice_gateway_issuer_fetches_total", "Requests for the issuer's keys.",
+           of_sign_in<&SignIn::fetches>},
+    Metric{"sluice_gateway_tokens", "Good tokens that are remembered.",
+           of_sign_in<&SignIn::tokens>},
+    Metric{"sluice_gateway_audit_lines_total", "Calls whose line was given to the log.",
+           [](const ServerState& server) -> Value { return server.pool.audit().lines(); }},
     Metric{"sluice_gateway_log_lost_lines_total", "Log lines that could not be written.",
            [](const ServerState& server) -> Value { return server.log_lost(); }},
     Metric{"sluice_gateway_log_wait_seconds", "For how long the log has not taken a line.",

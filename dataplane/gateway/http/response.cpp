@@ -93,6 +93,11 @@ Caller& Connection::caller() {
   return binding_->agent();
 }
 
+void Connection::count(Refusal refusal) {
+  server_.pool.counters().count(refusal);
+  if (record_) record_->end(row_of(refusal).label, SLUICE_NOT_DELIVERED);
+}
+
 bool Connection::has_room() const {
   return output().size() <= kRoomBytes;
 }
@@ -125,8 +130,10 @@ void Connection::write_head(unsigned status, std::string_view type, Headers head
   output_.append("HTTP/1.1 ").append(std::to_string(status)) += ' ';
   output_.append(phrase_of(status)).append("\r\n") += date_at(server_, clock().epoch_ns());
   if (!type.empty()) append_header(output_, "Content-Type", type);
-  for (const auto& [name, value] : headers)
+  for (const auto& [name, value] : headers) {
     append_header(output_, name, value);
+    if (record_ && name == "Sluice-From") record_->member = value;
+  }
   if (has_origin_) {
     append_header(output_, "Access-Control-Allow-Origin", request_.header("origin").value_or(""));
     output_ += "Access-Control-Expose-Headers: *\r\nVary: Origin\r\n";
@@ -142,11 +149,15 @@ void Connection::write_whole(unsigned status, std::string_view type, std::string
   if (status != 204) append_header(output_, "Content-Length", std::to_string(body.size()));
   output_ += "\r\n";
   if (request_.method != "HEAD") output_ += body;
+  if (record_) record_->out_bytes = body.size();
+  if (record_ && status == 202) record_->end("ok", SLUICE_MAYBE_DELIVERED);
   finish();
 }
 
 void Connection::finish() {
   state_ = State::kAnswered;
+  if (record_) record_->end("ok");
+  end_record();
   timer_.stop();
   wrote();
 }
@@ -160,6 +171,7 @@ void Connection::respond(unsigned status, std::string_view type, std::string_vie
 void Connection::fail(const Failure& failure) {
   if (!is_answering()) return;
   server_.pool.counters().count(failure);
+  if (record_) record_->end(failure);
   if (stream_ == Stream::kEvents) {
     const LastEvent last = last_event_for(request_, failure);
     write_chunk(event_text(last.name, last.data, {}));
@@ -168,7 +180,8 @@ void Connection::fail(const Failure& failure) {
   if (stream_ == Stream::kChunks) return close();
   const unsigned status = status_of(failure);
   std::pair<std::string_view, std::string_view> header;
-  const std::string challenge = status == 401 ? challenge_for(failure) : "";
+  const std::string challenge =
+      status == 401 ? challenge_for(server_.settings, request_, failure) : "";
   if (status == 401) header = {"WWW-Authenticate", challenge};
   if (status == 405) header = {"Allow", method_for(request_.path)};
   if ((status == 429 || status == 503) && failure.code == 0) header = {"Retry-After", "1"};
@@ -197,6 +210,7 @@ void Connection::begin_events(Headers headers) {
 void Connection::write_chunk(std::string_view bytes) {
   if (is_http11_) fmt::format_to(std::back_inserter(output_), "{:x}\r\n", bytes.size());
   output_ += bytes;
+  if (record_) record_->out_bytes += bytes.size();
   if (is_http11_) output_ += "\r\n";
   if (stream_ == Stream::kEvents) timer_.after(kCommentNs);
   wrote();

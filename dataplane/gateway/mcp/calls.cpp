@@ -22,6 +22,29 @@ std::optional<Id> member_in(Json request_state) {
   return parse_id(rest.substr(0, rest.find(':')));
 }
 
+// A server's greeting for a caller who may use only tools, and hears of no changes.
+std::string with_only_tools(const JsonObject& discovered) {
+  return JsonWriter::object()
+      .fields(AllBut{discovered, {"capabilities", "cacheScope"}})
+      .raw("capabilities", R"({"tools":{}})")
+      .member("cacheScope", "private")
+      .take();
+}
+
+std::string with_allowed_tools(const JsonObject& page, const Caller& caller,
+                               std::string_view server) {
+  std::vector<std::string> tools;
+  for (const Json tool : elements_of(page["tools"])) {
+    const auto name = members_of(tool)["name"].text();
+    if (name && caller.may_use(server, *name)) tools.emplace_back(tool.raw());
+  }
+  return JsonWriter::object()
+      .fields(AllBut{page, {"tools", "cacheScope"}})
+      .raw("tools", json_array(tools))
+      .member("cacheScope", "private")
+      .take();
+}
+
 class CallHandler final : public RequestHandler {
  public:
   using RequestHandler::RequestHandler;
@@ -149,7 +172,7 @@ class CallHandler final : public RequestHandler {
                     "there is no tool of this name; tools/list has the names, as NAME__TOOL");
     }
     const bool is_fitted = place_.is_joined() && may_be_fitted(name);
-    if ((is_fitted || !message_.is_old) && exchange_.caller().may_call("mcp/" + parts->server)) {
+    if ((is_fitted || !message_.is_old) && exchange_.caller().may_reach("mcp/" + parts->server)) {
       if (!has_tools_of(parts->server, is_fitted)) return;
       // A tool that is not in the list may be new, so its server decides.
       if (const Entry* tool = find_tool(*parts, name, is_fitted)) {
@@ -163,6 +186,14 @@ class CallHandler final : public RequestHandler {
         }
       }
       tools_.reset();
+    }
+    if (CallRecord* record = exchange_.record()) {
+      record->to = "mcp/" + parts->server;
+      record->tool = parts->name;
+    }
+    if (exchange_.caller().may_reach("mcp/" + parts->server) &&
+        !exchange_.caller().may_use(parts->server, parts->name)) {
+      return fail(refused(Refusal::kDenied, "the tool " + cited_text(name) + " is not allowed"));
     }
     if (!place_.is_joined()) return pass_on(parts->server, as_sent());
     pass_on_with(parts->server, "name", json_text(parts->name));
@@ -206,14 +237,17 @@ class CallHandler final : public RequestHandler {
     }
     if (waits_for(*names_)) return;
     if (const auto& failure = names_->failure) return fail(*failure);
-    answer(text_result(names_->list.to_json(), false));
+    answer(text_result(names_->list.to_json(exchange_.caller()), false));
   }
 
   void ask_agent() {
     const JsonObject given = members_of(message_.params["arguments"]);
     const auto to = given["to"].text();
     const auto text = given["text"].text();
-    if (!to || !text) return answer(text_result("`to` and `text` must be texts", true));
+    if (!to || !text) {
+      if (CallRecord* record = exchange_.record()) record->end("invalid", SLUICE_NOT_DELIVERED);
+      return answer(text_result("`to` and `text` must be texts", true));
+    }
     const std::string address = to->starts_with('@') ? *to : "@" + *to;
     call({.to = address, .payload = *text, .joined = true}, [this](const Part& part) {
       const bool fits = part.data.size() <= kMostAnswerBytes;
@@ -246,17 +280,26 @@ class CallHandler final : public RequestHandler {
             request_of(message_.id.raw(), message_.method, std::move(params), message_.meta));
   }
 
+  // Whether the result may name what the caller must not use.
+  bool is_about_server() const { return message_.is_greeting() || message_.method == "tools/list"; }
+
   void pass_on(const std::string& server, const std::string& request) {
     server_ = server;
     const std::string address = "@mcp/" + server;
-    call({.to = address, .payload = request, .member = member_in(message_.params["requestState"])},
+    call({.to = address,
+          .payload = request,
+          .member = member_in(message_.params["requestState"]),
+          .is_of_tools = message_.method == "tools/call" || is_about_server()},
          [this](const Part& part) { take_part(part); });
   }
 
   void call(Ask ask, std::function<void(const Part&)> take) {
     ask.conversation = exchange_.caller().pass_id();
+    if (CallRecord* record = exchange_.record()) record->to = ask.to;
     auto begun = exchange_.caller().ask(
         ask, [this, take = std::move(take)](const std::expected<Part, Failure>& part) {
+          if (CallRecord* record = exchange_.record(); record != nullptr && part)
+            record->member = to_string(part->from);
           if (!has_ended()) part ? take(*part) : fail(part.error());
         });
     if (!begun) return fail(begun.error());
@@ -279,18 +322,31 @@ class CallHandler final : public RequestHandler {
       return;
     }
     if (const Json error = (*said)["error"]; error.is_object()) {
+      if (CallRecord* record = exchange_.record()) record->end("error");
       return respond(status_for(members_of(error)["code"].raw()),
                      response_with_error(message_.id, error.raw()));
     }
     if (!(*said)["result"].is_object())
       return reject_reply("the server's reply is no response of MCP");
-    take_result((*said)["result"]);
+    const Json result = (*said)["result"];
+    if (!is_about_server() || exchange_.caller().may_call("mcp/" + server_))
+      return take_result(result);
+    const std::string narrowed = response_with(
+        message_.id, message_.is_greeting()
+                         ? with_only_tools(members_of(result))
+                         : with_allowed_tools(members_of(result), exchange_.caller(), server_));
+    take_result(JsonObject::parse(narrowed).value_or(JsonObject())["result"]);
   }
 
   void take_result(Json result) {
     // Some tools switch others on.
     if (const auto lists = lists_.lock(); lists && message_.method == "tools/call")
       lists->doubt(server_);
+    CallRecord* record = exchange_.record();
+    if (record != nullptr && result.raw().contains("isError") &&
+        members_of(result)["isError"].is_true()) {
+      record->end("tool_error");
+    }
     const auto marked = marks_links_ ? result_with_marks(server_, result) : std::nullopt;
     const std::string_view text = marked ? std::string_view(*marked) : result.raw();
     if (!message_.is_old && !message_.is_greeting()) return answer(text);

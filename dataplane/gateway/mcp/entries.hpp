@@ -18,6 +18,11 @@ namespace sluice::gateway::mcp {
 
 enum class ListKind : std::uint8_t { kTools, kPrompts, kResources, kTemplates, kInstructions };
 
+// Whether a caller gets this list who may use only some tools of its server.
+constexpr bool is_of_tools(ListKind kind) noexcept {
+  return kind == ListKind::kTools || kind == ListKind::kInstructions;
+}
+
 struct ListForm {
   std::string_view method;
   std::string_view member;  // of the result

@@ -50,9 +50,11 @@ bool RequestHandler::gather(std::initializer_list<ListKind> kinds, ServerLists::
     const auto lists = ServerLists::of(exchange_);
     for (const auto& server :
          place_.chosen.empty() ? lists->servers_in(names_->list) : place_.chosen) {
-      if (!exchange_.caller().may_call("mcp/" + server)) continue;
-      for (const ListKind kind : kinds)
-        gathered_.push_back({server, kind, lists->list(server, kind, need)});
+      if (!exchange_.caller().may_reach("mcp/" + server)) continue;
+      for (const ListKind kind : kinds) {
+        if (is_of_tools(kind) || exchange_.caller().may_call("mcp/" + server))
+          gathered_.push_back({server, kind, lists->list(server, kind, need)});
+      }
     }
     has_asked_all_ = true;
   }
@@ -103,6 +105,7 @@ void RequestHandler::refuse(Code code, std::string_view text) {
 
 // A model reads the result of a tool and can act on it. The gateway's limits concern its host.
 void RequestHandler::fail(const Failure& failure) {
+  if (CallRecord* record = exchange_.record()) record->end(failure);
   const bool is_tool = message_.method == "tools/call";
   const bool is_about_call =
       failure.refusal == Refusal::kInvalid || failure.refusal == Refusal::kDenied;
@@ -131,6 +134,7 @@ void RequestHandler::respond(unsigned status, std::string_view response) {
 // The client ignores the response, unless it was another one that has cancelled.
 void RequestHandler::cancel() {
   call_.reset();
+  if (CallRecord* record = exchange_.record()) record->end("cancelled", SLUICE_MAYBE_DELIVERED);
   respond(200, error_response(message_.id, kInternalError, "a client has cancelled the call"));
 }
 

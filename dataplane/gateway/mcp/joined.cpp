@@ -100,13 +100,18 @@ class JoinedHandler final : public RequestHandler {
     return joined;
   }
 
+  bool shows(const Gathered& one, std::string_view name) const {
+    return kind_ != ListKind::kTools || exchange_.caller().may_use(one.server, name);
+  }
+
   std::string joined_entries() const {
     std::vector<std::pair<std::string_view, std::string_view>> entries;
-    if (kind_ == ListKind::kTools && place_.chosen.empty())
+    if (kind_ == ListKind::kTools && place_.chosen.empty() && !exchange_.caller().has_only_tools())
       entries = {{"ask", kAskTool}, {"find_capabilities", kFindTool}};
     for (const Gathered& one : gathered_) {
       if (!one.awaited->list) continue;
       for (const Entry& entry : one.awaited->list->entries) {
+        if (!shows(one, entry.name)) continue;
         const bool is_other = message_.is_old && !entry.old_json.empty();
         entries.emplace_back(entry.listed_name, is_other ? entry.old_json : entry.json);
       }
@@ -135,10 +140,10 @@ class JoinedHandler final : public RequestHandler {
         continue;
       }
       for (const LeftOut& entry : one.awaited->list->left_out)
-        left_out.push_back(remark(entry.name, entry.why));
+        if (shows(one, entry.name)) left_out.push_back(remark(entry.name, entry.why));
       const std::size_t most = mended.size() + kMostRemarks;
       for (const Entry& entry : one.awaited->list->entries)
-        if (!entry.mended.empty() && mended.size() < most)
+        if (!entry.mended.empty() && mended.size() < most && shows(one, entry.name))
           mended.push_back(remark(entry.name, entry.mended));
     }
     return JsonWriter::object()

@@ -58,6 +58,12 @@ std::unique_ptr<RequestHandler> handler_for(Exchange& exchange, Place place) {
     exchange.respond(400, "application/json", message.error().response, {});
     return nullptr;
   }
+  if (CallRecord* record = exchange.record()) {
+    record->is_call = static_cast<bool>(message->id);
+    record->method = message->method;
+    if (message->method == "tools/call") record->tool = message->params["name"].text().value_or("");
+    record->note_trace(message->meta["traceparent"].text().value_or(""));
+  }
   if (!message->id) {
     if (message->method == "notifications/cancelled") take_cancellation(exchange, *message);
     exchange.respond(202, {}, {}, {});
@@ -81,7 +87,7 @@ std::unique_ptr<Handler> serve_mcp(Exchange& exchange) {
   if (place && request.method != "POST" && !mcp::asks_for_changes(request, *place)) {
     place = std::unexpected(refused(Refusal::kMethod, "use POST: the gateway stores no sessions"));
   } else if (place && !place->server.empty() &&
-             !exchange.caller().may_call("mcp/" + place->server)) {
+             !exchange.caller().may_reach("mcp/" + place->server)) {
     place =
         std::unexpected(refused(Refusal::kDenied, "the pass may not call mcp/" + place->server));
   }

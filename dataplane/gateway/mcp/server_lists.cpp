@@ -104,11 +104,14 @@ class ServerLists::Fetch {
     auto params = JsonWriter::object();
     params.raw("cursor", draft_.cursor);
     const std::string request = request_of("1", form_of(kind_).method, std::move(params), {});
-    auto call = owner_.caller_.ask(
-        {.to = address_, .payload = request, .member = draft_.member, .repeatable = true},
-        [this](const std::expected<Part, Failure>& part) {
-          part ? take(*part) : end(part.error());
-        });
+    auto call = owner_.caller_.ask({.to = address_,
+                                    .payload = request,
+                                    .member = draft_.member,
+                                    .repeatable = true,
+                                    .is_of_tools = mcp::is_of_tools(kind_)},
+                                   [this](const std::expected<Part, Failure>& part) {
+                                     part ? take(*part) : end(part.error());
+                                   });
     if (!call) return end(call.error());
     call_ = *std::move(call);
     if (!is_of_tools()) ++owner_.other_calls_;

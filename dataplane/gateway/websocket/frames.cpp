@@ -104,9 +104,10 @@ void FrameClient::skip(std::string_view header_bytes, const Failure& refusal) {
 }
 
 void FrameClient::abandon(std::uint32_t call, Failure refusal) {
-  if (asked_.contains(call)) {
-    forget(call);
+  if (const auto asked = asked_.find(call); asked != asked_.end()) {
     refusal.delivered = SLUICE_MAYBE_DELIVERED;
+    if (asked->second.record) asked->second.record->end(refusal);
+    forget(call);
     return refuse(call, refusal);
   }
   const auto served = served_.find(call);
@@ -153,7 +154,7 @@ void FrameClient::take_frame(const ClientFrame& frame) {
   const bool is_odd = frame.call % 2 == 1;
   if (kind == Kind::kAlive) return take_signal(frame);
   const bool is_renewal = kind == Kind::kHello && is_ready_ && is_revised_;
-  if (kind == Kind::kHello ? binding_ != nullptr && !is_renewal : !is_ready_)
+  if (kind == Kind::kHello ? (binding_ || hello_) && !is_renewal : !is_ready_)
     return violate("a connection begins with one hello, and waits for its answer");
   if (kind == Kind::kHello || kind == Kind::kOffer || kind == Kind::kCall) {
     if (!takes_number(frame.call)) return;

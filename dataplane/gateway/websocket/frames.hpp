@@ -93,6 +93,8 @@ class FrameClient final : private BindingOwner {
   // The gateway stops. Lets the client move, or else leaves all capabilities, and closes when no
   // call is open.
   void drain();
+  // The settings of sign-in have changed. Closes if they treat its user differently.
+  void review();
   // Tells the client why, and closes.
   void close(const Failure& failure, CloseCode code);
 
@@ -114,6 +116,7 @@ class FrameClient final : private BindingOwner {
     bool has_answer = false;
     bool is_whole = false;          // the client has sent the last part
     std::list<std::string> unsent;  // parts for which the engine has no room
+    std::unique_ptr<CallRecord> record;
   };
   struct Served : Flow {
     std::uint64_t request = 0;  // 0: a whole message without reply, which has only these:
@@ -129,6 +132,12 @@ class FrameClient final : private BindingOwner {
     std::vector<std::string> capabilities;
     std::vector<std::pair<std::string, std::uint32_t>> limits;
     bool drains = false;
+  };
+
+  struct Hello {
+    std::string credential;
+    std::string instance = {};
+    std::shared_ptr<Timer> key_timer = nullptr;
   };
 
   // BindingOwner
@@ -156,6 +165,9 @@ class FrameClient final : private BindingOwner {
 
   // frames_life.cpp
   void take_hello(const ClientFrame& frame);
+  void take_credential();
+  void bind(std::string_view pass, std::shared_ptr<const Token> token);
+  std::uint32_t expires_s() const noexcept;
   void admit();
   void take_renewal(const ClientFrame& frame);
   void ask_for_pass(std::string_view warning);
@@ -171,6 +183,7 @@ class FrameClient final : private BindingOwner {
   void upload(std::uint32_t call);
   void pass_on(std::uint32_t call, const std::expected<Part, Failure>& part);
   void forget(std::uint32_t call);
+  std::unique_ptr<CallRecord> record_of(const ClientFrame& frame, const Ask& ask) const;
 
   // frames_offers.cpp
   void take_offer(const ClientFrame& frame);
@@ -231,6 +244,11 @@ class FrameClient final : private BindingOwner {
   Timer ask_timer_;  // for the next request for a new pass
   std::uint64_t ask_pause_ns_ = 0;
   std::uint64_t told_dropped_ = 0;
+  std::unique_ptr<Hello> hello_;  // that has no answer yet
+  std::string token_text_;        // of a user
+  std::string next_token_text_;   // about which the router has not answered
+  Timer token_timer_;
+  bool has_token_ended_ = false;
 };
 
 // What a call or part costs of the credit.

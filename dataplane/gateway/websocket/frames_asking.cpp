@@ -55,6 +55,15 @@ std::optional<Ask> ask_in(const ClientFrame& frame, std::string& to) {
   return ask;
 }
 
+void note(CallRecord& record, Mode mode, const std::expected<Part, Failure>& part) {
+  if (!part) return record.end(part.error());
+  record.out_bytes += part->data.size();
+  if (record.member.empty() && part->from != Id{} && !record.to.starts_with('*'))
+    record.member = to_string(part->from);
+  if (part->is_last)
+    record.end("ok", mode == Mode::kPost ? SLUICE_MAYBE_DELIVERED : SLUICE_DELIVERED);
+}
+
 }  // namespace
 
 std::optional<Failure> FrameClient::follow_parent(const ClientFrame& frame, Ask& ask) const {
@@ -73,6 +82,17 @@ std::optional<Failure> FrameClient::follow_parent(const ClientFrame& frame, Ask&
   return std::nullopt;
 }
 
+// Null if the call gets no line in the log.
+std::unique_ptr<CallRecord> FrameClient::record_of(const ClientFrame& frame, const Ask& ask) const {
+  if (!pool_.audit().covers(binding_->token() != nullptr)) return nullptr;
+  return std::make_unique<CallRecord>(CallRecord{.began_ns = pool_.clock().now_ns(),
+                                                 .from = from_,
+                                                 .to = is_about_selectors(ask.mode)
+                                                           ? frame.json["mode"].text().value_or("")
+                                                           : std::string(ask.to),
+                                                 .in_bytes = frame.payload.size()});
+}
+
 void FrameClient::take_call(const ClientFrame& frame) {
   const std::uint32_t number = frame.call;
   // Its handlers may need calls to the end.
@@ -85,10 +105,18 @@ void FrameClient::take_call(const ClientFrame& frame) {
                                   "a call needs to, and valid values for its mode and options"));
   }
   if (const auto failure = follow_parent(frame, *ask)) return refuse(number, *failure);
-  auto call =
-      binding_->agent().ask(*ask, [this, number](const auto& part) { pass_on(number, part); });
+  auto record = record_of(frame, *ask);
+  auto call = has_token_ended_ ? std::unexpected(token_has_ended(*binding_->token()))
+                               : binding_->agent().ask(*ask, [this, number](const auto& part) {
+                                   pass_on(number, part);
+                                 });
+  if (!call && record) {
+    record->end(call.error());
+    pool_.audit().add(binding_->caller(), *record);
+  }
   if (!call) return refuse(number, call.error());
   Asked& asked = asked_[number];
+  asked.record = std::move(record);
   asked.call = std::move(*call);
   asked.mode = ask->mode;
   asked.is_to_all = to.starts_with('*');
@@ -104,6 +132,7 @@ void FrameClient::take_upload(Asked& asked, const ClientFrame& frame) {
   if (const auto refusal = memory_ ? memory_->try_set(held) : std::nullopt)
     return abandon(frame.call, *refusal);
   unsent_bytes_ += frame.payload.size();
+  if (asked.record) asked.record->in_bytes += frame.payload.size();
   asked.unsent.emplace_back(frame.payload);
   if (asked.unsent.size() == 1) upload(frame.call);
 }
@@ -122,6 +151,7 @@ void FrameClient::upload(std::uint32_t call) {
 
 void FrameClient::pass_on(std::uint32_t call, const std::expected<Part, Failure>& part) {
   Asked& asked = asked_.at(call);
+  if (asked.record) note(*asked.record, asked.mode, part);
   if (!part) {
     refuse(call, part.error());
   } else if (asked.mode != Mode::kPost) {
@@ -141,7 +171,9 @@ void FrameClient::forget(std::uint32_t call) {
   for (const std::string& part : asked_.at(call).unsent)
     unsent_bytes_ -= part.size();
   if (memory_) memory_->set(unsent_bytes_ + message_.size());
+  if (const auto& record = asked_.at(call).record) pool_.audit().add(binding_->caller(), *record);
   asked_.erase(call);
+  if (has_token_ended_) binding_->agent().touch();
 }
 
 }  // namespace sluice::gateway

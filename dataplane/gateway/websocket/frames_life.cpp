@@ -24,10 +24,15 @@ FrameClient::FrameClient(AgentPool& pool, FrameSink& sink, const IpAddress& from
       stall_timer_(pool.clock(), [this] { stall(); }),
       stop_timer_(pool.clock(), [this] { stop_waiting(); }),
       renewal_timer_(pool.clock(), [this] { refuse(std::exchange(renewal_, 0), no_router()); }),
-      ask_timer_(pool.clock(), [this] { ask_for_pass({}); }) {}
+      ask_timer_(pool.clock(), [this] { ask_for_pass({}); }),
+      token_timer_(pool.clock(), [this] {
+        has_token_ended_ = true;
+        binding_->agent().touch();
+      }) {}
 
 FrameClient::~FrameClient() {
-  asked_.clear();
+  while (!asked_.empty())
+    forget(asked_.begin()->first);
   for (auto& [call, served] : served_)
     give_up(served, true, "the other agent's connection ended before it had answered");
   for (const agentlib::MessagePtr& message : held_)
@@ -49,10 +54,59 @@ void FrameClient::take_hello(const ClientFrame& frame) {
         refused(Refusal::kInvalid, "in a hello, instance is a text and parallel a number"));
   parallel_ = *parallel == 0 ? kUsualParallel : static_cast<std::uint32_t>(*parallel);
   is_revised_ = frame.json["revision"].number().value_or(0) >= kRevision;
-  auto binding =
-      pool_.bind(*pass, {.from = from_, .own_agent = true, .instance = *instance}, *this);
+  hello_ = std::make_unique<Hello>(Hello{*pass, *instance});
+  take_credential();
+}
+
+// Of the first hello or of a later one. Runs again when a key has come.
+void FrameClient::take_credential() {
+  if (is_closed_) return;
+  std::expected<std::shared_ptr<const Token>, Failure> token;
+  if (pool_.sign_in().takes(hello_->credential)) {
+    hello_->key_timer = std::make_shared<Timer>(pool_.clock(), [this] { take_credential(); });
+    token = pool_.sign_in().check(hello_->credential, "/connect", from_, hello_->key_timer);
+    if (token && !*token) return;
+  }
+  if (!is_ready_) return token ? bind(hello_->credential, *token) : on_end(token.error());
+  if (const auto refusal =
+          token ? pool_.renew(*binding_, hello_->credential, *token) : token.error()) {
+    binding_->agent().touch();  // its token may have ended meanwhile
+    return refuse(std::exchange(renewal_, 0), *refusal);
+  }
+  next_token_text_ = *token ? hello_->credential : "";
+  renewal_timer_.after(kRenewalNs);
+}
+
+void FrameClient::bind(std::string_view pass, std::shared_ptr<const Token> token) {
+  auto binding = pool_.bind(
+      pass, {.from = from_, .own_agent = true, .instance = hello_->instance, .token = token},
+      *this);
+  if (!binding && token && pool_.audit().covers(true)) {
+    CallRecord call{.began_ns = pool_.clock().now_ns(), .from = from_, .to = "connect"};
+    call.end(binding.error());
+    pool_.audit().add(caller_fields(token->user, token->client, pool_.sign_in().pass().claims.id),
+                      call);
+  }
   if (!binding) return on_end(binding.error());
   binding_ = std::move(*binding);
+  if (token) token_text_ = pass;
+  hello_.reset();
+}
+
+// Of what the client has shown.
+std::uint32_t FrameClient::expires_s() const noexcept {
+  const Token* token = binding_->token();
+  return token != nullptr ? token->expires_s : binding_->account()->pass.claims.expires_s;
+}
+
+void FrameClient::review() {
+  if (!binding_ || binding_->token() == nullptr ||
+      pool_.sign_in().gives_the_same(token_text_, *binding_->token())) {
+    return;
+  }
+  Failure failure = refused(Refusal::kClosing, "the user's rights have changed; connect again");
+  failure.delivered = SLUICE_MAYBE_DELIVERED;
+  close(failure, CloseCode::kGoingAway);
 }
 
 void FrameClient::on_ready() {
@@ -71,15 +125,22 @@ void FrameClient::on_ready() {
 void FrameClient::admit() {
   sink_.admit(binding_->account(),
               kFrameHeaderBytes + UINT16_MAX + (std::size_t{pool_.limits().message_mb} << 20));
+  const std::uint64_t epoch_ns = pool_.clock().epoch_ns();
+  const Token* token = binding_->token();
+  if (token != nullptr) {
+    has_token_ended_ = false;
+    token_timer_.after(std::max(token->ends_s() * kNsPerSecond, epoch_ns) - epoch_ns);
+  }
   if (!is_revised_) return;
   // The warnings of a pass that lasts only seconds begin too late to get another.
   constexpr std::uint32_t kLeastS = 5;
-  const agent::PassClaims& claims = binding_->account()->pass.claims;
-  const std::uint32_t lasts_s = claims.expires_s - std::min(claims.issued_s, claims.expires_s);
+  const std::uint32_t issued_s = token != nullptr
+                                     ? static_cast<std::uint32_t>(epoch_ns / kNsPerSecond)
+                                     : binding_->account()->pass.claims.issued_s;
+  const std::uint32_t lasts_s = expires_s() - std::min(issued_s, expires_s());
   const std::uint64_t due_ns =
-      kNsPerSecond * std::min(agent::pass_warning_s(claims.issued_s, claims.expires_s),
-                              claims.expires_s - std::min(kLeastS, (lasts_s + 1) / 2));
-  const std::uint64_t epoch_ns = pool_.clock().epoch_ns();
+      kNsPerSecond * std::min(agent::pass_warning_s(issued_s, expires_s()),
+                              expires_s() - std::min(kLeastS, (lasts_s + 1) / 2));
   ask_pause_ns_ = kNsPerSecond;
   ask_timer_.after(std::max(due_ns, epoch_ns + kNsPerSecond / 2) - epoch_ns);
 }
@@ -87,23 +148,25 @@ void FrameClient::admit() {
 void FrameClient::take_renewal(const ClientFrame& frame) {
   if (renewal_ != 0) return violate("a client renews its pass one hello at a time");
   const auto pass = frame.json["pass"].text();
-  const auto refusal =
-      pass ? pool_.renew(*binding_, *pass) : refused(Refusal::kNoPass, "the hello has no pass");
-  if (refusal) return refuse(frame.call, *refusal);
+  if (!pass) return refuse(frame.call, refused(Refusal::kNoPass, "the hello has no pass"));
   renewal_ = frame.call;
-  renewal_timer_.after(kRenewalNs);
+  hello_ = std::make_unique<Hello>(Hello{*pass});
+  take_credential();
 }
 
 // The router's answer counts also if the client has been told that none has come.
 void FrameClient::on_renewed(const std::optional<Failure>& refusal) {
   renewal_timer_.stop();
+  hello_.reset();
   if (!refusal && memory_ && held_memory_) {
     memory_->move_to(binding_->account());
     held_memory_->move_to(binding_->account());
+    token_text_ = std::move(next_token_text_);
     admit();
   }
   if (const std::uint32_t call = std::exchange(renewal_, 0); call != 0)
     refusal ? refuse(call, *refusal) : send_ready(call);
+  review();  // the settings may have changed meanwhile
 }
 
 // Is repeated with growing pauses, but several times before the end.
@@ -113,7 +176,7 @@ void FrameClient::ask_for_pass(std::string_view warning) {
   json.member("renew", true);
   if (!warning.empty()) json.member("warning", warning);
   send(Kind::kAlive, 0, json.take());
-  const std::uint64_t end_ns = binding_->account()->pass.claims.expires_s * kNsPerSecond;
+  const std::uint64_t end_ns = expires_s() * kNsPerSecond;
   const std::uint64_t left_ns = end_ns - std::min(end_ns, pool_.clock().epoch_ns());
   ask_timer_.after(std::max(std::min(ask_pause_ns_, left_ns / 2), kNsPerSecond));
   ask_pause_ns_ = std::min(2 * ask_pause_ns_, kLongestPauseNs);
@@ -122,7 +185,10 @@ void FrameClient::ask_for_pass(std::string_view warning) {
 void FrameClient::take_warning(const agentlib::Event& event) {
   const std::string text = detail_of({.detail = event.failure.text});
   if (text.empty()) return;
-  if (event.failure.reason == SLUICE_DENIED) return ask_for_pass(text);
+  if (event.failure.reason == SLUICE_DENIED) {
+    if (binding_->token() == nullptr) ask_for_pass(text);  // a user cannot replace the pass
+    return;
+  }
   auto json = JsonWriter::object();
   json.member("warning", text);
   const std::uint64_t dropped = binding_->agent().engine().tally()[agentlib::Counter::kDroppedFull];
@@ -190,6 +256,8 @@ void FrameClient::on_turn() {
     for (const std::uint32_t call : std::exchange(awaiting_room_, {}))
       download(call);
   }
+  if (has_token_ended_ && asked_.empty() && renewal_ == 0)
+    return close(token_has_ended(*binding_->token()), CloseCode::kGoingAway);
   if (calls_until_ns_ == kNever || (has_moved_ && pool_.clock().now_ns() < calls_until_ns_)) return;
   if (!is_closed_ && asked_.empty() && served_.empty() && binding_->agent().engine().is_drained()) {
     is_closed_ = true;

@@ -29,6 +29,8 @@ void FrameClient::take_offer(const ClientFrame& frame) {
   const auto names = frame.json["capabilities"].elements();
   if (!names || names->size() > kMostOffered)
     return wrong(Refusal::kInvalid, "an offer has a list of at most 32 capabilities");
+  if (binding_->token() != nullptr && !names->empty())
+    return wrong(Refusal::kDenied, "users cannot offer capabilities");
   if (offers_.size() >= kMostOffers)
     return wrong(Refusal::kPassRequests, "too many offers at once");
   Offer wanted{.call = frame.call, .drains = frame.json["draining"].is_true()};

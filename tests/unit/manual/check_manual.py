@@ -80,7 +80,8 @@ def ask(program: str, *arguments: str) -> str:
     """What the command prints. It must not look for a router: the socket it is given does not exist."""
     with tempfile.TemporaryDirectory() as directory:
         whole = [program, "--socket", f"{directory}/none", *arguments]
-        return subprocess.run(whole, capture_output=True, text=True, check=False, timeout=60).stdout
+        return subprocess.run(whole, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
+                              timeout=60).stdout
 
 
 def read_commands(program: str) -> tuple[dict[str, Options], Options]:
@@ -381,7 +382,8 @@ def check_yaml(block: Block, known: Known) -> Iterator[Problem]:
     with tempfile.TemporaryDirectory() as directory:
         file = pathlib.Path(directory) / "example.yaml"
         file.write_text(block.text, encoding="utf-8")
-        for line in ask(known.program, "config", "check", str(file)).splitlines():
+        command = ("gateway", "show", "--file") if block.text.startswith("gateway:") else ("config", "check")
+        for line in ask(known.program, *command, str(file)).splitlines():
             place = re.match(r".*example\.yaml:(\d+):\d+: (.*)", line)
             if place and not re.search(r"is missing|[Nn]o such file", place.group(2)):
                 yield block.line + int(place.group(1)) - 1, f"key: {place.group(2)}"
@@ -494,6 +496,7 @@ CASES: list[tuple[str, str | None]] = [
     ("`idel: poll`", "key: the configuration has no idel"),
     ("```yaml\nstore:\n  fsync: each\n```", None),
     ("```yaml\nstore:\n  fsnc: each\n```", "3: key: store.fsnc: unknown key"),
+    ("```yaml\ngateway:\n  sign-in: {isuer: a}\n```", "3: key: gateway.sign-in.isuer: unknown key"),
     ("```yaml\nstore: {fsync: sometimes}\n```", "2: key: store.fsync: "),
     ("`include/sluice/link/drop_reason.hpp` `controlplane/cli/` `sluice/agent/agent.hpp`", None),
     ("`include/sluice/link/drop_reasons.hpp`", "file: there is no include/sluice/link/drop_reasons.hpp"),

@@ -51,6 +51,11 @@ class ScriptedCaller final : public Caller {
   bool may_call(std::string_view capability) const override {
     return !capability.contains("secret");
   }
+  bool may_reach(std::string_view capability) const override { return may_call(capability); }
+  bool may_use(std::string_view server, std::string_view) const override {
+    return may_call(server);
+  }
+  bool has_only_tools() const override { return false; }
   std::expected<std::unique_ptr<Call>, Failure> ask(const Ask& ask, OnReply on_reply) override {
     if (!may_call(ask.to)) return std::unexpected(refused(Refusal::kDenied, "not allowed"));
     return std::make_unique<Handle>(calls.emplace_back(Asked{

@@ -176,6 +176,12 @@ const std::vector<Cause>& all_causes() {
       {"gateway_files_bad", "line 2", [](R& r) { r.facts.gateway.file_error = "line 2"; }},
       {"gateway_files_bad", "no key", [](R& r) { r.facts.gateway.tls_error = "no key"; }},
       {"gateway_files_bad", "the old ones", [](R& r) { r.facts.gateway.reload_failed = true; }},
+      {"issuer_away", "nobody can sign in", [](R& r) { r.facts.gateway.issuer_is_away = true; }},
+      {"issuer_away", "for a day",
+       [](R& r) {
+         r.facts.gateway.issuer_is_away = true;
+         r.facts.gateway.issuer_keys = 2;
+       }},
       {"certificate_ended", "expired 1 d ago",
        [](R& r) { r.facts.gateway.certificate_ends_s = kNowS - kDayS; }},
       {"certificate_refused", "not for the host",

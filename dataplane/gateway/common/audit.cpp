@@ -1,0 +1,84 @@
+#include "dataplane/gateway/common/audit.hpp"
+
+#include <algorithm>
+
+#include "dataplane/gateway/common/json.hpp"
+#include "sluice/agent/pass.hpp"
+
+namespace sluice::gateway {
+namespace {
+
+constexpr std::size_t kMostFieldBytes = 256;
+// With the log's beginning of each line, a pipe still takes a batch in one piece.
+constexpr std::size_t kBatchBytes = 2048;
+constexpr std::uint64_t kBatchNs = 10 * kNsPerMs;
+
+// `key` has its space and its sign.
+void append_field(std::string& line, std::string_view key, std::string_view text) {
+  if (text.empty()) return;
+  text = first_bytes(text, kMostFieldBytes);
+  const auto is_plain = [](char c) {
+    return c > ' ' && c <= '~' && c != '"' && c != '\\' && c != '=';
+  };
+  line += key;
+  if (std::ranges::all_of(text, is_plain) && !text.contains('.')) {
+    line += text;  // neither a pass nor a token
+    return;
+  }
+  const std::string safe = without_credentials(std::string(text));
+  line += std::ranges::all_of(safe, is_plain) ? safe : json_text(safe);
+}
+
+}  // namespace
+
+void CallRecord::end(std::string_view its_result, sluice_delivered was_delivered) noexcept {
+  if (!result.empty()) return;
+  result = its_result;
+  delivered = was_delivered;
+}
+
+void CallRecord::end(const Failure& failure) noexcept {
+  end(failure.refusal ? row_of(*failure.refusal).label : name_of(failure.reason),
+      failure.delivered);
+}
+
+void CallRecord::note_trace(std::string_view traceparent) {
+  constexpr std::size_t kBytes = 55;
+  constexpr std::size_t kIdDigits = 32;
+  if (traceparent.size() < kBytes || traceparent[2] != '-') return;
+  const std::string_view rest = traceparent.substr(3);
+  if (rest.find_first_not_of("0123456789abcdef") == kIdDigits) trace = rest.substr(0, kIdDigits);
+}
+
+std::string caller_fields(std::string_view user, std::string_view client, std::uint64_t pass_id) {
+  std::string fields;
+  append_field(fields, " user=", user);
+  append_field(fields, " client=", client);
+  return fields + " pass=" + agent::pass_id_text(pass_id);
+}
+
+void Audit::add(std::string_view caller, const CallRecord& call) {
+  if (!call.is_call && call.result != "denied") return;
+  if (batch_.empty()) timer_.after(kBatchNs);
+  batch_.append("event=call").append(caller).append(" from=").append(to_string(call.from));
+  append_field(batch_, " to=", std::string_view(call.to).substr(call.to.starts_with('@') ? 1 : 0));
+  append_field(batch_, " method=", call.method);
+  append_field(batch_, " tool=", call.tool);
+  append_field(batch_, " member=", call.member);
+  append_field(batch_, " result=", call.result.empty() ? "cancelled" : call.result);
+  batch_.append(" delivered=").append(name_of(call.delivered));
+  batch_.append(" ms=").append(std::to_string((clock_.now_ns() - call.began_ns) / kNsPerMs));
+  batch_.append(" in=").append(std::to_string(call.in_bytes));
+  batch_.append(" out=").append(std::to_string(call.out_bytes));
+  append_field(batch_, " trace=", call.trace);
+  batch_ += '\n';
+  ++lines_;
+  if (batch_.size() >= kBatchBytes) flush();
+}
+
+void Audit::flush() {
+  if (write && !batch_.empty()) write(batch_);
+  batch_.clear();
+}
+
+}  // namespace sluice::gateway

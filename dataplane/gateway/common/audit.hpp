@@ -1,0 +1,74 @@
+// The record of calls: one line for each, with who, what, which member, result and time, and never
+// with a payload. Lines are handed to the log in batches, because waking its thread for each would
+// cost as much as the call. One thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "dataplane/gateway/common/clock.hpp"
+#include "dataplane/gateway/common/refusals.hpp"
+#include "sluice/wire/inet.hpp"
+
+namespace sluice::gateway {
+
+// Empty texts are left out of the line.
+struct CallRecord {
+  std::uint64_t began_ns = 0;
+  IpAddress from = {};
+  std::string to = {};  // as in Ask
+  std::string method = {};
+  std::string tool = {};
+  std::string member = {};
+  std::string trace = {};
+  std::string_view result = {};  // a literal; empty while the call is open
+  sluice_delivered delivered = SLUICE_MAYBE_DELIVERED;
+  std::size_t in_bytes = 0;
+  std::size_t out_bytes = 0;
+  bool is_call = true;  // if not, it has a line only if it is denied
+
+  // The first result holds.
+  void end(std::string_view its_result, sluice_delivered was_delivered = SLUICE_DELIVERED) noexcept;
+  void end(const Failure& failure) noexcept;
+  // Takes the id out of a valid traceparent (W3C Trace Context).
+  void note_trace(std::string_view traceparent);
+};
+
+// The fields of a line that say who calls. `user` and `client` are empty for the holder of a pass.
+std::string caller_fields(std::string_view user, std::string_view client, std::uint64_t pass_id);
+
+class Audit {
+ public:
+  explicit Audit(Clock& clock) : clock_(clock), timer_(clock, [this] { flush(); }) {}
+  ~Audit() { flush(); }
+  Audit(const Audit&) = delete;
+  Audit& operator=(const Audit&) = delete;
+
+  // `whose`: the setting gateway.audit.
+  void cover(std::string_view whose) noexcept {
+    covers_users_ = whose != "off";
+    covers_passes_ = whose == "all";
+  }
+  bool covers(bool is_user) const noexcept { return is_user ? covers_users_ : covers_passes_; }
+  // A call without a result has been cancelled.
+  void add(std::string_view caller, const CallRecord& call);
+  std::uint64_t lines() const noexcept { return lines_; }
+
+  // Gets whole lines, and must not wait.
+  std::function<void(std::string_view lines)> write;
+
+ private:
+  void flush();
+
+  Clock& clock_;
+  Timer timer_;
+  std::string batch_;
+  std::uint64_t lines_ = 0;
+  bool covers_users_ = true;
+  bool covers_passes_ = false;
+};
+
+}  // namespace sluice::gateway

@@ -1,0 +1,104 @@
+// Who sends a request, by its pass or token, and its line in the record of calls.
+#include <utility>
+
+#include "dataplane/gateway/http/connection.hpp"
+#include "sluice/base/text.hpp"
+
+namespace sluice::gateway {
+namespace {
+
+constexpr std::string_view kScheme = "Bearer ";
+
+std::string_view bearer_in(std::string_view authorization) noexcept {
+  return trimmed(authorization.substr(kScheme.size()));
+}
+
+}  // namespace
+
+void Connection::check_pass() {
+  const SignIn& sign_in = server_.pool.sign_in();
+  const std::string_view given = request_.header("authorization").value_or("");
+  if (!equal_ignoring_case(given.substr(0, kScheme.size()), kScheme)) {
+    return refuse(
+        Refusal::kNoPass,
+        sign_in.is_on()
+            ? "sign in, and send the token, or a pass, in the header 'Authorization: Bearer'"
+            : "send a pass in the header 'Authorization: Bearer PASS'");
+  }
+  if (!has_room_for_member()) return;
+  const bool is_bound =
+      binding_ && given == authorization_ &&
+      (binding_->token() == nullptr || sign_in.holds(*binding_->token(), request_.path));
+  if (!is_bound && !bind(given)) return;
+  state_ = State::kPass;
+  if (binding_->is_ready()) begin_body();
+}
+
+// Returns false if the request has been refused, or waits for a key.
+bool Connection::bind(std::string_view authorization) {
+  AgentPool& pool = server_.pool;
+  const std::string_view bearer = bearer_in(authorization);
+  binding_.reset();
+  std::shared_ptr<const Token> token;
+  if (pool.sign_in().takes(bearer)) {
+    if (!key_timer_) {
+      key_timer_ = std::make_shared<Timer>(clock(), [this] {
+        if (state_ == State::kKey) check_pass();
+        wake_();
+      });
+    }
+    auto checked = pool.sign_in().check(bearer, request_.path, client_address(), key_timer_);
+    token = checked.value_or(nullptr);
+    if (!token) {
+      set_stranger(true);
+      state_ = State::kKey;
+      if (!checked) fail(checked.error());
+      return false;
+    }
+  }
+  auto binding = pool.bind(bearer, {.from = client_address(), .token = token}, *this);
+  if (!binding || !(*binding)->is_ready()) set_stranger(true);
+  if (!binding) {
+    if (token && pool.audit().covers(true)) {
+      begin_record();
+      record_->end(binding.error());
+      pool.audit().add(caller_fields(token->user, token->client, pool.sign_in().pass().claims.id),
+                       *std::exchange(record_, std::nullopt));
+    }
+    fail(binding.error());
+    return false;
+  }
+  binding_ = std::move(*binding);
+  authorization_ = authorization;
+  request_memory_.emplace(binding_->account());
+  output_memory_.emplace(binding_->account());
+  return true;
+}
+
+void Connection::review() {
+  if (state_ == State::kUpgraded) return websocket_->client().review();
+  if (state_ != State::kAnswer || !handler_ || binding_->token() == nullptr) return;
+  if (!server_.pool.sign_in().gives_the_same(bearer_in(authorization_), *binding_->token()))
+    handler_->on_drain();
+}
+
+void Connection::begin_record() {
+  CallRecord& call = record_.emplace();
+  call.began_ns = clock().now_ns();
+  call.from = client_address();
+  call.is_call = request_.method == "POST";
+  const std::string_view path = request_.path;
+  const bool has_address = is_to_one_agent(path) || path.starts_with("/all/");
+  auto address = has_address ? address_of(path) : Address{std::string(path.substr(1))};
+  call.to = address ? std::move(address->to) : request_.path;
+  call.note_trace(request_.header("traceparent").value_or(""));
+}
+
+void Connection::end_record() {
+  if (!record_) return;
+  record_->in_bytes = request_.body.size();
+  server_.pool.audit().add(binding_->caller(), *record_);
+  record_.reset();
+}
+
+}  // namespace sluice::gateway

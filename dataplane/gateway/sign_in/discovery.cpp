@@ -1,0 +1,118 @@
+#include "dataplane/gateway/sign_in/discovery.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "dataplane/gateway/common/json.hpp"
+#include "dataplane/gateway/common/refusals.hpp"
+#include "sluice/base/names.hpp"
+
+namespace sluice::gateway {
+namespace {
+
+constexpr std::string_view kResourcePath = "/.well-known/oauth-protected-resource";
+
+std::string_view without_last_slash(std::string_view text) noexcept {
+  return text.substr(0, text.size() - (text.ends_with('/') ? 1 : 0));
+}
+
+std::string_view path_in(std::string_view url) noexcept {
+  return url.substr(std::min(url.find('/', url.find("//") + 2), url.size()));
+}
+
+std::vector<std::string> metadata_urls(std::string_view issuer) {
+  issuer = without_last_slash(issuer);
+  const std::string_view path = path_in(issuer);
+  const std::string_view origin = issuer.substr(0, issuer.size() - path.size());
+  std::vector urls{fmt::format("{}/.well-known/oauth-authorization-server{}", origin, path),
+                   fmt::format("{}/.well-known/openid-configuration{}", origin, path)};
+  if (!path.empty()) urls.push_back(fmt::format("{}/.well-known/openid-configuration", issuer));
+  return urls;
+}
+
+// The error says what the metadata has instead.
+Result<std::string> keys_url_in(const JsonObject& metadata, const std::string& issuer) {
+  const auto wrong = [](std::string text) {
+    return fail(ErrorCode::kInvalidArgument, std::move(text));
+  };
+  if (const std::string named = metadata["issuer"].text().value_or(""); named != issuer)
+    return wrong(fmt::format("names the issuer {}, not '{}'", cited_text(named), issuer));
+  std::string url = metadata["jwks_uri"].text().value_or("");
+  const auto is_plain = [](char c) { return c > ' ' && c <= '~' && c != '\\'; };
+  const bool may_be_clear = config::is_loopback_url(issuer) && config::is_loopback_url(url);
+  if ((url.starts_with("https://") || (url.starts_with("http://") && may_be_clear)) &&
+      std::ranges::all_of(url, is_plain)) {
+    return url;
+  }
+  return wrong(fmt::format("has the jwks_uri {}, which is no URL with https", cited_text(url)));
+}
+
+Result<std::string> find_keys_url(const std::string& issuer, const Download& download) {
+  std::string problems;
+  for (const std::string& url : metadata_urls(issuer)) {
+    const auto body = download(url);
+    if (!body && body.error().code() != ErrorCode::kNotFound) return body;
+    problems += problems.empty() ? "" : "; ";
+    if (!body) {
+      problems += body.error().message();
+    } else if (const auto metadata = JsonObject::parse(*body); !metadata) {
+      problems += fmt::format("{}: {}", url, metadata.error().message());
+    } else if (auto found = keys_url_in(*metadata, issuer)) {
+      return found;
+    } else {
+      problems += fmt::format("{} {}", url, found.error().message());
+    }
+  }
+  return fail(ErrorCode::kUnavailable, std::move(problems));
+}
+
+// Returns /mcp or /mcp/NAME if the path is that, and otherwise nothing.
+std::string_view resource_in(std::string_view path) {
+  constexpr std::string_view kServers = "/mcp/";
+  path = without_last_slash(path);
+  const bool is_server =
+      path.starts_with(kServers) && check_capability_name(path.substr(kServers.size()));
+  return path == "/mcp" || is_server ? path : std::string_view();
+}
+
+}  // namespace
+
+Result<FetchedKeys> fetch_keys(const KeyRequest& request, const Download& download) {
+  auto url = request.keys_url.empty() ? find_keys_url(request.issuer, download) : request.keys_url;
+  if (!url) return std::unexpected(url.error());
+  const auto body = download(*url);
+  if (!body) return std::unexpected(body.error());
+  auto set = KeySet::parse(*body);
+  if (!set) return fail(set.error(), *url);
+  return FetchedKeys{*std::move(url), *std::move(set)};
+}
+
+std::optional<std::string> resource_metadata(const config::Gateway& settings,
+                                             std::string_view path) {
+  if (settings.sign_in.issuer.empty() || !path.starts_with(kResourcePath)) return std::nullopt;
+  path = without_last_slash(path.substr(kResourcePath.size()));
+  // By the RFC, the path of gateway.url follows the well-known part.
+  const std::string_view prefix = path_in(settings.url);
+  if (path == prefix ||
+      (path.starts_with(prefix) && !resource_in(path.substr(prefix.size())).empty()))
+    path.remove_prefix(prefix.size());
+  if (path != resource_in(path)) return std::nullopt;
+  auto json = JsonWriter::object();
+  json.member("resource", settings.url + std::string(path))
+      .raw("authorization_servers", json_array({json_text(settings.sign_in.issuer)}));
+  if (!settings.sign_in.scopes.empty()) json.list("scopes_supported", settings.sign_in.scopes);
+  return json.raw("bearer_methods_supported", R"(["header"])").take();
+}
+
+std::string sign_in_parameters(const config::Gateway& settings, std::string_view path) {
+  std::string text =
+      fmt::format(R"(resource_metadata="{}{}{}")", settings.url, kResourcePath, resource_in(path));
+  if (!settings.sign_in.scopes.empty())
+    text += fmt::format(R"(, scope="{}")", fmt::join(settings.sign_in.scopes, " "));
+  return text;
+}
+
+}  // namespace sluice::gateway

@@ -1,0 +1,175 @@
+#include "dataplane/gateway/sign_in/sign_in.hpp"
+
+#include <spdlog/spdlog.h>
+
+#include <utility>
+
+#include "sluice/base/names.hpp"
+#include "sluice/base/text.hpp"
+
+namespace sluice::gateway {
+namespace {
+
+constexpr std::uint64_t kRefreshNs = 600 * kNsPerSecond;
+constexpr std::uint64_t kFetchPauseNs = 10 * kNsPerSecond;  // after a failure or an unknown key
+constexpr std::uint64_t kKeysKeptNs = 86'400 * kNsPerSecond;
+constexpr std::uint64_t kKeyWaitNs = 3 * kNsPerSecond;
+
+}  // namespace
+
+Result<UsersPass> UsersPass::parse(std::string file) {
+  for (const ValueLine& line : value_lines(std::move(file))) {
+    const std::size_t at = line.text.find(agent::kPassPrefix);
+    if (at == std::string::npos) continue;
+    std::string text = line.text.substr(at, line.text.find_first_of(" \t\"'", at) - at);
+    auto pass = agent::parse_pass(text);
+    if (!pass) return std::unexpected(pass.error());
+    if (!pass->claims.users)
+      return fail(ErrorCode::kInvalidArgument, "its pass was made without --users");
+    return UsersPass{std::move(text), std::move(pass->claims)};
+  }
+  return fail(ErrorCode::kInvalidArgument, "it has no pass; see 'sluice pass create --users'");
+}
+
+SignIn::SignIn(Clock& clock, CheckLimits& limits)
+    : clock_(clock),
+      limits_(limits),
+      fetch_timer_(clock, [this] { begin_fetch({}); }),
+      wait_timer_(clock, [this] { wake(); }) {}
+
+void SignIn::configure(const config::Gateway& settings, UsersPass pass) {
+  use(std::move(pass));
+  if (settings.sign_in.issuer != settings_.issuer) {
+    keys_ = {};
+    keys_url_.clear();
+    problem_.clear();
+    is_fetching_ = false;
+    fetch_timer_.stop();
+    wake();
+  }
+  if (settings.sign_in != settings_ || settings.url != url_) forget_tokens();
+  settings_ = settings.sign_in;
+  url_ = settings.url;
+  if (is_on()) begin_fetch({});
+}
+
+void SignIn::use(UsersPass pass) {
+  if (pass.text != pass_.text) forget_tokens();
+  pass_ = std::move(pass);
+}
+
+// ---- Tokens.
+
+std::expected<std::shared_ptr<const Token>, Failure> SignIn::check(
+    std::string_view text, std::string_view path, const IpAddress& from,
+    const std::shared_ptr<Timer>& again) {
+  const Id digest = id_of_name(text);
+  const auto known = tokens_.find(digest);
+  const bool is_new = known == tokens_.end();
+  auto token = is_new ? read(text, from, again) : known->second;
+  if (!token || !*token) return token;
+  if (is_new) remember(digest, *token);
+  if (auto refusal = (*token)->refusal(now_s(), path)) return std::unexpected(*std::move(refusal));
+  return token;
+}
+
+std::expected<std::shared_ptr<const Token>, Failure> SignIn::read(
+    std::string_view text, const IpAddress& from, const std::shared_ptr<Timer>& again) {
+  const Trust held = trust();
+  TokenReader reader(text, held);
+  for (const Check check : kChecks) {
+    if (auto busy = check == Check::kSignature ? limits_.count_signature(from) : std::nullopt)
+      return std::unexpected(*std::move(busy));
+    auto refusal = reader.check(check);
+    if (!refusal) continue;
+    if (check == Check::kSignature) limits_.count_wrong_signature(from);
+    if (reader.lacks_key() && waits_for_keys(again)) return nullptr;
+    if (reader.lacks_key() && (is_fetching_ || issuer_is_away()))
+      refusal = refused(Refusal::kNoIssuer, "the gateway cannot get the issuer's keys at present");
+    return std::unexpected(*std::move(refusal));
+  }
+  reader.token.generation = generation_;
+  return std::make_shared<const Token>(std::move(reader.token));
+}
+
+bool SignIn::gives_the_same(std::string_view text, const Token& token) const {
+  if (token.generation == generation_) return true;
+  const Trust held = trust();
+  TokenReader reader(text, held);
+  for (const Check check : {Check::kForm, Check::kIssuer, Check::kAudience, Check::kUser})
+    if (reader.check(check)) return false;
+  return is_on() && reader.token.user == token.user && reader.token.rights == token.rights &&
+         reader.token.only_at == token.only_at;
+}
+
+void SignIn::remember(const Id& digest, std::shared_ptr<const Token> token) {
+  while (!order_.empty() &&
+         (order_.size() >= kMostTokens || tokens_.at(order_.front())->ends_s() <= now_s())) {
+    tokens_.erase(order_.front());
+    order_.pop_front();
+  }
+  tokens_.emplace(digest, std::move(token));
+  order_.push_back(digest);
+}
+
+void SignIn::forget_tokens() {
+  ++generation_;
+  tokens_.clear();
+  order_.clear();
+}
+
+// ---- Keys.
+
+bool SignIn::waits_for_keys(const std::shared_ptr<Timer>& again) {
+  const std::uint64_t now_ns = clock_.now_ns();
+  if (!is_fetching_ && now_ns >= next_for_key_ns_) {
+    next_for_key_ns_ = now_ns + kFetchPauseNs;
+    begin_fetch(keys_url_);
+  }
+  if (!is_fetching_ || now_ns >= wait_until_ns_) return false;
+  waiting_.emplace_back(again);
+  return true;
+}
+
+void SignIn::begin_fetch(std::string keys_url) {
+  is_fetching_ = true;
+  wait_until_ns_ = clock_.now_ns() + kKeyWaitNs;
+  wait_timer_.at(wait_until_ns_);
+  fetch({++fetches_, settings_.issuer, settings_.ca_file, std::move(keys_url)});
+}
+
+void SignIn::wake() {
+  for (const auto& one : std::exchange(waiting_, {}))
+    if (const auto timer = one.lock()) timer->after(0);
+}
+
+void SignIn::take_keys(std::uint64_t number, Result<FetchedKeys> fetched) {
+  if (number != fetches_ || !std::exchange(is_fetching_, false)) return;
+  wake();
+  fetch_timer_.after(fetched ? kRefreshNs : kFetchPauseNs);
+  if (!fetched) {
+    keys_url_.clear();
+    if (clock_.now_ns() >= keys_until_ns_ && keys() != 0) {
+      keys_ = {};
+      forget_tokens();
+    }
+    if (!issuer_is_away()) {
+      spdlog::warn("event=issuer_away issuer={} keys={} error={}", settings_.issuer, keys(),
+                   json_text(fetched.error().message()));
+    }
+    problem_ = fetched.error().message();
+    return;
+  }
+  keys_url_ = std::move(fetched->url);
+  keys_until_ns_ = clock_.now_ns() + kKeysKeptNs;
+  const bool is_new = fetched->set.digest != keys_.digest;
+  if (is_new) {
+    keys_ = std::move(fetched->set);
+    forget_tokens();
+  }
+  if (is_new || issuer_is_away())
+    spdlog::info("event=issuer_keys issuer={} keys={}", settings_.issuer, keys());
+  problem_.clear();
+}
+
+}  // namespace sluice::gateway

@@ -1,0 +1,255 @@
+#include "dataplane/gateway/sign_in/token.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <charconv>
+
+#include "sluice/base/names.hpp"
+#include "sluice/base/text.hpp"
+
+namespace sluice::gateway {
+namespace {
+
+constexpr std::size_t kMostTokenBytes = 16 << 10;
+constexpr std::size_t kRandomDigits = 16;  // at the end of an agent's name
+
+// A time may have a fraction.
+std::optional<std::uint32_t> seconds_in(Json value) {
+  double seconds = 0;
+  const std::string_view text = value.raw();
+  if (!value.is_number() || std::from_chars(text.begin(), text.end(), seconds).ec != std::errc())
+    return std::nullopt;
+  return static_cast<std::uint32_t>(std::clamp<double>(seconds, 0, UINT32_MAX));
+}
+
+std::string_view bare_url(std::string_view url) noexcept {
+  return url.substr(0, url.size() - (url.ends_with('/') ? 1 : 0));
+}
+
+// The value of a claim, for an error.
+std::string shown(Json value) {
+  if (!value) return "missing";
+  return cited_text(value.text().value_or(std::string(value.raw())));
+}
+
+void sort_out(std::vector<std::string>& texts) {
+  std::ranges::sort(texts);
+  texts.erase(std::ranges::unique(texts).begin(), texts.end());
+}
+
+Failure failed(Check check, std::string_view why) {
+  return refused(Refusal::kBadToken, fmt::format("{}: {}", name_of(check), why));
+}
+
+}  // namespace
+
+std::string_view name_of(Check check) noexcept {
+  constexpr std::array<std::string_view, kChecks.size()> kNames{
+      "form", "time", "issuer", "audience", "key", "signature", "user"};
+  return kNames[std::to_underlying(check)];
+}
+
+Failure token_has_ended(const Token& token) {
+  return refused(Refusal::kTokenEnded,
+                 "time: the token ended at " + agent::pass_date_text(token.expires_s));
+}
+
+std::optional<Failure> Token::refusal(std::uint64_t now_s, std::string_view path) const {
+  if (now_s >= ends_s()) return token_has_ended(*this);
+  if (only_at.empty() || std::ranges::count(only_at, bare_url(path)) != 0) return std::nullopt;
+  return failed(Check::kAudience, fmt::format("the token holds only at {}, not at {}",
+                                              cited_text(only_at.front()), cited_text(path)));
+}
+
+std::optional<Failure> TokenReader::check(Check which) {
+  std::string why;
+  switch (which) {
+    case Check::kForm:
+      why = check_form();
+      break;
+    case Check::kTime:
+      why = check_time();
+      if (why.empty() && trust_.now_s >= token.ends_s()) return token_has_ended(token);
+      break;
+    case Check::kIssuer:
+      why = check_issuer();
+      break;
+    case Check::kAudience:
+      why = check_audience();
+      break;
+    case Check::kKey:
+      why = check_key();
+      break;
+    case Check::kSignature:
+      if (key_ == nullptr || !key_->has_signed(text_)) why = "it is not that of the issuer's key";
+      break;
+    case Check::kUser:
+      why = check_user();
+      break;
+  }
+  return why.empty() ? std::nullopt : std::optional(failed(which, why));
+}
+
+std::string TokenReader::finding_of(Check which) const {
+  switch (which) {
+    case Check::kForm: {
+      std::vector<std::string> names;
+      for (const JsonObject::Member& member : claims_.members())
+        names.push_back(cited_text(member.name));
+      return fmt::format("a JWT with the claims {}", fmt::join(names, ", "));
+    }
+    case Check::kTime:
+      return "it ends at " + agent::pass_date_text(token.expires_s);
+    case Check::kIssuer:
+      return shown(claims_["iss"]);
+    case Check::kAudience:
+      return shown(claims_["aud"]) + (token.only_at.empty() ? "" : ", and only at that path");
+    case Check::kKey:
+      return header_["kid"] ? shown(header_["kid"]) : "the only one that fits";
+    case Check::kSignature:
+      return shown(header_["alg"]);
+    case Check::kUser:
+      break;
+  }
+  return cited_text(token.user);
+}
+
+std::string TokenReader::check_form() {
+  if (text_.size() > kMostTokenBytes) return "a token may have 16 KiB";
+  if (std::ranges::count(text_, '.') != 2) {
+    return "this is neither a pass nor a signed JWT; have the issuer make JWTs as access tokens, "
+           "not opaque or encrypted ones";
+  }
+  std::string_view rest = text_;
+  auto header_text = agent::detail::from_base64url(cut(rest, '.'));
+  auto claims_text = agent::detail::from_base64url(cut(rest, '.'));
+  if (!header_text || !claims_text || !agent::detail::from_base64url(rest))
+    return "the token is cut short or damaged: a part is not base64url";
+  auto header = JsonObject::parse(header_text_ = *std::move(header_text));
+  if (!header) return "its header: " + header.error().message();
+  auto claims = JsonObject::parse(claims_text_ = *std::move(claims_text));
+  if (!claims) return "its claims: " + claims.error().message();
+  header_ = *std::move(header);
+  claims_ = *std::move(claims);
+  if (header_["crit"]) return "its header has crit, and the gateway knows no extension";
+  if (claims_["cnf"]) return "it is bound to a key by the claim cnf; only bearer tokens work";
+  return {};
+}
+
+std::string TokenReader::check_time() {
+  const auto expires_s = seconds_in(claims_["exp"]);
+  const auto begins_s = claims_["nbf"] ? seconds_in(claims_["nbf"]) : 0;
+  if (!expires_s) return "exp must be a number, but is " + shown(claims_["exp"]);
+  if (!begins_s) return "nbf must be a number, but is " + shown(claims_["nbf"]);
+  token.expires_s = *expires_s;
+  if (*begins_s <= trust_.now_s + Token::kLeewayS) return {};
+  return fmt::format("the token holds only from {}; compare the clocks of issuer and gateway",
+                     agent::pass_date_text(*begins_s));
+}
+
+std::string TokenReader::check_issuer() const {
+  if (claims_["iss"].text() == trust_.settings.issuer) return {};
+  return fmt::format("iss is {}, not '{}'", shown(claims_["iss"]), trust_.settings.issuer);
+}
+
+std::string TokenReader::check_audience() {
+  const Json given = claims_["aud"];
+  for (const Json one : given.is_array() ? elements_of(given) : std::vector{given}) {
+    const auto text = one.text();
+    if (!text) continue;
+    const std::string_view audience = bare_url(*text);
+    const bool is_below = audience.starts_with(trust_.url);
+    const std::string_view path = is_below ? audience.substr(trust_.url.size()) : "";
+    if ((is_below && (path.empty() || path == "/mcp")) ||
+        std::ranges::count(trust_.settings.audiences, audience, bare_url) != 0) {
+      token.only_at.clear();
+      return {};
+    }
+    if (path.starts_with("/mcp/")) token.only_at.emplace_back(path);
+  }
+  if (!token.only_at.empty()) return {};
+  return fmt::format("aud is {}, not '{}'{}", shown(given), trust_.url,
+                     trust_.settings.audiences.empty() ? "" : " or one of sign-in.audiences");
+}
+
+// Keys and URLs in the header are ignored.
+std::string TokenReader::check_key() {
+  const std::string algorithm = header_["alg"].text().value_or("");
+  if (!is_accepted(algorithm))
+    return fmt::format("alg is {}, not RS256, PS256 or ES256", shown(header_["alg"]));
+  const auto id = header_["kid"].text();
+  if (header_["kid"] && !id) return "kid is no text";
+  std::size_t named = 0;
+  std::size_t fitting = 0;
+  const IssuerKey* found = nullptr;
+  for (const IssuerKey& key : trust_.keys.keys) {
+    if (id && key.id != id) continue;
+    ++named;
+    if (key.fits(algorithm) && fitting++ == 0) found = &key;
+  }
+  lacks_key_ = id ? named == 0 : fitting == 0;
+  if (lacks_key_) return "the issuer has no key " + (id ? cited_text(*id) : "for " + algorithm);
+  if (!id && fitting > 1) return "the token has no kid, and several keys of the issuer fit";
+  const std::string name = id ? "the key " + cited_text(*id) : "the key";
+  if (found == nullptr) return fmt::format("{} is not for {}", name, algorithm);
+  if (!found->flaw.empty()) return fmt::format("{} cannot be used: {}", name, found->flaw);
+  key_ = found;
+  return {};
+}
+
+std::string TokenReader::check_user() {
+  const config::GatewaySignIn& settings = trust_.settings;
+  token.user = claim(settings.user_claim).text().value_or("");
+  if (token.user.empty() || token.user.contains('\0')) {
+    return fmt::format("{} must be a text, but is {}", settings.user_claim,
+                       shown(claim(settings.user_claim)));
+  }
+  const std::size_t room =
+      kMaxNameBytes - trust_.service.size() - 1 - agent::kUserMark.size() - kRandomDigits;
+  if (agent::user_instance(token.user).size() > room) {
+    return fmt::format("{} is too long for the name of an agent, which has room for {} bytes",
+                       settings.user_claim, room);
+  }
+  if (std::ranges::count(settings.blocked, token.user) != 0)
+    return cited_text(token.user) + " is blocked";
+  const auto client = claims_["client_id"].text();
+  token.client = client ? *client : claims_["azp"].text().value_or("");
+  agent::PassClaims& rights = token.rights;
+  for (std::size_t i = 0; i < settings.grants.size(); ++i) {
+    const config::Grant& grant = settings.grants[i];
+    if (!fits(grant)) continue;
+    grants_.push_back(i);
+    rights.call.insert(rights.call.end(), grant.call.begin(), grant.call.end());
+    rights.tools.insert(rights.tools.end(), grant.tools.begin(), grant.tools.end());
+  }
+  sort_out(rights.call);
+  sort_out(rights.tools);
+  return {};
+}
+
+// Names of claims are often URLs, so a name with dots is a path only if no claim has it.
+Json TokenReader::claim(std::string_view name) const {
+  if (const Json whole = claims_[name]) return whole;
+  Json value = claims_[cut(name, '.')];
+  while (value && !name.empty())
+    value = members_of(value)[cut(name, '.')];
+  return value;
+}
+
+bool TokenReader::fits(const config::Grant& grant) const {
+  if (grant.claim.empty()) return true;
+  const auto is_wanted = [&](Json one) {
+    return one.is_truth() || one.is_number() ? one.raw() == grant.has : one.text() == grant.has;
+  };
+  const Json value = claim(grant.claim);
+  if (is_wanted(value) || std::ranges::any_of(elements_of(value), is_wanted)) return true;
+  if (grant.claim != "scope" && grant.claim != "scp") return false;
+  const std::string words = value.text().value_or("");
+  for (std::string_view rest = words; !rest.empty();)
+    if (cut(rest, ' ') == grant.has) return true;
+  return false;
+}
+
+}  // namespace sluice::gateway
