@@ -76,7 +76,9 @@ export class Credentials {
 
   #take(given: string | undefined): void {
     const pass = given?.trim();
-    if (!pass?.startsWith('sluice-pass')) throw new SluiceError("the agent needs a pass from 'sluice pass create'");
+    if (pass === undefined || !/^(sluice-pass|eyJ)/.test(pass)) { // each JWT begins so
+      throw new SluiceError("the agent needs a pass from 'sluice pass create', or a user's token, which is a JWT");
+    }
     if (pass !== this.#latest) this.#refusedUntil = 0;
     this.#latest = pass;
   }

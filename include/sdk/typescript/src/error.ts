@@ -5,8 +5,9 @@ export type Delivered = 'yes' | 'no' | 'unknown';
 const MOST_CODE = 32767;
 const MOST_TEXT_BYTES = 8192;
 
-/** @internal Programs give a pass by mistake as a name or a path. */
-export const withoutPasses = (text: string) => text.replace(/(sluice-pass\d+\.)[\w.-]+/g, '$1***');
+/** @internal Programs give a pass or a user's token by mistake as a name or a path. */
+export const withoutPasses = (text: string) =>
+  text.replace(/(sluice-pass\d+\.|\beyJ(?=[\w-]{1,2048}\.eyJ))[\w.-]+/g, '$1***');
 
 /** Why a call has failed. */
 export class SluiceError extends Error {

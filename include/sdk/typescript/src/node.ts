@@ -21,7 +21,7 @@ async function read(file: string): Promise<Map<string, string>> {
   for (const [index, raw] of content.toString(isWide ? 'utf16le' : 'utf8').split(/\r\n?|\n/).entries()) {
     const line = raw.replace(/(^|\s)#.*/, '').trim();
     if (line === '' || line === '---') continue; // editors that take the file for YAML add the dashes
-    const [, key = '', value = ''] = /^(.*?)\s*:\s*(.*)$/.exec(line.replace(/^sluice-pass/, 'pass:$&')) ?? [];
+    const [, key = '', value = ''] = /^(.*?)\s*:\s*(.*)$/.exec(line.replace(/^(sluice-pass|eyJ)/, 'pass:$&')) ?? [];
     if (!KEYS.includes(key)) { // it may be a part of a secret, so it is not repeated
       throw new SluiceError(`${file}:${index + 1}: expected 'key: value' with one of the keys ${KEYS.join(', ')}`);
     }

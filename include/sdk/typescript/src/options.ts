@@ -8,8 +8,8 @@ export interface Options {
    */
   routers?: string | readonly string[];
   /**
-   * From `sluice pass create`. A function is asked for each connection, and before the pass ends. In Node.js by default
-   * SLUICE_PASS.
+   * From `sluice pass create`, or the access token of a user who has signed in. A function is asked for each
+   * connection, and before the pass ends. In Node.js by default SLUICE_PASS.
    */
   pass?: string | (() => string | Promise<string>);
   /** Only in Node.js: the agent's file, which has both. The agent follows its changes. */
