@@ -25,6 +25,7 @@ if get_option('fuzzing')
     'replication_frame': [[replication_protocol_dep], meson.current_source_dir() / 'corpus' / 'replication_frame'],
     'replication_replica': [[replication_protocol_dep], meson.current_source_dir() / 'corpus' / 'replication_replica'],
     'rules': [[rules_compiler_dep], meson.current_source_dir() / 'corpus' / 'rules'],
+    'sealing': [[agent_dep], meson.current_source_dir() / 'corpus' / 'sealing'],
     'store_base': [[contracts_dep], meson.current_source_dir() / 'corpus' / 'store_base'],
     'store_log': [[store_dep, fault_fs_dep], meson.current_source_dir() / 'corpus' / 'store_log'],
     'store_manifest': [[store_dep], meson.current_source_dir() / 'corpus' / 'store_manifest'],

@@ -98,7 +98,7 @@ Status Participant::enroll(OwnAgent& own) {
       session_.selectors().change(std::move(own.selectors), end_ns + kNsPerSecond, now_ns);
   const auto& refusal = session_.error();
   auto ok = wait_until(end_ns, [&] {
-    return session_.is_registered() ||
+    return session_.is_ready(monotonic_ns()) ||
            (session_.refusals() >= routers && (routers == 1 || !refusal->retryable()));
   });
   if (!ok) return fail(ok.error(), "registering");

@@ -200,7 +200,7 @@ void Agent::watch_session() {
                                                 : Refusal::kPassEnded,
                                  error->message()));
   }
-  if (state_ == State::kOpening && session().is_registered()) {
+  if (state_ == State::kOpening && session().is_ready(now_ns())) {
     state_ = State::kOpen;
     was_open_ = true;
     until_ns_ = now_ns() + kUnusedNs;

@@ -158,7 +158,8 @@ class Agent::OpenCall final : public Call {
         agent_.driver_.post(options.to, options.payload.bytes(), options.type, now,
                             {.conversation = options.conversation,
                              .priority = options.priority.value_or(SLUICE_NORMAL_PRIORITY),
-                             .lifetime_ms = lifetime_ms_});
+                             .lifetime_ms = lifetime_ms_,
+                             .capability = options.capability});
     if (!sent) return end_with(SLUICE_EVENT_FAILED, agentlib::failure_of(sent.error()));
     end_with(SLUICE_EVENT_DELIVERED);
   }
@@ -330,6 +331,7 @@ std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) 
     to.id = *id;
   } else if (check_capability_name(name)) {
     to.id = id_of_name(name);
+    options.capability = std::make_shared<const std::string>(name);
   } else if (const auto expression = Expression::parse(name)) {
     options.expression = expression->text();
   } else {

@@ -103,6 +103,7 @@ bool prepare(sluice_agent* agent, const char* to, const void* data, std::size_t 
   const Target* target = &destination->target;
   call.to = *target;
   call.expression = std::move(destination->expression);
+  call.capability = std::move(destination->capability);
   if (timeout_ms != 0) call.deadline_ns = monotonic_ns() + timeout_ms * kNsPerMs;
   const bool is_sure = (call.flags & SLUICE_ANSWER_WANTED) == 0;
   if (target->all && is_sure) {
@@ -163,11 +164,12 @@ bool prepare(sluice_agent* agent, const sluice_call& given, CallOptions& call,
   return true;
 }
 
-int post(sluice_agent& agent, const char* to, Bytes data, std::uint16_t type,
-         const PostOptions& options, sluice_error* error) {
-  const auto target = agent.core->resolve(to);
-  if (!target) return tell(error, target.error());
-  const auto ok = agent.core->post(*target, data, type, options);
+int post(sluice_agent& agent, const char* to, Bytes data, std::uint16_t type, PostOptions options,
+         sluice_error* error) {
+  auto destination = agent.core->resolve(to);
+  if (!destination) return tell(error, destination.error());
+  options.capability = std::move(destination->capability);
+  const auto ok = agent.core->post(destination->target, data, type, options);
   return ok ? 0 : tell(error, ok.error());
 }
 

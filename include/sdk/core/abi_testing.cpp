@@ -67,8 +67,9 @@ class TestRequester final : public sluice_test_reply, public RequestOwner {
 
  private:
   void keep(std::string_view piece) {
-    sluice_message& part = pieces_.emplace_back(sluice_message{}, std::string(piece)).first;
-    part.data = pieces_.back().second.c_str();
+    auto& [part, bytes] = pieces_.emplace_back();
+    bytes = piece;
+    part.data = bytes.c_str();
     part.size = piece.size();
     part.part = static_cast<std::uint32_t>(count);
     pointers_.push_back(&part);
@@ -82,7 +83,7 @@ class TestRequester final : public sluice_test_reply, public RequestOwner {
   std::mutex mutex_;
   std::deque<MessagePtr> unread_;  // the request's further parts
   std::uint32_t added_ = 0;
-  std::deque<std::pair<sluice_message, std::string>> pieces_;  // of the reply; they never move
+  std::deque<std::pair<Message, std::string>> pieces_;  // of the reply; they never move
   std::vector<const sluice_message*> pointers_;
   std::string joined_;
   std::string refusal_;
@@ -150,8 +151,31 @@ int sluice_test_add_part(sluice_message* message, const void* data, size_t size,
     }
     MessagePtr part = copy_as_message(data, size, error);
     if (!part) return kFailed;
+    part->caller = message_of(message).caller;
     requester->add(std::move(part));
     message->flags |= SLUICE_PART;
+    return 0;
+  });
+}
+
+int sluice_test_set_caller(sluice_message* message, const char* name, uint32_t tenant,
+                           const char* user, sluice_error* error) {
+  return guarded(error, kFailed, [&] {
+    if (!is_made_by_hand(message) || name == nullptr || tenant == 0 || tenant > UINT16_MAX) {
+      return tell(error, SLUICE_INVALID,
+                  "this needs a request of sluice_test_message(), a name, and a tenant from 1 to "
+                  "65535");
+    }
+    if (auto ok = check_agent_name(name); !ok) return tell(error, ok.error());
+    const std::string_view whole = name;
+    agent::PassClaims claims;
+    claims.tenant = static_cast<std::uint16_t>(tenant);
+    claims.service = whole.substr(0, whole.rfind('/'));
+    Message& request = message_of(message);
+    request.caller = std::make_shared<const Caller>(
+        name, user == nullptr ? "" : user,
+        std::make_shared<const agent::PassClaims>(std::move(claims)), false);
+    store(request.from, id_of_name(name));
     return 0;
   });
 }

@@ -14,6 +14,7 @@
 #include <string>
 #include <string_view>
 
+#include "sluice/agent/hmac.hpp"
 #include "sluice/agent/pass.hpp"
 
 namespace sluice::agent {
@@ -131,8 +132,8 @@ inline bool is_signed(const Voucher& voucher, const PublicKey& signer, const Pub
 // Returns ResolveReply.trust_mac.
 inline Mac trust_mac(const Token& pass_secret, std::string_view request_mac,
                      std::string_view trust) {
-  return detail::hmac_sha256(pass_secret,
-                             std::string("sluice-trust-1").append(request_mac).append(trust));
+  const HmacKey key(pass_secret);  // works while exit() frees libcrypto's state
+  return key.finish(Sha256State(key.begin()).add("sluice-trust-1").add(request_mac).add(trust));
 }
 
 }  // namespace sluice::agent

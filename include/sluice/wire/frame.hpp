@@ -35,7 +35,8 @@ inline constexpr std::uint8_t kMore = 32;
 // In a request to a member: its sender has a run, and would send the next one without an offer. In
 // the reply: it may. Only for agents with agent_feature::kRuns.
 inline constexpr std::uint8_t kAgain = 64;
-inline constexpr std::uint8_t kReserved = 0x80;
+// Its sender has posted it, and does not learn what becomes of it. Only in sealed datagrams.
+inline constexpr std::uint8_t kPost = 0x80;
 }  // namespace frame_flag
 
 // The features that an agent supports. It reports them in the field `extra` of acknowledgements and
@@ -96,7 +97,7 @@ enum class RefuseReason : std::uint8_t {
 };
 inline constexpr std::uint8_t kMaxRefuseReason = 10;
 
-// `message_type` of the refusal kDenied.
+// `message_type` of the refusal kDenied; kClear comes with kNoKey.
 namespace denied_type {
 inline constexpr std::uint16_t kCallers = 1;  // its service is not among the receiver's callers
 inline constexpr std::uint16_t kPass = 2;     // the claim `call` of its pass does not allow it

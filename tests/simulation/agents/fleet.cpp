@@ -8,7 +8,8 @@
 
 namespace sluice::agentlib::fleet {
 
-Fleet::Fleet(std::uint64_t seed) : site_(seed) {
+Fleet::Fleet(std::uint64_t seed, Seal seal) : site_(seed) {
+  site_.routers.vouching.seal = seal;
   for (std::size_t agent = 0; agent < kAgents; ++agent)
     running_[agent] = &start(agent);
   site_.agenda.run(100 * kNsPerMs);

@@ -39,7 +39,7 @@ enum class Fault : std::uint8_t {
 class Fleet {
  public:
   // Starts all programs, and waits until they are registered.
-  explicit Fleet(std::uint64_t seed);
+  explicit Fleet(std::uint64_t seed, Seal seal = Seal::kOff);
 
   Site& site() noexcept { return site_; }
   // Makes calls of all kinds for so long, and lets these faults happen again and again. Each one

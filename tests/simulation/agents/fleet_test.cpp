@@ -36,8 +36,8 @@ void check_failures(const Ledger& ledger, Fault only) {
   }
 }
 
-void run_seed(std::uint64_t seed) {
-  Fleet fleet(seed);
+void run_seed(std::uint64_t seed, Seal seal) {
+  Fleet fleet(seed, seal);
   Site& site = fleet.site();
   const std::size_t plan = seed % (kFaults + kMixtures);
   std::vector<Fault> faults;
@@ -67,14 +67,24 @@ void run_seed(std::uint64_t seed) {
 }
 
 TEST(AgentFleet, EveryPromiseHoldsUnderFaults) {
-  for_each_seed(kFaults + test::rounds(kMixtures), run_seed);
+  for_each_seed(kFaults + test::rounds(kMixtures), [](auto seed) { run_seed(seed, Seal::kOff); });
+}
+
+// Channels are renewed every three seconds.
+TEST(AgentFleet, EveryPromiseHoldsUnderFaultsWhereSealingIsRequired) {
+  for_each_seed(kFaults + test::rounds(kMixtures),
+                [](auto seed) { run_seed(seed, Seal::kRequired); });
+}
+
+TEST(AgentFleet, EveryPromiseHoldsUnderFaultsWhereSealingIsOffered) {
+  for_each_seed(kFaults, [](auto seed) { run_seed(seed, Seal::kOffered); });
 }
 
 // In these runs, two programs take a registration from each other while calls are on their way.
 TEST(AgentFleet, TwoProgramsWithOneFileDoNotBothHandleACall) {
   for (const std::uint64_t seed : {298, 972}) {
     SCOPED_TRACE("SLUICE_SIM_SEED=" + std::to_string(seed) + " SLUICE_SIM_SEEDS=1");
-    run_seed(seed);
+    run_seed(seed, Seal::kOff);
   }
 }
 

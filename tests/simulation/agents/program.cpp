@@ -32,6 +32,9 @@ Program::Program(Site& site, Host& host, const std::string& name, std::size_t fi
       first_router_(first_router) {
   Identity identity{.name = name, .id = id_, .tenant = 1};
   identity.routers.resize(Routers::kCount);
+  if (site.routers.vouching.seal != Seal::kOff)
+    identity.pass = site.routers.vouching.pass_for(name);
+  identity.rekey_s = 3;
   EngineOptions options{.self = id_, .tenant = 1, .max_memory = kMaxMemory, .max_waiting = 64};
   options.secret = {site.agenda.below(UINT64_MAX), number_};
   driver_.emplace(std::move(identity), options, std::nullopt, *this);
@@ -133,17 +136,25 @@ Status Program::send(std::size_t router, std::span<const Datagram> datagrams) {
     bytes.append(reinterpret_cast<const char*>(datagram.body.data()), datagram.body.size());
     if (datagram.head_bytes == sizeof datagram.head) note_sent(datagram);
     travel(bytes.size(), [this, router, from = addresses_[router], bytes] {
-      // Judges by the call's own key, whichever one the datagram has.
-      const Bytes all = std::as_bytes(std::span(bytes));
-      Task* task = site_.ledger.find(all.subspan(std::min(all.size(), sizeof(Datagram::Head))));
-      if (task != nullptr && task->key != 0 &&
-          (load<Envelope>(all.data()).flags & message_flag::kCapability) != 0) {
-        task->owners.insert(site_.routers.owner(task->key).value_or(Id{}));
-      }
+      note_owner(std::as_bytes(std::span(bytes)));
       site_.routers.take(router, from, bytes);
     });
   }
   return {};
+}
+
+// Judges by the call's own key, whichever one the datagram has, unless the offer is empty.
+void Program::note_owner(Bytes datagram) {
+  const auto envelope = load<Envelope>(datagram.data());
+  if ((envelope.flags & message_flag::kCapability) == 0) return;
+  const Task* named =
+      site_.ledger.find(datagram.subspan(std::min(datagram.size(), sizeof(Datagram::Head))));
+  for (const std::uint64_t number : tasks_) {
+    Task& task = site_.ledger[number];
+    const bool is_meant =
+        named != nullptr ? &task == named : task.key == envelope.routing_key.get();
+    if (is_meant && task.key != 0) task.owners.insert(site_.routers.owner(task.key).value_or(Id{}));
+  }
 }
 
 void Program::note_sent(const Datagram& datagram) {
@@ -171,7 +182,7 @@ void Program::step() {
   driver_->engine().options().epoch_ns = kEpochNs + host_.clock_ahead_ns;
   take_inbox();
   driver_->advance(now_ns());
-  is_open_ = is_open_ || driver_->session().is_registered();
+  is_open_ = is_open_ || driver_->session().is_ready(now_ns());
   if (is_open_ && now_ns() >= stalled_until_ns_) take_events();
   if (is_closing_ && !go_on_closing()) return kill();
   driver_->send(now_ns());
@@ -211,6 +222,10 @@ void Program::take_events() {
 void Program::handle(const Event& event) {
   const Bytes message(event.message->bytes(), event.message->size);
   site_.ledger.handled(number_, id_, message);
+  if (site_.routers.vouching.seal == Seal::kRequired) {
+    ASSERT_TRUE(event.message->caller);
+    EXPECT_EQ(id_of_name(event.message->caller->name), event.message->sender());
+  }
   Task* task = site_.ledger.find(message);
   if (event.id == 0 || task == nullptr) return;
   if (task->handled_ns == 0) task->handled_ns = now_ns();

@@ -81,6 +81,7 @@ class Program final : public Network {
   // Between the numbers of the site and those of the program's file, both ways.
   std::size_t other_number(std::size_t router) const noexcept { return router ^ first_router_; }
   void travel(std::size_t bytes, const std::function<void()>& arrive);
+  void note_owner(Bytes datagram);
   void note_sent(const Datagram& datagram);
   void step();
   void take_inbox();

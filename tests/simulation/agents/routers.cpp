@@ -99,6 +99,12 @@ void Routers::take(std::size_t router, Address from, const std::string& datagram
   const auto type = static_cast<MessageType>(envelope.type);
   if (type == MessageType::kRegister || type == MessageType::kUnregister) return take_request(in);
   if (type == MessageType::kLoad) return;
+  if (type == MessageType::kResolve) {
+    Envelope reply = envelope;
+    reply.type = std::to_underlying(MessageType::kResolveReply);
+    const std::uint64_t now_s = (kEpochNs + agenda_.now_ns()) / kNsPerSecond;
+    return answer(in, reply, vouching.answer(datagram.substr(kEnvelopeBytes), now_s), 0);
+  }
   const auto sender = agents_.find(envelope.source);
   const Place* place = sender == agents_.end() ? nullptr : place_of(sender->second);
   if (place == nullptr || place->router != router || place->address != from) {
@@ -154,6 +160,7 @@ void Routers::take_request(const Arrival& in) {
              .bytes(5, {reinterpret_cast<const char*>(id.bytes.data()), id.bytes.size()})
              .number(8, registration.is_standby)
              .bytes(9, seen_from)
+             .number(10, std::to_underlying(vouching.seal))
              .take(),
          kDiskNs);
 }
@@ -196,6 +203,7 @@ void Routers::answer(const Arrival& in, Envelope envelope, const std::string& pa
                      std::uint64_t after_ns) {
   envelope.destination = in.message.envelope.source;
   envelope.source = id_of_router(in.router);
+  envelope.version_and_length = kVersionAndLength;
   envelope.flags = 0;
   envelope.payload_length.set(static_cast<std::uint16_t>(payload.size()));
   std::string datagram(reinterpret_cast<const char*>(&envelope), sizeof envelope);

@@ -15,6 +15,7 @@
 
 #include "sdk/core/engine/datagram.hpp"
 #include "tests/simulation/agents/agenda.hpp"
+#include "tests/support/vouching.hpp"
 
 namespace sluice::agentlib::fleet {
 
@@ -36,6 +37,7 @@ class Routers {
   std::optional<Id> owner(std::uint64_t key) const;
   std::optional<std::size_t> first_router(const Id& agent) const;
 
+  test::Vouching vouching;
   std::function<void(std::size_t router, Address to, std::string datagram)> deliver;
 
  private:

@@ -33,8 +33,7 @@ Driver::Driver(Identity identity, const EngineOptions& options, std::optional<Se
       session_(std::move(identity), options.datagram_bytes),
       routers_(session_.identity().routers.size()),
       sealer_(std::move(sealer)),
-      datagrams_(4),
-      sealed_(sealer_ ? Network::kMostDatagrams : 0) {
+      datagrams_(4) {
   session_.spread();
 }
 
@@ -61,9 +60,44 @@ Status Driver::post(const Target& to, Bytes payload, std::uint16_t type, std::ui
     return fail(ErrorCode::kExhausted, "a datagram can have at most " + std::to_string(most) +
                                            " bytes; send longer messages with confirmation");
   }
+  if (engine_.options().seal == Seal::kRequired) {
+    const std::uint64_t lifetime_ns = options.lifetime_ms * kNsPerMs;
+    engine_.submit_post({.to = to,
+                         .payload = Payload::copy(payload),
+                         .type = type,
+                         .deadline_ns = lifetime_ns == 0 ? kNever : now_ns + lifetime_ns,
+                         .conversation = options.conversation,
+                         .priority = options.priority,
+                         .capability = options.capability},
+                        now_ns);
+    return {};
+  }
   sent_raw(now_ns);
   const Datagram out = engine_.post(to, payload, type, now_ns, options);
   return network_.send(router_, std::span(&out, 1));
+}
+
+Status Driver::allow(const char* capability,
+                     const std::optional<std::vector<std::string>>& callers) {
+  std::uint64_t id_begin = 0;
+  if (capability != nullptr) {
+    if (auto ok = check_capability_name(capability); !ok) return ok;
+    id_begin = load<Big64>(id_of_name(capability).bytes.data()).get();
+  }
+  std::optional<CallerList> list;
+  if (callers) {
+    auto parsed = CallerList::parse(*callers, engine_.options().tenant);
+    if (!parsed) return std::unexpected(parsed.error());
+    list = std::move(*parsed);
+    if (!channels_.is_on()) {
+      warn({.reason = SLUICE_DENIED,
+            .text = "this agent allows only some callers, so it refuses all while it does not "
+                    "seal: " +
+                    engine_.options().seal_problem});
+    }
+  }
+  engine_.access().allow(id_begin, std::move(list));
+  return {};
 }
 
 void Driver::drain(std::uint64_t now_ns) {
@@ -99,12 +133,13 @@ void Driver::set_routers(const RouterList& list, std::uint64_t now_ns) {
 
 std::uint64_t Driver::next_ns() const noexcept {
   return std::min({engine_.next_ns(), session_.next_ns(), routers_[router_].watch.next_ns(),
-                   load_due_ns_, silence_.long_ns()});
+                   load_due_ns_, silence_.long_ns(), channels_.next_ns()});
 }
 
 void Driver::advance(std::uint64_t now_ns) {
   // Messages without confirmation still come from routers that hear of it a little later.
   if (session_.has_left()) engine_.drain(now_ns + 20 * kNsPerMs, now_ns);
+  channels_.advance(now_ns);
   engine_.advance(now_ns);
   measure_load(now_ns);
   watch_router(now_ns);
@@ -121,20 +156,18 @@ void Driver::send(std::uint64_t now_ns) {
   send_requests(now_ns);
   if (sealer_) sealer_->follow(now_ns);
   for (std::size_t count = kMost; count == kMost;) {
-    for (count = 0; count < kMost; ++count) {
+    bool expects = false;
+    for (count = 0; count < kMost;) {
       // It grows by need, because a gateway has thousands of quiet agents.
       if (count == datagrams_.size()) datagrams_.resize(2 * count);
       if (!engine_.output(datagrams_[count], now_ns)) break;
+      const Datagram& out = datagrams_[count];
+      expects = expects || wants_answer(out) || (session_.is_translated() && is_at_work(out));
+      if ((!sealer_ && !channels_.is_on()) || seal(count, now_ns)) ++count;
     }
+    if (expects) routers_[router_].watch.expect(now_ns);
     if (count == 0) break;
-    const auto batch = std::span(datagrams_).first(count);
-    if (std::ranges::any_of(batch, wants_answer) ||
-        (session_.is_translated() && std::ranges::any_of(batch, is_at_work))) {
-      routers_[router_].watch.expect(now_ns);
-    }
-    for (std::size_t i = 0; sealer_ && i < count; ++i)
-      if (datagrams_[i].head.envelope.type == 0) (void)sealer_->seal(datagrams_[i], sealed_[i]);
-    const auto sent = network_.send(router_, batch);
+    const auto sent = network_.send(router_, std::span(datagrams_).first(count));
     if (sent) continue;
     // Unsent datagrams are resent later, in smaller pieces if the interface has another MTU.
     const std::uint32_t most = network_.datagram_bytes(router_);
@@ -142,12 +175,23 @@ void Driver::send(std::uint64_t now_ns) {
     forget_terms();
     session_.suspect(now_ns);
   }
+  for (std::string& handshake : channels_.handshakes())
+    send_request({router_, std::move(handshake)});
+  channels_.handshakes().clear();
   const bool asks_mtu = mtu_questions_ != 0 && is_registered_;
   if ((engine_.needs_terms() || asks_mtu) && now_ns >= terms_asked_ns_ + kTermsNs / 2) {
     if (asks_mtu) --mtu_questions_;
     terms_asked_ns_ = now_ns;
     send_echo(router_, now_ns);
   }
+}
+
+// Returns false if this datagram of the batch must not be sent.
+bool Driver::seal(std::size_t index, std::uint64_t now_ns) {
+  if (index >= sealed_.size()) sealed_.resize(datagrams_.size());
+  Datagram& out = datagrams_[index];
+  if (!sealer_) return channels_.seal(out, sealed_[index], now_ns);
+  return out.head.envelope.type != 0 || sealer_->seal(out, sealed_[index]);
 }
 
 void Driver::send_request(const Session::Request& request) {
@@ -157,9 +201,6 @@ void Driver::send_request(const Session::Request& request) {
 
 // Returns the decrypted datagram, or nullopt if it cannot be decrypted.
 std::optional<Bytes> Driver::opened(Bytes datagram, std::uint64_t now_ns) {
-  if (datagram.size() < kEnvelopeBytes || datagram[offsetof(Envelope, type)] != std::byte{0}) {
-    return datagram;
-  }
   const std::uint8_t flags = load<Envelope>(datagram.data()).flags;
   if (!sealer_ && (flags & message_flag::kEncrypted) == 0) return datagram;
   if (sealer_) {
@@ -172,25 +213,29 @@ std::optional<Bytes> Driver::opened(Bytes datagram, std::uint64_t now_ns) {
   return datagram;
 }
 
-void Driver::take(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
+void Driver::take_data(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
   constexpr std::uint64_t kRepeatNs = 50 * kNsPerMs;
-  routers_[router].watch.heard(now_ns);
-  silence_ = {};
-  if (router == router_) engine_.options().is_router_silent = false;
+  // A standby router delivers messages only if it considers the first router to be down.
+  if (router != router_) routers_[router_].watch.suspect(now_ns);
+  session_.heard(router, now_ns);
+  if (channels_.take(datagram, now_ns)) return;
   const auto clear = opened(datagram, now_ns);
   if (!clear) return engine_.tally().lose(Counter::kDroppedUnreadable);
-  const bool was_sealed = std::exchange(datagram, *clear).data() != clear->data();
-  if (was_sealed && sealer_ && sealer_->takes_refusal(datagram, now_ns)) {
+  if (clear->data() != datagram.data() && sealer_ && sealer_->takes_refusal(*clear, now_ns)) {
     if (now_ns < key_refused_ns_ + kRepeatNs) return;
     key_refused_ns_ = now_ns;
     return engine_.repeat_all(now_ns);
   }
-  const bool is_for_engine = engine_.input(datagram, now_ns);
-  // A standby router delivers messages only if it considers the first router to be down.
-  if (is_for_engine && router != router_) routers_[router_].watch.suspect(now_ns);
-  const bool is_data =
-      datagram.size() < kEnvelopeBytes || datagram[offsetof(Envelope, type)] == std::byte{0};
-  if (is_data) return session_.heard(router, now_ns);
+  (void)engine_.input(*clear, now_ns);
+}
+
+void Driver::take(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
+  routers_[router].watch.heard(now_ns);
+  silence_ = {};
+  if (router == router_) engine_.options().is_router_silent = false;
+  if (datagram.size() >= kEnvelopeBytes && datagram[offsetof(Envelope, type)] == std::byte{0})
+    return take_data(router, datagram, now_ns);
+  if (engine_.input(datagram, now_ns) && router != router_) routers_[router_].watch.suspect(now_ns);
   const auto in = parse(datagram);
   if (!in || is_for_another(in->envelope, engine_.options().self)) return;
   measure(router, in->envelope, now_ns);
@@ -203,6 +248,8 @@ void Driver::take(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
                  {reinterpret_cast<const char*>(in->payload.data()), in->payload.size()}, now_ns,
                  is_registration ? network_.source(router) : std::nullopt);
   has_answer_ = has_answer_ || is_registration || type == MessageType::kResolveReply;
+  look_at_start(now_ns);
+  channels_.advance(now_ns);  // before the next datagram, which may be the first call
   if (session_.take_repaired()) engine_.repeat_all(now_ns);
 }
 
@@ -334,8 +381,7 @@ void Driver::watch_router(std::uint64_t now_ns) {
   }
 }
 
-// Messages go through the router where the agent is registered.
-void Driver::look_after_routers(std::uint64_t now_ns) {
+void Driver::look_at_start(std::uint64_t now_ns) {
   if (session_.is_registered() && !std::exchange(was_registered_, true)) {
     // Routers accept only increasing times in requests. So after a registration, the time is later
     // than at any earlier start of this agent, even if the clock was set back in between. No
@@ -344,6 +390,10 @@ void Driver::look_after_routers(std::uint64_t now_ns) {
         incarnation_at(std::max(time_at(now_ns).epoch_ns, session_.last_request_ns()));
     forget_terms();
   }
+}
+
+// Messages go through the router where the agent is registered.
+void Driver::look_after_routers(std::uint64_t now_ns) {
   if (std::exchange(is_registered_, session_.is_registered()) != session_.is_registered()) {
     router_event_ = Event{.kind = SLUICE_EVENT_ROUTER};
     if (session_.error()) router_event_->failure = registration_failure(*session_.error());

@@ -1,4 +1,4 @@
-// An agent without sockets, threads and clock: it joins the engine and the session, encrypts,
+// An agent without sockets, threads and clock: it joins engine, session and channels,
 // reports the load, and changes the router when the first one is silent. Give it each datagram and
 // the time, call advance() at next_ns(), and send() after each change. So simulations run the same
 // code as programs. One thread at a time.
@@ -15,6 +15,7 @@
 #include "sdk/core/driver/router_watch.hpp"
 #include "sdk/core/driver/sealer.hpp"
 #include "sdk/core/engine/engine.hpp"
+#include "sdk/core/seal/channels.hpp"
 #include "sdk/core/session/session.hpp"
 #include "sluice/agent/load_report.hpp"
 #include "sluice/base/clock.hpp"
@@ -29,11 +30,14 @@ class Driver {
 
   Engine& engine() noexcept { return engine_; }
   Session& session() noexcept { return session_; }
+  const Channels& channels() const noexcept { return channels_; }
 
   // Like Engine::submit(), but also asks the router for the id of an expression.
   std::uint64_t submit(CallOptions&& options, std::uint64_t now_ns);
   Status post(const Target& to, Bytes payload, std::uint16_t type, std::uint64_t now_ns,
               const PostOptions& options = {});
+  // As sluice_allow(). `callers` nullopt removes the list.
+  Status allow(const char* capability, const std::optional<std::vector<std::string>>& callers);
   // Begins the orderly end: leaves all capabilities, and see Engine::drain().
   void drain(std::uint64_t now_ns);
   // Tells all routers that the agent has ended.
@@ -95,6 +99,8 @@ class Driver {
     return {now_ns, engine_.options().epoch_ns + now_ns};
   }
   std::optional<Bytes> opened(Bytes datagram, std::uint64_t now_ns);
+  void take_data(std::size_t router, Bytes datagram, std::uint64_t now_ns);
+  bool seal(std::size_t index, std::uint64_t now_ns);
   void resolve_calls(std::uint64_t now_ns);
   void send_requests(std::uint64_t now_ns);
   void send_request(const Session::Request& request);
@@ -105,6 +111,7 @@ class Driver {
   void take_terms(std::uint32_t given, std::uint64_t asked_ns);
   void forget_terms();
   void measure(std::size_t index, const Envelope& answer, std::uint64_t now_ns);
+  void look_at_start(std::uint64_t now_ns);
   void look_after_routers(std::uint64_t now_ns);
   void follow_denial(std::uint64_t now_ns);
   void follow_silence(std::uint64_t now_ns);
@@ -114,10 +121,11 @@ class Driver {
   Network& network_;
   Engine engine_;
   Session session_;
+  Channels channels_{engine_, session_};
   std::vector<Router> routers_;
   std::optional<Sealer> sealer_;
   std::vector<Datagram> datagrams_;
-  std::vector<std::vector<std::byte>> sealed_;  // the bodies of the batch
+  std::vector<std::vector<std::byte>> sealed_;  // the bodies of these
   // Calls whose expression the router has not resolved yet.
   std::vector<std::pair<std::uint64_t, std::string>> unresolved_;
   agent::LoadReport load_;

@@ -1,18 +1,13 @@
 #include "sdk/core/driver/sealer.hpp"
 
-#include <openssl/crypto.h>
-
 #include <algorithm>
-#include <atomic>
 #include <charconv>
-#include <chrono>
 #include <cstring>
 #include <span>
-#include <thread>
 #include <utility>
 
 #include "sdk/core/session/identity.hpp"
-#include "sluice/agent/auth.hpp"
+#include "sluice/agent/hmac.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/random.hpp"
 #include "sluice/base/text_file.hpp"
@@ -20,46 +15,7 @@
 namespace sluice::agentlib {
 namespace {
 
-constexpr std::size_t kIvBytes = 12;  // four zero bytes, then the counter
 constexpr std::uint64_t kKeysLookNs = kNsPerSecond;
-
-// exit() frees libcrypto's state while the threads of open agents still run. It waits for those
-// that hold one of these, and later ones are false.
-class LibcryptoUse {
- public:
-  // Either this thread sees `is_gone_`, or end() sees it in `users_`: all accesses are in one
-  // order.
-  LibcryptoUse() noexcept {
-    [[maybe_unused]] static const int watches = OPENSSL_atexit(end);
-    ++users_;
-  }
-  ~LibcryptoUse() { --users_; }
-  LibcryptoUse(const LibcryptoUse&) = delete;
-  LibcryptoUse& operator=(const LibcryptoUse&) = delete;
-
-  explicit operator bool() const noexcept { return !is_gone_; }
-
- private:
-  static void end() {
-    constexpr int kMostMs = 1000;  // a child of fork() may count a thread that it does not have
-    is_gone_ = true;
-    for (int waited_ms = 0; users_ != 0 && waited_ms < kMostMs; ++waited_ms)
-      std::this_thread::sleep_for(std::chrono::milliseconds(1));
-  }
-
-  static inline std::atomic<int> users_ = 0;
-  static inline std::atomic<bool> is_gone_ = false;
-};
-
-std::array<std::uint8_t, kIvBytes> iv_of(const std::byte* counter) noexcept {
-  std::array<std::uint8_t, kIvBytes> iv{};
-  std::memcpy(iv.data() + 4, counter, 8);
-  return iv;
-}
-
-const std::uint8_t* bytes_of(const void* data) noexcept {
-  return static_cast<const std::uint8_t*>(data);
-}
 
 // Returns the header fields that are authenticated with the piece: all that routers do not change.
 Datagram::Head known_part(Datagram::Head head) noexcept {
@@ -133,13 +89,10 @@ Status Sealer::load_keys(const std::string& path) {
     keys[name] = key;
   }
   if (keys.empty()) return fail(ErrorCode::kInvalidArgument, path + " has no key");
-  std::map<std::uint16_t, Context> seals;
-  for (const auto& [number, key] : keys) {
-    seals[number] = make_context(key, start_, true);
-    if (!seals[number]) return fail(ErrorCode::kInternal, "libcrypto does not provide AES-256-GCM");
-  }
   keys_ = std::move(keys);
-  seals_ = std::move(seals);
+  seals_.clear();
+  for (const auto& [number, key] : keys_)
+    seals_[number] = derive(key, start_);
   members_key_ = keys_.rbegin()->first;
   opens_.clear();
   behind_.clear();
@@ -176,21 +129,9 @@ bool Sealer::takes_refusal(Bytes opened, std::uint64_t now_ns) noexcept {
   return true;
 }
 
-void Sealer::FreeContext::operator()(EVP_CIPHER_CTX* context) const noexcept {
-  if (const LibcryptoUse use; use) EVP_CIPHER_CTX_free(context);
-}
-
-Sealer::Context Sealer::make_context(const Key& key, const Start& start, bool seals) {
-  const LibcryptoUse use;
-  if (!use) return nullptr;
-  std::string message = "sluice-seal-1";
-  message.append(reinterpret_cast<const char*>(start.data()), start.size());
-  const auto derived = agent::detail::try_hmac_sha256(key, message);
-  Context context(EVP_CIPHER_CTX_new());
-  const bool ok = derived && context &&
-                  EVP_CipherInit_ex(context.get(), EVP_aes_256_gcm(), nullptr, derived->data(),
-                                    nullptr, seals ? 1 : 0) == 1;
-  return ok ? std::move(context) : nullptr;
+Key Sealer::derive(const Key& key, const Start& start) noexcept {
+  const HmacKey shared(key);
+  return shared.finish(Sha256State(shared.begin()).add("sluice-seal-1").add_bytes_of(start));
 }
 
 bool Sealer::seal(Datagram& datagram, std::vector<std::byte>& buffer) {
@@ -203,21 +144,14 @@ bool Sealer::seal(Datagram& datagram, std::vector<std::byte>& buffer) {
   buffer.resize(piece.size() + kMoreBytes);
   std::memcpy(buffer.data(), start_.data(), kStartBytes);
   store(buffer.data() + kStartBytes, Big64(++counter_));
-  const auto iv = iv_of(buffer.data() + kStartBytes);
   const Datagram::Head known = known_part(datagram.head);
-  auto* out = reinterpret_cast<std::uint8_t*>(buffer.data() + kNonceBytes);
-  int size = 0;
-  EVP_CIPHER_CTX* context = seals_.at(key).get();
-  const LibcryptoUse use;
-  const bool ok =
-      use && EVP_EncryptInit_ex(context, nullptr, nullptr, nullptr, iv.data()) == 1 &&
-      EVP_EncryptUpdate(context, nullptr, &size, bytes_of(&known), sizeof known) == 1 &&
-      EVP_EncryptUpdate(context, out, &size, bytes_of(piece.data()),
-                        static_cast<int>(piece.size())) == 1 &&
-      EVP_EncryptFinal_ex(context, out + piece.size(), &size) == 1 &&
-      EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_GET_TAG, kTagBytes, out + piece.size()) == 1;
+  std::byte* out = buffer.data() + kNonceBytes;
   datagram.body = buffer;
-  return ok;
+  return sealing_.seal({.key = seals_.at(key),
+                        .counter = counter_,
+                        .known = std::as_bytes(std::span(&known, 1)),
+                        .text = piece},
+                       out, out + piece.size());
 }
 
 bool Sealer::has_key(Bytes datagram) const noexcept {
@@ -238,24 +172,16 @@ std::optional<Bytes> Sealer::open(Bytes datagram) {
   std::string name(reinterpret_cast<const char*>(sealed.data()), kStartBytes);
   name.append(reinterpret_cast<const char*>(&head.frame.key), sizeof head.frame.key);
   if (opens_.size() >= kMostStarts) opens_.clear();
-  Context& context = opens_[name];
-  if (!context) context = make_context(key, load<Start>(sealed.data()), false);
-  if (!context) return std::nullopt;
+  const auto [derived, is_new] = opens_.try_emplace(name);
+  if (is_new) derived->second = derive(key, load<Start>(sealed.data()));
 
-  const auto iv = iv_of(sealed.data() + kStartBytes);
   const Datagram::Head known = known_part(head);
-  opened_.resize(sizeof head + size + 1);
-  auto* out = reinterpret_cast<std::uint8_t*>(opened_.data() + sizeof head);
-  auto* tag = const_cast<std::byte*>(sealed.data() + kNonceBytes + size);
-  int done = 0;
-  const LibcryptoUse use;
-  const bool ok =
-      use && EVP_DecryptInit_ex(context.get(), nullptr, nullptr, nullptr, iv.data()) == 1 &&
-      EVP_DecryptUpdate(context.get(), nullptr, &done, bytes_of(&known), sizeof known) == 1 &&
-      EVP_DecryptUpdate(context.get(), out, &done, bytes_of(sealed.data() + kNonceBytes),
-                        static_cast<int>(size)) == 1 &&
-      EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_GCM_SET_TAG, kTagBytes, tag) == 1 &&
-      EVP_DecryptFinal_ex(context.get(), out + size, &done) == 1;
+  opened_.resize(sizeof head + size);
+  const bool ok = opening_.open({.key = derived->second,
+                                 .counter = load<Big64>(sealed.data() + kStartBytes).get(),
+                                 .known = std::as_bytes(std::span(&known, 1)),
+                                 .text = sealed.subspan(kNonceBytes, size)},
+                                opened_.data() + sizeof head, sealed.data() + kNonceBytes + size);
   if (!ok) {
     opens_.erase(name);  // anybody may send a new start
     return std::nullopt;

@@ -8,13 +8,10 @@
 // change: the hop limit, the byte with class and lifetime, and the destination capability.
 #pragma once
 
-#include <openssl/evp.h>
-
 #include <array>
 #include <cstddef>
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 #include <unordered_map>
@@ -22,6 +19,7 @@
 #include <vector>
 
 #include "sdk/core/engine/datagram.hpp"
+#include "sdk/core/seal/cipher.hpp"
 #include "sdk/core/session/followed_file.hpp"
 #include "sluice/base/result.hpp"
 
@@ -31,8 +29,7 @@ class Sealer {
  public:
   static constexpr std::size_t kStartBytes = 16;
   static constexpr std::size_t kNonceBytes = kStartBytes + 8;
-  static constexpr std::size_t kTagBytes = 16;
-  static constexpr std::uint32_t kMoreBytes = kNonceBytes + kTagBytes;  // of each datagram
+  static constexpr std::uint32_t kMoreBytes = kNonceBytes + Gcm::kTagBytes;  // of each datagram
 
   // Reads lines of "NUMBER: 64 hexadecimal digits". All keys decrypt, and the one with the highest
   // number encrypts. But hosts do not get a new file at the same time, so an agent that uses a
@@ -59,34 +56,31 @@ class Sealer {
   bool takes_refusal(Bytes opened, std::uint64_t now_ns) noexcept;
 
  private:
-  using Key = std::array<std::uint8_t, 32>;
   using Keys = std::map<std::uint16_t, Key>;
   using Start = std::array<std::uint8_t, kStartBytes>;
-  struct FreeContext {
-    void operator()(EVP_CIPHER_CTX* context) const noexcept;
-  };
-  using Context = std::unique_ptr<EVP_CIPHER_CTX, FreeContext>;
 
   explicit Sealer(const std::string& path);
   Status load_keys(const std::string& path);
   void look(std::uint64_t now_ns);
   std::uint16_t key_for(const Envelope& envelope) const noexcept;
   void note_key(const Id& sender, std::uint16_t key);
-  static Context make_context(const Key& key, const Start& start, bool seals);
+  static Key derive(const Key& key, const Start& start) noexcept;
 
   FollowedFile file_;
   std::uint64_t look_ns_ = 0;
   Keys keys_;
   Start start_;
-  std::uint64_t counter_ = 0;                       // of all keys, also across changes of the file
-  std::map<std::uint16_t, Context> seals_;          // by number of the key
-  std::unordered_map<std::string, Context> opens_;  // by number of the key and start
-  std::map<Id, std::uint16_t> behind_;              // agents that use a lower key than the highest
-  std::uint16_t last_key_ = 0;                      // of the last datagram that was opened
+  std::uint64_t counter_ = 0;                   // of all keys, also across changes of the file
+  Keys seals_;                                  // by number of the key
+  std::unordered_map<std::string, Key> opens_;  // by number of the key and start
+  std::map<Id, std::uint16_t> behind_;          // agents that use a lower key than the highest
+  std::uint16_t last_key_ = 0;                  // of the last datagram that was opened
   // For capabilities, whose member is not known: the key of the last refusal for a while, otherwise
   // the highest.
   std::uint16_t members_key_ = 0;
   std::uint64_t members_key_until_ns_ = 0;
+  Gcm sealing_;
+  Gcm opening_;
   std::vector<std::byte> opened_;
   std::optional<std::string> warning_;
 };

@@ -94,13 +94,16 @@ bool Engine::follow_parent(Call& call, std::uint64_t now_ns) {
 
 // Call this when a request ends. Its timer cancels each call, because that changes other peers.
 void Engine::release_children(Request& request, bool cancels) {
-  for (const std::uint64_t child : std::exchange(request.children, {})) {
-    Call* call = calls_.find(child);
-    if (call == nullptr) continue;
-    call->is_orphan = cancels;
-    call->options.deadline_ns = cancels ? now_ns_ : call->own_deadline_ns;
-    set_timer(*call, now_ns_);
-  }
+  for (const std::uint64_t child : std::exchange(request.children, {}))
+    release_child(child, cancels);
+}
+
+void Engine::release_child(std::uint64_t child, bool cancels) {
+  Call* call = calls_.find(child);
+  if (call == nullptr) return;
+  call->is_orphan = cancels;
+  call->options.deadline_ns = cancels ? now_ns_ : call->own_deadline_ns;
+  set_timer(*call, now_ns_);
 }
 
 }  // namespace sluice::agentlib

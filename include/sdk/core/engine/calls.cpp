@@ -20,7 +20,10 @@ std::uint64_t Engine::submit(CallOptions&& options, std::uint64_t now_ns) {
   call->first_offer_ns = now_ns;
   // Time limit for collecting the replies of all members.
   std::uint64_t& deadline_ns = call->options.deadline_ns;
-  if (call->options.to.all && deadline_ns == kNever) {
+  if (call->options.to.all && call->options.is_post) {
+    call->own_deadline_ns = deadline_ns;
+    deadline_ns = std::min(deadline_ns, now_ns + kNsPerSecond);  // for the members to answer
+  } else if (call->options.to.all && deadline_ns == kNever) {
     deadline_ns = now_ns + options_.accept_timeout_ns;
   }
   tally_.count(Counter::kSent);
@@ -79,14 +82,17 @@ void Engine::begin(Call& call, std::uint64_t now_ns) {
   // A certain member may be ending, and only after an offer is it certain that it has not begun.
   const bool asks_first = call.options.handler || (call.upload && is_to_one &&
                                                    (peer->features & agent_feature::kParts) == 0);
-  if (!is_to_one || asks_first) {
+  const bool lacks_channel = is_to_one && !asks_first && !is_settled(*peer, now_ns);
+  call.first_contact = lacks_channel ? ++first_contacts_ : 0;
+  if (lacks_channel) peer->has_first_calls = true;
+  if (!is_to_one || asks_first || lacks_channel) {
     call.state = Call::State::kOffering;
     const std::uint32_t size = call.options.payload.size();
     const bool fits = size <= piece_bytes();
     call.is_direct =
-        !call.upload &&
+        options_.seal == Seal::kOff && !call.upload &&
         (call.options.to.all || (call.has(SLUICE_REPEATABLE) && size <= offer_bytes(call, now_ns)));
-    if (call.options.to.all && !fits) {
+    if (call.is_direct && !fits) {
       return fail(call,
                   {.reason = SLUICE_TOO_LARGE,
                    .text = "on this path, a message to all members can have at most " +
@@ -106,12 +112,12 @@ void Engine::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   // With the policy hash, a member that stands in for another one gets no more than this request.
   if (call.run.left != 0 && call.members == 0 && call.offers <= 1)
     message->flags |= frame_flag::kAgain;
+  if (call.options.is_post) message->flags |= frame_flag::kPost;
   message->type = call.options.type;
   message->priority = call.priority();
   const Payload& compressed = call.options.compressed;
-  const bool expands = (peer.features & agent_feature::kCompression) != 0;
   message->payload =
-      (expands && compressed.is_compressed() ? compressed : call.options.payload).view();
+      (peer.expands() && compressed.is_compressed() ? compressed : call.options.payload).view();
   message->call = &call;
   // Identifies for the member which of its capabilities the message addresses. The last byte
   // spreads the messages over the ports between routers, and differs from that of the member's id
@@ -216,7 +222,7 @@ void Engine::advance(Call& call, std::uint64_t now_ns) {
   const bool is_resolving = call.state == Call::State::kResolving;
   if (!is_late && call.state == Call::State::kCollecting) return set_timer(call, now_ns);
   if (!is_late && call.options.to.all && !is_resolving)
-    return offer(call, now_ns);  // due only if a router has not taken it
+    return offer(call, now_ns);  // see next_offer_to_all_ns(), and note_undelivered()
   if (!is_late && call.message != nullptr && now_ns >= call.message->doubt_ns) {
     return fail_or_ask_next(call,
                             {.reason = SLUICE_RESTARTED,
@@ -295,7 +301,7 @@ void Engine::fail(Call& call, Failure failure, std::uint64_t) {
     failure.delivered = SLUICE_MAYBE_DELIVERED;
   }
   if (failure.delivered != SLUICE_NOT_DELIVERED && !call.is_idempotent) failure.retryable = false;
-  tally_.fail(failure.reason);
+  if (call.collector == 0 && !call.options.is_post) tally_.fail(failure.reason);
   if (closing_.finish_ns != kNever && !call.wants_reply()) tally_.lose(Counter::kDroppedUnsent);
   tell(SLUICE_EVENT_FAILED, call, nullptr, std::move(failure));
   end(call);
@@ -334,8 +340,10 @@ void Engine::send_cancel(Peer& peer, std::uint64_t transfer) {
 // Cancels a call at the agent that it was sent or offered to, so that another one can get it.
 void Engine::detach(Call& call) {
   end_offer(call, nullptr);
-  for (Reply& reply : call.replies)
+  for (Reply& reply : call.replies) {
     drop(reply);
+    if (reply.call != 0 && !call.options.is_post) release_child(reply.call, true);
+  }
   call.replies.clear();
   if (call.peer == nullptr) return;
   Peer& peer = *std::exchange(call.peer, nullptr);
@@ -361,6 +369,8 @@ void Engine::end(Call& call) {
 }
 
 void Engine::tell(sluice_event_kind kind, const Call& call, MessagePtr message, Failure&& failure) {
+  if (call.collector != 0 || call.options.is_post)
+    return tell_collector(kind, call, std::move(message), std::move(failure));
   if (message) message->id = call.id;
   Event event{.kind = kind,
               .id = call.id,

@@ -68,6 +68,10 @@ Failure Engine::timeout_of(const Call& call) const {
                    std::string(to_string(call.notice));
     if (call.notice == NoticeReason::kUnknownDestination) failure.text += why_missing(call);
     if (outage_ns_ > call.started_ns) failure.text += "; before that, no router answered";
+  } else if (call.state == Call::State::kOffering && call.hindrance == kCannotSeal) {
+    failure.reason = SLUICE_DENIED;
+    failure.retryable = false;
+    failure.text = kCannotSeal;
   } else if (const std::string cause = cause_of(call); !cause.empty()) {
     failure.text = "the message was not confirmed in time: " + cause;
   } else {
@@ -112,6 +116,9 @@ std::string Engine::cause_of(const Call& call) const {
   }
   if (options_.is_router_silent) return "no router answers";
   if (outage_ns_ > call.started_ns) return "no router answered for a while";
+  if (options_.seal == Seal::kRequired && !options_.seal_problem.empty())
+    return "this agent cannot seal: " + options_.seal_problem;
+  if (call.state == Call::State::kOffering && call.hindrance != nullptr) return call.hindrance;
   const bool is_sent = call.state == Call::State::kWaiting && !call.upload;
   std::uint32_t too_long = call.peer == nullptr ? 0 : call.peer->sender.size().blocked();
   if (call.notice == NoticeReason::kTooBig && too_big_bytes_ <= PathSize::kLeast) {

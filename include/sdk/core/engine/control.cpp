@@ -64,6 +64,14 @@ bool is_quiet(const Peer& peer, std::uint64_t now_ns) noexcept {
 
 // ---- Offers, refusals, cancellations.
 
+Failure Engine::failure_by(const Call& call, const Frame& refusal) const {
+  const auto reason = static_cast<RefuseReason>(refusal.extra.get());
+  const std::uint16_t why = refusal.message_type.get();
+  const bool is_denied = reason == RefuseReason::kDenied ||
+                         (reason == RefuseReason::kNoKey && why == denied_type::kClear);
+  return is_denied ? denial_of(call, why) : failure_of(reason);
+}
+
 void Engine::take_refused_offer(Peer& peer, const Frame& frame, RefuseReason reason,
                                 std::uint64_t now_ns) {
   Call* call = offered_.find(frame.transfer.get(), peer.id);
@@ -72,14 +80,17 @@ void Engine::take_refused_offer(Peer& peer, const Frame& frame, RefuseReason rea
     peer.invited_ns = 0;
     return admission_.withdraw(peer.id, frame.transfer.get());
   }
+  if (!may_take(*call, peer)) return;
+  const bool is_busy = reason == RefuseReason::kBusy;
   if (!call->options.to.all) {
-    return reason == RefuseReason::kBusy ? take_busy(*call, peer, frame, now_ns)
-                                         : fail(*call, failure_of(reason), now_ns);
+    return is_busy ? take_busy(*call, peer, frame, now_ns)
+                   : fail(*call, failure_by(*call, frame), now_ns);
   }
-  if (frame.message_type.get() == busy_type::kLeaving) return;
+  if (is_busy && frame.message_type.get() == busy_type::kLeaving) return;
+  if (is_busy && !call->is_direct) return ask_member(*call, peer, now_ns);  // which waits for room
   Reply& reply = reply_of(*call, peer.id);
-  if (reply.has_ended || reply.next_part != 0) return;
-  Failure failure = failure_of(reason);
+  if (reply.has_ended || reply.next_part != 0 || reply.call != 0) return;
+  Failure failure = failure_by(*call, frame);
   reply.reason = failure.reason;
   reply.problem = std::move(failure.text);
 }
@@ -93,6 +104,10 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
   if (frame.offset.get() == 0) return take_refused_offer(peer, frame, reason, now_ns);
   const bool waits = reason == RefuseReason::kBusy;
   const std::uint64_t wait_ns = busy_wait_ns(peer.sender.path().tries());
+  if (reason == RefuseReason::kRestarted) {  // of a sealed datagram, it reads only the first frame
+    for (const std::uint32_t packet : peer.sender.followers_of(frame.offset.get()))
+      (void)peer.sender.deny(packet, false);
+  }
   Outgoing* message = peer.sender.deny(frame.offset.get(), false);
   if (message == nullptr || reason == RefuseReason::kRestarted) return;
   if (message->call == nullptr) {
@@ -100,7 +115,7 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
     const bool is_reply = (message->flags & frame_flag::kReply) != 0;
     const std::uint64_t transfer = message->transfer;
     if (Call* call = message->is_own_part() ? peer.calls.find(transfer) : nullptr) {
-      Failure failure = failure_of(reason);
+      Failure failure = failure_by(*call, frame);
       failure.delivered = was_delivered(*call);
       if (reason == RefuseReason::kAbandoned) failure.text = with_cause(*call, failure.text);
       return fail(*call, std::move(failure), now_ns);
@@ -131,7 +146,8 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
     return offer(call, now_ns);
   }
   if (!waits || (call.options.to.capability && message->is_certainly_missing())) {
-    Failure failure = failure_of(reason);
+    Failure failure = failure_by(call, frame);
+    if (reason == RefuseReason::kDenied) return fail(call, std::move(failure), now_ns);
     // These refusals say nothing about other copies: an earlier program may have handled one, and
     // a clock may be right again for the next.
     const bool is_copy = packets_between(message->first_repeat, frame.offset.get()) >= 0;
@@ -358,7 +374,7 @@ void Engine::take_echo(const Envelope& envelope, std::uint64_t now_ns) {
   for (Call* call : calls) {
     fail(*call,
          {.reason = SLUICE_REFUSED,
-          .delivered = SLUICE_MAYBE_DELIVERED,
+          .delivered = call->first_contact != 0 ? SLUICE_NOT_DELIVERED : SLUICE_MAYBE_DELIVERED,
           .text = "the other agent does not acknowledge messages; it takes only single datagrams, "
                   "as from the library's post or 'sluice send'"},
          now_ns);

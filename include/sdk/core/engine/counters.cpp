@@ -33,6 +33,16 @@ constexpr CounterRow kCounterRows[] = {
     {"dropped_unanswered", "requests left unanswered at closing"},
     {"dropped_unsent", "messages of this program not confirmed at closing"},
     {"file_shared", "times that another program has used this agent's file"},
+    {"channels"},
+    {"refused_caller",
+     "posts dropped because they came in clear, and the agent allows only some callers"},
+    {"refused_member"},
+    {"dropped_clear", "single datagrams dropped because the tenant requires sealing"},
+    {"dropped_altered", "sealed datagrams dropped because they were changed on the way"},
+    {"dropped_replay"},
+    {"dropped_no_channel"},
+    {"dropped_handshake", "handshakes refused because the other agent's voucher is not valid"},
+    {"dropped_post", "posts of this program dropped because too many wait to be sealed and sent"},
 };
 static_assert(std::size(kCounterRows) == std::to_underlying(Counter::kCount));
 

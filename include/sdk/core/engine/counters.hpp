@@ -39,6 +39,15 @@ enum class Counter : std::uint8_t {
   kDroppedUnanswered,
   kDroppedUnsent,
   kFileShared,
+  kChannels,
+  kRefusedCaller,
+  kRefusedMember,
+  kDroppedClear,
+  kDroppedAltered,
+  kDroppedReplay,
+  kDroppedNoChannel,
+  kDroppedHandshake,
+  kDroppedPost,
   kCount,
 };
 

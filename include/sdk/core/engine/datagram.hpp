@@ -28,6 +28,7 @@ static_assert(sizeof(Datagram::Head) == kEnvelopeBytes + agent_frame::kHeaderByt
 struct Received {
   Envelope envelope;
   Bytes payload;
+  const Caller* caller = nullptr;  // the other end of its channel; nullptr: it came in clear
 };
 
 // Returns nullopt if the datagram is not a message of this version.

@@ -6,9 +6,6 @@
 namespace sluice::agentlib {
 namespace {
 
-// Peers are remembered for longer than a datagram can travel before it is refused for its age (see
-// receive.cpp).
-constexpr std::uint64_t kForgetNs = 240 * kNsPerSecond;
 constexpr std::uint64_t kPiecesNs = 30 * kNsPerSecond;   // time limit for an incomplete message
 constexpr std::uint32_t kMostTries = 20;                 // for a reply: 7 s, and then two a second
 constexpr std::uint64_t kStoodStillNs = 500 * kNsPerMs;  // if a timer is so late
@@ -16,7 +13,7 @@ constexpr std::uint64_t kListNs = kNsPerSecond;
 
 }  // namespace
 
-Engine::Engine(const EngineOptions& options) : options_(options) {}
+Engine::Engine(EngineOptions options) : options_(std::move(options)) {}
 
 void Engine::push_event(Event&& event) {
   event.behind = admission_.placed();
@@ -115,7 +112,7 @@ void Engine::send_error(Request& request, std::string_view text, std::uint16_t t
 
 bool Engine::expands(const Id& agent) const noexcept {
   const Peer* peer = find_peer(agent);
-  return peer != nullptr && (peer->features & agent_feature::kCompression) != 0;
+  return peer != nullptr && peer->expands();
 }
 
 bool Engine::expands(std::uint64_t id) const noexcept {
@@ -353,7 +350,7 @@ void Engine::end_transfers(Peer& peer, std::uint32_t first_new, const char* why,
   }
   for (const auto& [sequence, call] : offered_) {  // those to all members, that is
     const auto reply = std::ranges::find(call->replies, peer.id, &Reply::from);
-    if (reply == call->replies.end() || reply->has_ended) continue;
+    if (reply == call->replies.end() || reply->has_ended || reply->call != 0) continue;
     drop(*reply);
     reply->reason = SLUICE_RESTARTED;
     reply->problem = why;

@@ -26,6 +26,7 @@
 #include "sdk/core/engine/slots.hpp"
 #include "sdk/core/engine/throttle.hpp"
 #include "sdk/core/engine/timers.hpp"
+#include "sluice/agent/seal.hpp"
 #include "sluice/base/result.hpp"
 
 namespace sluice::agentlib {
@@ -56,6 +57,10 @@ struct EngineOptions {
   std::uint32_t jumbo_bytes = 0;  // the largest datagram to and from it; 0: no jumbo frames
   std::uint64_t runs_until_ns = 0;
   std::uint64_t shares_until_ns = 0;
+  Seal seal = Seal::kOff;    // see Engine::set_seal()
+  bool is_readable = false;  // the tenant's payloads are only proven, so offers may have them
+  std::string service;       // of the agent's pass, for errors
+  std::string seal_problem;  // why the agent cannot seal, for errors
 };
 
 // For a program that starts at this time. A later start always has a higher one, also within the
@@ -88,7 +93,13 @@ struct EngineStatus {
 
 class Engine {
  public:
-  explicit Engine(const EngineOptions& options);
+  // Peers are remembered for longer than a datagram can travel before it is refused for its age
+  // (see receive.cpp).
+  static constexpr std::uint64_t kForgetNs = 240 * kNsPerSecond;
+  // An agent that has made no handshake for so long is taken for one that cannot seal.
+  static constexpr std::uint64_t kSealPatienceNs = 1500 * kNsPerMs;
+
+  explicit Engine(EngineOptions options);
 
   // Functions for the program. Submits a call and returns its id.
   std::uint64_t submit(CallOptions&& options, std::uint64_t now_ns);
@@ -162,6 +173,9 @@ class Engine {
   // Returns a datagram that is not acknowledged. The payload must fit into one datagram.
   Datagram post(const Target& to, Bytes payload, std::uint16_t type, std::uint64_t now_ns,
                 const PostOptions& options = {});
+  // Like submit(), for a post that must be sealed.
+  void submit_post(CallOptions&& options, std::uint64_t now_ns);
+  Access& access() noexcept { return access_; }
   // How many messages the program has not fetched, not answered, or still has in a place.
   std::size_t waiting() const noexcept { return requests_.size() + posts_waiting_; }
   // Returns a datagram that tells the router how busy the agent is.
@@ -196,6 +210,23 @@ class Engine {
   // Resends everything unacknowledged. Call this after a change of the router.
   void repeat_all(std::uint64_t now_ns);
 
+  // Functions for the channels (sealing.cpp).
+  void set_seal(Seal seal);
+  // Like input(), for frames that the channels have judged.
+  void take_proven(const Received& in, std::uint64_t now_ns);
+  // Notes why a hello that answers this offer opens no channel; nullptr: nothing is known against
+  // it. Returns whether the engine has dealings with its sender.
+  bool take_hello(const Id& from, std::uint64_t offer, const char* hindrance);
+  // Takes an accept or a refusal that came in clear, although sealing is required.
+  void take_clear_answer(const Id& from, const Frame& frame, std::uint64_t now_ns);
+  // Answers a frame that was sent to another start of this program. Returns whether it has.
+  bool refuse_earlier(const Id& from, const Frame& frame);
+  // `why`: a denied_type.
+  void deny(const Id& to, const Frame& frame, std::uint16_t why);
+  void probe(const Id& agent, std::uint64_t now_ns);
+  // Returns envelope and frame for a message of a handshake.
+  Datagram::Head head_for(const Id& to, FrameKind kind, std::uint64_t now_ns);
+
   // All options except the agent's identity may be changed at any time.
   EngineOptions& options() noexcept { return options_; }
   EngineStatus status() const noexcept;
@@ -218,6 +249,8 @@ class Engine {
   static constexpr std::size_t kMostRefusals = 1024;          // that wait to be sent
   static constexpr std::uint32_t kMostParts = 64;             // parts of a message in flight
   static constexpr std::uint64_t kMostBytes = 4 << 20;        // bytes of these parts
+  static constexpr char kCannotSeal[] =
+      "the other agent cannot seal, which this agent's tenant or pass requires";
 
   // Limits for the use of the memory, in eighths: a message or part is accepted only if the total
   // then stays below the limit for its kind. What the program is waiting for has the highest limit,
@@ -235,7 +268,7 @@ class Engine {
     std::uint32_t heard = 0;
     std::uint32_t packet = 0;
     RefuseReason reason = RefuseReason::kNone;
-    std::uint16_t type = 0;  // busy_type
+    std::uint16_t type = 0;  // busy_type or denied_type
   };
   struct Closing {
     std::uint64_t until_ns = kNever;  // when unfinished work is given up
@@ -317,6 +350,19 @@ class Engine {
     return (10 * kNsPerMs) << std::min(times, 6U);
   }
 
+  // sealing.cpp
+  bool is_settled(const Peer& peer, std::uint64_t now_ns) const noexcept;
+  void end_first_contact(Peer& peer, std::uint64_t now_ns);
+  bool may_take(Call& call, const Peer& member);
+  Failure denial_of(const Call& call, std::uint16_t why) const;
+
+  // fan_out.cpp: sealed posts and calls to all members
+  std::uint64_t next_offer_to_all_ns(const Call& call, std::uint64_t now_ns) const noexcept;
+  void ask_member(Call& call, Peer& member, std::uint64_t now_ns);
+  void tell_collector(sluice_event_kind kind, const Call& call, MessagePtr message,
+                      Failure&& failure);
+  const Call& reader_of(const Call& call) const noexcept;
+
   // serving.cpp: the member's side
   bool has_room_for_message(std::uint64_t size) const noexcept;
   bool is_for_any_member(const Peer& peer, const Envelope& envelope) const noexcept;
@@ -339,6 +385,7 @@ class Engine {
   void end_unwanted(Peer& peer, std::uint64_t transfer);
   bool follow_parent(Call& call, std::uint64_t now_ns);
   void release_children(Request& request, bool cancels);
+  void release_child(std::uint64_t child, bool cancels);
 
   // closing.cpp
   void watch_drain(std::uint64_t now_ns);
@@ -387,6 +434,7 @@ class Engine {
   void take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns);
   void take_refused_offer(Peer& peer, const Frame& frame, RefuseReason reason,
                           std::uint64_t now_ns);
+  Failure failure_by(const Call& call, const Frame& refusal) const;
   void take_cancel(Peer& peer, const Frame& frame);
   void end_request(Peer& peer, std::uint64_t transfer);
   void take_list(Peer& peer, Bytes list, std::uint64_t now_ns);
@@ -399,7 +447,8 @@ class Engine {
   std::vector<Call*> offered_to(const Id& agent) const;
   void take_echo(const Envelope& envelope, std::uint64_t now_ns);
   void refuse(const Id& to, const Frame& frame, RefuseReason reason);
-  void refuse(const Id& to, const Frame& frame, RefuseReason reason, Counter why);
+  void refuse(const Id& to, const Frame& frame, RefuseReason reason, Counter why,
+              std::uint16_t type = 0);
   void acknowledge_later(Peer& peer, const Frame& frame, bool soon, std::uint64_t now_ns);
   bool takes_first(const Frame& frame) const noexcept;
   bool fits(std::uint64_t size, Share share, std::uint64_t beside = 0) const noexcept;
@@ -435,6 +484,8 @@ class Engine {
   Slots<Request> requests_;
   Offers offered_{options_.secret};
   Runs runs_;
+  Access access_;
+  std::uint64_t first_contacts_ = 0;  // the last Call::first_contact
   std::vector<Block> shared_;  // the bodies of shared datagrams, until the next input or advance
   std::uint32_t chances_ = 0;  // to share one, which the terms did not allow
   bool needs_terms_ = false;

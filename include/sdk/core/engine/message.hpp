@@ -21,6 +21,7 @@ namespace sluice::agentlib {
 
 using Bytes = std::span<const std::byte>;
 
+class Caller;
 struct Message;
 
 // When a message gets its handler: see turns.hpp.
@@ -45,6 +46,7 @@ struct Message : sluice_message {
   std::weak_ptr<RequestOwner> owner;
   std::uint64_t sent_to = 0;  // the first 7 bytes of the id that the sender addressed
   std::shared_ptr<const std::string> capability_name;  // that `capability` points to
+  std::shared_ptr<const Caller> caller;                // nullptr: it came in clear
   std::size_t block_bytes = 0;                         // of memory, with the payload
   Rank turn;
   std::uint32_t place = 0;                // that it takes: the index of its Places; 0: none

@@ -35,7 +35,7 @@ bool Engine::continues_run(Call& call, std::uint64_t now_ns) {
 }
 
 void Engine::offer(Call& call, std::uint64_t now_ns) {
-  if (call.options.to.all && call.options.payload.size() > piece_bytes()) {
+  if (call.options.to.all && call.is_direct && call.options.payload.size() > piece_bytes()) {
     offered_.remove(call);  // the path now only accepts smaller datagrams
     return begin(call, now_ns);
   }
@@ -44,7 +44,7 @@ void Engine::offer(Call& call, std::uint64_t now_ns) {
     ++call.offers;
   }
   if (call.is_direct && !call.options.to.all &&
-      call.options.payload.size() > offer_bytes(call, now_ns)) {
+      (options_.seal != Seal::kOff || call.options.payload.size() > offer_bytes(call, now_ns))) {
     end_offer(call, nullptr);  // only an ordinary offer can be shorter
     call.may_have_run = true;
     call.is_direct = false;
@@ -59,8 +59,7 @@ void Engine::offer(Call& call, std::uint64_t now_ns) {
       schedule(*peer);
     }
   }
-  // An offer to all members is not repeated, because each of them would get the message twice.
-  if (call.options.to.all) call.offer_ns = kNever;
+  if (call.options.to.all) call.offer_ns = next_offer_to_all_ns(call, now_ns);
   set_timer(call, now_ns);
 }
 
@@ -84,6 +83,7 @@ std::uint64_t Engine::offer_wait_ns(const Call& call, std::uint64_t now_ns) cons
 // path may be narrow. But rules of routers choose members by this piece, so it is very short only
 // now and then.
 std::uint32_t Engine::offer_bytes(const Call& call, std::uint64_t now_ns) const noexcept {
+  if (options_.seal != Seal::kOff && !options_.is_readable) return 0;
   if (call.options.to.all || (call.offers <= 2 && now_ns >= narrow_until_ns_)) return piece_bytes();
   const bool is_least = call.offers >= 6 && call.offers % 2 == 0;
   const std::uint32_t head = sizeof(Datagram::Head) + options_.sealed_bytes;
@@ -94,6 +94,8 @@ void Engine::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   constexpr std::uint64_t kRememberNs = 10 * kNsPerSecond;
   const bool is_invitation = frame.size.get() == kInvitationSize;
   Call* call = offered_.find(frame.transfer.get(), peer.id);
+  if (call != nullptr && (call->first_contact != 0 || !may_take(*call, peer))) return;
+  if (call != nullptr && call->options.to.all && !call->is_direct) ask_member(*call, peer, now_ns);
   // A conversation belongs to the member that the router has chosen last.
   const bool is_wanted = call != nullptr && !call->options.to.all &&
                          (!is_invitation || call->options.conversation == 0 ||

@@ -79,6 +79,12 @@ void Engine::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* peer,
   if (peer->accepted.empty()) peer->ack_due_ns = kNever;
 }
 
+Datagram::Head Engine::head_for(const Id& to, FrameKind kind, std::uint64_t now_ns) {
+  Datagram out;
+  write_head(out, to, kind, nullptr, now_ns);
+  return out.head;
+}
+
 void Engine::write_refusal(Datagram& out, std::uint64_t now_ns) {
   const Refusal refusal = refusals_.pop();
   write_head(out, refusal.to, FrameKind::kRefuse, nullptr, now_ns);
@@ -88,7 +94,7 @@ void Engine::write_refusal(Datagram& out, std::uint64_t now_ns) {
   f.transfer.set(refusal.transfer);
   f.offset.set(refusal.packet);
   f.message_type.set(refusal.type);
-  if (refusal.type == busy_type::kKeepsTurn) {
+  if (refusal.reason == RefuseReason::kBusy && refusal.type == busy_type::kKeepsTurn) {
     f.size.set(kAtWorkSize);
     f.next.set(admission_.is_stalled() ? kStalledQueue : static_cast<std::uint32_t>(waiting()));
   }
@@ -246,6 +252,7 @@ Bytes Engine::fill_frame(Peer& peer, const Sender::Piece& piece, Frame& f, std::
   // The agent may have restarted with an older release.
   if ((peer.features & agent_feature::kRuns) == 0)
     f.flags &= static_cast<std::uint8_t>(~frame_flag::kAgain);
+  if (!peer.caller) f.flags &= static_cast<std::uint8_t>(~frame_flag::kPost);
   f.message_type.set(message.type);
   f.packet.set(piece.packet);
   f.transfer.set(message.transfer);

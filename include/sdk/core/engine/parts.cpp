@@ -176,6 +176,8 @@ void Engine::take_message_part(Peer& peer, const Received& in, const Frame& fram
     }
     return acknowledge_later(peer, frame, true, now_ns);
   }
+  if (request->is_sealed && in.caller == nullptr && access_.has_lists())
+    return deny(peer.id, frame, denied_type::kClear);
   Input& input = *request->input;
   const std::uint64_t most_joined =
       std::min<std::uint64_t>(SLUICE_MAX_MESSAGE_BYTES, options_.max_memory / 8 * 3);

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "sdk/core/engine/access.hpp"
 #include "sdk/core/engine/fifo.hpp"
 #include "sdk/core/engine/intake.hpp"
 #include "sdk/core/engine/message.hpp"
@@ -92,12 +93,16 @@ struct CallOptions {
   std::uint64_t wait_ns = 0;     // for an agent that is not there; 0: the default
   std::uint64_t silence_ns = 0;  // that either side bears; 0: the default
   bool is_member = false;        // this agent offers the capability itself
+  bool is_post = false;          // nobody is told what becomes of it
+  // The name of `to` or `handler`, if that is a plain capability. A member's pass must allow it.
+  std::shared_ptr<const std::string> capability = nullptr;
 };
 
 struct PostOptions {
   std::uint64_t conversation = 0;
   std::uint8_t priority = SLUICE_NORMAL_PRIORITY;
-  std::uint32_t lifetime_ms = 0;  // 0: none
+  std::uint32_t lifetime_ms = 0;                            // 0: none
+  std::shared_ptr<const std::string> capability = nullptr;  // as in CallOptions
 };
 
 // A message whose parts may arrive in any order.
@@ -141,6 +146,7 @@ struct Reply : PartsIn {
   // Of a call to all members: why this one's reply is missing or cut.
   sluice_reason reason = SLUICE_OK;
   std::string problem;
+  std::uint64_t call = 0;  // that goes to this member alone: see fan_out.cpp
 };
 
 // The further parts of a message that the program hands over one by one.
@@ -193,6 +199,9 @@ struct Call : Timed, InBlock {
   std::vector<Id> asked;                   // members that keep its turn, the latest last
   Queue shortest;
   Run run;
+  std::uint64_t collector = 0;      // the call to all members that gets its events; 0: none
+  std::uint64_t first_contact = 0;  // its place among the calls that wait for a channel; 0: none
+  const char* hindrance = nullptr;  // why its offer has not led to a channel
   bool is_idempotent = false;
   bool may_have_run = false;       // in an earlier attempt
   bool was_lost = false;           // with a member that had it
@@ -241,6 +250,7 @@ struct Request : InBlock {
   bool is_movable = false;          // its sender can ask another member if it is returned
   bool is_fetched = false;          // by the program
   bool is_of_run = false;
+  bool is_sealed = false;
   bool wants_reply = true;       // otherwise its sender only learns that all of it was read
   std::unique_ptr<Input> input;  // nullptr: it came as a whole
 };
@@ -261,9 +271,10 @@ struct Peer : Timed {
       : id(its_id), sender(first_transfer, first_packet, head_bytes) {}
 
   Id id;
-  std::uint64_t incarnation = 0;  // 0: nothing received yet
-  std::uint64_t heard_ns = 0;     // when a frame last arrived, or when added
-  std::uint32_t features = 0;     // agent_feature
+  std::shared_ptr<const Caller> caller;  // of its last frame; nullptr: that came in clear
+  std::uint64_t incarnation = 0;         // 0: nothing received yet
+  std::uint64_t heard_ns = 0;            // when a frame last arrived, or when added
+  std::uint32_t features = 0;            // agent_feature
   bool knows_features = false;
   std::uint64_t knew_me_ns = 0;    // by its clock: its first frame for this incarnation; 0: none
   std::uint64_t throttled_ns = 0;  // under the Throttle, its next piece waits until then
@@ -291,6 +302,7 @@ struct Peer : Timed {
   std::uint32_t patience_s = 0;        // that this agent asks of it
   Fifo<PacketWindow> overdue;          // acknowledgements of packets that `packets` cannot tell of
   std::uint32_t first_unacknowledged = 0;  // packet; 0: none
+  bool has_first_calls = false;            // see Call::first_contact
   bool tells_patience = false;
   bool ack_now = false;
   bool list_now = false;
@@ -308,6 +320,10 @@ struct Peer : Timed {
 
   std::uint32_t jumbo_bytes() const noexcept {
     return (features >> agent_feature::kJumboShift & 0xff) * agent_feature::kJumboUnit;
+  }
+  // The compressed length of a payload reveals something about its content.
+  bool expands() const noexcept {
+    return (features & agent_feature::kCompression) != 0 && (!caller || caller->is_readable());
   }
   // Whether a piece of this part has arrived, but not all of it.
   bool has_begun(bool is_reply, std::uint64_t transfer, std::uint32_t part) const noexcept {

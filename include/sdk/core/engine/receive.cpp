@@ -90,11 +90,19 @@ bool Engine::input(Bytes datagram, std::uint64_t now_ns) {
   }
 }
 
+void Engine::take_proven(const Received& in, std::uint64_t now_ns) {
+  now_ns_ = now_ns;
+  shared_.clear();
+  take_frames(in, now_ns);
+}
+
 void Engine::take_frame(const Received& in, std::uint64_t now_ns) {
   const auto frame = load<Frame>(in.payload.data());
   if (frame.kind() == FrameKind::kRefuse && take_superseded(frame, now_ns)) return;
   Peer* peer = heard(in.envelope, frame, now_ns);
   if (peer == nullptr) return;
+  if (peer->caller.get() != in.caller)
+    peer->caller = in.caller == nullptr ? nullptr : in.caller->shared_from_this();
   const auto me = static_cast<std::uint32_t>(options_.incarnation);
   if (frame.heard.get() != 0 && frame.heard.get() != me) {
     // Agents of release 0.2.0 do not report that they know a later start, but it shows here.
@@ -102,10 +110,7 @@ void Engine::take_frame(const Received& in, std::uint64_t now_ns) {
         take_new_incarnation(options_.incarnation, now_ns)) {
       tally_.lose(Counter::kFileShared);
     }
-    // The message was sent to another start of this program, which may have handled it.
-    const bool wants_answer = frame.packet.get() != 0 || frame.kind() == FrameKind::kProbe ||
-                              frame.kind() == FrameKind::kAtWork;
-    if (wants_answer) refuse(peer->id, frame, RefuseReason::kRestarted);
+    (void)refuse_earlier(peer->id, frame);  // that program may have handled the message
     return;
   }
   if (frame.heard.get() == 0) {
@@ -151,6 +156,7 @@ void Engine::take_frame(const Received& in, std::uint64_t now_ns) {
     case FrameKind::kAck:
       break;
   }
+  if (peer->has_first_calls && is_settled(*peer, now_ns)) end_first_contact(*peer, now_ns);
   schedule(*peer);
 }
 
@@ -203,7 +209,8 @@ void Engine::refuse(const Id& to, const Frame& frame, RefuseReason reason) {
          reason == RefuseReason::kBusy ? Counter::kRefusedFull : Counter::kRefusedOther);
 }
 
-void Engine::refuse(const Id& to, const Frame& frame, RefuseReason reason, Counter why) {
+void Engine::refuse(const Id& to, const Frame& frame, RefuseReason reason, Counter why,
+                    std::uint16_t type) {
   tally_.count(why);
   if (refusals_.size() >= kMostRefusals) return;  // as if it had been lost
   const bool is_at_work = why == Counter::kRefusedPlaces || why == Counter::kRefusedStalled;
@@ -214,7 +221,7 @@ void Engine::refuse(const Id& to, const Frame& frame, RefuseReason reason, Count
                   .reason = reason,
                   .type = is_at_work                        ? busy_type::kKeepsTurn
                           : why == Counter::kRefusedClosing ? busy_type::kLeaving
-                                                            : std::uint16_t{0}});
+                                                            : type});
 }
 
 // Messages in parts that are joined here must leave room for each other to grow.
@@ -239,7 +246,8 @@ void Engine::take_piece(Peer& peer, const Received& in, const Frame& frame, std:
   const bool is_part = (frame.flags & frame_flag::kPart) != 0;
   const bool is_first = (frame.flags & frame_flag::kMore) != 0;
   if (frame.offset.get() > size || bytes > size - frame.offset.get() || (bytes == 0 && size != 0) ||
-      frame.transfer.get() == 0 || (frame.flags & frame_flag::kReserved) != 0 ||
+      frame.transfer.get() == 0 ||
+      ((frame.flags & frame_flag::kPost) != 0 && in.caller == nullptr) ||
       (is_first && (is_reply || is_part)) || (is_part && !is_reply && frame.extra.get() == 0)) {
     ++counters_.malformed;
     return;
@@ -307,6 +315,7 @@ Engine::Assembled Engine::assemble(Peer& peer, const Frame& frame, const Receive
     if (!message) return {nullptr, RefuseReason::kBusy};
     memory_ += size;
     std::copy_n(peer.id.bytes.begin(), sizeof message->from, message->from);
+    message->caller = peer.caller;
     message->type = frame.message_type.get();
     copy_bytes(piece, message->bytes() + frame.offset.get());
     if (piece.size() == size) {
@@ -321,12 +330,15 @@ Engine::Assembled Engine::assemble(Peer& peer, const Frame& frame, const Receive
         {frame.offset.get(), frame.offset.get() + static_cast<std::uint32_t>(piece.size())});
     return {};
   }
-  if (incoming->message->size != size ||
+  // A list of callers holds for all bytes of a message, so none may have come in clear.
+  const bool is_mixed = (in.caller == nullptr) != (incoming->message->caller == nullptr);
+  if (incoming->message->size != size || (is_mixed && !is_reply && access_.has_lists()) ||
       !incoming->have.add(
           {frame.offset.get(), frame.offset.get() + static_cast<std::uint32_t>(piece.size())})) {
     return {nullptr, RefuseReason::kAbandoned};
   }
   copy_bytes(piece, incoming->message->bytes() + frame.offset.get());
+  if (in.caller == nullptr) incoming->message->caller.reset();
   incoming->last_ns = now_ns;
   if (!incoming->have.covers(size)) return {};
   const RefuseReason refused =
@@ -350,6 +362,7 @@ RefuseReason Engine::expand_message(MessagePtr& message) {
   if (!plain) return RefuseReason::kBusy;
   if (!expand(compressed, {plain->bytes(), plain->size})) return RefuseReason::kDamaged;
   std::ranges::copy(message->from, plain->from);
+  plain->caller = std::move(message->caller);
   plain->type = message->type;
   memory_ += plain->size;
   memory_ -= message->size;
@@ -359,7 +372,8 @@ RefuseReason Engine::expand_message(MessagePtr& message) {
 
 void Engine::take_message(Peer& peer, const Received& in, const Frame& frame, MessagePtr message,
                           std::uint64_t now_ns) {
-  tally_.count(Counter::kReceived);
+  const bool is_post = (frame.flags & frame_flag::kPost) != 0;
+  tally_.count(is_post ? Counter::kReceivedUnconfirmed : Counter::kReceived);
   message->sent_to = addressed(in.envelope);
   message->priority = in.envelope.traffic_class();
   admission_.arrived(*message, frame.transfer.get(), now_ns);
@@ -369,12 +383,14 @@ void Engine::take_message(Peer& peer, const Received& in, const Frame& frame, Me
   const bool wants_reply = (frame.flags & frame_flag::kAnswerWanted) != 0;
   if (!wants_reply && !has_more) {
     ++posts_waiting_;
+    if (is_post) message->flags = SLUICE_UNCONFIRMED;
   } else {
     auto request = std::make_unique<Request>();
     request->wants_reply = wants_reply;
     request->peer = &peer;
     request->transfer = frame.transfer.get();
     request->is_of_run = (frame.flags & frame_flag::kAgain) != 0;
+    request->is_sealed = in.caller != nullptr;
     request->key = in.envelope.routing_key.get();
     request->priority = in.envelope.traffic_class();
     request->is_movable = !has_more && is_for_any_member(peer, in.envelope) &&
@@ -402,6 +418,9 @@ void Engine::take_message(Peer& peer, const Received& in, const Frame& frame, Me
 void Engine::take_post(const Received& in) {
   const std::size_t size = in.payload.size();
   if (now_ns_ >= closing_.posts_until_ns) return tally_.lose(Counter::kDroppedClosing);
+  const bool is_to_capability = (in.envelope.flags & message_flag::kCapability) != 0;
+  const std::uint64_t sent_to = is_to_capability ? addressed(in.envelope) : 0;
+  if (access_.denial(nullptr, sent_to) != 0) return tally_.lose(Counter::kRefusedCaller);
   const bool has_room = size <= options_.max_memory && has_room_for_message(size);
   MessagePtr message = has_room ? Message::create(size) : nullptr;
   if (!message) return tally_.lose(Counter::kDroppedFull);
@@ -412,9 +431,7 @@ void Engine::take_post(const Received& in) {
   std::ranges::copy(in.envelope.source.bytes, message->from);
   message->type = in.envelope.message_type.get();
   message->flags = SLUICE_UNCONFIRMED;
-  if ((in.envelope.flags & message_flag::kCapability) != 0) {
-    message->sent_to = load<Big64>(in.envelope.destination.bytes.data()).get();
-  }
+  message->sent_to = sent_to;
   message->priority = in.envelope.traffic_class();
   message->turn = {now_ns_, in.envelope.traffic_class()};
   if (const std::uint8_t code = in.envelope.lifetime_code(); code != 0)
@@ -456,9 +473,10 @@ void Engine::take_reply_piece(Peer& peer, const Received& in, const Frame& frame
   }
   call->sign_ns = now_ns;
   reply->reason = SLUICE_OK;  // it may have refused another copy of the request
-  const bool is_next = part == reply->next_part && call->unread_parts == 0;
+  const std::uint32_t unread_parts = reader_of(*call).unread_parts;
+  const bool is_next = part == reply->next_part && unread_parts == 0;
   const bool has_room = part - reply->next_part < PartsIn::kMostAhead &&
-                        reply->takes_more(call->unread_parts) &&
+                        reply->takes_more(unread_parts) &&
                         fits(frame.size.get(), is_next ? kAwaited : kReading);
   if (!has_room && !peer.has_begun(true, frame.transfer.get(), part)) {
     return refuse(peer.id, frame, RefuseReason::kBusy);

@@ -151,6 +151,8 @@ MessagePtr Engine::joined(PartsIn& in) {
     for (const MessagePtr& part : in.parts)
       to = std::copy_n(part->bytes(), part->size, to);
     std::copy_n(in.parts.front()->from, sizeof whole->from, whole->from);
+    if (std::ranges::all_of(in.parts, [](const MessagePtr& part) { return !!part->caller; }))
+      whole->caller = in.parts.front()->caller;
     whole->flags = SLUICE_LAST;
   }
   in.parts.clear();  // the sum of their sizes stays the same

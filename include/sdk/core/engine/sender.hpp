@@ -94,6 +94,7 @@ class Sender {
          std::uint32_t head_bytes = kOverhead)
       : numbers_(first_transfer), next_packet_(first_packet), head_bytes_(head_bytes) {}
 
+  void set_head_bytes(std::uint32_t head_bytes) noexcept { head_bytes_ = head_bytes; }
   void add(std::unique_ptr<Outgoing> message);
   // Removes a message, so that it can be destroyed.
   std::unique_ptr<Outgoing> remove(Outgoing* message);

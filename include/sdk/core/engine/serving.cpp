@@ -79,6 +79,9 @@ Admission::Verdict Engine::judge_offer(Peer& peer, const Received& in, const Fra
 
 void Engine::take_offer(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns) {
   const std::uint32_t size = frame.size.get();
+  const bool is_to_capability = (in.envelope.flags & message_flag::kCapability) != 0;
+  if (const auto why = is_to_capability ? access_.denial(in.caller, addressed(in.envelope)) : 0)
+    return deny(peer.id, frame, static_cast<std::uint16_t>(why));
   if (size > SLUICE_MAX_MESSAGE_BYTES || size > options_.max_memory) {
     return refuse(peer.id, frame, RefuseReason::kTooLarge);
   }
@@ -86,7 +89,7 @@ void Engine::take_offer(Peer& peer, const Received& in, const Frame& frame, std:
   if (!has_room_for_message(size) || !takes_first(frame)) {
     return refuse(peer.id, frame, RefuseReason::kBusy);
   }
-  if ((in.envelope.flags & message_flag::kCapability) != 0) {
+  if (is_to_capability && (in.envelope.flags & message_flag::kAllMembers) == 0) {
     const Admission::Verdict verdict = judge_offer(peer, in, frame, now_ns);
     if (!Admission::takes(verdict)) return;
     peer.promises.add(verdict == Admission::Verdict::kMayWait, now_ns);
@@ -98,6 +101,8 @@ void Engine::take_offer(Peer& peer, const Received& in, const Frame& frame, std:
 
 // Whether the agent takes this piece of a new message; otherwise it has answered it.
 bool Engine::admits(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns) {
+  if (const std::uint16_t why = access_.denial(in.caller, addressed(in.envelope)))
+    return deny(peer.id, frame, why), false;
   // Its sender may have asked another member since, so a late copy of a refused packet is refused.
   const bool may_be_refused = now_ns < peer.refused_until_ns && frame.packet.get() != 0 &&
                               packets_between(frame.packet.get(), peer.refused_packet) >= 0;

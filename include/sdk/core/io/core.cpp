@@ -101,7 +101,7 @@ Status Core::start(std::uint64_t deadline_ns) {
   Waiter me;
   me.wants_answer = true;
   const auto is_decided = [this] {
-    return session_.is_registered() ||
+    return session_.is_ready(monotonic_ns()) ||
            (links_.size() == 1 && session_.error() && !session_.error()->retryable());
   };
   step(monotonic_ns());
@@ -163,9 +163,10 @@ Result<Core::Destination> Core::destination_of(std::string_view text) {
     const auto known = targets_.find(text);
     last_target_ = known == targets_.end() ? nullptr : &*known;
   }
-  if (last_target_ != nullptr) return Destination{last_target_->second, {}};
+  if (last_target_ != nullptr) return last_target_->second;
   if (auto ok = check_no_pass(text); !ok) return std::unexpected(ok.error());
   Target target;
+  std::shared_ptr<const std::string> capability;
   const bool is_capability = text.starts_with('@') || text.starts_with('*');
   if (!is_capability) {
     const auto id = parse_agent(text);
@@ -182,19 +183,19 @@ Result<Core::Destination> Core::destination_of(std::string_view text) {
     const std::string name(text.substr(1));
     if (!check_capability_name(name)) return Destination{target, name};
     target.id = id_of_name(name);
+    capability = std::make_shared<const std::string>(name);
   }
   if (targets_.size() >= kMostKnown) targets_.clear();
-  targets_.emplace(text, target);
   engine_.note_name(target.id, without_secrets(std::string(text)));
-  return Destination{target, {}};
+  return targets_.emplace(text, Destination{target, {}, std::move(capability)}).first->second;
 }
 
-Result<Target> Core::resolve(const std::string& text) {
+Result<Core::Destination> Core::resolve(const std::string& text) {
   constexpr std::uint64_t kTimeoutNs = 2 * kNsPerSecond;
   auto destination = destination_of(text);
   if (!destination) return std::unexpected(destination.error());
-  const auto& [target, expression] = *destination;
-  if (expression.empty()) return target;
+  const std::string& expression = destination->expression;
+  if (expression.empty()) return destination;
   Lock lock(mutex_);
   Waiter me;
   me.wants_answer = true;
@@ -205,7 +206,7 @@ Result<Target> Core::resolve(const std::string& text) {
     return id.has_value();
   });
   if (id && !*id) return std::unexpected(id->error());
-  if (id) return Target{.id = **id, .capability = true, .all = target.all};
+  if (id) return Destination{{.id = **id, .capability = true, .all = destination->target.all}, {}};
   if (session_.error()) return std::unexpected(*session_.error());
   return fail(ErrorCode::kTimeout,
               "no router has replied to the request to resolve '" + expression + "'",
@@ -215,8 +216,9 @@ Result<Target> Core::resolve(const std::string& text) {
 Status Core::post(const Target& to, Bytes payload, std::uint16_t type, const PostOptions& options) {
   const std::lock_guard guard(mutex_);
   if (batched_ != 0) go_on(monotonic_ns());
-  const Status sent = driver_.post(to, payload, type, monotonic_ns(), options);
-  follow_timers();
+  const std::uint64_t now = monotonic_ns();
+  const Status sent = driver_.post(to, payload, type, now, options);
+  engine_.options().seal == Seal::kRequired ? go_on(now) : follow_timers();
   return sent;
 }
 

@@ -51,10 +51,11 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   struct Destination {
     Target target;
     std::string expression;
+    std::shared_ptr<const std::string> capability = nullptr;  // as in CallOptions
   };
   Result<Destination> destination_of(std::string_view text);
   // Waits for the router's answer.
-  Result<Target> resolve(const std::string& text);
+  Result<Destination> resolve(const std::string& text);
   Status serve(const std::string& capability);
   std::optional<Failure> why_unregistered();
   Status post(const Target& to, Bytes payload, std::uint16_t type, const PostOptions& options);
@@ -91,6 +92,8 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   void drain() noexcept;
   bool is_drained() const noexcept { return is_drained_.load(std::memory_order_relaxed); }
   Status limit(const char* capability, std::uint32_t count);
+  // `callers` nullopt removes the list.
+  Status allow(const char* capability, const std::optional<std::vector<std::string>>& callers);
   void done(Message& message, bool has_failed) noexcept override;
   std::vector<sluice_counter> counters();
 
@@ -210,8 +213,10 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   Driver driver_;
   Engine& engine_ = driver_.engine();
   Session& session_ = driver_.session();
-  std::unordered_map<std::string, Target, TextHash, std::equal_to<>> targets_;  // by their text
-  const std::pair<const std::string, Target>* last_target_ = nullptr;  // the last hit in targets_
+  std::unordered_map<std::string, Destination, TextHash, std::equal_to<>>
+      targets_;  // by their text
+  const std::pair<const std::string, Destination>* last_target_ =
+      nullptr;            // the last hit in targets_
   unsigned batched_ = 0;  // calls and replies with SLUICE_BATCH since the last go_on()
   std::uint64_t batch_due_ns_ = kNever;
   std::uint64_t looked_ns_ = 0;  // last check of the host's addresses and clock

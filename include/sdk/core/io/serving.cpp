@@ -46,6 +46,11 @@ Status Core::limit(const char* capability, std::uint32_t count) {
   return {};
 }
 
+Status Core::allow(const char* capability, const std::optional<std::vector<std::string>>& callers) {
+  const std::lock_guard guard(mutex_);
+  return driver_.allow(capability, callers);
+}
+
 void Core::done(Message& message, bool has_failed) noexcept {
   try {
     if (!is_usable()) return;

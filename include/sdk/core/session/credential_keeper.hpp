@@ -27,6 +27,11 @@ class CredentialKeeper {
   // By how much a pass makes it longer.
   std::size_t pass_bytes() const noexcept { return agent::pass_bytes(current_.pass, name_); }
   bool has_pass() const noexcept { return current_.pass.has_value(); }
+  // The pass with which sign() signs if `proven` is set; nullptr: a token.
+  const agent::Pass* proven_pass() const noexcept {
+    const Credential& proven = is_on_trial() ? *other_ : current_;
+    return proven.pass ? &*proven.pass : nullptr;
+  }
   bool follows_file() const noexcept { return file_.is_followed(); }
   // Whether the credential in use is a new one, about which no router has decided yet.
   bool is_on_trial() const noexcept { return other_ && !is_behind_file_; }

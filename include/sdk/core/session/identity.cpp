@@ -161,9 +161,16 @@ Status set_identity(Identity& identity, std::string_view key, std::string_view v
     const bool ok = error == std::errc{} && end == value.data() + value.size();
     return ok ? Status{} : wrong("compress is a number of bytes, such as 65536");
   }
+  if (key == "rekey-s") {
+    const auto [end, error] =
+        std::from_chars(value.data(), value.data() + value.size(), identity.rekey_s);
+    const bool ok = error == std::errc{} && end == value.data() + value.size() &&
+                    identity.rekey_s >= 1 && identity.rekey_s <= 3600;
+    return ok ? Status{} : wrong("rekey-s is a number of seconds from 1 to 3600");
+  }
   return wrong("unknown key '" + std::string(key) +
-               "'; the known keys are name, tenant, token, pass, routers, payload-keys and "
-               "compress");
+               "'; the known keys are name, tenant, token, pass, routers, payload-keys, "
+               "compress and rekey-s");
 }
 
 Result<std::vector<AgentLine>> read_agent_lines(const std::string& path) {
@@ -237,6 +244,12 @@ Status check_identity(Identity& identity) {
       identity.routers.empty() && routers != nullptr) {
     if (auto ok = set_routers(identity, routers); !ok) return fail(ok.error(), "SLUICE_ROUTERS");
   }
+  if (const char* rekey = std::getenv("SLUICE_REKEY_S"); rekey != nullptr && *rekey != '\0') {
+    if (auto ok = set_identity(identity, "rekey-s", rekey); !ok)
+      return fail(ok.error(), "SLUICE_REKEY_S");
+  }
+  if (identity.pass && identity.pass->claims.sealed && !identity.payload_keys.empty())
+    return wrong("this pass requires sealing, which takes the place of payload-keys; remove them");
   if (identity.name.empty())
     return wrong("the agent has no name; specify its file or a name, or set SLUICE_PASS");
   if (identity.tenant == 0) return wrong("the agent has no tenant");

@@ -35,6 +35,7 @@ struct Identity {
   std::string credential_file = {};  // that has the token or pass; empty: it is from elsewhere
   std::vector<std::string> warnings = {};  // about doubtful lines of its file
   std::string routers_file = {};           // that names the routers; empty: they are from elsewhere
+  std::uint32_t rekey_s = 1800;            // after which a channel in use is renewed
 };
 
 // A line of an agent's file. One with only a pass has the key "pass"; a comment has no key.
@@ -50,13 +51,13 @@ std::string value_of(const std::vector<AgentLine>& lines, std::string_view key);
 // Returns the pass, which may also be the value of `token`; empty if there is none.
 std::string pass_in(const std::vector<AgentLine>& lines);
 
-// Sets a value by the key that it has in the file: name, tenant, token, pass, routers, payload-keys
-// or compress. The value of token may be a pass.
+// Sets a value by the key that it has in the file: name, tenant, token, pass, routers,
+// payload-keys, compress or rekey-s. The value of token may be a pass.
 Status set_identity(Identity& identity, std::string_view key, std::string_view value);
 // Reads lines of "key: value". Errors and warnings name the line.
 Status read_identity(Identity& identity, const std::string& path);
-// Adds what follows from the pass and from the variables SLUICE_PASS and SLUICE_ROUTERS. Fails if
-// something is still missing that an agent needs.
+// Adds what follows from the pass and from the variables SLUICE_PASS, SLUICE_ROUTERS and
+// SLUICE_REKEY_S. Fails if something is still missing that an agent needs.
 Status check_identity(Identity& identity);
 
 // Users give secrets by mistake as paths and names. This returns the text of an error with stars in

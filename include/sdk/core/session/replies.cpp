@@ -1,6 +1,7 @@
 #include "sdk/core/session/replies.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/protobuf.hpp"
@@ -55,6 +56,22 @@ bool read_selected(std::string_view text, agent::RecordPage& page) {
   });
 }
 
+// A setting of a later release is taken for the strictest one.
+Seal seal_in(const ProtobufField& field) noexcept {
+  return static_cast<Seal>(
+      std::min<std::uint64_t>(field.value, std::to_underlying(Seal::kRequired)));
+}
+
+bool read_signer(std::string_view text, Trust::Signer& signer) {
+  enum : std::uint8_t { kKey = 1, kPublicKey = 2 };
+  return each_field(text, [&](const ProtobufField& field) {
+    if (field.number == kKey) signer.key = static_cast<std::uint32_t>(field.value);
+    if (field.number == kPublicKey)
+      signer.public_key =
+          value_in<decltype(signer.public_key)>(field.bytes).value_or(signer.public_key);
+  });
+}
+
 }  // namespace
 
 std::optional<RegisterReply> read_register_reply(std::string_view payload) {
@@ -63,6 +80,7 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
     kLeaving = 7,
     kStandby = 8,
     kSeenFrom = 9,
+    kSeal = 10,
     kSeenTo = 13,
     kKnowsPasses = 17,
     kPreviousKey = 18,
@@ -81,6 +99,7 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
     if (field.number == kStandby) reply.standby = field.value != 0;
     if (field.number == kKnowsPasses) reply.knows_passes = field.value != 0;
     if (field.number == kPreviousKey) reply.previous_key = field.value != 0;
+    if (field.number == kSeal) reply.seal = seal_in(field);
     if (field.number == kSeenFrom) reply.seen_from = endpoint_in(field.bytes);
     if (field.number == kSeenTo) reply.seen_to = value_in<IpAddress>(field.bytes);
     if (field.number == kTicket) reply.ticket = value_in<Id>(field.bytes);
@@ -94,7 +113,7 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
 }
 
 std::optional<ResolveReply> read_resolve_reply(std::string_view payload) {
-  enum : std::uint8_t { kAddress = 4, kLease = 5, kSelected = 20 };
+  enum : std::uint8_t { kAddress = 4, kLease = 5, kSelected = 20, kTrust = 22, kTrustMac = 23 };
   ResolveReply reply;
   bool is_inner_whole = true;
   const bool is_whole = each_field(payload, [&](const ProtobufField& field) {
@@ -102,8 +121,26 @@ std::optional<ResolveReply> read_resolve_reply(std::string_view payload) {
     if (field.number == kAddress) reply.address = value_in<Id>(field.bytes);
     if (field.number == kLease) reply.lease_s = std::min<std::uint64_t>(field.value, 86'400);
     if (field.number == kSelected) is_inner_whole = read_selected(field.bytes, reply.selected);
+    if (field.number == kTrust) reply.trust = field.bytes;
+    if (field.number == kTrustMac) reply.trust_mac = field.bytes;
   });
   return is_whole && is_inner_whole ? std::optional(std::move(reply)) : std::nullopt;
+}
+
+std::optional<Trust> read_trust(std::string_view payload) {
+  enum : std::uint8_t { kTenant = 1, kSigners, kVoucher, kSeal, kReadable, kOffers };
+  Trust trust;
+  bool is_inner_whole = true;
+  const bool is_whole = each_field(payload, [&](const ProtobufField& field) {
+    if (field.number == kTenant) trust.tenant = field.value;
+    if (field.number == kSigners)
+      is_inner_whole &= read_signer(field.bytes, trust.signers.emplace_back());
+    if (field.number == kVoucher) trust.voucher = field.bytes;
+    if (field.number == kSeal) trust.seal = seal_in(field);
+    if (field.number == kReadable) trust.is_readable = field.value != 0;
+    if (field.number == kOffers) trust.offers.emplace_back(field.bytes);
+  });
+  return is_whole && is_inner_whole ? std::optional(std::move(trust)) : std::nullopt;
 }
 
 }  // namespace sluice::agentlib

@@ -2,12 +2,15 @@
 // library uses. Views point into the payload. Plain functions; any thread.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "sluice/agent/record_search.hpp"
+#include "sluice/agent/seal.hpp"
 #include "sluice/agent/selector_sync.hpp"
 #include "sluice/wire/inet.hpp"
 
@@ -28,6 +31,7 @@ struct RegisterReply : RouterReply {
   bool standby = false;
   bool knows_passes = false;
   bool previous_key = false;
+  Seal seal = Seal::kOff;
   std::optional<Endpoint> seen_from;
   std::optional<IpAddress> seen_to;
   std::optional<Id> ticket;
@@ -39,10 +43,27 @@ struct ResolveReply : RouterReply {
   std::optional<Id> address;
   std::uint64_t lease_s = 0;
   agent::RecordPage selected;
+  std::string_view trust;
+  std::string_view trust_mac;
 };
 
-// Both return nullopt if the payload is damaged.
+struct Trust {
+  struct Signer {
+    std::uint32_t key = 0;
+    std::array<std::uint8_t, 32> public_key{};
+  };
+
+  std::uint64_t tenant = 0;
+  std::vector<Signer> signers;
+  std::string voucher;
+  Seal seal = Seal::kOff;
+  bool is_readable = false;
+  std::vector<std::string> offers;
+};
+
+// These return nullopt if the payload is damaged.
 std::optional<RegisterReply> read_register_reply(std::string_view payload);
 std::optional<ResolveReply> read_resolve_reply(std::string_view payload);
+std::optional<Trust> read_trust(std::string_view payload);
 
 }  // namespace sluice::agentlib

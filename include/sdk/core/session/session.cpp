@@ -98,8 +98,22 @@ std::optional<Session::Request> Session::next(const Time& now) {
     }
     return Request{due->router, std::move(bytes)};
   }
+  if (auto question = next_for_trust(now)) return question;
   if (auto question = next_question(now)) return question;
   return next_for_selectors(now);
+}
+
+std::optional<Session::Request> Session::next_for_trust(const Time& now) {
+  enum : std::uint8_t { kMac = 2, kTrust = 22 };
+  const auto tenant = trust_.next(now.steady_ns);
+  const agent::Pass* pass = credential_.proven_pass();
+  if (!tenant || pass == nullptr) return std::nullopt;
+  std::string bytes = signed_request(
+      MessageType::kResolve, ProtobufWriter().number(kTrust, *tenant).take(), ++sequence_, now);
+  ProtobufReader fields(std::string_view(bytes).substr(kEnvelopeBytes));
+  while (const auto field = fields.next())
+    if (field->number == kMac) trust_.asked(*tenant, sequence_, std::string(field->bytes), *pass);
+  return Request{failover_.first(), std::move(bytes)};
 }
 
 // Changes of selectors travel with registrations: protobuf reads two messages in a row as one.
@@ -142,7 +156,7 @@ std::uint64_t Session::next_ns() const noexcept {
                                  return_path_.next_ns(), selectors_.next_ns(), renew_ns_});
   for (const Address& address : addresses_)
     next = std::min(next, address.due_ns);
-  return std::min(next, credential_.next_ns());
+  return std::min({next, credential_.next_ns(), trust_.next_ns()});
 }
 
 Envelope Session::envelope_of(MessageType type, std::uint32_t sequence) const {
@@ -186,10 +200,13 @@ std::string Session::registration(std::size_t router, bool standby) const {
     if (!is_leaving_) body.bytes(2, *capability.name);
   const auto& address = identity_.routers[router].address.bytes;
   body.bytes(4, {reinterpret_cast<const char*>(address.data()), address.size()});
-  const std::string needed = body.number(5, standby).take();
-  // Capabilities that filled the datagram in release 0.2.0 must still fit.
-  const std::string whole = needed + ProtobufWriter().fixed64(6, incarnation_).take();
-  return whole.size() + signed_bytes() <= datagram_bytes_ ? whole : needed;
+  std::string text = body.number(5, standby).take();
+  // Capabilities that filled the datagram in an earlier release must still fit.
+  for (const std::string& more : {ProtobufWriter().number(7, seals()).take(),
+                                  ProtobufWriter().fixed64(6, incarnation_).take()}) {
+    if (text.size() + more.size() + signed_bytes() <= datagram_bytes_) text += more;
+  }
+  return text;
 }
 
 std::vector<Session::Request> Session::unregister(const Time& now) {
@@ -227,6 +244,7 @@ void Session::input(std::size_t router, const Envelope& envelope, std::string_vi
   } else if (type == MessageType::kResolveReply) {
     const auto reply = read_resolve_reply(payload);
     if (!reply || corrects_clock(envelope, *reply)) return;  // the question is repeated
+    if (trust_.take(*reply, sequence, now_ns)) return;
     if (!selectors_.take(*reply, sequence, now_ns)) take_address(sequence, *reply, now_ns);
   }
 }
@@ -318,6 +336,8 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
   standing_.accepted();
   error_.reset();
   is_registered_ = true;
+  if (const agent::Pass* pass = credential_.proven_pass(); pass != nullptr && seals())
+    trust_.registered(*pass, reply.seal, reply.ticket.has_value(), now_ns);
   is_translated_ = is_translated;
   heartbeat_ns_ = answer.heartbeat_ns;
   selectors_digest_ = reply.selectors

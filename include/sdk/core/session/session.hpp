@@ -19,6 +19,7 @@
 #include "sdk/core/session/selectors.hpp"
 #include "sdk/core/session/standing.hpp"
 #include "sdk/core/session/tickets.hpp"
+#include "sdk/core/session/trust.hpp"
 #include "sluice/agent/failover.hpp"
 #include "sluice/agent/request_clock.hpp"
 #include "sluice/wire/envelope.hpp"
@@ -71,6 +72,9 @@ class Session {
   bool take_repaired() noexcept { return std::exchange(is_repaired_, false); }
   // Once the agent is registered, this is later than any request of an earlier program.
   std::uint64_t last_request_ns() const noexcept { return clock_.last_ns(); }
+  TrustKeeper& trust() noexcept { return trust_; }
+  // Whether the agent seals if its tenant does.
+  bool seals() const noexcept { return credential_.has_pass() && identity_.payload_keys.empty(); }
   Selectors& selectors() noexcept { return selectors_; }
   std::optional<std::string> take_credential_warning() { return credential_.take_warning(); }
   // Registers with a new pass. If the router refuses it, the earlier one stays. Fails at once if it
@@ -121,6 +125,10 @@ class Session {
   void renew_addresses(std::uint64_t now_ns);
 
   bool is_registered() const noexcept { return is_registered_; }
+  // Whether it is registered, and does not wait for its first voucher.
+  bool is_ready(std::uint64_t now_ns) const noexcept {
+    return is_registered_ && !trust_.is_pending(now_ns);
+  }
   // Whether NAT lies between the agent and its first router.
   bool is_translated() const noexcept { return is_translated_; }
   // Why the last registration failed.
@@ -177,6 +185,7 @@ class Session {
     std::optional<Error> refusal;
   };
 
+  std::optional<Request> next_for_trust(const Time& now);
   std::optional<Request> next_question(const Time& now);
   std::optional<Request> next_for_selectors(const Time& now);
   std::string signed_request(MessageType type, const std::string& body, std::uint32_t sequence,
@@ -226,6 +235,7 @@ class Session {
   bool is_denied_ = false;  // by the first router, since it last registered the agent
   bool is_repaired_ = false;
   Selectors selectors_;
+  TrustKeeper trust_{identity_.tenant, load<std::uint64_t>(identity_.id.bytes.data())};
 };
 
 }  // namespace sluice::agentlib

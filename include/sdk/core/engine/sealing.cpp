@@ -1,0 +1,117 @@
+// The engine's side of sealing. It sees no keys, only whether a frame came through a channel, and
+// from whom. No payload leaves before its receiver has answered an empty offer, which lets that
+// agent begin the handshake: see seal/channels.hpp.
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sdk/core/engine/engine.hpp"
+#include "sluice/wire/options.hpp"
+
+namespace sluice::agentlib {
+
+void Engine::set_seal(Seal seal) {
+  if (std::exchange(options_.seal, seal) == seal) return;
+  options_.features &= ~agent_feature::kSeals;
+  if (seal != Seal::kOff) options_.features |= agent_feature::kSeals;
+  options_.sealed_bytes = seal == Seal::kOff ? 0 : sizeof(SealOption);
+  for (const auto& [id, peer] : peers_) {
+    peer->sender.set_head_bytes(sizeof(Datagram::Head) + options_.sealed_bytes);
+    if (peer->incarnation == 0) continue;
+    peer->ack_now = true;  // which has the new features
+    schedule(*peer);
+  }
+}
+
+// Whether it is known how pieces go to this agent: through a channel, or in clear.
+bool Engine::is_settled(const Peer& peer, std::uint64_t now_ns) const noexcept {
+  if (options_.seal == Seal::kOff) return true;
+  // The other agent must still have the channel when the piece arrives.
+  if (peer.caller) return now_ns < peer.heard_ns + kForgetNs - kNsPerSecond * 40;
+  return options_.seal == Seal::kOffered && peer.incarnation != 0;
+}
+
+// Sends the calls that were offered only for the sake of a channel, in the order in which the
+// program made them.
+void Engine::end_first_contact(Peer& peer, std::uint64_t now_ns) {
+  peer.has_first_calls = false;
+  std::vector<Call*> calls = offered_to(peer.id);
+  std::erase_if(calls, [](const Call* call) { return call->first_contact == 0; });
+  std::ranges::sort(calls, {}, &Call::first_contact);
+  for (Call* call : calls) {
+    call->first_contact = 0;
+    choose(*call, peer, now_ns);
+  }
+}
+
+// Routers choose only agents that may offer the capability, so any other has forged its address.
+bool Engine::may_take(Call& call, const Peer& member) {
+  const auto& name = call.options.capability;
+  if (!member.caller || !name || access_.may_serve(*member.caller, *name)) return true;
+  tally_.count(Counter::kRefusedMember);
+  ++call.members;
+  call.hindrance = "an agent has answered whose pass or tenant may not offer the capability";
+  return false;
+}
+
+// Routers tell of a new setting one agent after the other, so the other one gets a moment.
+void Engine::take_clear_answer(const Id& from, const Frame& frame, std::uint64_t now_ns) {
+  Call* call = offered_.find(frame.transfer.get(), from);
+  if (call == nullptr) return;
+  tally_.count(Counter::kRefusedMember);
+  ++call->members;
+  call->hindrance = kCannotSeal;
+  if (!call->options.to.capability && now_ns >= call->started_ns + kSealPatienceNs)
+    fail(*call, timeout_of(*call), now_ns);
+}
+
+bool Engine::take_hello(const Id& from, std::uint64_t offer, const char* hindrance) {
+  Peer* peer = find_peer(from);
+  if (peer != nullptr) peer->echoes = 0;  // it has this library
+  Call* call = offered_.find(offer, from);
+  if (call != nullptr) call->hindrance = hindrance;
+  return peer != nullptr || call != nullptr;
+}
+
+bool Engine::refuse_earlier(const Id& from, const Frame& frame) {
+  const std::uint32_t heard = frame.heard.get();
+  if (heard == 0 || heard == static_cast<std::uint32_t>(options_.incarnation)) return false;
+  const bool wants_answer = frame.packet.get() != 0 || frame.kind() == FrameKind::kProbe ||
+                            frame.kind() == FrameKind::kAtWork;
+  if (wants_answer) refuse(from, frame, RefuseReason::kRestarted);
+  return wants_answer;
+}
+
+void Engine::deny(const Id& to, const Frame& frame, std::uint16_t why) {
+  // Agents that cannot seal may be of a release that ignores the reason kDenied.
+  refuse(to, frame, why == denied_type::kClear ? RefuseReason::kNoKey : RefuseReason::kDenied,
+         Counter::kRefusedCaller, why);
+}
+
+void Engine::probe(const Id& agent, std::uint64_t now_ns) {
+  Peer* peer = add_peer(agent, now_ns);
+  if (peer == nullptr) return;
+  peer->probe_now = true;
+  schedule(*peer);
+}
+
+Failure Engine::denial_of(const Call& call, std::uint16_t why) const {
+  const std::string callee =
+      call.options.capability ? " '" + *call.options.capability + "'" : name_of(call);
+  const std::string begin = "the service " + options_.service + " may not call" +
+                            (callee.empty() ? " this agent" : callee);
+  Failure failure{.reason = SLUICE_DENIED, .delivered = SLUICE_NOT_DELIVERED};
+  if (why == denied_type::kClear) {
+    failure.text = "the other agent takes only sealed messages" +
+                   (callee.empty() ? callee : " for" + callee) + ", and this one came in clear" +
+                   (options_.seal_problem.empty() ? "" : ": " + options_.seal_problem);
+  } else if (why == denied_type::kPass) {
+    failure.text = begin + ": its pass allows only the capabilities of its --call, by their names";
+  } else {
+    failure.text = begin + ": it is not among the callers that the other agent allows";
+  }
+  return failure;
+}
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,89 @@
+#include "sdk/core/seal/channel.hpp"
+
+#include <algorithm>
+#include <cstring>
+
+namespace sluice::agentlib {
+namespace {
+
+// Routers change these.
+void clear_changing(std::byte* envelope) noexcept {
+  envelope[offsetof(Envelope, class_and_lifetime)] = std::byte{0};
+  envelope[offsetof(Envelope, hop_limit)] = std::byte{0};
+}
+
+std::byte* room_in(std::vector<std::byte>& buffer, std::size_t bytes) {
+  if (buffer.size() < bytes) buffer.resize(bytes);
+  return buffer.data();
+}
+
+}  // namespace
+
+bool ReplayWindow::is_new(std::uint64_t counter) const noexcept {
+  if (counter >= next_) return true;
+  return next_ - counter <= kCounters && (words_[counter / 64 % kWords] >> counter % 64 & 1) == 0;
+}
+
+void ReplayWindow::add(std::uint64_t counter) noexcept {
+  if (counter >= next_) {
+    const std::uint64_t first = (next_ + 63) / 64;  // word without a counter so far
+    for (std::uint64_t word = first; word <= std::min(counter / 64, first + kWords); ++word)
+      words_[word % kWords] = 0;
+    next_ = counter + 1;
+  }
+  words_[counter / 64 % kWords] |= std::uint64_t{1} << counter % 64;
+}
+
+bool Channel::seal(Datagram& datagram, std::vector<std::byte>& buffer, Gcm& cipher) {
+  struct Known {
+    Envelope envelope;
+    SealOption option;
+    Frame frame;
+  };
+  constexpr std::size_t kPieceAt = sizeof(SealOption) + sizeof(Frame);
+  const Bytes piece = datagram.body;
+  const bool hides = !caller->is_readable();
+  Envelope& e = datagram.head.envelope;
+  e.version_and_length = kVersionAndLength + sizeof(SealOption) / kHeaderUnitBytes;
+  if (hides) e.flags |= message_flag::kEncrypted;
+  Known known{e, {}, datagram.head.frame};
+  known.option.head.channel.set(its_number);
+  known.option.head.counter.set(sent);
+  clear_changing(reinterpret_cast<std::byte*>(&known.envelope));
+
+  std::byte* body = room_in(buffer, kPieceAt + piece.size());
+  store(body, known.option);
+  store(body + sizeof(SealOption), known.frame);
+  if (!hides && !piece.empty()) std::memcpy(body + kPieceAt, piece.data(), piece.size());
+  datagram.head_bytes = kEnvelopeBytes;
+  datagram.body = {body, kPieceAt + piece.size()};
+  return cipher.seal({.key = keys.send,
+                      .counter = sent++,
+                      .known = std::as_bytes(std::span(&known, 1)),
+                      .more_known = hides ? Bytes() : piece,
+                      .text = hides ? piece : Bytes()},
+                     body + kPieceAt, body + offsetof(SealOption, tag));
+}
+
+std::optional<Bytes> Channel::open(Bytes header, Bytes option, Bytes payload,
+                                   std::vector<std::byte>& buffer, Gcm& cipher) const {
+  const bool is_hidden = (load<Envelope>(header.data()).flags & message_flag::kEncrypted) != 0;
+  const Bytes piece = payload.subspan(sizeof(Frame));
+  std::byte* known = room_in(buffer, header.size() + payload.size());
+  std::byte* frame = known + header.size();
+  std::memcpy(known, header.data(), header.size());
+  std::memcpy(frame, payload.data(), is_hidden ? sizeof(Frame) : payload.size());
+  clear_changing(known);
+  const auto seal = load<SealOption>(option.data());
+  std::memset(known + (option.data() - header.data()) + offsetof(SealOption, tag), 0,
+              Gcm::kTagBytes);
+  const bool ok =
+      cipher.open({.key = keys.receive,
+                   .counter = seal.head.counter.get(),
+                   .known = {known, header.size() + (is_hidden ? sizeof(Frame) : payload.size())},
+                   .text = is_hidden ? piece : Bytes()},
+                  frame + sizeof(Frame), reinterpret_cast<const std::byte*>(seal.tag.data()));
+  return ok ? std::optional(Bytes(frame, payload.size())) : std::nullopt;
+}
+
+}  // namespace sluice::agentlib

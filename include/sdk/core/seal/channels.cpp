@@ -1,0 +1,291 @@
+// Decides for each datagram whether it is sealed, waits for a channel, or may go in clear.
+#include "sdk/core/seal/channels.hpp"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+namespace sluice::agentlib {
+namespace {
+
+// Whether its sender seals; nullopt if this frame does not tell.
+std::optional<bool> shows_seals(const Frame& frame) noexcept {
+  if (frame.heard.get() == 0) return (frame.map.get() & agent_feature::kSeals) != 0;
+  if (frame.kind() != FrameKind::kAck && frame.kind() != FrameKind::kAccept) return std::nullopt;
+  return (frame.extra.get() & agent_feature::kSeals) != 0;
+}
+
+bool begins_message(const Frame& frame) noexcept {
+  return frame.kind() == FrameKind::kPiece || frame.kind() == FrameKind::kOffer;
+}
+
+bool refuses_for_key(const Frame& frame) noexcept {
+  return frame.kind() == FrameKind::kRefuse &&
+         frame.extra.get() == std::to_underlying(RefuseReason::kNoKey);
+}
+
+Bytes bytes_of_frame(const Datagram::Head& head) noexcept {
+  return std::as_bytes(std::span(&head.frame, 1));
+}
+
+}  // namespace
+
+Channels::Channels(Engine& engine, Session& session)
+    : engine_(engine),
+      session_(session),
+      vouchers_(session.trust(), session.identity().tenant, session.identity().name) {
+  const std::string& name = session.identity().name;
+  engine.options().service = name.substr(0, name.rfind('/'));
+  engine.access().consult(*this);
+}
+
+std::shared_ptr<const std::string> Channels::capability_of(std::uint64_t id_begin) const {
+  return session_.capability_of(id_begin);
+}
+
+bool Channels::may_answer(std::uint16_t tenant, std::string_view capability) const {
+  if (tenant == session_.identity().tenant) return true;
+  const Trust* trust = session_.trust().find(tenant);
+  return trust != nullptr && std::ranges::any_of(trust->offers, [&](const std::string& offer) {
+           return agent::detail::fits_offer(offer, capability);
+         });
+}
+
+std::uint64_t Channels::epoch_s(std::uint64_t now_ns) const noexcept {
+  return (engine_.options().epoch_ns + now_ns) / kNsPerSecond;
+}
+
+// `epoch_s` must not have passed.
+std::uint64_t Channels::time_of(std::uint64_t epoch_s) const noexcept {
+  return std::min<std::uint64_t>(epoch_s, UINT32_MAX) * kNsPerSecond - engine_.options().epoch_ns;
+}
+
+// Where sealing is only offered, an agent without a voucher goes on in clear.
+void Channels::follow(std::uint64_t now_ns) {
+  if (now_ns >= links_.next_ns())
+    engine_.tally().count(Counter::kDroppedHandshake, links_.sweep(Engine::kForgetNs, now_ns));
+  const TrustKeeper& trust = session_.trust();
+  followed_ = trust.changes();
+  vouchers_.follow();
+  const bool has_voucher = vouchers_.key(epoch_s(now_ns)) != nullptr;
+  const bool is_pending = trust.is_pending(now_ns);
+  const bool lacks_voucher = trust.seal() != Seal::kOff && !has_voucher;
+  follow_ns_ = is_pending    ? now_ns + kCalmlyNs
+               : has_voucher ? time_of(vouchers_.until_s())
+                             : kNever;
+  engine_.set_seal(trust.seal() == Seal::kOffered && lacks_voucher && !is_pending ? Seal::kOff
+                                                                                  : trust.seal());
+  EngineOptions& options = engine_.options();
+  options.is_readable = vouchers_.is_readable();
+  options.seal_problem = !session_.seals() ? "only agents with a pass and without payload-keys seal"
+                         : !is_on() && !lacks_voucher ? "its tenant has 'seal: off'"
+                         : !lacks_voucher             ? ""
+                         : trust.refusal().empty() ? "no router has given it a voucher that holds"
+                                                   : trust.refusal();
+}
+
+// ---- Sending.
+
+bool Channels::seal(Datagram& datagram, std::vector<std::byte>& buffer, std::uint64_t now_ns) {
+  const Envelope& e = datagram.head.envelope;
+  const Frame& frame = datagram.head.frame;
+  if (e.type != std::to_underlying(MessageType::kData) || frame.kind() == FrameKind::kOffer)
+    return true;
+  if ((e.flags & message_flag::kCapability) != 0) return !is_required();  // from before the change
+  if (refuses_for_key(frame)) return true;
+  SealLink* link = links_.find(e.destination);
+  Channel* channel = link == nullptr ? nullptr : link->sender(now_ns);
+  if (channel == nullptr) {
+    if (!is_required()) return true;
+    greet(e.destination, links_.use(e.destination, now_ns), 0, kSoonNs, now_ns);
+    return false;
+  }
+  link->used_ns = now_ns;
+  if (now_ns >= channel->renew_ns || channel->sent >= Channel::kRenewCount ||
+      channel->edition != vouchers_.edition()) {
+    greet(e.destination, *link, 0, kCalmlyNs, now_ns);
+  }
+  return channel->seal(datagram, buffer, sealing_);
+}
+
+// ---- Receiving.
+
+bool Channels::sort(Bytes datagram, std::uint64_t now_ns) {
+  const auto in = parse(datagram);
+  if (!in || is_for_another(in->envelope, engine_.options().self)) return false;
+  if (!has_frame(*in) || is_mirrored(in->envelope)) {
+    if (is_required()) engine_.tally().lose(Counter::kDroppedClear);
+    return is_required();
+  }
+  const Bytes header = datagram.first(in->envelope.header_bytes());
+  if (const Bytes seal = find_option(header, OptionKind::kSeal); seal.size() == sizeof(SealOption))
+    return take_sealed(*in, header, seal, now_ns), true;
+  if (!find_option(header, OptionKind::kHello).empty()) {
+    is_on() ? take_hello(*in, now_ns) : doubt_setting(in->envelope, now_ns);
+    return is_on();  // the answer to the probe says that this agent does not seal
+  }
+  if (const Bytes welcome = find_option(header, OptionKind::kWelcome); !welcome.empty())
+    return take_welcome(*in, load<ChannelOption>(welcome.data()).channel.get(), now_ns), true;
+  if (!is_on()) return false;
+  const Datagram::Head head{in->envelope, load<Frame>(in->payload.data())};
+  // The driver refuses what is encrypted with payload-keys.
+  if ((in->envelope.flags & message_flag::kEncrypted) != 0 && begins_message(head.frame))
+    return false;
+  if (head.frame.kind() == FrameKind::kOffer && shows_seals(head.frame).value_or(false))
+    return take_offer(head, now_ns);
+  if (!is_required()) return take_clear(head, now_ns);
+  turn_away(head, now_ns);
+  return true;
+}
+
+void Channels::take_sealed(Received in, Bytes header, Bytes option, std::uint64_t now_ns) {
+  const auto seal = load<ChannelOption>(option.data());
+  SealLink* link = links_.find(in.envelope.source);
+  Channel* channel = link == nullptr ? nullptr : link->find(seal.channel.get(), now_ns);
+  if (channel == nullptr) return take_stray({in.envelope, load<Frame>(in.payload.data())}, now_ns);
+  const std::uint64_t counter = seal.counter.get();
+  if (!channel->received.is_new(counter)) return engine_.tally().count(Counter::kDroppedReplay);
+  const auto payload = counter < Channel::kMostCount
+                           ? channel->open(header, option, in.payload, opened_, opening_)
+                           : std::nullopt;
+  if (!payload) return engine_.tally().lose(Counter::kDroppedAltered);
+  channel->received.add(counter);
+  link->used_ns = now_ns;
+  const bool is_first = !channel->is_open();
+  if (is_first) {
+    channel = &link->add_open(std::move(*channel));
+    engine_.tally().count(Counter::kChannels);
+  }
+  // A program takes a later one if another has used its file.
+  channel->incarnation =
+      std::max(channel->incarnation, load<Frame>(payload->data()).incarnation.get());
+  in.payload = *payload;
+  in.caller = channel->caller.get();
+  engine_.take_proven(in, now_ns);
+  if (is_first) (void)pass_kept(*link, channel, now_ns);
+}
+
+// A sealed datagram for a channel that this program has forgotten, or never had. Its sender learns
+// of a restart as without sealing, by a refusal that names the packet.
+void Channels::take_stray(const Datagram::Head& head, std::uint64_t now_ns) {
+  const Id& from = head.envelope.source;
+  engine_.tally().count(Counter::kDroppedNoChannel);
+  if (!is_on()) {
+    if (!engine_.refuse_earlier(from, head.frame) && head.frame.packet.get() != 0)
+      engine_.probe(from, now_ns);  // in clear, which ends the other agent's channel
+    return doubt_setting(head.envelope, now_ns);
+  }
+  SealLink& link = links_.use(from, now_ns);
+  const Channel* channel = link.sender(now_ns);
+  if (channel == nullptr || channel->incarnation != head.frame.incarnation.get() ||
+      now_ns >= channel->made_ns + kNsPerSecond) {
+    (void)await_channel(head, true, now_ns);
+  } else if (!engine_.refuse_earlier(from, head.frame) && link.handshakes.allow(now_ns)) {
+    engine_.probe(from, now_ns);  // the first datagram of the new channel may have been lost
+  }
+}
+
+// Begins a handshake for the sake of a frame. Returns false if that has been in vain for long.
+bool Channels::await_channel(const Datagram::Head& head, bool keeps, std::uint64_t now_ns) {
+  const Id& from = head.envelope.source;
+  SealLink& link = links_.use(from, now_ns);
+  const bool has_hope =
+      link.wait_ns(head.frame.incarnation.get(), now_ns) < Engine::kSealPatienceNs;
+  const bool is_offer = head.frame.kind() == FrameKind::kOffer;
+  if (keeps && (has_hope || is_required() || !is_offer)) link.keep(head);
+  if (const std::uint16_t tenant = head.envelope.tenant.get(); !session_.trust().find(tenant))
+    session_.trust().want(tenant, now_ns);
+  greet(from, link, is_offer ? head.frame.transfer.get() : 0, has_hope ? kSoonNs : kCalmlyNs,
+        now_ns);
+  if (!has_hope && !is_required()) (void)pass_kept(link, nullptr, now_ns);
+  return has_hope;
+}
+
+// An offer of an agent that seals.
+bool Channels::take_offer(const Datagram::Head& head, std::uint64_t now_ns) {
+  SealLink* link = links_.find(head.envelope.source);
+  const Channel* channel = link == nullptr ? nullptr : link->sender(now_ns);
+  if (channel != nullptr && channel->incarnation == head.frame.incarnation.get()) {
+    pass_offer(head, *channel, now_ns);
+    return true;
+  }
+  if (await_channel(head, true, now_ns) || is_required()) return true;
+  return take_clear(head, now_ns);
+}
+
+// An offer proves nothing, so it can cause only answers to the agent at the channel's other end.
+void Channels::pass_offer(Datagram::Head head, const Channel& channel, std::uint64_t now_ns) {
+  constexpr std::uint32_t kJumbo = 0xffU << agent_feature::kJumboShift;
+  head.frame.packet.set(0);
+  head.frame.map.set(channel.features | (head.frame.map.get() & kJumbo));
+  engine_.take_proven({head.envelope, bytes_of_frame(head), channel.caller.get()}, now_ns);
+}
+
+// Gives the engine the frames that have waited for this channel; nullptr: in vain. Returns whether
+// it answers any.
+bool Channels::pass_kept(SealLink& link, const Channel* channel, std::uint64_t now_ns) {
+  bool is_answered = false;
+  for (const Datagram::Head& head : std::exchange(link.kept, {})) {
+    if (channel != nullptr && channel->incarnation != head.frame.incarnation.get()) continue;
+    if (head.frame.kind() != FrameKind::kOffer) {
+      is_answered |= engine_.refuse_earlier(head.envelope.source, head.frame);
+    } else if (channel != nullptr && head.frame.heard.get() == 0) {
+      pass_offer(head, *channel, now_ns);
+      is_answered = true;
+    }
+  }
+  return is_answered;
+}
+
+// Where sealing is only offered, each agent follows the other one's lead.
+bool Channels::take_clear(Datagram::Head head, std::uint64_t now_ns) {
+  const Id& from = head.envelope.source;
+  const std::optional<bool> seals = shows_seals(head.frame);
+  SealLink* link = links_.find(from);
+  const Channel* channel = link == nullptr ? nullptr : link->sender(now_ns);
+  if (channel != nullptr &&
+      (!seals.value_or(true) || head.frame.incarnation.get() > channel->incarnation)) {
+    link->open.clear();
+    link->used_ns = now_ns;
+    channel = nullptr;
+  }
+  if (channel == nullptr && seals.value_or(false))
+    greet(from, links_.use(from, now_ns), 0, kCalmlyNs, now_ns);
+  // A program of an earlier release has taken the place of one that sealed, and cannot read this.
+  if (link == nullptr || channel != nullptr || !refuses_for_key(head.frame) ||
+      head.frame.message_type.get() != 0 || (head.envelope.flags & message_flag::kEncrypted) != 0) {
+    return false;
+  }
+  head.frame.extra.set(std::to_underlying(RefuseReason::kRestarted));
+  engine_.take_proven({head.envelope, bytes_of_frame(head)}, now_ns);
+  return true;
+}
+
+// A frame in clear, where sealing is required. One of the two may not have heard of a change yet.
+void Channels::turn_away(const Datagram::Head& head, std::uint64_t now_ns) {
+  const Id& from = head.envelope.source;
+  const FrameKind kind = head.frame.kind();
+  engine_.tally().count(Counter::kDroppedClear);
+  if (!shows_seals(head.frame).value_or(true)) doubt_setting(head.envelope, now_ns);
+  if (kind == FrameKind::kAccept || kind == FrameKind::kRefuse)
+    engine_.take_clear_answer(from, head.frame, now_ns);
+  SealLink* link = links_.find(from);
+  const Channel* channel = link == nullptr ? nullptr : link->sender(now_ns);
+  if (channel != nullptr && channel->incarnation == head.frame.incarnation.get() &&
+      kind != FrameKind::kOffer) {
+    return;
+  }
+  if (!await_channel(head, false, now_ns) && begins_message(head.frame))
+    engine_.deny(from, head.frame, denied_type::kClear);
+}
+
+// Another agent of the tenant seals and this one does not, or the reverse, so the router may have
+// news for this one.
+void Channels::doubt_setting(const Envelope& envelope, std::uint64_t now_ns) {
+  if (session_.seals() && envelope.tenant.get() == session_.identity().tenant &&
+      doubts_.allow(now_ns)) {
+    session_.renew(now_ns);
+  }
+}
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,100 @@
+// Seals what the engine sends, and opens what it receives; the manual's page on messages has the
+// protocol. A first contact begins with an offer in clear, and whoever gets that sends the hello:
+//   caller: offer    member: hello    caller: welcome    member: accept    caller: pieces
+// So routers choose members as without sealing, and there is no timer for handshakes: what the
+// engines repeat, repeats them. Has no sockets and no clock; one thread at a time.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "sdk/core/engine/engine.hpp"
+#include "sdk/core/seal/links.hpp"
+#include "sdk/core/seal/vouchers.hpp"
+#include "sdk/core/session/session.hpp"
+
+namespace sluice::agentlib {
+
+class Channels final : Access::Registry {
+ public:
+  // Both must outlive this object.
+  Channels(Engine& engine, Session& session);
+  Channels(const Channels&) = delete;
+  Channels& operator=(const Channels&) = delete;
+  ~Channels() = default;
+
+  // Call this after the session has taken a reply, and at next_ns().
+  void advance(std::uint64_t now_ns) {
+    if (followed_ != session_.trust().changes() || now_ns >= next_ns()) follow(now_ns);
+  }
+  std::uint64_t next_ns() const noexcept { return std::min(follow_ns_, links_.next_ns()); }
+  bool is_on() const noexcept { return engine_.options().seal != Seal::kOff; }
+  std::size_t links() const noexcept { return links_.size(); }
+
+  // Takes a data message. Returns false if the engine may have it as it is.
+  bool take(Bytes datagram, std::uint64_t now_ns) {
+    const bool has_options = datagram[0] != std::byte{kVersionAndLength};
+    return (is_on() || has_options) && sort(datagram, now_ns);
+  }
+  // Call this while is_on() for each datagram of the engine. Its new body may be in `buffer`.
+  // Returns false if it must not be sent.
+  bool seal(Datagram& datagram, std::vector<std::byte>& buffer, std::uint64_t now_ns);
+  // Hellos and welcomes, which the caller must send and remove.
+  std::vector<std::string>& handshakes() noexcept { return handshakes_; }
+
+ private:
+  static constexpr std::uint64_t kSoonNs = 40 * kNsPerMs;     // less than between two offers
+  static constexpr std::uint64_t kCalmlyNs = 500 * kNsPerMs;  // if nothing waits for the channel
+
+  // channels.cpp
+  std::shared_ptr<const std::string> capability_of(std::uint64_t id_begin) const override;
+  bool may_answer(std::uint16_t tenant, std::string_view capability) const override;
+  void follow(std::uint64_t now_ns);
+  bool is_required() const noexcept { return engine_.options().seal == Seal::kRequired; }
+  std::uint64_t epoch_s(std::uint64_t now_ns) const noexcept;
+  std::uint64_t time_of(std::uint64_t epoch_s) const noexcept;
+  bool sort(Bytes datagram, std::uint64_t now_ns);
+  void take_sealed(Received in, Bytes header, Bytes option, std::uint64_t now_ns);
+  void take_stray(const Datagram::Head& head, std::uint64_t now_ns);
+  bool take_offer(const Datagram::Head& head, std::uint64_t now_ns);
+  void pass_offer(Datagram::Head head, const Channel& channel, std::uint64_t now_ns);
+  bool take_clear(Datagram::Head head, std::uint64_t now_ns);
+  void turn_away(const Datagram::Head& head, std::uint64_t now_ns);
+  bool await_channel(const Datagram::Head& head, bool keeps, std::uint64_t now_ns);
+  bool pass_kept(SealLink& link, const Channel* channel, std::uint64_t now_ns);
+  void doubt_setting(const Envelope& envelope, std::uint64_t now_ns);
+
+  // handshakes.cpp
+  void greet(const Id& to, SealLink& link, std::uint64_t offer, std::uint64_t pause_ns,
+             std::uint64_t now_ns);
+  void take_hello(const Received& in, std::uint64_t now_ns);
+  void take_welcome(const Received& in, std::uint32_t number, std::uint64_t now_ns);
+  std::optional<Introduction> believe(std::string_view payload, const Key& key, const Received& in,
+                                      std::uint64_t now_ns);
+  std::optional<noise::Party> new_party(std::uint64_t now_ns) const;
+  Terms new_terms() const;
+  Channel make_channel(Introduction&& other, const noise::Keys& keys, std::uint32_t number,
+                       std::uint64_t lasts_ns, std::uint64_t now_ns) const;
+  void send(const Id& to, ChannelOption option, std::uint64_t offer, std::string_view message,
+            std::uint64_t now_ns);
+
+  Engine& engine_;
+  Session& session_;
+  Vouchers vouchers_;
+  SealLinks links_;
+  std::uint32_t followed_ = UINT32_MAX;  // TrustKeeper::changes()
+  std::uint64_t follow_ns_ = kNever;
+  Gcm sealing_;
+  Gcm opening_;
+  std::vector<std::byte> opened_;
+  std::vector<std::string> handshakes_;
+  // A flood of one kind must not hold up the others. A handshake takes up to half a millisecond.
+  RateLimit greetings_{1000, kNsPerMs};
+  RateLimit answers_{1000, kNsPerMs};
+  RateLimit answers_to_strangers_{100, 10 * kNsPerMs};
+  RateLimit doubts_{1, kNsPerSecond};
+};
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,125 @@
+#include "sdk/core/seal/cipher.hpp"
+
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+
+#include <atomic>
+#include <chrono>
+#include <thread>
+
+#include "sluice/base/bytes.hpp"
+
+namespace sluice::agentlib {
+namespace {
+
+// Either a thread sees `libcrypto_is_gone`, or end_libcrypto() sees it in `libcrypto_users`: all
+// accesses are in one order.
+std::atomic<int> libcrypto_users = 0;
+std::atomic<bool> libcrypto_is_gone = false;
+
+void end_libcrypto() {
+  constexpr int kMostMs = 1000;  // a child of fork() may count a thread that it does not have
+  libcrypto_is_gone = true;
+  for (int waited_ms = 0; libcrypto_users != 0 && waited_ms < kMostMs; ++waited_ms)
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+}
+
+bool update(EVP_CIPHER_CTX* context, std::byte* out, std::span<const std::byte> in) noexcept {
+  int size = 0;
+  return in.empty() || EVP_CipherUpdate(context, reinterpret_cast<unsigned char*>(out), &size,
+                                        reinterpret_cast<const unsigned char*>(in.data()),
+                                        static_cast<int>(in.size())) == 1;
+}
+
+bool end_text(EVP_CIPHER_CTX* context) noexcept {
+  unsigned char none = 0;
+  int size = 0;
+  return EVP_CipherFinal_ex(context, &none, &size) == 1;
+}
+
+void free_key(EVP_PKEY* key) noexcept {
+  if (const LibcryptoUse use; use) EVP_PKEY_free(key);
+}
+
+}  // namespace
+
+LibcryptoUse::LibcryptoUse() noexcept {
+  [[maybe_unused]] static const int watches = OPENSSL_atexit(end_libcrypto);
+  ++libcrypto_users;
+}
+
+LibcryptoUse::~LibcryptoUse() {
+  --libcrypto_users;
+}
+
+LibcryptoUse::operator bool() const noexcept {
+  return !libcrypto_is_gone;
+}
+
+void Gcm::Free::operator()(EVP_CIPHER_CTX* context) const noexcept {
+  if (const LibcryptoUse use; use) EVP_CIPHER_CTX_free(context);
+}
+
+bool Gcm::run(const Job& job, std::byte* out, bool seals) {
+  std::array<std::uint8_t, 12> nonce{};
+  store(nonce.data() + 4, Big64(job.counter));
+  if (!context_) context_.reset(EVP_CIPHER_CTX_new());
+  const bool has_key = key_ && CRYPTO_memcmp(key_->data(), job.key.data(), sizeof(Key)) == 0;
+  if (!context_ ||
+      EVP_CipherInit_ex(context_.get(), key_ ? nullptr : EVP_aes_256_gcm(), nullptr,
+                        has_key ? nullptr : job.key.data(), nonce.data(), seals ? 1 : 0) != 1) {
+    key_.reset();
+    return false;
+  }
+  key_ = job.key;
+  return update(context_.get(), nullptr, job.known) &&
+         update(context_.get(), nullptr, job.more_known) && update(context_.get(), out, job.text);
+}
+
+bool Gcm::seal(const Job& job, std::byte* out, std::byte* tag) {
+  const LibcryptoUse use;
+  return use && run(job, out, true) && end_text(context_.get()) &&
+         EVP_CIPHER_CTX_ctrl(context_.get(), EVP_CTRL_GCM_GET_TAG, kTagBytes, tag) == 1;
+}
+
+bool Gcm::open(const Job& job, std::byte* out, const std::byte* tag) {
+  const LibcryptoUse use;
+  return use && run(job, out, false) &&
+         EVP_CIPHER_CTX_ctrl(context_.get(), EVP_CTRL_GCM_SET_TAG, kTagBytes,
+                             const_cast<std::byte*>(tag)) == 1 &&
+         end_text(context_.get());
+}
+
+std::optional<KeyPair> KeyPair::of(const Key& secret) {
+  const LibcryptoUse use;
+  if (!use) return std::nullopt;
+  KeyPair pair;
+  pair.key_.reset(
+      EVP_PKEY_new_raw_private_key(EVP_PKEY_X25519, nullptr, secret.data(), sizeof(Key)), free_key);
+  std::size_t size = sizeof(Key);
+  const bool ok = pair.key_ &&
+                  EVP_PKEY_get_raw_public_key(pair.key_.get(), pair.public_key_.data(), &size) == 1;
+  return ok ? std::optional(std::move(pair)) : std::nullopt;
+}
+
+std::optional<Key> KeyPair::agree(const Key& other) const {
+  const LibcryptoUse use;
+  if (!use) return std::nullopt;
+  const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> peer(
+      EVP_PKEY_new_raw_public_key(EVP_PKEY_X25519, nullptr, other.data(), sizeof(Key)),
+      EVP_PKEY_free);
+  const std::unique_ptr<EVP_PKEY_CTX, decltype(&EVP_PKEY_CTX_free)> context(
+      EVP_PKEY_CTX_new(key_.get(), nullptr), EVP_PKEY_CTX_free);
+  Key shared{};
+  std::size_t size = shared.size();
+  const bool ok = peer && context && EVP_PKEY_derive_init(context.get()) == 1 &&
+                  EVP_PKEY_derive_set_peer_ex(context.get(), peer.get(), 0) == 1 &&
+                  EVP_PKEY_derive(context.get(), shared.data(), &size) == 1;
+  return ok ? std::optional(shared) : std::nullopt;
+}
+
+void wipe(Key& key) noexcept {
+  OPENSSL_cleanse(key.data(), key.size());
+}
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,176 @@
+// Makes channels. Anybody can copy a hello, so the responder's channel stays unopened until the
+// first sealed datagram, and nothing changes in the engine before that.
+#include <algorithm>
+#include <utility>
+
+#include "sdk/core/seal/channels.hpp"
+#include "sluice/base/random.hpp"
+
+namespace sluice::agentlib {
+namespace {
+
+std::string prologue_of(const Id& initiator, const Id& responder) {
+  std::string prologue = "sluice-channel-1";
+  agent::detail::append(prologue, initiator);
+  agent::detail::append(prologue, responder);
+  return prologue;
+}
+
+std::string_view handshake_in(const Received& in) noexcept {
+  const Bytes message = in.payload.subspan(sizeof(Frame));
+  return {reinterpret_cast<const char*>(message.data()), message.size()};
+}
+
+std::uint64_t offer_in(const Received& in) noexcept {
+  return load<Frame>(in.payload.data()).transfer.get();
+}
+
+}  // namespace
+
+std::optional<noise::Party> Channels::new_party(std::uint64_t now_ns) const {
+  const KeyPair* lasting = vouchers_.key(epoch_s(now_ns));
+  if (lasting == nullptr) return std::nullopt;
+  Key secret = random_bytes<sizeof(Key)>();
+  auto ephemeral = KeyPair::of(secret);
+  wipe(secret);
+  if (!ephemeral) return std::nullopt;
+  return noise::Party{*lasting, std::move(*ephemeral)};
+}
+
+Terms Channels::new_terms() const {
+  return {.incarnation = engine_.options().incarnation,
+          .features = engine_.options().features,
+          .channel = load<std::uint32_t>(random_bytes<4>().data())};
+}
+
+// A channel is renewed halfway to the end of a voucher at the latest, when there may be a new one.
+Channel Channels::make_channel(Introduction&& other, const noise::Keys& keys, std::uint32_t number,
+                               std::uint64_t lasts_ns, std::uint64_t now_ns) const {
+  const std::uint64_t end_ns = std::max(time_of(other.until_s), now_ns);
+  return {.keys = keys,
+          .caller = std::move(other.caller),
+          .number = number,
+          .its_number = other.terms.channel,
+          .incarnation = other.terms.incarnation,
+          .features = other.terms.features & 0xff,
+          .edition = vouchers_.edition(),
+          .made_ns = now_ns,
+          .renew_ns = now_ns + std::min(lasts_ns, (end_ns - now_ns) / 2),
+          .end_ns = end_ns,
+          .received = {},
+          .welcome = {}};
+}
+
+void Channels::send(const Id& to, ChannelOption option, std::uint64_t offer,
+                    std::string_view message, std::uint64_t now_ns) {
+  const bool is_hello = option.kind == OptionKind::kHello;
+  auto [envelope, frame] =
+      engine_.head_for(to, is_hello ? FrameKind::kProbe : FrameKind::kAck, now_ns);
+  envelope.version_and_length = kVersionAndLength + 1;
+  envelope.payload_length.set(static_cast<std::uint16_t>(sizeof frame + message.size()));
+  frame.transfer.set(offer);
+  std::string& datagram = handshakes_.emplace_back();
+  agent::detail::append(datagram, envelope);
+  agent::detail::append(datagram, option);
+  agent::detail::append(datagram, frame);
+  datagram.append(message);
+}
+
+// Sends a hello, unless one has gone within `pause_ns`. `offer`: the one that it answers, or 0.
+void Channels::greet(const Id& to, SealLink& link, std::uint64_t offer, std::uint64_t pause_ns,
+                     std::uint64_t now_ns) {
+  if (link.greeted_ns != 0 && now_ns < link.greeted_ns + pause_ns) return;
+  const SealLink::Greeting* last = link.greeting.get();
+  if (last == nullptr || last->edition != vouchers_.edition() ||
+      now_ns >= last->made_ns + SealLink::kUnopenedNs) {
+    if (!link.handshakes.allow(now_ns) || !greetings_.allow(now_ns))
+      return engine_.tally().count(Counter::kDroppedHandshake);
+    auto party = new_party(now_ns);
+    if (!party) return;
+    const Terms terms = new_terms();
+    std::string hello = noise::write_hello(*party, vouchers_.introduce(terms));
+    link.greeting = std::make_unique<SealLink::Greeting>(SealLink::Greeting{
+        std::move(*party), std::move(hello), terms.channel, vouchers_.edition(), now_ns});
+  }
+  link.greeted_ns = now_ns;
+  send(to, {.kind = OptionKind::kHello}, offer, link.greeting->hello, now_ns);
+}
+
+std::optional<Introduction> Channels::believe(std::string_view payload, const Key& key,
+                                              const Received& in, std::uint64_t now_ns) {
+  auto other = vouchers_.check(payload, key, in.envelope, epoch_s(now_ns));
+  if (other) return std::move(*other);
+  (void)engine_.take_hello(in.envelope.source, offer_in(in), other.error().text);
+  if (other.error().lacks_trust) {
+    session_.trust().want(in.envelope.tenant.get(), now_ns);
+    engine_.tally().count(Counter::kDroppedHandshake);
+  } else {
+    engine_.tally().lose(Counter::kDroppedHandshake);
+  }
+  return std::nullopt;
+}
+
+void Channels::take_hello(const Received& in, std::uint64_t now_ns) {
+  const Id& from = in.envelope.source;
+  Counters& tally = engine_.tally();
+  const auto hello = noise::read_hello(handshake_in(in));
+  if (!hello) return tally.count(Counter::kDroppedHandshake);
+  const auto welcome = [&](const Channel& channel) {
+    send(from, {.kind = OptionKind::kWelcome, .channel = Big32(channel.its_number)}, 0,
+         channel.welcome, now_ns);
+  };
+  const bool is_expected =
+      engine_.take_hello(from, offer_in(in),
+                         "the other agent does not end the handshake; it may not know this "
+                         "agent's tenant or key, or has no control plane to ask");
+  SealLink* link = links_.find(from);
+  if (link != nullptr && !link->handshakes.allow(now_ns))
+    return tally.count(Counter::kDroppedHandshake);
+  if (const Channel* known = link == nullptr ? nullptr : link->find_by_hello(hello->ephemeral))
+    return known->is_open() ? tally.count(Counter::kDroppedReplay) : welcome(*known);
+  if (!(is_expected ? answers_ : answers_to_strangers_).allow(now_ns))
+    return tally.count(Counter::kDroppedHandshake);
+  auto other = believe(hello->payload, hello->lasting, in, now_ns);
+  if (!other) return;
+  const auto party = new_party(now_ns);
+  const Terms terms = new_terms();
+  auto answer = party ? noise::answer(*party, prologue_of(from, engine_.options().self), *hello,
+                                      vouchers_.introduce(terms))
+                      : std::nullopt;
+  if (!answer) return tally.count(Counter::kDroppedHandshake);
+  // The initiator renews the channel first, unless it has nothing to send.
+  const std::uint64_t lasts_ns = session_.identity().rekey_s * kNsPerSecond / 8 * 9;
+  Channel channel = make_channel(std::move(*other), answer->keys, terms.channel, lasts_ns, now_ns);
+  channel.hello = hello->ephemeral;
+  channel.welcome = std::move(answer->welcome);
+  welcome(channel);
+  links_.use(from, now_ns).add_unopened(std::move(channel));
+}
+
+void Channels::take_welcome(const Received& in, std::uint32_t number, std::uint64_t now_ns) {
+  const Id& from = in.envelope.source;
+  Counters& tally = engine_.tally();
+  SealLink* link = links_.find(from);
+  if (link == nullptr || !link->greeting || link->greeting->channel != number)
+    return tally.count(Counter::kDroppedReplay);
+  if (!is_on() || !link->handshakes.allow(now_ns)) return tally.count(Counter::kDroppedHandshake);
+  const SealLink::Greeting& greeting = *link->greeting;
+  const auto hello = noise::read_hello(greeting.hello);
+  const auto outcome =
+      hello ? noise::finish(greeting.party, prologue_of(engine_.options().self, from), *hello,
+                            handshake_in(in))
+            : std::nullopt;
+  if (!outcome) return tally.count(Counter::kDroppedHandshake);
+  auto other = believe(outcome->payload, outcome->lasting, in, now_ns);
+  if (!other || greeting.edition != vouchers_.edition()) return;
+  const Channel& channel =
+      link->add_open(make_channel(std::move(*other), outcome->keys, number,
+                                  session_.identity().rekey_s * kNsPerSecond, now_ns));
+  link->greeting.reset();
+  link->greeted_ns = 0;
+  link->used_ns = now_ns;
+  tally.count(Counter::kChannels);
+  if (!pass_kept(*link, &channel, now_ns)) engine_.probe(from, now_ns);  // opens the other end
+}
+
+}  // namespace sluice::agentlib
