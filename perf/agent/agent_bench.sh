@@ -19,6 +19,8 @@
 #   grpc-local     a Unix socket
 #   nats-local     nats-server, over the loopback interface
 #
+# sealed and sealed-local are agents of a tenant that requires sealing, and grpc-tls has mutual TLS.
+#
 # The router's worker has the last core for itself, as on a real router. The other systems have all cores: the router
 # stands still meanwhile.
 runs=9 seconds=0.5 mtus=1500,9000 only=.
@@ -71,6 +73,7 @@ ports:
   - {name: p2, device: "net_af_packet2,iface=port2$slots", mtu: $mtu, addresses: [10.77.2.1/24]}
   - {name: local, device: local, mtu: 9000, addresses: [169.254.1.1/24]}
 $tenants
+  - {id: 3, name: sealed, token-key: 0123456789abcdef0123456789abcdef, seal: required}
 YAML
 start_dataplane r
 start_controlplane r
@@ -98,7 +101,20 @@ for n in {1..8}; do
   start_in h2 "member$n" env OFFER=eight "${beside_worker[@]}" "$sluice_peer" serve "$work/member$n.agent"
   start "local$n" env OFFER=local-eight "${beside_worker[@]}" "$sluice_peer" serve "$work/local$n.agent"
 done
-systems=(sluice grpc sluice-local grpc-local)
+# sealed_agent INSTANCE ROUTER: writes the file INSTANCE.agent.
+sealed_agent() {
+  ask pass create bench/agent/sealed --tenant 3 --router "$2" --file "$work/$1.agent"
+  echo "name: bench/agent/sealed/$1" >>"$work/$1.agent"
+}
+sealed_agent sealed-asker 10.77.1.1
+sealed_agent sealed-server 10.77.2.1
+for name in asker server; do sealed_agent "sealed-local-$name" /run/r/local/local; done
+start_in h2 sealed-server "${beside_worker[@]}" "$sluice_peer" serve "$work/sealed-server.agent"
+start sealed-local "${beside_worker[@]}" "$sluice_peer" serve "$work/sealed-local-server.agent"
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN=bench -addext subjectAltName=IP:10.78.2.2 \
+  -keyout "$work/tls.key" -out "$work/tls.crt" 2>/dev/null
+start_in h2 grpc-tls-server env TLS="$work/tls" "$grpc_peer" serve 10.78.2.2:7701
+systems=(sluice sealed grpc grpc-tls sluice-local sealed-local grpc-local)
 if command -v nats-server >/dev/null && nats_peer=$(program nats_peer 2>/dev/null); then
   systems+=(nats nats-local)
   start nats nats-server --addr 0.0.0.0 --port 4222
@@ -116,6 +132,18 @@ fi
 ask_sluice() { in_host h1 "${beside_worker[@]}" "$sluice_peer" ask "$work/1.agent" "$@"; }
 # shellcheck disable=SC2317
 ask_grpc() { in_host h1 "$grpc_peer" ask 10.78.2.2:7700 "$@"; }
+# shellcheck disable=SC2317
+ask_grpc-tls() { in_host h1 env TLS="$work/tls" "$grpc_peer" ask 10.78.2.2:7701 "$@"; }
+# shellcheck disable=SC2317
+ask_sealed() {
+  in_host h1 env SERVER=bench/agent/sealed/sealed-server "${beside_worker[@]}" "$sluice_peer" ask \
+    "$work/sealed-asker.agent" "$@"
+}
+# shellcheck disable=SC2317
+ask_sealed-local() {
+  SERVER=bench/agent/sealed/sealed-local-server "${beside_worker[@]}" "$sluice_peer" ask \
+    "$work/sealed-local-asker.agent" "$@"
+}
 # shellcheck disable=SC2317
 ask_nats() { in_host h1 "$nats_peer" ask nats://10.78.1.1:4222 "$@"; }
 # shellcheck disable=SC2317
@@ -164,7 +192,7 @@ add_row sluice-python 64 1000
 # measure SECONDS ROW...: the router's dataplane is stopped while another system is measured, so that it uses no core.
 measure() {
   local status=0
-  [[ $2 = sluice* ]] || kill -STOP "${pid_of[r-dp]}"
+  [[ $2 = sluice* || $2 = sealed* ]] || kill -STOP "${pid_of[r-dp]}"
   (
     [ $# = 4 ] || export SERVER=$5
     "ask_$2" "$3" "$4" "$1"

@@ -1,8 +1,11 @@
 // gRPC, as its examples use it: a blocking stub and a server with its own threads. WHERE is an
-// address and port.
+// address and port. With the variable TLS, both ends show and demand the certificate in TLS.crt.
 #include <grpcpp/grpcpp.h>
 
 #include <cstddef>
+#include <cstdlib>
+#include <fstream>
+#include <iterator>
 #include <memory>
 #include <string>
 #include <utility>
@@ -15,13 +18,36 @@ namespace {
 using sluice::perf::Echo;
 using sluice::perf::Payload;
 
+// Returns nothing without the variable TLS.
+std::string tls_file(const char* ending) {
+  const char* path = std::getenv("TLS");
+  if (path == nullptr) return {};
+  std::ifstream file(std::string(path) + ending);
+  if (!file) throw std::runtime_error("a file of TLS is missing");
+  return {std::istreambuf_iterator<char>(file), {}};
+}
+
+std::shared_ptr<grpc::ChannelCredentials> client_credentials() {
+  const std::string certificate = tls_file(".crt");
+  if (certificate.empty()) return grpc::InsecureChannelCredentials();
+  return grpc::SslCredentials({certificate, tls_file(".key"), certificate});
+}
+
+std::shared_ptr<grpc::ServerCredentials> server_credentials() {
+  grpc::SslServerCredentialsOptions options(
+      GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY);
+  options.pem_root_certs = tls_file(".crt");
+  if (options.pem_root_certs.empty()) return grpc::InsecureServerCredentials();
+  options.pem_key_cert_pairs.push_back({tls_file(".key"), options.pem_root_certs});
+  return grpc::SslServerCredentials(options);
+}
+
 class Client {
  public:
   explicit Client(const char* where) {
     grpc::ChannelArguments arguments;
     arguments.SetMaxReceiveMessageSize(-1);
-    stub_ = Echo::NewStub(
-        grpc::CreateCustomChannel(where, grpc::InsecureChannelCredentials(), arguments));
+    stub_ = Echo::NewStub(grpc::CreateCustomChannel(where, client_credentials(), arguments));
   }
 
   std::size_t request(const std::string& payload) {
@@ -69,7 +95,7 @@ class Server final : public Echo::Service {
 void serve(const char* where) {
   Server server;
   grpc::ServerBuilder builder;
-  builder.AddListeningPort(where, grpc::InsecureServerCredentials());
+  builder.AddListeningPort(where, server_credentials());
   builder.SetMaxReceiveMessageSize(-1);
   builder.RegisterService(&server);
   const auto running = builder.BuildAndStart();
