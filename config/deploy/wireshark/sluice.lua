@@ -1,6 +1,7 @@
 -- Wireshark dissector of Sluice messages: the envelope, what agents and routers tell each other, and the frames of the
 -- agents' library. It recognises messages on UDP port 7600, and well-formed ones on every port. The layouts are those
--- of include/sluice/wire/envelope.hpp, frame.hpp and link_probe.hpp, and of include/sluice/agent/agent.proto.
+-- of include/sluice/wire/envelope.hpp, options.hpp, frame.hpp and link_probe.hpp, and of
+-- include/sluice/agent/agent.proto.
 
 local MESSAGE_PORT = 7600
 local ENVELOPE_BYTES = 64
@@ -10,6 +11,7 @@ local REGISTER_REPLY, RESOLVE_REPLY, NOTICE, LINK_PROBE, LOAD = 2, 5, 6, 9, 10
 local HEARTBEAT, HEARTBEAT_REPLY = 11, 12
 local PIECE, ACKNOWLEDGEMENT, OFFER, ACCEPT, REFUSE, AT_WORK = 1, 2, 3, 4, 5, 7
 local COMPRESSED, ENCRYPTED = 16, 32
+local SEAL, HELLO, WELCOME = 1, 2, 3
 
 local types = {[0] = "data", "register", "register-reply", "unregister", "resolve", "resolve-reply", "notice", "echo",
   "echo-reply", "link-probe", "load", "heartbeat", "heartbeat-reply"}
@@ -18,7 +20,9 @@ local reasons = {[0] = "none", "unknown destination", "unreachable", "expired", 
   "rate limited", "congested", "too big", "source denied", "too many members", "refused by a rule"}
 local kinds = {"piece", "acknowledgement", "offer", "accept", "refuse", "cancel", "at work", "probe"}
 local refusals = {[0] = "none", "busy", "too large", "expired", "restarted", "abandoned", "clock", "no key",
-  "damaged", "superseded"}
+  "damaged", "superseded", "denied"}
+local option_kinds = {"seal", "hello", "welcome"}
+local seal_modes = {[0] = "off", "offered", "required"}
 local statuses = {[0] = "OK", "BAD_REQUEST", "UNKNOWN_TENANT", "BAD_TOKEN", "BAD_TIME", "CONFLICT", "LIMIT",
   "NOT_FOUND", "NOT_READY", "UNAVAILABLE"}
 
@@ -65,6 +69,12 @@ local envelope = header("", {
 define("lifetime_ms", "uint32", "Lifetime in ms")
 define("timestamp", "absolute_time", "Timestamp", base.UTC)
 define("options", "bytes", "Options")
+define("option.kind", "uint8", "Option", base.DEC, option_kinds)
+define("option.units", "uint8", "Length in units of 16 bytes")
+define("option.channel", "uint32", "The receiver's number of the channel", base.HEX)
+define("option.counter", "uint64", "Counter")
+define("option.tag", "bytes", "Tag")
+define("handshake", "bytes", "Handshake of Noise IX")
 define("payload", "bytes", "Payload")
 define("undelivered", "none", "Undelivered message")
 define("load", "uint16", "Load of the agent, 0 to 255")
@@ -116,25 +126,29 @@ define("frame.seal_tag", "bytes", "Encrypted: tag")
 local messages = {
   Signed = {{"body", "bytes"}, {"mac", "bytes"}, {"claims", "Claims"}, {"instance", "string"}},
   Claims = {{"tenant", "number"}, {"service", "string"}, {"id", "bytes"}, {"expires_s", "number"}, {"offer", "string"},
-    {"call", "string"}, {"issued_s", "number"}, {"weight", "number"}, {"instances", "number"}, {"key", "number"}},
+    {"call", "string"}, {"issued_s", "number"}, {"weight", "number"}, {"instances", "number"}, {"key", "number"},
+    {"sealed", "bool"}, {"users", "bool"}, {"tools", "string"}},
   Register = {{"name", "string"}, {"capabilities", "string"}, {"lease_s", "number"}, {"router", "address"},
-    {"standby", "bool"}, {"incarnation", "wide"}, [20] = {"selectors", "SelectorChange"}},
+    {"standby", "bool"}, {"incarnation", "wide"}, {"seals", "bool"}, [20] = {"selectors", "SelectorChange"}},
   Unregister = {},
   SelectorChange = {{"replace", "bool"}, {"add", "string"}, {"remove", "string"}},
   SelectorState = {{"status", "status"}, {"message", "string"}, {"count", "number"}, {"sum", "fixed"}},
   Resolve = {{"agent", "string"}, {"id", "ids"}, {"capability", "string"}, [20] = {"record", "RecordQuery"},
-    [21] = {"names", "NameQuery"}},
+    [21] = {"names", "NameQuery"}, [22] = {"trust", "number"}},
   NameQuery = {{"pattern", "string"}, {"after", "string"}},
   RecordQuery = {{"selectors", "ids"}, {"after", "bytes"}},
   RegisterReply = {{"status", "status"}, {"message", "string"}, {"lease_s", "number"}, {"heartbeat_s", "number"},
     {"router_id", "ids"}, {"router_name", "string"}, {"leaving", "bool"}, {"standby", "bool"},
-    {"seen_from", "bytes"}, [12] = {"accepted_ns", "wide"}, [13] = {"seen_to", "address"},
+    {"seen_from", "bytes"}, {"seal", "seal"}, [12] = {"accepted_ns", "wide"}, [13] = {"seen_to", "address"},
     [14] = {"ticket", "bytes"}, [15] = {"ticket_s", "number"}, [17] = {"knows_passes", "bool"},
     [18] = {"previous_key", "bool"},
     [20] = {"selectors", "SelectorState"}},
   ResolveReply = {{"status", "status"}, {"message", "string"}, {"members", "Member"}, {"address", "ids"},
     {"lease_s", "number"}, [12] = {"accepted_ns", "wide"}, [20] = {"selected", "Selected"},
-    [21] = {"names", "Names"}},
+    [21] = {"names", "Names"}, [22] = {"trust", "Trust"}, [23] = {"trust_mac", "bytes"}},
+  Trust = {{"tenant", "number"}, {"signers", "Signer"}, {"voucher", "bytes"}, {"seal", "seal"}, {"readable", "bool"},
+    {"offers", "string"}},
+  Signer = {{"key", "number"}, {"public_key", "bytes"}},
   Names = {{"names", "NameCount"}, {"next", "string"}, {"silent", "string"}},
   NameCount = {{"name", "string"}, {"members", "number"}},
   Selected = {{"agents", "ids"}, {"unreachable", "ids"}, {"next", "bytes"}, {"silent", "string"}},
@@ -144,9 +158,9 @@ local messages = {
 local payload_of = {"Register", [REGISTER_REPLY] = "RegisterReply", [3] = "Unregister", [4] = "Resolve",
   [RESOLVE_REPLY] = "ResolveReply"}
 local field_types = {bytes = "bytes", string = "string", number = "uint32", fixed = "uint32", bool = "bool",
-  address = "ipv6", ids = "guid", status = "uint32", wide = "uint64"}
+  address = "ipv6", ids = "guid", status = "uint32", seal = "uint32", wide = "uint64"}
 local VARINT, FIXED64, LENGTH, FIXED32 = 0, 1, 2, 5
-local wire_types = {number = VARINT, bool = VARINT, status = VARINT, fixed = FIXED32, wide = FIXED64}
+local wire_types = {number = VARINT, bool = VARINT, status = VARINT, seal = VARINT, fixed = FIXED32, wide = FIXED64}
 
 -- RegisterReply -> register_reply
 local function prefix_of(message)
@@ -157,8 +171,8 @@ for message, rows in pairs(messages) do
   for _, row in pairs(rows) do
     local name = prefix_of(message) .. "." .. row[1]
     local title = row[1]:gsub("_", " ")
-    if row[2] == "status" then
-      define(name, "uint32", title, base.DEC, statuses)
+    if row[2] == "status" or row[2] == "seal" then
+      define(name, "uint32", title, base.DEC, row[2] == "seal" and seal_modes or statuses)
     elseif field_types[row[2]] then
       define(name, field_types[row[2]], title)
     end
@@ -234,7 +248,7 @@ local function show_value(kind, name, tvb, at, size, value, tree)
     return show_message(kind, tvb, at, size, tree)
   elseif kind == "bool" then
     tree:add(field, tvb(at, size), value ~= 0)
-  elseif kind == "number" or kind == "status" then
+  elseif kind == "number" or kind == "status" or kind == "seal" then
     tree:add(field, tvb(at, size), value % 2 ^ 32)
   elseif kind == "fixed" or kind == "wide" then
     tree:add_le(field, tvb(at, size))
@@ -332,8 +346,8 @@ local function show_extra(kind, flags, extra, tree)
   tree:add(fields[name], extra):set_generated()
 end
 
--- Returns a text for the list of packets.
-local function show_frame(tvb, at, size, envelope_flags, pinfo, parent, root)
+-- Returns a text for the list of packets. `option`: the kind of the option that belongs to a channel, if any.
+local function show_frame(tvb, at, size, envelope_flags, option, pinfo, parent, root)
   local tree = parent:add(fields["frame"], tvb(at, FRAME_BYTES))
   show_header(frame, tvb, at, tree)
   local kind, flags = tvb(at, 1):uint() % 16, tvb(at + 1, 1):uint()
@@ -351,14 +365,20 @@ local function show_frame(tvb, at, size, envelope_flags, pinfo, parent, root)
   local sealed = tvb(at + 54, 2):uint() ~= 0 or has(envelope_flags, ENCRYPTED)
   local message_type = tvb(at + 2, 2):uint()
   at, size = at + FRAME_BYTES, size - FRAME_BYTES
-  if sealed then
+  if option == HELLO or option == WELCOME then
+    if size > 0 then parent:add(fields["handshake"], tvb(at, size)) end
+    return option_kinds[option]
+  elseif option == SEAL and has(envelope_flags, ENCRYPTED) then
+    show_payload(message_type, false, tvb, at, size, pinfo, parent, root)
+    return text
+  elseif sealed then
     show_sealed(tvb, at, size, tree)
   elseif kind == AT_WORK then
     for i = at, at + size - 8, 8 do tree:add(fields["frame.working"], tvb(i, 8)) end
     if size % 8 ~= 0 then tree:add_proto_expert_info(malformed, "The list of transfers ends within a number") end
   elseif kind == PIECE and size >= whole + FRAME_BYTES and tvb(at + whole, 1):uint() == 16 + PIECE then
     show_payload(message_type, true, tvb, at, whole, pinfo, parent, root)
-    return text .. "; " .. show_frame(tvb, at + whole, size - whole, envelope_flags, pinfo, parent, root)
+    return text .. "; " .. show_frame(tvb, at + whole, size - whole, envelope_flags, option, pinfo, parent, root)
   else
     if (kind == PIECE or kind == OFFER) and offset + size > whole then
       tree:add_proto_expert_info(malformed, "The piece ends behind the end of the message")
@@ -370,12 +390,37 @@ local function show_frame(tvb, at, size, envelope_flags, pinfo, parent, root)
   return text
 end
 
-local function show_data(tvb, at, size, pinfo, tree, root)
+-- Returns the kind of the first option that belongs to a channel, if any.
+local function show_options(tvb, stop, parent)
+  if stop == ENVELOPE_BYTES then return nil end
+  local tree = parent:add(fields["options"], tvb(ENVELOPE_BYTES, stop - ENVELOPE_BYTES))
+  local at, first = ENVELOPE_BYTES, nil
+  while at < stop do
+    local kind, size = tvb(at, 1):uint(), tvb(at + 1, 1):uint() * 16
+    if size == 0 or at + size > stop then break end
+    local item = tree:add(fields["option.kind"], tvb(at, 1))
+    item:add(fields["option.units"], tvb(at + 1, 1))
+    if option_kinds[kind] and size ~= (kind == SEAL and 32 or 16) then
+      item:add_proto_expert_info(malformed, "The option has a wrong length")
+    elseif option_kinds[kind] then
+      first = first or kind
+      if kind ~= HELLO then item:add(fields["option.channel"], tvb(at + 4, 4)) end
+      if kind == SEAL then
+        item:add(fields["option.counter"], tvb(at + 8, 8))
+        item:add(fields["option.tag"], tvb(at + 16, 16))
+      end
+    end
+    at = at + size
+  end
+  return first
+end
+
+local function show_data(tvb, at, size, option, pinfo, tree, root)
   local flags, message_type = tvb(2, 1):uint(), tvb(10, 2):uint()
   if message_type == FRAME_MESSAGE_TYPE then
     local first = size >= FRAME_BYTES and tvb(at, 1):uint() or 0
     if math.floor(first / 16) == 1 and kinds[first % 16] then
-      return show_frame(tvb, at, size, flags, pinfo, tree, root)
+      return (option == SEAL and "sealed " or "") .. show_frame(tvb, at, size, flags, option, pinfo, tree, root)
     end
     tree:add_proto_expert_info(unusual, "Message type 65535 without a valid frame of the library")
   end
@@ -405,7 +450,8 @@ local function show_notice(tvb, at, size, tree)
 end
 
 local function show_by_type(type, tvb, at, size, pinfo, tree, root)
-  if type == 0 then return show_data(tvb, at, size, pinfo, tree, root) end
+  local option = show_options(tvb, at, tree)
+  if type == 0 then return show_data(tvb, at, size, option, pinfo, tree, root) end
   if payload_of[type] then return show_control(type, tvb, at, size, tree) end
   if type == NOTICE then return show_notice(tvb, at, size, tree) end
   local value = tvb(10, 2)
@@ -444,7 +490,6 @@ local function check(tvb, tree)
   elseif start + size > captured then
     tree:add_proto_expert_info(cut)
   else
-    if start > ENVELOPE_BYTES then tree:add(fields["options"], tvb(ENVELOPE_BYTES, start - ENVELOPE_BYTES)) end
     if start + size < sent then tree:add_proto_expert_info(unusual, "Bytes follow the payload") end
     return start, size
   end
@@ -476,8 +521,10 @@ end
 
 -- Agents have any port, and routers may have another one than 7600.
 local function recognise(tvb, pinfo, root)
-  if tvb:captured_len() < ENVELOPE_BYTES or tvb(0, 1):uint() ~= 0x14 or not types[tvb(1, 1):uint()]
-    or tvb(2, 1):uint() >= 64 or ENVELOPE_BYTES + tvb(6, 2):uint() ~= tvb:reported_len() then
+  if tvb:captured_len() < ENVELOPE_BYTES then return false end
+  local units = tvb(0, 1):uint() - 0x10
+  if units < 4 or units > 6 or not types[tvb(1, 1):uint()] or tvb(2, 1):uint() >= 64
+    or units * 16 + tvb(6, 2):uint() ~= tvb:reported_len() then
     return false
   end
   sluice.dissector(tvb, pinfo, root)

@@ -106,11 +106,13 @@ class Proto:
         return out
 
     def value(self, kind, name):
+        if name == "ResolveReply.trust":
+            kind = "Trust"  # serialized, because a MAC covers its bytes
         if kind in self.messages:
             return 2, self.encode(kind), None
         return {"string": (2, name.encode(), name), "bytes": (2, ID, ID.hex()), "bool": (0, b"\1", 1),
                 "uint32": (0, b"\xac\x02", 300), "fixed32": (5, b"\1\2\0\0", 513), "ReplyStatus": (0, b"\4", 4),
-                "fixed64": (1, b"\1\2\0\0\1\0\0\0", 2**32 + 513)}[kind]
+                "fixed64": (1, b"\1\2\0\0\1\0\0\0", 2**32 + 513), "SealMode": (0, b"\2", 2)}[kind]
 
 
 def snake(name):
@@ -210,6 +212,30 @@ class DissectorTest(unittest.TestCase):
         shown = values(dissect([sealed])[0])
         self.assertEqual(shown["sluice.frame.seal_counter"], "5")
         self.assertEqual(shown["sluice.payload"].replace(":", ""), b"secret".hex())
+
+    def test_options(self):
+        def with_options(options, kind, payload, **changed):
+            plain = self.frame(kind, payload=payload, version=0x14 + len(options) // 16, **changed)
+            return plain[:64] + options + plain[64:]
+
+        seal = struct.pack(">BBHIQ", 1, 2, 0, 77, 5) + ID
+        datagrams = [
+            with_options(seal, 1, b"{short}", flags=32), with_options(seal, 1, b'{"a": 1}'),
+            with_options(b"\2\1" + bytes(14), 8, b"first"),
+            with_options(b"\x09\1" + bytes(14) + struct.pack(">BBHIQ", 3, 1, 0, 78, 0), 2, b"second"),
+            with_options(b"\1\1" + bytes(14), 1, b"x"), with_options(b"\1\0" + bytes(14), 1, b"x")]
+        encrypted, readable, hello, welcome, wrong, empty = map(values, dissect(datagrams, port=9999))
+        for shown in (encrypted, readable, hello, welcome, empty):
+            self.assertNotIn("_ws.expert", shown)
+        self.assertEqual([number(encrypted["sluice.option." + name]) for name in ("kind", "channel", "counter")],
+                         [1, 77, 5])
+        self.assertEqual(encrypted["sluice.option.tag"].replace(":", ""), ID.hex())
+        self.assertEqual(encrypted["sluice.payload"].replace(":", ""), b"{short}".hex())
+        self.assertIn("json.member", readable)
+        self.assertEqual(hello["sluice.handshake"].replace(":", ""), b"first".hex())
+        self.assertEqual(number(welcome["sluice.option.channel"]), 78)
+        self.assertIn("sluice.malformed", wrong)
+        self.assertNotIn("sluice.option.kind", empty)
 
     def test_short_and_malformed_messages_get_a_note(self):
         whole = [bytes.fromhex(row["datagram"]) for row in VECTORS] + [
