@@ -50,8 +50,38 @@ Result<std::vector<std::uint8_t>> key_of(const System& system, const config::Ten
   return std::vector<std::uint8_t>(key.begin(), key.end());
 }
 
-Result<std::string> token_of(const System& system, const std::string& name,
-                             const config::Tenant& tenant, const std::string& file) {
+std::uint32_t now_s() {
+  return static_cast<std::uint32_t>(realtime_ns() / kNsPerSecond);
+}
+
+// Adds the claims that `sluice pass create` would.
+Result<std::string> pass_of(const System& system, agent::PassClaims claims,
+                            const config::Tenant& tenant, const std::string& file) {
+  constexpr std::uint32_t kLastsS = 90 * 86'400;
+  const auto key = key_of(system, tenant, file);
+  if (!key) return std::unexpected(key.error());
+  claims.tenant = tenant.id;
+  claims.id = load<std::uint64_t>(random_bytes<8>().data()) | 1;
+  claims.issued_s = now_s();
+  claims.expires_s = claims.issued_s + kLastsS;
+  claims.sealed = tenant.seal == Seal::kRequired;
+  return agent::make_pass(*key, std::move(claims));
+}
+
+bool needs_passes(const config::Tenant& tenant) {
+  return tenant.seal != Seal::kOff || !tenant.tokens;
+}
+
+// Returns a token, or a pass that allows as much.
+Result<std::string> credential_of(const System& system, const std::string& name,
+                                  const config::Tenant& tenant, const std::string& file) {
+  if (needs_passes(tenant)) {
+    return pass_of(system,
+                   {.service = name.substr(0, name.rfind('/')),
+                    .offer = {"**", std::string(agent::kAllShards)},
+                    .weight = agent::kMaxPassWeight},
+                   tenant, file);
+  }
   const auto key = key_of(system, tenant, file);
   if (!key) return std::unexpected(key.error());
   const auto token = agent::make_token(*key, tenant.id, id_of_name(name));
@@ -60,7 +90,7 @@ Result<std::string> token_of(const System& system, const std::string& name,
 
 Result<OpenAgent> open_agent(const System& system, const config::Config& config,
                              const std::string& file, const std::string& name) {
-  const auto token = token_of(system, name, config.tenants.front(), file);
+  const auto token = credential_of(system, name, config.tenants.front(), file);
   if (!token) return std::unexpected(token.error());
   const auto socket = local_socket(config);
   sluice_options options{};
@@ -101,45 +131,46 @@ std::vector<FirstAgent> first_agents(const config::Config& config, const std::st
 
 Result<std::string> agent_text(const System& system, const FirstAgent& agent,
                                const config::Tenant& tenant, const std::string& file) {
-  const auto token = token_of(system, agent.name, tenant, file);
-  if (!token) return std::unexpected(token.error());
-  return fmt::format("name: {}\ntenant: {}\ntoken: {}\nrouters: {}\n", agent.name, tenant.id,
-                     *token, agent.router);
+  const auto secret = credential_of(system, agent.name, tenant, file);
+  if (!secret) return std::unexpected(secret.error());
+  return fmt::format("name: {}\ntenant: {}\n{}: {}\nrouters: {}\n", agent.name, tenant.id,
+                     needs_passes(tenant) ? "pass" : "token", *secret, agent.router);
 }
 
 Result<std::string> first_pass(const System& system, const config::Config& config,
                                const std::string& file) {
-  constexpr std::uint32_t kLastsS = 90 * 86'400;  // as with `sluice pass create`
   const config::Tenant& tenant = config.tenants.front();
-  const auto key = key_of(system, tenant, file);
-  if (!key) return std::unexpected(key.error());
-  const auto now_s = static_cast<std::uint32_t>(realtime_ns() / kNsPerSecond);
-  const auto pass =
-      agent::make_pass(*key, {.tenant = tenant.id,
-                              .service = fmt::format("{}/{}/web", tenant.name, config.router.name),
-                              .id = load<std::uint64_t>(random_bytes<8>().data()) | 1,
-                              .issued_s = now_s,
-                              .expires_s = now_s + kLastsS,
-                              .want = std::vector<std::string>()});
+  const auto pass = pass_of(system,
+                            {.service = fmt::format("{}/{}/web", tenant.name, config.router.name),
+                             .want = std::vector<std::string>()},
+                            tenant, file);
   return pass ? *pass + '\n' : pass;
 }
 
-bool is_of_replaced_key(const System& system, const std::string& path, const config::Tenant& tenant,
-                        const std::string& file) {
-  if (!tenant.previous_token_key.empty() || !tenant.previous_token_key_file.empty()) return false;
+bool needs_renewal(const System& system, const std::string& path, const config::Tenant& tenant,
+                   const std::string& file) {
   const auto key = key_of(system, tenant, file);
   if (!key) return false;
+  const bool has_one_key =
+      tenant.previous_token_key.empty() && tenant.previous_token_key_file.empty();
   const std::string text = system.machine().read(path);
-  std::string_view lines = text;
-  const std::string_view first = cut(lines, '\n');
-  if (const auto pass = agent::parse_pass(first))
-    return pass->claims.tenant == tenant.id && pass->claims.key != 0 &&
-           pass->claims.key != agent::key_id(*key);
+  std::string_view rest = text;
+  const std::string_view first = cut(rest, '\n');
   constexpr std::string_view kName = "name: ";
-  if (!first.starts_with(kName) || !text.contains(fmt::format("\ntenant: {}\ntoken: ", tenant.id)))
-    return false;
+  const bool is_agent =
+      first.starts_with(kName) && cut(rest, '\n') == fmt::format("tenant: {}", tenant.id);
+  std::string_view secret = is_agent ? cut(rest, '\n') : first;
+  const std::string_view kind = is_agent ? cut(secret, ' ') : "pass:";
+  if (const auto pass = agent::parse_pass(secret)) {
+    const agent::PassClaims& claims = pass->claims;
+    return claims.tenant == tenant.id &&
+           (claims.expires_s <= now_s() ||
+            (has_one_key && claims.key != 0 && claims.key != agent::key_id(*key)));
+  }
+  if (kind != "token:") return false;
+  if (tenant.seal == Seal::kRequired || !tenant.tokens) return true;
   const Id id = id_of_name(first.substr(kName.size()));
-  return !text.contains(hex_of(agent::make_token(*key, tenant.id, id)));
+  return has_one_key && !text.contains(hex_of(agent::make_token(*key, tenant.id, id)));
 }
 
 Status send_first_request(const System& system, const config::Config& config,

@@ -209,7 +209,7 @@ class Planner {
   }
 
   bool is_outdated(const std::string& path) const {
-    return is_of_replaced_key(system_, path, next_.config.tenants.front(), wishes_.file);
+    return needs_renewal(system_, path, next_.config.tenants.front(), wishes_.file);
   }
 
   // A configuration that setup has not touched gets no new files, and neither does a router in
