@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "config/load/agents_file.hpp"
+#include "config/load/check_seal.hpp"
 #include "config/load/reachable.hpp"
 #include "config/load/reader.hpp"
 #include "config/load/rule_lines.hpp"
@@ -15,6 +16,7 @@
 #include "config/os/read_file.hpp"
 #include "config/schema/value.hpp"
 #include "config/schema/yaml_hints.hpp"
+#include "config/seal.hpp"
 #include "sluice/base/text_file.hpp"
 
 namespace sluice::config {
@@ -61,12 +63,18 @@ class Loader {
     }
   }
 
-  // Checks the content rules. Call this after read_files().
-  void check_content_rules(Files files) {
+  // Call this after read_files().
+  std::vector<RuleSource> rule_sources() const {
     std::vector<RuleSource> sources{{document_, config_.rules, {}}};
     if (rules_document_) {
       sources.push_back({*rules_document_, config_.file_rules, located(config_.rules_file)});
     }
+    return sources;
+  }
+
+  // Checks the content rules. Call this after read_files().
+  void check_content_rules(Files files) {
+    const std::vector<RuleSource> sources = rule_sources();
     const std::size_t before = report_.count();
     check_rules(sources, config_, report_);
     const bool any = rule_at(config_, 0) != nullptr;
@@ -221,7 +229,7 @@ void warn_of_keys_within(const Node& document, Report& report, const Config& con
 }
 
 Checked check_with(std::string_view text, const std::string& filename, Files files,
-                   const ReadNamed& saved) {
+                   const ReadNamed& saved, Seal at_least = Seal::kOff) {
   Checked checked;
   Report report(filename);
   if (const auto document = parse_yaml(text, report)) {
@@ -237,9 +245,19 @@ Checked check_with(std::string_view text, const std::string& filename, Files fil
     }
     loader.check_agents();
     loader.check_content_rules(files);
+    check_seal(*document, loader.rule_sources(), checked.config, at_least, report);
   }
   report_foreign_blank(text, report);
   report.finish(checked);
+  return checked;
+}
+
+Checked check_file(const std::string& path, Files files, Seal at_least) {
+  const auto text = read_file(path, kMaxFileBytes);
+  if (text) return check_with(*text, path, files, {}, at_least);
+  Checked checked;
+  // The message already names the path.
+  checked.diagnostics.push_back({path, 0, 0, {}, text.error().message()});
   return checked;
 }
 
@@ -254,12 +272,11 @@ Checked check_saved(std::string_view text, const std::string& filename, const Re
 }
 
 Checked check(const std::string& path, Files files) {
-  const auto text = read_file(path, kMaxFileBytes);
-  if (text) return check_text(*text, path, files);
-  Checked checked;
-  // The message already names the path.
-  checked.diagnostics.push_back({path, 0, 0, {}, text.error().message()});
-  return checked;
+  return check_file(path, files, Seal::kOff);
+}
+
+Checked check_as_sealed(const std::string& path, Seal at_least) {
+  return check_file(path, Files::kRead, at_least);
 }
 
 Result<Config> as_result(Checked checked) {

@@ -54,6 +54,17 @@ inline constexpr std::tuple kTenantKeys{
         {.help = "Whether agents may register with tokens, which never end and may offer anything. "
                  "false: only with passes.",
          .change = Change::kLive}},
+    Key{"seal",
+        &Tenant::seal,
+        {.help = "Whether agents with passes encrypt their calls and prove who they are. offered: "
+                 "they do if both can, and otherwise go on in clear. required: agents that cannot "
+                 "are refused. Change it by one step at a time, on all routers.",
+         .change = Change::kLive}},
+    Key{"seal-readable",
+        &Tenant::seal_readable,
+        {.help = "Sealed payloads are proven but not encrypted, so that the patterns of content "
+                 "rules can read them.",
+         .change = Change::kLive}},
     Key{"allow",
         &Tenant::allow,
         {.help =

@@ -1,4 +1,5 @@
 #include "config/schema/value.hpp"
+#include "config/seal.hpp"
 
 #include <fmt/format.h>
 
@@ -22,6 +23,10 @@ struct Words<IdlePolicy> {
 template <>
 struct Words<HugePages> {
   static constexpr std::array<std::string_view, 3> kAll{"auto", "on", "off"};
+};
+template <>
+struct Words<Seal> {
+  static constexpr std::array<std::string_view, 3> kAll{"off", "offered", "required"};
 };
 template <>
 struct Words<PortRole> {
@@ -173,6 +178,14 @@ std::string_view to_string(IdlePolicy value) noexcept {
 std::string_view to_string(HugePages value) noexcept {
   return word_of(value);
 }
+std::string_view to_string(Seal value) noexcept {
+  return word_of(value);
+}
+std::optional<Seal> parse_seal(std::string_view word) noexcept {
+  const auto& words = Words<Seal>::kAll;
+  const auto at = std::ranges::find(words, word);
+  return at == words.end() ? std::nullopt : std::optional(static_cast<Seal>(at - words.begin()));
+}
 std::string_view to_string(PortRole value) noexcept {
   return word_of(value);
 }
@@ -225,6 +238,9 @@ std::string allowed(const Rule&, IdlePolicy) {
 }
 std::string allowed(const Rule&, HugePages) {
   return words_of<HugePages>();
+}
+std::string allowed(const Rule&, Seal) {
+  return words_of<Seal>();
 }
 std::string allowed(const Rule&, PortRole) {
   return words_of<PortRole>();
@@ -326,6 +342,9 @@ void read(const Place& place, const Node& node, const Rule&, IdlePolicy& out) {
   read_word(place, node, out);
 }
 void read(const Place& place, const Node& node, const Rule&, HugePages& out) {
+  read_word(place, node, out);
+}
+void read(const Place& place, const Node& node, const Rule&, Seal& out) {
   read_word(place, node, out);
 }
 void read(const Place& place, const Node& node, const Rule&, PortRole& out) {
@@ -445,6 +464,9 @@ Value write(const Rule&, IdlePolicy value) {
   return text_value(std::string(to_string(value)));
 }
 Value write(const Rule&, HugePages value) {
+  return text_value(std::string(to_string(value)));
+}
+Value write(const Rule&, Seal value) {
   return text_value(std::string(to_string(value)));
 }
 Value write(const Rule&, PortRole value) {

@@ -91,6 +91,7 @@ constexpr Option kListOptions[] = {
     {"search", "TEXT", Form::kValue, Kind::kText,
      "only agents whose names contain this text, in upper or lower case"},
     {"peer", "PEER", Form::kValue, Kind::kPeer, "only agents of this peer"},
+    {"cannot-seal", "", Form::kFlag, Kind::kText, "only agents that cannot seal their calls"},
     {"after", "ID", Form::kValue, Kind::kId, "continue a list that ended with this id"},
     {"limit", "N", Form::kValue, Kind::kCount, "show at most this many agents"}};
 constexpr Option kTokenOptions[] = {
@@ -516,7 +517,7 @@ constexpr Command kCommands[] = {
      kNoParameters, kTraceOptions, trace},
     {"config", "show", "show the configuration in effect, with all defaults", kNoParameters,
      kNoOptions, config_show},
-    {"config", "check", "check a configuration file and show all its errors", kFile, kNoOptions,
+    {"config", "check", "check a configuration file and show all its errors", kFile, kCheckOptions,
      config_check},
     {"config", "reload", "load the changed configuration file and apply it", kNoParameters,
      kNoOptions, config_reload},

@@ -31,6 +31,10 @@ inline constexpr Parameter kRevision[] = {
 inline constexpr Parameter kRevisionOrAll[] = {
     {"REVISION", Kind::kNumber, "show what a rollback to this revision would change", true}};
 
+inline constexpr Option kCheckOptions[] = {
+    {"seal", "MODE", Form::kValue, Kind::kSeal,
+     "also show what would stop working if all tenants had this seal: offered or required"}};
+
 inline constexpr Option kConfirm{
     "confirm", "TIME", Form::kValue, Kind::kDuration,
     "roll the change back after this time unless you run `sluice config confirm`, even if the "

@@ -18,14 +18,20 @@ inline constexpr Option kPassCreateOptions[] = {
      "capability that it may offer, or a pattern such as 'web/**'; 'shard' allows all shards; may "
      "be given several times; default: none"},
     {"call", "PATTERN", Form::kRepeated, Kind::kText,
-     "capability that it may call, or a pattern; such a pass works only at a gateway; may be given "
-     "several times; default: all that the tenant may"},
+     "capability that it may call, or a pattern; such a pass works only at a gateway, unless the "
+     "tenant requires sealing; may be given several times; default: all that the tenant may"},
+    {"tool", "SERVER/TOOL", Form::kRepeated, Kind::kText,
+     "tool of an MCP server that it may call, which may end in '*'; such a pass calls nothing else "
+     "but what --call names, and works only at a gateway; may be given several times"},
+    {"users", "", Form::kFlag, Kind::kText,
+     "the pass is for a gateway at which people sign in: each of them becomes an instance"},
     {"want", "PATTERN", Form::kRepeated, Kind::kText,
      "selector that it may name, a field with any value, or fields such as 'order.*' or '*'; may "
      "be "
      "given several times; default: none"},
     {"weight", "N", Form::kValue, Kind::kCount, "highest weight that an instance may have", "1"},
-    {"instances", "N", Form::kValue, Kind::kCount, "most instances at one router", "1000"},
+    {"instances", "N", Form::kValue, Kind::kCount,
+     "most instances at one router; default: 1000, and with --users 10000"},
     {"file", "FILE", Form::kValue, Kind::kFile,
      "write the pass and the routers to this file, which all instances read; running ones take "
      "the new pass within seconds"},

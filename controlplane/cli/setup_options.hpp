@@ -60,6 +60,9 @@ inline constexpr Option kDevOptions[] = {
     {"mcp", "FILE", Form::kValue, Kind::kFile,
      "offer the MCP servers of this list, as Claude, Cursor and VS Code write it, and follow its "
      "changes"},
+    {"seal", "MODE", Form::kValue, Kind::kSeal,
+     "set the first tenant's seal: off, offered or required; default: as it is, and for a new "
+     "router off"},
     {"share", "DIR", Form::kValue, Kind::kFile,
      "put the router's socket and a readable dev.agent there, for other users and containers"},
     {"env", "", Form::kFlag, Kind::kText,

@@ -146,7 +146,7 @@ InBand::Outcome InBand::handle(const Endpoint& from, std::span<const std::uint8_
   }
   const auto proof = credentials_.verify(envelope, *parts, now.realtime_ns, from.address);
   if (!proof) return refuse(request, proof.error());
-  request.body = parts->body;
+  request.parts = *parts;
   request.proof = *proof;
   switch (request.type()) {
     case MessageType::kRegister:
@@ -212,7 +212,7 @@ InBand::Outcome InBand::do_register(const Request& request) {
   }
   std::vector<std::string> capabilities(body.capabilities().begin(), body.capabilities().end());
   if (const auto denied = credentials_.check_register(request.proof, request.envelope.source,
-                                                      body.name(), capabilities)) {
+                                                      body.name(), capabilities, body.seals())) {
     return refuse(request, *denied);
   }
   if (is_leaving() && registry_.agents().find(request.envelope.source) == kNoIndex) {
@@ -239,21 +239,24 @@ InBand::Outcome InBand::do_register(const Request& request) {
   }
   const std::uint32_t ticket_s =
       renewals_ != nullptr ? renewals_->ticket_s(request.envelope, request.marks) : 0;
-  const auto granted =
-      registry_.leases.register_agent({.id = request.envelope.source,
-                                       .name = body.name(),
-                                       .tenant = request.envelope.tenant.get(),
-                                       .endpoint = request.from,
-                                       .capabilities = capabilities,
-                                       .lease_s = body.lease_s(),
-                                       .timestamp_ns = request.envelope.timestamp_ns.get(),
-                                       .contact = registry_.contacts.number_of(request.to),
-                                       .standby = standby,
-                                       .incarnation = body.incarnation(),
-                                       .credential = request.proof.credential,
-                                       .short_s = ticket_s,
-                                       .is_of_previous_key = request.proof.is_of_previous_key},
-                                      request.now);
+  const std::uint16_t tenant = request.envelope.tenant.get();
+  const auto granted = registry_.leases.register_agent(
+      {.id = request.envelope.source,
+       .name = body.name(),
+       .tenant = tenant,
+       .endpoint = request.from,
+       .capabilities = capabilities,
+       .lease_s = body.lease_s(),
+       .timestamp_ns = request.envelope.timestamp_ns.get(),
+       .contact = registry_.contacts.number_of(request.to),
+       .standby = standby,
+       .incarnation = body.incarnation(),
+       .credential = request.proof.credential,
+       .short_s = ticket_s,
+       .is_of_previous_key = request.proof.is_of_previous_key,
+       .seals = body.seals() && request.proof.claims != nullptr,
+       .seal_terms = renewals_ != nullptr ? renewals_->seal_terms(tenant) : std::uint8_t{0}},
+      request.now);
   if (!granted) return refuse(request, granted.error());
 
   reply.Clear();
@@ -264,6 +267,7 @@ InBand::Outcome InBand::do_register(const Request& request) {
   *reply.mutable_router_id() = as_text(options_.router_id);
   reply.set_router_name(options_.router_name);
   reply.set_standby(standby);
+  reply.set_seal(static_cast<agent::SealMode>(tenants_.at(tenant).seal));
   reply.set_previous_key(request.proof.is_of_previous_key);
   if (ticket_s != 0) {
     const Ticket ticket = renewals_->issue(request.who(), standby, request.now);

@@ -16,6 +16,7 @@
 #include "controlplane/registry/address_leases.hpp"
 #include "controlplane/registry/agent_finder.hpp"
 #include "controlplane/registry/credentials/credential_check.hpp"
+#include "controlplane/registry/credentials/vouchers.hpp"
 #include "controlplane/registry/delayed_replies.hpp"
 #include "controlplane/registry/other_routers.hpp"
 #include "controlplane/registry/recent_moves.hpp"
@@ -53,6 +54,7 @@ class InBand {
 
   CredentialCheck& credentials() { return credentials_; }
   const CredentialCheck& credentials() const { return credentials_; }
+  const Vouchers& vouchers() const { return vouchers_; }
   // Addresses that a registration may name besides the one at which it arrives.
   void set_public_addresses(std::vector<IpAddress> addresses) { public_ = std::move(addresses); }
   // Limits the requests from one source address that an older dataplane passes on. A new limit
@@ -136,6 +138,7 @@ class InBand {
   std::optional<Outcome> lease_address(const Request& request, const std::string& text,
                                        Resolver& resolver);
   Outcome resolved(const Request& request, const Resolver& resolver);
+  Outcome do_trust(const Request& request, std::uint32_t tenant);
   Outcome do_select(const Request& request, const agent::RecordQuery& record);
   Outcome do_list(const Request& request, const agent::NameQuery& query);
   void complete_selectors(const link::SlotHeader& header, const Outcome& outcome);
@@ -150,6 +153,7 @@ class InBand {
   SipKey key_;
   InBandOptions options_;
   CredentialCheck credentials_;
+  Vouchers vouchers_{tenants_};
   std::function<bool(std::uint32_t)> is_available_;
   OtherRouters* others_ = nullptr;
   AgentFinder* finder_ = nullptr;

@@ -15,7 +15,7 @@ struct InBand::Request {
   Envelope envelope;
   Endpoint from;
   // These two are valid only during handle(), not in a copy that waits for an answer.
-  std::string_view body;
+  SignedParts parts;
   Proof proof;
   Time now;
   IpAddress to;  // the router's address
@@ -23,7 +23,7 @@ struct InBand::Request {
   std::uint32_t marks = 0;  // of the dataplane
 
   bool read_body(google::protobuf::MessageLite& message) const {
-    return message.ParseFromArray(body.data(), static_cast<int>(body.size()));
+    return message.ParseFromArray(parts.body.data(), static_cast<int>(parts.body.size()));
   }
   MessageType type() const { return static_cast<MessageType>(envelope.type); }
   MessageType reply_type() const {

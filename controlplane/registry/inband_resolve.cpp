@@ -1,10 +1,11 @@
-// The questions of agents: for names, for expressions, for the agents that a record concerns, and
-// for the list of capabilities.
+// The questions of agents: for names, for expressions, for the agents that a record concerns, for
+// the list of capabilities, and for vouchers.
 #include <algorithm>
 
 #include "agent.pb.h"
 #include "controlplane/registry/inband_request.hpp"
 #include "controlplane/registry/name_list.hpp"
+#include "sluice/base/clock.hpp"
 
 namespace sluice::controlplane {
 
@@ -21,6 +22,7 @@ InBand::Outcome InBand::do_resolve(const Request& request) {
   if (auto ok = registry_.leases.note_request(request.who(), request.now); !ok) {
     return refuse(request, ok.error());
   }
+  if (body.has_trust()) return do_trust(request, body.trust());
   if (body.has_record()) return do_select(request, body.record());
   if (body.has_names()) return do_list(request, body.names());
   Resolver resolver(body, tenants_, request.envelope.tenant.get());
@@ -58,6 +60,14 @@ std::optional<InBand::Outcome> InBand::lease_address(const Request& request,
   });
   if (!lease_s) return refuse(request, lease_s.error());
   return std::nullopt;
+}
+
+InBand::Outcome InBand::do_trust(const Request& request, std::uint32_t tenant) {
+  const auto reply = vouchers_.answer(request.proof, request.parts, tenant,
+                                      request.now.realtime_ns / kNsPerSecond);
+  if (!reply) return refuse(request, reply.error());
+  ++counters_.accepted;
+  return {reply_to(request, MessageType::kResolveReply, *reply), {}, false};
 }
 
 InBand::Outcome InBand::do_select(const Request& request, const agent::RecordQuery& record) {

@@ -40,8 +40,22 @@ void Leases::agent_removed(std::uint32_t slot) {
   const auto lease = agents_.at(slot).lease;
   if (lease == kNoIndex) return;
   endpoints_.erase(lease);
+  --counter_of(leases_[lease]);
   credentials_.release(leases_[lease].credential);
   leases_.release(lease);
+}
+
+std::uint32_t& Leases::counter_of(const Lease& lease) {
+  const std::size_t tenant = agents_.at(lease.agent).tenant;
+  if (by_seals_.size() <= tenant) by_seals_.resize(tenant + 1);
+  return by_seals_[tenant][static_cast<std::size_t>(lease.seals)];
+}
+
+std::uint64_t Leases::count(Seals seals) const {
+  std::uint64_t all = 0;
+  for (const auto& of_tenant : by_seals_)
+    all += of_tenant[std::to_underlying(seals)];
+  return all;
 }
 
 void Leases::set_policy(const LeasePolicy& policy) {
@@ -127,6 +141,10 @@ Result<Leases::Granted> Leases::register_agent(const Registration& request, Time
   schedule(number);
   lease.is_chosen = request.lease_s != 0;
   lease.knows_old_key = request.is_of_previous_key;
+  if (!claimed->fresh) --counter_of(lease);
+  lease.seals = request.seals ? Seals::kYes : Seals::kNo;
+  ++counter_of(lease);
+  lease.seal_terms = request.seal_terms;
   const bool was_short = lease.is_short;
   lease.is_short = request.short_s != 0;
   if (changed || was_short || lease.is_short || is_stale(lease, now))
@@ -342,6 +360,8 @@ void Leases::restore(std::uint32_t slot, const KeptLease& kept, Time now) {
       (lease.is_short ? kept.renewed_realtime_ns : renewed_ns) / kNsPerSecond);
   lease.moves = kept.moves;
   lease.credential = credentials_.hold_restored(kept.credential);
+  lease.seals = kept.credential.is_pass() ? Seals::kUnknown : Seals::kNo;
+  ++counter_of(lease);
   lease.restored = true;
   // If the clock was set back, the agent gets at most a full lease. If the clock jumped ahead or
   // the machine was off for long, the lease has ended and the grace period begins now.

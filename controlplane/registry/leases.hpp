@@ -6,6 +6,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <span>
@@ -32,6 +33,10 @@ struct LeasePolicy {
   std::uint32_t grace_s = 10;
 };
 
+// Whether an agent can seal its calls. That is not stored, so it is unknown for a restored lease
+// with a pass.
+enum class Seals : std::uint8_t { kUnknown, kYes, kNo };
+
 struct Lease {
   std::uint32_t agent = kNoIndex;  // slot
   std::uint32_t granted_s = 0;
@@ -51,6 +56,8 @@ struct Lease {
   // Until Leases::confirm(): a change is being written; nothing of the agent has been written.
   bool is_unsaved : 1 = false;
   bool is_new : 1 = false;
+  Seals seals : 2 = Seals::kUnknown;
+  std::uint8_t seal_terms = 0;  // Renewals::seal_terms() at its registration; not stored
 };
 static_assert(sizeof(Lease) == 40);
 
@@ -77,6 +84,8 @@ struct Registration {
   Credential credential = {};
   std::uint32_t short_s = 0;  // short heartbeats count for this long from now on
   bool is_of_previous_key = false;
+  bool seals = false;
+  std::uint8_t seal_terms = 0;
 };
 
 // The sender of a request other than a registration: its proven identity and its address.
@@ -179,6 +188,10 @@ class Leases final : private RegistryObserver {
   }
   const CredentialTable& credentials() const { return credentials_; }
   CredentialTable& credentials() { return credentials_; }
+  std::uint64_t count(std::uint16_t tenant, Seals seals) const {
+    return tenant < by_seals_.size() ? by_seals_[tenant][std::to_underlying(seals)] : 0;
+  }
+  std::uint64_t count(Seals seals) const;  // of all tenants
   const LeaseCounters& counters() const { return counters_; }
   std::size_t memory_bytes() const { return leases_.memory_bytes() + endpoints_.memory_bytes(); }
 
@@ -205,6 +218,7 @@ class Leases final : private RegistryObserver {
     return std::clamp(wanted_s == 0 ? policy_.default_s : wanted_s, policy_.min_s, policy_.max_s);
   }
   std::uint64_t end_s(const Lease& lease) const;
+  std::uint32_t& counter_of(const Lease& lease);
   void schedule(std::uint32_t lease);
   bool sweep(std::uint32_t block, Time now, std::size_t& max,
              const std::function<void(const Agent&)>& on_expired);
@@ -219,6 +233,8 @@ class Leases final : private RegistryObserver {
   SlotArray<Lease> leases_;
   CredentialTable credentials_;
   EndpointIndex endpoints_;
+  std::vector<std::array<std::uint32_t, 3>> by_seals_;  // by tenant
+
   std::vector<std::uint32_t> first_end_s_;  // by block: none of its leases ends earlier
   std::uint32_t next_block_ = 0;            // where expire() goes on
   std::int64_t realtime_ahead_ns_ = 0;      // of the monotonic clock

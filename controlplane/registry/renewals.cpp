@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <utility>
 
 #include "sluice/base/clock.hpp"
@@ -34,6 +35,11 @@ Renewals::~Renewals() {
 }
 
 void Renewals::configure(const RenewalPolicy& policy) {
+  SealTerms changed;
+  std::ranges::set_symmetric_difference(policy_.seal_terms, policy.seal_terms,
+                                        std::inserter(changed, changed.end()));
+  for (const auto& [tenant, hash] : changed)
+    seal_terms_[tenant] = static_cast<std::uint8_t>(seal_terms_[tenant] % UINT8_MAX + 1);
   policy_ = policy;
   const std::uint32_t per_second = spare_requests(policy);
   reminders_.set(per_second, kNsPerSecond / per_second);
@@ -111,7 +117,7 @@ void Renewals::take_some(std::span<const link::Beat> beats, Time now) {
                registry_.leases.renew(agents.at(slots[i]), now) && has_its_selectors(beat)) {
       ++counters_.renewed;
       const Agent& agent = agents.at(slots[i]);
-      if (has_old_terms(*registry_.leases.find(agent), now) && reminders_.allow(now.monotonic_ns)) {
+      if (has_old_terms(agent, now) && reminders_.allow(now.monotonic_ns)) {
         registry_.leases.end_short(agent, now);
         ask_to_register(beat, now);
       }
@@ -136,8 +142,10 @@ bool Renewals::fits(const link::Beat& beat, const Agent& agent) const {
 
 // Looks only at the lease, so it also finds what has changed while no control plane ran. Changes
 // that forbid a lease are not its matter: they end it (credentials/lease_sweep.hpp).
-bool Renewals::has_old_terms(const Lease& lease, Time now) const {
+bool Renewals::has_old_terms(const Agent& agent, Time now) const {
+  const Lease& lease = *registry_.leases.find(agent);
   if (registry_.leases.is_outdated(lease)) return true;
+  if (lease.seals != Seals::kNo && lease.seal_terms != seal_terms(agent.tenant)) return true;
   if (lease.told_s > now.realtime_ns / kNsPerSecond + policy_.ticket_s) return true;
   if (policy_.previous_keys.empty() || lease.knows_old_key) return false;
   const Credential& credential = registry_.leases.credentials().at(lease.credential);

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "controlplane/registry/registry.hpp"
+#include "controlplane/registry/tenants.hpp"
 #include "sluice/base/rate_limit.hpp"
 #include "sluice/link/messages.hpp"
 #include "sluice/route/ticket.hpp"
@@ -25,6 +26,7 @@ struct RenewalPolicy {
   std::uint32_t requests_per_second = 10'000;
   // Tenant and key_id() of each tenants[].previous-token-key, sorted.
   std::vector<std::pair<std::uint16_t, std::uint32_t>> previous_keys = {};
+  SealTerms seal_terms = {};
 };
 
 struct RenewalCounters {
@@ -59,6 +61,8 @@ class Renewals {
   // answer to a registration are then told to register, as fast as a tenth of the requests allows.
   void configure(const RenewalPolicy& policy);
   const RenewalPolicy& policy() const { return policy_; }
+  // Changes whenever the tenant's entry in policy().seal_terms does. 0: it has never had one.
+  std::uint8_t seal_terms(std::uint16_t tenant) const { return seal_terms_[tenant]; }
   // For the dataplane. The tickets that this router has given under another name end within a time
   // that begins with the first call.
   link::HeartbeatSettings settings(bool leaving, Time now);
@@ -85,7 +89,7 @@ class Renewals {
   void take_some(std::span<const link::Beat> beats, Time now);
   bool fits(const link::Beat& beat, const Agent& agent) const;
   bool has_its_selectors(const link::Beat& beat) const;
-  bool has_old_terms(const Lease& lease, Time now) const;
+  bool has_old_terms(const Agent& agent, Time now) const;
   std::uint16_t generation() const {
     return sluice::load<std::uint16_t>(parts_.router.bytes.data());
   }
@@ -96,6 +100,7 @@ class Renewals {
   Registry& registry_;
   Parts parts_;
   RenewalPolicy policy_;
+  std::vector<std::uint8_t> seal_terms_ = std::vector<std::uint8_t>(UINT16_MAX + 1);  // by tenant
   RateLimit reminders_{0, 1};  // to agents with old terms
   std::optional<std::uint32_t> old_until_s_;
   // When the router last dropped something (monotonic; 0: never). An agent is excused only if that

@@ -1,6 +1,12 @@
 #include "controlplane/registry/tenants.hpp"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
+#include <utility>
+
+#include "sluice/base/names.hpp"
 
 namespace sluice::controlplane {
 namespace {
@@ -56,6 +62,43 @@ std::vector<std::uint16_t> serving_tenants(const Tenants& tenants, std::uint16_t
     if (std::ranges::find(serving, other) == serving.end()) serving.push_back(other);
   }
   return serving;
+}
+
+bool calls_only_sealed(const Tenants& tenants, const TenantInfo& tenant) {
+  return tenant.seal == Seal::kRequired &&
+         std::ranges::all_of(tenant.allow, [&](std::uint16_t number) {
+           const auto other = tenants.find(number);
+           return other == tenants.end() || other->second.seal == Seal::kRequired;
+         });
+}
+
+SealTerms seal_terms_of(const Tenants& tenants) {
+  const auto text_of = [](const Tenants::value_type& one) {
+    const auto& [number, tenant] = one;
+    return fmt::format("{} {} {} {} {} {}", number, std::to_underlying(tenant.seal),
+                       tenant.seal_readable, tenant.token_key.size(), tenant.token_key,
+                       tenant.previous_token_key);
+  };
+  SealTerms terms;
+  for (const auto& one : tenants)
+    if (one.second.seal != Seal::kOff) terms.emplace(one.first, id_of_name(text_of(one)));
+  if (terms.empty()) return terms;
+  const auto add = [&terms](std::uint16_t number, const std::string& text) {
+    if (const auto own = terms.find(number); own != terms.end())
+      own->second = id_of_name(to_string(own->second) + text);
+  };
+  for (const auto& caller : tenants) {
+    for (const std::uint16_t number : caller.second.allow) {
+      const auto called = tenants.find(number);
+      if (called == tenants.end()) continue;
+      add(number, "from " + text_of(caller));
+      add(caller.first, "to " + text_of(*called));
+      const auto& limits = caller.second.allow_only;
+      if (const auto only = limits.find(number); only != limits.end())
+        add(caller.first, fmt::format("only {}", fmt::join(only->second, " ")));
+    }
+  }
+  return terms;
 }
 
 }  // namespace sluice::controlplane

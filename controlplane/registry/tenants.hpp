@@ -9,6 +9,9 @@
 #include <string_view>
 #include <vector>
 
+#include "sluice/agent/seal.hpp"
+#include "sluice/base/ids.hpp"
+
 namespace sluice::controlplane {
 
 struct TenantInfo {
@@ -25,6 +28,8 @@ struct TenantInfo {
   std::vector<std::string> names;       // patterns of the names that only it may register
   // For those of `allow` whose agents are not members of all its capabilities: the patterns.
   std::map<std::uint16_t, std::vector<std::string>> allow_only;
+  Seal seal = Seal::kOff;
+  bool seal_readable = false;
 
   friend bool operator==(const TenantInfo&, const TenantInfo&) = default;
 };
@@ -38,5 +43,12 @@ bool covers(std::span<const std::string> patterns, std::string_view name);
 // `address`: the canonical text; if it is empty, the tenants that are allowed for all addresses.
 std::vector<std::uint16_t> serving_tenants(const Tenants& tenants, std::uint16_t sender,
                                            std::string_view address);
+
+// Whether every agent that the tenant may call checks its callers.
+bool calls_only_sealed(const Tenants& tenants, const TenantInfo& tenant);
+
+// For each tenant that seals, a hash of all that its agents learn about sealing, vouchers aside.
+using SealTerms = std::map<std::uint16_t, Id>;
+SealTerms seal_terms_of(const Tenants& tenants);
 
 }  // namespace sluice::controlplane

@@ -123,6 +123,7 @@ struct Facts {
 
   // Agents, and the programs beside the router.
   api::ListPassesReply ending_passes;
+  api::ListTenantsReply tenants;  // only doctor asks for them, because they lead only to advice
   std::vector<GatewayPort> gateway_ports;  // at which a gateway should be
   GatewayFacts gateway;
   std::vector<AgentUnit> agent_units;

@@ -1,5 +1,7 @@
-// Rows for agents: the limits that follow from their number, and their passes.
+// Rows for agents: the limits that follow from their number, their passes, and sealing.
 #include <fmt/format.h>
+
+#include <algorithm>
 
 #include "controlplane/api/health/facts.hpp"
 #include "controlplane/api/health/table.hpp"
@@ -75,6 +77,42 @@ void pass_ended(const Facts& facts, Found& found) {
   found.add("passes", "agents are refused, because their pass has ended");
 }
 
+// Names the next step of the first tenant that has one.
+void calls_in_clear(const Facts& facts, Found& found) {
+  const auto has_step = [](const api::Tenant& tenant) {
+    if (!tenant.has_key() || tenant.can_seal() + tenant.cannot_seal() + tenant.seal_unknown() == 0)
+      return false;
+    // Those that are unknown are being asked.
+    return tenant.seal() == "off" || (tenant.seal() == "offered" && tenant.seal_unknown() == 0);
+  };
+  const auto& tenants = facts.tenants.tenants();
+  const auto first = std::ranges::find_if(tenants, has_step);
+  if (first == tenants.end()) return;
+  const auto others = std::count_if(first + 1, tenants.end(), has_step);
+  const auto add = [&](const std::string& state, std::string remedy) {
+    found.add("sealing",
+              fmt::format("tenant {}: {}{}", first->name(), state,
+                          others == 0 ? "" : fmt::format(" ({} more can take a step)", others)),
+              std::move(remedy));
+  };
+  const auto step_to = [&](std::string_view seal) {
+    return fmt::format(
+        "sluice config check --seal {0}; then, on all routers: sluice config set "
+        "tenants.{1}.seal {0}",
+        seal, first->name());
+  };
+  if (first->seal() == "off") {
+    add("its calls travel in clear", step_to("offered"));
+  } else if (first->cannot_seal() == 0) {
+    add("all its agents here can seal, but calls in clear are still taken", step_to("required"));
+  } else {
+    add(counted(first->cannot_seal(), "agent") + " cannot seal",
+        fmt::format("give a pass and the present library to those in: sluice agent list --tenant "
+                    "{} --cannot-seal",
+                    first->id()));
+  }
+}
+
 // clang-format off
 constexpr Row kRows[] = {
     {"agents_full", Severity::kHarms, {"SluiceNearAgentLimits"},
@@ -93,6 +131,9 @@ constexpr Row kRows[] = {
     {"pass_ended", Severity::kHarms, {"SluicePassEnded", "1m"},
      "Agents are refused, because their pass has ended",
      "the log names the pass; replace it with `sluice pass create`", pass_ended},
+    {"calls_in_clear", Severity::kNote, {},
+     "A tenant with agents does not require sealed calls; only `sluice doctor` says so",
+     "take the next step towards `seal: required`", calls_in_clear},
 };
 // clang-format on
 

@@ -1,11 +1,39 @@
 #include "controlplane/api/metrics/credentials.hpp"
 
 #include <string>
+#include <utility>
 
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::controlplane {
+namespace {
+
+void collect_sealing(const MetricSources& sources, Families& families) {
+  const VoucherCounters& counters = sources.inband.vouchers().counters();
+  Family signatures("sluice_vouchers_signed_total",
+                    "Vouchers signed: one an hour for each pass whose agents seal", Kind::kCounter);
+  signatures.add(static_cast<double>(counters.signatures));
+  signatures.into(families);
+
+  Family answers("sluice_trust_answers_total",
+                 "Answers to agents that seal: their own voucher, or another tenant's keys",
+                 Kind::kCounter);
+  answers.add(static_cast<double>(counters.own), {{"about", "own"}});
+  answers.add(static_cast<double>(counters.other), {{"about", "other"}});
+  answers.into(families);
+
+  Family agents("sluice_registry_sealing_agents",
+                "Registered agents by whether they can seal their calls: yes, no or unknown",
+                Kind::kGauge);
+  for (const auto& [seals, label] : {std::pair(Seals::kYes, "yes"), std::pair(Seals::kNo, "no"),
+                                     std::pair(Seals::kUnknown, "unknown")}) {
+    agents.add(static_cast<double>(sources.registry.leases.count(seals)), {{"seals", label}});
+  }
+  agents.into(families);
+}
+
+}  // namespace
 
 void collect_credentials(const MetricSources& sources, Families& families) {
   const auto add = [](Family& family, const DenialCounts& counts, Denial reason) {
@@ -22,7 +50,7 @@ void collect_credentials(const MetricSources& sources, Families& families) {
                "Leases ended because their token or pass no longer counts, by reason",
                Kind::kCounter);
   for (const Denial reason : {Denial::kNoProof, Denial::kTokensOff, Denial::kKeyRemoved,
-                              Denial::kPassEnded, Denial::kRevoked})
+                              Denial::kPassEnded, Denial::kRevoked, Denial::kSealNeeded})
     add(ended, sources.registry.sweep.ended(), reason);
   ended.into(families);
 
@@ -39,6 +67,7 @@ void collect_credentials(const MetricSources& sources, Families& families) {
                 Kind::kGauge);
   ending.add(static_cast<double>(agents));
   ending.into(families);
+  collect_sealing(sources, families);
 }
 
 }  // namespace sluice::controlplane

@@ -39,6 +39,11 @@ std::string silent_text(const FoundAgents& found) {
                      found.silent.size() == 1 ? "is" : "are");
 }
 
+bool cannot_seal(const Registry& registry, const Agent& agent) {
+  const Lease* lease = registry.leases.find(agent);
+  return lease != nullptr ? lease->seals == Seals::kNo : agent.kind == AgentKind::kStatic;
+}
+
 bool matches(const Registry& registry, const Peers& peers, std::uint32_t slot,
              const api::ListAgentsRequest& request, std::uint32_t capability) {
   const Agent& agent = registry.agents().at(slot);
@@ -48,6 +53,7 @@ bool matches(const Registry& registry, const Peers& peers, std::uint32_t slot,
   if (!request.name_prefix().empty() && !agent.name_view().starts_with(request.name_prefix()))
     return false;
   if (request.only_standbys() && !agent.standby) return false;
+  if (request.cannot_seal() && !cannot_seal(registry, agent)) return false;
   if (!request.name_part().empty() && !name_has(agent.name_view(), request.name_part()))
     return false;
   if (!request.peer().empty() &&
@@ -92,6 +98,12 @@ Result<std::uint32_t> add_agent(const Subsystems& subsystems, const api::AddAgen
   if (!id) return std::unexpected(id.error());
   if (auto ok = check_tenant(subsystems.tenants, request.tenant()); !ok)
     return std::unexpected(ok.error());
+  if (subsystems.tenants.at(static_cast<std::uint16_t>(request.tenant())).seal == Seal::kRequired) {
+    return fail(ErrorCode::kInvalidArgument,
+                fmt::format("tenant {} requires sealed calls, and a static agent cannot seal; give "
+                            "static agents a tenant of their own",
+                            request.tenant()));
+  }
   const auto endpoint =
       parse_endpoint(request.endpoint(), subsystems.runtime.config().router.message_port);
   if (!endpoint) {
@@ -261,7 +273,8 @@ grpc::Status AgentsService::Token(grpc::ServerContext*, const api::TokenRequest*
       return fail(ErrorCode::kInvalidArgument,
                   fmt::format("tenant {} has no token-key in the configuration", tenant));
     }
-    if (!subsystems_.tenants.at(tenant).tokens) {
+    if (const TenantInfo& info = subsystems_.tenants.at(tenant);
+        !info.tokens || info.seal == Seal::kRequired) {
       return fail(ErrorCode::kInvalidArgument,
                   fmt::format("tenant {} accepts only passes; see 'sluice pass create'", tenant));
     }

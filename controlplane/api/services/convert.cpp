@@ -172,8 +172,11 @@ void fill_agent(const Subsystems& subsystems, std::uint32_t slot, proto::Agent& 
   to.set_registered_ns(agent.added_s * kNsPerSecond);
   to.set_standby(agent.standby);
   to.set_standby_in_use(agent.standby && !agent.waits);
-  if (const Lease* lease = subsystems.registry.leases.find(agent))
-    fill_lease(subsystems, *lease, to);
+  if (agent.kind == AgentKind::kStatic) to.set_seals("no");
+  const Lease* lease = subsystems.registry.leases.find(agent);
+  if (lease == nullptr) return;
+  fill_lease(subsystems, *lease, to);
+  to.set_seals(lease->seals == Seals::kYes ? "yes" : lease->seals == Seals::kNo ? "no" : "unknown");
 }
 
 void fill_agent(const FoundAgent& agent, proto::Agent& to) {

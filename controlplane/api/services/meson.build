@@ -1,7 +1,7 @@
 # The gRPC services.
 api_parts = [api_proto_dep, health_dep, membership_dep, replication_dep, persistence_dep, dead_letters_dep,
   registry_dep, forwarding_dep, capability_dep, host_dep, link_dep, route_image_dep, rules_manager_dep, selector_dep,
-  store_dep, committer_dep, config_dep, fmt_dep]
+  store_dep, configuration_dep, config_dep, fmt_dep]
 api_lib = static_library('sluice_api',
   'agents_service.cpp', 'bulk_agents.cpp', 'capability_service.cpp', 'cluster_join.cpp', 'cluster_service.cpp',
   'cluster_view.cpp', 'configuration_service.cpp', 'config_shown.cpp',

@@ -14,6 +14,7 @@ namespace pass_calls {
 namespace {
 
 constexpr std::uint64_t kLongestDays = 3650;
+constexpr std::uint32_t kInstancesOfUsers = 10'000;
 
 std::unexpected<Error> wrong(std::string why) {
   return fail(ErrorCode::kInvalidArgument, std::move(why));
@@ -45,15 +46,18 @@ Result<agent::PassClaims> claims_of(const api::CreatePassRequest& request) {
   }
   for (const std::string& want : request.want())
     if (auto ok = check_want(want); !ok) return std::unexpected(ok.error());
+  const std::uint32_t usual = request.users() ? kInstancesOfUsers : agent::kDefaultInstances;
   return agent::PassClaims{
       .tenant = static_cast<std::uint16_t>(request.tenant()),
       .service = request.service(),
       .id = std::max<std::uint64_t>(load<std::uint64_t>(random_bytes<8>().data()), 1),
       .offer = {request.offer().begin(), request.offer().end()},
       .weight = std::max(request.weight(), 1U),
-      .instances = request.instances() == 0 ? agent::kDefaultInstances : request.instances(),
+      .instances = request.instances() == 0 ? usual : request.instances(),
       .call = {request.call().begin(), request.call().end()},
-      .want = std::vector<std::string>(request.want().begin(), request.want().end())};
+      .want = std::vector<std::string>(request.want().begin(), request.want().end()),
+      .users = request.users(),
+      .tools = {request.tools().begin(), request.tools().end()}};
 }
 
 Result<std::string> create(const Subsystems& subsystems, const api::CreatePassRequest& request) {
@@ -68,6 +72,7 @@ Result<std::string> create(const Subsystems& subsystems, const api::CreatePassRe
   if (key.empty()) {
     return wrong(fmt::format("tenant {} has no token-key in the configuration", tenant->first));
   }
+  claims->sealed = tenant->second.seal == Seal::kRequired;
   claims->issued_s = static_cast<std::uint32_t>(
       subsystems.registry.revocations.issue_time_s(claims->tenant, realtime_ns() / kNsPerSecond));
   claims->expires_s = static_cast<std::uint32_t>(

@@ -5,9 +5,11 @@
 #include <future>
 
 #include "config/change/lost_agents.hpp"
+#include "config/seal.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/health_watch.hpp"
 #include "controlplane/api/services/services.hpp"
+#include "controlplane/state/reload/unsealed_agents.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::controlplane {
@@ -58,14 +60,18 @@ void fill_diagnostics(const std::vector<config::Diagnostic>& diagnostics,
   }
 }
 
+void warn_of_agents(const std::string& message,
+                    google::protobuf::RepeatedPtrField<api::Diagnostic>& to) {
+  auto* out = to.Add();
+  out->set_key("agents");
+  out->set_message(message);
+  out->set_text(message);
+}
+
 void warn_of_lost_agents(const config::Config& in_effect, const config::Config& next,
                          google::protobuf::RepeatedPtrField<api::Diagnostic>& to) {
   const auto lost = config::lost_agents(config::agents_in(in_effect), config::agents_in(next));
-  if (lost.empty()) return;
-  auto* out = to.Add();
-  out->set_key("agents");
-  out->set_message("a reload would remove most agents: " + lost);
-  out->set_text(out->message());
+  if (!lost.empty()) warn_of_agents("a reload would remove most agents: " + lost, to);
 }
 
 }  // namespace
@@ -187,12 +193,23 @@ grpc::Status RouterService::CheckConfig(grpc::ServerContext*,
                                         api::CheckConfigReply* reply) {
   const std::string& file =
       request->file().empty() ? subsystems_.runtime.config_file() : request->file();
-  const auto checked = config::check(file);
+  const auto seal = request->seal().empty() ? Seal::kOff : config::parse_seal(request->seal());
+  if (!seal) return {grpc::StatusCode::INVALID_ARGUMENT, "`seal` must be off, offered or required"};
+  const auto checked = config::check_as_sealed(file, *seal);
+  reply->set_seal(request->seal());
   reply->set_file(file);
   reply->set_ok(checked.ok());
   reply->set_more(checked.more);
   fill_diagnostics(checked.diagnostics, *reply->mutable_diagnostics());
   fill_diagnostics(checked.warnings, *reply->mutable_warnings());
+  if (checked.ok() || *seal != Seal::kOff) {
+    const auto notes = control_.run([&] {
+      return unsealed_agents(subsystems_.registry, subsystems_.runtime.config(), checked.config,
+                             *seal);
+    });
+    for (const std::string& note : notes)
+      warn_of_agents(note, *reply->mutable_warnings());
+  }
   if (checked.ok()) {
     const auto in_effect = control_.run([&] { return subsystems_.runtime.config(); });
     warn_of_lost_agents(in_effect, checked.config, *reply->mutable_warnings());

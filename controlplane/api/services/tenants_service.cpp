@@ -1,4 +1,5 @@
 // The tenants, and how much of their limits they use.
+#include "config/seal.hpp"
 #include "controlplane/api/services/services.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/clock.hpp"
@@ -17,6 +18,13 @@ void describe_tenant(const Subsystems& subsystems, std::uint16_t id, const Tenan
   to.set_agents(subsystems.registry.agents().counts().of(id));
   to.set_has_key(!tenant.token_key.empty());
   to.set_only_passes(!tenant.tokens);
+  const Leases& leases = subsystems.registry.leases;
+  to.set_seal(std::string(config::to_string(tenant.seal)));
+  to.set_seal_readable(tenant.seal_readable);
+  to.set_can_seal(leases.count(id, Seals::kYes));
+  to.set_cannot_seal(leases.count(id, Seals::kNo) +
+                     subsystems.registry.agents().counts().static_of(id));
+  to.set_seal_unknown(leases.count(id, Seals::kUnknown));
   const auto describe_key = [&](const std::string& key, std::string& text) -> std::uint64_t {
     if (key.empty()) return 0;
     const std::uint32_t number =

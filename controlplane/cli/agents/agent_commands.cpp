@@ -56,6 +56,7 @@ std::string render_agent(const api::Agent& a, const Paint& paint) {
     fields.add("lease", fmt::format("{} s, {} left, renewed {}", a.lease_s(), lease_text(a),
                                     time_text(a.renewed_ns())));
     fields.add("moves", with_commas(a.moves()));
+    if (!a.seals().empty()) fields.add("can seal", printable(a.seals()));
   }
   return fields.text(paint);
 }
@@ -137,6 +138,7 @@ Outcome agent_list(Context& c) {
   if (const auto after = parse_id(c.args.text("after")))
     request.set_after(after->bytes.data(), after->bytes.size());
   request.set_only_standbys(only_standbys);
+  request.set_cannot_seal(c.args.has("cannot-seal"));
   request.set_name_part(c.args.text("search"));
   request.set_origin(origin_of(c.args.text("origin")));
   request.set_filter_tenant(c.args.has("tenant"));

@@ -88,6 +88,9 @@ Result<api::CreatePassRequest> request_of(const Context& c) {
     request.add_call(call);
   for (const std::string& want : c.args.all("want"))
     request.add_want(typed_selector(want));
+  for (const std::string& tool : c.args.all("tool"))
+    request.add_tools(tool);
+  request.set_users(c.args.has("users"));
   request.set_weight(number("weight"));
   if (c.args.has("instances")) request.set_instances(number("instances"));
   return request;
@@ -128,6 +131,8 @@ void write_claims(JsonWriter& json, const agent::PassClaims& claims) {
   json.member("issued_s", claims.issued_s).member("expires_s", claims.expires_s);
   json.list("offer", claims.offer).member("weight", claims.weight);
   if (!claims.call.empty()) json.list("call", claims.call);
+  if (!claims.tools.empty()) json.list("tools", claims.tools);
+  json.member("users", claims.users).member("sealed", claims.sealed);
   json.list("want", wants_of(claims));
   json.member("instances", claims.instances);
   json.member("key", claims.key == 0 ? std::string() : agent::key_id_text(claims.key));
@@ -149,8 +154,15 @@ std::string claims_text(const agent::PassClaims& claims, const Paint& paint) {
   fields.add("instances", with_commas(claims.instances) + " at each router");
   if (claims.key != 0) fields.add("key", agent::key_id_text(claims.key));
   if (!claims.call.empty()) {
-    fields.add("may call", fmt::format("{}, and only at a gateway", fmt::join(claims.call, " ")));
+    fields.add("may call", fmt::format("{}{}", fmt::join(claims.call, " "),
+                                       claims.sealed ? "" : ", and only at a gateway"));
   }
+  if (!claims.tools.empty()) {
+    fields.add("tools",
+               printable(fmt::format("{}, and only at a gateway", fmt::join(claims.tools, " "))));
+  }
+  if (claims.users) fields.add("users", "its instances are people who sign in at a gateway");
+  if (claims.sealed) fields.add("sealed", "its agents neither make nor take calls in clear");
   if (claims.has_unknown) fields.add("more", paint.warn("has claims of a later release"));
   return fields.text(paint);
 }
@@ -184,6 +196,10 @@ Outcome pass_create(Context& c) {
   }
   if (c.args.has("want") && !pass->claims.want) {
     return fail(ErrorCode::kUnsupported, "the router's release does not know --want; upgrade it");
+  }
+  if (pass->claims.tools != c.args.all("tool") || pass->claims.users != c.args.has("users")) {
+    return fail(ErrorCode::kUnsupported,
+                "the router's release knows neither --tool nor --users; upgrade it");
   }
   if (to_file) {
     const std::string text = fmt::format("pass: {}\n{}", reply->pass(), *lines);

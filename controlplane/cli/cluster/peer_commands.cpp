@@ -1,6 +1,8 @@
 // peer add, delete, list; tenant list
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 
@@ -39,17 +41,35 @@ std::string keys_text(const api::Tenant& t) {
                      printable(t.previous_key()));
 }
 
+std::string seal_text(const api::Tenant& t) {
+  if (t.seal().empty()) return "off";  // a control plane of an earlier release
+  return printable(t.seal()) + (t.seal_readable() && t.seal() != "off" ? ", readable" : "");
+}
+
+std::string unsealed_text(const api::Tenant& t) {
+  if (t.seal().empty()) return "?";
+  return with_commas(t.cannot_seal()) +
+         (t.seal_unknown() == 0 ? "" : fmt::format(", {} unknown", with_commas(t.seal_unknown())));
+}
+
 std::string render_tenants(const api::ListTenantsReply& r, const Paint& paint) {
-  Table table({">TENANT", "NAME", ">AGENTS", ">RATE", ">BURST", "KEY", "MAY ADDRESS"});
+  Table table({">TENANT", "NAME", ">AGENTS", ">RATE", ">BURST", "KEY", "SEAL", ">CANNOT SEAL",
+               "MAY ADDRESS"});
   std::string keys;
   for (const auto& t : r.tenants()) {
     keys += keys_text(t);
     table.row({std::to_string(t.id()), t.name().empty() ? "-" : printable(t.name()),
                with_commas(t.agents()), t.rate() == 0 ? "-" : with_commas(t.rate()) + "/s",
                t.burst() == 0 ? "-" : with_commas(t.burst()),
-               yes_no(t.has_key()) + (t.only_passes() ? ", only passes" : ""),
+               yes_no(t.has_key()) + (t.only_passes() ? ", only passes" : ""), seal_text(t),
+               unsealed_text(t),
                t.allow().empty() ? "itself" : fmt::format("itself {}", fmt::join(t.allow(), " "))});
   }
+  const auto has_unsealed = [](const api::Tenant& t) {
+    return t.seal() != "off" && t.cannot_seal() != 0;
+  };
+  if (std::ranges::any_of(r.tenants(), has_unsealed))
+    keys += "to see the agents that cannot seal: sluice agent list --cannot-seal\n";
   return table.text(paint) + (keys.empty() ? "" : "\n") + keys;
 }
 

@@ -33,9 +33,11 @@ Status move_keys_to_files(RouterFiles& files, const std::string& tenant, config:
   return {};
 }
 
-// A tenant whose keys have changed keeps this router's limits.
+// A tenant whose keys have changed keeps this router's limits, but seals like the others.
 config::Node with_keys_of(const config::Node& given, config::Node present) {
-  const auto is_key = [](const config::Node& value) { return value.key.contains("token-key"); };
+  const auto is_key = [](const config::Node& value) {
+    return value.key.contains("token-key") || value.key.starts_with("seal");
+  };
   std::erase_if(present.children, is_key);
   std::ranges::copy_if(given.children, std::back_inserter(present.children), is_key);
   return present;

@@ -13,6 +13,7 @@
 #include "config/os/read_file.hpp"
 #include "config/os/taken_cards.hpp"
 #include "config/port_devices.hpp"
+#include "config/seal.hpp"
 #include "controlplane/cli/config/config_changes.hpp"
 #include "controlplane/cli/config/router_network.hpp"
 #include "controlplane/cli/shell/context.hpp"
@@ -29,8 +30,12 @@ std::string render_check(const api::CheckConfigReply& r, const Paint& paint) {
   for (const auto& d : r.diagnostics())
     text += printable(d.text()) + '\n';
   if (r.more() != 0) text += fmt::format("and {} more\n", r.more());
-  if (!r.ok()) return text;  // warnings are shown only for a valid file
-  text += fmt::format("{}: {}\n", printable(r.file()), paint.good("ok"));
+  // Warnings are shown only for a valid file, but whoever plans to seal needs all at once.
+  if (!r.ok() && r.seal().empty()) return text;
+  if (r.ok()) {
+    text += fmt::format("{}: {}{}\n", printable(r.file()), paint.good("ok"),
+                        r.seal().empty() ? "" : ", also with 'seal: " + printable(r.seal()) + "'");
+  }
   for (const auto& d : r.warnings())
     text += fmt::format("{}: {}\n", paint.warn("warning"), printable(d.text()));
   if (r.differences().empty()) return text;
@@ -100,8 +105,10 @@ bool names_unknown_interface(const Context& c, const config::Config& config) {
 // warning: it may still change before the start, or the file is for another machine. But a device
 // that is only a word, and no interface here, is most likely misspelt.
 api::CheckConfigReply check_here(const Context& c, const std::string& file) {
-  const auto checked = config::check(file);
+  const std::string seal = c.args.text("seal");
+  const auto checked = config::check_as_sealed(file, config::parse_seal(seal).value_or(Seal::kOff));
   api::CheckConfigReply reply;
+  reply.set_seal(seal);
   reply.set_ok(checked.ok());
   reply.set_file(file);
   reply.set_more(checked.more);
@@ -116,7 +123,11 @@ api::CheckConfigReply check_here(const Context& c, const std::string& file) {
 
 // Checks the running router's file, with which the dataplane must be able to start again.
 Result<api::CheckConfigReply> check_running(Context& c) {
-  Result<api::CheckConfigReply> reply = c.client.call(api::CheckConfigRequest{});
+  api::CheckConfigRequest request;
+  request.set_seal(c.args.text("seal"));
+  Result<api::CheckConfigReply> reply = c.client.call(request);
+  if (reply && reply->seal() != request.seal())
+    return fail(ErrorCode::kUnsupported, "the router's release cannot seal; upgrade it");
   if (!reply || !reply->ok()) return reply;
   const auto found = obstacles_in(c, reply->file());
   fill(found, *reply->mutable_diagnostics());

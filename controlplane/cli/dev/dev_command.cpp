@@ -75,7 +75,8 @@ Result<std::string> folder_to_ask(const Context& c) {
 
 Outcome print_variables(Context& c) {
   using namespace std::chrono_literals;
-  if (c.args.has("COMMAND") || c.args.has("listen") || c.args.has("share") || c.args.has("mcp"))
+  if (c.args.has("COMMAND") || c.args.has("listen") || c.args.has("share") || c.args.has("mcp") ||
+      c.args.has("seal"))
     return wrong_usage("--env starts nothing, so it takes only --dir");
   const auto folder = folder_to_ask(c);
   if (!folder) return std::unexpected(folder.error());
@@ -214,7 +215,7 @@ Outcome run_router(Context& c, const std::string& program, bool& was_interrupted
   Addresses addresses{.console = console->endpoint};
   if (const auto& port = *gateway) addresses.gateway = port->endpoint;
   Processes processes(folder);
-  const auto variables = start_router(folder, processes, addresses);
+  const auto variables = start_router(folder, processes, addresses, c.args.text("seal"));
   Result<McpServers> servers = McpServers();
   if (variables && c.args.has("mcp") && processes.stop_signal() == 0)
     servers = start_mcp_servers(processes, past_proxies(*variables), c.args.text("mcp"));

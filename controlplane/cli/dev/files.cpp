@@ -64,10 +64,13 @@ int free_core() {
 }
 
 // Returns the text with the keys that depend on this start.
-Result<std::string> fitted(std::string text, const config::Config& now, const Folder& folder) {
+Result<std::string> fitted(std::string text, const config::Config& now, const Folder& folder,
+                           const std::string& seal) {
   Result<std::string> next = std::move(text);
+  if (!seal.empty())
+    next = config::set_keys(*next, {"tenants", std::size_t{0}}, {text_value("seal", seal)});
   const std::string state = folder.file("dev.state");
-  if (now.router.run_dir != folder.run_dir() || now.router.state_dir != state) {
+  if (next && (now.router.run_dir != folder.run_dir() || now.router.state_dir != state)) {
     next =
         config::set_keys(*next, {"router"},
                          {text_value("run-dir", folder.run_dir()), text_value("state-dir", state)});
@@ -100,7 +103,7 @@ Result<std::string> secret_in(const std::string& file) {
   return text ? std::string(trimmed(*text)) : text;
 }
 
-Result<config::Config> configure_router(const Folder& folder) {
+Result<config::Config> configure_router(const Folder& folder, const std::string& seal) {
   const std::string file = folder.file(kRouterFile);
   const bool is_new = !exists(file);
   const auto text = is_new ? fmt::format(kFirstRouter, fmt::arg("core", free_core()))
@@ -116,8 +119,10 @@ Result<config::Config> configure_router(const Folder& folder) {
   }
   if (before->tenants.empty() || setup::local_port_of(*before) == nullptr)
     return wrong_file("the router needs a tenant, and a port for programs", file);
-  const auto next = fitted(*text, *before, folder);
+  const auto next = fitted(*text, *before, folder, seal);
   if (!next) return wrong_file(next.error().message(), file);
+  // The file must not keep a seal that its rules or agents contradict.
+  if (const auto after = config::parse(*next, file); !after) return std::unexpected(after.error());
   if (const auto key = secret_in(folder.file("dev.key")); !key) return std::unexpected(key.error());
   if (is_new || *next != *text) {
     if (auto ok = config::replace_private_file(file, *next); !ok)

@@ -13,8 +13,9 @@ namespace sluice::cli::dev {
 inline constexpr std::string_view kRouterFile = "sluice.yaml";
 inline constexpr std::string_view kGatewayFile = "gateway.yaml";
 
-// The result has a tenant and a port for programs.
-Result<config::Config> configure_router(const Folder& folder);
+// The result has a tenant and a port for programs. `seal`, unless it is empty, is set for that
+// tenant.
+Result<config::Config> configure_router(const Folder& folder, const std::string& seal);
 // `port`: the router's port for gateways.
 Result<config::Gateway> configure_gateway(const Folder& folder, const config::Port& port,
                                           const Endpoint& listen);

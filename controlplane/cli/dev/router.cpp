@@ -140,8 +140,9 @@ Status check_installed(const std::string& program, std::string_view package) {
               fmt::format("{} is missing; install the package {}", program, package));
 }
 
-Result<Variables> start_router(Folder& folder, Processes& processes, const Addresses& addresses) {
-  auto config = configure_router(folder);
+Result<Variables> start_router(Folder& folder, Processes& processes, const Addresses& addresses,
+                               const std::string& seal) {
+  auto config = configure_router(folder, seal);
   if (!config) return std::unexpected(config.error());
   return Starter(folder, processes, addresses, std::move(*config)).run();
 }

@@ -22,7 +22,8 @@ struct Addresses {
 };
 
 // Returns the variables by which programs find the router. They mean nothing if `processes` has got
-// a signal to stop.
-Result<Variables> start_router(Folder& folder, Processes& processes, const Addresses& addresses);
+// a signal to stop. `seal`: as for configure_router().
+Result<Variables> start_router(Folder& folder, Processes& processes, const Addresses& addresses,
+                               const std::string& seal);
 
 }  // namespace sluice::cli::dev

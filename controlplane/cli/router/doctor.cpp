@@ -121,6 +121,8 @@ Findings examine(const Context& c) {
                         (status && c.client.socket() != c.environment.default_socket);
   if (status && is_asked) {
     append(found, problems_of(*status));
+    if (const auto tenants = router.call(api::ListTenantsRequest{}))
+      append(found, advice_on_sealing(*tenants));
   } else if (is_asked) {
     const std::string state = config ? config->router.state_dir : config::Router().state_dir;
     const auto store =

@@ -32,6 +32,8 @@ bool may_examine(const Context& c);
 Findings problems_of(const api::StatusReply& status, const std::string& file_error = {});
 // Rewrites the remedies that start a daemon, for a router without the kernel's network.
 void advise_for_development(Findings& findings);
+// Returns the next step towards sealed calls, if there is one.
+Findings advice_on_sealing(const api::ListTenantsReply& tenants);
 // Returns the settings that would keep several tenants apart, but are not used.
 Findings unguarded_tenants(const config::Config& config);
 

@@ -77,6 +77,13 @@ Findings problems_of(const api::StatusReply& status, const std::string& file_err
   return found;
 }
 
+Findings advice_on_sealing(const api::ListTenantsReply& tenants) {
+  health::Facts facts;
+  facts.status.mutable_dataplane();
+  facts.tenants = tenants;
+  return health::find_problems(facts);
+}
+
 Findings unguarded_tenants(const config::Config& config) {
   Findings found;
   const auto& tenants = config.tenants;

@@ -26,6 +26,7 @@ enum class Kind : std::uint8_t {
   kDestination,  // a target or an address
   kPolicy,       // turn, hash, least, range
   kPreference,   // any, local, zone
+  kSeal,         // off, offered, required
   kPort,         // name of a port
   kPeer,         // name of a peer
   kNode,         // name of a member of the cluster

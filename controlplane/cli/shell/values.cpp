@@ -24,6 +24,7 @@ constexpr std::string_view kKeySteps[] = {"list", "add", "use", "remove"};
 constexpr std::string_view kShells[] = {"bash"};
 constexpr std::string_view kPolicies[] = {"turn", "hash", "least", "range"};
 constexpr std::string_view kPreferences[] = {"any", "local", "zone"};
+constexpr std::string_view kSeals[] = {"off", "offered", "required"};
 
 // The labels of the reasons for which messages are kept.
 constexpr auto kDeadReasons = [] {
@@ -183,6 +184,7 @@ std::span<const std::string_view> choices(Kind kind) noexcept {
   if (kind == Kind::kShell) return kShells;
   if (kind == Kind::kPolicy) return kPolicies;
   if (kind == Kind::kPreference) return kPreferences;
+  if (kind == Kind::kSeal) return kSeals;
   return {};
 }
 
@@ -249,6 +251,7 @@ Status check_value(Kind kind, std::string_view text) {
     case Kind::kShell:
     case Kind::kPolicy:
     case Kind::kPreference:
+    case Kind::kSeal:
       return one_of(text, choices(kind));
     case Kind::kText:
     case Kind::kAnyText:

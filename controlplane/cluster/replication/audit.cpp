@@ -21,6 +21,12 @@ std::string name_of(const Id& id, const std::string& name) {
   return name.empty() ? to_string(id) : name;
 }
 
+std::string text_of(const Sealing& sealing) {
+  constexpr std::string_view kSeals[] = {"off", "offered", "required"};
+  return fmt::format("'seal: {}'{}", kSeals[static_cast<std::size_t>(sealing.seal)],
+                     sealing.readable ? " with seal-readable" : "");
+}
+
 std::string text_of(const TenantDifference& tenant) {
   using Kind = TenantDifference::Kind;
   switch (tenant.kind) {
@@ -60,6 +66,11 @@ std::string text_of(const TenantDifference& tenant) {
           "tenant {} ({}) accepts tokens at only one of the two routers; set tenants[].tokens "
           "alike on all routers",
           tenant.number, tenant.here);
+    case Kind::kOtherSeal:
+      return fmt::format(
+          "tenant {} ({}) has {} on that router and {} on this one; set both alike on all routers "
+          "before the next step",
+          tenant.number, tenant.here, text_of(tenant.sealing_there), text_of(tenant.sealing_here));
     case Kind::kOtherTenant:
       break;
   }
@@ -222,6 +233,16 @@ void Audit::check_tenants(const FleetRouterStatus& status) {
   for (const TenantDifference& tenant : status.tenants) {
     if (tenant.kind == TenantDifference::Kind::kSwappedKeys) {
       notes_.push_back(status.router.name + ": " + text_of(tenant));
+    } else if (tenant.kind == TenantDifference::Kind::kOtherSeal && status.lacks_seal) {
+      const std::string text = fmt::format(
+          "its release is too old to seal, and tenant {} ({}) has {} on this router; upgrade it",
+          tenant.number, tenant.here, text_of(tenant.sealing_here));
+      // Until sealing is required, its agents call and are called in clear.
+      if (tenant.sealing_here.seal == Seal::kRequired) {
+        add(FindingKind::kTenants, status, text);
+      } else {
+        notes_.push_back(status.router.name + ": " + text);
+      }
     } else {
       add(FindingKind::kTenants, status, text_of(tenant));
     }

@@ -99,6 +99,7 @@ FleetRouterStatus Replication::status_of(const Peer& peer) const {
     status.ignores_revocations = known.greeted && !knows_revocations(peer.number);
     status.revocations_error = revocations_.error_of(peer.number);
     status.lacks_passes = known.tenants != nullptr && known.newest < kPassesProtocol;
+    status.lacks_seal = known.tenants != nullptr && !known.seals;
     status.hides_settings = known.greeted && known.newest < kSettingsProtocol;
     if (peer.connected) status.settings = peer.settings;
   }

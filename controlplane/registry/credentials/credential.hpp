@@ -53,8 +53,9 @@ enum class Denial : std::uint8_t {
   kPassInstances,
   kTenantNames,
   kRevoked,
+  kSealNeeded,
 };
-inline constexpr std::size_t kDenials = static_cast<std::size_t>(Denial::kRevoked) + 1;
+inline constexpr std::size_t kDenials = static_cast<std::size_t>(Denial::kSealNeeded) + 1;
 
 // The label in metrics and logs.
 constexpr std::string_view to_string(Denial denial) noexcept {
@@ -62,7 +63,7 @@ constexpr std::string_view to_string(Denial denial) noexcept {
       "unknown_tenant", "no_proof",         "bad_token",    "tokens_off",  "key_removed",
       "clock",          "pass_damaged",     "pass_forged",  "pass_tenant", "pass_ended",
       "pass_early",     "pass_unsupported", "pass_name",    "pass_offer",  "pass_weight",
-      "pass_shard",     "pass_instances",   "tenant_names", "revoked"};
+      "pass_shard",     "pass_instances",   "tenant_names", "revoked",     "seal_needed"};
   return kNames[static_cast<std::size_t>(denial)];
 }
 

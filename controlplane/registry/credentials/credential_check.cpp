@@ -39,6 +39,15 @@ std::string pass_title(const agent::PassClaims& claims) {
   return fmt::format("pass {} of {}", agent::pass_id_text(claims.id), claims.service);
 }
 
+// Returns why the pass works only at a gateway; empty if it works everywhere.
+std::string_view why_only_gateways(const agent::PassClaims& claims, const Tenants& tenants) {
+  if (claims.users) return "is for people who sign in, which they can do only at a gateway";
+  if (!claims.tools.empty()) return "limits its tools, which only a gateway can enforce";
+  if (claims.call.empty() || calls_only_sealed(tenants, tenants.at(claims.tenant))) return {};
+  return "limits whom it may call, which only a gateway can enforce, unless its tenant and all "
+         "that it may address have 'seal: required'";
+}
+
 }  // namespace
 
 struct CredentialCheck::Keys {
@@ -129,11 +138,10 @@ std::expected<Proof, Denied> CredentialCheck::verify(const Envelope& envelope,
   auto proof = parts.claims.empty() ? verify_token(envelope, parts, tenant->second)
                                     : verify_pass(envelope, parts, tenant->second, realtime_ns);
   if (!proof) return proof;
-  if (proof->claims != nullptr && agent::limits_calls(*proof->claims) &&
-      std::ranges::find(gateways_, from) == gateways_.end()) {
-    return std::unexpected(deny(
-        Denial::kPassUnsupported,
-        pass_title(*proof->claims) + " limits whom it may call, which only a gateway can enforce"));
+  const auto why = proof->claims != nullptr ? why_only_gateways(*proof->claims, tenants_) : "";
+  if (!why.empty() && std::ranges::find(gateways_, from) == gateways_.end()) {
+    return std::unexpected(
+        deny(Denial::kPassUnsupported, fmt::format("{} {}", pass_title(*proof->claims), why)));
   }
   if (auto denied = check_clock(envelope, realtime_ns)) return std::unexpected(*std::move(denied));
   return proof;
@@ -283,7 +291,9 @@ std::optional<Denied> CredentialCheck::check_clock(const Envelope& envelope,
 
 std::optional<Denied> CredentialCheck::check_register(const Proof& proof, const Id& agent,
                                                       std::string_view name,
-                                                      std::span<const std::string> capabilities) {
+                                                      std::span<const std::string> capabilities,
+                                                      bool seals) {
+  if (auto denied = check_seals(proof, seals)) return denied;
   if (const Admission& admission = registry_.directory.admission(); admission.has_names()) {
     const auto slot = name.empty() ? registry_.agents().find(agent) : kNoIndex;
     const auto known = slot == kNoIndex ? name : registry_.agents().at(slot).name_view();
@@ -297,6 +307,22 @@ std::optional<Denied> CredentialCheck::check_register(const Proof& proof, const 
   }
   if (auto denied = ask_veto(proof, agent, name)) return denied;
   return check_rights(proof, agent, capabilities);
+}
+
+std::optional<Denied> CredentialCheck::check_seals(const Proof& proof, bool seals) {
+  const std::uint16_t tenant = proof.credential.tenant;
+  const bool has_pass = proof.claims != nullptr;
+  if (has_pass && seals) return std::nullopt;
+  const bool is_required = tenants_.at(tenant).seal == Seal::kRequired;
+  if (!is_required && !(has_pass && proof.claims->sealed)) return std::nullopt;
+  return deny(
+      Denial::kSealNeeded,
+      fmt::format(
+          "{} requires sealed calls, {}",
+          is_required ? fmt::format("tenant {}", tenant) : pass_title(*proof.claims),
+          has_pass ? "and this agent cannot seal; give it the library of release 0.4.0 or later, "
+                     "and no payload-keys"
+                   : "which need a pass instead of a token; see 'sluice pass create'"));
 }
 
 std::optional<Denied> CredentialCheck::check_rights(const Proof& proof, const Id& agent,
@@ -397,6 +423,22 @@ void CredentialCheck::review() {
                             return why_void(credential) == reason;
                           }});
   }
+  end_unsealed();
+}
+
+// A restored lease with a pass stays until its agent, which is asked to register, is refused.
+void CredentialCheck::end_unsealed() {
+  const Leases& leases = registry_.leases;
+  const auto has_unsealed = [this, &leases](std::uint16_t number) {
+    const auto tenant = tenants_.find(number);
+    return tenant != tenants_.end() && tenant->second.seal == Seal::kRequired &&
+           leases.count(number, Seals::kNo) != 0;
+  };
+  registry_.sweep.start(
+      Denial::kSealNeeded,
+      {.concerns = [has_unsealed](const Credential& one) { return has_unsealed(one.tenant); },
+       .ends = [&leases](const Agent& agent,
+                         const Credential&) { return leases.find(agent)->seals == Seals::kNo; }});
 }
 
 void CredentialCheck::tick(std::uint64_t realtime_ns) {

@@ -72,8 +72,8 @@ class CredentialCheck {
     make_room_ = std::move(make_room);
   }
   void set_require_token(bool required) { require_token_ = required; }
-  // The addresses that gateways can have. Only from these a pass may have the claim `call`: source
-  // guard then binds its agent to the gateway's port.
+  // The addresses that gateways can have. Only from these a pass may have claims that nobody else
+  // enforces: source guard then binds its agent to the gateway's port.
   void set_gateways(std::vector<IpAddress> addresses) { gateways_ = std::move(addresses); }
 
   // Checks who has sent a request of any type, and when.
@@ -81,7 +81,7 @@ class CredentialCheck {
                                       std::uint64_t realtime_ns, const IpAddress& from = {});
   // These check whether the proven sender may do what it asks for; nothing: it may.
   std::optional<Denied> check_register(const Proof& proof, const Id& agent, std::string_view name,
-                                       std::span<const std::string> capabilities);
+                                       std::span<const std::string> capabilities, bool seals);
   std::optional<Denied> check_selector(const Proof& proof, std::string_view selector);
   std::optional<Denied> check_resolve(const Proof& proof, const Id& agent);
 
@@ -118,8 +118,10 @@ class CredentialCheck {
   std::optional<Denied> check_clock(const Envelope& envelope, std::uint64_t realtime_ns);
   std::optional<Denied> check_rights(const Proof& proof, const Id& agent,
                                      std::span<const std::string> capabilities);
+  std::optional<Denied> check_seals(const Proof& proof, bool seals);
   std::optional<Denied> ask_veto(const Proof& proof, const Id& agent, std::string_view name);
   std::optional<Denial> why_void(const Credential& credential) const;
+  void end_unsealed();
 
   Registry& registry_;
   const Tenants& tenants_;

@@ -74,6 +74,7 @@ RenewalPolicy renewal_policy_of(const config::Config& config) {
         tenant.id, agent::key_id({reinterpret_cast<const std::uint8_t*>(key.data()), key.size()}));
   }
   std::ranges::sort(policy.previous_keys);
+  policy.seal_terms = seal_terms_of(tenants_of(config));
   return policy;
 }
 
@@ -134,6 +135,8 @@ Tenants tenants_of(const config::Config& config) {
     tenants[tenant.id].allow_only = limits_of_allowed(tenant);
     tenants[tenant.id].previous_token_key = tenant.previous_token_key;
     tenants[tenant.id].tokens = tenant.tokens;
+    tenants[tenant.id].seal = tenant.seal;
+    tenants[tenant.id].seal_readable = tenant.seal_readable;
   }
   return tenants;
 }

@@ -4,13 +4,16 @@
 #include <spdlog/spdlog.h>
 #include <asio/post.hpp>
 
+#include <algorithm>
 #include <cstdint>
 #include <future>
+#include <iterator>
 
 #include "config/change/history.hpp"
 #include "config/change/takeover.hpp"
 #include "controlplane/state/reload/config_log.hpp"
 #include "controlplane/state/reload/lost_addresses.hpp"
+#include "controlplane/state/reload/unsealed_agents.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::controlplane {
@@ -41,7 +44,9 @@ Result<std::vector<std::string>> Reload::check(const config::Config& next) const
   const config::Config& now = parts_.now.config;
   if (auto ok = parts_.configurator.check(config::take_over(now, next).config); !ok)
     return std::unexpected(ok.error());
-  return lost_addresses(parts_.registry, now, next);
+  auto notes = lost_addresses(parts_.registry, now, next);
+  std::ranges::move(unsealed_agents(parts_.registry, now, next), std::back_inserter(notes));
+  return notes;
 }
 
 Reloader::Outcome Reload::request_and_wait(std::optional<CheckedConfig> checked) {

@@ -46,6 +46,7 @@ struct FleetRouterStatus {
   bool has_revocations = false;      // it has confirmed all that this router has, if there are any
   std::string revocations_error = {};  // why it cannot confirm them; may be empty
   bool lacks_passes = false;           // its release knows neither passes nor previous keys
+  bool lacks_seal = false;             // its release cannot seal
   bool hides_settings = false;         // its release is too old to send Settings
   std::shared_ptr<const Settings> settings = nullptr;  // null: not known
 };

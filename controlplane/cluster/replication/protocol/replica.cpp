@@ -164,6 +164,7 @@ Status Replica::greet(std::uint32_t number, const Hello& hello) {
   peer.ways.assign(hello.ways().begin(), hello.ways().begin() + ways);
   peer.tenants = tenants_.share({hello.tenants().begin(), hello.tenants().end()});
   peer.newest = hello.newest();
+  peer.seals = hello.seals();
   match_tenants(peer);
   events_.introduced(number);
   wake(number);
@@ -228,6 +229,7 @@ FrameBytes Replica::hello_for(const Peer& peer, std::uint64_t realtime_ns) const
   Hello hello;
   hello.set_oldest(kOldestProtocol);
   hello.set_newest(kProtocol);
+  hello.set_seals(true);
   hello.set_from(std::string(as_text(config_.router)));
   hello.set_to(std::string(as_text(peer.router)));
   hello.set_epoch(config_.epoch);
@@ -260,6 +262,12 @@ void Replica::introduce(std::vector<Way> ways, std::vector<Tenant> tenants) {
   if (hello.ByteSizeLong() > kMostTenantBytes)
     for (Tenant& tenant : *hello.mutable_tenants())
       tenant.clear_previous_key_check();
+  if (hello.ByteSizeLong() > kMostTenantBytes) {
+    for (Tenant& tenant : *hello.mutable_tenants()) {
+      tenant.clear_seal();
+      tenant.clear_seal_readable();
+    }
+  }
   own_tenants_ = hello.SerializeAsString();
   tenants_.set_own(std::move(tenants));
   for (auto& peer : peers_) {

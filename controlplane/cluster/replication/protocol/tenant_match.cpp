@@ -40,6 +40,11 @@ std::optional<Kind> difference(const Tenant& ours, const Tenant& theirs) {
   return {};
 }
 
+Sealing sealing_of(const Tenant& tenant) {
+  constexpr std::uint32_t kStrictest = std::to_underlying(Seal::kRequired);
+  return {static_cast<Seal>(std::min(tenant.seal(), kStrictest)), tenant.seal_readable()};
+}
+
 std::size_t hash_of(std::span<const Tenant> tenants) {
   std::size_t hash = tenants.size();
   for (const Tenant& tenant : tenants) {
@@ -54,7 +59,8 @@ bool are_same(std::span<const Tenant> some, std::span<const Tenant> others) {
   return std::ranges::equal(some, others, [](const Tenant& one, const Tenant& other) {
     return one.number() == other.number() && one.key_check() == other.key_check() &&
            one.previous_key_check() == other.previous_key_check() &&
-           one.only_passes() == other.only_passes() && one.name() == other.name();
+           one.only_passes() == other.only_passes() && sealing_of(one) == sealing_of(other) &&
+           one.name() == other.name();
   });
 }
 
@@ -73,13 +79,18 @@ std::vector<TenantDifference> compare_tenants(std::span<const Tenant> here,
     const auto other = theirs.find(number);
     if (other == theirs.end()) {
       add(number, Kind::kOnlyHere, tenant->name(), "");
-    } else if (const auto kind = difference(*tenant, *other->second)) {
-      add(number, *kind, tenant->name(), other->second->name());
+      continue;
     }
+    const auto kind = difference(*tenant, *other->second);
+    if (kind) add(number, *kind, tenant->name(), other->second->name());
+    if (kind == Kind::kOtherTenant || sealing_of(*tenant) == sealing_of(*other->second)) continue;
+    add(number, Kind::kOtherSeal, tenant->name(), other->second->name());
+    differences.back().sealing_here = sealing_of(*tenant);
+    differences.back().sealing_there = sealing_of(*other->second);
   }
   for (const auto& [number, tenant] : theirs)
     if (!ours.contains(number)) add(number, Kind::kOnlyThere, "", tenant->name());
-  std::ranges::sort(differences, {}, &TenantDifference::number);
+  std::ranges::stable_sort(differences, {}, &TenantDifference::number);
   return differences;
 }
 

@@ -10,8 +10,16 @@
 #include <vector>
 
 #include "replication.pb.h"
+#include "sluice/agent/seal.hpp"
 
 namespace sluice::replication {
+
+struct Sealing {
+  Seal seal = Seal::kOff;
+  bool readable = false;
+
+  friend bool operator==(const Sealing&, const Sealing&) = default;
+};
 
 struct TenantDifference {
   enum class Kind : std::uint8_t {
@@ -23,11 +31,14 @@ struct TenantDifference {
     kSwappedKeys,  // each router accepts the key with which the other makes tokens: harmless
     kOtherPreviousKey,  // one key, but a second one is accepted at only one of the routers
     kOtherTokens,       // only one of the routers accepts tokens
+    kOtherSeal,         // seal or seal-readable differ; this can come beside another kind
   };
   std::uint16_t number = 0;
   Kind kind{};
   std::string here;  // names; empty for the router that does not have the tenant
   std::string there;
+  Sealing sealing_here = {};  // only for kOtherSeal
+  Sealing sealing_there = {};
 
   friend bool operator==(const TenantDifference&, const TenantDifference&) = default;
 };

@@ -6,6 +6,7 @@ registry_test = executable('registry_test',
   'passes_test.cpp',
   'revocations_test.cpp',
   'renewals_test.cpp',
+  'sealing_test.cpp',
   'shares_test.cpp',
   dependencies: [registry_dep, gtest_dep, gmock_dep], override_options: grouped)
 test('registry', registry_test, protocol: 'gtest', suite: 'unit')

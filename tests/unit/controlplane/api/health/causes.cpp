@@ -200,6 +200,14 @@ const std::vector<Cause>& all_causes() {
       {"pass_ends", "of a/b/c ends",
        [](R& r) { r.facts.ending_passes.add_passes()->set_service("a/b/c"); }},
       {"pass_ended", "has ended", [](R& r) { r.rates["ended_passes"] = 1; }},
+      {"calls_in_clear", "tenant acme: 2 agents cannot seal",
+       [](R& r) {
+         api::Tenant& tenant = *r.facts.tenants.add_tenants();
+         tenant.set_name("acme");
+         tenant.set_has_key(true);
+         tenant.set_seal("offered");
+         tenant.set_cannot_seal(2);
+       }},
       // The dataplane.
       {"dataplane_down", "not connected", [](R& r) { r.facts.status.clear_dataplane(); }},
       {"dataplane_hangs", "has not responded",

@@ -58,6 +58,18 @@ TEST_F(AuditTest, ARouterWithoutPassesMattersOnceTheyAreUsed) {
   expect("tenants b: its release is too old to know passes");
 }
 
+TEST_F(AuditTest, ARouterThatCannotSealMattersOnceThatIsRequired) {
+  router_.tenants = {
+      {1, TenantDifference::Kind::kOtherSeal, "one", "one", {Seal::kOffered, true}, {}}};
+  expect(
+      "tenants b: tenant 1 (one) has 'seal: off' on that router and 'seal: offered' with "
+      "seal-readable on this one");
+  router_.lacks_seal = true;
+  EXPECT_EQ(finding(), "");
+  router_.tenants[0].sealing_here.seal = Seal::kRequired;
+  expect("tenants b: its release is too old to seal, and tenant 1 (one) has 'seal: required'");
+}
+
 TEST_F(AuditTest, ARouterThatIsDown) {
   router_.router.up = router_.connected = false;
   expect(

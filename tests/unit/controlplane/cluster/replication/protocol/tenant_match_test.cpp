@@ -57,6 +57,21 @@ TEST(TenantMatch, UnderstandsAChangeOfTheKey) {
   EXPECT_EQ(kind(strict, with("one", 1, 0)), Kind::kOtherTokens);
 }
 
+TEST(TenantMatch, SealsAreComparedBesideAllElse) {
+  std::vector here{tenant(1, "one", 1), tenant(2, "two", 2), tenant(3, "three", 3)};
+  const std::vector there{tenant(1, "one", 1), tenant(2, "zwei", 2), tenant(3, "drei", 4)};
+  for (Tenant& one : here)
+    one.set_seal(2);
+  here[0].set_seal_readable(true);
+  const auto found = compare_tenants(here, there);
+  ASSERT_EQ(found.size(), 4u);
+  EXPECT_EQ(found[0],
+            (TenantDifference{1, Kind::kOtherSeal, "one", "one", {Seal::kRequired, true}, {}}));
+  EXPECT_EQ(found[1].kind, Kind::kOtherName);
+  EXPECT_EQ(found[2].kind, Kind::kOtherSeal);
+  EXPECT_EQ(found[3].kind, Kind::kOtherTenant);
+}
+
 // A thousand routers may have tens of thousands of tenants each.
 TEST(TenantMatch, RoutersWithTheSameTenantsShareOneList) {
   TenantLists lists;
