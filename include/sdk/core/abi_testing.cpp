@@ -174,7 +174,7 @@ int sluice_test_set_caller(sluice_message* message, const char* name, uint32_t t
     Message& request = message_of(message);
     request.caller = std::make_shared<const Caller>(
         name, user == nullptr ? "" : user,
-        std::make_shared<const agent::PassClaims>(std::move(claims)), false);
+        std::make_shared<const agent::PassClaims>(std::move(claims)), false, 0);
     store(request.from, id_of_name(name));
     return 0;
   });

@@ -24,13 +24,15 @@ namespace sluice::agentlib {
 class Caller : public sluice_caller, public std::enable_shared_from_this<Caller> {
  public:
   // `user`: empty if there is none. `is_readable`: payloads are proven, but not encrypted.
+  // `until_s`: the end of the channel.
   Caller(std::string its_name, std::string its_user,
-         std::shared_ptr<const agent::PassClaims> claims, bool is_readable);
+         std::shared_ptr<const agent::PassClaims> claims, bool is_readable, std::uint64_t until_s);
   Caller(const Caller&) = delete;
   Caller& operator=(const Caller&) = delete;
 
   const agent::PassClaims& claims() const noexcept { return *claims_; }
   bool limits_calls() const noexcept { return limits_calls_; }
+  std::uint64_t until_s() const noexcept { return until_s_; }
   bool is_readable() const noexcept { return is_readable_; }
 
  private:
@@ -38,6 +40,7 @@ class Caller : public sluice_caller, public std::enable_shared_from_this<Caller>
   std::string user_;
   std::string pass_id_;
   std::shared_ptr<const agent::PassClaims> claims_;
+  std::uint64_t until_s_;
   bool limits_calls_;
   bool is_readable_;
 };

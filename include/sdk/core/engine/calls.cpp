@@ -69,6 +69,7 @@ void Engine::begin(Call& call, std::uint64_t now_ns) {
   call.sign_ns = 0;
   call.offers = 0;
   call.shortest = {};
+  call.hindrance = nullptr;
   if (call.options.to.capability && continues_run(call, now_ns)) return;
   const bool is_to_one = !call.options.to.capability;
   Peer* peer = is_to_one ? add_peer(call.options.to.id, now_ns) : nullptr;

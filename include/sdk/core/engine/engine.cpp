@@ -30,7 +30,7 @@ std::optional<Event> Engine::take_event(bool own) {
   while (events_.empty() || events_.front().behind > admission_.passed()) {
     MessagePtr message = admission_.fetch(now_ns_);
     if (!message) break;
-    if (!begin_handler(*message)) continue;
+    if (!begin_handler(*message) || (access_.has_lists() && drop_if_denied(*message))) continue;
     event.emplace();
     event->id = message->id;
     event->message = std::move(message);

@@ -96,8 +96,6 @@ class Engine {
   // Peers are remembered for longer than a datagram can travel before it is refused for its age
   // (see receive.cpp).
   static constexpr std::uint64_t kForgetNs = 240 * kNsPerSecond;
-  // An agent that has made no handshake for so long is taken for one that cannot seal.
-  static constexpr std::uint64_t kSealPatienceNs = 1500 * kNsPerMs;
 
   explicit Engine(EngineOptions options);
 
@@ -212,11 +210,15 @@ class Engine {
 
   // Functions for the channels (sealing.cpp).
   void set_seal(Seal seal);
+  // An agent that has made no handshake for so long is taken for one that cannot seal.
+  std::uint64_t seal_patience_ns() const noexcept {
+    return 1500 * kNsPerMs + 4 * options_.router_round_trip_ns;
+  }
   // Like input(), for frames that the channels have judged.
-  void take_proven(const Received& in, std::uint64_t now_ns);
+  void take_judged(const Received& in, std::uint64_t now_ns);
   // Notes why a hello that answers this offer opens no channel; nullptr: nothing is known against
   // it. Returns whether the engine has dealings with its sender.
-  bool take_hello(const Id& from, std::uint64_t offer, const char* hindrance);
+  bool note_hello(const Id& from, std::uint64_t offer, const char* hindrance);
   // Takes an accept or a refusal that came in clear, although sealing is required.
   void take_clear_answer(const Id& from, const Frame& frame, std::uint64_t now_ns);
   // Answers a frame that was sent to another start of this program. Returns whether it has.
@@ -353,6 +355,7 @@ class Engine {
   // sealing.cpp
   bool is_settled(const Peer& peer, std::uint64_t now_ns) const noexcept;
   void end_first_contact(Peer& peer, std::uint64_t now_ns);
+  bool drop_if_denied(Message& message);
   bool may_take(Call& call, const Peer& member);
   Failure denial_of(const Call& call, std::uint16_t why) const;
 

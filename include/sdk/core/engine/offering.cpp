@@ -94,7 +94,8 @@ void Engine::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   constexpr std::uint64_t kRememberNs = 10 * kNsPerSecond;
   const bool is_invitation = frame.size.get() == kInvitationSize;
   Call* call = offered_.find(frame.transfer.get(), peer.id);
-  if (call != nullptr && (call->first_contact != 0 || !may_take(*call, peer))) return;
+  if (call != nullptr && call->first_contact != 0) return end_first_contact(peer, now_ns);
+  if (call != nullptr && !may_take(*call, peer)) return;
   if (call != nullptr && call->options.to.all && !call->is_direct) ask_member(*call, peer, now_ns);
   // A conversation belongs to the member that the router has chosen last.
   const bool is_wanted = call != nullptr && !call->options.to.all &&

@@ -176,7 +176,8 @@ void Engine::take_message_part(Peer& peer, const Received& in, const Frame& fram
     }
     return acknowledge_later(peer, frame, true, now_ns);
   }
-  if (request->is_sealed && in.caller == nullptr && access_.has_lists())
+  if (request->is_sealed && in.caller == nullptr &&
+      (options_.seal != Seal::kOff || access_.has_lists()))
     return deny(peer.id, frame, denied_type::kClear);
   Input& input = *request->input;
   const std::uint64_t most_joined =

@@ -90,7 +90,7 @@ bool Engine::input(Bytes datagram, std::uint64_t now_ns) {
   }
 }
 
-void Engine::take_proven(const Received& in, std::uint64_t now_ns) {
+void Engine::take_judged(const Received& in, std::uint64_t now_ns) {
   now_ns_ = now_ns;
   shared_.clear();
   take_frames(in, now_ns);

@@ -28,8 +28,12 @@ void Engine::set_seal(Seal seal) {
 bool Engine::is_settled(const Peer& peer, std::uint64_t now_ns) const noexcept {
   if (options_.seal == Seal::kOff) return true;
   // The other agent must still have the channel when the piece arrives.
-  if (peer.caller) return now_ns < peer.heard_ns + kForgetNs - kNsPerSecond * 40;
-  return options_.seal == Seal::kOffered && peer.incarnation != 0;
+  if (peer.caller) {
+    return now_ns < peer.heard_ns + kForgetNs - 40 * kNsPerSecond &&
+           (options_.epoch_ns + now_ns) / kNsPerSecond + 1 < peer.caller->until_s();
+  }
+  return options_.seal == Seal::kOffered && peer.incarnation != 0 &&
+         (peer.features & agent_feature::kSeals) == 0;
 }
 
 // Sends the calls that were offered only for the sake of a channel, in the order in which the
@@ -43,6 +47,21 @@ void Engine::end_first_contact(Peer& peer, std::uint64_t now_ns) {
     call->first_contact = 0;
     choose(*call, peer, now_ns);
   }
+}
+
+// A message may have arrived before the program gave its list. A request goes back, and is then
+// denied like any other.
+bool Engine::drop_if_denied(Message& message) {
+  if (access_.denial(message.caller.get(), message.sent_to) == 0) return false;
+  if (message.id != 0) {
+    send_error(*requests_.find(message.id), "the other agent does not allow this caller",
+               error_type::kReturned);
+    return true;
+  }
+  tally_.lose(Counter::kRefusedCaller);
+  if (message.place != 0) --posts_waiting_;
+  admission_.leave(message.place, message.size, now_ns_);
+  return true;
 }
 
 // Routers choose only agents that may offer the capability, so any other has forged its address.
@@ -62,11 +81,11 @@ void Engine::take_clear_answer(const Id& from, const Frame& frame, std::uint64_t
   tally_.count(Counter::kRefusedMember);
   ++call->members;
   call->hindrance = kCannotSeal;
-  if (!call->options.to.capability && now_ns >= call->started_ns + kSealPatienceNs)
+  if (!call->options.to.capability && now_ns >= call->started_ns + seal_patience_ns())
     fail(*call, timeout_of(*call), now_ns);
 }
 
-bool Engine::take_hello(const Id& from, std::uint64_t offer, const char* hindrance) {
+bool Engine::note_hello(const Id& from, std::uint64_t offer, const char* hindrance) {
   Peer* peer = find_peer(from);
   if (peer != nullptr) peer->echoes = 0;  // it has this library
   Call* call = offered_.find(offer, from);

@@ -37,6 +37,7 @@ Channels::Channels(Engine& engine, Session& session)
   const std::string& name = session.identity().name;
   engine.options().service = name.substr(0, name.rfind('/'));
   engine.access().consult(*this);
+  follow(0);
 }
 
 std::shared_ptr<const std::string> Channels::capability_of(std::uint64_t id_begin) const {
@@ -55,9 +56,9 @@ std::uint64_t Channels::epoch_s(std::uint64_t now_ns) const noexcept {
   return (engine_.options().epoch_ns + now_ns) / kNsPerSecond;
 }
 
-// `epoch_s` must not have passed.
 std::uint64_t Channels::time_of(std::uint64_t epoch_s) const noexcept {
-  return std::min<std::uint64_t>(epoch_s, UINT32_MAX) * kNsPerSecond - engine_.options().epoch_ns;
+  const std::uint64_t ns = std::min<std::uint64_t>(epoch_s, UINT32_MAX) * kNsPerSecond;
+  return ns - std::min(ns, engine_.options().epoch_ns);
 }
 
 // Where sealing is only offered, an agent without a voucher goes on in clear.
@@ -134,7 +135,7 @@ bool Channels::sort(Bytes datagram, std::uint64_t now_ns) {
   if (head.frame.kind() == FrameKind::kOffer && shows_seals(head.frame).value_or(false))
     return take_offer(head, now_ns);
   if (!is_required()) return take_clear(head, now_ns);
-  turn_away(head, now_ns);
+  refuse_clear(head, now_ns);
   return true;
 }
 
@@ -150,7 +151,7 @@ void Channels::take_sealed(Received in, Bytes header, Bytes option, std::uint64_
                            : std::nullopt;
   if (!payload) return engine_.tally().lose(Counter::kDroppedAltered);
   channel->received.add(counter);
-  link->used_ns = now_ns;
+  link->used_ns = link->heard_ns = now_ns;
   const bool is_first = !channel->is_open();
   if (is_first) {
     channel = &link->add_open(std::move(*channel));
@@ -161,7 +162,7 @@ void Channels::take_sealed(Received in, Bytes header, Bytes option, std::uint64_
       std::max(channel->incarnation, load<Frame>(payload->data()).incarnation.get());
   in.payload = *payload;
   in.caller = channel->caller.get();
-  engine_.take_proven(in, now_ns);
+  engine_.take_judged(in, now_ns);
   if (is_first) (void)pass_kept(*link, channel, now_ns);
 }
 
@@ -190,7 +191,7 @@ bool Channels::await_channel(const Datagram::Head& head, bool keeps, std::uint64
   const Id& from = head.envelope.source;
   SealLink& link = links_.use(from, now_ns);
   const bool has_hope =
-      link.wait_ns(head.frame.incarnation.get(), now_ns) < Engine::kSealPatienceNs;
+      link.waits(head.frame.incarnation.get(), engine_.seal_patience_ns(), now_ns);
   const bool is_offer = head.frame.kind() == FrameKind::kOffer;
   if (keeps && (has_hope || is_required() || !is_offer)) link.keep(head);
   if (const std::uint16_t tenant = head.envelope.tenant.get(); !session_.trust().find(tenant))
@@ -218,7 +219,7 @@ void Channels::pass_offer(Datagram::Head head, const Channel& channel, std::uint
   constexpr std::uint32_t kJumbo = 0xffU << agent_feature::kJumboShift;
   head.frame.packet.set(0);
   head.frame.map.set(channel.features | (head.frame.map.get() & kJumbo));
-  engine_.take_proven({head.envelope, bytes_of_frame(head), channel.caller.get()}, now_ns);
+  engine_.take_judged({head.envelope, bytes_of_frame(head), channel.caller.get()}, now_ns);
 }
 
 // Gives the engine the frames that have waited for this channel; nullptr: in vain. Returns whether
@@ -257,12 +258,12 @@ bool Channels::take_clear(Datagram::Head head, std::uint64_t now_ns) {
     return false;
   }
   head.frame.extra.set(std::to_underlying(RefuseReason::kRestarted));
-  engine_.take_proven({head.envelope, bytes_of_frame(head)}, now_ns);
+  engine_.take_judged({head.envelope, bytes_of_frame(head)}, now_ns);
   return true;
 }
 
 // A frame in clear, where sealing is required. One of the two may not have heard of a change yet.
-void Channels::turn_away(const Datagram::Head& head, std::uint64_t now_ns) {
+void Channels::refuse_clear(const Datagram::Head& head, std::uint64_t now_ns) {
   const Id& from = head.envelope.source;
   const FrameKind kind = head.frame.kind();
   engine_.tally().count(Counter::kDroppedClear);

@@ -61,7 +61,7 @@ class Channels final : Access::Registry {
   bool take_offer(const Datagram::Head& head, std::uint64_t now_ns);
   void pass_offer(Datagram::Head head, const Channel& channel, std::uint64_t now_ns);
   bool take_clear(Datagram::Head head, std::uint64_t now_ns);
-  void turn_away(const Datagram::Head& head, std::uint64_t now_ns);
+  void refuse_clear(const Datagram::Head& head, std::uint64_t now_ns);
   bool await_channel(const Datagram::Head& head, bool keeps, std::uint64_t now_ns);
   bool pass_kept(SealLink& link, const Channel* channel, std::uint64_t now_ns);
   void doubt_setting(const Envelope& envelope, std::uint64_t now_ns);
@@ -73,7 +73,7 @@ class Channels final : Access::Registry {
   void take_welcome(const Received& in, std::uint32_t number, std::uint64_t now_ns);
   std::optional<Introduction> believe(std::string_view payload, const Key& key, const Received& in,
                                       std::uint64_t now_ns);
-  std::optional<noise::Party> new_party(std::uint64_t now_ns) const;
+  std::optional<noise::Party> new_party(std::uint64_t now_ns);
   Terms new_terms() const;
   Channel make_channel(Introduction&& other, const noise::Keys& keys, std::uint32_t number,
                        std::uint64_t lasts_ns, std::uint64_t now_ns) const;
@@ -84,7 +84,7 @@ class Channels final : Access::Registry {
   Session& session_;
   Vouchers vouchers_;
   SealLinks links_;
-  std::uint32_t followed_ = UINT32_MAX;  // TrustKeeper::changes()
+  std::uint32_t followed_ = 0;  // TrustKeeper::changes()
   std::uint64_t follow_ns_ = kNever;
   Gcm sealing_;
   Gcm opening_;

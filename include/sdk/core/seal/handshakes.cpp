@@ -27,9 +27,12 @@ std::uint64_t offer_in(const Received& in) noexcept {
 
 }  // namespace
 
-std::optional<noise::Party> Channels::new_party(std::uint64_t now_ns) const {
+std::optional<noise::Party> Channels::new_party(std::uint64_t now_ns) {
   const KeyPair* lasting = vouchers_.key(epoch_s(now_ns));
-  if (lasting == nullptr) return std::nullopt;
+  if (lasting == nullptr) {  // as after the host has slept
+    session_.trust().want(session_.identity().tenant, now_ns);
+    return std::nullopt;
+  }
   Key secret = random_bytes<sizeof(Key)>();
   auto ephemeral = KeyPair::of(secret);
   wipe(secret);
@@ -46,7 +49,7 @@ Terms Channels::new_terms() const {
 // A channel is renewed halfway to the end of a voucher at the latest, when there may be a new one.
 Channel Channels::make_channel(Introduction&& other, const noise::Keys& keys, std::uint32_t number,
                                std::uint64_t lasts_ns, std::uint64_t now_ns) const {
-  const std::uint64_t end_ns = std::max(time_of(other.until_s), now_ns);
+  const std::uint64_t end_ns = std::max(time_of(other.caller->until_s()), now_ns);
   return {.keys = keys,
           .caller = std::move(other.caller),
           .number = number,
@@ -83,8 +86,10 @@ void Channels::greet(const Id& to, SealLink& link, std::uint64_t offer, std::uin
   const SealLink::Greeting* last = link.greeting.get();
   if (last == nullptr || last->edition != vouchers_.edition() ||
       now_ns >= last->made_ns + SealLink::kUnopenedNs) {
-    if (!link.handshakes.allow(now_ns) || !greetings_.allow(now_ns))
+    if (!link.handshakes.allow(now_ns) || !greetings_.allow(now_ns)) {
+      link.wait.since_ns = now_ns;  // this is no sign that the other agent cannot seal
       return engine_.tally().count(Counter::kDroppedHandshake);
+    }
     auto party = new_party(now_ns);
     if (!party) return;
     const Terms terms = new_terms();
@@ -93,14 +98,23 @@ void Channels::greet(const Id& to, SealLink& link, std::uint64_t offer, std::uin
         std::move(*party), std::move(hello), terms.channel, vouchers_.edition(), now_ns});
   }
   link.greeted_ns = now_ns;
+  ++link.wait.hellos;
   send(to, {.kind = OptionKind::kHello}, offer, link.greeting->hello, now_ns);
 }
 
 std::optional<Introduction> Channels::believe(std::string_view payload, const Key& key,
                                               const Received& in, std::uint64_t now_ns) {
   auto other = vouchers_.check(payload, key, in.envelope, epoch_s(now_ns));
+  // Each tenant can vouch for any name, but must not take over the calls of another's agent.
+  constexpr std::uint64_t kInUseNs = 30 * kNsPerSecond;
+  const SealLink* link = links_.find(in.envelope.source);
+  if (other && link != nullptr && !link->open.empty() && now_ns < link->heard_ns + kInUseNs &&
+      link->open.back().caller->tenant != other->caller->tenant) {
+    other =
+        std::unexpected(Doubt{"an agent of another tenant has just had the other agent's name"});
+  }
   if (other) return std::move(*other);
-  (void)engine_.take_hello(in.envelope.source, offer_in(in), other.error().text);
+  (void)engine_.note_hello(in.envelope.source, offer_in(in), other.error().text);
   if (other.error().lacks_trust) {
     session_.trust().want(in.envelope.tenant.get(), now_ns);
     engine_.tally().count(Counter::kDroppedHandshake);
@@ -120,7 +134,7 @@ void Channels::take_hello(const Received& in, std::uint64_t now_ns) {
          channel.welcome, now_ns);
   };
   const bool is_expected =
-      engine_.take_hello(from, offer_in(in),
+      engine_.note_hello(from, offer_in(in),
                          "the other agent does not end the handshake; it may not know this "
                          "agent's tenant or key, or has no control plane to ask");
   SealLink* link = links_.find(from);
@@ -168,7 +182,7 @@ void Channels::take_welcome(const Received& in, std::uint32_t number, std::uint6
                                   session_.identity().rekey_s * kNsPerSecond, now_ns));
   link->greeting.reset();
   link->greeted_ns = 0;
-  link->used_ns = now_ns;
+  link->used_ns = link->heard_ns = now_ns;
   tally.count(Counter::kChannels);
   if (!pass_kept(*link, &channel, now_ns)) engine_.probe(from, now_ns);  // opens the other end
 }

@@ -56,13 +56,15 @@ void SealLink::keep(const Datagram::Head& head) {
   }
 }
 
-std::uint64_t SealLink::wait_ns(std::uint64_t incarnation, std::uint64_t now_ns) noexcept {
+bool SealLink::waits(std::uint64_t incarnation, std::uint64_t patience_ns,
+                     std::uint64_t now_ns) noexcept {
+  constexpr std::uint32_t kLeastTries = 3;
   if (wait.incarnation != incarnation || now_ns >= wait.last_ns + kUnopenedNs) {
     wait = {.incarnation = incarnation, .since_ns = now_ns};
     kept = std::vector<Datagram::Head>();
   }
   wait.last_ns = now_ns;
-  return now_ns - wait.since_ns;
+  return wait.hellos < kLeastTries || now_ns < wait.since_ns + patience_ns;
 }
 
 SealLink* SealLinks::find(const Id& agent) noexcept {

@@ -34,6 +34,7 @@ struct SealLink {
     std::uint64_t incarnation = 0;
     std::uint64_t since_ns = 0;
     std::uint64_t last_ns = 0;
+    std::uint32_t hellos = 0;
   };
 
   // The newest open channel, unless it has ended.
@@ -50,8 +51,8 @@ struct SealLink {
   Channel& add_open(Channel channel);
   // Keeps an offer, or the head of a sealed datagram that cannot be opened.
   void keep(const Datagram::Head& head);
-  // Notes such a frame, and returns for how long they have been coming.
-  std::uint64_t wait_ns(std::uint64_t incarnation, std::uint64_t now_ns) noexcept;
+  // Notes such a frame. Returns false once several hellos have been in vain for `patience_ns`.
+  bool waits(std::uint64_t incarnation, std::uint64_t patience_ns, std::uint64_t now_ns) noexcept;
 
   std::vector<Channel> open;  // all receive; the newest is the last
   std::vector<Channel> unopened;
@@ -60,6 +61,7 @@ struct SealLink {
   Wait wait;
   std::uint64_t greeted_ns = 0;
   std::uint64_t used_ns = 0;
+  std::uint64_t heard_ns = 0;  // when the other agent last proved itself
   RateLimit handshakes{16, 20 * kNsPerMs};
 };
 

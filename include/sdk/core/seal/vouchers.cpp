@@ -103,12 +103,11 @@ std::expected<Introduction, Doubt> Vouchers::check(std::string_view payload, con
     return doubt("the other agent has shown the voucher of another service");
   }
   std::string user = (*claims)->users ? agent::user_of_instance(instance) : std::string();
+  const std::uint64_t its_until_s = agent::read_voucher(voucher).value_or(agent::Voucher{}).until_s;
   return Introduction{
-      .caller = std::make_shared<const Caller>(std::move(name), std::move(user), *claims,
-                                               is_readable && is_readable_),
-      .terms = terms,
-      .until_s =
-          std::min(until_s_, agent::read_voucher(voucher).value_or(agent::Voucher{}).until_s)};
+      std::make_shared<const Caller>(std::move(name), std::move(user), *claims,
+                                     is_readable && is_readable_, std::min(until_s_, its_until_s)),
+      terms};
 }
 
 }  // namespace sluice::agentlib

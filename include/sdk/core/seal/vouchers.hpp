@@ -28,7 +28,6 @@ struct Terms {
 struct Introduction {
   std::shared_ptr<const Caller> caller;
   Terms terms;
-  std::uint64_t until_s = 0;  // the end of the earlier of both vouchers
 };
 
 // Why an introduction is not believed.

@@ -106,7 +106,7 @@ std::optional<Session::Request> Session::next(const Time& now) {
 std::optional<Session::Request> Session::next_for_trust(const Time& now) {
   enum : std::uint8_t { kMac = 2, kTrust = 22 };
   const auto tenant = trust_.next(now.steady_ns);
-  const agent::Pass* pass = credential_.proven_pass();
+  const agent::Pass* pass = sealing_pass();
   if (!tenant || pass == nullptr) return std::nullopt;
   std::string bytes = signed_request(
       MessageType::kResolve, ProtobufWriter().number(kTrust, *tenant).take(), ++sequence_, now);
@@ -336,8 +336,7 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
   standing_.accepted();
   error_.reset();
   is_registered_ = true;
-  if (const agent::Pass* pass = credential_.proven_pass(); pass != nullptr && seals())
-    trust_.registered(*pass, reply.seal, reply.ticket.has_value(), now_ns);
+  trust_.registered(sealing_pass(), reply.seal, reply.ticket.has_value(), now_ns);
   is_translated_ = is_translated;
   heartbeat_ns_ = answer.heartbeat_ns;
   selectors_digest_ = reply.selectors

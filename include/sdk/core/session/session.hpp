@@ -185,6 +185,9 @@ class Session {
     std::optional<Error> refusal;
   };
 
+  const agent::Pass* sealing_pass() const noexcept {
+    return seals() ? credential_.proven_pass() : nullptr;
+  }
   std::optional<Request> next_for_trust(const Time& now);
   std::optional<Request> next_question(const Time& now);
   std::optional<Request> next_for_selectors(const Time& now);
@@ -235,7 +238,8 @@ class Session {
   bool is_denied_ = false;  // by the first router, since it last registered the agent
   bool is_repaired_ = false;
   Selectors selectors_;
-  TrustKeeper trust_{identity_.tenant, load<std::uint64_t>(identity_.id.bytes.data())};
+  TrustKeeper trust_{identity_.tenant, load<std::uint64_t>(identity_.id.bytes.data()),
+                     sealing_pass()};
 };
 
 }  // namespace sluice::agentlib

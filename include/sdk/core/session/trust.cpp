@@ -17,6 +17,15 @@ constexpr std::uint32_t kStrangerTries = 4;  // for a tenant that only a datagra
 
 }  // namespace
 
+// Offers can arrive before the reply to the registration, and must not be answered in clear.
+TrustKeeper::TrustKeeper(std::uint16_t own_tenant, std::uint64_t spread,
+                         const agent::Pass* pass) noexcept
+    : own_tenant_(own_tenant),
+      spread_(spread),
+      said_(pass != nullptr ? Seal::kOffered : Seal::kOff),
+      is_sealed_pass_(pass != nullptr && pass->claims.sealed),
+      pending_until_ns_(pass != nullptr ? UINT64_MAX : 0) {}
+
 Seal TrustKeeper::seal() const noexcept {
   return is_sealed_pass_ ? Seal::kRequired : proven_.value_or(said_);
 }
@@ -26,14 +35,19 @@ const Trust* TrustKeeper::find(std::uint16_t tenant) const noexcept {
   return entry == entries_.end() || !entry->trust ? nullptr : &*entry->trust;
 }
 
-void TrustKeeper::registered(const agent::Pass& pass, Seal said, bool is_rare,
+void TrustKeeper::registered(const agent::Pass* pass, Seal said, bool is_rare,
                              std::uint64_t now_ns) {
   constexpr std::uint64_t kPendingNs = 2 * kNsPerSecond;
-  const bool is_news = std::exchange(said_, said) != said || (asker_ && pass != *asker_);
-  is_sealed_pass_ = pass.claims.sealed;
+  const bool is_news = said_ != said || (pass != nullptr && asker_ != *pass);
+  said_ = pass != nullptr ? said : Seal::kOff;
+  is_sealed_pass_ = pass != nullptr && pass->claims.sealed;
+  if (pass == nullptr) proven_.reset();
   ++changes_;
-  if (seal() == Seal::kOff && said == Seal::kOff) return entries_.clear();
-  if (std::ranges::find(entries_, own_tenant_, &Entry::tenant) == entries_.end()) {
+  if (seal() == Seal::kOff && said_ == Seal::kOff) {
+    pending_until_ns_ = 0;
+    return entries_.clear();
+  }
+  if (entries_.empty()) {
     entries_.push_back({.tenant = own_tenant_, .trust = {}, .questions = {}});
     pending_until_ns_ = now_ns + kPendingNs;
   }
@@ -47,6 +61,7 @@ void TrustKeeper::ask_after(Entry& entry, std::uint64_t pause_ns, std::uint64_t 
 
 void TrustKeeper::want(std::uint16_t tenant, std::uint64_t now_ns) {
   constexpr std::ptrdiff_t kMostUnknown = 16;
+  if (entries_.empty()) return;  // it is not registered yet, or does not seal
   const auto entry = std::ranges::find(entries_, tenant, &Entry::tenant);
   if (entry != entries_.end()) return ask_after(*entry, kNsPerSecond, now_ns);
   if (std::ranges::count_if(entries_, [](const Entry& one) { return !one.trust; }) < kMostUnknown)

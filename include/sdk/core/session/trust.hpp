@@ -16,13 +16,13 @@ namespace sluice::agentlib {
 
 class TrustKeeper {
  public:
-  // `spread`: differs between agents, so that they do not ask together.
-  TrustKeeper(std::uint16_t own_tenant, std::uint64_t spread) noexcept
-      : own_tenant_(own_tenant), spread_(spread) {}
+  // `spread`: differs between agents, so that they do not ask together. `pass`, here and below:
+  // nullptr if the agent cannot seal.
+  TrustKeeper(std::uint16_t own_tenant, std::uint64_t spread, const agent::Pass* pass) noexcept;
 
   // Call this when the first router has accepted a registration with this pass. `is_rare`: short
   // heartbeats renew the lease, so the registration may have been asked for because of a change.
-  void registered(const agent::Pass& pass, Seal said, bool is_rare, std::uint64_t now_ns);
+  void registered(const agent::Pass* pass, Seal said, bool is_rare, std::uint64_t now_ns);
 
   Seal seal() const noexcept;
   // Whether the first answer is worth waiting for.

@@ -129,6 +129,67 @@ TEST_F(Sealing, CallersAreLimitedByCapabilityAndTenant) {
   EXPECT_FALSE(pay.driver.allow("pay", std::vector<std::string>{}));
 }
 
+TEST_F(Sealing, AListAlsoHoldsForMessagesThatWait) {
+  Agent& pay = start(kPay);
+  Agent& web = start(kWeb);
+  pay.driver.engine().set_stalled(true);
+  const Outcome& request = submit(web, kPay, "request");
+  submit(web, kPay, "message", 0);
+  run(5);
+  ASSERT_EQ(pay.counter("waiting"), 2U);
+  allow(pay, nullptr, {"acme/prod/batch"});
+  pay.driver.engine().set_stalled(false);
+  run(5);
+  EXPECT_EQ(request.failure.reason, SLUICE_DENIED);
+  EXPECT_TRUE(pay.handled.empty());
+  EXPECT_EQ(pay.counter("waiting") + pay.counter("memory"), 0U);
+}
+
+TEST_F(Sealing, AFirstContactMayTakeLongerThanAnAgentIsRemembered) {
+  Agent& web = start(kWeb);
+  web.driver.engine().options().accept_timeout_ns = kHourMs * kNsPerMs;
+  const Outcome& outcome = submit(web, kPay, "text");
+  run(500'000);
+  start(kPay);
+  run(1000);
+  EXPECT_EQ(outcome.replies.size(), 1U);
+}
+
+TEST_F(Sealing, OfferedDoesNotFallBackToClearByAccident) {
+  vouching.seal = Seal::kOffered;
+  const auto soon_s = static_cast<std::uint32_t>((kEpochNs + now_ns) / kNsPerSecond + 100);
+  Agent& web = start(kWeb, {}, agent::PassClaims{.expires_s = soon_s});
+  Agent& pay = start(kPay, {"pay"});
+  on_path = [](std::string& datagram) { return !has(datagram, OptionKind::kHello); };
+  (void)call(web, "@pay", "a hello is lost", SLUICE_ANSWER_WANTED, 10);
+  on_path = [](std::string&) { return true; };
+  run(3000);
+  EXPECT_EQ(caller_of(web, "@pay", pay), kWeb);
+
+  ASSERT_TRUE(web.driver.session().offer_pass(vouching.pass_for(kWeb), now_ns));
+  run(110'000);  // the channel ends with the earlier pass
+  EXPECT_EQ(caller_of(web, kPay, pay), kWeb);
+
+  has_control_plane = false;  // the offer arrives before the reply to the registration
+  Agent& late = start("acme/prod/pay/2");
+  submit(web, "acme/prod/pay/2", "text");
+  run(100);
+  has_control_plane = true;
+  run(2000);
+  ASSERT_EQ(late.handled.size(), 1U);
+  EXPECT_EQ(late.handled[0].caller, kWeb);
+}
+
+TEST_F(Sealing, AnotherTenantCannotTakeOverAChannelInUse) {
+  Agent& web = start(kWeb);
+  EXPECT_EQ(caller_of(web, kPay, start(kPay)), kWeb);
+  Agent& other = start(kPay, {}, agent::PassClaims{.tenant = 2});
+  EXPECT_NE(call(web, kPay, "text").failure.reason, SLUICE_OK);
+  EXPECT_TRUE(other.handled.empty());
+  run(30'000);
+  EXPECT_EQ(caller_of(web, kPay, other), kWeb);
+}
+
 TEST_F(Sealing, AMemberEnforcesTheClaimCall) {
   Agent& pay = start(kPay, {"pay", "status"});
   Agent& web = start(kWeb, {}, agent::PassClaims{.call = {"status"}});
@@ -172,6 +233,8 @@ TEST_F(Sealing, OfferedGoesInClearToThoseWhoCannotSeal) {
   vouching.tenants = {1};  // no handshake can succeed
   Agent& other = start("acme/prod/web/2", {"other"}, agent::PassClaims{.tenant = 2});
   EXPECT_EQ(caller_of(web, "@other", other), "");
+  run(20'000);
+  EXPECT_EQ(call(web, "*other", "", SLUICE_ANSWER_WANTED, 3000).replies.size(), 1U);
 }
 
 TEST_F(Sealing, RequiredSaysWhoCannotSeal) {
