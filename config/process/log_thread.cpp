@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
+#include <climits>
 #include <condition_variable>
 #include <csignal>
 #include <cstdlib>
@@ -170,10 +171,16 @@ class LogThread::Queue {
     put(JournalPriority::kInfo, tell({}));
   }
 
-  void put(JournalPriority priority, std::string_view line) {
-    if (line.empty() || (tell_losses() && write_line(priority, line))) return;
-    untold_ += log_writing::lines_in(line);
-    lost_ += log_writing::lines_in(line);
+  void put(JournalPriority priority, std::string_view text) {
+    while (!text.empty()) {
+      // So many whole lines as a pipe takes in one piece.
+      const std::size_t end = text.size() > PIPE_BUF ? text.rfind('\n', PIPE_BUF - 1) : text.npos;
+      const std::string_view lines = end == text.npos ? text : text.substr(0, end + 1);
+      text.remove_prefix(lines.size());
+      if (tell_losses() && write_line(priority, lines)) continue;
+      untold_ += log_writing::lines_in(lines);
+      lost_ += log_writing::lines_in(lines);
+    }
   }
 
   bool tell_losses() {
@@ -185,7 +192,7 @@ class LogThread::Queue {
     return true;
   }
 
-  // One write(2) for each entry, so that lines of several processes do not mix.
+  // One write(2), so that lines of several processes do not mix.
   bool write_line(JournalPriority priority, std::string_view line) {
     const std::string marked = is_journal_ ? with_priority(priority, line) : std::string();
     for (std::string_view text = is_journal_ ? marked : line; !text.empty();) {

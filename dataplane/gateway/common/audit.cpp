@@ -9,8 +9,7 @@ namespace sluice::gateway {
 namespace {
 
 constexpr std::size_t kMostFieldBytes = 256;
-// With the log's beginning of each line, a pipe still takes a batch in one piece.
-constexpr std::size_t kBatchBytes = 2048;
+constexpr std::size_t kBatchBytes = 16 << 10;
 constexpr std::uint64_t kBatchNs = 10 * kNsPerMs;
 
 // `key` has its space and its sign.

@@ -20,6 +20,7 @@
 #include <utility>
 
 #include "config/process/arguments.hpp"
+#include "config/process/log_records.hpp"
 
 namespace sluice {
 namespace {
@@ -67,6 +68,30 @@ TEST_F(ProcessLogTest, LinesAreKeysAndValuesAndRespectTheLevel) {
   EXPECT_NE(written.find("level=warning process=dataplane event=loud a=1\n"), std::string::npos)
       << written;
   EXPECT_TRUE(written.starts_with("time="));
+}
+
+TEST_F(ProcessLogTest, RecordsAreWrittenAtAnyLevelAndLostOnesCountEach) {
+  config::Log settings;
+  settings.file = folder_ + "/log";
+  settings.level = config::LogLevel::kError;
+  const auto log = ProcessLog::open(settings, "gateway");
+  ASSERT_TRUE(log);
+  std::string events;
+  for (int i = 0; i < 300; ++i)
+    events += fmt::format("event=call n={}\n", i);
+  log_records(events);
+  std::istringstream lines(text("log"));
+  int count = 0;
+  for (std::string line; std::getline(lines, line); ++count) {
+    EXPECT_TRUE(line.starts_with("time=")) << line;
+    EXPECT_TRUE(line.ends_with(fmt::format(" process=gateway event=call n={}", count))) << line;
+  }
+  EXPECT_EQ(count, 300);
+  const auto full = limit_files(0);
+  log_records(events);
+  flush();
+  limit_files(full);
+  EXPECT_EQ((*log)->lost(), 300u);
 }
 
 // Otherwise `journalctl -p err` shows nothing.
