@@ -35,7 +35,6 @@ int gives_up(void* context, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
   return static_cast<Transfer*>(context)->is_needless() ? 1 : 0;
 }
 
-// NOLINTBEGIN(google-runtime-int): libcurl takes and gives long
 Result<std::string> download(const std::string& url, const std::string& ca_file,
                              std::uint64_t until_ns, Transfer transfer) {
   const auto wrong = [&](std::string_view why, ErrorCode code = ErrorCode::kUnavailable) {
@@ -77,7 +76,6 @@ Result<std::string> download(const std::string& url, const std::string& ca_file,
                            status / 100 == 3 ? ", and redirections are not followed" : ""),
                ErrorCode::kNotFound);
 }
-// NOLINTEND(google-runtime-int)
 
 }  // namespace
 

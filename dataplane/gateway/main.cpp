@@ -72,6 +72,8 @@ std::optional<int> read_options(int argc, char** argv, Options& options) {
     if (letter == 'u') options.user = ::optarg;
     if (letter == 'p') options.pid_file = ::optarg;
   }
+  if (::optind < argc && options.checks_token)
+    return wrong("--check-token reads the token from standard input");
   if (::optind < argc) return wrong(fmt::format("unexpected argument {}", argv[::optind]));
   return std::nullopt;
 }

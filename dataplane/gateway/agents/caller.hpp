@@ -105,7 +105,7 @@ using OnAnswer = std::function<void(const std::expected<std::string_view, Failur
 
 class Caller {
  public:
-  // Of the pass; the default conversation of HTTP calls.
+  // Of the pass, and different for each of its users; the default conversation of HTTP calls.
   virtual std::uint64_t pass_id() const = 0;
   // Whether the pass or a user's grants limit calls, and whether both allow any call to this plain
   // capability.

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "dataplane/gateway/agents/agent.hpp"
+#include "sluice/agent/conversation.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/random.hpp"
 
@@ -26,6 +27,7 @@ Account::Account(AgentPool& its_pool, const Id& its_key, agent::Pass its_pass, c
   if (token == nullptr) return;
   user = token->user;
   grants = token->rights;
+  conversation = agent::conversation_key(pass.claims.service + '/' + user);
   usage = pool.users_.try_emplace(user, usage).first->second.lock();
 }
 

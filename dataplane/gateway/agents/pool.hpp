@@ -79,6 +79,7 @@ struct Account {
   agent::Pass pass;
   std::string user;
   agent::PassClaims grants;  // only `call` and `tools`; without a user they allow all
+  std::uint64_t conversation = pass.claims.id;
   std::shared_ptr<Usage> usage;
   Agent* shared = nullptr;       // of its HTTP requests
   Agent* checker = nullptr;      // registers while the pass is unknown

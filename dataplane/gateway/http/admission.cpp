@@ -60,10 +60,10 @@ bool Connection::bind(std::string_view authorization) {
   if (!binding || !(*binding)->is_ready()) set_stranger(true);
   if (!binding) {
     if (token && pool.audit().covers(true)) {
-      begin_record();
-      record_->end(binding.error());
+      CallRecord call = new_record();
+      call.end(binding.error());
       pool.audit().add(caller_fields(token->user, token->client, pool.sign_in().pass().claims.id),
-                       *std::exchange(record_, std::nullopt));
+                       call);
     }
     fail(binding.error());
     return false;
@@ -82,16 +82,15 @@ void Connection::review() {
     handler_->on_drain();
 }
 
-void Connection::begin_record() {
-  CallRecord& call = record_.emplace();
-  call.began_ns = clock().now_ns();
-  call.from = client_address();
+CallRecord Connection::new_record() {
+  CallRecord call{.began_ns = clock().now_ns(), .from = client_address()};
   call.is_call = request_.method == "POST";
   const std::string_view path = request_.path;
   const bool has_address = is_to_one_agent(path) || path.starts_with("/all/");
   auto address = has_address ? address_of(path) : Address{std::string(path.substr(1))};
   call.to = address ? std::move(address->to) : request_.path;
   call.note_trace(request_.header("traceparent").value_or(""));
+  return call;
 }
 
 void Connection::end_record() {

@@ -128,7 +128,7 @@ class Connection final : private Exchange,
   // admission.cpp
   void check_pass();
   bool bind(std::string_view authorization);
-  void begin_record();
+  CallRecord new_record();
   void end_record();
 
   // head.cpp

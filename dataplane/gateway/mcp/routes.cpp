@@ -89,7 +89,7 @@ std::unique_ptr<Handler> serve_mcp(Exchange& exchange) {
   } else if (place && !place->server.empty() &&
              !exchange.caller().may_reach("mcp/" + place->server)) {
     place =
-        std::unexpected(refused(Refusal::kDenied, "the pass may not call mcp/" + place->server));
+        std::unexpected(refused(Refusal::kDenied, "this caller may not call mcp/" + place->server));
   }
   if (!place) {
     exchange.fail(place.error());

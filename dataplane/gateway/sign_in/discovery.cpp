@@ -53,7 +53,7 @@ Result<std::string> keys_url_in(const JsonObject& metadata, const std::string& i
 Result<std::string> find_keys_url(const std::string& issuer, const Download& download) {
   std::string problems;
   for (const std::string& url : metadata_urls(issuer)) {
-    const auto body = download(url);
+    auto body = download(url);
     if (!body && body.error().code() != ErrorCode::kNotFound) return body;
     problems += problems.empty() ? "" : "; ";
     if (!body) {

@@ -166,7 +166,7 @@ class FrameClient final : private BindingOwner {
   // frames_life.cpp
   void take_hello(const ClientFrame& frame);
   void take_credential();
-  void bind(std::string_view pass, std::shared_ptr<const Token> token);
+  void bind(std::string_view pass, const std::shared_ptr<const Token>& token);
   std::uint32_t expires_s() const noexcept;
   void admit();
   void take_renewal(const ClientFrame& frame);

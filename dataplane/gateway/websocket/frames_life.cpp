@@ -77,7 +77,7 @@ void FrameClient::take_credential() {
   renewal_timer_.after(kRenewalNs);
 }
 
-void FrameClient::bind(std::string_view pass, std::shared_ptr<const Token> token) {
+void FrameClient::bind(std::string_view pass, const std::shared_ptr<const Token>& token) {
   auto binding = pool_.bind(
       pass, {.from = from_, .own_agent = true, .instance = hello_->instance, .token = token},
       *this);

@@ -75,7 +75,7 @@ std::string names_in(const std::string& response) {
   std::string names;
   const JsonObject all = JsonObject::parse(response).value();
   for (const Json one : elements_of(members_of(all["result"])["tools"]))
-    names += members_of(one)["name"].text().value() + ' ';
+    names += members_of(one)["name"].text().value_or("?") + ' ';
   return names;
 }
 
@@ -261,7 +261,7 @@ TEST(SignIn, EachUserIsAnAgentWithLimits) {
     client.say(kCall, 5, R"({"mode":"want"})", "a=1");
     EXPECT_THAT(client.next().json, HasSubstr("users cannot offer"));
     EXPECT_THAT(client.next().json, HasSubstr("users cannot want"));
-    return JsonObject::parse(json).value()["name"].text().value();
+    return JsonObject::parse(json).value()["name"].text().value_or("?");
   };
   EXPECT_THAT(name_for("root.gw-1"),
               ContainsRegex("^a/b/people/a:2fb:20:22:c3:a9.gw-[0-9a-f]{16}$"));

@@ -20,7 +20,8 @@ std::string verdict(SignInServer& server, const std::string& token,
   const auto got = server.sign_in.check(token, path, {}, nullptr);
   if (got) return *got ? "user " + (*got)->user : "waits";
   EXPECT_FALSE(got.error().detail.contains(token)) << got.error().detail;
-  return fmt::format("{} {}", row_of(got.error().refusal.value()).label, got.error().detail);
+  return fmt::format("{} {}", row_of(got.error().refusal.value_or(Refusal::kInvalid)).label,
+                     got.error().detail);
 }
 
 TEST(Tokens, FailAtTheFirstCheckThatDoesNotHold) {
@@ -162,7 +163,7 @@ TEST(Tokens, CountForTheirAddressOnlyIfWrong) {
   SignInServer server;
   const auto refusal = [&](const std::string& token, const IpAddress& from = {}) {
     const auto got = server.sign_in.check(token, "/mcp", from, nullptr);
-    return got ? "" : row_of(got.error().refusal.value()).label;
+    return got ? "" : row_of(got.error().refusal.value_or(Refusal::kInvalid)).label;
   };
   server.skip(kNsPerSecond);  // the pass of its agent has counted
   const std::string known = token_with();
