@@ -5,16 +5,17 @@
 #   --smoke           a quick run, without a peer that is not installed; its figures are meaningless
 #   --runs N          default: 9        --seconds S   length of a run; default: 1
 #   --connections N   idle ones; default: 10000
-#   --only 'PART...'  post, node or idle; the last takes minutes, which Node.js needs for its handshakes
+#   --only 'PART...'  post, token, node or idle; the last takes minutes, which Node.js needs for its handshakes
 #
 #   post   client - gateway - router - agent in C; client - nginx with one worker - a second nginx. The processor time
 #          is that of the process in the middle, with 32 kept connections; the latency is with one, five times as long
+#   token  the same POST with a remembered token, without and with its line in the log, against a pass at that gateway
 #   node   requests between two programs in Node.js, each with the library of its system, over WebSockets
 #   idle   the server's resident memory with so many clients, each of which has connected and then waits
 #
 # The router's worker has the last core for itself, as on a real router. Gateway, nginx and their clients share the
 # others. NATS and its clients have all cores.
-runs=9 seconds=1 connections=10000 only='post node idle' smoke=no
+runs=9 seconds=1 connections=10000 only='post token node idle' smoke=no
 read_options() {
   while [ $# -gt 0 ]; do
     case $1 in
@@ -85,14 +86,19 @@ websocket {listen: \"127.0.0.1:8446\", tls {cert_file: \"$work/gateway.crt\", ke
   fi
 }
 
-measure_post() {
-  local systems system got
-  local -A url=([sluice]=${url_of[sluice]}/any/echo [nginx]=https://127.0.0.1:8444/any/echo) cost=()
-  systems=$(with_peer nginx nginx)
+need_echo() {
+  [ ! -e "$work/echo" ] || return 0
   compile "$source_root/include/sdk/examples/echo.c" "$work/echo"
   pass_file echo --offer echo
   start echo "$work/echo" "$work/echo.agent"
   wait_for 30 gets 1 '.members | length' agent resolve echo
+}
+
+measure_post() {
+  local systems system got
+  local -A url=([sluice]=${url_of[sluice]}/any/echo [nginx]=https://127.0.0.1:8444/any/echo) cost=()
+  systems=$(with_peer nginx nginx)
+  need_echo
   if [ "$systems" != sluice ]; then
     start_nginx behind 8445 <<<"server { listen 127.0.0.1:8445; return 200 $(printf 'x%.0s' {1..1000}); }"
     start_nginx nginx 8444 <<<"upstream behind { server 127.0.0.1:8445; keepalive 64; keepalive_requests 1000000000; }
@@ -115,6 +121,33 @@ measure_post() {
     done
     [ "$systems" = sluice ] || keep gateway_cpu_against_nginx ratio '' "(${cost[sluice]}) / (${cost[nginx]})"
   done
+}
+
+measure_token() {
+  local audit bearer line
+  local -A bearers=([pass]=$SLUICE_PASS) cost=()
+  need_echo
+  start issuer "${load[@]}" issue sluice http://127.0.0.1:9000
+  wait_for 30 logged issuer '^eyJ'
+  bearers[token]=$(<"$work/issuer.log")
+  make_pass people --users --call echo >"$work/people.pass"
+  for audit in off users; do
+    kill9 sluice 2>/dev/null
+    start_gateway sluice 8443 tls "audit: $audit" "sign-in: {issuer: 'http://127.0.0.1:9000', pass-file: people.pass,
+    audiences: [bench], grants: [{claim: groups, has: bench, call: [echo]}]}"
+    line=$([ $audit = off ] && echo false || echo true)
+    for _ in $(seq "$runs"); do
+      for bearer in pass token; do
+        cost[$bearer]="$(SLUICE_PASS=${bearers[$bearer]} "${load[@]}" post sluice "${url_of[sluice]}/any/echo" 32 \
+          "$seconds" "${pid_of[sluice]}") | .cpu_us[0]"
+      done
+      keep gateway_token_cpu_us_per_request us "line: $line" "${cost[token]}"
+      keep gateway_token_against_pass ratio "line: $line" "(${cost[token]}) / (${cost[pass]})"
+    done
+  done
+  check "calls with a token have their lines" logged sluice 'event=call user=.* result=ok'
+  kill9 issuer 2>/dev/null
+  start_server sluice
 }
 
 measure_node() {
@@ -168,6 +201,7 @@ export SLUICE_PASS
 for part in $only; do
   case $part in
     post) measure_post ;;
+    token) measure_token ;;
     node) measure_node ;;
     idle) measure_idle ;;
     *) bail "there is no part $part; see --help" ;;

@@ -5,9 +5,12 @@
 //   serve   answers requests over a WebSocket with their payload
 //   ask     keeps COUNT such requests open; prints how many were answered per second
 //   idle    opens COUNT connections, and keeps them
+//   issue   is an issuer at the URL, and prints one of its tokens
 import {Buffer} from 'node:buffer';
+import {generateKeyPairSync, randomUUID, sign} from 'node:crypto';
 import {once} from 'node:events';
 import {readFileSync, readdirSync} from 'node:fs';
+import http from 'node:http';
 import process from 'node:process';
 import tls from 'node:tls';
 
@@ -98,6 +101,16 @@ const roles = {
     times.sort((a, b) => a - b);
     console.log(JSON.stringify({cpu_us: costs, p99_us: 1000 * times[Math.floor(times.length * 0.99)]}));
     process.exit();
+  },
+  issue() {
+    const {publicKey, privateKey} = generateKeyPairSync('rsa', {modulusLength: 2048});
+    const page = {issuer: url, jwks_uri: `${url}/keys`, keys: [{...publicKey.export({format: 'jwk'}), kid: '1'}]};
+    const claims = {iss: url, aud: 'bench', exp: Math.floor(Date.now() / 1000) + 86_400, jti: randomUUID(),
+      sub: randomUUID(), client_id: randomUUID(), scope: 'fleet', groups: ['bench']};
+    const text = [{alg: 'RS256', typ: 'at+jwt', kid: '1'}, claims]
+      .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
+    http.createServer((_, response) => response.end(JSON.stringify(page))).listen(new URL(url).port, '127.0.0.1',
+      () => console.log(`${text}.${sign('sha256', Buffer.from(text), privateKey).toString('base64url')}`));
   },
   async serve() {
     await (await (await library())()).serve();
