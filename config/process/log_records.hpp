@@ -6,8 +6,8 @@
 
 namespace sluice {
 
-// Logs events of the level info, each with its line end, in few writes. Never waits; lines for which
-// the log has no room are counted like others.
+// Logs events of the level info, each with its line end, in few writes. Never waits; lines for
+// which the log has no room are counted like others.
 void log_records(std::string_view events);
 
 }  // namespace sluice
