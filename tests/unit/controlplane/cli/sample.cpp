@@ -189,6 +189,9 @@ void fill_forwarding(FakeState& state) {
   t.set_key_agents(1);
   t.set_previous_key("0b7e3d42");
   t.set_previous_key_agents(1);
+  t.set_seal("offered");
+  t.set_can_seal(1);
+  t.set_cannot_seal(1);
   fill_limits_and_traces(state, t);
 }
 
