@@ -70,6 +70,19 @@ Result<std::unique_ptr<sluice_message, FreeMessage>> request(const Context& c, s
   return std::unique_ptr<sluice_message, FreeMessage>(event.message);
 }
 
+void write_caller(JsonWriter& json, const sluice_caller* caller) {
+  json.key("caller");
+  if (caller == nullptr) {
+    json.null();
+    return;
+  }
+  json.begin_object().member("name", std::string_view(caller->name));
+  json.member("service", std::string_view(caller->service)).member("tenant", caller->tenant);
+  json.member("pass_id", std::string_view(caller->pass_id));
+  if (caller->user != nullptr) json.member("user", std::string_view(caller->user));
+  json.end_object();
+}
+
 }  // namespace
 
 Outcome ask(Context& c) {
@@ -97,6 +110,7 @@ Outcome ask(Context& c) {
     json.begin_object().member("from", to_string(load<Id>(got->from)));
     json.member("round_trip_ns", monotonic_ns() - start_ns)
         .member("bytes", std::uint64_t{got->size});
+    write_caller(json, sluice_caller_of(got));
     // JSON texts cannot hold other bytes.
     if (find_bad_utf8(text) == text.size()) {
       json.member("reply", text);

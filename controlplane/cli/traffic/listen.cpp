@@ -57,6 +57,7 @@ class Listener {
  private:
   struct Sender {
     loadtest::SequenceTracker sequence;
+    std::string caller;           // its name, if it has sealed a message
     std::uint64_t confirmed = 0;  // messages of the library, which repeats what is lost
     bool shared = false;          // other members share the sequence, so gaps are not losses
   };
@@ -112,13 +113,17 @@ class Listener {
         engine.reply(whole.id, reply, 0);
         ++answered_;
       }
-      ++senders_[m.envelope.source].confirmed;
-      count(m, now, wall);
+      Sender& sender = senders_[m.envelope.source];
+      ++sender.confirmed;
+      const sluice_caller* caller = whole.caller.get();
+      if (caller != nullptr) sender.caller = caller->name;
+      count(m, now, wall, caller);
     }
   }
 
   void take(const Participant::Message& m, std::uint64_t now, std::uint64_t wall) {
-    if (m.type() != MessageType::kData) {
+    // Like a program, it takes no data in clear where that is forbidden.
+    if (m.type() != MessageType::kData || (answers_ && agent_.must_seal())) {
       ++others_;
       return;
     }
@@ -130,7 +135,8 @@ class Listener {
     count(m, now, wall);
   }
 
-  void count(const Participant::Message& m, std::uint64_t now, std::uint64_t wall) {
+  void count(const Participant::Message& m, std::uint64_t now, std::uint64_t wall,
+             const sluice_caller* caller = nullptr) {
     if (received_++ == 0) first_ns_ = now;
     last_ns_ = now;
     bytes_ += m.payload.size();
@@ -140,12 +146,13 @@ class Listener {
     } else {
       ++from_the_future_;
     }
-    if (c_.args.has("show") && !c_.json) print(m);
+    if (c_.args.has("show") && !c_.json) print(m, caller);
   }
 
-  void print(const Participant::Message& m) const {
+  void print(const Participant::Message& m, const sluice_caller* caller) const {
     const std::string_view text(reinterpret_cast<const char*>(m.payload.data()), m.payload.size());
-    c_.print(fmt::format("{} #{} class {} tag {}, {}: {}\n", to_string(m.envelope.source),
+    c_.print(fmt::format("{} #{} class {} tag {}, {}: {}\n",
+                         caller != nullptr ? printable(caller->name) : to_string(m.envelope.source),
                          m.envelope.sequence.get(), m.envelope.traffic_class(),
                          m.envelope.message_type.get(), counted(m.payload.size(), "byte"),
                          printable(text.substr(0, 80))));
@@ -184,6 +191,7 @@ class Listener {
       json.begin_object()
           .member("id", to_string(id))
           .member("received", s.sequence.received() + s.confirmed);
+      if (!s.caller.empty()) json.member("caller", s.caller);
       json.member("lost", s.sequence.lost()).member("shared", s.shared);
       json.member("duplicates", s.sequence.duplicates());
       json.member("reordered", s.sequence.reordered()).member("runs", s.sequence.runs());

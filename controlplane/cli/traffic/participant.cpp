@@ -209,7 +209,11 @@ Result<agent::Affected> Participant::affected(const std::vector<Id>& selectors,
 }
 
 Status Participant::prepare(const Destination& to) {
-  if (to.expression.empty()) return {};
+  if (to.expression.empty()) {
+    if (!to.capability.empty() && !parse_id(to.capability))
+      capability_ = std::make_shared<const std::string>(to.capability);
+    return {};
+  }
   expression_ = to.expression;
   std::optional<Result<Id>> address;
   const auto ok = wait_until(monotonic_ns() + kRouterPatienceNs, [&] {
@@ -260,10 +264,43 @@ Result<std::size_t> Participant::send(std::span<agent::Outgoing> messages) {
     }
     message.envelope.payload_length.set(static_cast<std::uint16_t>(message.payload.size()));
   }
+  if (role_ == Role::kSends && must_seal()) return send_sealed(messages);
   auto sent = links_.try_send(session_.router(), messages);
   driver_.sent_raw(monotonic_ns());
   if (!sent && sent.error().retryable()) driver_.take_error(session_.router(), monotonic_ns());
   return sent;
+}
+
+std::size_t Participant::send_sealed(std::span<const agent::Outgoing> messages) {
+  constexpr std::uint64_t kMostOpen = 256;
+  constexpr std::uint64_t kAllMembersNs = 1200 * kNsPerMs;  // the engine waits a second for them
+  const std::uint64_t now_ns = monotonic_ns();
+  // Nothing here would handle the calls of others.
+  if (!std::exchange(has_sealed_, true)) driver_.engine().drain(now_ns, now_ns);
+  messages = messages.first(std::min(messages.size(), kMostOpen - sealed_.open));
+  for (const auto& [e, payload] : messages) {
+    const bool to_capability = (e.flags & message_flag::kCapability) != 0;
+    const std::uint64_t lasts_ns = lifetime_ns(e.lifetime_code());
+    agentlib::CallOptions call{
+        .to = {.id = e.destination,
+               .capability = to_capability,
+               .all = (e.flags & message_flag::kAllMembers) != 0},
+        .payload = agentlib::Payload::copy(payload),
+        .type = e.message_type.get(),
+        .deadline_ns = e.lifetime_code() == 0 ? agentlib::kNever : now_ns + lasts_ns,
+        .conversation = to_capability ? e.routing_key.get() : 0,
+        .priority = e.traffic_class(),
+        .capability = capability_};
+    if (call.to.all) {
+      driver_.engine().submit_post(std::move(call), now_ns);
+      sealed_.until_ns = now_ns + kAllMembersNs;
+    } else {
+      ++sealed_.open;
+      driver_.submit(std::move(call), now_ns);
+    }
+  }
+  driver_.send(now_ns);
+  return messages.size();
 }
 
 Status Participant::send(const Envelope& envelope, agentlib::Bytes payload) {
@@ -358,6 +395,20 @@ void Participant::keep_up(std::uint64_t now_ns) {
       c_.environment.err(fmt::format("warning: {}\n", printable(event->failure.text)));
     driver_.advance(now_ns);
   }
+  if (has_sealed_) follow_sealed();
+}
+
+void Participant::follow_sealed() {
+  const std::uint64_t dropped = driver_.engine().tally()[agentlib::Counter::kDroppedPost];
+  if (dropped != dropped_posts_) sealed_.last_error = "a member has not taken it";
+  sealed_.failed += dropped - std::exchange(dropped_posts_, dropped);
+  while (const auto event = driver_.engine().take_event()) {
+    if (event->kind != SLUICE_EVENT_DELIVERED && event->kind != SLUICE_EVENT_FAILED) continue;
+    --sealed_.open;
+    if (event->kind == SLUICE_EVENT_DELIVERED) continue;
+    ++sealed_.failed;
+    sealed_.last_error = event->failure.text;
+  }
 }
 
 // Follows the clock and the host's addresses, and keeps the expression in use.
@@ -380,7 +431,7 @@ void Participant::take(std::size_t router, agentlib::Bytes datagram, std::uint64
   switch (message.type()) {
     case MessageType::kNotice:
     case MessageType::kEchoReply:
-      is_for_command = !is_about_probe(*in);
+      is_for_command = !has_sealed_ && !is_about_probe(*in);
       break;
     case MessageType::kEcho:  // the library takes all that come from the agent for its probes
       if (in->envelope.source == id() && sequence != 0) driver_.answer_echo(router, *in);
@@ -392,6 +443,7 @@ void Participant::take(std::size_t router, agentlib::Bytes datagram, std::uint64
     case MessageType::kHeartbeatReply:
       break;
     default:
+      if (has_sealed_) break;
       driver_.received_raw(router, now_ns);
       messages_.push_back(message);
       return;

@@ -1,7 +1,7 @@
 // The agent that ping, send, listen and selector publish act as. The agents' library keeps it
 // registered, watches its routers and answers echo requests. The commands write and read the
-// envelopes by themselves, so that nothing is repeated and each loss shows. It has no thread: call
-// receive() all the time. One thread.
+// envelopes by themselves, so that nothing is repeated and each loss shows; only data that must be
+// sealed goes through the engine. It has no thread: call receive() all the time. One thread.
 #pragma once
 
 #include <chrono>
@@ -50,6 +50,18 @@ class Participant {
   std::optional<Endpoint> standby() const;
   // Why messages may not reach the agent: its router refuses it, or cannot be reached.
   std::optional<Error> lease_error() const;
+  // Whether its tenant or pass allows no data in clear.
+  bool must_seal() noexcept { return driver_.engine().options().seal == Seal::kRequired; }
+  // What has become of the data that send() had to seal.
+  struct Sealed {
+    std::uint64_t open = 0;
+    std::uint64_t failed = 0;
+    std::string last_error;
+    std::uint64_t until_ns = 0;  // members may still ask for a message to all
+
+    bool is_done(std::uint64_t now_ns) const noexcept { return open == 0 && now_ns >= until_ns; }
+  };
+  const Sealed& sealed() const noexcept { return sealed_; }
   // Datagrams that were not messages.
   std::uint64_t malformed() const noexcept { return malformed_; }
 
@@ -89,6 +101,7 @@ class Participant {
               agentlib::RouterFinder finder, agentlib::Links links,
               const agentlib::EngineOptions& options, std::optional<agentlib::Sealer> sealer);
   Status enroll(OwnAgent& own);
+  std::size_t send_sealed(std::span<const agent::Outgoing> messages);
   void unregister();
   std::unexpected<Error> no_answer(std::string_view doing) const;
   Result<agent::Affected> outcome_of(agentlib::Selectors::Job job, std::string_view doing);
@@ -97,6 +110,7 @@ class Participant {
   Status step(std::uint64_t deadline_ns);
   void follow_routers(std::uint64_t now_ns);
   void keep_up(std::uint64_t now_ns);
+  void follow_sealed();
   void look_around(std::uint64_t now_ns);
   void take(std::size_t router, agentlib::Bytes datagram, std::uint64_t now_ns);
 
@@ -110,7 +124,8 @@ class Participant {
   agentlib::Session& session_ = driver_.session();
   bool has_lease_ = false;  // or has had one
   std::uint32_t sequence_;
-  std::string expression_;  // that the messages go to
+  std::string expression_;                         // that the messages go to
+  std::shared_ptr<const std::string> capability_;  // or this name
   std::optional<Question> question_;
   std::vector<Message> messages_;  // of the last step
   // Data that arrives while the agent waits for an answer, such as what the router has held for it.
@@ -121,6 +136,9 @@ class Participant {
   bool has_more_ = false;
   std::uint64_t looked_ns_ = 0;
   std::uint64_t malformed_ = 0;
+  Sealed sealed_;
+  bool has_sealed_ = false;
+  std::uint64_t dropped_posts_ = 0;  // that sealed_ has counted
 };
 
 }  // namespace sluice::cli

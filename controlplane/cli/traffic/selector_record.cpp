@@ -43,8 +43,17 @@ Result<agent::Affected> publish(const Context& c, Participant& me, const Record&
           ErrorSource::kLocal, true);
     }
     c.environment.sleep(std::chrono::microseconds(50));
+    if (auto ok = me.receive({}); !ok) return std::unexpected(ok.error());
   }
-  return found;
+  const Participant::Sealed& sealed = me.sealed();
+  while (sealed.open != 0 && monotonic_ns() < end_ns)
+    if (auto ok = me.receive(std::chrono::milliseconds(1)); !ok) return std::unexpected(ok.error());
+  if (sealed.open + sealed.failed == 0) return found;
+  return fail(ErrorCode::kUnavailable,
+              fmt::format("{} of {} sealed messages were not confirmed: {}",
+                          sealed.open + sealed.failed, messages.size(),
+                          sealed.failed == 0 ? "the time is up" : printable(sealed.last_error)),
+              ErrorSource::kRemote, true);
 }
 
 }  // namespace

@@ -71,12 +71,15 @@ class Sender {
       if (!taken) return std::unexpected(taken.error());
       pacer.take(*taken);
     }
+    while (!agent_.sealed().is_done(monotonic_ns()) && !stop.requested())
+      if (auto ok = serve(1ms); !ok) return ok;
     end_ns_ = monotonic_ns();
     return wait_for_notices(stop);
   }
 
   int report() const {
     const std::uint64_t ns = end_ns_ - start_ns_;
+    const std::uint64_t undelivered = agent_.sealed().failed;
     if (c_.json) {
       JsonWriter json;
       json.begin_object().member("destination", to_string(model_.destination));
@@ -84,6 +87,7 @@ class Sender {
       json.member("sent", sent_).member("payload_bytes", std::uint64_t{payload_.size()});
       json.member("duration_ns", ns).member("rate_per_second", rate_of(sent_, ns));
       json.member("queue_full", queue_full_).member("errors", errors_);
+      json.member("sealed", agent_.must_seal()).member("undelivered", undelivered);
       write_notices(json, notices_);
       json.member("echoes_or_data_received", received_);
       if (c_.args.has("trace")) json.member("traced_sequence", model_.sequence.get());
@@ -95,14 +99,17 @@ class Sender {
       if (errors_ != 0) {
         c_.print(c_.paint.bad(fmt::format("{}: {}\n", counted(errors_, "error"), last_error_)));
       }
-      if ((model_.flags & message_flag::kNotify) != 0) {
+      if (undelivered != 0) {
+        c_.print(c_.paint.bad(fmt::format("{} failed: {}\n", counted(undelivered, "sealed message"),
+                                          printable(agent_.sealed().last_error))));
+      } else if ((model_.flags & message_flag::kNotify) != 0) {
         c_.print("notices of undelivered messages: " + notices_text(notices_) + "\n");
         for (const auto& [reason, count] : notices_)
           c_.print(advice_on(to_, reason));
       }
       if (c_.args.has("trace") && sent_ != 0) c_.print(way_hint());
     }
-    return sent_ == count_ && notices_.empty() ? kDone : kFailed;
+    return sent_ == count_ && notices_.empty() && undelivered == 0 ? kDone : kFailed;
   }
 
  private:
@@ -137,6 +144,8 @@ class Sender {
     if (*taken == 0) {
       ++queue_full_;
       c_.environment.sleep(50us);
+      if (auto ok = agent_.must_seal() ? serve(0ns) : Status(); !ok)
+        return std::unexpected(ok.error());
     }
     sent_ += *taken;
     return *taken;
@@ -175,7 +184,7 @@ class Sender {
 
   Status wait_for_notices(StopSignal& stop) {
     const bool given = c_.args.has("wait-notices");
-    if (!given && !c_.args.has("notify")) return serve(0ns);
+    if (agent_.must_seal() || (!given && !c_.args.has("notify"))) return serve(0ns);
     const auto wait = static_cast<std::uint64_t>(
         (given ? c_.args.duration("wait-notices") : kNoticeWait).count());
     while (!stop.requested() && monotonic_ns() < end_ns_ + wait && !all_refused()) {
@@ -231,6 +240,11 @@ Outcome send(Context& c) {
   if (c.args.number("tag") > 65535) return wrong_usage("--tag must not exceed 65535");
   auto me = Participant::create(c, Participant::Role::kSends);
   if (!me) return std::unexpected(me.error());
+  if (c.args.has("trace") && (*me)->must_seal()) {
+    return fail(ErrorCode::kUnsupported,
+                "--trace follows a single datagram, and this agent must seal its messages; run "
+                "'sluice trace' on a router instead");
+  }
   if (auto ok = (*me)->prepare(*to); !ok) return std::unexpected(ok.error());
   StopSignal stop;
   Sender sender(c, **me, *to, *lifetime);
