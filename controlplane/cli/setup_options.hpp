@@ -62,7 +62,7 @@ inline constexpr Option kDevOptions[] = {
      "changes"},
     {"seal", "MODE", Form::kValue, Kind::kSeal,
      "set the first tenant's seal: off, offered or required; default: as it is, and for a new "
-     "router off"},
+     "router offered"},
     {"share", "DIR", Form::kValue, Kind::kFile,
      "put the router's socket and a readable dev.agent there, for other users and containers"},
     {"env", "", Form::kFlag, Kind::kText,

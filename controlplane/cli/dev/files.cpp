@@ -36,7 +36,7 @@ ports:
   - {{name: local, device: local, addresses: [169.254.1.1/24], descriptors: 256}}
   - {{name: gateway, device: local, gateway: true, addresses: [169.254.2.1/29], descriptors: 256}}
 tenants:
-  - {{id: 1, name: dev, token-key-file: dev.key}}
+  - {{id: 1, name: dev, token-key-file: dev.key, seal: offered}}
 store:
   fsync: never
 metrics:

@@ -160,8 +160,9 @@ class Composer {
     const std::string name = wishes_.tenant.empty() ? "main" : wishes_.tenant;
     return {.kind = Value::Kind::kList,
             .key = "tenants",
-            .children = {map({}, {scalar("id", 1), scalar("name", name),
-                                  scalar("token-key-file", name + ".key")})}};
+            .children = {
+                map({}, {scalar("id", 1), scalar("name", name),
+                         scalar("token-key-file", name + ".key"), scalar("seal", "offered")})}};
   }
 
   const System& system_;

@@ -93,7 +93,11 @@ is_noticed() { s send @work --count 4 --wait-notices 0 && says ' 1 usable' s cap
 check "the router notices a killed program at its next message" wait_for 10 is_noticed
 
 commit() { s config add "$@" && s config commit; }
-check "a content rule is added" commit rules.no-secrets tenant=1 literal=secret action=drop
+rule=(rules.no-secrets tenant=1 literal=secret action=drop)
+check "a pattern cannot read sealed calls" says 'set tenants.dev.seal-readable to true' commit "${rule[@]}"
+s config discard >/dev/null
+s config set tenants.dev.seal-readable true >/dev/null
+check "a content rule is added" commit "${rule[@]}"
 check "and refuses a request" wait_for 30 says 'refused by a rule' s ask @dev/echo --data secret
 check "a port is added" commit ports.more device=local_more addresses=169.254.3.1/24 descriptors=256
 is "and carries requests" \

@@ -78,7 +78,7 @@ check "and a device that no machine has" says 1 'try.yaml:[0-9]+:[0-9]+: ports\[
   config check /etc/sluice/try.yaml
 
 # ---- The report, and the way back.
-has_no_secret() { ! grep -F -e "$(cat /etc/sluice/main.key)" -e "$(sed -n 's/^token: //p' "$first/echo.agent")" "$1"; }
+has_no_secret() { ! grep -F -e "$(cat /etc/sluice/main.key)" -e "$(sed -n 's/^pass: //p' "$first/echo.agent")" "$1"; }
 has_all() {
   local part
   for part in "${@:2}"; do grep -q -- "$part" "$1" || { echo "no $part"; return 1; }; done

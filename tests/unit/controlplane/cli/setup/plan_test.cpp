@@ -289,6 +289,25 @@ TEST_F(SetupPlan, RenewsItsCredentialsWhenTheKeyWasReplaced) {
   }
 }
 
+TEST_F(SetupPlan, ItsAgentsSealAndATokenIsRenewedOnceItIsRefused) {
+  const char* file = "/etc/sluice/first/echo.agent";
+  ASSERT_EQ(set_up(one_port_), "");
+  EXPECT_EQ(written().tenants.at(0).seal, Seal::kOffered);
+  EXPECT_THAT(system_.machine().read(file), HasSubstr("\npass: sluice-pass1."));
+  const auto with_seal = [&](const std::string& from, const std::string& to) {
+    std::string text = system_.machine().read("/etc/sluice/sluice.yaml");
+    text.replace(text.find("seal: " + from) + 6, from.size(), to);
+    EXPECT_TRUE(system_.write_file("/etc/sluice/sluice.yaml", text, 0640));
+    EXPECT_EQ(set_up(wish({})), "");
+    return system_.machine().read(file);
+  };
+  ASSERT_TRUE(system_.write_file(file, "name: a/b/c/d\ntenant: 1\ntoken: of another key\n", 0600));
+  const std::string with_token = with_seal("offered", "off");
+  EXPECT_THAT(with_token, HasSubstr("/echo/1\ntenant: 1\ntoken: "));
+  EXPECT_EQ(with_seal("off", "offered"), with_token);
+  EXPECT_THAT(with_seal("offered", "required"), HasSubstr("\npass: sluice-pass1."));
+}
+
 TEST_F(SetupPlan, SaysWhyAGatewayIsNotStarted) {
   Wishes wishes = one_port_;
   wishes.with_gateway = true;
