@@ -8,6 +8,7 @@
 #include <cstdlib>
 
 #include "config/os/whole_file.hpp"
+#include "config/tool_passes.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/values.hpp"
@@ -90,6 +91,7 @@ Result<api::CreatePassRequest> request_of(const Context& c) {
     request.add_want(typed_selector(want));
   for (const std::string& tool : c.args.all("tool"))
     request.add_tools(tool);
+  if (c.args.has("tool") && !c.args.has("call")) request.add_call(std::string(config::kNoCall));
   request.set_users(c.args.has("users"));
   request.set_weight(number("weight"));
   if (c.args.has("instances")) request.set_instances(number("instances"));
@@ -189,17 +191,18 @@ Outcome pass_create(Context& c) {
   if (!lines) return std::unexpected(lines.error());
   const auto reply = c.client.call(*request);
   if (!reply) return std::unexpected(reply.error());
-  const auto pass = agent::parse_pass(reply->pass());
+  auto pass = agent::parse_pass(reply->pass());
   if (!pass) return fail(ErrorCode::kCorrupt, "the router's answer: " + pass.error().message());
+  if (pass->claims.tools != c.args.all("tool") || pass->claims.users != c.args.has("users")) {
+    return fail(ErrorCode::kUnsupported,
+                "the router's release knows neither --tool nor --users; upgrade it");
+  }
+  config::drop_no_call(pass->claims);
   if (pass->claims.call != c.args.all("call")) {
     return fail(ErrorCode::kUnsupported, "the router's release does not know --call; upgrade it");
   }
   if (c.args.has("want") && !pass->claims.want) {
     return fail(ErrorCode::kUnsupported, "the router's release does not know --want; upgrade it");
-  }
-  if (pass->claims.tools != c.args.all("tool") || pass->claims.users != c.args.has("users")) {
-    return fail(ErrorCode::kUnsupported,
-                "the router's release knows neither --tool nor --users; upgrade it");
   }
   if (to_file) {
     const std::string text = fmt::format("pass: {}\n{}", reply->pass(), *lines);
@@ -219,8 +222,9 @@ Outcome pass_create(Context& c) {
 }
 
 Outcome pass_show(Context& c) {
-  const auto pass = passes::pass_to_show(c);
+  auto pass = passes::pass_to_show(c);
   if (!pass) return std::unexpected(pass.error());
+  config::drop_no_call(pass->claims);
   const agent::PassClaims& claims = pass->claims;
   if (!c.json) {
     c.print(passes::claims_text(claims, c.paint));
