@@ -54,6 +54,10 @@ class Loop final : public Server, private RouterLink {
     state_.log_waits_ns = [&log] { return log.waits_ns(); };
     pool_.audit().write = log_records;
     pool_.sign_in().fetch = [this](const KeyRequest& request) { fetcher_.begin(request); };
+    pool_.sign_in().review = [this] {
+      for (const auto& client : clients_)
+        if (client) client->connection->review();
+    };
   }
   Status open();
   void run() override;
@@ -95,7 +99,7 @@ class Loop final : public Server, private RouterLink {
     return judge_certificate(tls.get(), settings, realtime_ns() / kNsPerSecond);
   }
   void use(Tls tls);
-  void use(UsersPass pass);
+  void apply_sign_in(UsersPass pass);
   void follow_users_pass();
   Status reload();
   void begin_stop(bool is_patient);
@@ -178,7 +182,7 @@ void Loop::run() {
         "event=insecure effect=\"whoever can read the network gets passes and messages\" "
         "remedy=\"beyond development, set certificate and key, and unset insecure\"");
   }
-  use(pool_.sign_in().pass());  // only now as the gateway's user
+  apply_sign_in(pool_.sign_in().pass());  // only now as the gateway's user
   ::sd_notify(0, "READY=1");
   std::array<epoll_event, 64> events{};
   for (int count = 0;;) {
@@ -472,13 +476,10 @@ void Loop::use(Tls tls) {
     spdlog::warn("event=certificate_doubtful reason={}", quoted_value(warning));
 }
 
-// With the settings of sign-in.
-void Loop::use(UsersPass pass) {
+void Loop::apply_sign_in(UsersPass pass) {
   pool_.audit().cover(settings_.audit);
   pool_.sign_in().configure(settings_, std::move(pass));
   pass_timer_.at(pool_.sign_in().is_on() ? clock_.now_ns() + kLookAtPassNs : kNever);
-  for (const auto& client : clients_)
-    if (client) client->connection->review();
 }
 
 void Loop::follow_users_pass() {
@@ -516,7 +517,7 @@ Status Loop::reload() {
   if (!pass) return std::unexpected(pass.error());
   settings_ = std::move(*next);
   use(std::move(*tls));
-  use(*std::move(pass));
+  apply_sign_in(*std::move(pass));
   fit_descriptors(settings_.limits);
   spdlog::info("event=reloaded url={}", settings_.url);
   return {};

@@ -160,7 +160,13 @@ class CallHandler final : public Handler {
     call_.reset();
   }
 
+  void note_error(std::string_view response) {
+    CallRecord* record = exchange_.record();
+    if (record != nullptr && !error_code_in(response).empty()) record->end("error");
+  }
+
   void take_event(const Part& part) {
+    note_error(part.data);
     begin_events();
     if (!part.is_last || !part.data.empty()) exchange_.event({}, part.data, {});
     if (part.is_last) return exchange_.end();
@@ -173,6 +179,7 @@ class CallHandler final : public Handler {
     if (in_events_ || (rpc_.form == Form::kStream && ask_.type < kA2aVersion1)) {
       take_event({.data = response, .from = {}, .is_last = true});
     } else {
+      note_error(response);
       exchange_.respond(200, "application/json", response, headers());
     }
     call_.reset();

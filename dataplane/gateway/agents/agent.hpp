@@ -39,7 +39,7 @@ class Agent final : public Caller, private agentlib::Network {
   Agent& operator=(const Agent&) = delete;
 
   // Caller (calls.cpp, lookups.cpp)
-  std::uint64_t pass_id() const override { return account_->conversation; }
+  std::uint64_t default_conversation() const override { return account_->conversation; }
   bool limits_calls() const override;
   bool may_call(std::string_view capability) const override;
   bool may_reach(std::string_view capability) const override;

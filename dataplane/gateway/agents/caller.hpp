@@ -105,8 +105,8 @@ using OnAnswer = std::function<void(const std::expected<std::string_view, Failur
 
 class Caller {
  public:
-  // Of the pass, and different for each of its users; the default conversation of HTTP calls.
-  virtual std::uint64_t pass_id() const = 0;
+  // Of HTTP calls that name none. Each pass has its own, and so has each user.
+  virtual std::uint64_t default_conversation() const = 0;
   // Whether the pass or a user's grants limit calls, and whether both allow any call to this plain
   // capability.
   virtual bool limits_calls() const = 0;
@@ -115,7 +115,8 @@ class Caller {
   virtual bool may_reach(std::string_view capability) const = 0;
   // `tool`: as the server names it.
   virtual bool may_use(std::string_view server, std::string_view tool) const = 0;
-  // Whether may_call() is false for all.
+  // Whether the pass, or a user's grants, name tools and no capability. If not, may_call() can
+  // still be false for all: the two may have no capability in common.
   virtual bool has_only_tools() const = 0;
 
   // Checks the rights and limits of the pass, and begins a call.

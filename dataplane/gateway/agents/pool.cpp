@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "config/tool_passes.hpp"
 #include "dataplane/gateway/agents/agent.hpp"
 #include "sluice/agent/conversation.hpp"
 #include "sluice/base/names.hpp"
@@ -131,6 +132,7 @@ AgentPool::~AgentPool() = default;
 
 std::expected<std::shared_ptr<Account>, Failure> AgentPool::account_of(std::string_view text,
                                                                        const Token* token) {
+  if (token != nullptr && token->user_refusal) return std::unexpected(*token->user_refusal);
   if (token != nullptr && !token->has_rights())
     return std::unexpected(refused(Refusal::kDenied, "no grant of the gateway fits this user"));
   if (token != nullptr) text = sign_in_.pass().text;
@@ -145,6 +147,12 @@ std::expected<std::shared_ptr<Account>, Failure> AgentPool::account_of(std::stri
   if (!account) {
     auto pass = agent::parse_pass(text);
     if (!pass) return std::unexpected(refused(Refusal::kBadPass, pass.error().message()));
+    // The router may know the claim, and rely on the gateway to enforce it.
+    if (pass->claims.has_unknown) {
+      return std::unexpected(refused(
+          Refusal::kBadPass, "the pass has a claim that this gateway's release does not know"));
+    }
+    config::drop_no_call(pass->claims);
     account = std::make_shared<Account>(*this, key, std::move(*pass), token);
     accounts_[key] = account;
   }
@@ -166,8 +174,7 @@ std::expected<std::unique_ptr<Binding>, Failure> AgentPool::bind(std::string_vie
   auto account = account_of(text, options.token.get());
   if (!account) return std::unexpected(std::move(account.error()));
   // The name says who the user is, so a client can only come back to one of its own.
-  if (options.token && agent::user_of_instance(options.instance) != options.token->user)
-    options.instance.clear();
+  if (options.token && !options.token->owns(options.instance)) options.instance.clear();
   if (!options.instance.empty()) {
     const auto ok = check_agent_name((*account)->pass.claims.service + '/' + options.instance);
     if (!ok) return std::unexpected(refused(Refusal::kInvalid, ok.error().message()));
@@ -176,6 +183,13 @@ std::expected<std::unique_ptr<Binding>, Failure> AgentPool::bind(std::string_vie
   auto binding = std::make_unique<Binding>(std::move(*account), std::move(options), owner);
   if (auto refusal = place(*binding)) return std::unexpected(std::move(*refusal));
   return binding;
+}
+
+void AgentPool::record_refusal(const Token& token, CallRecord call, const Failure& refusal) {
+  if (!audit_.covers(true)) return;
+  if (token.user_refusal) call.is_call = true;  // each attempt, as with one that is denied
+  call.end(refusal);
+  audit_.add(caller_fields(token.user, token.client, token.pass_id), call);
 }
 
 std::optional<Failure> AgentPool::renew(Binding& binding, std::string_view text,

@@ -200,6 +200,9 @@ class AgentPool {
   std::expected<std::unique_ptr<Binding>, Failure> bind(std::string_view pass, BindOptions options,
                                                         BindingOwner& owner);
 
+  // Writes the line for a user whom bind() has refused.
+  void record_refusal(const Token& token, CallRecord call, const Failure& refusal);
+
   // Gives an own agent, which is ready, another pass of its service. Unless that is refused at
   // once, the owner gets on_renewed() when the router has answered; the old pass holds until then.
   // A user can only show another token.

@@ -24,11 +24,15 @@ void append_field(std::string& line, std::string_view key, std::string_view text
     line += text;  // neither a pass nor a token
     return;
   }
-  const std::string safe = without_credentials(std::string(text));
+  const std::string safe = without_credentials(text);
   line += std::ranges::all_of(safe, is_plain) ? safe : json_text(safe);
 }
 
 }  // namespace
+
+std::string for_record(std::string_view text) {
+  return std::string(first_bytes(text, kMostFieldBytes + 1));  // a line leaves out the @ of `to`
+}
 
 void CallRecord::end(std::string_view its_result, sluice_delivered was_delivered) noexcept {
   if (!result.empty()) return;

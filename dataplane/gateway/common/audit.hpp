@@ -15,6 +15,9 @@
 
 namespace sluice::gateway {
 
+// As much of a client's text as a line can show. A record counts against no limit of memory.
+std::string for_record(std::string_view text);
+
 // Empty texts are left out of the line.
 struct CallRecord {
   std::uint64_t began_ns = 0;

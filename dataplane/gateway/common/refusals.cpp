@@ -40,10 +40,12 @@ std::string_view name_of(sluice_delivered delivered) noexcept {
   return delivered == SLUICE_NOT_DELIVERED ? "no" : "unknown";
 }
 
-std::string without_credentials(std::string text) {
+std::string without_credentials(std::string_view whole) {
+  constexpr std::size_t kMostBytes = 4096;
   constexpr std::string_view kBegin = "eyJ";  // of each JWT
   constexpr std::string_view kLetters =
       "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.";
+  std::string text(whole.substr(0, kMostBytes));
   for (std::size_t at = 0; (at = text.find(kBegin, at)) != std::string::npos;) {
     at += kBegin.size();
     const std::size_t size = std::min(text.find_first_not_of(kLetters, at), text.size()) - at;
@@ -58,13 +60,15 @@ std::string without_credentials(std::string text) {
 
 std::string cited_text(std::string_view text) {
   constexpr std::size_t kMostBytes = 100;
-  return std::string("'").append(first_bytes(without_credentials(std::string(text)), kMostBytes)) +
-         '\'';
+  return std::string("'").append(first_bytes(without_credentials(text), kMostBytes)) + '\'';
 }
 
 std::string detail_of(const Failure& failure) {
-  // Escaped, it still fits into a frame.
-  return agentlib::shortened(agent::without_passes(failure.detail), SLUICE_MAX_ERROR_BYTES);
+  constexpr std::size_t kMostBytes =
+      SLUICE_MAX_ERROR_BYTES;  // escaped, they still fit into a frame
+  // Masking takes quadratic time, and a detail may repeat a name of any length.
+  return agentlib::shortened(
+      agent::without_passes(agentlib::shortened(failure.detail, 2 * kMostBytes)), kMostBytes);
 }
 
 std::string to_json(const Failure& failure) {

@@ -106,7 +106,8 @@ unsigned status_of(const Failure& failure) noexcept;
 std::string_view name_of(sluice_reason reason) noexcept;
 std::string_view name_of(sluice_delivered delivered) noexcept;
 // Returns the text with stars in place of passes and tokens, which people give by mistake as names.
-std::string without_credentials(std::string text);
+// That takes quadratic time, so all behind the first 4 KiB is left out.
+std::string without_credentials(std::string_view whole);
 // A stranger's text for an error: short, in quotes, and without credentials.
 std::string cited_text(std::string_view text);
 // The detail as a client or the log may get it: short, and without passes.

@@ -9,6 +9,16 @@
 
 namespace sluice::gateway {
 
+std::pair<std::string_view, std::string_view> parts_of_url(std::string_view url) noexcept {
+  url.remove_prefix(url.find("//") + 2);
+  const std::size_t slash = std::min(url.find('/'), url.size());
+  return {url.substr(0, slash), url.substr(slash)};
+}
+
+std::string_view without_last_slash(std::string_view text) noexcept {
+  return text.substr(0, text.size() - (text.ends_with('/') ? 1 : 0));
+}
+
 bool is_of_type(std::string_view value, std::string_view type) noexcept {
   return equal_ignoring_case(trimmed(cut(value, ';')), type);
 }

@@ -35,6 +35,9 @@ struct Request {
 
 // Whether a value such as "Application/JSON; charset=utf-8" is of this type.
 bool is_of_type(std::string_view value, std::string_view type) noexcept;
+// The host with its port, and the path of a URL that has "//".
+std::pair<std::string_view, std::string_view> parts_of_url(std::string_view url) noexcept;
+std::string_view without_last_slash(std::string_view text) noexcept;
 std::string percent_decoded(std::string_view text);
 // Encodes all but letters, digits, slashes and "-._~:".
 std::string percent_encoded(std::string_view text);

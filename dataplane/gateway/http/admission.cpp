@@ -59,12 +59,7 @@ bool Connection::bind(std::string_view authorization) {
   auto binding = pool.bind(bearer, {.from = client_address(), .token = token}, *this);
   if (!binding || !(*binding)->is_ready()) set_stranger(true);
   if (!binding) {
-    if (token && pool.audit().covers(true)) {
-      CallRecord call = new_record();
-      call.end(binding.error());
-      pool.audit().add(caller_fields(token->user, token->client, pool.sign_in().pass().claims.id),
-                       call);
-    }
+    if (token) pool.record_refusal(*token, new_record(), binding.error());
     fail(binding.error());
     return false;
   }
@@ -75,11 +70,19 @@ bool Connection::bind(std::string_view authorization) {
   return true;
 }
 
+// Why the token that the head had can begin nothing now.
+std::optional<Failure> Connection::lapse_of_token() {
+  const Token* token = binding_->token();
+  if (token == nullptr) return std::nullopt;
+  if (clock().epoch_ns() >= token->ends_s() * kNsPerSecond) return token_has_ended(*token);
+  return server_.pool.sign_in().lapse_of(bearer_in(authorization_), *token);
+}
+
 void Connection::review() {
   if (state_ == State::kUpgraded) return websocket_->client().review();
   if (state_ != State::kAnswer || !handler_ || binding_->token() == nullptr) return;
-  if (!server_.pool.sign_in().gives_the_same(bearer_in(authorization_), *binding_->token()))
-    handler_->on_drain();
+  if (lapse_of_token()) return handler_->on_drain();
+  token_timer_.after(binding_->token()->ends_s() * kNsPerSecond - clock().epoch_ns());
 }
 
 CallRecord Connection::new_record() {
@@ -88,7 +91,7 @@ CallRecord Connection::new_record() {
   const std::string_view path = request_.path;
   const bool has_address = is_to_one_agent(path) || path.starts_with("/all/");
   auto address = has_address ? address_of(path) : Address{std::string(path.substr(1))};
-  call.to = address ? std::move(address->to) : request_.path;
+  call.to = for_record(address ? address->to : request_.path);
   call.note_trace(request_.header("traceparent").value_or(""));
   return call;
 }

@@ -29,6 +29,7 @@ Connection::Connection(ServerState& server, const IpAddress& from, bool is_for_m
       wake_(std::move(wake)),
       timer_(server.pool.clock(), [this] { time_is_over(); }),
       reader_timer_(server.pool.clock(), [this] { drop(Refusal::kSlowReader); }),
+      token_timer_(server.pool.clock(), [this] { review(); }),
       active_ns_(server.pool.clock().now_ns()),
       reader_(server.codec.http(*this, kMostHeadBytes)) {
   if (++server_.connections > limits().connections && !server_.strangers.empty())
@@ -294,9 +295,14 @@ bool Connection::read_body(std::string_view& input) {
     refuse(Refusal::kBadHttp, "the chunks of the body are not valid");
     return true;
   }
+  if (const auto lapse = lapse_of_token()) {  // a body can take hours
+    fail(*lapse);
+    return true;
+  }
   state_ = State::kAnswer;
   timer_.stop();
   handler_ = route_(*this);
+  review();
   if (server_.pool.is_draining()) drain();
   return true;
 }

@@ -62,7 +62,7 @@ class Connection final : private Exchange,
   void drain();
   // The time for draining is over.
   void give_up();
-  // The settings of sign-in have changed. A user who has lost by that keeps only calls that end.
+  // A user whose token has ended or lapsed (SignIn::review) keeps only calls that end.
   void review();
 
  private:
@@ -128,6 +128,7 @@ class Connection final : private Exchange,
   // admission.cpp
   void check_pass();
   bool bind(std::string_view authorization);
+  std::optional<Failure> lapse_of_token();
   CallRecord new_record();
   void end_record();
 
@@ -152,6 +153,7 @@ class Connection final : private Exchange,
   State state_ = State::kHead;
   Timer timer_;  // for what the state waits for
   Timer reader_timer_;
+  Timer token_timer_;  // for the end of the token of an open response
   std::optional<std::list<Connection*>::iterator> stranger_;
   std::string input_;  // that could not be read yet
   std::string output_;

@@ -17,13 +17,6 @@
 namespace sluice::gateway {
 namespace {
 
-// The host with its port, and the path of a URL that has "//".
-std::pair<std::string_view, std::string_view> parts_of_url(std::string_view url) noexcept {
-  url.remove_prefix(url.find("//") + 2);
-  const std::size_t slash = std::min(url.find('/'), url.size());
-  return {url.substr(0, slash), url.substr(slash)};
-}
-
 std::string_view without_port(std::string_view host) noexcept {
   const std::size_t last = host.find_last_not_of("0123456789");
   return last != std::string_view::npos && host[last] == ':' ? host.substr(0, last) : host;

@@ -189,7 +189,7 @@ class CallHandler final : public RequestHandler {
     }
     if (CallRecord* record = exchange_.record()) {
       record->to = "mcp/" + parts->server;
-      record->tool = parts->name;
+      record->tool = for_record(parts->name);
     }
     if (exchange_.caller().may_reach("mcp/" + parts->server) &&
         !exchange_.caller().may_use(parts->server, parts->name)) {
@@ -294,8 +294,8 @@ class CallHandler final : public RequestHandler {
   }
 
   void call(Ask ask, std::function<void(const Part&)> take) {
-    ask.conversation = exchange_.caller().pass_id();
-    if (CallRecord* record = exchange_.record()) record->to = ask.to;
+    ask.conversation = exchange_.caller().default_conversation();
+    if (CallRecord* record = exchange_.record()) record->to = for_record(ask.to);
     auto begun = exchange_.caller().ask(
         ask, [this, take = std::move(take)](const std::expected<Part, Failure>& part) {
           if (CallRecord* record = exchange_.record(); record != nullptr && part)

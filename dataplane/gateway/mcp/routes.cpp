@@ -49,6 +49,22 @@ bool asks_for_changes(const Request& request, const Place& place) {
          request.accepts("text/event-stream");
 }
 
+void note_request(CallRecord& record, const Message& message) {
+  record.is_call = static_cast<bool>(message.id);
+  record.method = for_record(message.method);
+  if (message.method == "tools/call")
+    record.tool = for_record(message.params["name"].text().value_or(""));
+  record.note_trace(message.meta["traceparent"].text().value_or(""));
+}
+
+// The record says what was tried.
+Failure denial_of_server(Exchange& exchange, const std::string& server) {
+  if (CallRecord* record = exchange.record()) {
+    if (const auto message = read_message(exchange.request())) note_request(*record, *message);
+  }
+  return refused(Refusal::kDenied, "this caller may not call mcp/" + server);
+}
+
 std::unique_ptr<RequestHandler> handler_for(Exchange& exchange, Place place) {
   if (asks_for_changes(exchange.request(), place))
     return changes_handler(exchange, std::move(place), {.is_old = true});
@@ -58,12 +74,7 @@ std::unique_ptr<RequestHandler> handler_for(Exchange& exchange, Place place) {
     exchange.respond(400, "application/json", message.error().response, {});
     return nullptr;
   }
-  if (CallRecord* record = exchange.record()) {
-    record->is_call = static_cast<bool>(message->id);
-    record->method = message->method;
-    if (message->method == "tools/call") record->tool = message->params["name"].text().value_or("");
-    record->note_trace(message->meta["traceparent"].text().value_or(""));
-  }
+  if (CallRecord* record = exchange.record()) note_request(*record, *message);
   if (!message->id) {
     if (message->method == "notifications/cancelled") take_cancellation(exchange, *message);
     exchange.respond(202, {}, {}, {});
@@ -88,8 +99,7 @@ std::unique_ptr<Handler> serve_mcp(Exchange& exchange) {
     place = std::unexpected(refused(Refusal::kMethod, "use POST: the gateway stores no sessions"));
   } else if (place && !place->server.empty() &&
              !exchange.caller().may_reach("mcp/" + place->server)) {
-    place =
-        std::unexpected(refused(Refusal::kDenied, "this caller may not call mcp/" + place->server));
+    place = std::unexpected(mcp::denial_of_server(exchange, place->server));
   }
   if (!place) {
     exchange.fail(place.error());

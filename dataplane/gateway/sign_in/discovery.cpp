@@ -8,6 +8,7 @@
 
 #include "dataplane/gateway/common/json.hpp"
 #include "dataplane/gateway/common/refusals.hpp"
+#include "dataplane/gateway/common/request.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::gateway {
@@ -15,17 +16,9 @@ namespace {
 
 constexpr std::string_view kResourcePath = "/.well-known/oauth-protected-resource";
 
-std::string_view without_last_slash(std::string_view text) noexcept {
-  return text.substr(0, text.size() - (text.ends_with('/') ? 1 : 0));
-}
-
-std::string_view path_in(std::string_view url) noexcept {
-  return url.substr(std::min(url.find('/', url.find("//") + 2), url.size()));
-}
-
 std::vector<std::string> metadata_urls(std::string_view issuer) {
   issuer = without_last_slash(issuer);
-  const std::string_view path = path_in(issuer);
+  const std::string_view path = parts_of_url(issuer).second;
   const std::string_view origin = issuer.substr(0, issuer.size() - path.size());
   std::vector urls{fmt::format("{}/.well-known/oauth-authorization-server{}", origin, path),
                    fmt::format("{}/.well-known/openid-configuration{}", origin, path)};
@@ -95,7 +88,7 @@ std::optional<std::string> resource_metadata(const config::Gateway& settings,
   if (settings.sign_in.issuer.empty() || !path.starts_with(kResourcePath)) return std::nullopt;
   path = without_last_slash(path.substr(kResourcePath.size()));
   // By the RFC, the path of gateway.url follows the well-known part.
-  const std::string_view prefix = path_in(settings.url);
+  const std::string_view prefix = parts_of_url(settings.url).second;
   if (path == prefix ||
       (path.starts_with(prefix) && !resource_in(path.substr(prefix.size())).empty()))
     path.remove_prefix(prefix.size());

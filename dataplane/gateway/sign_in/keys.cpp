@@ -75,6 +75,7 @@ IssuerKey key_in(const JsonObject& given) {
   key.flaw = key.type == "RSA" ? read_rsa(given, key, json) : read_curve(given, key, json);
   if (!key.flaw.empty()) return key;
   const std::string text = json.take();
+  key.digest = id_of_name(text);
   cjose_err error{};
   if (cjose_jwk_t* parsed = ::cjose_jwk_import(text.data(), text.size(), &error)) {
     key.parsed = std::shared_ptr<cjose_jwk_t>(parsed, ::cjose_jwk_release);

@@ -21,6 +21,7 @@ struct IssuerKey {
   std::string flaw;       // not empty: why it cannot be used
   std::size_t signature_bytes = 0;
   std::shared_ptr<void> parsed;
+  Id digest;  // of its numbers
 
   // For one of the algorithms that is_accepted().
   bool fits(std::string_view wanted) const noexcept;

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "config/tool_passes.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/text.hpp"
 
@@ -26,6 +27,9 @@ Result<UsersPass> UsersPass::parse(std::string file) {
     if (!pass) return std::unexpected(pass.error());
     if (!pass->claims.users)
       return fail(ErrorCode::kInvalidArgument, "its pass was made without --users");
+    if (pass->claims.has_unknown)
+      return fail(ErrorCode::kInvalidArgument, "its pass has a claim of a later release");
+    config::drop_no_call(pass->claims);
     return UsersPass{std::move(text), std::move(pass->claims)};
   }
   return fail(ErrorCode::kInvalidArgument, "it has no pass; see 'sluice pass create --users'");
@@ -35,7 +39,10 @@ SignIn::SignIn(Clock& clock, CheckLimits& limits)
     : clock_(clock),
       limits_(limits),
       fetch_timer_(clock, [this] { begin_fetch({}); }),
-      wait_timer_(clock, [this] { wake(); }) {}
+      wait_timer_(clock, [this] { wake(); }),
+      review_timer_(clock, [this] {
+        if (review) review();
+      }) {}
 
 void SignIn::configure(const config::Gateway& settings, UsersPass pass) {
   use(std::move(pass));
@@ -82,6 +89,10 @@ std::expected<std::shared_ptr<const Token>, Failure> SignIn::read(
       return std::unexpected(*std::move(busy));
     auto refusal = reader.check(check);
     if (!refusal) continue;
+    if (check == Check::kUser) {  // the last one; remembered, it costs no further signature
+      reader.token.user_refusal = std::move(refusal);
+      break;
+    }
     if (check == Check::kSignature) limits_.count_wrong_signature(from);
     if (reader.lacks_key() && waits_for_keys(again)) return nullptr;
     if (reader.lacks_key() && (is_fetching_ || issuer_is_away()))
@@ -89,17 +100,27 @@ std::expected<std::shared_ptr<const Token>, Failure> SignIn::read(
     return std::unexpected(*std::move(refusal));
   }
   reader.token.generation = generation_;
+  reader.token.pass_id = pass_.claims.id;
   return std::make_shared<const Token>(std::move(reader.token));
 }
 
-bool SignIn::gives_the_same(std::string_view text, const Token& token) const {
-  if (token.generation == generation_) return true;
+// The signature holds as long as the key is the same. Checking those of all connections at once
+// would stop the gateway for seconds.
+std::optional<Failure> SignIn::lapse_of(std::string_view text, const Token& token) const {
+  if (token.generation == generation_) return std::nullopt;
   const Trust held = trust();
   TokenReader reader(text, held);
-  for (const Check check : {Check::kForm, Check::kIssuer, Check::kAudience, Check::kUser})
-    if (reader.check(check)) return false;
-  return is_on() && reader.token.user == token.user && reader.token.rights == token.rights &&
-         reader.token.only_at == token.only_at;
+  for (const Check check :
+       {Check::kForm, Check::kIssuer, Check::kAudience, Check::kKey, Check::kUser})
+    if (auto refusal = reader.check(check)) return refusal;
+  const Token& now = reader.token;
+  if (now.key != token.key)
+    return refused(Refusal::kBadToken, "key: the issuer has replaced the token's key");
+  if (now.user != token.user || now.rights != token.rights || now.only_at != token.only_at)
+    return refused(Refusal::kClosing, "the user's rights have changed");
+  if (pass_.claims.id != token.pass_id)
+    return refused(Refusal::kClosing, "the gateway's pass for users has been replaced");
+  return std::nullopt;
 }
 
 void SignIn::remember(const Id& digest, std::shared_ptr<const Token> token) {
@@ -116,6 +137,7 @@ void SignIn::forget_tokens() {
   ++generation_;
   tokens_.clear();
   order_.clear();
+  review_timer_.after(0);
 }
 
 // ---- Keys.

@@ -9,6 +9,7 @@
 #include <expected>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -39,6 +40,9 @@ class SignIn {
   std::function<void(const KeyRequest&)> fetch;
   void take_keys(std::uint64_t number, Result<FetchedKeys> fetched);
 
+  // Runs soon after a change of settings, pass or keys, to ask lapse_of() for the tokens in use.
+  std::function<void()> review;
+
   void configure(const config::Gateway& settings, UsersPass pass);
   void use(UsersPass pass);
   const UsersPass& pass() const noexcept { return pass_; }
@@ -47,7 +51,8 @@ class SignIn {
     return is_on() && !bearer.starts_with(agent::kPassPrefix);
   }
 
-  // Returns null while the token waits for a key; `again` then runs within a few seconds.
+  // Returns null while the token waits for a key; `again` then runs within a few seconds. A token
+  // with Token::user_refusal is returned, so that the refusal can be recorded with its user.
   std::expected<std::shared_ptr<const Token>, Failure> check(std::string_view text,
                                                              std::string_view path,
                                                              const IpAddress& from,
@@ -56,8 +61,8 @@ class SignIn {
   bool holds(const Token& token, std::string_view path) const {
     return token.generation == generation_ && !token.refusal(now_s(), path);
   }
-  // Whether the settings still give the user of an accepted token the same, whatever the time is.
-  bool gives_the_same(std::string_view text, const Token& token) const;
+  // Why an accepted token no longer gives its user the same, whatever the time is.
+  std::optional<Failure> lapse_of(std::string_view text, const Token& token) const;
 
   bool issuer_is_away() const noexcept { return !problem_.empty(); }
   std::size_t keys() const noexcept { return keys_.keys.size(); }
@@ -96,6 +101,7 @@ class SignIn {
   std::vector<std::weak_ptr<Timer>> waiting_;
   Timer fetch_timer_;
   Timer wait_timer_;
+  Timer review_timer_;
 };
 
 }  // namespace sluice::gateway

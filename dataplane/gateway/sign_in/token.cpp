@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "dataplane/gateway/common/request.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/text.hpp"
 
@@ -13,7 +14,6 @@ namespace sluice::gateway {
 namespace {
 
 constexpr std::size_t kMostTokenBytes = 16 << 10;
-constexpr std::size_t kRandomDigits = 16;  // at the end of an agent's name
 
 // A time may have a fraction.
 std::optional<std::uint32_t> seconds_in(Json value) {
@@ -22,10 +22,6 @@ std::optional<std::uint32_t> seconds_in(Json value) {
   if (!value.is_number() || std::from_chars(text.begin(), text.end(), seconds).ec != std::errc())
     return std::nullopt;
   return static_cast<std::uint32_t>(std::clamp<double>(seconds, 0, UINT32_MAX));
-}
-
-std::string_view bare_url(std::string_view url) noexcept {
-  return url.substr(0, url.size() - (url.ends_with('/') ? 1 : 0));
 }
 
 // The value of a claim, for an error.
@@ -56,9 +52,16 @@ Failure token_has_ended(const Token& token) {
                  "time: the token ended at " + agent::pass_date_text(token.expires_s));
 }
 
+bool Token::owns(std::string_view instance) const {
+  const std::string begin = agent::user_instance(user).append(agent::kUserMark);
+  return instance.size() == begin.size() + kNameDigits && instance.starts_with(begin) &&
+         instance.find_first_not_of("0123456789abcdef", begin.size()) == std::string_view::npos;
+}
+
 std::optional<Failure> Token::refusal(std::uint64_t now_s, std::string_view path) const {
   if (now_s >= ends_s()) return token_has_ended(*this);
-  if (only_at.empty() || std::ranges::count(only_at, bare_url(path)) != 0) return std::nullopt;
+  if (only_at.empty() || std::ranges::count(only_at, without_last_slash(path)) != 0)
+    return std::nullopt;
   return failed(Check::kAudience, fmt::format("the token holds only at {}, not at {}",
                                               cited_text(only_at.front()), cited_text(path)));
 }
@@ -159,11 +162,11 @@ std::string TokenReader::check_audience() {
   for (const Json one : given.is_array() ? elements_of(given) : std::vector{given}) {
     const auto text = one.text();
     if (!text) continue;
-    const std::string_view audience = bare_url(*text);
+    const std::string_view audience = without_last_slash(*text);
     const bool is_below = audience.starts_with(trust_.url);
     const std::string_view path = is_below ? audience.substr(trust_.url.size()) : "";
     if ((is_below && (path.empty() || path == "/mcp")) ||
-        std::ranges::count(trust_.settings.audiences, audience, bare_url) != 0) {
+        std::ranges::count(trust_.settings.audiences, audience, without_last_slash) != 0) {
       token.only_at.clear();
       return {};
     }
@@ -196,26 +199,27 @@ std::string TokenReader::check_key() {
   if (found == nullptr) return fmt::format("{} is not for {}", name, algorithm);
   if (!found->flaw.empty()) return fmt::format("{} cannot be used: {}", name, found->flaw);
   key_ = found;
+  token.key = found->digest;
   return {};
 }
 
 std::string TokenReader::check_user() {
   const config::GatewaySignIn& settings = trust_.settings;
+  const auto client = claims_["client_id"].text();
+  token.client = client ? *client : claims_["azp"].text().value_or("");
   token.user = claim(settings.user_claim).text().value_or("");
   if (token.user.empty() || token.user.contains('\0')) {
     return fmt::format("{} must be a text, but is {}", settings.user_claim,
                        shown(claim(settings.user_claim)));
   }
   const std::size_t room =
-      kMaxNameBytes - trust_.service.size() - 1 - agent::kUserMark.size() - kRandomDigits;
+      kMaxNameBytes - trust_.service.size() - 1 - agent::kUserMark.size() - Token::kNameDigits;
   if (agent::user_instance(token.user).size() > room) {
     return fmt::format("{} is too long for the name of an agent, which has room for {} bytes",
                        settings.user_claim, room);
   }
   if (std::ranges::count(settings.blocked, token.user) != 0)
     return cited_text(token.user) + " is blocked";
-  const auto client = claims_["client_id"].text();
-  token.client = client ? *client : claims_["azp"].text().value_or("");
   agent::PassClaims& rights = token.rights;
   for (std::size_t i = 0; i < settings.grants.size(); ++i) {
     const config::Grant& grant = settings.grants[i];

@@ -20,7 +20,8 @@
 namespace sluice::gateway {
 
 struct Token {
-  static constexpr std::uint32_t kLeewayS = 30;  // for the issuer's clock
+  static constexpr std::uint32_t kLeewayS = 30;   // for the issuer's clock
+  static constexpr std::size_t kNameDigits = 16;  // at the end of the name of a user's agent
 
   std::string user;
   std::string client;
@@ -28,9 +29,15 @@ struct Token {
   std::vector<std::string> only_at;  // paths; empty: it holds at all
   agent::PassClaims rights;          // only `call` and `tools`, in order
   std::uint64_t generation = 0;      // of the settings and keys that have accepted it
+  Id key = {};                       // the digest of the one that has signed it
+  std::uint64_t pass_id = 0;         // of the users' pass at that time
+  // Set if only the check of the user has failed. It then has no rights.
+  std::optional<Failure> user_refusal = std::nullopt;
 
   bool has_rights() const noexcept { return agent::limits_calls(rights); }
   std::uint64_t ends_s() const noexcept { return std::uint64_t{expires_s} + kLeewayS; }
+  // Whether the gateway could have given this name to an instance of the user.
+  bool owns(std::string_view instance) const;
   // Why it cannot be used now, at this path.
   std::optional<Failure> refusal(std::uint64_t now_s, std::string_view path) const;
 };

@@ -93,7 +93,7 @@ class FrameClient final : private BindingOwner {
   // The gateway stops. Lets the client move, or else leaves all capabilities, and closes when no
   // call is open.
   void drain();
-  // The settings of sign-in have changed. Closes if they treat its user differently.
+  // Closes if its user's token has lapsed: see SignIn::review.
   void review();
   // Tells the client why, and closes.
   void close(const Failure& failure, CloseCode code);
@@ -187,6 +187,7 @@ class FrameClient final : private BindingOwner {
 
   // frames_offers.cpp
   void take_offer(const ClientFrame& frame);
+  void deny_offer(std::uint32_t call, std::string_view capability, std::string why);
   void add_offer(Offer&& wanted);
   void begin_offer();
   std::optional<Failure> offer(const std::vector<std::string>& capabilities);

@@ -89,7 +89,7 @@ std::unique_ptr<CallRecord> FrameClient::record_of(const ClientFrame& frame, con
                                                  .from = from_,
                                                  .to = is_about_selectors(ask.mode)
                                                            ? frame.json["mode"].text().value_or("")
-                                                           : std::string(ask.to),
+                                                           : for_record(ask.to),
                                                  .in_bytes = frame.payload.size()});
 }
 

@@ -81,11 +81,10 @@ void FrameClient::bind(std::string_view pass, const std::shared_ptr<const Token>
   auto binding = pool_.bind(
       pass, {.from = from_, .own_agent = true, .instance = hello_->instance, .token = token},
       *this);
-  if (!binding && token && pool_.audit().covers(true)) {
-    CallRecord call{.began_ns = pool_.clock().now_ns(), .from = from_, .to = "connect"};
-    call.end(binding.error());
-    pool_.audit().add(caller_fields(token->user, token->client, pool_.sign_in().pass().claims.id),
-                      call);
+  if (!binding && token) {
+    pool_.record_refusal(*token,
+                         {.began_ns = pool_.clock().now_ns(), .from = from_, .to = "connect"},
+                         binding.error());
   }
   if (!binding) return on_end(binding.error());
   binding_ = std::move(*binding);
@@ -100,11 +99,10 @@ std::uint32_t FrameClient::expires_s() const noexcept {
 }
 
 void FrameClient::review() {
-  if (!binding_ || binding_->token() == nullptr ||
-      pool_.sign_in().gives_the_same(token_text_, *binding_->token())) {
-    return;
-  }
-  Failure failure = refused(Refusal::kClosing, "the user's rights have changed; connect again");
+  if (!binding_ || binding_->token() == nullptr) return;
+  const auto lapse = pool_.sign_in().lapse_of(token_text_, *binding_->token());
+  if (!lapse) return;
+  Failure failure = refused(Refusal::kClosing, lapse->detail + "; connect again");
   failure.delivered = SLUICE_MAYBE_DELIVERED;
   close(failure, CloseCode::kGoingAway);
 }

@@ -30,7 +30,8 @@ void FrameClient::take_offer(const ClientFrame& frame) {
   if (!names || names->size() > kMostOffered)
     return wrong(Refusal::kInvalid, "an offer has a list of at most 32 capabilities");
   if (binding_->token() != nullptr && !names->empty())
-    return wrong(Refusal::kDenied, "users cannot offer capabilities");
+    return deny_offer(frame.call, names->front().text().value_or(""),
+                      "users cannot offer capabilities");
   if (offers_.size() >= kMostOffers)
     return wrong(Refusal::kPassRequests, "too many offers at once");
   Offer wanted{.call = frame.call, .drains = frame.json["draining"].is_true()};
@@ -40,10 +41,11 @@ void FrameClient::take_offer(const ClientFrame& frame) {
     if (const auto ok = check_capability_name(text); !ok)
       return wrong(Refusal::kInvalid, ok.error().message());
     if (agent::lacks_for(claims, text) == agent::Lacks::kNothing) continue;
-    return wrong(Refusal::kDenied,
-                 fmt::format("the pass does not allow '{}'; it may offer {}", text,
-                             claims.offer.empty() ? std::string("nothing")
-                                                  : fmt::to_string(fmt::join(claims.offer, ", "))));
+    return deny_offer(
+        frame.call, text,
+        fmt::format("the pass does not allow '{}'; it may offer {}", text,
+                    claims.offer.empty() ? std::string("nothing")
+                                         : fmt::to_string(fmt::join(claims.offer, ", "))));
   }
   if (const auto limits = frame.json["limits"].object()) {
     for (const auto& [name, value] : limits->members()) {
@@ -55,6 +57,19 @@ void FrameClient::take_offer(const ClientFrame& frame) {
   if (const auto refusal = wanted.drains ? std::nullopt : pool_.count_request(*binding_->account()))
     return refuse(frame.call, *refusal);
   add_offer(std::move(wanted));
+}
+
+void FrameClient::deny_offer(std::uint32_t call, std::string_view capability, std::string why) {
+  const Failure failure = refused(Refusal::kDenied, std::move(why));
+  if (pool_.audit().covers(binding_->token() != nullptr)) {
+    CallRecord record{.began_ns = pool_.clock().now_ns(),
+                      .from = from_,
+                      .to = for_record(capability),
+                      .method = "offer"};
+    record.end(failure);
+    pool_.audit().add(binding_->caller(), record);
+  }
+  refuse(call, failure);
 }
 
 void FrameClient::add_offer(Offer&& wanted) {

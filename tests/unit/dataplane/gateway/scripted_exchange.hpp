@@ -46,7 +46,7 @@ class ScriptedCaller final : public Caller {
   ScriptedCaller(const ScriptedCaller&) = delete;
   ScriptedCaller& operator=(const ScriptedCaller&) = delete;
 
-  std::uint64_t pass_id() const override { return 7; }
+  std::uint64_t default_conversation() const override { return 7; }
   bool limits_calls() const override { return true; }
   bool may_call(std::string_view capability) const override {
     return !capability.contains("secret");

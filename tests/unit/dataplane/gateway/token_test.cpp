@@ -17,7 +17,9 @@ using testing::StartsWith;
 std::string verdict(SignInServer& server, const std::string& token,
                     std::string_view path = "/mcp") {
   server.skip(kNsPerSecond / 4);  // for the limit of wrong signatures
-  const auto got = server.sign_in.check(token, path, {}, nullptr);
+  auto got = server.sign_in.check(token, path, {}, nullptr);
+  if (const auto refusal = got && *got ? (*got)->user_refusal : std::nullopt)
+    got = std::unexpected(*refusal);
   if (got) return *got ? "user " + (*got)->user : "waits";
   EXPECT_FALSE(got.error().detail.contains(token)) << got.error().detail;
   return fmt::format("{} {}", row_of(got.error().refusal.value_or(Refusal::kInvalid)).label,

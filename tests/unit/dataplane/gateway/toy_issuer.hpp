@@ -126,6 +126,10 @@ struct SignInServer : Server {
     settings.grants = {{.claim = "groups", .has = "all", .call = {"web/*", "mcp/*"}},
                        {.claim = "groups", .has = "some", .tools = {"a/get_*", "a/read.me"}}};
     sign_in.fetch = [this](const KeyRequest& request) { requests.push_back(request); };
+    sign_in.review = [this] {
+      for (Peer& peer : peers)
+        if (peer.connection) peer.connection->review();
+    };
     world.pool.audit().write = [this](std::string_view lines) { log += lines; };
     reload();
     give_keys();
@@ -137,8 +141,6 @@ struct SignInServer : Server {
   void reload(UsersPass pass = users_pass()) {
     world.pool.audit().cover(world.settings.audit);
     sign_in.configure(world.settings, std::move(pass));
-    for (Peer& peer : peers)
-      if (peer.connection) peer.connection->review();
   }
   // These two answer the last request.
   void give_keys() {
