@@ -83,7 +83,8 @@ void calls_in_clear(const Facts& facts, Found& found) {
     if (!tenant.has_key() || tenant.can_seal() + tenant.cannot_seal() + tenant.seal_unknown() == 0)
       return false;
     // Those that are unknown are being asked.
-    return tenant.seal() == "off" || (tenant.seal() == "offered" && tenant.seal_unknown() == 0);
+    return tenant.seal() == "off" || tenant.seal_readable() ||
+           (tenant.seal() == "offered" && tenant.seal_unknown() == 0);
   };
   const auto& tenants = facts.tenants.tenants();
   const auto first = std::ranges::find_if(tenants, has_step);
@@ -103,6 +104,11 @@ void calls_in_clear(const Facts& facts, Found& found) {
   };
   if (first->seal() == "off") {
     add("its calls travel in clear", step_to("offered"));
+  } else if (first->seal() == "required" ||
+             (first->seal_readable() && first->seal_unknown() != 0)) {
+    add("its payloads are proven, but travel in clear",
+        fmt::format("unless its rules need them: sluice config set tenants.{}.seal-readable false",
+                    first->name()));
   } else if (first->cannot_seal() == 0) {
     add("all its agents here can seal, but calls in clear are still taken", step_to("required"));
   } else {

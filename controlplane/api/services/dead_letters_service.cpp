@@ -199,6 +199,16 @@ sluice::Status DeadLettersService::replay(std::uint64_t number, const std::optio
   const auto done = std::make_shared<std::promise<sluice::Status>>();
   auto answer = done->get_future();
   control_.run([&] {
+    const auto* letter = subsystems_.dead_letters->letters.find(number);
+    const auto forbids = [&](const config::Tenant& tenant) {
+      return tenant.id == letter->envelope().tenant.get() && tenant.seal == Seal::kRequired;
+    };
+    if (letter != nullptr && std::ranges::any_of(subsystems_.runtime.config().tenants, forbids)) {
+      return done->set_value(
+          fail(ErrorCode::kUnavailable,
+               "it is in clear, and its tenant requires sealing, so the receiver "
+               "would drop it"));
+    }
     subsystems_.dead_letters->replayer.replay(
         number, to, [done](const sluice::Status& status) { done->set_value(status); });
   });

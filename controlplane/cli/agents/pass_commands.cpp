@@ -156,8 +156,10 @@ std::string claims_text(const agent::PassClaims& claims, const Paint& paint) {
   fields.add("instances", with_commas(claims.instances) + " at each router");
   if (claims.key != 0) fields.add("key", agent::key_id_text(claims.key));
   if (!claims.call.empty()) {
-    fields.add("may call", fmt::format("{}{}", fmt::join(claims.call, " "),
-                                       claims.sealed ? "" : ", and only at a gateway"));
+    fields.add(
+        "may call",
+        fmt::format("{}{}", fmt::join(claims.call, " "),
+                    claims.sealed ? "" : ", and only at a gateway unless sealing is required"));
   }
   if (!claims.tools.empty()) {
     fields.add("tools",

@@ -34,7 +34,9 @@ std::string render_check(const api::CheckConfigReply& r, const Paint& paint) {
   if (!r.ok() && r.seal().empty()) return text;
   if (r.ok()) {
     text += fmt::format("{}: {}{}\n", printable(r.file()), paint.good("ok"),
-                        r.seal().empty() ? "" : ", also with 'seal: " + printable(r.seal()) + "'");
+                        r.seal().empty() || r.seal() == "off"
+                            ? ""
+                            : ", also with 'seal: " + printable(r.seal()) + "'");
   }
   for (const auto& d : r.warnings())
     text += fmt::format("{}: {}\n", paint.warn("warning"), printable(d.text()));

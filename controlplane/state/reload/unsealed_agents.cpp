@@ -10,6 +10,34 @@
 
 namespace sluice::controlplane {
 
+namespace {
+
+// A router does not know which agents have lists of callers.
+std::vector<std::string> notes_on_lowering(const config::Config& before,
+                                           const config::Config& after) {
+  std::vector<std::string> notes;
+  for (const config::Tenant& earlier : before.tenants) {
+    if (earlier.seal == Seal::kOff) continue;
+    const auto tenant = std::ranges::find(after.tenants, earlier.id, &config::Tenant::id);
+    if (tenant == after.tenants.end() || tenant->seal >= earlier.seal) continue;
+    if (earlier.seal == Seal::kRequired) {
+      notes.push_back(
+          fmt::format("without 'seal: required', agents of tenant {} whose pass has --call are "
+                      "refused, except at a gateway",
+                      earlier.id));
+    }
+    if (tenant->seal == Seal::kOff) {
+      notes.push_back(
+          fmt::format("with 'seal: off', agents of tenant {} refuse the calls of others if they "
+                      "limit their callers, or their pass was made under 'required'",
+                      earlier.id));
+    }
+  }
+  return notes;
+}
+
+}  // namespace
+
 std::vector<std::string> unsealed_agents(const Registry& registry, const config::Config& before,
                                          const config::Config& after, Seal at_least) {
   using quantities::counted;
@@ -19,7 +47,8 @@ std::vector<std::string> unsealed_agents(const Registry& registry, const config:
     if (std::max(tenant.seal, at_least) == Seal::kRequired) added[tenant.id] = 0;
   for (const config::Tenant& tenant : before.tenants)
     if (tenant.seal == Seal::kRequired) added.erase(tenant.id);
-  if (added.empty()) return {};
+  std::vector<std::string> notes = notes_on_lowering(before, after);
+  if (added.empty()) return notes;
   const AgentTable& agents = registry.agents();
   for (auto slot = agents.next_listed(0); slot < agents.slots_end();
        slot = agents.next_listed(slot + 1)) {
@@ -29,7 +58,6 @@ std::vector<std::string> unsealed_agents(const Registry& registry, const config:
       ++of_tenant->second;
   }
 
-  std::vector<std::string> notes;
   for (const auto& [tenant, statics] : added) {
     if (const std::uint64_t count = statics + registry.leases.count(tenant, Seals::kNo)) {
       notes.push_back(fmt::format(

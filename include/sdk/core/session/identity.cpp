@@ -199,7 +199,8 @@ std::string pass_in(const std::vector<AgentLine>& lines) {
 
 Status read_identity(Identity& identity, const std::string& path) {
   constexpr std::size_t kMostWarnings = 5;
-  const std::string remedy = "; create it with 'sluice agent token NAME --file'";
+  const std::string remedy =
+      "; create it with 'sluice agent token NAME --file' or 'sluice pass create'";
   const auto lines = read_agent_lines(path);
   if (!lines) {
     const Error& error = lines.error();
