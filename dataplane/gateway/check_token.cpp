@@ -35,14 +35,16 @@ bool print_pass(const agent::PassClaims& claims, std::uint64_t now_s) {
           agent::limits_calls(claims) ? rights_text(claims.call, claims.tools) : "all calls"));
 }
 
-bool print_grants(const config::GatewaySignIn& settings, const std::vector<std::size_t>& fitting) {
+bool print_grants(const config::GatewaySignIn& settings, const TokenReader& reader) {
+  const std::vector<std::size_t>& fitting = reader.grants();
   for (std::size_t i = 0; i < settings.grants.size(); ++i) {
     const config::Grant& grant = settings.grants[i];
     const bool fits = std::ranges::count(fitting, i) != 0;
     const std::string whom =
         grant.claim.empty() ? "everybody" : fmt::format("{} has {}", grant.claim, grant.has);
-    fmt::print("{:<10} {:<5} {}: {}\n", fmt::format("grant {}", i + 1), fits ? "fits" : "no", whom,
-               rights_text(grant.call, grant.tools));
+    fmt::print("{:<10} {:<5} {}: {}{}\n", fmt::format("grant {}", i + 1), fits ? "fits" : "no",
+               whom, rights_text(grant.call, grant.tools),
+               fits ? "" : harmless(" (" + reader.finding_of(grant) + ")"));
   }
   return !fitting.empty() || print_row("grants", false, "none fits, so the user gets 403");
 }
@@ -60,6 +62,9 @@ Result<bool> check_token(const std::string& file) {
   const auto input = read_text("-", kMaxSecretFileBytes);
   if (!input) return std::unexpected(input.error());
   std::string_view text = trimmed(*input);
+  const auto saved = JsonObject::parse(text);  // as clients keep it
+  const std::string inner = saved ? (*saved)["access_token"].text().value_or("") : "";
+  if (!inner.empty()) text = inner;
   text.remove_prefix(text.find_last_of(" \t") + 1);  // it may come with its header
 
   const std::uint64_t now_s = realtime_ns() / kNsPerSecond;
@@ -78,11 +83,14 @@ Result<bool> check_token(const std::string& file) {
   TokenReader reader(text, trust);
   for (const Check check : kChecks) {
     const std::string_view name = name_of(check);
+    if (check == Check::kKey && !fetched) return print_row(name, false, "not checked without keys");
     if (const auto refusal = reader.check(check))
       return print_row(name, false, std::string_view(refusal->detail).substr(name.size() + 2));
     print_row(name, true, reader.finding_of(check));
   }
-  return print_grants(sign_in, reader.grants()) && has_pass;
+  for (const std::string& doubt : doubts_about_grants(sign_in, pass->claims))
+    fmt::print("{:<10} {:<5} {}\n", "grants", "doubt", harmless(doubt));
+  return print_grants(sign_in, reader) && has_pass;
 }
 
 }  // namespace sluice::gateway

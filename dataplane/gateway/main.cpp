@@ -116,8 +116,8 @@ Result<CertificateVerdict> read_files(const std::string& file) {
   if (pass->text.empty()) return verdict;
   if (std::string warning = agent::pass_warning(pass->claims, now_s); !warning.empty())
     verdict.warnings.push_back(std::move(warning));
-  if (settings->sign_in.grants.empty())
-    verdict.warnings.emplace_back("gateway.sign-in has no grants, so all users are refused");
+  for (std::string& doubt : doubts_about_grants(settings->sign_in, pass->claims))
+    verdict.warnings.push_back(std::move(doubt));
   return verdict;
 }
 

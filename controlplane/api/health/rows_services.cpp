@@ -88,6 +88,11 @@ void gateway_files_bad(const Facts& facts, Found& found) {
   }
 }
 
+void users_pass_refused(const Facts& facts, Found& found) {
+  if (facts.gateway.users_pass_is_refused)
+    found.add("gateway", "its pass for users has ended or is refused, so nobody can sign in");
+}
+
 void issuer_away(const Facts& facts, Found& found) {
   if (!facts.gateway.issuer_is_away) return;
   found.add("gateway", facts.gateway.issuer_keys == 0
@@ -169,6 +174,9 @@ constexpr Row kRows[] = {
     {"issuer_away", Severity::kHarms, {"SluiceIssuerAway", "5m"},
      "The gateway cannot fetch the keys of the issuer at which people sign in",
      "correct what the gateway's log names with event=issuer_away", issuer_away},
+    {"users_pass_refused", Severity::kStops, {"SluiceUsersPassRefused", "1m"},
+     "The pass of the people who sign in at the gateway has ended, or the router refuses it",
+     "write one from `sluice pass create --users` to gateway.sign-in.pass-file", users_pass_refused},
     {"certificate_ended", Severity::kStops, {"SluiceCertificateEnded", "1m"},
      "The gateway's certificate, or that of its issuer, has expired",
      kRenew, certificate_ended},

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "config/tool_passes.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/clock.hpp"
@@ -72,6 +73,7 @@ Result<std::string> create(const Subsystems& subsystems, const api::CreatePassRe
   if (key.empty()) {
     return wrong(fmt::format("tenant {} has no token-key in the configuration", tenant->first));
   }
+  if (!claims->tools.empty() && claims->call.empty()) claims->call.emplace_back(config::kNoCall);
   claims->sealed = tenant->second.seal == Seal::kRequired;
   claims->issued_s = static_cast<std::uint32_t>(
       subsystems.registry.revocations.issue_time_s(claims->tenant, realtime_ns() / kNsPerSecond));

@@ -91,7 +91,6 @@ Result<api::CreatePassRequest> request_of(const Context& c) {
     request.add_want(typed_selector(want));
   for (const std::string& tool : c.args.all("tool"))
     request.add_tools(tool);
-  if (c.args.has("tool") && !c.args.has("call")) request.add_call(std::string(config::kNoCall));
   request.set_users(c.args.has("users"));
   request.set_weight(number("weight"));
   if (c.args.has("instances")) request.set_instances(number("instances"));

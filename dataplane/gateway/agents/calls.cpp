@@ -307,7 +307,9 @@ bool Agent::has_only_tools() const {
 
 std::string Agent::denial_of(std::string_view name) const {
   if (may_reach(name) && !may_call(name))
-    return fmt::format("only some tools of {} are allowed, at the addresses for MCP", name);
+    return fmt::format(
+        "of {}, only tools/list and tools/call of some tools are allowed, at the addresses for MCP",
+        name);
   if (account_->is_user())
     return fmt::format("this user may not call {}; see GET /capabilities", cited_text(name));
   if (has_only_tools()) return "this pass may call only tools, at the addresses for MCP";

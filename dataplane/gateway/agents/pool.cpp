@@ -285,6 +285,7 @@ void AgentPool::note_good(Account& account) {
 void AgentPool::registered(Agent& agent) {
   Account& account = agent.account();
   note_good(account);
+  if (account.is_user()) sign_in_.note_verdict(account.pass.claims.id, nullptr);
   // A client that comes back may be quicker than the end of its old connection.
   if (Agent* older = std::exchange(by_id_[agent.id()], &agent)) older->supersede();
   if (account.checker == &agent) release_waiting(account, std::nullopt);
@@ -299,6 +300,8 @@ void AgentPool::ended(Agent& agent, bool was_registered, const std::optional<Fai
       refusal == Refusal::kUsersPass) {
     if (account.registered == 0) verdicts_.erase(account.key);
     // The router may have refused only the name that a client has chosen.
+    if (account.is_user() && !agent.has_chosen_name())
+      sign_in_.note_verdict(account.pass.claims.id, &*failure);
     if (account.registered == 0 && !agent.has_chosen_name())
       verdicts_[account.key] = {
           clock_.now_ns() + kBadPassNs,

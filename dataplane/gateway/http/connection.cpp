@@ -240,7 +240,8 @@ bool Connection::read_head(std::string_view& input) {
   const std::size_t bytes = head_bytes_ + (step == HttpReader::Step::kMore ? input.size() : 0);
   if (step == HttpReader::Step::kTooLong || bytes > kMostHeadBytes ||
       request_.headers.size() > kMostHeaders) {
-    refuse(Refusal::kLongHeaders, "a request may have 100 headers, with 16 KiB in all");
+    refuse(Refusal::kLongHeaders,
+           "a request may have 100 headers, with 16 KiB in all, a token included");
   } else if (step == HttpReader::Step::kBad) {
     refuse(Refusal::kBadHttp, "this is no valid request of HTTP/1.1");
   } else if (step == HttpReader::Step::kDone) {

@@ -19,8 +19,11 @@ constexpr std::size_t kMostRsaBits = 8192;  // bounds the time of a check
 constexpr std::size_t kMostExponentBytes = 4;
 constexpr std::size_t kCoordinateBytes = 32;
 
+// Some issuers pad their numbers, against RFC 7515.
 std::string bytes_of(Json value) {
-  return agent::detail::from_base64url(value.text().value_or("")).value_or("");
+  const std::string text = value.text().value_or("");
+  return agent::detail::from_base64url(std::string_view(text).substr(0, text.find('=')))
+      .value_or("");
 }
 
 std::string without_zeros(std::string number) {

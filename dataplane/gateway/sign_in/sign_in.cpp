@@ -2,6 +2,7 @@
 
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "config/tool_passes.hpp"
@@ -65,6 +66,48 @@ void SignIn::use(UsersPass pass) {
   pass_ = std::move(pass);
 }
 
+void SignIn::note_verdict(std::uint64_t pass_id, const Failure* refusal) {
+  if (pass_id != pass_.claims.id) return;
+  if (refusal != nullptr && refused_pass_ != pass_id)
+    spdlog::warn("event=users_pass_refused error={}", json_text(refusal->detail));
+  refused_pass_ = refusal != nullptr ? pass_id : 0;
+}
+
+std::vector<std::string> doubts_about_grants(const config::GatewaySignIn& settings,
+                                             const agent::PassClaims& pass) {
+  std::vector<std::string> doubts;
+  if (settings.grants.empty())
+    doubts.emplace_back("gateway.sign-in has no grants, so all users are refused");
+  const auto doubt = [&](const std::string& entry, std::string_view why) {
+    doubts.push_back(
+        fmt::format("the grant of {} seems to give nothing: {}", cited_text(entry), why));
+  };
+  for (const config::Grant& grant : settings.grants) {
+    for (const std::string& call : grant.call) {
+      const auto is_within = [&](const std::string& one) {
+        return agent::detail::fits_offer(call, one);
+      };
+      const auto has_server = [&](const std::string& tool) {
+        return is_within("mcp/" + tool.substr(0, tool.find('/')));
+      };
+      if (!agent::may_call(pass, call) && std::ranges::none_of(pass.call, is_within) &&
+          std::ranges::none_of(pass.tools, has_server)) {
+        doubt(call, "the users' pass does not allow it. A whole MCP server is mcp/SERVER");
+      }
+    }
+    for (const std::string& tool : grant.tools) {
+      std::string_view name = tool;
+      const std::string server(cut(name, '/'));
+      if ((server == "mcp" && name.contains('/')) || name.starts_with(server + "__")) {
+        doubt(tool, "the tool that clients see as demo__echo is demo/echo here");
+      } else if (!agent::may_reach(pass, "mcp/" + server)) {
+        doubt(tool, "the users' pass does not allow its server");
+      }
+    }
+  }
+  return doubts;
+}
+
 // ---- Tokens.
 
 std::expected<std::shared_ptr<const Token>, Failure> SignIn::check(
@@ -89,12 +132,20 @@ std::expected<std::shared_ptr<const Token>, Failure> SignIn::read(
       return std::unexpected(*std::move(busy));
     auto refusal = reader.check(check);
     if (!refusal) continue;
+    // Clients show no more than the status, so the operator needs a lead.
+    if (check != Check::kForm && check != Check::kTime && !reader.lacks_key() &&
+        refusal_lines_.allow(clock_.now_ns())) {
+      spdlog::warn("event=token_refused detail={} suppressed={}", json_text(refusal->detail),
+                   refusal_lines_.take_refused());
+    }
     if (check == Check::kUser) {  // the last one; remembered, it costs no further signature
       reader.token.user_refusal = std::move(refusal);
       break;
     }
     if (check == Check::kSignature) limits_.count_wrong_signature(from);
-    if (reader.lacks_key() && waits_for_keys(again)) return nullptr;
+    // An issuer may also put a new key under the old kid, or have none.
+    const bool may_be_new = reader.lacks_key() || (check == Check::kSignature && again);
+    if (may_be_new && waits_for_keys(again)) return nullptr;
     if (reader.lacks_key() && (is_fetching_ || issuer_is_away()))
       refusal = refused(Refusal::kNoIssuer, "the gateway cannot get the issuer's keys at present");
     return std::unexpected(*std::move(refusal));
@@ -188,6 +239,11 @@ void SignIn::take_keys(std::uint64_t number, Result<FetchedKeys> fetched) {
   if (is_new) {
     keys_ = std::move(fetched->set);
     forget_tokens();
+  }
+  if (is_new &&
+      std::ranges::none_of(keys_.keys, [](const IssuerKey& key) { return key.flaw.empty(); })) {
+    spdlog::warn("event=issuer_keys_unusable issuer={} error={}", settings_.issuer,
+                 json_text(keys() == 0 ? "it has no RSA or EC key" : keys_.keys.front().flaw));
   }
   if (is_new || issuer_is_away())
     spdlog::info("event=issuer_keys issuer={} keys={}", settings_.issuer, keys());

@@ -18,6 +18,7 @@
 #include "dataplane/gateway/common/check_limits.hpp"
 #include "dataplane/gateway/sign_in/discovery.hpp"
 #include "dataplane/gateway/sign_in/token.hpp"
+#include "sluice/base/rate_limit.hpp"
 
 namespace sluice::gateway {
 
@@ -28,6 +29,10 @@ struct UsersPass {
   std::string text;
   agent::PassClaims claims;
 };
+
+// Returns a warning for each entry of a grant that is probably a mistake.
+std::vector<std::string> doubts_about_grants(const config::GatewaySignIn& settings,
+                                             const agent::PassClaims& pass);
 
 class SignIn {
  public:
@@ -46,6 +51,11 @@ class SignIn {
   void configure(const config::Gateway& settings, UsersPass pass);
   void use(UsersPass pass);
   const UsersPass& pass() const noexcept { return pass_; }
+  // Call this when the router has decided about a user's agent. `refusal`: nullptr if it has none.
+  void note_verdict(std::uint64_t pass_id, const Failure* refusal);
+  bool pass_is_refused() const noexcept {
+    return refused_pass_ == pass_.claims.id || now_s() >= pass_.claims.expires_s;
+  }
   bool is_on() const noexcept { return !settings_.issuer.empty(); }
   bool takes(std::string_view bearer) const noexcept {
     return is_on() && !bearer.starts_with(agent::kPassPrefix);
@@ -86,6 +96,8 @@ class SignIn {
   config::GatewaySignIn settings_;
   std::string url_;
   UsersPass pass_;
+  std::uint64_t refused_pass_ = 0;  // its id
+  RateLimit refusal_lines_{5, 10 * kNsPerSecond};
   std::uint64_t generation_ = 1;
   std::unordered_map<Id, std::shared_ptr<const Token>, IdHash> tokens_;  // by their digests
   std::deque<Id> order_;                                                 // the oldest first

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <iterator>
 
 #include "dataplane/gateway/common/request.hpp"
 #include "sluice/base/names.hpp"
@@ -13,7 +14,7 @@
 namespace sluice::gateway {
 namespace {
 
-constexpr std::size_t kMostTokenBytes = 16 << 10;
+constexpr std::size_t kMostTokenBytes = 15 << 10;  // leaves room in the head of a request
 
 // A time may have a fraction.
 std::optional<std::uint32_t> seconds_in(Json value) {
@@ -27,7 +28,23 @@ std::optional<std::uint32_t> seconds_in(Json value) {
 // The value of a claim, for an error.
 std::string shown(Json value) {
   if (!value) return "missing";
+  if (value.is_number()) return "the number " + cited_text(value.raw());
   return cited_text(value.text().value_or(std::string(value.raw())));
+}
+
+// Names of claims are often URLs or hosts, so each dot may or may not end a step of the path, and
+// longer names come first. A step leads through all objects of a list.
+std::vector<Json> values_at(const JsonObject& object, std::string_view path) {
+  if (const Json whole = object[path]) return {whole};
+  std::vector<Json> values;
+  for (std::size_t dot = path.size(); values.empty() && dot-- > 1;) {
+    const Json inner = path[dot] == '.' ? object[path.substr(0, dot)] : Json();
+    if (!inner) continue;
+    for (const Json one : inner.is_array() ? elements_of(inner) : std::vector{inner})
+      std::ranges::copy(values_at(members_of(one), path.substr(dot + 1)),
+                        std::back_inserter(values));
+  }
+  return values;
 }
 
 void sort_out(std::vector<std::string>& texts) {
@@ -120,7 +137,7 @@ std::string TokenReader::finding_of(Check which) const {
 }
 
 std::string TokenReader::check_form() {
-  if (text_.size() > kMostTokenBytes) return "a token may have 16 KiB";
+  if (text_.size() > kMostTokenBytes) return "a token may have 15 KiB";
   if (std::ranges::count(text_, '.') != 2) {
     return "this is neither a pass nor a signed JWT; have the issuer make JWTs as access tokens, "
            "not opaque or encrypted ones";
@@ -174,7 +191,9 @@ std::string TokenReader::check_audience() {
   }
   if (!token.only_at.empty()) return {};
   return fmt::format("aud is {}, not '{}'{}", shown(given), trust_.url,
-                     trust_.settings.audiences.empty() ? "" : " or one of sign-in.audiences");
+                     trust_.settings.audiences.empty()
+                         ? "; if that is right, add it to sign-in.audiences"
+                         : " or one of sign-in.audiences");
 }
 
 // Keys and URLs in the header are ignored.
@@ -188,7 +207,7 @@ std::string TokenReader::check_key() {
   std::size_t fitting = 0;
   const IssuerKey* found = nullptr;
   for (const IssuerKey& key : trust_.keys.keys) {
-    if (id && key.id != id) continue;
+    if (id ? key.id != id : !key.flaw.empty()) continue;
     ++named;
     if (key.fits(algorithm) && fitting++ == 0) found = &key;
   }
@@ -233,13 +252,15 @@ std::string TokenReader::check_user() {
   return {};
 }
 
-// Names of claims are often URLs, so a name with dots is a path only if no claim has it.
 Json TokenReader::claim(std::string_view name) const {
-  if (const Json whole = claims_[name]) return whole;
-  Json value = claims_[cut(name, '.')];
-  while (value && !name.empty())
-    value = members_of(value)[cut(name, '.')];
-  return value;
+  const std::vector<Json> values = values_at(claims_, name);
+  return values.empty() ? Json() : values.front();
+}
+
+std::string TokenReader::finding_of(const config::Grant& grant) const {
+  const Json value = claim(grant.claim);
+  return value ? fmt::format("{} is {}", grant.claim, shown(value))
+               : "the token has no claim " + grant.claim;
 }
 
 bool TokenReader::fits(const config::Grant& grant) const {
@@ -247,10 +268,10 @@ bool TokenReader::fits(const config::Grant& grant) const {
   const auto is_wanted = [&](Json one) {
     return one.is_truth() || one.is_number() ? one.raw() == grant.has : one.text() == grant.has;
   };
-  const Json value = claim(grant.claim);
-  if (is_wanted(value) || std::ranges::any_of(elements_of(value), is_wanted)) return true;
+  for (const Json value : values_at(claims_, grant.claim))
+    if (is_wanted(value) || std::ranges::any_of(elements_of(value), is_wanted)) return true;
   if (grant.claim != "scope" && grant.claim != "scp") return false;
-  const std::string words = value.text().value_or("");
+  const std::string words = claim(grant.claim).text().value_or("");
   for (std::string_view rest = words; !rest.empty();)
     if (cut(rest, ' ') == grant.has) return true;
   return false;

@@ -71,6 +71,8 @@ class TokenReader {
   std::optional<Failure> check(Check which);
   // What a check has found that has passed, for people.
   std::string finding_of(Check which) const;
+  // What the token has in the claim of a grant.
+  std::string finding_of(const config::Grant& grant) const;
   // Whether the check of the key has failed for want of one that the issuer may have by now.
   bool lacks_key() const noexcept { return lacks_key_; }
   // The positions of the grants that fit, after the check of the user.

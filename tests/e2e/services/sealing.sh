@@ -17,7 +17,8 @@ ports:
 $(port 1)
 $(port 2)
 tenants:
-  - {id: 1, name: one, seal: $1, token-key: $2${3:+, previous-token-key: $3}, allow: [{tenant: 2, capabilities: [far]}]}
+  - {id: 1, name: one, seal: $1, token-key: $2${3:+, previous-token-key: $3}, dead-letters: 9,
+     allow: [{tenant: 2, capabilities: [far]}]}
   - {id: 2, name: two, seal: $1, token-key: $other, allow: [{tenant: 1, capabilities: []}]}
 leases: {default-s: 3, min-s: 3, grace-s: 60}
 YAML
@@ -101,6 +102,8 @@ is "doctor has the second step" "$(advice)" "tenant one: 2 agents cannot seal"
 pass_for narrow 1 --tenant 1 --call echo
 check "a pass with --call needs a gateway so far" refused 'only a gateway can enforce' \
   in_host h1 "$sluice" ask @echo --file "$work/narrow.agent" --data x
+in_host h1 "$sluice" send e2e/test/nobody/1 --file "$work/older.agent" --text kept >"$work/out" 2>&1 || true
+check "a single datagram becomes a dead letter" wait_for 10 gets 1 '.letters | length' dead list
 
 # ---- required
 change required $old
@@ -109,6 +112,10 @@ check "one with a token is told what to do" wait_for 20 logged old "need a pass 
 check "so is one with an older library" wait_for 20 logged r-cp 'give it the library of release'
 stop old
 stop plain
+check "the dead letter stays, because it is in clear" refused 'requires sealing' ask dead replay --all
+sed 's/seal: required/seal: off/' "$work/r.yaml" >"$work/lower.yaml"
+check "config check says what going back would break" \
+  gets 2 '[.warnings[].message | select(test("agents of tenant 1 "))] | length' config check "$work/lower.yaml"
 capture sealed
 is "a capture has no payload" "$(readable sealed)" ""
 is "doctor has no more advice" "$(advice)" ""

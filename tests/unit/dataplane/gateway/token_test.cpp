@@ -54,7 +54,7 @@ TEST(Tokens, FailAtTheFirstCheckThatDoesNotHold) {
       {"2YotnFZFEjr1zCsicMWpAA", "bad_token form: this is neither a pass nor a signed JWT; have"},
       {good + ".a.b", "bad_token form: this is neither"},
       {good + "=", "bad_token form: the token is cut short"},
-      {std::string(1 << 20, 'a') + good, "bad_token form: a token may have 16 KiB"},
+      {std::string(1 << 20, 'a') + good, "bad_token form: a token may have 15 KiB"},
       {headed("[]"), "bad_token form: its header"},
       {headed(R"({"alg":"none","alg":"ES256"})"), "bad_token form: its header"},
       {usual_key().sign("{}", R"({"sub":"a","sub":"b"})"), "bad_token form: its claims"},
@@ -159,6 +159,46 @@ TEST(Tokens, GetAllGrantsThatFit) {
   EXPECT_EQ(rights(R"(,"realm":{"roles":["x","dev"]},"scope":"a fleet")"), "[open,role][a/b]");
   EXPECT_EQ(rights(R"(,"https://a.example/team":"x y","verified":true)"), "[open,sure,team][]");
   EXPECT_EQ(rights(R"(,"title":"no boss","scope":"fleets","realm":{"roles":"Dev"})"), "[open][]");
+}
+
+TEST(Tokens, HaveClaimsWithDotsAndListsOfObjects) {
+  SignInServer server;
+  server.settings.grants = {{.claim = "access.mcp.example.com.roles", .has = "dev", .call = {"a"}},
+                            {.claim = "teams.name", .has = "dev", .call = {"b"}}};
+  server.reload();
+  const auto token =
+      server.sign_in.check(token_with(R"({"access":{"mcp":{},"mcp.example.com":{"roles":["dev"]}},)"
+                                      R"("teams":[7,{"name":"x"},{"name":"dev"}]})"),
+                           "/mcp", {}, nullptr);
+  EXPECT_THAT(token.value()->rights.call, testing::ElementsAre("a", "b"));
+}
+
+TEST(Tokens, MayHaveANewKeyUnderTheOldIdOrOneThatIsPadded) {
+  SignInServer server;
+  const SigningKey next(2048);
+  server.keys = {SigningKey(2048).jwk("")};
+  server.reload();
+  server.give_keys();
+  const std::string token = next.sign(R"({"alg":"RS256"})", claims_with());
+  const auto again = std::make_shared<Timer>(server.world.pool.clock(), [] {});
+  EXPECT_EQ(server.sign_in.check(token, "/mcp", {}, again).value(), nullptr);
+  server.keys = {next.jwk(""), SigningKey(1024).jwk("")};
+  server.keys[0].insert(server.keys[0].find(R"(","e")"), "==");
+  server.give_keys();
+  EXPECT_EQ(verdict(server, token), "user ann");
+}
+
+TEST(SignInSettings, GrantsThatGiveNothingAreNamed) {
+  const agent::PassClaims pass{.call = {"mcp/*", "web/a"}};
+  const auto doubts = [&](const config::Grant& grant) {
+    config::GatewaySignIn settings;
+    settings.grants = {grant};
+    return doubts_about_grants(settings, pass).size();
+  };
+  EXPECT_EQ(doubts({.call = {"mcp/demo", "mcp/*", "web/*", "**"}, .tools = {"demo/echo", "mcp/a"}}),
+            0U);
+  EXPECT_EQ(doubts({.call = {"demo", "other/*"}, .tools = {"mcp/demo/echo", "demo/demo__echo"}}),
+            4U);
 }
 
 TEST(Tokens, CountForTheirAddressOnlyIfWrong) {

@@ -176,6 +176,8 @@ const std::vector<Cause>& all_causes() {
       {"gateway_files_bad", "line 2", [](R& r) { r.facts.gateway.file_error = "line 2"; }},
       {"gateway_files_bad", "no key", [](R& r) { r.facts.gateway.tls_error = "no key"; }},
       {"gateway_files_bad", "the old ones", [](R& r) { r.facts.gateway.reload_failed = true; }},
+      {"users_pass_refused", "nobody can sign in",
+       [](R& r) { r.facts.gateway.users_pass_is_refused = true; }},
       {"issuer_away", "nobody can sign in", [](R& r) { r.facts.gateway.issuer_is_away = true; }},
       {"issuer_away", "for a day",
        [](R& r) {
@@ -207,6 +209,15 @@ const std::vector<Cause>& all_causes() {
          tenant.set_has_key(true);
          tenant.set_seal("offered");
          tenant.set_cannot_seal(2);
+       }},
+      {"calls_in_clear", "tenant acme: its payloads are proven, but travel in clear",
+       [](R& r) {
+         api::Tenant& tenant = *r.facts.tenants.add_tenants();
+         tenant.set_name("acme");
+         tenant.set_has_key(true);
+         tenant.set_seal("required");
+         tenant.set_seal_readable(true);
+         tenant.set_can_seal(1);
        }},
       // The dataplane.
       {"dataplane_down", "not connected", [](R& r) { r.facts.status.clear_dataplane(); }},
