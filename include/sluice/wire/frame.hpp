@@ -48,9 +48,10 @@ inline constexpr std::uint32_t kParts = 2;        // accepts messages in parts
 inline constexpr std::uint32_t kReturns = 4;
 // Follows invitations, and returns those that it does not need: see kInvitationSize.
 inline constexpr std::uint32_t kTurns = 8;
-inline constexpr std::uint32_t kRuns = 16;    // knows frame_flag::kAgain
-inline constexpr std::uint32_t kShared = 32;  // takes several whole messages in one datagram
-inline constexpr std::uint32_t kSeals = 64;   // it has a voucher, and answers a hello
+inline constexpr std::uint32_t kRuns = 16;       // knows frame_flag::kAgain
+inline constexpr std::uint32_t kShared = 32;     // takes several whole messages in one datagram
+inline constexpr std::uint32_t kSeals = 64;      // it has a voucher, and answers a hello
+inline constexpr std::uint32_t kMustSeal = 128;  // its router has said `required`
 // Eight bits have the largest datagram between it and its router, in units; 0: an MTU of 1500.
 inline constexpr unsigned kJumboShift = 8;
 inline constexpr std::uint32_t kJumboUnit = 64;

@@ -172,7 +172,9 @@ Peer* Engine::heard(const Envelope& envelope, const Frame& frame, std::uint64_t 
     if (is_older || (is_late && !is_answer)) {
       ++counters_.stale;
       if (is_older && !is_late && incarnation != 0) refuse_older(*peer, frame, now_ns);
-      if (!is_older && frame.packet.get() != 0)
+      const bool is_for_me = (envelope.flags & message_flag::kCapability) == 0;
+      if (!is_older &&
+          (frame.packet.get() != 0 || (frame.kind() == FrameKind::kOffer && is_for_me)))
         refuse(envelope.source, frame, RefuseReason::kClock);
       return nullptr;
     }

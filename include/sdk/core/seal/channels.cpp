@@ -8,11 +8,11 @@
 namespace sluice::agentlib {
 namespace {
 
-// Whether its sender seals; nullopt if this frame does not tell.
-std::optional<bool> shows_seals(const Frame& frame) noexcept {
-  if (frame.heard.get() == 0) return (frame.map.get() & agent_feature::kSeals) != 0;
+// Whether its sender has the feature; nullopt if this frame does not tell.
+std::optional<bool> shows(const Frame& frame, std::uint32_t feature) noexcept {
+  if (frame.heard.get() == 0) return (frame.map.get() & feature) != 0;
   if (frame.kind() != FrameKind::kAck && frame.kind() != FrameKind::kAccept) return std::nullopt;
-  return (frame.extra.get() & agent_feature::kSeals) != 0;
+  return (frame.extra.get() & feature) != 0;
 }
 
 bool begins_message(const Frame& frame) noexcept {
@@ -71,12 +71,15 @@ void Channels::follow(std::uint64_t now_ns) {
   const bool has_voucher = vouchers_.key(epoch_s(now_ns)) != nullptr;
   const bool is_pending = trust.is_pending(now_ns);
   const bool lacks_voucher = trust.seal() != Seal::kOff && !has_voucher;
-  follow_ns_ = is_pending    ? now_ns + kCalmlyNs
-               : has_voucher ? time_of(vouchers_.until_s())
-                             : kNever;
+  follow_ns_ = has_voucher ? time_of(vouchers_.until_s()) : kNever;
+  if (is_pending || lacks_voucher)
+    follow_ns_ = now_ns + kCalmlyNs;  // the clock may have been wrong
   engine_.set_seal(trust.seal() == Seal::kOffered && lacks_voucher && !is_pending ? Seal::kOff
                                                                                   : trust.seal());
   EngineOptions& options = engine_.options();
+  const Trust* own = trust.find(session_.identity().tenant);
+  options.features &= ~agent_feature::kMustSeal;
+  if (own != nullptr && own->seal == Seal::kRequired) options.features |= agent_feature::kMustSeal;
   options.is_readable = vouchers_.is_readable();
   options.seal_problem = !session_.seals() ? "only agents with a pass and without payload-keys seal"
                          : !is_on() && !lacks_voucher ? "its tenant has 'seal: off'"
@@ -115,9 +118,15 @@ bool Channels::sort(Bytes datagram, std::uint64_t now_ns) {
   const auto in = parse(datagram);
   if (!in || is_for_another(in->envelope, engine_.options().self)) return false;
   if (!has_frame(*in) || is_mirrored(in->envelope)) {
-    if (is_required()) engine_.tally().lose(Counter::kDroppedClear);
-    return is_required();
+    if (!is_required()) return false;
+    // Nothing repeats a post, so both agents should learn at once which of them is behind.
+    engine_.tally().lose(Counter::kDroppedClear);
+    doubt_setting(in->envelope, now_ns);
+    greet(in->envelope.source, links_.use(in->envelope.source, now_ns), 0, kCalmlyNs, now_ns);
+    return true;
   }
+  if (!is_required() && shows(load<Frame>(in->payload.data()), agent_feature::kMustSeal) == true)
+    doubt_setting(in->envelope, now_ns);
   const Bytes header = datagram.first(in->envelope.header_bytes());
   if (const Bytes seal = find_option(header, OptionKind::kSeal); seal.size() == sizeof(SealOption))
     return take_sealed(*in, header, seal, now_ns), true;
@@ -132,7 +141,8 @@ bool Channels::sort(Bytes datagram, std::uint64_t now_ns) {
   // The driver refuses what is encrypted with payload-keys.
   if ((in->envelope.flags & message_flag::kEncrypted) != 0 && begins_message(head.frame))
     return false;
-  if (head.frame.kind() == FrameKind::kOffer && shows_seals(head.frame).value_or(false))
+  if (head.frame.kind() == FrameKind::kOffer &&
+      shows(head.frame, agent_feature::kSeals).value_or(false))
     return take_offer(head, now_ns);
   if (!is_required()) return take_clear(head, now_ns);
   refuse_clear(head, now_ns);
@@ -241,7 +251,7 @@ bool Channels::pass_kept(SealLink& link, const Channel* channel, std::uint64_t n
 // Where sealing is only offered, each agent follows the other one's lead.
 bool Channels::take_clear(Datagram::Head head, std::uint64_t now_ns) {
   const Id& from = head.envelope.source;
-  const std::optional<bool> seals = shows_seals(head.frame);
+  const std::optional<bool> seals = shows(head.frame, agent_feature::kSeals);
   SealLink* link = links_.find(from);
   const Channel* channel = link == nullptr ? nullptr : link->sender(now_ns);
   if (channel != nullptr &&
@@ -267,7 +277,8 @@ void Channels::refuse_clear(const Datagram::Head& head, std::uint64_t now_ns) {
   const Id& from = head.envelope.source;
   const FrameKind kind = head.frame.kind();
   engine_.tally().count(Counter::kDroppedClear);
-  if (!shows_seals(head.frame).value_or(true)) doubt_setting(head.envelope, now_ns);
+  if (!shows(head.frame, agent_feature::kSeals).value_or(true))
+    doubt_setting(head.envelope, now_ns);
   if (kind == FrameKind::kAccept || kind == FrameKind::kRefuse)
     engine_.take_clear_answer(from, head.frame, now_ns);
   SealLink* link = links_.find(from);
@@ -280,7 +291,7 @@ void Channels::refuse_clear(const Datagram::Head& head, std::uint64_t now_ns) {
     engine_.deny(from, head.frame, denied_type::kClear);
 }
 
-// Another agent of the tenant seals and this one does not, or the reverse, so the router may have
+// Another agent of the tenant acts on another setting, so the router may have
 // news for this one.
 void Channels::doubt_setting(const Envelope& envelope, std::uint64_t now_ns) {
   if (session_.seals() && envelope.tenant.get() == session_.identity().tenant &&

@@ -283,6 +283,34 @@ TEST_F(Sealing, NoCallFailsFromAnySettingToAnyOther) {
   }
 }
 
+TEST_F(Sealing, AnAgentThatOnlyPostsFollowsAChangeAtOnce) {
+  vouching.seal = Seal::kOffered;
+  Agent& pay = start(kPay);
+  Agent& web = start(kWeb);
+  for (const auto& [seal, hears] : {std::pair{Seal::kRequired, &pay}, {Seal::kOffered, &web}}) {
+    vouching.seal = seal;
+    hears->driver.session().renew(now_ns);
+    run(10);
+    pay.handled.clear();
+    for (int i = 0; i < 200; ++i, run(10))
+      ASSERT_TRUE(web.driver.post(target_of(kPay), {}, 0, now_ns));
+    EXPECT_EQ(pay.handled.size(), 199U);
+  }
+}
+
+TEST_F(Sealing, AWrongClockIsNamedAndEndsNoSealingForGood) {
+  vouching.seal = Seal::kOffered;
+  Agent& pay = start(kPay);
+  std::uint64_t& epoch_ns = pay.driver.engine().options().epoch_ns;
+  epoch_ns += 4 * kHourMs * kNsPerMs;
+  pay.driver.session().renew(now_ns);
+  run(2000);
+  expect_denied(start("acme/prod/web/2"), kPay, "clocks");
+  epoch_ns = kEpochNs;
+  run(1000);
+  EXPECT_EQ(caller_of(start(kWeb), kPay, pay), kWeb);
+}
+
 TEST_F(Sealing, ANewKeyAndANewPassChangeTheChannel) {
   Agent& pay = start(kPay, {"pay"});
   Agent& web = start(kWeb);
