@@ -1,4 +1,5 @@
-// What `seal: required` does to the agents that a router has now. Control thread only; no state.
+// What `seal: required` does to the agents that a router has now, for the warnings of a check or a
+// commit. Control thread only; no state.
 #pragma once
 
 #include <string>

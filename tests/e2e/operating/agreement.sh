@@ -32,6 +32,14 @@ sed -i s/drop/count/ "$work/rules.yaml"
 ask config reload >"$work/out"
 check "equal rules are no finding" wait_for 10 agrees r
 
+# ---- A tenant that seals at only one router.
+sed -i 's/name: one,/name: one, seal: offered, seal-readable: true,/' "$work/s.yaml"
+ask_of s config reload >"$work/out"
+check "a seal that differs is named" wait_for 10 finds r "s: tenant 1 .* 'seal: offered' with seal-readable on that"
+sed -i 's/seal: offered/seal: off/' "$work/s.yaml"
+ask_of s config reload >"$work/out"
+check "seal-readable alone is no finding" wait_for 10 agrees r
+
 # ---- A spare dies, and another router restarts before it has noticed.
 saved() { grep -q 192.0.2.3 /run/s/state/cluster.state; }
 wait_for 10 saved

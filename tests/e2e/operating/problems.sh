@@ -30,7 +30,10 @@ in_metric() {
   curl -fsS http://127.0.0.1:9464/metrics | sed -nE 's/^sluice_health_problems.*problem="(\w+)".* [1-9][0-9]*$/\1/p' |
     LC_ALL=C sort | xargs
 }
-doctor_finds() { { ask --json doctor || true; } | query "$names"; }
+# Only doctor advises sealing.
+doctor_finds() {
+  { ask --json doctor || true; } | query "del(.problems[] | select(.name == \"calls_in_clear\")) | $names"
+}
 start console "$sluice" --socket /run/r/api.sock console --port 8099
 wait_for 20 logged console '^http'
 secret=$(sed -n 's,^http.*[#=],,p' "$work/console.log")

@@ -107,7 +107,8 @@ check "a single datagram becomes a dead letter" wait_for 10 gets 1 '.letters | l
 
 # ---- required
 change required $old
-check "those who cannot seal lose their leases" wait_for 10 logged r-cp 'event=leases_ended reason=seal_needed agents=2 '
+check "those who cannot seal lose their leases" \
+  wait_for 10 logged r-cp 'event=leases_ended reason=seal_needed agents=2 '
 check "one with a token is told what to do" wait_for 20 logged old "need a pass instead of a token"
 check "so is one with an older library" wait_for 20 logged r-cp 'give it the library of release'
 stop old
