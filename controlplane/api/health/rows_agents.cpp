@@ -138,7 +138,8 @@ constexpr Row kRows[] = {
      "Agents are refused, because their pass has ended",
      "the log names the pass; replace it with `sluice pass create`", pass_ended},
     {"calls_in_clear", Severity::kNote, {},
-     "A tenant with agents does not require sealed calls, or leaves them readable; only `sluice doctor` says so",
+     "A tenant with agents does not require sealed calls, or leaves them readable; "
+     "only `sluice doctor` says so",
      "take the next step towards `seal: required`", calls_in_clear},
 };
 // clang-format on
