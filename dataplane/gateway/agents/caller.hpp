@@ -77,6 +77,7 @@ struct Part {
   Id from;
   std::uint16_t type = 0;
   bool is_last = false;
+  const sluice_caller* caller = nullptr;  // if it was sealed; valid during the callback
 };
 
 // Is called for each part, or with the failure that ends the call.

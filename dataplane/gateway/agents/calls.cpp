@@ -242,6 +242,7 @@ class Agent::OpenCall final : public Call {
     } else if (event.message) {
       outcome->data = text_in(*event.message);
       outcome->from = event.message->sender();
+      outcome->caller = event.message->caller.get();
       outcome->type = static_cast<std::uint16_t>(event.message->type);
     }
     OnReply on_reply = std::move(on_reply_);

@@ -50,6 +50,16 @@ std::string frame_head(Kind kind, bool is_last, std::uint32_t call, std::string_
   return std::move(head.append(reinterpret_cast<const char*>(&header), sizeof header).append(json));
 }
 
+void write_sender(JsonWriter& json, const Id& from, const sluice_caller* caller) {
+  json.member("from", to_string(from));
+  if (caller == nullptr) return;
+  json.key("caller").begin_object();
+  json.member("name", caller->name).member("service", caller->service);
+  json.member("tenant", caller->tenant).member("pass_id", caller->pass_id);
+  if (caller->user != nullptr) json.member("user", caller->user);
+  json.end_object();
+}
+
 // ---- Sending and receiving.
 
 void FrameClient::send(Kind kind, std::uint32_t call, std::string_view json, bool is_last,
@@ -63,7 +73,8 @@ void FrameClient::send_ready(std::uint32_t call) {
   const agentlib::Identity& identity = binding_->agent().session().identity();
   auto json = JsonWriter::object();
   json.member("name", identity.name).member("id", to_string(identity.id));
-  if (is_revised_) json.member("revision", kRevision);
+  if (is_revised_)
+    json.member("revision", kRevision).member("tenant", std::uint32_t{identity.tenant});
   send(Kind::kReady, call, json.take());
 }
 

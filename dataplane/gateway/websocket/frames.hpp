@@ -18,6 +18,7 @@
 #include "dataplane/gateway/agents/pool.hpp"
 #include "dataplane/gateway/common/json.hpp"
 #include "dataplane/gateway/websocket/pacer.hpp"
+#include "sdk/core/engine/access.hpp"
 #include "sdk/core/engine/message.hpp"
 
 namespace sluice::gateway {
@@ -52,6 +53,8 @@ std::optional<ClientFrame> read_frame(std::string_view message);
 std::optional<std::uint64_t> number_up_to(Json value, std::uint64_t most);
 // All of a frame but its payload.
 std::string frame_head(Kind kind, bool is_last, std::uint32_t call, std::string_view json);
+// Writes who has sent a message. `caller` nullptr: it came in clear.
+void write_sender(JsonWriter& json, const Id& from, const sluice_caller* caller);
 
 // Codes of RFC 6455, section 7.4.1.
 enum class CloseCode : std::uint16_t {
@@ -127,10 +130,12 @@ class FrameClient final : private BindingOwner {
     bool is_whole = false;  // the client has got the last part
     bool has_answer = false;
   };
+  using Lists = std::vector<std::pair<std::uint64_t, agentlib::CallerList>>;  // see Access::allow()
   struct Offer {
     std::uint32_t call = 0;  // 0: the gateway's own, which has no answer
     std::vector<std::string> capabilities;
     std::vector<std::pair<std::string, std::uint32_t>> limits;
+    Lists callers;
     bool drains = false;
   };
 
@@ -188,9 +193,10 @@ class FrameClient final : private BindingOwner {
   // frames_offers.cpp
   void take_offer(const ClientFrame& frame);
   void deny_offer(std::uint32_t call, std::string_view capability, std::string why);
+  Status read_callers(Json value, Offer& wanted) const;
   void add_offer(Offer&& wanted);
   void begin_offer();
-  std::optional<Failure> offer(const std::vector<std::string>& capabilities);
+  std::optional<Failure> offer(const std::vector<std::string>& capabilities, const Lists& callers);
   void watch_offer();
   std::string capability_of(const agentlib::Message& message) const;
 
@@ -231,6 +237,7 @@ class FrameClient final : private BindingOwner {
   std::vector<std::uint32_t> awaiting_room_;  // served calls whose parts wait for room in the sink
   std::list<Offer> offers_;                   // the first one is with the router
   std::vector<std::string> offered_;          // as confirmed
+  Lists allowed_;                             // the same
   std::vector<std::string> limited_;          // the engine never forgets a limit
   std::uint64_t offer_until_ns_ = 0;
   Timer offer_timer_;

@@ -157,7 +157,7 @@ void FrameClient::pass_on(std::uint32_t call, const std::expected<Part, Failure>
   } else if (asked.mode != Mode::kPost) {
     auto json = JsonWriter::object();
     const bool names = (asked.is_to_all || !asked.has_answer) && part->from != Id{};
-    if (names) json.member("from", to_string(part->from));
+    if (names) write_sender(json, part->from, part->caller);
     if (part->type != 0) json.member("type", part->type);
     send(Kind::kPart, call, names || part->type != 0 ? json.take() : "", part->is_last, part->data);
     asked.has_answer = true;

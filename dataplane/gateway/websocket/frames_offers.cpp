@@ -20,7 +20,35 @@ bool has_name(const std::vector<std::string>& names, const std::string& name) {
   return std::ranges::find(names, name) != names.end();
 }
 
+// For the engine. The empty name stands for all that has nothing of its own.
+std::uint64_t key_of(const std::string& capability) {
+  static_assert(agentlib::Places::kOthers == 0);
+  return capability.empty() ? 0 : load<Big64>(id_of_name(capability).bytes.data()).get();
+}
+
 }  // namespace
+
+// What cannot be read refuses the whole offer, which would otherwise be open to all.
+Status FrameClient::read_callers(Json value, Offer& wanted) const {
+  if (!value || value.is_null()) return {};
+  const auto wrong = [] {
+    return fail(ErrorCode::kInvalidArgument,
+                "callers has a list of texts for capabilities of the offer, or for \"\"");
+  };
+  const auto lists = value.object();
+  if (!lists) return wrong();
+  for (const auto& [name, list] : lists->members()) {
+    if (!is_array_of_texts(list) || !(name.empty() || has_name(wanted.capabilities, name)))
+      return wrong();
+    std::vector<std::string> patterns;
+    for (const Json& pattern : elements_of(list))
+      patterns.push_back(pattern.text().value_or(""));
+    auto callers = agentlib::CallerList::parse(patterns, binding_->account()->pass.claims.tenant);
+    if (!callers) return std::unexpected(std::move(callers.error()));
+    wanted.callers.emplace_back(key_of(name), std::move(*callers));
+  }
+  return {};
+}
 
 void FrameClient::take_offer(const ClientFrame& frame) {
   const auto wrong = [&](Refusal refusal, std::string text) {
@@ -54,6 +82,8 @@ void FrameClient::take_offer(const ClientFrame& frame) {
         wanted.limits.emplace_back(name, static_cast<std::uint32_t>(count));
     }
   }
+  if (const auto ok = read_callers(frame.json["callers"], wanted); !ok)
+    return wrong(Refusal::kInvalid, ok.error().message());
   if (const auto refusal = wanted.drains ? std::nullopt : pool_.count_request(*binding_->account()))
     return refuse(frame.call, *refusal);
   add_offer(std::move(wanted));
@@ -77,8 +107,16 @@ void FrameClient::add_offer(Offer&& wanted) {
   if (offers_.size() == 1) begin_offer();
 }
 
-// Makes the session offer these capabilities in place of all others.
-std::optional<Failure> FrameClient::offer(const std::vector<std::string>& capabilities) {
+// Makes the agent offer these capabilities to these callers, in place of all others.
+std::optional<Failure> FrameClient::offer(const std::vector<std::string>& capabilities,
+                                          const Lists& callers) {
+  agentlib::Access& access = binding_->agent().engine().access();
+  for (const Lists* lists : {&allowed_, &offers_.front().callers}) {
+    for (const auto& [key, list] : *lists)
+      access.allow(key, std::nullopt);
+  }
+  for (const auto& [key, list] : callers)
+    access.allow(key, list);
   agentlib::Session& session = binding_->agent().session();
   const std::uint64_t now = pool_.clock().now_ns();
   session.forget_error();
@@ -101,15 +139,15 @@ void FrameClient::begin_offer() {
     for (const auto& [name, count] : wanted.limits) {
       if (!has_name(limited_, name) && limited_.size() < kMostLimits) limited_.push_back(name);
       if (!has_name(limited_, name)) continue;
-      agent.engine().limit(name.empty() ? agentlib::Places::kOthers
-                                        : load<Big64>(id_of_name(name).bytes.data()).get(),
-                           count == 0 ? parallel_ : count);
+      agent.engine().limit(key_of(name), count == 0 ? parallel_ : count);
     }
     if (wanted.drains) agent.drain(kOwnDrainNs);
-    const auto refusal = wanted.drains ? std::nullopt : offer(wanted.capabilities);
+    // A client that has moved still gets messages, so its lists stay.
+    const Lists& callers = wanted.call == 0 ? allowed_ : wanted.callers;
+    const auto refusal = wanted.drains ? std::nullopt : offer(wanted.capabilities, callers);
     if (!refusal) break;
     refuse(wanted.call, *refusal);
-    std::ignore = offer(offered_);
+    std::ignore = offer(offered_, allowed_);
   }
   agent.set_offering(!offers_.empty());
   offer_until_ns_ = offers_.empty() ? kNever : pool_.clock().now_ns() + kOfferNs;
@@ -130,10 +168,11 @@ void FrameClient::watch_offer() {
     offered_.clear();
   } else if (wanted.drains || (!is_refused && session.is_confirmed())) {
     if (!wanted.drains) offered_ = wanted.capabilities;
+    if (!wanted.drains) allowed_ = wanted.callers;
     send_ready(wanted.call);
   } else {
     refuse(wanted.call, is_refused ? refused(Refusal::kDenied, error->message()) : no_router());
-    std::ignore = offer(offered_);
+    std::ignore = offer(offered_, allowed_);
   }
   offers_.pop_front();
   begin_offer();
@@ -142,9 +181,8 @@ void FrameClient::watch_offer() {
 // Empty for a message to the agent itself.
 std::string FrameClient::capability_of(const agentlib::Message& message) const {
   if (const auto name = binding_->agent().session().capability_of(message.sent_to)) return *name;
-  const auto left = std::ranges::find(left_, message.sent_to >> 8, [](const std::string& name) {
-    return load<Big64>(id_of_name(name).bytes.data()).get() >> 8;
-  });
+  const auto left = std::ranges::find(left_, message.sent_to >> 8,
+                                      [](const std::string& name) { return key_of(name) >> 8; });
   return left == left_.end() ? std::string() : *left;
 }
 

@@ -90,7 +90,7 @@ void FrameClient::deliver(agentlib::Message& message) {
   }
   const bool is_post = (message.flags & SLUICE_UNCONFIRMED) != 0;
   auto json = JsonWriter::object();
-  json.member("from", to_string(message.sender()));
+  write_sender(json, message.sender(), message.caller.get());
   if (const std::string capability = capability_of(message); !capability.empty())
     json.member("capability", capability);
   json.member("mode", served.wants_reply ? "request" : is_post ? "post" : "send");

@@ -279,5 +279,37 @@ TEST_F(GatewayRevised, SelectorsAreCheckedAndCountAsMemory) {
   EXPECT_THAT(server_->next().json, HasSubstr("unreachable"));
 }
 
+// This router does not seal, so a list admits nobody.
+TEST_F(GatewayRevised, ListsOfCallersChangeOnlyWithAGoodOffer) {
+  std::uint32_t number = 3;
+  const auto offer = [&](const std::string& callers) {
+    server_->say(kOffer, number += 2, R"({"capabilities":["web/a"],"callers":)" + callers + '}');
+    return server_->next().kind;
+  };
+  const auto is_denied = [&](const std::string& to) {
+    ask({}, to);
+    return asker_->next().json.contains("denied") && server_->got.empty();
+  };
+  ASSERT_EQ(offer(R"({"web/a":["a/b/c"],"":["**@2"]})"), kReady);
+  for (const char* wrong : {R"({"web/a":[]})", R"({"web/a":"a/b/c"})", R"({"web/a":null})",
+                            R"({"web/a":[1]})", R"({"web/a":["web"]})", R"({"web/b":["a/b/c"]})",
+                            R"({"":["**"],"":["**"]})", R"(["a/b/c"])", R"("a/b/c")"}) {
+    EXPECT_EQ(offer(wrong), kFail) << wrong;
+    EXPECT_TRUE(is_denied("@web/a")) << wrong;
+  }
+  world_.answers = false;
+  server_->say(kOffer, number += 2, R"({"capabilities":["web/a","web/b"]})");
+  wait(6);
+  world_.answers = true;
+  ASSERT_EQ(server_->next().kind, kFail);
+  EXPECT_TRUE(is_denied("a/b/c/7"));
+  ASSERT_EQ(offer(R"({"":["**"]})"), kReady);
+  EXPECT_TRUE(is_denied("@web/a"));
+  server_->say(kAlive, 0, R"({"moved":true})");
+  EXPECT_TRUE(is_denied("a/b/c/7"));
+  ASSERT_EQ(offer("{}"), kReady);
+  EXPECT_EQ(begin().kind, kCall);
+}
+
 }  // namespace
 }  // namespace sluice::gateway::frames_revised_test
