@@ -45,6 +45,12 @@ class TestMessage : public Message {
     sluice_error error;
     if (sluice_test_add_part(fields_, data.data(), data.size(), &error) != 0) throw Error(error);
   }
+  // Makes it a sealed request of the agent with this whole name.
+  void set_caller(const std::string& name, unsigned tenant = 1, const std::string& user = {}) {
+    sluice_error error;
+    const char* who = user.empty() ? nullptr : user.c_str();
+    if (sluice_test_set_caller(fields_, name.c_str(), tenant, who, &error) != 0) throw Error(error);
+  }
   // To set `capability`, `from`, `type`, `priority` and `deadline_ns`.
   sluice_message& fields() noexcept { return *fields_; }
 

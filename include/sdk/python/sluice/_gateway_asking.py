@@ -158,7 +158,8 @@ class Asking(Events):
 
     def _take_reply(self, call: Call, frame: frames.Frame) -> None:
         if "from" in frame.fields:
-            call.fields.update({"from": frame.fields["from"], "type": frame.fields.get("type", 0)})
+            call.fields.update({"from": frame.fields["from"], "type": frame.fields.get("type", 0),
+                                "caller": frame.fields.get("caller")})
         data = frame.payload
         if not call.flags & ANSWER_WANTED:
             return self._report(call, EVENT_DELIVERED, None)

@@ -7,6 +7,7 @@ import time
 from typing import Any
 
 from . import _frames as frames
+from ._callers import Callers
 from ._calls import Call, Received, checked
 from ._connection import TICK_S, Connection
 from ._gateway_events import Events
@@ -14,7 +15,7 @@ from ._message import (ANSWER_WANTED, EVENT_CANCELLED, EVENT_MESSAGE, EVENT_READ
                        closed)
 
 _STALL_S = 1
-_KEPT = ("from", "capability", "type", "priority", "movable", "mode")  # fields of a call
+_KEPT = ("from", "caller", "capability", "type", "priority", "movable", "mode")  # fields of a call
 
 
 class Serving(Events):
@@ -37,6 +38,11 @@ class Serving(Events):
         with self._lock:
             self._connector.offers.limit(capability or "", parallel)
 
+    def allow(self, capability: str | None, callers: Callers) -> None:
+        self.check()
+        with self._lock:
+            self._connector.offers.allow(capability or "", callers)
+
     def serve(self, capability: str) -> None:
         self._connector.offers.add(capability)
 
@@ -45,7 +51,7 @@ class Serving(Events):
         fields = {name: frame.fields[name] for name in _KEPT if name in frame.fields}
         flags = ANSWER_WANTED if mode == "request" else 0
         call = Call(next(self._ids), flags, fields, frame.fields.get("timeout_ms", 0))
-        call.is_complete = frame.last
+        call.is_complete, call.own_tenant = frame.last, connection.tenant
         if mode != "post" or connection.is_recent:
             call.connection, call.number, connection.calls[frame.call] = connection, frame.call, call
         if self._connector.offers.is_drained or self._is_closed:

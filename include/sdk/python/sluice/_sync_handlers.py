@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
+from ._callers import Callers, turn_away
 from ._message import (EVENT_MESSAGE, EVENT_ROUTER, EVENT_WARNING, LAST, PART, WHOLE, Error, Incoming, Message, closed,
                        encode, failure_of, has_parts, log, note_failure, note_no_handler, note_router, parts_of)
 from ._options import Handling, handling
@@ -77,6 +78,7 @@ class Handler(NamedTuple):
     reads_parts: bool
     parallel: int  # 0: it has no threads
     threads: Threads | None
+    callers: Callers
 
 
 class Handlers:
@@ -92,16 +94,20 @@ class Handlers:
         self._failure: BaseException | None = None  # ends run() in all threads
         self.is_stopped = self.is_draining = self.has_run = False
 
-    def add(self, capability: str | None, function: Callable[[Input], Any], parts: bool, parallel: int | None) -> None:
+    def add(self, capability: str | None, function: Callable[[Input], Any], parts: bool, parallel: int | None,
+            callers: Callers) -> None:
         if parallel is not None and parallel < 1:
             raise ValueError("parallel must be at least 1")
         most = int(min(parallel or 0, 0xffffffff))
-        handler = self._by_capability[capability] = Handler(function, parts, most, Threads(most) if most else None)
+        handler = Handler(function, parts, most, Threads(most) if most else None, callers)
+        self._by_capability[capability] = handler
         self._only = handler if len(self._by_capability) == 1 else None
         with self._shared as link:
+            others = self._only or self._by_capability.get(None)
+            link.allow(capability, callers)
+            link.allow(None, others.callers if others else None)
             if most and capability is not None:
                 link.limit(capability, most)
-            others = self._only or self._by_capability.get(None)
             link.limit(None, others.parallel if others else 0)  # also counts messages until their handlers end
             if parts:
                 link.accept_parts()
@@ -164,6 +170,9 @@ class Handlers:
         if handler is None:
             note_no_handler(message)
             link.refuse(message, "this agent has no handler for it")
+            return
+        callers = handler.callers or self._by_capability.get(None, handler).callers
+        if callers is not None and turn_away(link, message, callers):
             return
         if message._is_in_parts and not handler.reads_parts:
             link.join(message)

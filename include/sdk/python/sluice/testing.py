@@ -12,7 +12,8 @@ from typing import Any
 
 from ._calls import Call, Received, checked
 from ._handlers import Handlers, interrupt
-from ._message import ANSWER_WANTED, LAST, NORMAL_PRIORITY, PART, Incoming, Message, encode, has_parts, milliseconds
+from ._message import (ANSWER_WANTED, LAST, NORMAL_PRIORITY, PART, Error, Incoming, Message, encode, has_parts,
+                       milliseconds)
 from ._options import Handling, checked_priority
 from ._sync_handlers import answer
 
@@ -97,10 +98,21 @@ class _Requester:
         return reply
 
 
+def _caller(name: str | None, tenant: int, user: str | None) -> dict[str, Any] | None:
+    if name is None and user is None:
+        return None
+    if name is None or name.count("/") != 3 or not all(name.split("/")):
+        raise Error("a caller is a name such as 'acme/prod/web/1'")
+    return {"name": name, "service": name.rpartition("/")[0], "tenant": tenant, "pass_id": "0" * 16, "user": user}
+
+
 def message(payload: Any = b"", *, capability: str | None = None, sender: str = _NOBODY, type: int = 0,
-            timeout: float | None = None, priority: int = NORMAL_PRIORITY) -> Request:
-    """Makes a request. An iterator gives a message in parts, as a handler with parts=True gets it."""
-    fields = {"from": sender, "capability": capability, "type": type, "priority": checked_priority(priority)}
+            timeout: float | None = None, priority: int = NORMAL_PRIORITY, caller: str | None = None, tenant: int = 1,
+            user: str | None = None) -> Request:
+    """Makes a request. An iterator gives a message in parts, as a handler with parts=True gets it. `caller`: the whole
+    name of an agent, which has sealed the request, with its `tenant` and `user`."""
+    fields = {"from": sender, "capability": capability, "type": type, "priority": checked_priority(priority),
+              "caller": _caller(caller, tenant, user)}
     call = Call(1, ANSWER_WANTED, fields, milliseconds(timeout))
     first, *further = (list(payload) or [b""]) if has_parts(payload) else [payload]
     request = Request(_Made(call, first))

@@ -1,4 +1,5 @@
 // One call, of this agent or to it: its parts in both directions, and their credit.
+import {callerOf, type Caller} from './callers.js';
 import type {Connection} from './connection.js';
 import type {SluiceError} from './error.js';
 import {EMPTY, Kind, type Fields, type Frame} from './frames.js';
@@ -14,12 +15,15 @@ export class Message {
   readonly data: Uint8Array;
   /** The id of the sender, to which messages can be sent. */
   readonly sender: string;
+  /** Who has sent it; undefined if it came in clear. */
+  readonly caller: Caller | undefined;
   readonly type: number;
 
   /** @internal */
   constructor(data: Uint8Array, fields: Fields) {
     this.data = data;
     this.sender = fields.from ?? '';
+    this.caller = callerOf(fields);
     this.type = fields.type ?? 0;
   }
 
@@ -82,6 +86,8 @@ export class Call {
   /** On the connection; 0 before and after. */
   number = 0;
   priority = NORMAL_PRIORITY;
+  /** Of the agent, in a call to it. */
+  ownTenant = 0;
   /** Its handler has begun, and has not ended. */
   isRunning = false;
   /** Of the latest part that has named its sender. */

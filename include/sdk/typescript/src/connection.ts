@@ -31,6 +31,7 @@ export class Connection {
   readonly ended: Promise<SluiceError>;
   name = '';
   id = '';
+  tenant = 0;
   /** False for a gateway of release 0.3.0. */
   isRevised = false;
   isUp = false;
@@ -192,7 +193,8 @@ export class Connection {
     }
   }
 
-  #begin({fields: {name = '', id = '', revision = 0}}: Frame): void {
+  #begin({fields: {name = '', id = '', tenant = 0, revision = 0}}: Frame): void {
+    this.tenant = tenant;
     [this.name, this.id, this.isRevised, this.isUp] = [name, id, revision >= REVISION, true];
     this.#sentAt = Date.now();
     clearTimeout(this.#timer);

@@ -11,7 +11,9 @@ export const EMPTY = new Uint8Array(0);
 export interface Fields {
   name?: string;
   id?: string;
+  tenant?: number;
   from?: string;
+  caller?: {name: string; service: string; tenant: number; pass_id: string; user?: string | null};
   capability?: string;
   mode?: string;
   timeout_ms?: number;
@@ -43,7 +45,7 @@ export interface Frame {
 const TYPES = new Map(Object.entries({
   name: 'string', id: 'string', from: 'string', capability: 'string', mode: 'string', timeout_ms: 'number',
   type: 'number', bytes: 'number', reason: 'string', detail: 'string', delivered: 'string', code: 'number',
-  revision: 'number', priority: 'number', warning: 'string', dropped: 'number',
+  revision: 'number', priority: 'number', warning: 'string', dropped: 'number', tenant: 'number',
 }));
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', {fatal: true, ignoreBOM: true});
@@ -72,6 +74,11 @@ export function header(kind: number, last: boolean, call: number, fields?: objec
   return scratch.subarray(0, 8 + length);
 }
 
+function isCaller(value: unknown): boolean {
+  const {name, service, tenant, pass_id: passId, user} = value as Record<string, unknown>;
+  return typeof tenant === 'number' && [name, service, passId, user ?? ''].every((one) => typeof one === 'string');
+}
+
 /** Throws for what is not a frame. */
 export function decode(bytes: Uint8Array): Frame {
   const byte = (at: number) => bytes[at] ?? 0;
@@ -91,6 +98,7 @@ export function decode(bytes: Uint8Array): Frame {
       throw new Error('a member of a frame has a wrong type');
     }
   }
+  if (fields.caller !== undefined && !isCaller(fields.caller)) throw new Error('a member of a caller has a wrong type');
   const call = (byte(4) << 24 | byte(5) << 16 | byte(6) << 8 | byte(7)) >>> 0;
   return {kind, last: (byte(1) & 1) === 1, call, fields, payload: bytes.subarray(end)};
 }

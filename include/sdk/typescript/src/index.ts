@@ -7,6 +7,7 @@ import type {Options, Platform} from './options.js';
 export {Agent} from './agent.js';
 export type {CallOptions, PostOptions} from './asking.js';
 export {Input, Message} from './call.js';
+export type {Caller} from './callers.js';
 export {HandlerError, SluiceError, type Delivered, type Reason} from './error.js';
 export type {Options} from './options.js';
 export type {Payload} from './payload.js';

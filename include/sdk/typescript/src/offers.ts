@@ -1,10 +1,16 @@
 // Keeps an agent's capabilities offered at its current gateway. One that is refused concerns no other.
 import type {Connection} from './connection.js';
-import type {SluiceError} from './error.js';
+import {SluiceError} from './error.js';
 import {Kind} from './frames.js';
 import type {Gateways} from './gateways.js';
 
 const AGAIN_MS = 10_000; // after a gateway has refused what an earlier one had confirmed
+
+/** @internal How a handler takes its messages. */
+export interface Terms {
+  parallel: number;
+  callers: string[] | undefined;
+}
 
 /** @internal The name '' stands for the messages to the agent itself. */
 export class Offers {
@@ -18,7 +24,7 @@ export class Offers {
   #again: ReturnType<typeof setTimeout> | undefined;
   #hasEnded = false;
 
-  constructor(readonly gateways: Gateways, readonly parallelOf: (capability: string) => number,
+  constructor(readonly gateways: Gateways, readonly termsOf: (capability: string) => Terms | undefined,
               readonly warn: (text: string, cause: unknown) => void) {}
 
   /** `answered` is called when the router has confirmed or refused it. */
@@ -79,10 +85,17 @@ export class Offers {
     if (this.#hasEnded) return undefined;
     const capabilities = names.filter((name) => name !== '');
     const limits = Object.fromEntries(['', ...capabilities].map((name) => {
-      const most = this.parallelOf(name); // 0: none
+      const most = this.termsOf(name)?.parallel ?? 0; // 0: none
       return [name, most < 2 ** 32 ? Math.floor(most) : 0] as const;
     }));
-    const error = await connection.ask(Kind.offer, {capabilities, limits});
+    const lists = ['', ...capabilities].map((name) => [name, this.termsOf(name)?.callers] as const)
+      .filter(([, list]) => list !== undefined);
+    // It names no caller. Other members should get the calls that this one would refuse.
+    if (!connection.isRevised && lists.length > 0 && names.length > 0) {
+      return new SluiceError('a list of callers needs a gateway of release 0.4.0 or later');
+    }
+    const callers = lists.length > 0 ? Object.fromEntries(lists) : undefined;
+    const error = await connection.ask(Kind.offer, {capabilities, limits, callers});
     if (!error) this.#held = names;
     return error;
   }

@@ -1,10 +1,11 @@
 // The answering half of an agent: its handlers, their places, and their orderly end.
 import {Call, Input, NORMAL_PRIORITY} from './call.js';
+import {checkedCallers, refusalBy} from './callers.js';
 import type {Connection} from './connection.js';
 import {HandlerError, SluiceError, refusalOf} from './error.js';
 import {Kind, MOST_PAYLOAD, type Frame} from './frames.js';
 import type {Gateways} from './gateways.js';
-import {Offers} from './offers.js';
+import {Offers, type Terms} from './offers.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
 
 /**
@@ -18,10 +19,16 @@ export interface ServeOptions {
   parallel?: number;
   /** The handler begins with the first part of a message, and reads them all with `for await`. */
   parts?: boolean;
+  /**
+   * The services that may call, such as ['acme/prod/web', 'tools/**@2']. All others are denied, and so are messages in
+   * clear. The list for the agent itself also holds for capabilities without one.
+   */
+  callers?: readonly string[];
 }
 
-interface Served extends Required<ServeOptions> {
+interface Served extends Terms {
   handler: Handler;
+  parts: boolean;
   running: number;
   /** Calls that wait for a place, and what begins each. */
   queue: Map<Call, () => void>;
@@ -53,19 +60,24 @@ export class Service {
 
   constructor(readonly gateways: Gateways, readonly reporter: Reporter) {
     this.finished = new Promise((resolve) => this.#finish = resolve);
-    this.#offers = new Offers(gateways, (name) => this.#find(name)?.parallel ?? 0, reporter.warn);
+    this.#offers = new Offers(gateways, (name) => this.#find(name), reporter.warn);
   }
 
-  async serve(capability: string, handler: Handler, {parallel = 100, parts = false}: ServeOptions): Promise<void> {
+  async serve(capability: string, handler: Handler, options: ServeOptions): Promise<void> {
+    if (typeof options !== 'object' || Array.isArray(options) || 'caller' in options) {
+      throw new SluiceError("the options of serve() are an object, such as {callers: ['acme/prod/web']}");
+    }
+    const {parallel = 100, parts = false} = options;
+    const callers = checkedCallers(options.callers);
     if (typeof handler !== 'function' || !(parallel >= 1)) {
       throw new SluiceError('serve() needs a function as handler, and `parallel` of at least 1');
     }
     const before = this.#served.get(capability);
     if (before) { // it is offered already, or will be
-      Object.assign(before, {handler, parallel, parts});
+      Object.assign(before, {handler, parallel, parts, callers});
       return this.#offers.repeat();
     }
-    this.#served.set(capability, {handler, parallel, parts, running: 0, queue: new Map()});
+    this.#served.set(capability, {handler, parallel, parts, callers, running: 0, queue: new Map()});
     return new Promise((resolve, reject) => this.#offers.add(capability, (error) => {
       if (!error) return resolve();
       this.#served.delete(capability);
@@ -114,6 +126,7 @@ export class Service {
       if (call.failure && served?.queue.delete(call)) this.#forget(call);
     });
     call.priority = priority;
+    call.ownTenant = connection.tenant;
     if (mode !== 'post' || connection.isRevised) connection.add(frame.call, call);
     call.take(frame);
     if (this.#isDrained) {
@@ -173,6 +186,11 @@ export class Service {
   #begin(call: Call, first: Frame, served: Served, data: Uint8Array): void {
     if (call.mode === 'post' && call.timeLeftMs() === 0) {
       call.end(Kind.part);
+      return this.#forget(call);
+    }
+    const refusal = refusalBy(served.callers ?? this.#served.get('')?.callers, first.fields, call.ownTenant);
+    if (refusal) {
+      call.refuse(refusal);
       return this.#forget(call);
     }
     const {context} = this.gateways.platform;

@@ -4,13 +4,17 @@
 //     assert.equal(reply.text, 'Bonjour');
 import {Call, Input, Message, NORMAL_PRIORITY} from './call.js';
 import {HandlerError, SluiceError, refusalOf} from './error.js';
-import {EMPTY, Kind} from './frames.js';
+import {EMPTY, Kind, type Fields} from './frames.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
 import {answer, type Handler} from './service.js';
 
 export interface MessageOptions {
   capability?: string;
   sender?: string;
+  /** The whole name of an agent, which has sealed the request, with its `tenant` (1) and `user`. */
+  caller?: string;
+  tenant?: number;
+  user?: string;
   type?: number;
   priority?: number;
   timeoutMs?: number;
@@ -45,6 +49,13 @@ export class Reply extends Message {
   }
 }
 
+function callerIn({caller: name, tenant = 1, user}: MessageOptions): Fields['caller'] {
+  if (name === undefined && user === undefined) return undefined;
+  const service = /^([^/]+\/[^/]+\/[^/]+)\/[^/]+$/.exec(name ?? '')?.[1];
+  if (!name || !service) throw new SluiceError("a caller is a name such as 'acme/prod/web/1'");
+  return {name, service, tenant, pass_id: '0'.repeat(16), user};
+}
+
 /** Makes a request. An iterator gives a message in parts, as a handler with `parts: true` gets it. */
 export function message(payload?: Payload, options: MessageOptions = {}): Input {
   const {capability, sender = NOBODY, type, priority = NORMAL_PRIORITY, timeoutMs, signal} = options;
@@ -62,7 +73,7 @@ export function message(payload?: Payload, options: MessageOptions = {}): Input 
   };
   call.number = 2;
   call.priority = priority;
-  call.fields = {from: sender, capability, type};
+  call.fields = {from: sender, caller: callerIn(options), capability, type};
   const frame = {call: call.number, last: false, fields: {}, payload: EMPTY};
   call.take({...frame, kind: Kind.credit, fields: {bytes: Infinity}});
   for (const part of further) call.take({...frame, kind: Kind.part, payload: part});

@@ -9,6 +9,9 @@
 #include <future>
 #include <memory>
 #include <string>
+#include <string_view>
+#include <thread>
+#include <utility>
 
 #include "tests/unit/include/sdk/library_fixture.hpp"
 
@@ -23,6 +26,33 @@ class LibraryHandlersTest : public sluice::agentlib::LibraryFixture {
 
   sluice::Agent asker_ = agent("acme/test/asker/1");
 };
+
+// The toy router does not seal, so a list admits nobody.
+TEST_F(LibraryHandlersTest, AListOfCallersAlsoHoldsForWhatWasAcceptedBeforeIt) {
+  const auto failure_of = [](sluice::Pending call) {
+    try {
+      call.get();
+    } catch (const sluice::Error& error) {
+      return error.reason();
+    }
+    return SLUICE_OK;
+  };
+  sluice::Agent server = agent(kServer);
+  server.on_warning([](std::string_view) {});
+  sluice::Pending early = asker_.async_request(kServer, "");
+  asker_.send(kServer, "");
+  while (server.counters()["received"] < 2)
+    std::this_thread::yield();
+  const auto never = [](const sluice::Message&) { ADD_FAILURE() << "a stranger has got in"; };
+  EXPECT_THROW(server.serve("pay", never, {}), sluice::Error);
+  server.serve("pay", never, {"**"});
+  server.start();
+  EXPECT_EQ(failure_of(std::move(early)), SLUICE_DENIED);
+  EXPECT_EQ(failure_of(asker_.async_request(kServer, "")), SLUICE_DENIED);
+  server.serve("open", [](const sluice::Message&) { return "here"; });
+  EXPECT_EQ(asker_.request("@open", "").text(), "here");
+  EXPECT_EQ(failure_of(asker_.async_request("@pay", "")), SLUICE_DENIED);
+}
 
 TEST_F(LibraryHandlersTest, AReplyGoesOnThroughWhatTheHandlerHasKept) {
   std::promise<sluice::Parts> kept_parts;

@@ -26,6 +26,16 @@ class HandlerTest(unittest.IsolatedAsyncioTestCase):
             self.assertEqual((len(reply.parts), reply.error), (1, None))
         self.assertEqual(describe(message("2"))[:2], [2, None])
 
+    async def test_a_caller_can_be_given(self):
+        def who(got):
+            return got.caller and [got.caller.name, got.caller.service, got.caller.tenant, got.caller.user]
+
+        for reply in await self.both(who, message(caller="a/b/c/7", tenant=2, user="ann")):
+            self.assertEqual(reply.json(), ["a/b/c/7", "a/b/c", 2, "ann"])
+        self.assertIsNone(who(message()))
+        self.assertRaises(Error, message, caller="a/b/c")
+        self.assertRaises(Error, message, user="ann")
+
     async def test_nothing_is_an_empty_reply(self):
         for reply in await self.both(lambda _: None, message()):
             self.assertEqual((bytes(reply), reply.parts, reply.error), (b"", [], None))

@@ -8,6 +8,7 @@ import {HandlerError, connect} from 'sluice-agent';
 import * as testing from 'sluice-agent/testing';
 import {Kind, decode, header} from './node_modules/sluice-agent/dist/frames.js';
 import {reader} from './node_modules/sluice-agent/dist/websocket.js';
+import './typescript_callers_test.mjs';
 import './typescript_life_test.mjs';
 import {FROM, PASS, gateway, it, open, text} from './typescript_peer.mjs';
 

@@ -7,6 +7,9 @@ await agent.serve('count', async function* (message) {
   for await (const part of message) yield part.data.length + (message.signal.aborted ? 0 : 1);
 }, {parts: true});
 await agent.serve((message) => message.json<{text: string}>().text);
+await agent.serve('pay', ({caller}) => caller?.user ?? caller?.passId, {callers: ['acme/prod/web']});
+// @ts-expect-error: it is a list
+await agent.serve('pay', String, {callers: 'acme/prod/web'});
 await agent.serve('find', async (message) => {
   await agent.want('a=1', 'b=2', {timeoutMs: 5});
   agent.post('@log', message, {parent: message, priority: message.priority, lifetimeMs: 5});
