@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator
 import aiohttp
 import sluice
 from aiohttp import web
-from sluice_bridge_common import client, headers, logs
+from sluice_bridge_common import callers, client, headers, logs
 from sluice_bridge_common.command import LAST_S, STOP_S, take_signals
 from yarl import URL
 
@@ -98,6 +98,8 @@ def parse(arguments: list[str] | None = None) -> argparse.Namespace:
                         help="offer the capability, and pass requests for it to the A2A server at URL; URL may "
                              "also be that of its card; without a capability: requests to the agent itself, "
                              "which otherwise go to the first server")
+    parser.add_argument("--callers", metavar="A,B", type=callers.option, action="extend",
+                        help="with --serve: " + callers.HELP)
     parser.add_argument("--header", metavar="'NAME: VALUE'", type=headers.option, action="append", default=[],
                         help="send this header to the servers of --serve, and put in variables, which ps does not "
                              "show: 'Authorization: Bearer ${TOKEN}'")
@@ -111,6 +113,9 @@ def parse(arguments: list[str] | None = None) -> argparse.Namespace:
     options = parser.parse_args(arguments)
     if options.listen is None and not options.serve:
         parser.error("give --listen, --serve or both")
+    if options.callers and not options.serve:
+        parser.error("--callers is for --serve")
+    options.callers = callers.checked(parser, options.callers)
     served_before = set()
     for capability, url in options.serve:
         if capability in served_before:
@@ -126,9 +131,11 @@ def offer(agent: sluice.Agent, session: aiohttp.ClientSession, options: argparse
     servers.setdefault(None, next(iter(servers.values())))
     peers = {capability: Peers(agent, capability) for capability in servers
              if capability and not capability.startswith(("weight:", "shard:", "status:"))}
-    outgoing = Outgoing(servers, peers, options.pass_header)
+    outgoing = Outgoing(servers, peers, options.pass_header, options.callers)
+    # The serving bridges of a capability greet each other.
+    admitted = options.callers and (*options.callers, agent.name.rpartition("/")[0])
     for capability in servers:
-        agent.serve(capability, parallel=1000)(outgoing.answer)
+        agent.serve(capability, parallel=1000, callers=admitted)(outgoing.answer)
     return list(peers.values())
 
 

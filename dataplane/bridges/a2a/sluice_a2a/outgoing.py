@@ -7,7 +7,8 @@ from collections.abc import AsyncGenerator, AsyncIterator, Collection
 
 import aiohttp
 import sluice
-from sluice_bridge_common import logs
+from sluice._callers import Callers, fits
+from sluice_bridge_common import callers, logs
 from sluice_bridge_common.client import HEADERS, bodies, read
 
 from . import framing, rpc, version
@@ -110,12 +111,14 @@ class Server:
 
 class Outgoing:
     """`servers`, `peers`: by capability; None: for messages to the agent itself. `passed`: the names of the headers
-    that requesters may set."""
+    that requesters may set. `allowed`: those of --callers; the agent also admits its own service."""
 
-    def __init__(self, servers: dict[str | None, Server], peers: dict[str, Peers], passed: Collection[str]) -> None:
+    def __init__(self, servers: dict[str | None, Server], peers: dict[str, Peers], passed: Collection[str],
+                 allowed: Callers) -> None:
         self._peers = peers
         self._servers = servers
-        self._passed = passed
+        self._passed = [name for name in passed if not callers.is_own_header(name)]
+        self._allowed = allowed
 
     async def answer(self, message: sluice.Message) -> AsyncIterator[bytes]:
         if message.type in (framing.HELLO, framing.JOINED):
@@ -124,18 +127,26 @@ class Outgoing:
                 peers.count_again()
             yield b" ".join([framing.GREETING, *(peers.names() if peers else [])])
             return
+        caller = message.caller
+        # The agent has compared the tenants.
+        if self._allowed and not (caller and any(fits(one, caller, caller.tenant) for one in self._allowed)):
+            raise sluice.HandlerError(403, "the bridge's own service is not among its --callers")
         is_framed = message.type == framing.FRAMED
         head, body = framing.unpack(bytes(message)) if is_framed else ({}, bytes(message))
-        capability, number = head.get("capability", message.capability), head.get("version", message.type)
+        capability, number = head.get("capability"), head.get("version", message.type)
         if not isinstance(capability, str | None) or not isinstance(number, int):
             raise ValueError("the frame of the other bridge is not valid")
+        capability = message.capability or capability  # a pass may be limited to the one that is addressed
         server = self._servers.get(None if re.search(r"[\s*(]", capability or "") else capability)  # an expression
         if server is None:
             raise LookupError(framing.NO_MEMBER)
         if "served" in head:
             yield framing.YES if server.has_served(str(head["served"])) else framing.NO
             return
-        call = rpc.Call(body, number, framing.select(rpc.object_of(head.get("headers")).items(), self._passed))
+        headers = framing.select(rpc.object_of(head.get("headers")).items(), self._passed)
+        if caller is not None:
+            headers |= callers.headers_for(caller.name, caller.tenant, caller.user)
+        call = rpc.Call(body, number, headers)
         async with contextlib.aclosing(server.answer(call, is_framed)) as parts:
             async for part in parts:
                 yield part

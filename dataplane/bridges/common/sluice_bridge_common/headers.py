@@ -1,6 +1,8 @@
 """The headers that a user gives a bridge for its server. They hold passwords, so no message quotes a value."""
 
 import argparse
+import base64
+import json
 import logging
 import os
 import re
@@ -13,6 +15,14 @@ log = logging.getLogger(__name__)
 def parsed(line: str) -> tuple[str, str] | None:
     name, colon, value = (part.strip() for part in line.partition(":"))
     return (name, value) if colon and re.fullmatch(TOKEN, name) and value.isprintable() else None
+
+
+def header_value(value: object) -> str:
+    """Returns any value as a header can have it, in the form of MCP."""
+    text = value if isinstance(value, str) else json.dumps(value)
+    if re.fullmatch(r"[!-~]([ -~]*[!-~])?", text) and not (text.startswith("=?base64?") and text.endswith("?=")):
+        return text
+    return f"=?base64?{base64.b64encode(text.encode(errors='replace')).decode()}?="
 
 
 def lacks_braces(text: str) -> bool:

@@ -195,7 +195,8 @@ class Bridge:
         self.missing_tools = missing
 
     def _offer(self, agent: sluice.Agent, server: Server, parallel: int) -> None:
-        agent.serve(f"mcp/{self._description.name}", parallel=parallel)(server.answer)
+        name, callers = self._description.name, self._description.callers
+        agent.serve(f"mcp/{name}", parallel=parallel, callers=callers)(server.answer)
 
     def _follow(self, agent: sluice.Agent, server: Server) -> None:
         """A silent server has one place, so calls go to other replicas, or wait for their turn at their callers. One

@@ -25,6 +25,7 @@ class Description:
     transport: str = ""  # "sse": HTTP+SSE is tried before Streamable HTTP
     tools: frozenset[str] | None = None  # those that are offered; None: all
     without_tools: frozenset[str] = frozenset()  # those that are never offered
+    callers: tuple[str, ...] | None = None  # patterns of the services that may call; None: anybody
     asks: frozenset[str] = frozenset({"form", "sampling"})  # what an older server may ask of callers; also "url"
     silence_s: float = 300  # for which the server may say nothing during a call
 

@@ -9,7 +9,10 @@ import shutil
 from collections.abc import Collection
 from typing import Any
 
+import sluice
+from sluice._callers import Callers, checked_callers
 from sluice_bridge_common import headers
+from sluice_bridge_common.callers import bare
 
 from . import jsonc, variables
 from .description import Description
@@ -19,7 +22,7 @@ from .passwords import passwords_in
 URL, TYPE = ("url", "serverUrl", "httpUrl"), ("type", "transport", "transportType")
 TOOLS, WITHOUT_TOOLS = ("tools", "includeTools"), ("disabledTools", "excludeTools")
 KNOWN = ("command", "args", "env", "envFile", "cwd", "headers", "disabled", "enabled", *URL, *TYPE, *TOOLS,
-         *WITHOUT_TOOLS)
+         *WITHOUT_TOOLS, "callers")
 FOR_CLIENTS = ("alwaysAllow", "autoApprove", "description", "dev", "gallery", "icon", "name", "timeout", "title",
                "trust", "version")
 LOGINS = ("auth", "oauth", "headersHelper")
@@ -87,10 +90,24 @@ class EntryReader:
         of_file = self._env_file()
         tools = self._names(self._one_of(TOOLS))
         common = Description(self._entry.name, tools=None if tools is None or "*" in tools else tools,
-                             without_tools=self._names(self._one_of(WITHOUT_TOOLS)) or frozenset())
+                             without_tools=self._names(self._one_of(WITHOUT_TOOLS)) or frozenset(),
+                             callers=self._callers())
         if has_command:
             return self._with_command(common, of_file)
         return self._with_url(dataclasses.replace(common, transport=transport), url)
+
+    def _callers(self) -> Callers:
+        """A mistake here would let everybody in, so it is never only worth a warning."""
+        for key in self._members:
+            if key != "callers" and re.fullmatch(r"(?:allowed)?cal+ers?", bare(key)) and key[0] not in "_$/":
+                raise self._invalid(key, f'{shown(key)} is not known; is it "callers"?')
+        if "callers" not in self._members:
+            return None
+        try:
+            return checked_callers(self._texts("callers"))
+        except sluice.Error:
+            raise self._invalid("callers", '"callers" must be a list of one or more services, such as '
+                                           '["acme/prod/web", "acme/tools/*"]') from None
 
     def _env_file(self) -> dict[str, str]:
         if not self._has("envFile"):

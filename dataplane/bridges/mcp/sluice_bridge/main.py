@@ -11,7 +11,7 @@ import shutil
 import sys
 
 import sluice
-from sluice_bridge_common import headers, logs
+from sluice_bridge_common import callers, headers, logs
 from sluice_bridge_common.command import take_signals
 
 from . import a2a_alias, overview, report, server_list, survey
@@ -93,6 +93,8 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     way.add_argument("--list", action="store_const", const=True,
                      help="show the servers of all bridges: state, replicas, tools, those left out, and last error")
     parser.add_argument("--tools", metavar="A,B", type=names, action="extend", help="offer only these tools")
+    parser.add_argument("--callers", metavar="A,B", type=callers.option, action="extend",
+                        help=callers.HELP + '; with --config: for the servers without "callers"')
     parser.add_argument("--header", metavar="'NAME: VALUE'", type=headers.option, action="append", default=[],
                         help="send this header to the server at URL; the bridge puts in variables, which ps does not "
                              "show: 'Authorization: Bearer ${TOKEN}'")
@@ -113,6 +115,9 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         for other in others:
             if getattr(options, name) is None and getattr(options, other):
                 parser.error(f"{'COMMAND' if other == 'command' else '--' + other.replace('_', '-')} is for --{name}")
+    if options.callers and options.list:
+        parser.error("--callers is for --mcp and --config")
+    options.callers = callers.checked(parser, options.callers)
     if options.url and not re.fullmatch(r"(http|ws)s?://[^/?#@\s]+[^?#\s]*", options.url):
         parser.error(f"--url must be like {survey.USUAL_URL}")
     if options.file is None and not os.environ.get("SLUICE_PASS") and not (options.check or options.list):
@@ -132,7 +137,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
 def description_of(options: argparse.Namespace) -> Description:
     return Description(options.name, command=tuple(options.command), url=options.url, headers=tuple(options.header),
                        header_files=tuple(options.header_file), silence_s=options.silence, asks=options.ask,
-                       tools=None if options.tools is None else frozenset(options.tools))
+                       tools=None if options.tools is None else frozenset(options.tools), callers=options.callers)
 
 
 async def bridge(options: argparse.Namespace) -> None:
@@ -142,7 +147,7 @@ async def bridge(options: argparse.Namespace) -> None:
 
 
 async def bridge_list(options: argparse.Namespace) -> None:
-    running = Supervisor(options.config, options.file, silence_s=options.silence, asks=options.ask)
+    running = Supervisor(options.config, options.file, options.callers, silence_s=options.silence, asks=options.ask)
     if report.has_one_name(options.file):
         raise sluice.Error("each server of a list is an agent, so AGENT-FILE must be a regular file with a pass and no "
                            "name: sluice pass create SERVICE --offer 'mcp/*' --file AGENT-FILE")

@@ -12,6 +12,7 @@ import secrets
 import time
 from collections.abc import AsyncGenerator, Collection
 
+from .caller import without_claims
 from .link import Link
 from .messages import (INTERNAL, INVALID_PARAMS, METHOD_NOT_FOUND, PREFIX, Down, Json, Message, Refused, error_for,
                        member_text)
@@ -135,7 +136,8 @@ class Questions:
             if isinstance(request.get("params", "inputResponses", key), dict):
                 del self._open[key]
                 result = member_text(request.text, "params", "inputResponses", key)
-                self._link.tell(Message.of(id=question.message.get("id")).with_text("result", result))
+                answer = Message.of(id=question.message.get("id")).with_text("result", result)
+                self._link.tell(without_claims(answer, "result"))
         async with contextlib.aclosing(self._attend(call)) as replies:
             async for reply in replies:
                 yield reply

@@ -6,11 +6,14 @@ import contextlib
 import itertools
 import re
 from collections.abc import AsyncGenerator, Callable, Collection
+from typing import TypeAlias
 
 import sluice
 from sluice_bridge_common import MAX_BYTES
+from sluice_bridge_common.callers import bare
 
 from . import messages
+from .caller import meta_for, without_claims
 from .description import Description
 from .link import Link
 from .messages import (PREFIX, TOO_DEEP, TOO_LARGE, VERSION, Down, Failure, Json, Message, Refused, Rejected,
@@ -31,6 +34,8 @@ CACHEABLE = ("server/discover", "tools/list", "prompts/list", "resources/list", 
 # A name with a slash at its end stands for all below it.
 NOT_PASSED = ("initialize", "ping", "logging/", "resources/subscribe", "resources/unsubscribe", "notifications/")
 NOT_FOR_OLD = ("tasks/", LISTEN)
+
+Caller: TypeAlias = sluice.Caller | None  # None: a request has come in clear, or is the bridge's own
 
 
 class Server:
@@ -106,7 +111,8 @@ class Server:
             yield refusal.text.encode()
             return
         try:
-            async with contextlib.aclosing(self._replies_to(request, message.sender)) as replies:
+            request = without_claims(request, "params")
+            async with contextlib.aclosing(self._replies_to(request, message.sender, message.caller)) as replies:
                 async for reply in replies:
                     if len(data := reply.text.encode()) > MAX_BYTES:
                         raise Refused(f"its reply {TOO_LARGE}")
@@ -126,6 +132,8 @@ class Server:
         for members in (request.value, request.get("params")):  # a server may take "Name" for "name"
             if isinstance(members, dict) and len(set(map(without_case, members))) != len(members):
                 return error_for(number, messages.INVALID_REQUEST, "two members differ only in their case")
+        if any(name != "params" and bare(name) == "params" for name in request.value):
+            return error_for(number, messages.INVALID_REQUEST, 'a member differs from "params" only in its spelling')
         if is_among(method, NOT_PASSED + (NOT_FOR_OLD if self._link.version else ())):
             return error_for(number, messages.METHOD_NOT_FOUND, "this method is not supported")
         if method == "tools/call" and not self.offers(request.get("params", "name")):
@@ -137,21 +145,21 @@ class Server:
         return not self._hides_tools or isinstance(tool, str) and tool not in left_out and (
             named is None or tool in named)
 
-    def _source_for(self, request: Message, sender: str) -> AsyncGenerator[Message, None]:
+    def _source_for(self, request: Message, sender: str, caller: Caller) -> AsyncGenerator[Message, None]:
         method = request.get("method")
         if method in (LISTEN, *CACHEABLE[:-1]):  # no work that excuses silence
-            return self._exchange(request)
+            return self._exchange(request, caller)
         if not self._link.version or method not in ASKING:
-            return self._work(request, None)
+            return self._work(request, caller, None)
         if self.questions.is_answer(request):
             return self.questions.go_on(request)
         call = self.questions.new_call(request, sender)
-        return self.questions.begin(call, self._work(request, call))
+        return self.questions.begin(call, self._work(request, caller, call))
 
-    async def _work(self, request: Message, call: Call | None) -> AsyncGenerator[Message, None]:
+    async def _work(self, request: Message, caller: Caller, call: Call | None) -> AsyncGenerator[Message, None]:
         response = None
         with self.watch.call():
-            async with contextlib.aclosing(self._exchange(request, call)) as replies:
+            async with contextlib.aclosing(self._exchange(request, caller, call)) as replies:
                 async for reply in replies:
                     if reply.is_response:
                         response = reply
@@ -160,13 +168,13 @@ class Server:
         if response is not None:
             yield response
 
-    async def _replies_to(self, request: Message, sender: str) -> AsyncGenerator[Message, None]:
+    async def _replies_to(self, request: Message, sender: str, caller: Caller) -> AsyncGenerator[Message, None]:
         if self._link.version and request.get("method") == "server/discover":
             yield self._for_caller(request, Message.of(id=0, result=self._discovered))
             return
         is_endless = request.get("method") == LISTEN
         wants_log = request.get("params", "_meta", PREFIX + "logLevel") is not None
-        async with contextlib.aclosing(self._source_for(request, sender)) as replies:
+        async with contextlib.aclosing(self._source_for(request, sender, caller)) as replies:
             while True:
                 coming = anext(replies)
                 reply = await first_of(coming, self._leaving.wait()) if is_endless else await coming
@@ -177,12 +185,12 @@ class Server:
                 if reply.is_response:
                     return
 
-    async def _exchange(self, request: Message, call: Call | None = None,
+    async def _exchange(self, request: Message, caller: Caller = None, call: Call | None = None,
                         is_again: bool = False) -> AsyncGenerator[Message, None]:
         """Sends a request, and a second time only if the server has refused it for what the bridge can mend."""
         if self._link.doubts_session and request.get("method") != "ping":
             await self._check_session()
-        session, sent = self._sessions, self._for_server(request)
+        session, sent = self._sessions, self._for_server(request, caller)
         if call is not None:
             call.number = sent.get("id")
         try:
@@ -199,14 +207,15 @@ class Server:
             if is_again:
                 raise
             await self._begin_again(session)
-        async with contextlib.aclosing(self._exchange(request, call, is_again=True)) as replies:
+        async with contextlib.aclosing(self._exchange(request, caller, call, is_again=True)) as replies:
             async for reply in replies:
                 yield reply
 
-    def _for_server(self, request: Message) -> Message:
+    def _for_server(self, request: Message, caller: Caller) -> Message:
         number, given = next(self._numbers), request.get("params", "_meta")
         given = given if isinstance(given, dict) else {}
         meta: Json = {"progressToken": number} if "progressToken" in given else {}
+        meta |= meta_for(caller)
         if self._link.version:
             meta |= {name: None for name in given if name.startswith(PREFIX)}
         else:  # an agent may leave them out

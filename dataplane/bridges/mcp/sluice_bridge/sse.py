@@ -10,6 +10,7 @@ from typing import Any
 from sluice_bridge_common import client, events
 from yarl import URL
 
+from . import caller
 from .description import Description
 from .link import Channel, Pace
 from .messages import TOO_LARGE, Down, Message, Refused, Rejected, why_unreadable
@@ -36,8 +37,8 @@ class Sse(Channel):
         if not self._endpoint.done():
             raise self._reading.result() if self._reading.done() else Refused("its events name no endpoint")
         self._check_open()
-        async with self._remote.request("POST", {"Content-Type": "application/json"}, message.text,
-                                        self._endpoint.result()) as response:
+        headers = {"Content-Type": "application/json"} | caller.headers_of(message)
+        async with self._remote.request("POST", headers, message.text, self._endpoint.result()) as response:
             if response.status == 404:
                 self.give_up("it has forgotten the session")
             if response.status >= 300:

@@ -1,9 +1,7 @@
 """A server with the transport Streamable HTTP: a POST for each request. Its headers are made from the body."""
 
 import asyncio
-import base64
 import contextlib
-import json
 import re
 import time
 from collections.abc import AsyncGenerator, AsyncIterator, Iterator
@@ -11,8 +9,9 @@ from collections.abc import AsyncGenerator, AsyncIterator, Iterator
 import aiohttp
 from sluice_bridge_common import client, events
 from sluice_bridge_common.client import HEADERS
-from sluice_bridge_common.headers import TOKEN
+from sluice_bridge_common.headers import TOKEN, header_value
 
+from . import caller
 from .description import Description
 from .link import Link, Open, Pace
 from .messages import (TOO_LARGE, VERSION, Down, Message, Refused, SessionLost, cancellation_of, unreadable,
@@ -27,13 +26,6 @@ RESUME_S, SOONEST_RESUME_S, LATEST_RESUME_S = 1.0, 0.1, 60.0  # unless the serve
 MOST_FAILED_RESUMES = 3
 LISTEN_S, SHORT_LISTEN_S = 2, 0.1  # for the server's own stream to open; the second once that has been too short
 PASSING = (409, 429, 502, 503, 504)  # after these, that stream is asked for again
-
-
-def header_value(value: object) -> str:
-    text = value if isinstance(value, str) else json.dumps(value)
-    if re.fullmatch(r"[!-~]([ -~]*[!-~])?", text) and not (text.startswith("=?base64?") and text.endswith("?=")):
-        return text
-    return f"=?base64?{base64.b64encode(text.encode(errors='replace')).decode()}?="
 
 
 def mirrored(schema: object, arguments: object) -> Iterator[tuple[str, str]]:
@@ -242,13 +234,13 @@ class Web(Link):
         if method == "initialize":
             return HEADERS
         if self.version is not None:
-            return HEADERS | self._session_headers()
+            return HEADERS | self._session_headers() | caller.headers_of(message)
         headers = {**HEADERS, "MCP-Protocol-Version": VERSION, "Mcp-Method": header_value(method)}
         if method in NAMED_BY and isinstance(name := message.get("params", NAMED_BY[method]), str):
             headers["Mcp-Name"] = header_value(name)
             if method == "tools/call":
                 headers.update(mirrored(self.schemas.get(name), message.get("params", "arguments")))
-        return headers
+        return headers | caller.headers_of(message)
 
     async def _end_session(self) -> None:
         async with self._remote.request("DELETE", self._session_headers()):

@@ -48,6 +48,13 @@ class ListTest(unittest.TestCase):
         with contextlib.redirect_stdout(io.StringIO()) as printed:
             return server_list.check(str(self.file)), printed.getvalue().replace(f"{self.folder}/", "")
 
+    def test_a_mistake_in_callers_lets_nobody_in(self):
+        self.assertEqual(self.entry(command="sh", callers=["a/b/*"]).description.callers, ("a/b/*",))
+        for wrong in ({"callers": "a/b/c"}, {"callers": []}, {"callers": None}, {"callers": ["web"]},
+                      {"Callers": ["a/b/c"]}, {"caller": ["a/b/c"]}, {"allowedCallers": ["a/b/c"]}):
+            entry = self.entry(command="sh", **wrong)
+            self.assertEqual((entry.description, '"callers"' in entry.error), (None, True), wrong)
+
     def test_all_forms_of_the_file_give_the_same(self):
         wanted = [Description("a", command=("sh", "é // /* ,]", "1.10"), env={"ON": "true"}, cwd=str(self.folder)),
                   Description("b", url="https://h/mcp", headers=(("X", "y"),))]

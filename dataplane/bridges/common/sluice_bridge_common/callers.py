@@ -1,0 +1,41 @@
+"""Who may call a bridge, and how its server is told who has. Only the bridge may say that, so it removes whatever a
+client sends under a name that any server could take for the same."""
+
+import argparse
+import re
+import unicodedata
+
+import sluice
+from sluice._callers import Callers, checked_callers
+
+from .headers import header_value
+
+HELP = "take only sealed calls of these services, such as acme/prod/web,acme/tools/*"
+_OWN_HEADERS = ("sluicecaller", "sluicetenant", "sluiceuser")
+
+
+def option(text: str) -> list[str]:
+    """The type of --callers, which may be repeated."""
+    return [pattern.strip() for pattern in text.split(",")]
+
+
+def checked(parser: argparse.ArgumentParser, patterns: list[str] | None) -> Callers:
+    try:
+        return checked_callers(patterns)
+    except sluice.Error as error:
+        parser.error(f"--callers: {error}")
+
+
+def bare(name: str) -> str:
+    """Servers may ignore case, accents and punctuation in a name, and those in C end it at a null character."""
+    if not name.isascii():
+        name = unicodedata.normalize("NFKD", name).replace("\u0131", "i")
+    return re.sub("[^a-z0-9]", "", name.partition("\0")[0].casefold())
+
+
+def is_own_header(name: str) -> bool:
+    return bare(name) in _OWN_HEADERS
+
+
+def headers_for(name: str, tenant: int, user: str | None) -> dict[str, str]:
+    return {"Sluice-Caller": name, "Sluice-Tenant": str(tenant)} | ({"Sluice-User": header_value(user)} if user else {})

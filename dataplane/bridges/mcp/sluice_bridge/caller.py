@@ -1,0 +1,32 @@
+"""Tells a server who calls: in `_meta`, and by HTTP also in headers, which are made from that."""
+
+import dataclasses
+
+import sluice
+from sluice_bridge_common import callers
+
+from .messages import Json, Message
+
+KEY = "sluice/caller"
+
+
+def without_claims(message: Message, place: str) -> Message:
+    """Removes what its client says of the caller in "params" or "result". Of two members with one name, the message's
+    value has only the last, so each object on the way is written anew."""
+    members = message.get(place)
+    patch: Json = {name: {key: None for key in meta if callers.bare(key) == "sluicecaller"}
+                   for name, meta in (members.items() if isinstance(members, dict) else ())
+                   if isinstance(meta, dict) and callers.bare(name) == "meta"}
+    if place == "params" and patch in ({}, {"_meta": {}}):  # the bridge writes these two anew in any case
+        return message
+    return message.patched({place: patch})
+
+
+def meta_for(caller: sluice.Caller | None) -> Json:
+    """Returns a patch of `_meta`."""
+    return {} if caller is None else {KEY: dataclasses.asdict(caller)}
+
+
+def headers_of(message: Message) -> dict[str, str]:
+    found = message.get("params", "_meta", KEY)
+    return {} if found is None else callers.headers_for(found["name"], found["tenant"], found.get("user"))
