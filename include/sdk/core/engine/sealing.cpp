@@ -52,7 +52,9 @@ void Engine::end_first_contact(Peer& peer, std::uint64_t now_ns) {
 // A message may have arrived before the program gave its list. A request goes back, and is then
 // denied like any other.
 bool Engine::drop_if_denied(Message& message) {
-  if (access_.denial(message.caller.get(), message.sent_to) == 0) return false;
+  const std::uint16_t why = access_.denial(message.caller.get(), message.sent_to);
+  // The pass was judged on arrival; since then the agent may have withdrawn the capability.
+  if (why == 0 || why == denied_type::kPass) return false;
   if (message.id != 0) {
     send_error(*requests_.find(message.id), "the other agent does not allow this caller",
                error_type::kReturned);
