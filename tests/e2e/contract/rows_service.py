@@ -12,7 +12,7 @@ HTTP = "http",
 
 
 async def own_pass(s, *options):
-    return await s.world.make_pass(s.capability.replace("/", "-"), *options)
+    return await s.world.make_pass(s.capability.replace("/", "-"), *options, tenant=s.tenant)
 
 
 async def with_own_pass(s, *options, **fields):
@@ -187,7 +187,7 @@ async def a_refused_renewal_is_not_taken(s):
     caller, server = await s.both()
     call = caller.request()
     job = await server.begins(call)
-    head, _, signature = s.world.usual_pass.rpartition(".")
+    head, _, signature = s.usual_pass.rpartition(".")
     forged = "BA"[signature[0] == "B"] + signature[1:]
     s.world.secrets.add(forged)
     for agent in caller, server:
@@ -237,7 +237,7 @@ async def run_fails_without_hope(s):
 
 @row(23)
 async def a_refused_capability(s):
-    pass_ = await s.world.make_pass("picky", offer=s.capability + "/*")
+    pass_ = await s.world.make_pass("picky", tenant=s.tenant, offer=s.capability + "/*")
     caller, server = await s.caller(), await s.agent(s.server_way, pass_)
     (await server.serve(s.capability + "/before")).has(what="done")
     assert "forbidden" in (await server.serve("forbidden")).has(what="failed", reason="denied").text
@@ -249,7 +249,7 @@ async def a_refused_capability(s):
 @row(23)
 async def a_pass_is_never_shown(s):
     """Every row fails if a program shows a pass. Here each has cause to."""
-    pass_ = s.world.usual_pass
+    pass_ = s.usual_pass
     for way in s.caller_way, s.server_way:
         if way.serves:
             (await Agent(s, way, None).start(file=pass_, threads=1)).has(what="failed", reason="invalid")

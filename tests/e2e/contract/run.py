@@ -10,12 +10,14 @@ import time
 import traceback
 
 import rows  # noqa: F401
+import rows_callers  # noqa: F401
 import rows_service  # noqa: F401
 from scene import Scene
 from table import CONTRACT, ROWS, gaps
-from world import WAYS, C, World
+from world import CLEAR, SEALED, WAYS, C, World
 
 RUNS_AT_A_TIME = 96
+FORMS = {"sealed": SEALED, "clear": CLEAR}
 
 
 def verdict(text, faults):
@@ -34,27 +36,33 @@ def check_table():
 
 
 def choose(words):
-    """Returns the runs, each a row and its pairs of ways."""
+    """Returns the runs, each a row, its pairs of ways, and a tenant."""
     pairs = {f"{caller.name}:{server.name}": (caller, server)
              for caller, server in itertools.product(WAYS.values(), repeat=2) if server.serves}
     names = {row: {row.name, *map(str, row.sentences)} for row in ROWS}
-    if unknown := words - {"all-pairs"}.union(WAYS, pairs, *names.values()):
+    if unknown := words - {"all-pairs"}.union(FORMS, WAYS, pairs, *names.values()):
         sys.exit(f"no row, sentence or way: {' '.join(unknown)}\nthe rows: {' '.join(row.name for row in ROWS)}")
     ways = [way for name, way in WAYS.items() if name in words] or list(WAYS.values())
     chosen = [pair for name, pair in pairs.items() if name in words] or [
         (caller, server) for caller, server in pairs.values()
         if (caller in ways or server in ways if "all-pairs" in words else
             any((caller, server) in ((way, C), (C, way)) for way in ways))]
-    runs = []
+    runs, forms = [], [tenant for name, tenant in FORMS.items() if name in words]
     for row in sorted([row for row in ROWS if names[row] & words] or ROWS, key=lambda row: -row.lasts_s):
         taken = [pair for pair in chosen if row.takes(*pair)]
-        runs += [(row, taken)] if row.together and taken else [(row, [pair]) for pair in taken]
+        if row.together:
+            runs += [(row, taken, SEALED)] if taken else []
+            continue
+        for pair in taken:
+            turn = ROWS.index(row) + sum(list(WAYS).index(way.name) for way in pair) + (pair[0] is C)
+            tenants = [row.tenant] if row.tenant else forms or [(SEALED, CLEAR)[turn % 2]]
+            runs += [(row, [pair], tenant) for tenant in tenants]
     return runs
 
 
-async def run(world, places, row, pairs):
+async def run(world, places, row, pairs, tenant):
     async with places:
-        scene, faults = Scene(world, pairs), []
+        scene, faults = Scene(world, pairs, tenant), []
         with scene.cleanup:
             try:
                 await row.run(scene)
@@ -65,6 +73,7 @@ async def run(world, places, row, pairs):
                           *(f"at {frame.filename.rpartition('/')[2]}:{frame.lineno}: {frame.line}" for frame in frames),
                           *(line[:200] for line in scene.transcript[-12:])]
         who = "all ways" if row.together else f"{pairs[0][0].name}:{pairs[0][1].name}"
+        who += "" if row.together else ":sealed" if tenant == SEALED else ":clear"
         if faults:
             (world.work / f"{row.name}-{who}.txt").write_text("\n".join(scene.transcript) + "\n")
         verdict(f"{row.name} {who} ({', '.join(map(str, row.sentences))})", faults)
@@ -75,7 +84,8 @@ async def main(work, *words):
     check_table()
     verdict("there is something to run", [] if runs else ["these rows are left out for these ways"])
     world, places = World(work), asyncio.Semaphore(RUNS_AT_A_TIME)
-    world.usual_pass = await world.make_pass("usual", "--instances", 10_000)
+    for tenant in FORMS.values():
+        world.usual_passes[tenant] = await world.make_pass("usual", "--instances", 10_000, tenant=tenant)
     await asyncio.gather(*(run(world, places, *each) for each in runs))
     print(f"{len(runs)} runs in {time.monotonic() - began:.0f} s\nend")
 

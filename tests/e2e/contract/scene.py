@@ -27,9 +27,11 @@ class Said(dict):
 
 
 class Scene:
-    def __init__(self, world, pairs):
+    def __init__(self, world, pairs, tenant):
         self.world = world
         self.pairs = pairs
+        self.tenant = tenant
+        self.usual_pass = world.usual_passes[tenant]
         self.caller_way, self.server_way = pairs[0]
         self.capability = f"work/{next(_numbers)}"
         self.to = "@" + self.capability
@@ -88,13 +90,14 @@ class Scene:
             finally:
                 self._may_start = before
 
-    async def agent(self, way, pass_=None, routers=None, on_line=False, by_file=True, threads=1, **options):
+    async def agent(self, way, pass_=None, routers=None, on_line=False, by_file=True, threads=1, name=None, **options):
         """`on_line`: the agent gets a Line. `by_file`: otherwise its pass is an option."""
         agent = Agent(self, way, routers or way.address())
+        agent.name = name
         if on_line:
             agent.line = self.cleanup.enter_context(contextlib.closing(Line()))
             agent.routers = await agent.line.lay(way)
-        agent.set_pass(pass_ or self.world.usual_pass)
+        agent.set_pass(pass_ or self.usual_pass)
         given = {"file": agent.file} if by_file else {"pass": agent.pass_, "routers": agent.routers}
         (await agent.start(**given, threads=threads, **options)).has(what="opened")
         return agent
@@ -129,7 +132,7 @@ class Agent:
         self.routers = routers
         self.label = f"{way.name}#{len(scene.agents)}"
         self.file = scene.world.work / f"{next(_numbers)}.agent"
-        self.id = self.line = self.pass_ = None
+        self.id = self.name = self.line = self.pass_ = None
         self.said = []
         self._by_id = {}
         self._pid = self._writer = self._reading = None
@@ -139,7 +142,7 @@ class Agent:
         self.pass_ = pass_
         new = self.file.with_suffix(".new")
         new.touch(0o600)
-        new.write_text(f"pass: {pass_}\nrouters: {self.routers}\n")
+        new.write_text(f"pass: {pass_}\nrouters: {self.routers}\n" + f"name: {self.name}\n" * bool(self.name))
         new.rename(self.file)
 
     async def start(self, **fields):

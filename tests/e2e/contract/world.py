@@ -12,6 +12,7 @@ import sys
 HERE = pathlib.Path(__file__).parent
 ROUTER = "10.77.1.1", 7600
 GATEWAY, LEAVING_GATEWAY = ("127.0.0.1", 8443), ("127.0.0.1", 8444)
+CLEAR, SEALED, GUEST = 1, 3, 4  # tenants; the last may call the second
 PATIENCE_S = 60  # for anything that must happen
 
 
@@ -45,7 +46,7 @@ class World:
         self.work = pathlib.Path(work)
         self.secrets = set()  # the signatures of all passes
         self.starting = asyncio.Semaphore(4)  # scenes that start programs
-        self.usual_pass = None
+        self.usual_passes = {}  # by tenant
         self._forks, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         self._forks.setblocking(False)
         self._forking = asyncio.Lock()
@@ -72,7 +73,7 @@ class World:
     async def query(self, *words):
         return json.loads(await self.command("--json", *words))
 
-    async def make_pass(self, service, *options, offer="**", tenant=1):
+    async def make_pass(self, service, *options, tenant, offer="**"):
         made = await self.command("pass", "create", "e2e/test/" + service, "--tenant", tenant, "--offer", offer,
                                   *options)
         self.secrets.add(made.rpartition(".")[2])
@@ -113,6 +114,11 @@ class Line:
 
     def mend(self):
         self._is_up.set()
+
+    def end_connections(self):
+        for each in self._open:
+            if isinstance(each, asyncio.StreamWriter):
+                each.close()
 
     def close(self):
         for each in self._open:

@@ -56,6 +56,11 @@ static void put_id(const char* key, const uint8_t* id) {
   printf("\t%s=", key);
   for (int i = 0; i < 16; ++i) printf(i == 4 || i == 6 || i == 8 || i == 10 ? "-%02x" : "%02x", id[i]);
 }
+static void put_caller(const sluice_message* message) {
+  const sluice_caller* who = sluice_caller_of(message);
+  if (who) printf("\tcaller=%s %s %u %s", who->name, who->service, who->tenant, who->pass_id);
+  if (who && who->user) printf(" %s", who->user);
+}
 static void begin(const char* what, const char* key, const char* value) {
   flockfile(stdout);
   fputs(what, stdout);
@@ -69,7 +74,7 @@ static void end(void) {
 
 static void say_message(const char* what, const Order* order, const sluice_message* message) {
   begin(what, "id", field(order, "id"));
-  if (message) put("text", message->data), put_id("sender", message->from);
+  if (message) put("text", message->data), put_id("sender", message->from), put_caller(message);
   end();
 }
 static void say_error(const char* what, const char* id, const sluice_error* error) {
@@ -166,6 +171,7 @@ static void say_begun(const char* job, const sluice_message* message) {
   begin("begun", "job", job);
   put("text", message->data);
   put_id("sender", message->from);
+  put_caller(message);
   put("capability", message->capability);
   put("wants_reply", message->flags & SLUICE_ANSWER_WANTED ? "1" : NULL);
   printf("\ttype=%u\tpriority=%u", message->type, message->priority);
@@ -217,8 +223,18 @@ static void* run(void* unused) {
 static void* serve(void* given) {
   const Order* order = given;
   const char* capability = field(order, "capability");
+  const char* callers[8];
+  size_t count = 0;
+  for (char* rest = field(order, "callers") ? strdup(field(order, "callers")) : NULL; rest;)
+    callers[count++] = strsep(&rest, ",");
   sluice_error error;
-  if (sluice_limit(agent, capability, number(order, "parallel"), &error) ||
+  // One handler gets all messages, so the list of the only capability is also that of the agent's name.
+  static _Atomic int handlers, has_own_handler;
+  if (!capability) has_own_handler = 1;
+  const int is_only = ++handlers == 1;
+  if (sluice_allow(agent, capability, count ? callers : NULL, count, &error) ||
+      (!has_own_handler && sluice_allow(agent, NULL, count && is_only ? callers : NULL, is_only ? count : 0, &error)) ||
+      sluice_limit(agent, capability, number(order, "parallel"), &error) ||
       (capability && sluice_serve(agent, capability, &error))) {
     return say_error("failed", field(order, "id"), &error), NULL;
   }

@@ -21,6 +21,7 @@
 #include <string_view>
 #include <thread>
 #include <utility>
+#include <vector>
 
 namespace {
 
@@ -65,10 +66,18 @@ std::string flag(bool is_set) {
   return is_set ? "1" : "";
 }
 
+std::string caller_of(const sluice::Message& message) {
+  const auto who = message.caller();
+  if (!who) return {};
+  return who->name + ' ' + who->service + ' ' + std::to_string(who->tenant) + ' ' + who->pass_id +
+         (who->user.empty() ? "" : ' ' + who->user);
+}
+
 void say_message(const char* what, const Order& order, const sluice::Message& message = {}) {
   say(what, {{"id", order.text("id")},
              {"text", std::string(message.text())},
-             {"sender", message.sender()}});
+             {"sender", message.sender()},
+             {"caller", caller_of(message)}});
 }
 
 void say_error(const char* what, const Order& order, const sluice::Error& error) {
@@ -157,6 +166,13 @@ class Program {
   sluice::Message serve(const Order& order) {
     const std::string capability = order.text("capability");
     if (order.has("parallel")) agent_.limit(capability, order.number("parallel"));
+    if (order.has("callers")) {
+      std::vector<std::string> callers;
+      std::istringstream words(order.text("callers"));
+      for (std::string word; std::getline(words, word, ',');)
+        callers.push_back(word);
+      agent_.allow(capability, callers);
+    }
     if (order.has("parts")) {
       agent_.serve(capability, [this](const sluice::Message& message, sluice::Parts& parts) {
         const std::string last = handle(message, &parts);
@@ -220,6 +236,7 @@ class Program {
     say("begun", {{"job", job},
                   {"text", std::string(message.text())},
                   {"sender", message.sender()},
+                  {"caller", caller_of(message)},
                   {"capability", std::string(message.capability())},
                   {"type", std::to_string(message.type())},
                   {"priority", std::to_string(message.priority())},

@@ -21,7 +21,10 @@ function compose(what, fields) {
 }
 
 const say = (what, fields = {}) => process.stdout.write(compose(what, fields));
-const sayMessage = (what, {id}, message) => say(what, {id, text: message?.text, sender: message?.sender});
+const callerOf = ({caller: who} = {}) =>
+  who && [who.name, who.service, who.tenant, who.passId, who.user].join(' ').trim();
+const sayMessage = (what, {id}, message) =>
+  say(what, {id, text: message?.text, sender: message?.sender, caller: callerOf(message)});
 const sayError = (what, {id}, {reason, delivered, retryable, code, message}) =>
   say(what, {id, reason, delivered, retryable, code, text: message});
 const numbers = (order, names) =>
@@ -64,7 +67,7 @@ async function follow(order) {
 async function* inParts(message) {
   const {text, sender, capability, type, priority, wantsReply, timeLeftMs, signal} = message;
   const [job] = text.split(' ');
-  say('begun', {job, text, sender, capability, type, priority, wants_reply: wantsReply,
+  say('begun', {job, text, sender, capability, type, priority, wants_reply: wantsReply, caller: callerOf(message),
     time_left: timeLeftMs === undefined ? undefined : Math.floor(timeLeftMs)});
   if (job.startsWith('echo')) return yield job;
   const orders = ordersOf(job);
@@ -94,7 +97,8 @@ const actions = {
   cancel: ({id}) => cancellers.get(id).abort(),
   drain: () => agent.drain(),
   serve(order) {
-    const given = [order.parts ? inParts : whole, numbers(order, {parallel: 'parallel'})];
+    const given = [order.parts ? inParts : whole,
+      {...numbers(order, {parallel: 'parallel'}), callers: order.callers?.split(',')}];
     (order.capability ? agent.serve(order.capability, ...given) : agent.serve(...given))
       .then(() => sayMessage('done', order), (error) => sayError('failed', order, error));
   },

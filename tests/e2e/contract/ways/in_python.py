@@ -26,7 +26,13 @@ def options_of_call(order):
 
 
 def options_of_handler(order):
-    return {"parallel": int(order["parallel"])} if "parallel" in order else {}
+    return {**({"parallel": int(order["parallel"])} if "parallel" in order else {}),
+            **({"callers": order["callers"].split(",")} if "callers" in order else {})}
+
+
+def caller_of(message):
+    who = message.caller
+    return who and f"{who.name} {who.service} {who.tenant} {who.pass_id} {who.user or ''}".rstrip()
 
 
 def payload_of(order):
@@ -34,7 +40,8 @@ def payload_of(order):
 
 
 def say_message(what, order, message):
-    say(what, id=order["id"], **({} if message is None else {"text": message.text, "sender": message.sender}))
+    fields = {} if message is None else {"text": message.text, "sender": message.sender, "caller": caller_of(message)}
+    say(what, id=order["id"], **fields)
 
 
 def say_error(what, order, error):
@@ -57,5 +64,5 @@ def job_of(message):
 def say_begun(message):
     left = message.time_left
     say("begun", job=job_of(message), text=message.text, sender=message.sender, capability=message.capability,
-        type=message.type, priority=message.priority, wants_reply=message.wants_reply,
+        type=message.type, priority=message.priority, wants_reply=message.wants_reply, caller=caller_of(message),
         time_left=None if left is None else int(left * 1000))
