@@ -29,6 +29,11 @@ port() {
 tenants='tenants:
   - {id: 1, name: one, token-key: 00112233445566778899aabbccddeeff}
   - {id: 2, name: two, token-key: ffeeddccbbaa99887766554433221100}'
+# With SLUICE_SEALED=1, a scenario whose agents have passes, or files of file_for, runs with sealed calls only.
+if [ -n "${SLUICE_SEALED:-}" ]; then
+  tenants=${tenants//token-key/seal: required, token-key}
+  export SLUICE_REKEY_S=3
+fi
 two_ports="ports:
 $(port 1)
 $(port 2)
@@ -127,6 +132,18 @@ gets() {
 
 # agent SHORT: prints the full name.
 agent() { echo "e2e/test/$1/1"; }
+# file_for ROUTER SHORT ROUTER-ADDRESS...: writes the agent's file $work/SHORT.agent, for the library.
+file_for() {
+  local address
+  local -a options=(--tenant 1 --file "$work/$2.agent")
+  for address in "${@:3}"; do options+=(--router "$address"); done
+  if [ -z "${SLUICE_SEALED:-}" ]; then
+    ask_of "$1" agent token "$(agent "$2")" "${options[@]}" >"$work/out"
+  else
+    ask_of "$1" pass create "e2e/test/$2" --offer '**' --offer shard "${options[@]}" >"$work/out"
+    echo "name: $(agent "$2")" >>"$work/$2.agent"
+  fi
+}
 reach_is() { gets "$2" .reachability agent show "$(agent "$1")"; }
 # start_signer SHORT HOST ROUTER-ADDRESS: starts e2e/test/plain/SHORT with the class for single datagrams. Its
 # heartbeats are signed, so the control plane reads each; those of the library end at a worker.

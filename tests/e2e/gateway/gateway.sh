@@ -83,7 +83,7 @@ start_dev() {
   mv "$work/g.yaml" "$work/gateway.yaml"
   ln -s gateway.log "$work/g.log"
   ln -s "$work/dev.run" /run/r
-  start_in "$(gateway_place g)" dev "$sluice" dev --dir "$work" --listen "$1"
+  start_in "$(gateway_place g)" dev "$sluice" dev --dir "$work" --listen "$1" ${SLUICE_SEALED:+--seal=required}
   "$sluice" dev --dir "$work" --env --timeout 60 >/dev/null
 }
 

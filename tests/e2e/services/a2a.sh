@@ -5,9 +5,7 @@
 . "$(dirname "$0")/../router.sh"
 write_router r <<<"$two_ports"
 start_router r 1 2
-for name in a b c drained asker second watcher; do
-  ask agent token "$(agent "$name")" --tenant 1 --router 10.77.1.1 --file "$work/$name.agent" >"$work/out"
-done
+for name in a b c drained asker second watcher; do file_for r "$name" 10.77.1.1; done
 for policy in turn least hash range; do ask capability add "$policy" --tenant 1 --policy "$policy" >"$work/out"; done
 reaches() { in_host h1 env AGENT_FILES="$work" /usr/bin/python3 -B "$source_root/tests/e2e/services/a2a_policies.py" \
   "$source_root" "$build" "$@"; }

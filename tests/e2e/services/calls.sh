@@ -10,14 +10,6 @@ fi
 SLUICE_AGENT_LIBRARY=$(program libsluice-agent.so.0)
 export SLUICE_AGENT_LIBRARY PYTHONPATH=$source_root/include/sdk/python PYTHONDONTWRITEBYTECODE=1
 
-# file_for ROUTER SHORT ROUTER-ADDRESS...: writes the agent's file.
-file_for() {
-  local address
-  local -a addresses=()
-  for address in "${@:3}"; do addresses+=(--router "$address"); done
-  ask_of "$1" agent token "$(agent "$2")" --tenant 1 "${addresses[@]}" --file "$work/$2.agent" >"$work/out"
-}
-
 # start_role HOST SHORT ROLE [ARGUMENT...]: starts the agent, with its JSON in $work/SHORT.json.
 start_role() {
   # shellcheck disable=SC2016  # for the inner shell
