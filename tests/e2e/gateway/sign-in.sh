@@ -41,6 +41,7 @@ offered() { curl -fsS -H "Authorization: Bearer $pass" "$url/capabilities" | jq 
 block js | sed "/^new Provider/a formats: { customizers: { jwt({ oidc }, token, { payload }) {\\
   if (payload.sub === 'brief' && oidc.params.code) payload.exp = payload.iat - 30 + $BRIEF_S; } } }," >issuer.mjs
 start_issuer
+tenants=${tenants/name: one,/name: one, seal: required,}
 more_ports=$gateway_ports
 side_by_side
 start_cluster 'r s' 'role: trunk' 'leases: {restart-grace-s: 1}'
@@ -56,7 +57,10 @@ wait_for 60 offered
 # ---- One block of settings, one pass, one reload.
 block yaml | tail -n +2 >>g.yaml
 printf '      - {claim: sub, has: %s}\n' 'bob, tools: [desk/whoami]' 'brief, call: [mcp/desk]' >>g.yaml
-set_up() { eval "$(block sh | sed "s|^sluice |ask |; s|/etc/sluice/||; s|-g sluice-gateway||; s|^systemctl .*|$1|")"; }
+set_up() {
+  eval "$(block sh | sed "s|^sluice |ask |; s|/etc/sluice/||; s|-g sluice-gateway||; s|^systemctl .*|$1|
+    s|^sluice-gateway .*|\"\$gateway\" --config g.yaml --check >/dev/null|")"
+}
 set_up reload
 check "the gateway gets the issuer's keys" logged g 'event=issuer_keys .* keys=1'
 
@@ -72,6 +76,8 @@ check "users are agents" gets true 'any(.agents[].name; startswith("acme/prod/pe
 # ---- Tokens.
 ann=$(token_of ann)
 check "--check-token shows the grants" tells '^grant 1 +fits +groups has engineering: call mcp/\*' <<<"$ann"
+is "the server learns the user" "$(call "$ann") $(jq -r '.result.content[0].text | fromjson |
+  ."sluice/caller" | .service + " " + .user' answer)" '200 acme/prod/people ann'
 id_token=$(SCOPE='openid fleet' token_of ann id_token)
 is "an ID token is refused" "$(call "$id_token") $(jq -r '.detail[:8]' answer)" '401 audience'
 check "and --check-token says why" tells "^audience +FAILS aud is '.*', not '$url'" <<<"$id_token"
