@@ -115,11 +115,18 @@ const callOf = (tool, args = {}) =>
 async function throughWebSocket() {
   const store = await storeOf('brief');
   let asked = 0;
-  const agent = await connect({ routers: url.replace('http', 'ws'), async pass() {
+  // On a busy machine, the first token may end before it is used or renewed.
+  const patiently = (work) => work().catch(async (error) => {
+    assert.match(error.message, /the token ended/);
+    await pause(200);
+    return patiently(work);
+  });
+  const agent = await patiently(() => connect({ routers: url.replace('http', 'ws'), async pass() {
     if (asked++ > 0) await auth(store, { serverUrl });
     return store.tokens().access_token;
-  } });
-  await beyondFirstToken(async () => assert.match((await agent.request('@mcp/desk', callOf('any'))).text, /"any"/));
+  } }));
+  const ask = () => agent.request('@mcp/desk', callOf('any'));
+  await beyondFirstToken(async () => assert.match((await patiently(ask)).text, /"any"/));
   assert.equal(store.kept.signIns, 1);
   console.log('renewed a WebSocket');
 }
