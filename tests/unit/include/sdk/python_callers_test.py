@@ -51,6 +51,7 @@ class CallersTest(Case):
             self.assertRaises(TypeError, agent.serve, "pay", callers=wrong)
         for wrong in [], [""], ["web"], ["a/b/c/7"], ["a/**/c"], ["a/b/c*"], ["a/b/c\n"], ["**@0"], ["**@65536"]:
             self.assertRaises(sluice.Error, agent.serve, "pay", callers=wrong)
+        self.assertRaisesRegex(TypeError, "decorator", agent.serve, "pay", print)
 
     async def test_the_only_handler_has_its_list_for_the_name_and_for_what_the_gateway_has_let_pass(self):
         agent, peer = await self.open(**READY)
