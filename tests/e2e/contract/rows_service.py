@@ -54,10 +54,11 @@ async def draining(s):
 
 @row(19, lasts_s=4)
 async def a_stuck_member_is_passed_over(s):
-    caller, server = await s.both(threads=1)
-    await (await server.begins(caller.request())).block()
-    accepted = [caller.echo(timeout=LONG_S) for _ in range(3)]
-    other = await s.other_member()
+    async with s.turn_to_start():  # a blocked client counts as gone after 30 s
+        caller, server = await s.both(threads=1)
+        await (await server.begins(caller.request())).block()
+        accepted = [caller.echo(timeout=LONG_S) for _ in range(3)]
+        other = await s.other_member()
     for call in accepted + [caller.echo(timeout=LONG_S) for _ in range(6)]:
         await call.done(sender=other.id)
 
