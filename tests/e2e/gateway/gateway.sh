@@ -27,9 +27,11 @@ declare -A router_of=()  # by gateway: its router, unless that is r
 # start_gateway_router [YAML]: the text is added to the configuration.
 # shellcheck disable=SC2120
 start_gateway_router() {
+  local sealing=$tenants # as with a new router, and with start_dev
+  [[ $tenants == *seal:* ]] || sealing=${tenants//token-key/seal: offered, token-key}
   write_router r <<<"ports:
 $gateway_ports
-$tenants
+$sealing
 ${1:-}"
   start_router r
 }
