@@ -241,7 +241,6 @@ class FrameClient final : private BindingOwner {
   std::vector<std::string> limited_;          // the engine never forgets a limit
   std::uint64_t offer_until_ns_ = 0;
   Timer offer_timer_;
-  std::vector<std::string> left_;  // when it has moved; messages for them may still come
   Pacer pacer_;
   std::list<agentlib::MessagePtr> held_;  // until the pacer lets them go
   std::optional<MemoryCharge> held_memory_;

@@ -205,7 +205,7 @@ void FrameClient::take_signal(const ClientFrame& frame) {
     binding_->agent().touch();
   }
   if (!frame.json["moved"].is_true() || std::exchange(has_moved_, true)) return;
-  left_ = offered_;
+  binding_->agent().session().remember_offers();
   add_offer({});
 }
 

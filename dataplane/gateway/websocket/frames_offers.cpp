@@ -180,10 +180,8 @@ void FrameClient::watch_offer() {
 
 // Empty for a message to the agent itself.
 std::string FrameClient::capability_of(const agentlib::Message& message) const {
-  if (const auto name = binding_->agent().session().capability_of(message.sent_to)) return *name;
-  const auto left = std::ranges::find(left_, message.sent_to >> 8,
-                                      [](const std::string& name) { return key_of(name) >> 8; });
-  return left == left_.end() ? std::string() : *left;
+  const auto name = binding_->agent().session().capability_of(message.sent_to);
+  return name ? *name : std::string();
 }
 
 }  // namespace sluice::gateway

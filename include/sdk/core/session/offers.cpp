@@ -66,9 +66,11 @@ void Session::leave(std::uint64_t now_ns) {
 }
 
 std::shared_ptr<const std::string> Session::capability_of(std::uint64_t id_begin) const noexcept {
-  const auto known = std::ranges::find_if(
-      capabilities_, [&](const Capability& one) { return one.id_begin >> 8 == id_begin >> 8; });
-  return known == capabilities_.end() ? nullptr : known->name;
+  for (const auto* capabilities : {&capabilities_, &remembered_}) {
+    for (const Capability& one : *capabilities)
+      if (one.id_begin >> 8 == id_begin >> 8) return one.name;
+  }
+  return nullptr;
 }
 
 }  // namespace sluice::agentlib

@@ -98,6 +98,9 @@ class Session {
   bool offers_any() const noexcept { return !capabilities_.empty(); }
   // Removes a capability that a router refuses; otherwise it would refuse all later registrations.
   void withdraw(const std::string& capability, std::uint64_t now_ns);
+  // Lets capability_of() know the present capabilities after their withdrawal, for messages that
+  // are on their way.
+  void remember_offers() { remembered_ = capabilities_; }
   // Takes the agent out of all capabilities for good; capability_of() still knows them.
   void leave(std::uint64_t now_ns);
   bool has_left() const noexcept { return is_leaving_ && confirmed_ == changes_; }
@@ -216,6 +219,7 @@ class Session {
   std::uint16_t selectors_digest_ = 0;  // of its last reply
   std::size_t datagram_bytes_;
   std::vector<Capability> capabilities_;
+  std::vector<Capability> remembered_;
   std::vector<Address> addresses_;
   std::optional<Trial> trial_;
   Standing standing_{identity_.routers.size()};

@@ -197,6 +197,9 @@ TEST_F(Sealing, AMemberEnforcesTheClaimCall) {
   expect_denied(web, "@pay", "--call");
   expect_denied(web, kPay, "--call");
   EXPECT_EQ(pay.counter("refused_caller"), 2U);
+  pay.driver.session().remember_offers();
+  pay.driver.session().withdraw("status", now_ns);
+  EXPECT_EQ(caller_of(web, "@status", pay), kWeb) << "a call that was on its way";
 }
 
 TEST_F(Sealing, AMemberWithoutTheRightGetsNoPiece) {
