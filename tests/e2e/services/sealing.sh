@@ -114,9 +114,10 @@ check "so is one with an older library" wait_for 20 logged r-cp 'give it the lib
 stop old
 stop plain
 check "the dead letter stays, because it is in clear" refused 'requires sealing' ask dead replay --all
-sed 's/seal: required/seal: off/' "$work/r.yaml" >"$work/lower.yaml"
+configure off $old
 check "config check says what going back would break" \
-  gets 2 '[.warnings[].message | select(test("agents of tenant 1 "))] | length' config check "$work/lower.yaml"
+  gets 2 '[.warnings[].message | select(test("agents of tenant 1 "))] | length' config check
+configure required $old
 capture sealed
 is "a capture has no payload" "$(readable sealed)" ""
 is "doctor has no more advice" "$(advice)" ""
