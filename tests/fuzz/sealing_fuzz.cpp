@@ -1,10 +1,11 @@
 // Somebody on the path between two agents that must seal, and between them and their router, edits
 // and repeats datagrams: options, handshakes, vouchers and answers about trust. Whatever that is,
 // only true messages reach the handler, once and with their true sender, and none is seen in clear.
-#include <fuzzer/FuzzedDataProvider.h>
-
+#include <cstddef>
+#include <cstdint>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "tests/fuzz/fuzz.hpp"
@@ -14,13 +15,30 @@ namespace {
 
 using sluice::agentlib::sealed::Net;
 
-void edit(FuzzedDataProvider& input, std::string& datagram) {
-  while (input.ConsumeIntegral<std::uint8_t>() >= 192) {
-    const auto at = input.ConsumeIntegralInRange<std::size_t>(0, datagram.size());
-    const auto cut = input.ConsumeIntegralInRange<std::size_t>(0, 16);
-    datagram.replace(at, cut, input.ConsumeBytesAsString(input.ConsumeBool() ? cut : 16 - cut));
+// At the end of the input, all choices are 0, which changes nothing.
+struct Choices {
+  std::string_view take(std::size_t count) {
+    const std::string_view bytes = rest.substr(0, count);
+    rest.remove_prefix(bytes.size());
+    return bytes;
   }
-  if (datagram.size() < sluice::kEnvelopeBytes || !input.ConsumeBool()) return;
+  std::size_t below(std::size_t limit) {
+    std::size_t value = 0;
+    for (const char byte : take(limit <= 256 ? 1 : 2))
+      value = value << 8 | static_cast<unsigned char>(byte);
+    return value % limit;
+  }
+
+  std::string_view rest;
+};
+
+void edit(Choices& input, std::string& datagram) {
+  while (input.below(256) >= 192) {
+    const std::size_t at = input.below(datagram.size() + 1);
+    const std::size_t cut = input.below(17);
+    datagram.replace(at, cut, input.take(input.below(2) == 0 ? cut : 16 - cut));
+  }
+  if (datagram.size() < sluice::kEnvelopeBytes || input.below(2) == 0) return;
   auto envelope = sluice::load<sluice::Envelope>(datagram.data());
   envelope.payload_length.set(
       static_cast<std::uint16_t>(datagram.size() - envelope.header_bytes()));
@@ -30,7 +48,7 @@ void edit(FuzzedDataProvider& input, std::string& datagram) {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  FuzzedDataProvider input(data, size);
+  Choices input{{reinterpret_cast<const char*>(data), size}};
   const std::string secret = "a text that only the two agents know, number ";
   Net net;
   std::vector<std::string> seen;
@@ -38,8 +56,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   net.on_path = [&](std::string& datagram) {
     FUZZ_REQUIRE(!datagram.contains(secret));
     seen.push_back(datagram);
-    if (input.ConsumeIntegral<std::uint8_t>() >= 224) {
-      std::string copy = seen[input.ConsumeIntegralInRange<std::size_t>(0, seen.size() - 1)];
+    if (input.below(256) >= 224) {
+      std::string copy = seen[input.below(seen.size())];
       edit(input, copy);
       net.inject(copy);
     }
@@ -52,7 +70,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   std::set<std::string> sent;
   for (const char* to : {"@pay", "acme/prod/pay/1", "*pay"}) {
     net.submit(web, to, *sent.insert(secret + to).first, SLUICE_ANSWER_WANTED, 300);
-    net.run(input.ConsumeIntegralInRange(1, 200));
+    net.run(1 + input.below(200));
   }
   for (const Net::Handled& one : pay.handled)
     FUZZ_REQUIRE(one.caller == "acme/prod/web/1" && sent.erase(one.text) == 1);

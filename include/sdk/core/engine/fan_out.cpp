@@ -81,7 +81,7 @@ void Engine::tell_collector(sluice_event_kind kind, const Call& call, MessagePtr
 // The call whose parts the program reads.
 const Call& Engine::reader_of(const Call& call) const noexcept {
   const Call* collector = call.collector == 0 ? nullptr : calls_.find(call.collector);
-  return collector != nullptr ? *collector : call;
+  return collector != nullptr ? *collector : call;  // NOLINT(*-ref-from-parameter): no temporary
 }
 
 }  // namespace sluice::agentlib

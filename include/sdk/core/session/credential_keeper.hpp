@@ -29,7 +29,7 @@ class CredentialKeeper {
   bool has_pass() const noexcept { return current_.pass.has_value(); }
   // The pass with which sign() signs if `proven` is set; nullptr: a token.
   const agent::Pass* proven_pass() const noexcept {
-    const Credential& proven = is_on_trial() ? *other_ : current_;
+    const Credential& proven = is_on_trial() ? *other_ : current_;  // NOLINT(*-optional-access)
     return proven.pass ? &*proven.pass : nullptr;
   }
   bool follows_file() const noexcept { return file_.is_followed(); }

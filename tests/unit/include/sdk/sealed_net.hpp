@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -36,7 +37,7 @@ class Net {
 
   // It answers each request with the same text.
   struct Agent final : Network {
-    Agent(Net& its_net, Identity identity)
+    Agent(Net& its_net, const Identity& identity)
         : net(its_net),
           id(identity.id),
           driver(identity, options_of(identity), std::nullopt, *this) {}
@@ -87,9 +88,9 @@ class Net {
     if (claims) identity.pass = vouching.pass_for(name, *claims);
     if (identity.pass) identity.tenant = identity.pass->claims.tenant;
     agents_.remove_if([&](const Agent& one) { return one.id == identity.id; });
-    Agent& added = agents_.emplace_back(*this, std::move(identity));
+    Agent& added = agents_.emplace_back(*this, identity);
     for (const std::string& capability : capabilities)
-      (void)added.driver.session().serve(capability, now_ns);
+      std::ignore = added.driver.session().serve(capability, now_ns);
     run(1);
     return added;
   }
