@@ -254,7 +254,7 @@ TEST_F(Sealing, AChangeAsksThoseWhoSealToRegisterOnce) {
   const auto told_after = [this](const auto& change) {
     change();
     reload();
-    const std::string told = beat("ab");
+    std::string told = beat("ab");
     for (const char instance : told)
       join(pass(), instance);
     EXPECT_EQ(beat("ab"), "");
