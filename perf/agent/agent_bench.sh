@@ -111,8 +111,8 @@ sealed_agent sealed-server 10.77.2.1
 for name in asker server; do sealed_agent "sealed-local-$name" /run/r/local/local; done
 start_in h2 sealed-server "${beside_worker[@]}" "$sluice_peer" serve "$work/sealed-server.agent"
 start sealed-local "${beside_worker[@]}" "$sluice_peer" serve "$work/sealed-local-server.agent"
-openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN=bench -addext subjectAltName=IP:10.78.2.2 \
-  -keyout "$work/tls.key" -out "$work/tls.crt" 2>/dev/null
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN=bench \
+  -addext subjectAltName=IP:10.78.2.2 -keyout "$work/tls.key" -out "$work/tls.crt" 2>/dev/null
 start_in h2 grpc-tls-server env TLS="$work/tls" "$grpc_peer" serve 10.78.2.2:7701
 systems=(sluice sealed grpc grpc-tls sluice-local sealed-local grpc-local)
 if command -v nats-server >/dev/null && nats_peer=$(program nats_peer 2>/dev/null); then

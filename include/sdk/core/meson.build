@@ -21,7 +21,8 @@ agent_lib = static_library('sluice-agent',
   'session/identity.cpp', 'session/replies.cpp', 'session/selectors.cpp', 'session/session.cpp',
   'session/credential_keeper.cpp', 'session/offers.cpp', 'io/host_lookup.cpp', 'io/registration.cpp',
   'io/router_finder.cpp', 'driver/reports.cpp', 'abi_callers.cpp', 'session/trust.cpp', 'seal/channel.cpp',
-  'seal/channels.cpp', 'seal/cipher.cpp', 'seal/handshakes.cpp', 'seal/links.cpp', 'seal/noise.cpp', 'seal/vouchers.cpp',
+  'seal/channels.cpp', 'seal/cipher.cpp', 'seal/handshakes.cpp', 'seal/links.cpp', 'seal/noise.cpp',
+  'seal/vouchers.cpp',
   cpp_args: agent_args + ['-DSLUICE_VERSION="' + meson.project_version() + '"'],
   dependencies: [agent_engine_dep, crypto_dep, threads_dep], override_options: grouped)
 agent_dep = declare_dependency(link_with: agent_lib, dependencies: [agent_engine_dep, crypto_dep, threads_dep])

@@ -48,7 +48,8 @@ done
 is "the option admits its service" "$(told payroll /mcp/pay tell)" e2e/test/payroll
 check "and no other" is_refused support /mcp/pay tell
 is "which does not see the tools" \
-  "$(rpc support /mcp tools/list | jq -c '[.result.tools[].name | select(contains("__"))]')" '["desk__end","desk__tell"]'
+  "$(rpc support /mcp tools/list | jq -c '[.result.tools[].name | select(contains("__"))]')" \
+  '["desk__end","desk__tell"]'
 list e2e/test/payroll
 check "a changed list of callers is followed" wait_for 30 is_refused support /mcp/desk tell
 
