@@ -444,6 +444,18 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: correct what the gateway's log names with event=issuer_away.
 
+      - alert: SluiceUsersPassRefused
+        expr: sluice_health_problems{problem="users_pass_refused"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.instance }}: The pass of the people who sign in at the gateway has ended, or the router
+            refuses it
+          description: >-
+            Run `sluice status` on the router. Remedy: write one from `sluice pass create --users` to
+            gateway.sign-in.pass-file.
+
       - alert: SluiceCertificateEnded
         expr: sluice_health_problems{problem="certificate_ended"} > 0
         for: 1m
