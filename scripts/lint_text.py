@@ -105,8 +105,7 @@ def check_cpp(name, text):
     if name.endswith(".hpp"):
         if not any(line == "#pragma once" for line in lines):
             yield 1, "header: no #pragma once"
-        is_one_enum = text.count(";") == 1 and "\nenum " in text  # has no threads and no promises
-        if not (lines[0].startswith("//") and (is_one_enum or (len(lines) > 1 and lines[1].startswith("//")))):
+        if not (lines[0].startswith("//") and len(lines) > 1 and lines[1].startswith("//")):
             yield 1, "header: must open with two to eight lines on what it is for, who may call it, what it promises"
 
 

@@ -1,6 +1,6 @@
-// Whether the agents of a tenant seal their calls: `tenants[].seal`, and `seal` in agent.proto.
+// Whether the agents of a tenant seal their calls: `tenants[].seal`. The numbers are those of
+// SealMode in agent.proto, and never change. Any thread.
 #pragma once
-
 #include <cstdint>
 
 namespace sluice {
