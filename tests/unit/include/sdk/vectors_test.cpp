@@ -128,8 +128,8 @@ class Recorder {
   }
 
   // Agents state their features in their frames; the file has those of release 0.2.0.
-  static constexpr EngineOptions kOptions{.features =
-                                              agent_feature::kCompression | agent_feature::kParts};
+  static inline const EngineOptions kOptions{.features = agent_feature::kCompression |
+                                                         agent_feature::kParts};
 
   World world_{1};
   std::size_t a_ = world_.add(kOptions);
