@@ -118,6 +118,8 @@ is "bob received every message that was not dropped" "$(report bob .received)" $
 before=$(get .dataplane route count)
 agents_of 0 90000 >"$agents"
 kill -STOP "${pid_of[r-dp]}"
+# A reload that changes no port needs no answer from the dataplane.
+wait_for 20 logged r-cp event=dataplane_stalled
 ask config reload >"$work/out" 2>&1 &
 reloading=$!
 waiting() { [ "$(get .link.commands_waiting status)" -gt 10000 ]; }

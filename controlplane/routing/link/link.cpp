@@ -99,12 +99,7 @@ struct Link::Impl {
     if (info.state == state) return;
     info.state = state;
     info.since_ns = monotonic_ns();
-    tell_state();
-  }
-
-  // Ends early if an observer changes the state, because all have then been told the newer one.
-  void tell_state() const {
-    const LinkState state = info.state;
+    // Ends early if an observer changes the state, because all have then been told the newer one.
     for (LinkObserver* observer : observers)
       if (info.state == state) observer->on_state(state);
   }
@@ -392,8 +387,6 @@ struct Link::Impl {
       } else {
         spdlog::info("event=dataplane_resumed pid={}", info.dataplane_pid);
       }
-      tell_state();
-      if (!session) return;
     }
     resend_refused(now_ns);
     if (const auto due = feed.sweep_due_ns(); due && *due <= now_ns) post_pump();

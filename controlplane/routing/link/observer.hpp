@@ -31,7 +31,7 @@ class LinkObserver {
   // A dataplane has accepted the connection. Link::status() now belongs to this dataplane. Nothing
   // has been sent yet, so the tables can be adapted to it.
   virtual void on_connected() {}
-  // Also called, with the same state again, when the dataplane's heartbeat stops or resumes.
+  // Called once for each change of the state. A stalled dataplane keeps its state.
   virtual void on_state(LinkState /*state*/) {}
   virtual void on_event(const link::Event& /*event*/) {}
   // An undelivered message, in the same form as for Link::on_punt(); header.detail is the

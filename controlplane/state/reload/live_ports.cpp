@@ -22,7 +22,13 @@ bool LivePorts::are_possible() const {
 }
 
 void LivePorts::request(const std::string& text, Done done) {
-  if (done_) return done({link::PortsOutcome::kRefused, "the dataplane is changing its ports"});
+  if (done_) {
+    done_ = [this, earlier = std::move(done_), text, done = std::move(done)](const auto& answer) {
+      earlier(answer);
+      request(text, done);
+    };
+    return;
+  }
   done_ = std::move(done);
   file_ = UniqueFd(::memfd_create("sluice-ports", MFD_CLOEXEC));
   id_ = random_bytes<16>();

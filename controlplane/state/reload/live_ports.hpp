@@ -1,5 +1,5 @@
-// Lets the running dataplane add, remove and change ports (sluice/link/port_messages.hpp). One
-// request at a time. Control thread only.
+// Lets the running dataplane add, remove and change ports (sluice/link/port_messages.hpp). A
+// request waits for the answer to the one before. Control thread only.
 #pragma once
 
 #include <cstdint>
