@@ -77,19 +77,18 @@ void Access::allow(std::uint64_t capability, std::optional<CallerList> callers) 
 }
 
 std::uint16_t Access::judge(const Caller* caller, std::uint64_t sent_to) const {
-  if (caller != nullptr && caller->limits_calls()) {
-    const auto capability = registry_->capability_of(sent_to);
-    if (!capability || !agent::may_reach(caller->claims(), *capability)) return denied_type::kPass;
-  }
   auto list = std::ranges::find(lists_, sent_to >> 8, &List::capability);
   // The program gets a message for a capability that it does not serve like one to its name.
   if (const auto others = std::ranges::find(lists_, 0U, &List::capability);
       others != lists_.end() && (list == lists_.end() || !registry_->capability_of(sent_to))) {
     list = others;
   }
-  if (list == lists_.end()) return 0;
-  if (caller == nullptr) return denied_type::kClear;
-  return list->callers.has(*caller) ? 0 : denied_type::kCallers;
+  if (caller == nullptr) return list == lists_.end() ? 0 : denied_type::kClear;
+  // The list comes first, because Engine::drop_if_denied() lets kPass pass.
+  if (list != lists_.end() && !list->callers.has(*caller)) return denied_type::kCallers;
+  if (!caller->limits_calls()) return 0;
+  const auto capability = registry_->capability_of(sent_to);
+  return capability && agent::may_reach(caller->claims(), *capability) ? 0 : denied_type::kPass;
 }
 
 bool Access::may_serve(const Caller& member, std::string_view capability) const {

@@ -145,6 +145,20 @@ TEST_F(Sealing, AListAlsoHoldsForMessagesThatWait) {
   EXPECT_EQ(pay.counter("waiting") + pay.counter("memory"), 0U);
 }
 
+TEST_F(Sealing, AListAlsoHoldsForAWaitingMessageToAWithdrawnCapability) {
+  Agent& pay = start(kPay, {"pay"});
+  Agent& web = start(kWeb, {}, agent::PassClaims{.call = {"pay"}});
+  pay.driver.engine().set_stalled(true);
+  submit(web, "@pay", "message", 0);
+  run(5);
+  ASSERT_EQ(pay.counter("waiting"), 1U);
+  pay.driver.session().withdraw("pay", now_ns);
+  allow(pay, nullptr, {"acme/prod/batch"});
+  pay.driver.engine().set_stalled(false);
+  run(5);
+  EXPECT_TRUE(pay.handled.empty());
+}
+
 TEST_F(Sealing, AFirstContactMayTakeLongerThanAnAgentIsRemembered) {
   Agent& web = start(kWeb);
   web.driver.engine().options().accept_timeout_ns = kHourMs * kNsPerMs;
