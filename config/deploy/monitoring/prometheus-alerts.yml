@@ -499,6 +499,18 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: the log names the pass; replace it with `sluice pass create`.
 
+      - alert: SluiceSealNeeded
+        expr: sluice_health_problems{problem="seal_needed"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }}: Agents are refused, because their tenant or pass requires sealing and they
+            cannot seal
+          description: >-
+            Run `sluice status` on the router. Remedy: the log names them with reason=seal_needed; give them a pass
+            and the present library.
+
       - alert: SluiceWorkerHangs
         expr: sluice_health_problems{problem="worker_hangs"} > 0
         for: 1m

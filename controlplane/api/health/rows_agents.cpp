@@ -77,6 +77,11 @@ void pass_ended(const Facts& facts, Found& found) {
   found.add("passes", "agents are refused, because their pass has ended");
 }
 
+void seal_needed(const Facts& facts, Found& found) {
+  if (facts.recent["unsealed"].growth != 0)
+    found.add("sealing", "agents are refused, because they cannot seal their calls");
+}
+
 // Names the next step of the first tenant that has one.
 void calls_in_clear(const Facts& facts, Found& found) {
   const auto has_step = [](const api::Tenant& tenant) {
@@ -137,6 +142,10 @@ constexpr Row kRows[] = {
     {"pass_ended", Severity::kHarms, {"SluicePassEnded", "1m"},
      "Agents are refused, because their pass has ended",
      "the log names the pass; replace it with `sluice pass create`", pass_ended},
+    {"seal_needed", Severity::kHarms, {"SluiceSealNeeded", "1m"},
+     "Agents are refused, because their tenant or pass requires sealing and they cannot seal",
+     "the log names them with reason=seal_needed; give them a pass and the present library",
+     seal_needed},
     {"calls_in_clear", Severity::kNote, {},
      "A tenant with agents does not require sealed calls, or leaves them readable; "
      "only `sluice doctor` says so",

@@ -136,6 +136,7 @@ health::Trends::Sample sample_health(const Subsystems& subsystems) {
   sample["accepted"] = subsystems.inband.counters().accepted;
   sample["wrong_times"] = credentials.wrong_times().count;
   sample["ended_passes"] = credentials.refused()[Denial::kPassEnded];
+  sample["unsealed"] = credentials.refused()[Denial::kSealNeeded];
   const link::StatusRegion* status = facts_of::live_status(subsystems);
   if (status == nullptr) return sample;
   sample[key_of("log_lost", "dataplane")] = link::read(status->log.lost);

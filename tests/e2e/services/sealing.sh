@@ -111,6 +111,7 @@ check "those who cannot seal lose their leases" \
   wait_for 10 logged r-cp 'event=leases_ended reason=seal_needed agents=2 '
 check "one with a token is told what to do" wait_for 20 logged old "need a pass instead of a token"
 check "so is one with an older library" wait_for 20 logged r-cp 'give it the library of release'
+check "status says so" wait_for 20 gets true 'any(.problems[]; .name == "seal_needed")' status
 stop old
 stop plain
 check "the dead letter stays, because it is in clear" refused 'requires sealing' ask dead replay --all

@@ -202,6 +202,7 @@ const std::vector<Cause>& all_causes() {
       {"pass_ends", "of a/b/c ends",
        [](R& r) { r.facts.ending_passes.add_passes()->set_service("a/b/c"); }},
       {"pass_ended", "has ended", [](R& r) { r.rates["ended_passes"] = 1; }},
+      {"seal_needed", "cannot seal", [](R& r) { r.rates["unsealed"] = 1; }},
       {"calls_in_clear", "tenant acme: 2 agents cannot seal",
        [](R& r) {
          api::Tenant& tenant = *r.facts.tenants.add_tenants();
