@@ -65,6 +65,18 @@ Findings check_host(config::Config config, const Host& host) {
   return found;
 }
 
+// The gateway's own check names the error that the router knows only by its effect.
+void add_gateway_check(Findings& found, Findings checked) {
+  const auto error = std::ranges::find(checked, Severity::kStops, &Finding::severity);
+  const auto effect = std::ranges::find(found, "gateway_files_bad", &Finding::name);
+  if (error != checked.end() && effect != found.end()) {
+    error->name = effect->name;
+    if (error->remedy.empty()) error->remedy = effect->remedy;
+    found.erase(effect);
+  }
+  append(found, std::move(checked));
+}
+
 // Returns nothing unless this router has a gateway.
 std::optional<CheckRun> start_gateway_check(const std::string& file) {
   if (::access(file.c_str(), F_OK) != 0) return std::nullopt;
@@ -136,7 +148,7 @@ Findings examine(const Context& c) {
     found.push_back(store ? no_answer(status.error(), runs, state, host)
                           : Finding{Severity::kStops, "store", store.error().message(), {}});
   }
-  if (gateway) append(found, gateway_findings_in(gateway->finish(deadline)));
+  if (gateway) add_gateway_check(found, gateway_findings_in(gateway->finish(deadline)));
   append(found, check_plain_http(gateway_file));
   if (config && !config->router.kernel) advise_for_development(found);
   std::ranges::stable_sort(found, {}, &Finding::severity);

@@ -81,6 +81,8 @@ set_clock $((44 * 3600))
 check "an agent is refused" not in_host h1 "$sluice" ping router/r "${given[@]}" --count 1
 mv "$work/gateway.key" "$work/good.key"
 expect "they go, and three others come, also without a reload" certificate_ends clock_stepped gateway_files_bad
+is "doctor names the missing key once" "$({ ask --json doctor || true; } |
+  query '[.. | .message? // empty | select(contains("gateway.key"))] | unique | length')" 1
 kill -HUP "${pid_of[gateway]}"
 
 set_clock 0
