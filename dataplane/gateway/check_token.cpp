@@ -30,8 +30,9 @@ bool print_pass(const agent::PassClaims& claims, std::uint64_t now_s) {
   return print_row(
       "pass", holds,
       fmt::format(
-          "{} of {} {} at {}, and allows {}", agent::pass_id_text(claims.id), claims.service,
-          holds ? "ends" : "ended", agent::pass_date_text(claims.expires_s),
+          "{} of {} {} at {}, and allows {}; 'sluice status' says if the router refuses it",
+          agent::pass_id_text(claims.id), claims.service, holds ? "ends" : "ended",
+          agent::pass_date_text(claims.expires_s),
           agent::limits_calls(claims) ? rights_text(claims.call, claims.tools) : "all calls"));
 }
 

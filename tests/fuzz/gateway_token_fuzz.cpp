@@ -36,7 +36,7 @@ bool is_accepted_with(const KeySet& keys, std::string_view text) {
   FUZZ_REQUIRE(check_agent_name("a/b/c/" + instance));
   FUZZ_REQUIRE(agent::user_of_instance(instance) == token.user && token.ends_s() > kNowS);
   FUZZ_REQUIRE(token.has_rights() != reader.grants().empty());
-  FUZZ_REQUIRE(std::ranges::none_of(caller_fields(token.user, token.client, 1),
+  FUZZ_REQUIRE(std::ranges::none_of(caller_fields(token.user, token.client, {}, 1),
                                     [](char c) { return static_cast<unsigned char>(c) < ' '; }));
   return true;
 }

@@ -1,5 +1,6 @@
 // gateway show, set, unset: the file of sluice-gateway. They need no router.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -108,7 +109,21 @@ Outcome gateway_show(Context& c) {
     json.member(key.name, key.value);
     table.row({key.name, key.value.empty() ? "-" : printable(key.value), key.help});
   }
-  c.print(c.json ? json.end_object().take() : table.text(c.paint));
+  const auto& grants = gateway->sign_in.grants;
+  Table rights({"GRANT FOR", "CALL", "TOOLS"});
+  const auto listed = [](const std::vector<std::string>& patterns) {
+    return patterns.empty() ? "-" : printable(fmt::format("{}", fmt::join(patterns, " ")));
+  };
+  if (!grants.empty()) json.key("sign-in.grants").begin_array();
+  for (const config::Grant& grant : grants) {
+    json.begin_object().member("claim", grant.claim).member("has", grant.has);
+    json.list("call", grant.call).list("tools", grant.tools).end_object();
+    rights.row({grant.claim.empty() ? "everybody" : printable(grant.claim + " has " + grant.has),
+                listed(grant.call), listed(grant.tools)});
+  }
+  if (!grants.empty()) json.end_array();
+  c.print(c.json ? json.end_object().take()
+                 : table.text(c.paint) + (grants.empty() ? "" : '\n' + rights.text(c.paint)));
   return kDone;
 }
 

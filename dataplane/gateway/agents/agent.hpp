@@ -45,6 +45,7 @@ class Agent final : public Caller, private agentlib::Network {
   bool may_reach(std::string_view capability) const override;
   bool may_use(std::string_view server, std::string_view tool) const override;
   bool has_only_tools() const override;
+  bool may_log(const std::string& subject) override { return pool_.may_log(subject); }
   std::expected<std::unique_ptr<Call>, Failure> ask(const Ask& ask, OnReply on_reply) override;
   std::unique_ptr<Lookup> resolve(std::string resolve, OnAnswer on_answer) override;
   std::shared_ptr<void>& kept() override { return kept_; }

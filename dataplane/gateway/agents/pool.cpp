@@ -100,8 +100,9 @@ bool Binding::is_ready() const noexcept {
 
 const std::string& Binding::caller() {
   if (caller_.empty()) {
-    caller_ = caller_fields(account_->user, token() != nullptr ? token()->client : "",
-                            account_->pass.claims.id);
+    const agent::PassClaims& claims = account_->pass.claims;
+    caller_ = token() != nullptr ? caller_fields(account_->user, token()->client, {}, claims.id)
+                                 : caller_fields({}, {}, claims.service, claims.id);
   }
   return caller_;
 }
@@ -189,7 +190,7 @@ void AgentPool::record_refusal(const Token& token, CallRecord call, const Failur
   if (!audit_.covers(true)) return;
   if (token.user_refusal) call.is_call = true;  // each attempt, as with one that is denied
   call.end(refusal);
-  audit_.add(caller_fields(token.user, token.client, token.pass_id), call);
+  audit_.add(caller_fields(token.user, token.client, {}, token.pass_id), call);
 }
 
 std::optional<Failure> AgentPool::renew(Binding& binding, std::string_view text,
@@ -211,6 +212,14 @@ std::optional<Failure> AgentPool::renew(Binding& binding, std::string_view text,
   if (auto refusal = binding.agent().offer_pass(std::move(*found))) return refusal;
   binding.next_token_ = std::move(token);
   return std::nullopt;
+}
+
+bool AgentPool::may_log(const std::string& subject) {
+  const std::uint64_t now_ns = clock_.now_ns();
+  std::erase_if(logged_ns_, [&](const auto& one) { return now_ns >= one.second; });
+  constexpr std::size_t kMostLines = 20;  // in a minute
+  return logged_ns_.size() < kMostLines &&
+         logged_ns_.emplace(subject, now_ns + 60 * kNsPerSecond).second;
 }
 
 const AgentPool::Verdict* AgentPool::verdict_of(const Id& key) const {

@@ -200,6 +200,8 @@ class AgentPool {
   std::expected<std::unique_ptr<Binding>, Failure> bind(std::string_view pass, BindOptions options,
                                                         BindingOwner& owner);
 
+  // See Caller::may_log().
+  bool may_log(const std::string& subject);
   // Writes the line for a user whom bind() has refused.
   void record_refusal(const Token& token, CallRecord call, const Failure& refusal);
 
@@ -271,7 +273,8 @@ class AgentPool {
   std::unordered_map<Id, std::weak_ptr<Account>, IdHash> accounts_;
   std::unordered_map<std::string, std::weak_ptr<Usage>> users_;
   std::unordered_map<Id, Verdict, IdHash> verdicts_;
-  std::unordered_map<Id, Agent*, IdHash> by_id_;  // those that have been registered
+  std::unordered_map<Id, Agent*, IdHash> by_id_;              // those that have been registered
+  std::unordered_map<std::string, std::uint64_t> logged_ns_;  // until when, by subject
   std::deque<FreePort> free_ports_;
   std::deque<Agent*> touched_;
   CheckLimits checks_{limits_, clock_};

@@ -53,10 +53,12 @@ void CallRecord::note_trace(std::string_view traceparent) {
   if (rest.find_first_not_of("0123456789abcdef") == kIdDigits) trace = rest.substr(0, kIdDigits);
 }
 
-std::string caller_fields(std::string_view user, std::string_view client, std::uint64_t pass_id) {
+std::string caller_fields(std::string_view user, std::string_view client, std::string_view service,
+                          std::uint64_t pass_id) {
   std::string fields;
   append_field(fields, " user=", user);
   append_field(fields, " client=", client);
+  append_field(fields, " service=", service);
   return fields + " pass=" + agent::pass_id_text(pass_id);
 }
 

@@ -40,8 +40,10 @@ struct CallRecord {
   void note_trace(std::string_view traceparent);
 };
 
-// The fields of a line that say who calls. `user` and `client` are empty for the holder of a pass.
-std::string caller_fields(std::string_view user, std::string_view client, std::uint64_t pass_id);
+// The fields of a line that say who calls. The holder of a pass has only a `service`, and a user
+// has none.
+std::string caller_fields(std::string_view user, std::string_view client, std::string_view service,
+                          std::uint64_t pass_id);
 
 class Audit {
  public:

@@ -165,16 +165,8 @@ std::shared_ptr<Awaited<CapabilityList>> Listings::capabilities(const std::strin
   return fetch->awaited;
 }
 
-bool Listings::may_log(const std::string& subject) {
-  const std::uint64_t now_ns = clock_.now_ns();
-  std::erase_if(logged_ns_, [&](const auto& one) { return now_ns >= one.second; });
-  constexpr std::size_t kMostLines = 20;  // in a minute
-  return logged_ns_.size() < kMostLines &&
-         logged_ns_.emplace(subject, now_ns + 60 * kNsPerSecond).second;
-}
-
 void Listings::log_left_out(const std::string& address, const Failure& why) {
-  if (!may_log(address)) return;
+  if (!caller_.may_log(address)) return;
   spdlog::warn("event=left_out address={} reason={}", json_text(agent::without_passes(address)),
                json_text(first_bytes(detail_of(why), 200)));
 }

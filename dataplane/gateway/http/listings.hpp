@@ -61,8 +61,6 @@ class Listings {
                                                         const std::string& after);
   // Logs that the tools or the card of this address are not used, once a minute.
   void log_left_out(const std::string& address, const Failure& why);
-  // Whether a line about this subject may be logged now.
-  bool may_log(const std::string& subject);
 
   std::shared_ptr<void> of_mcp;  // mcp/server_lists.hpp
 
@@ -73,7 +71,6 @@ class Listings {
   Clock& clock_;
   // The router limits the requests of the whole gateway, and heartbeats must get through.
   RateLimit lookups_{64, 10 * kNsPerMs};
-  std::map<std::string, std::uint64_t> logged_ns_;
   std::map<std::string, std::shared_ptr<CapabilityFetch>> capabilities_;
 };
 

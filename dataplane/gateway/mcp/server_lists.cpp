@@ -258,7 +258,7 @@ class ServerLists::Fetch {
     const auto log = [&](std::string_view event, std::string_view name, std::string_view why) {
       const std::string tool =
           agent::without_passes(std::string(first_bytes(name, kMostQuotedBytes)));
-      if (++lines > kMostLogged || !owner_.listings_.may_log(address_ + " " + tool)) return;
+      if (++lines > kMostLogged || !owner_.caller_.may_log(address_ + " " + tool)) return;
       spdlog::log(event == "mended" ? spdlog::level::info : spdlog::level::warn,
                   "event={} address={} tool={} reason={}", event, json_text(address_),
                   json_text(tool), json_text(why));

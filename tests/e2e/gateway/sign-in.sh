@@ -76,6 +76,8 @@ check "users are agents" gets true 'any(.agents[].name; startswith("acme/prod/pe
 # ---- Tokens.
 ann=$(token_of ann)
 check "--check-token shows the grants" tells '^grant 1 +fits +groups has engineering: call mcp/\*' <<<"$ann"
+is "so does gateway show" "$(get '."sign-in.grants"[0] | "\(.has) \(.call[0])"' gateway show --file g.yaml)" \
+  'engineering mcp/*'
 is "the server learns the user" "$(call "$ann") $(jq -r '.result.content[0].text | fromjson |
   ."sluice/caller" | .service + " " + .user' answer)" '200 acme/prod/people ann'
 id_token=$(SCOPE='openid fleet' token_of ann id_token)
@@ -91,6 +93,7 @@ with sluice.sync.Agent(routers='ws://127.0.0.1:7680') as agent: print(agent.name
 # ---- The pass of the users.
 ask revoke --file people.pass >/dev/null
 check "without a good pass, users get 503" wait_for 30 answers 503 "$ann"
+check "which is a problem" wait_for 30 gets true 'any(.problems[]; .name == "users_pass_refused")' status
 set_up ''
 check "a new one needs no reload" wait_for 30 answers 200 "$ann"
 

@@ -56,6 +56,7 @@ class ScriptedCaller final : public Caller {
     return may_call(server);
   }
   bool has_only_tools() const override { return false; }
+  bool may_log(const std::string& /*subject*/) override { return true; }
   std::expected<std::unique_ptr<Call>, Failure> ask(const Ask& ask, OnReply on_reply) override {
     if (!may_call(ask.to)) return std::unexpected(refused(Refusal::kDenied, "not allowed"));
     return std::make_unique<Handle>(calls.emplace_back(Asked{

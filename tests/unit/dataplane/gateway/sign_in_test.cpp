@@ -315,9 +315,9 @@ TEST(CallRecords, HaveOneLineForEachCallAndNoSecret) {
   Peer& socket = gateway.send(std::string(kHandshake) + hello_of());
   socket.send(message_of(kCall, 3, R"({"to":"@web/a"})", "hello"));
   gateway.run();
-  EXPECT_THAT(gateway.take_log(),
-              ContainsRegex("^event=call pass=0+1 from=:: to=web/a member=[-0-9a-f]{36} result=ok "
-                            "delivered=yes ms=0 in=5 out=5\n$"));
+  EXPECT_THAT(gateway.take_log(), ContainsRegex("^event=call service=[a-z/]+ pass=0+1 "
+                                                "from=:: to=web/a member=[-0-9a-f]{36} result=ok "
+                                                "delivered=yes ms=0 in=5 out=5\n$"));
   gateway.world.pool.audit().cover("off");
   EXPECT_EQ(gateway.status(token), 200U);
   EXPECT_EQ(gateway.take_log(), "");
