@@ -122,6 +122,7 @@ scenarios_by_suite = {
     ['services/promise', [agent_shared], 250],
     ['services/rolling-deploy', [if_plain_library, replica_agent], 270],
     ['services/sealing', [agent_shared, datagram_agent], 300],
+    ['services/sealing-cluster', [agent_shared], 200],
     ['services/sessions', [agent_shared, clock_shift], 420],
     ['tenants/commands', [clock_shift], 180],
     ['tenants/key-change', [agent_shared], 270],
