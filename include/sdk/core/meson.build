@@ -45,23 +45,13 @@ install_subdir('../examples', strip_directory: true, exclude_directories: 'repli
 python = find_program('/usr/bin/python3', 'python3', required: false)
 if python.found()
   modules = run_command(python, files('python_folder.py'), get_option('prefix'), check: true).stdout().strip()
-  python_sources = files('../python/sluice/__init__.py', '../python/sluice/__main__.py', '../python/sluice/_agent.py',
-    '../python/sluice/_handlers.py', '../python/sluice/_library.py', '../python/sluice/_selectors.py',
-    '../python/sluice/_upload.py', '../python/sluice/sync.py', '../python/sluice/py.typed',
-    '../python/sluice/_calls.py', '../python/sluice/_connection.py', '../python/sluice/_frames.py',
-    '../python/sluice/_gateway.py', '../python/sluice/_identity.py', '../python/sluice/_link.py',
-    '../python/sluice/_message.py', '../python/sluice/_native.py', '../python/sluice/_offers.py',
-    '../python/sluice/_options.py', '../python/sluice/_sync_handlers.py', '../python/sluice/_sync_link.py',
-    '../python/sluice/_connector.py', '../python/sluice/_credentials.py', '../python/sluice/_gateway_asking.py',
-    '../python/sluice/_gateway_events.py', '../python/sluice/_gateway_serving.py', '../python/sluice/_threads.py',
-    '../python/sluice/testing.py')
-  install_data(python_sources, install_dir: modules / 'sluice')
+  install_subdir('../python/sluice', install_dir: modules, exclude_directories: '__pycache__')
   # For pip, with the library inside: ninja python-wheel
   python_wheel = custom_target('wheel',
     input: ['make_wheel.py', '../python/pyproject.toml', '../../sluice/agent.h', agent_shared],
     output: 'sluice_agent-@0@-py3-none-linux_@1@.whl'.format(meson.project_version(), host_machine.cpu_family()),
     command: [python, '@INPUT@', '@OUTPUT@'],
-    depend_files: python_sources)
+    build_always_stale: true, build_by_default: false)  # it packs whatever the folder has
   alias_target('python-wheel', python_wheel)
 endif
 import('pkgconfig').generate(agent_shared, name: 'sluice-agent', filebase: 'sluice-agent',
