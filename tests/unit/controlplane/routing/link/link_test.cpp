@@ -106,10 +106,10 @@ TEST_F(LinkTest, AllObserversLearnEverythingInTheOrderOfTheirSubscription) {
   dataplane_.accept();
   run_until([this] { return link_.info().events == 1; });
   link_.stop();
-  // This dataplane has no heartbeat, so it counts as stalled at once, which repeats the state.
+  // This dataplane has no heartbeat, so it counts as stalled at once. That is no new state.
   EXPECT_EQ(told,
             "1:connecting 2:connecting 1:connected 2:connected 1:syncing 2:syncing "
-            "1:syncing 2:syncing 1:event 2:event 1:disconnected 2:disconnected ");
+            "1:event 2:event 1:disconnected 2:disconnected ");
 }
 
 TEST_F(LinkTest, AnObserverMayStopTheLinkWhenItConnects) {
