@@ -145,7 +145,7 @@ struct Rules final : Front<api::Rules> {
 };
 struct Passes final : Front<api::Passes> {
   using Front::Front;
-  SLUICE_CALL(List, kReads, "")
+  SLUICE_CALL(List, kObserves, "")
   SLUICE_CALL(Create, kSecret, "service tenant lasts_s offer weight instances users tools reply.id")
 };
 struct LoadTest final : Front<api::LoadTest> {

@@ -49,6 +49,22 @@ void fill_cluster(const ClusterView& view, api::ClusterStatus& cluster) {
     cluster.add_obstacles(finding);
 }
 
+void fill_gateways(const health::Facts& facts, api::StatusReply& reply) {
+  for (const health::GatewayPort& port : facts.gateway_ports) {
+    api::GatewayStatus& gateway = *reply.add_gateways();
+    gateway.set_port(port.name);
+    if (port.attached) gateway.set_attached(*port.attached);
+    if (port.name != facts.gateway.port) continue;
+    gateway.set_certificate_ends_s(facts.gateway.certificate_ends_s);
+    for (const health::Use& use : facts.gateway.limits) {
+      api::GatewayStatus::Limit& limit = *gateway.add_limits();
+      limit.set_key(use.name);
+      limit.set_used(use.used);
+      limit.set_limit(use.limit);
+    }
+  }
+}
+
 }  // namespace
 }  // namespace watching
 
@@ -178,6 +194,7 @@ void HealthWatch::fill(api::StatusReply& reply) {
   health::Facts facts = gather();
   const health::Findings found = health::find_problems(facts);
   reply = std::move(facts.status);
+  watching::fill_gateways(facts, reply);
   reply.set_checks(static_cast<std::uint32_t>(health::all_rows().size()));
   health::set_problems(found, reply);
 }

@@ -40,8 +40,8 @@ answered() {
 }
 is "the read-only socket refuses all calls but these" "$(answered)" "$(echo Agents/{List,Show} \
   Capabilities/{Explain,List,Show} Cluster/{Check,ListNodes} Configuration/{History,State} DeadLetters/List \
-  Forwarding/{ListLimits,ListPeers,ListPorts,ListTenants,LookupRoute} Router/{Drops,ListTraces,Stats,Status} \
-  Rules/List)"
+  Forwarding/{ListLimits,ListPeers,ListPorts,ListTenants,LookupRoute} Passes/List \
+  Router/{Drops,ListTraces,Stats,Status} Rules/List)"
 check "a command is told why" refused 'this socket is read-only' \
   "$sluice" "${reading[@]}" agent add "$(agent eve)" 10.77.1.9:1 --tenant 1
 check "it starts no trace" refused 'read-only' "$sluice" "${reading[@]}" trace --timeout 1
