@@ -129,6 +129,9 @@ struct CallOptions {
   bool detached = false;
   Message parent = {};
   std::chrono::milliseconds lifetime = {};  // of a post; 0: no limit
+  // As W3C's header. Empty or not valid: that of the parent, if the call is not detached.
+  std::string traceparent = {};
+  bool trace = false;  // routers record its first datagrams, for `sluice trace`
 };
 
 // The agents that a record concerns, by their ids.
@@ -326,6 +329,11 @@ class Calls {
     if (!options.detached) call.parent = options.parent ? options.parent.get() : handled();
     if (call.parent != nullptr) call.flags |= SLUICE_NESTED;
     if (options.priority) call.flags |= SLUICE_PRIORITY;
+    if (!options.traceparent.empty()) {  // otherwise an earlier library takes the call, too
+      call.traceparent = options.traceparent.c_str();
+      call.flags |= SLUICE_TRACEPARENT;
+    }
+    if (options.trace) call.flags |= SLUICE_TRACE;
     if (options.repeatable) call.flags |= SLUICE_REPEATABLE;
     if (call.wait_ms != 0 || call.silence_ms != 0) call.flags |= SLUICE_PATIENT;
     return call;

@@ -51,6 +51,10 @@ class TestMessage : public Message {
     const char* who = user.empty() ? nullptr : user.c_str();
     if (sluice_test_set_caller(fields_, name.c_str(), tenant, who, &error) != 0) throw Error(error);
   }
+  void set_traceparent(const std::string& traceparent) {
+    sluice_error error;
+    if (sluice_test_set_traceparent(fields_, traceparent.c_str(), &error) != 0) throw Error(error);
+  }
   // To set `capability`, `from`, `type`, `priority` and `deadline_ns`.
   sluice_message& fields() noexcept { return *fields_; }
 

@@ -36,6 +36,12 @@ inline SipKey ticket_key(const CapabilitySecrets& secrets) noexcept {
           siphash24(from, std::string_view("ticket-1"))};
 }
 
+// Tickets for reports have a key of their own, because they must not renew a lease.
+inline SipKey report_key(const SipKey& ticket_key) noexcept {
+  return {siphash24(ticket_key, std::string_view("report-0")),
+          siphash24(ticket_key, std::string_view("report-1"))};
+}
+
 inline Ticket make_ticket(const SipKey& key, const TicketHolder& holder,
                           const TicketTerms& terms) noexcept {
   static_assert(sizeof holder == 36 && sizeof terms == 8, "padding would be hashed");

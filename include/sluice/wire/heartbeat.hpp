@@ -15,8 +15,14 @@
 // Two answers are not to a heartbeat. kBusy answers a registration with kKnowsHeartbeats for which
 // the router has no room. kRegister with the sequence number 0 can follow kRenewed, if the control
 // plane does not have the agent as its ticket says, or has other selectors or terms for it.
+//
+// A heartbeat with a payload is a report of calls (CallReport of agent.proto), and renews nothing.
+// It needs `report_ticket` of RegisterReply, which is bound like the other ticket. The agent
+// repeats make_report() until the control plane answers kReported, and only then sends the next
+// number.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 
 #include "sluice/wire/envelope.hpp"
@@ -54,6 +60,35 @@ inline Envelope make_heartbeat(const Id& agent, std::uint16_t tenant, const Tick
   return e;
 }
 
+inline constexpr std::uint16_t kReportNumbers = 16383;  // they go from 1 to this, and round
+inline constexpr std::uint32_t kMostReportIntervalS = 300;
+
+// `last`: the number of the last report that was counted; 0: none.
+constexpr bool is_later_report(std::uint16_t number, std::uint16_t last) noexcept {
+  const int ahead = (number + kReportNumbers - last) % kReportNumbers;
+  return last == 0 || (ahead != 0 && ahead <= kReportNumbers / 2);
+}
+
+struct ReportHead {
+  std::uint32_t sequence = 0;
+  std::uint16_t number = 0;
+  std::uint32_t interval_s = 0;  // at which the agent reports; 0: it ends, and waits for the answer
+  std::size_t bytes = 0;         // of the payload
+};
+
+inline Envelope make_report(const Id& agent, std::uint16_t tenant, const Ticket& ticket,
+                            const ReportHead& head) noexcept {
+  Envelope e = make_heartbeat(agent, tenant, ticket, head.sequence, head.number);
+  e.payload_length.set(static_cast<std::uint16_t>(head.bytes));
+  e.routing_key.set(head.interval_s);
+  return e;
+}
+
+inline bool is_report(const Envelope& e) noexcept {
+  return e.type == static_cast<std::uint8_t>(MessageType::kHeartbeat) &&
+         e.payload_length.get() != 0;
+}
+
 enum class HeartbeatState : std::uint8_t {
   // The lease goes on. If `wait_ms` is not 0, the router has got another name: the ticket ends
   // after this time, so register at a random time before.
@@ -65,6 +100,8 @@ enum class HeartbeatState : std::uint8_t {
   kNoControlPlane = 2,
   // Send the registration again after `wait_ms`. A ticket remains valid meanwhile.
   kBusy = 3,
+  // Only for a report: it need not be repeated. `wait_ms` is the interval for the next ones.
+  kReported = 4,
 };
 
 struct HeartbeatReply {
@@ -100,7 +137,7 @@ inline Envelope make_heartbeat_reply(const Envelope& asked, const Id& router,
 // A state that a later release adds is read as kRegister.
 inline HeartbeatReply read_heartbeat_reply(const Envelope& e) noexcept {
   const auto state = static_cast<HeartbeatState>(e.message_type.get() & 0xff);
-  return {.state = state <= HeartbeatState::kBusy ? state : HeartbeatState::kRegister,
+  return {.state = state <= HeartbeatState::kReported ? state : HeartbeatState::kRegister,
           .leaving = (e.message_type.get() & kRouterIsLeaving) != 0,
           .wait_ms = static_cast<std::uint32_t>(e.routing_key.get())};
 }

@@ -18,6 +18,7 @@ enum class OptionKind : std::uint8_t {
   kSeal = 1,     // the datagram belongs to a channel
   kHello = 2,    // the payload behind the frame is the first message of the handshake
   kWelcome = 3,  // the second one
+  kTrace = 4,    // see trace_context.hpp
 };
 
 // A hello or a welcome, and the first half of a seal.

@@ -13,7 +13,8 @@
 namespace sluice::agentlib {
 
 // A datagram for the router: `head_bytes` of the head, then the body. The engine owns the body,
-// which stays valid until the next call of any engine function except output().
+// which stays valid until the next call of any engine function except output(). With options, the
+// head is only the envelope, and the body has them and a copy of the frame.
 struct Datagram {
   struct Head {
     Envelope envelope;
@@ -29,6 +30,11 @@ struct Received {
   Envelope envelope;
   Bytes payload;
   const Caller* caller = nullptr;  // the other end of its channel; nullptr: it came in clear
+  Bytes header = {};               // the envelope with its options
+
+  std::optional<TraceContext> trace() const noexcept {
+    return header.size() > kEnvelopeBytes ? find_trace(header) : std::nullopt;
+  }
 };
 
 // Returns nullopt if the datagram is not a message of this version.
@@ -40,7 +46,8 @@ inline std::optional<Received> parse(Bytes datagram) noexcept {
       header + e.payload_length.get() > datagram.size()) {
     return std::nullopt;
   }
-  return Received{e, datagram.subspan(header, e.payload_length.get())};
+  return Received{e, datagram.subspan(header, e.payload_length.get()), nullptr,
+                  datagram.first(header)};
 }
 
 // Whether a data message has a frame. Without one, a program sent it as a single datagram.

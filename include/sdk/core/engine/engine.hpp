@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "sdk/core/engine/admission.hpp"
+#include "sdk/core/engine/call_counts.hpp"
 #include "sdk/core/engine/counters.hpp"
 #include "sdk/core/engine/datagram.hpp"
 #include "sdk/core/engine/failure.hpp"
@@ -52,7 +53,8 @@ struct EngineOptions {
   std::uint64_t router_round_trip_ns = 0;  // 0: not known
   bool is_router_silent = false;           // such time is not the other agent's
   std::uint64_t close_timeout_ns = SLUICE_CLOSE_TIMEOUT_MS * kNsPerMs;
-  bool warns = false;  // by SLUICE_EVENT_WARNING
+  bool warns = false;         // by SLUICE_EVENT_WARNING
+  bool sends_options = true;  // not with payload-keys, whose readers assume 64 bytes of header
   // The router's terms (sluice/wire/terms.hpp).
   std::uint32_t jumbo_bytes = 0;  // the largest datagram to and from it; 0: no jumbo frames
   std::uint64_t runs_until_ns = 0;
@@ -173,6 +175,13 @@ class Engine {
                 const PostOptions& options = {});
   // Like submit(), for a post that must be sealed.
   void submit_post(CallOptions&& options, std::uint64_t now_ns);
+  // Counting for reports (counting.cpp). All calls but posts are counted when they end.
+  CallCounts& call_counts() noexcept { return call_counts_; }
+  void count_post(const PostOptions& options, std::uint64_t now_ns);
+  // Counts a request that has got its reply as failed after all: the result has `isError`. The
+  // texts are those of its CallOptions; `member` has sent the reply, or is nil.
+  void count_tool_error(std::string_view capability, std::string_view tool, const Id& member,
+                        std::uint64_t now_ns);
   Access& access() noexcept { return access_; }
   // How many messages the program has not fetched, not answered, or still has in a place.
   std::size_t waiting() const noexcept { return requests_.size() + posts_waiting_; }
@@ -338,6 +347,7 @@ class Engine {
   void offer(Call& call, std::uint64_t now_ns);
   std::uint64_t offer_wait_ns(const Call& call, std::uint64_t now_ns) const noexcept;
   std::uint32_t offer_bytes(const Call& call, std::uint64_t now_ns) const noexcept;
+  bool fits_offer(const Call& call, std::uint64_t now_ns) const noexcept;
   void take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns);
   bool follows(const Peer& peer, std::uint64_t offer) const noexcept;
   void choose(Call& call, Peer& peer, std::uint64_t now_ns);
@@ -466,6 +476,7 @@ class Engine {
   void write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out, std::uint64_t now_ns);
   static Bytes fill_frame(Peer& peer, const Sender::Piece& piece, Frame& frame,
                           std::uint64_t now_ns);
+  void add_trace(Datagram& out, const TraceContext& context);
   void write_list(Peer& peer, Datagram& out, std::uint64_t now_ns);
   std::uint16_t credit() const noexcept;
   std::uint32_t piece_bytes(std::uint32_t jumbo_bytes = 0) const noexcept;
@@ -474,6 +485,7 @@ class Engine {
   void share(Peer& peer, const Sender::Piece& first, Datagram& out, std::uint64_t now_ns);
   void take_frames(Received in, std::uint64_t now_ns);
 
+  void count(const Call& call, const Failure* failure, std::uint64_t now_ns);
   void tell(sluice_event_kind kind, const Call& call, MessagePtr message, Failure&& failure);
 
   KeepsBlocks keeps_blocks_;
@@ -489,7 +501,7 @@ class Engine {
   Runs runs_;
   Access access_;
   std::uint64_t first_contacts_ = 0;  // the last Call::first_contact
-  std::vector<Block> shared_;  // the bodies of shared datagrams, until the next input or advance
+  std::vector<Block> shared_;  // bodies with several frames or an option, until the next input
   std::uint32_t chances_ = 0;  // to share one, which the terms did not allow
   bool needs_terms_ = false;
   Fifo<Event, 1024> events_;
@@ -522,6 +534,7 @@ class Engine {
   std::uint32_t sequence_ = 0;
   EngineStatus counters_;  // without memory and peers
   Counters tally_;
+  CallCounts call_counts_;
   Admission admission_;
   FailureLoad failures_;
   std::uint64_t now_ns_ = 0;  // the latest time that the engine was given

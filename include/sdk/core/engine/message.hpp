@@ -8,6 +8,7 @@
 #include <cstring>
 #include <memory>
 #include <new>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -16,6 +17,7 @@
 #include "sluice/agent.h"
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/ids.hpp"
+#include "sluice/wire/trace_context.hpp"
 
 namespace sluice::agentlib {
 
@@ -52,7 +54,8 @@ struct Message : sluice_message {
   std::uint32_t place = 0;                // that it takes: the index of its Places; 0: none
   std::atomic<bool> is_answered = false;  // by the program, which may ask from any thread
   bool was_read = false;                  // a first part: the program has read the last one
-  std::atomic<std::uint32_t> lends = 0;   // further owners: see Payload::lend()
+  std::optional<TraceContext> trace;
+  std::atomic<std::uint32_t> lends = 0;  // further owners: see Payload::lend()
 
   std::byte* bytes() noexcept { return reinterpret_cast<std::byte*>(this + 1); }
   Id sender() const noexcept { return load<Id>(from); }

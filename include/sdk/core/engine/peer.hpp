@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -96,13 +97,26 @@ struct CallOptions {
   bool is_post = false;          // nobody is told what becomes of it
   // The name of `to` or `handler`, if that is a plain capability. A member's pass must allow it.
   std::shared_ptr<const std::string> capability = nullptr;
+  // These two only name the row in which the call is counted. For a call by name: service_of() it.
+  std::shared_ptr<const std::string> service = nullptr;
+  std::shared_ptr<const std::string> tool = nullptr;  // of an MCP server
+  // Default: the parent's. The flag SLUICE_TRACE asks for the routers' own records.
+  std::optional<TraceContext> trace = std::nullopt;
 };
+
+// Returns organisation/namespace/service of an agent's name; nullptr for an id.
+std::shared_ptr<const std::string> service_of(std::string_view agent);
 
 struct PostOptions {
   std::uint64_t conversation = 0;
   std::uint8_t priority = SLUICE_NORMAL_PRIORITY;
-  std::uint32_t lifetime_ms = 0;                            // 0: none
-  std::shared_ptr<const std::string> capability = nullptr;  // as in CallOptions
+  std::uint32_t lifetime_ms = 0;  // 0: none
+  std::shared_ptr<const std::string> capability =
+      nullptr;  // with the next three: as in CallOptions
+  std::shared_ptr<const std::string> service = nullptr;
+  std::string_view expression = {};                  // only for counting: the Target has its id
+  std::optional<TraceContext> trace = std::nullopt;  // is left out if there is no room
+  bool is_recorded = false;                          // by routers, as with SLUICE_TRACE
 };
 
 // A message whose parts may arrive in any order.
@@ -218,6 +232,7 @@ struct Call : Timed, InBlock {
   std::uint8_t priority() const noexcept {
     return options.priority.value_or(SLUICE_NORMAL_PRIORITY);
   }
+  std::uint32_t option_bytes() const noexcept { return options.trace ? sizeof(TraceOption) : 0; }
   bool has(std::uint32_t flag) const noexcept { return (options.flags & flag) != 0; }
 };
 
@@ -240,6 +255,7 @@ struct Request : InBlock {
   std::uint64_t look_ns = kNever;  // when Engine::watch_deadlines() must look at it
   std::uint8_t probes = 0;         // since the deadline
   std::uint8_t priority = SLUICE_NORMAL_PRIORITY;
+  std::optional<TraceContext> trace;
   std::vector<std::uint64_t> children;  // calls that end with it
   std::uint32_t next_part = 0;
   std::uint32_t parts_on_way = 0;
