@@ -102,6 +102,7 @@ struct CallOptions {
   std::shared_ptr<const std::string> tool = nullptr;  // of an MCP server
   // Default: the parent's. The flag SLUICE_TRACE asks for the routers' own records.
   std::optional<TraceContext> trace = std::nullopt;
+  bool is_counted = true;  // not the gateway's own questions, which no caller has made
 };
 
 // Returns organisation/namespace/service of an agent's name; nullptr for an id.
