@@ -104,6 +104,7 @@ bool prepare(sluice_agent* agent, const char* to, const void* data, std::size_t 
   call.to = *target;
   call.expression = std::move(destination->expression);
   call.capability = std::move(destination->capability);
+  call.service = std::move(destination->service);
   if (timeout_ms != 0) call.deadline_ns = monotonic_ns() + timeout_ms * kNsPerMs;
   const bool is_sure = (call.flags & SLUICE_ANSWER_WANTED) == 0;
   if (target->all && is_sure) {
@@ -127,6 +128,7 @@ bool prepare(sluice_agent* agent, const char* to, const void* data, std::size_t 
 // The engine knows only the requests of its own agent, so only they can cancel the call.
 void inherit(const sluice_agent& agent, const Message& parent, CallOptions& call) {
   const bool is_request = (parent.flags & SLUICE_ANSWER_WANTED) != 0;
+  if (!call.trace) call.trace = parent.trace;
   if (is_request && !is_open_request(parent)) return;
   if (is_request && parent.owner.lock() == agent.core) {
     call.parent = parent.id;
@@ -158,6 +160,9 @@ bool prepare(sluice_agent* agent, const sluice_call& given, CallOptions& call,
     call.wait_ns = given.wait_ms * kNsPerMs;
     call.silence_ns = given.silence_ms * kNsPerMs;
   }
+  if ((given.flags & SLUICE_TRACEPARENT) != 0 && given.traceparent != nullptr) {
+    call.trace = parse_traceparent(given.traceparent);
+  }
   if ((given.flags & SLUICE_NESTED) != 0 && given.parent != nullptr) {
     inherit(*agent, message_of(given.parent), call);
   }
@@ -169,6 +174,8 @@ int post(sluice_agent& agent, const char* to, Bytes data, std::uint16_t type, Po
   auto destination = agent.core->resolve(to);
   if (!destination) return tell(error, destination.error());
   options.capability = std::move(destination->capability);
+  options.service = std::move(destination->service);
+  options.expression = destination->expression;
   const auto ok = agent.core->post(destination->target, data, type, options);
   return ok ? 0 : tell(error, ok.error());
 }
@@ -283,7 +290,9 @@ int sluice_post_call(sluice_agent* agent, const sluice_call* given, sluice_error
     return post(*agent, all->to, bytes_of(all->data, all->data_size), call.type,
                 {.conversation = call.conversation,
                  .priority = call.priority.value_or(SLUICE_NORMAL_PRIORITY),
-                 .lifetime_ms = all->timeout_ms},
+                 .lifetime_ms = all->timeout_ms,
+                 .trace = call.trace,
+                 .is_recorded = (all->flags & SLUICE_TRACE) != 0},
                 error);
   });
 }

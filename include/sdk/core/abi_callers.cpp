@@ -1,4 +1,5 @@
-// The C interface for callers: who has sent a message, and who may.
+// The C interface for callers: who has sent a message, in which trace, and who may.
+#include <cstring>
 #include <optional>
 #include <string>
 #include <vector>
@@ -28,6 +29,17 @@ int sluice_allow(sluice_agent* agent, const char* capability, const char* const*
 
 const sluice_caller* sluice_caller_of(const sluice_message* message) {
   return message == nullptr ? nullptr : message_of(message).caller.get();
+}
+
+int sluice_traceparent(const sluice_message* message, char text[SLUICE_TRACEPARENT_BYTES]) {
+  static_assert(SLUICE_TRACEPARENT_BYTES == kTraceparentBytes + 1);
+  if (text == nullptr) return 0;
+  text[0] = '\0';
+  if (message == nullptr) return 0;
+  const std::optional<TraceContext>& context = message_of(message).trace;
+  if (!context) return 0;
+  std::memcpy(text, traceparent_chars(*context).data(), SLUICE_TRACEPARENT_BYTES);
+  return 1;
 }
 
 }  // extern "C"

@@ -180,6 +180,20 @@ int sluice_test_set_caller(sluice_message* message, const char* name, uint32_t t
   });
 }
 
+int sluice_test_set_traceparent(sluice_message* message, const char* traceparent,
+                                sluice_error* error) {
+  return guarded(error, kFailed, [&] {
+    const auto context = parse_traceparent(traceparent == nullptr ? "" : traceparent);
+    if (!is_made_by_hand(message) || !context) {
+      return tell(error, SLUICE_INVALID,
+                  "this needs a request of sluice_test_message(), and a text like "
+                  "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01");
+    }
+    message_of(message).trace = context;
+    return 0;
+  });
+}
+
 void sluice_test_free(const sluice_test_reply* reply) {
   if (reply != nullptr) static_cast<const TestRequester*>(reply)->destroy();
 }

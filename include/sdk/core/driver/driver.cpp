@@ -35,6 +35,7 @@ Driver::Driver(Identity identity, const EngineOptions& options, std::optional<Se
       sealer_(std::move(sealer)),
       datagrams_(4) {
   session_.spread();
+  engine_.options().sends_options = !sealer_;
 }
 
 std::uint64_t Driver::submit(CallOptions&& options, std::uint64_t now_ns) {
@@ -60,15 +61,18 @@ Status Driver::post(const Target& to, Bytes payload, std::uint16_t type, std::ui
     return fail(ErrorCode::kExhausted, "a datagram can have at most " + std::to_string(most) +
                                            " bytes; send longer messages with confirmation");
   }
+  engine_.count_post(options, now_ns);
   if (engine_.options().seal == Seal::kRequired) {
     const std::uint64_t lifetime_ns = options.lifetime_ms * kNsPerMs;
     engine_.submit_post({.to = to,
                          .payload = Payload::copy(payload),
+                         .flags = options.is_recorded ? std::uint32_t{SLUICE_TRACE} : 0,
                          .type = type,
                          .deadline_ns = lifetime_ns == 0 ? kNever : now_ns + lifetime_ns,
                          .conversation = options.conversation,
                          .priority = options.priority,
-                         .capability = options.capability},
+                         .capability = options.capability,
+                         .trace = options.trace},
                         now_ns);
     return {};
   }
@@ -107,7 +111,20 @@ void Driver::drain(std::uint64_t now_ns) {
   session_.leave(now_ns);
 }
 
+bool Driver::finish_reports(std::uint64_t now_ns) {
+  const EngineOptions& options = engine_.options();
+  return reporter_.finish(options.router_round_trip_ns, now_ns) && !options.is_router_silent;
+}
+
+void Driver::report_calls(std::uint64_t now_ns) {
+  const EngineOptions& options = engine_.options();
+  if (auto report = reporter_.next(options.datagram_bytes, options.router_round_trip_ns, now_ns))
+    send_request({session_.router(), std::move(*report)});
+}
+
 void Driver::unregister(std::uint64_t now_ns) {
+  for (std::string& report : reporter_.take_rest(engine_.options().datagram_bytes))
+    send_request({session_.router(), std::move(report)});
   for (const auto& request : session_.unregister(time_at(now_ns)))
     send_request(request);
 }
@@ -133,7 +150,7 @@ void Driver::set_routers(const RouterList& list, std::uint64_t now_ns) {
 
 std::uint64_t Driver::next_ns() const noexcept {
   return std::min({engine_.next_ns(), session_.next_ns(), routers_[router_].watch.next_ns(),
-                   load_due_ns_, silence_.long_ns(), channels_.next_ns()});
+                   load_due_ns_, silence_.long_ns(), channels_.next_ns(), reporter_.next_ns()});
 }
 
 void Driver::advance(std::uint64_t now_ns) {
@@ -178,6 +195,7 @@ void Driver::send(std::uint64_t now_ns) {
   for (std::string& handshake : channels_.handshakes())
     send_request({router_, std::move(handshake)});
   channels_.handshakes().clear();
+  if (now_ns >= reporter_.next_ns()) report_calls(now_ns);
   const bool asks_mtu = mtu_questions_ != 0 && is_registered_;
   if ((engine_.needs_terms() || asks_mtu) && now_ns >= terms_asked_ns_ + kTermsNs / 2) {
     if (asks_mtu) --mtu_questions_;
@@ -238,8 +256,9 @@ void Driver::take(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
   if (engine_.input(datagram, now_ns) && router != router_) routers_[router_].watch.suspect(now_ns);
   const auto in = parse(datagram);
   if (!in || is_for_another(in->envelope, engine_.options().self)) return;
-  measure(router, in->envelope, now_ns);
   const auto type = static_cast<MessageType>(in->envelope.type);
+  if (type == MessageType::kHeartbeatReply && reporter_.take_answer(in->envelope, now_ns)) return;
+  measure(router, in->envelope, now_ns);
   if (type == MessageType::kEcho && in->envelope.source != engine_.options().self) {
     return answer_echo(router, *in);
   }
@@ -247,6 +266,7 @@ void Driver::take(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
   session_.input(router, in->envelope,
                  {reinterpret_cast<const char*>(in->payload.data()), in->payload.size()}, now_ns,
                  is_registration ? network_.source(router) : std::nullopt);
+  reporter_.follow(now_ns);
   has_answer_ = has_answer_ || is_registration || type == MessageType::kResolveReply;
   look_at_start(now_ns);
   channels_.advance(now_ns);  // before the next datagram, which may be the first call

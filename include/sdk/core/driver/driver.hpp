@@ -1,7 +1,7 @@
 // An agent without sockets, threads and clock: it joins engine, session and channels,
-// reports the load, and changes the router when the first one is silent. Give it each datagram and
-// the time, call advance() at next_ns(), and send() after each change. So simulations run the same
-// code as programs. One thread at a time.
+// reports load and calls, and changes the router when the first one is silent. Give it each
+// datagram and the time, call advance() at next_ns(), and send() after each change. So simulations
+// run the same code as programs. One thread at a time.
 #pragma once
 
 #include <cstddef>
@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "sdk/core/driver/call_reporter.hpp"
 #include "sdk/core/driver/network.hpp"
 #include "sdk/core/driver/router_watch.hpp"
 #include "sdk/core/driver/sealer.hpp"
@@ -40,7 +41,10 @@ class Driver {
   Status allow(const char* capability, const std::optional<std::vector<std::string>>& callers);
   // Begins the orderly end: leaves all capabilities, and see Engine::drain().
   void drain(std::uint64_t now_ns);
-  // Tells all routers that the agent has ended.
+  // Call this when no call is left, and send() after it. Returns true, for a fraction of a second
+  // at most, until the router has confirmed the last report of calls.
+  bool finish_reports(std::uint64_t now_ns);
+  // Tells all routers that the agent has ended. Reports that are not confirmed go once more.
   void unregister(std::uint64_t now_ns);
   // The last change of the registration that the program has not fetched.
   std::optional<Event>& router_event() noexcept { return router_event_; }
@@ -104,6 +108,7 @@ class Driver {
   void resolve_calls(std::uint64_t now_ns);
   void send_requests(std::uint64_t now_ns);
   void send_request(const Session::Request& request);
+  void report_calls(std::uint64_t now_ns);
   void measure_load(std::uint64_t now_ns);
   void report_load(bool is_renewal, std::uint64_t now_ns);
   void watch_router(std::uint64_t now_ns);
@@ -122,6 +127,8 @@ class Driver {
   Engine engine_;
   Session session_;
   Channels channels_{engine_, session_};
+  CallReporter reporter_{engine_.call_counts(), session_,
+                         load<std::uint64_t>(session_.identity().id.bytes.data())};
   std::vector<Router> routers_;
   std::optional<Sealer> sealer_;
   std::vector<Datagram> datagrams_;

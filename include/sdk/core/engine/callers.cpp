@@ -75,6 +75,7 @@ void Engine::end_unwanted(Peer& peer, std::uint64_t transfer) {
 bool Engine::follow_parent(Call& call, std::uint64_t now_ns) {
   Request* parent = requests_.find(call.options.parent);
   if (parent != nullptr && !call.options.priority) call.options.priority = parent->priority;
+  if (parent != nullptr && !call.options.trace) call.options.trace = parent->trace;
   if (!call.wants_reply()) return true;
   if (parent == nullptr || parent->peer == nullptr) {
     call.is_orphan = true;

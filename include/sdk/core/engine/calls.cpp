@@ -30,6 +30,7 @@ std::uint64_t Engine::submit(CallOptions&& options, std::uint64_t now_ns) {
   Call& added = calls_.add(std::move(call));
   const std::uint64_t id = added.id;
   if (added.options.parent != 0 && !follow_parent(added, now_ns)) return id;
+  if (!options_.sends_options) added.options.trace.reset();
   if (denial_) {
     fail(added, *denial_, now_ns);
   } else if (added.options.expression.empty()) {
@@ -92,7 +93,7 @@ void Engine::begin(Call& call, std::uint64_t now_ns) {
     const bool fits = size <= piece_bytes();
     call.is_direct =
         options_.seal == Seal::kOff && !call.upload &&
-        (call.options.to.all || (call.has(SLUICE_REPEATABLE) && size <= offer_bytes(call, now_ns)));
+        (call.options.to.all || (call.has(SLUICE_REPEATABLE) && fits_offer(call, now_ns)));
     if (call.is_direct && !fits) {
       return fail(call,
                   {.reason = SLUICE_TOO_LARGE,
@@ -116,6 +117,8 @@ void Engine::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   if (call.options.is_post) message->flags |= frame_flag::kPost;
   message->type = call.options.type;
   message->priority = call.priority();
+  message->option_bytes = static_cast<std::uint8_t>(call.option_bytes());
+  message->is_recorded = call.has(SLUICE_TRACE);
   const Payload& compressed = call.options.compressed;
   message->payload =
       (peer.expands() && compressed.is_compressed() ? compressed : call.options.payload).view();
@@ -293,7 +296,7 @@ void Engine::cancel(std::uint64_t id, std::uint64_t now_ns) {
   }
 }
 
-void Engine::fail(Call& call, Failure failure, std::uint64_t) {
+void Engine::fail(Call& call, Failure failure, std::uint64_t now_ns) {
   const bool other_knows = failure.reason != SLUICE_REFUSED && failure.reason != SLUICE_RESTARTED;
   if (other_knows && call.peer != nullptr && call.transfer != 0) {
     send_cancel(*call.peer, call.transfer);
@@ -304,6 +307,7 @@ void Engine::fail(Call& call, Failure failure, std::uint64_t) {
   if (failure.delivered != SLUICE_NOT_DELIVERED && !call.is_idempotent) failure.retryable = false;
   if (call.collector == 0 && !call.options.is_post) tally_.fail(failure.reason);
   if (closing_.finish_ns != kNever && !call.wants_reply()) tally_.lose(Counter::kDroppedUnsent);
+  count(call, &failure, now_ns);
   tell(SLUICE_EVENT_FAILED, call, nullptr, std::move(failure));
   end(call);
 }
@@ -372,6 +376,7 @@ void Engine::end(Call& call) {
 void Engine::tell(sluice_event_kind kind, const Call& call, MessagePtr message, Failure&& failure) {
   if (call.collector != 0 || call.options.is_post)
     return tell_collector(kind, call, std::move(message), std::move(failure));
+  if (kind == SLUICE_EVENT_REPLY || kind == SLUICE_EVENT_DELIVERED) count(call, nullptr, now_ns_);
   if (message) message->id = call.id;
   Event event{.kind = kind,
               .id = call.id,

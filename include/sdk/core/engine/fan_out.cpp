@@ -38,14 +38,15 @@ void Engine::ask_member(Call& call, Peer& member, std::uint64_t now_ns) {
   Call& one = calls_.add(std::make_unique<Call>(
       CallOptions{.to = {.id = member.id},
                   .payload = Payload::copy(given.payload.bytes()),
-                  .flags = given.flags & (SLUICE_ANSWER_WANTED | SLUICE_PART),
+                  .flags = given.flags & (SLUICE_ANSWER_WANTED | SLUICE_PART | SLUICE_TRACE),
                   .type = given.type,
                   .deadline_ns = given.is_post ? call.own_deadline_ns : given.deadline_ns,
                   .handler = given.to.id,
                   .priority = given.priority,
                   .silence_ns = given.silence_ns,
                   .is_post = given.is_post,
-                  .capability = given.capability}));
+                  .capability = given.capability,
+                  .trace = given.trace}));
   one.collector = given.is_post ? 0 : call.id;
   one.first_offer_ns = now_ns;
   reply.call = one.id;

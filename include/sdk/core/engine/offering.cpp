@@ -44,7 +44,7 @@ void Engine::offer(Call& call, std::uint64_t now_ns) {
     ++call.offers;
   }
   if (call.is_direct && !call.options.to.all &&
-      (options_.seal != Seal::kOff || call.options.payload.size() > offer_bytes(call, now_ns))) {
+      (options_.seal != Seal::kOff || !fits_offer(call, now_ns))) {
     end_offer(call, nullptr);  // only an ordinary offer can be shorter
     call.may_have_run = true;
     call.is_direct = false;
@@ -88,6 +88,11 @@ std::uint32_t Engine::offer_bytes(const Call& call, std::uint64_t now_ns) const 
   const bool is_least = call.offers >= 6 && call.offers % 2 == 0;
   const std::uint32_t head = sizeof(Datagram::Head) + options_.sealed_bytes;
   return std::min(piece_bytes(), (is_least ? PathSize::kLeast : PathSize::kNarrow) - head);
+}
+
+// Whether the next offer can be the whole message.
+bool Engine::fits_offer(const Call& call, std::uint64_t now_ns) const noexcept {
+  return call.options.payload.size() + call.option_bytes() <= offer_bytes(call, now_ns);
 }
 
 void Engine::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {

@@ -1,6 +1,7 @@
 // Creates the datagrams that the engine sends, one at a time.
 #include <algorithm>
 #include <bit>
+#include <cstring>
 #include <utility>
 
 #include "sdk/core/engine/engine.hpp"
@@ -165,6 +166,11 @@ bool Engine::write_offer(Datagram& out, std::uint64_t now_ns) {
   f.transfer.set(call->transfer);
   f.size.set(static_cast<std::uint32_t>(payload.size()));
   f.extra.set(left_ms(call->options.deadline_ns, now_ns));
+  if (call->has(SLUICE_TRACE)) e.flags |= message_flag::kTrace;
+  // A message to all members cannot be cut, so on a narrow path it goes without its context.
+  if (call->is_direct && call->options.trace &&
+      payload.size() + call->option_bytes() <= piece_bytes())
+    add_trace(out, *call->options.trace);
   return true;
 }
 
@@ -237,6 +243,25 @@ void Engine::write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out,
   e.payload_length.set(static_cast<std::uint16_t>(sizeof(Frame) + out.body.size()));
   e.sequence.set(piece.packet);
   if (message.key != 0) e.routing_key.set(message.key);
+  if (piece.bytes.from != 0) return;
+  if (message.is_recorded) e.flags |= message_flag::kTrace;
+  if (message.option_bytes != 0 && message.call->options.trace)
+    add_trace(out, *message.call->options.trace);
+}
+
+// Call this when the datagram is complete. The option lies between envelope and frame, so the frame
+// and the piece are copied behind it.
+void Engine::add_trace(Datagram& out, const TraceContext& context) {
+  const std::size_t frame_bytes = out.head_bytes - kEnvelopeBytes;
+  const std::size_t bytes = sizeof(TraceOption) + frame_bytes + out.body.size();
+  std::byte* body = shared_.emplace_back(make_block(bytes)).get();
+  store(body, option_of(context));
+  std::memcpy(body + sizeof(TraceOption), &out.head.frame, frame_bytes);
+  if (!out.body.empty())
+    std::memcpy(body + sizeof(TraceOption) + frame_bytes, out.body.data(), out.body.size());
+  out.head.envelope.version_and_length = kVersionAndLength + sizeof(TraceOption) / kHeaderUnitBytes;
+  out.head_bytes = kEnvelopeBytes;
+  out.body = {body, bytes};
 }
 
 // Writes the fields that concern the piece, and returns its bytes.
@@ -300,6 +325,12 @@ Datagram Engine::post(const Target& to, Bytes payload, std::uint16_t type, std::
   const std::uint32_t ms = std::min(options.lifetime_ms, kLongestMs);
   e.set_class_and_lifetime(options.priority,
                            ms == 0 ? 0 : static_cast<std::uint8_t>(std::bit_width(ms - 1) + 1));
+  if (options.is_recorded) e.flags |= message_flag::kTrace;
+  const std::size_t traced_bytes = kEnvelopeBytes + sizeof(TraceOption) + payload.size();
+  if (options.trace && traced_bytes <= std::min(options_.datagram_bytes, path_bytes_)) {
+    shared_.clear();  // a program may post for long without any input
+    add_trace(out, *options.trace);
+  }
   return out;
 }
 

@@ -237,6 +237,7 @@ void Engine::hand_over_whole(Request& request) {
   whole->deadline_ns = deadline_ns;
   whole->type = type;
   whole->priority = request.priority;
+  whole->trace = request.trace;
   whole->turn = turn;
   whole->part = 0;
   whole->id = request.wants_reply ? id : 0;

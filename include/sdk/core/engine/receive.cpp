@@ -303,6 +303,7 @@ Engine::Assembled Engine::assemble(Peer& peer, const Frame& frame, const Receive
   const bool is_reply = (frame.flags & frame_flag::kReply) != 0;
   const bool is_part = (frame.flags & frame_flag::kPart) != 0;
   const std::uint32_t part = is_reply || is_part ? frame.extra.get() : 0;
+  const bool has_context = !is_reply && !is_part && frame.offset.get() == 0;
   auto incoming = std::ranges::find_if(peer.incoming, [&](const Incoming& one) {
     return one.transfer == frame.transfer.get() && one.is_reply == is_reply && one.part == part;
   });
@@ -319,6 +320,7 @@ Engine::Assembled Engine::assemble(Peer& peer, const Frame& frame, const Receive
     std::copy_n(peer.id.bytes.begin(), sizeof message->from, message->from);
     message->caller = peer.caller;
     message->type = frame.message_type.get();
+    if (has_context) message->trace = in.trace();
     copy_bytes(piece, message->bytes() + frame.offset.get());
     if (piece.size() == size) {
       const RefuseReason refused = is_compressed ? expand_message(message) : RefuseReason::kNone;
@@ -340,6 +342,7 @@ Engine::Assembled Engine::assemble(Peer& peer, const Frame& frame, const Receive
     return {nullptr, RefuseReason::kAbandoned};
   }
   copy_bytes(piece, incoming->message->bytes() + frame.offset.get());
+  if (has_context) incoming->message->trace = in.trace();
   if (in.caller == nullptr) incoming->message->caller.reset();
   incoming->last_ns = now_ns;
   if (!incoming->have.covers(size)) return {};
@@ -366,6 +369,7 @@ RefuseReason Engine::expand_message(MessagePtr& message) {
   std::ranges::copy(message->from, plain->from);
   plain->caller = std::move(message->caller);
   plain->type = message->type;
+  plain->trace = message->trace;
   memory_ += plain->size;
   memory_ -= message->size;
   message = std::move(plain);
@@ -395,6 +399,7 @@ void Engine::take_message(Peer& peer, const Received& in, const Frame& frame, Me
     request->is_sealed = in.caller != nullptr;
     request->key = in.envelope.routing_key.get();
     request->priority = in.envelope.traffic_class();
+    request->trace = message->trace;
     request->is_movable = !has_more && is_for_any_member(peer, in.envelope) &&
                           (peer.features & agent_feature::kReturns) != 0;
     if (left_ms != 0) {
@@ -432,6 +437,7 @@ void Engine::take_post(const Received& in) {
   std::ranges::copy(in.payload, message->bytes());
   std::ranges::copy(in.envelope.source.bytes, message->from);
   message->type = in.envelope.message_type.get();
+  message->trace = in.trace();
   message->flags = SLUICE_UNCONFIRMED;
   message->sent_to = sent_to;
   message->priority = in.envelope.traffic_class();

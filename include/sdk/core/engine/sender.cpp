@@ -81,7 +81,8 @@ std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_
     if (message.hold_ns > now_ns) continue;  // advance() queues it again
     if (!message.lost.empty()) {
       Range& range = message.lost.back();
-      const Range piece{range.from, range.from + std::min(range.to - range.from, most)};
+      const Range piece{range.from, range.from + std::min(range.to - range.from,
+                                                          most - message.options_at(range.from))};
       range.from = piece.to;
       if (range.from == range.to) message.lost.pop_back();
       Piece again = send(message, piece, now_ns);
@@ -90,8 +91,9 @@ std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_
       return again;
     }
     if (message.begun && message.sent != 0 && message.next == message.payload.size()) continue;
+    const std::uint32_t room = most - message.options_at(message.next);
     const Range piece{message.next,
-                      message.next + std::min(message.payload.size() - message.next, most)};
+                      message.next + std::min(message.payload.size() - message.next, room)};
     message.next = piece.to;
     return send(message, piece, now_ns);
   }
@@ -105,7 +107,8 @@ bool Sender::has_follower(const Piece& first, std::uint32_t used, std::uint32_t 
     return false;
   }
   const auto is_plain = [](const Outgoing& message) {
-    return message.kind == FrameKind::kPiece && !message.payload.is_compressed();
+    return message.kind == FrameKind::kPiece && !message.payload.is_compressed() &&
+           message.option_bytes == 0 && !message.is_recorded;
   };
   const Outgoing& head = *first.message;
   const Outgoing& next = *ready_.front();
@@ -145,7 +148,7 @@ Sender::Piece Sender::send(Outgoing& message, Range bytes, std::uint64_t now_ns)
   message.begun = true;
   probes_ -= std::min(probes_, 1u);
   if (!message.lost.empty() || message.next < message.payload.size()) queue(message);
-  if (sounds_ && bytes.to - bytes.from + head_bytes_ > PathSize::kLeast) {
+  if (sounds_ && datagram_bytes({&message, bytes}) > PathSize::kLeast) {
     sounds_ = false;
     to_sound_ = {&message, bytes};
   }

@@ -30,6 +30,8 @@ struct Outgoing : InBlock {
   std::uint8_t flags = 0;  // frame_flag
   std::uint16_t type = 0;
   std::uint8_t priority = SLUICE_NORMAL_PRIORITY;
+  std::uint8_t option_bytes = 0;  // before the piece with offset 0, which is so much shorter
+  bool is_recorded = false;       // that piece has the flag trace
   std::uint32_t part = 0;
   Payload payload;
   std::uint64_t transfer = 0;  // set by the Sender, except for replies, parts and cancellations
@@ -49,6 +51,9 @@ struct Outgoing : InBlock {
   bool is_beside(const Outgoing& other) const noexcept {
     return transfer == other.transfer && kind == other.kind && !is_numbered() &&
            is_own_part() == other.is_own_part();
+  }
+  std::uint32_t options_at(std::uint32_t offset) const noexcept {
+    return offset == 0 ? option_bytes : 0;
   }
   // Whether the other agent certainly does not have the whole message.
   bool is_certainly_missing() const noexcept {
@@ -185,7 +190,8 @@ class Sender {
   void settle(Sent& sent);  // it is no longer in flight
   void lose(Sent& sent);
   std::uint32_t datagram_bytes(const Sent& sent) const noexcept {
-    return std::max(sent.bytes.to - sent.bytes.from, sent.shared_bytes) + head_bytes_;
+    return std::max(sent.bytes.to - sent.bytes.from, sent.shared_bytes) + head_bytes_ +
+           (sent.message != nullptr ? sent.message->options_at(sent.bytes.from) : 0);
   }
   void take_probed(std::uint32_t next, std::uint64_t map, std::uint64_t now_ns);
   void confirm(const Sent& probed, std::uint64_t now_ns);

@@ -187,7 +187,11 @@ Result<Core::Destination> Core::destination_of(std::string_view text) {
   }
   if (targets_.size() >= kMostKnown) targets_.clear();
   engine_.note_name(target.id, without_secrets(std::string(text)));
-  return targets_.emplace(text, Destination{target, {}, std::move(capability)}).first->second;
+  return targets_
+      .emplace(text,
+               Destination{
+                   target, {}, std::move(capability), is_capability ? nullptr : service_of(text)})
+      .first->second;
 }
 
 Result<Core::Destination> Core::resolve(const std::string& text) {
@@ -206,7 +210,10 @@ Result<Core::Destination> Core::resolve(const std::string& text) {
     return id.has_value();
   });
   if (id && !*id) return std::unexpected(id->error());
-  if (id) return Destination{{.id = **id, .capability = true, .all = destination->target.all}, {}};
+  if (id) {
+    destination->target.id = **id;
+    return destination;
+  }
   if (session_.error()) return std::unexpected(*session_.error());
   return fail(ErrorCode::kTimeout,
               "no router has replied to the request to resolve '" + expression + "'",

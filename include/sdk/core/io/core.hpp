@@ -51,7 +51,8 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   struct Destination {
     Target target;
     std::string expression;
-    std::shared_ptr<const std::string> capability = nullptr;  // as in CallOptions
+    std::shared_ptr<const std::string> capability = nullptr;  // both as in CallOptions
+    std::shared_ptr<const std::string> service = nullptr;
   };
   Result<Destination> destination_of(std::string_view text);
   // Waits for the router's answer.

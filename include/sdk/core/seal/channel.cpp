@@ -34,35 +34,36 @@ void ReplayWindow::add(std::uint64_t counter) noexcept {
   words_[counter / 64 % kWords] |= std::uint64_t{1} << counter % 64;
 }
 
+// The buffer gets the envelope as the tag covers it, then the body: seal, other options, frame and
+// piece.
 bool Channel::seal(Datagram& datagram, std::vector<std::byte>& buffer, Gcm& cipher) {
-  struct Known {
-    Envelope envelope;
-    SealOption option;
-    Frame frame;
-  };
-  constexpr std::size_t kPieceAt = sizeof(SealOption) + sizeof(Frame);
-  const Bytes piece = datagram.body;
-  const bool hides = !caller->is_readable();
+  constexpr std::size_t kOptionsAt = kEnvelopeBytes + sizeof(SealOption);
   Envelope& e = datagram.head.envelope;
-  e.version_and_length = kVersionAndLength + sizeof(SealOption) / kHeaderUnitBytes;
+  const Bytes options = datagram.body.first(e.header_bytes() - kEnvelopeBytes);
+  const Bytes piece = datagram.body.subspan(options.empty() ? 0 : options.size() + sizeof(Frame));
+  const std::size_t piece_at = kOptionsAt + options.size() + sizeof(Frame);
+  const bool hides = !caller->is_readable();
+  e.version_and_length += sizeof(SealOption) / kHeaderUnitBytes;
   if (hides) e.flags |= message_flag::kEncrypted;
-  Known known{e, {}, datagram.head.frame};
-  known.option.head.channel.set(its_number);
-  known.option.head.counter.set(sent);
-  clear_changing(reinterpret_cast<std::byte*>(&known.envelope));
+  SealOption option;
+  option.head.channel.set(its_number);
+  option.head.counter.set(sent);
 
-  std::byte* body = room_in(buffer, kPieceAt + piece.size());
-  store(body, known.option);
-  store(body + sizeof(SealOption), known.frame);
-  if (!hides && !piece.empty()) std::memcpy(body + kPieceAt, piece.data(), piece.size());
+  std::byte* all = room_in(buffer, piece_at + piece.size());
+  store(all, e);
+  clear_changing(all);
+  store(all + kEnvelopeBytes, option);
+  if (!options.empty()) std::memcpy(all + kOptionsAt, options.data(), options.size());
+  store(all + kOptionsAt + options.size(), datagram.head.frame);
+  if (!hides && !piece.empty()) std::memcpy(all + piece_at, piece.data(), piece.size());
   datagram.head_bytes = kEnvelopeBytes;
-  datagram.body = {body, kPieceAt + piece.size()};
+  datagram.body = Bytes(all, piece_at + piece.size()).subspan(kEnvelopeBytes);
   return cipher.seal({.key = keys.send,
                       .counter = sent++,
-                      .known = std::as_bytes(std::span(&known, 1)),
+                      .known = {all, piece_at},
                       .more_known = hides ? Bytes() : piece,
                       .text = hides ? piece : Bytes()},
-                     body + kPieceAt, body + offsetof(SealOption, tag));
+                     all + piece_at, all + kEnvelopeBytes + offsetof(SealOption, tag));
 }
 
 std::optional<Bytes> Channel::open(Bytes header, Bytes option, Bytes payload,

@@ -77,6 +77,7 @@ bool read_signer(std::string_view text, Trust::Signer& signer) {
 std::optional<RegisterReply> read_register_reply(std::string_view payload) {
   enum : std::uint8_t {
     kHeartbeat = 4,
+    kRouter = 5,
     kLeaving = 7,
     kStandby = 8,
     kSeenFrom = 9,
@@ -86,6 +87,8 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
     kPreviousKey = 18,
     kTicket = 14,
     kTicketSeconds = 15,
+    kReportTicket = 16,
+    kReportSeconds = 19,
     kSelectors = 20,
   };
   RegisterReply reply;
@@ -95,6 +98,7 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
     if (field.number == kHeartbeat) {
       reply.heartbeat_s = std::clamp<std::uint64_t>(field.value, 1, 3600);
     }
+    if (field.number == kRouter) reply.router = value_in<Id>(field.bytes).value_or(Id{});
     if (field.number == kLeaving) reply.leaving = field.value != 0;
     if (field.number == kStandby) reply.standby = field.value != 0;
     if (field.number == kKnowsPasses) reply.knows_passes = field.value != 0;
@@ -105,6 +109,8 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
     if (field.number == kTicket) reply.ticket = value_in<Id>(field.bytes);
     if (field.number == kTicketSeconds)
       reply.ticket_s = std::min<std::uint64_t>(field.value, 86'400);
+    if (field.number == kReportTicket) reply.report_ticket = value_in<Id>(field.bytes);
+    if (field.number == kReportSeconds) reply.report_s = static_cast<std::uint32_t>(field.value);
     if (field.number == kSelectors) {
       is_inner_whole = read_selectors(field.bytes, reply.selectors.emplace());
     }

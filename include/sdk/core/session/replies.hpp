@@ -27,6 +27,7 @@ struct RouterReply {
 
 struct RegisterReply : RouterReply {
   std::uint64_t heartbeat_s = 1;
+  Id router;
   bool leaving = false;
   bool standby = false;
   bool knows_passes = false;
@@ -36,6 +37,8 @@ struct RegisterReply : RouterReply {
   std::optional<IpAddress> seen_to;
   std::optional<Id> ticket;
   std::uint64_t ticket_s = 0;
+  std::optional<Id> report_ticket;
+  std::uint32_t report_s = 0;
   std::optional<agent::SelectorReport> selectors;
 };
 

@@ -202,8 +202,9 @@ std::string Session::registration(std::size_t router, bool standby) const {
   body.bytes(4, {reinterpret_cast<const char*>(address.data()), address.size()});
   std::string text = body.number(5, standby).take();
   // Capabilities that filled the datagram in an earlier release must still fit.
-  for (const std::string& more : {ProtobufWriter().number(7, seals()).take(),
-                                  ProtobufWriter().fixed64(6, incarnation_).take()}) {
+  for (const std::string& more :
+       {ProtobufWriter().number(7, seals()).take(),
+        ProtobufWriter().fixed64(6, incarnation_).take(), ProtobufWriter().number(8, 1).take()}) {
     if (text.size() + more.size() + signed_bytes() <= datagram_bytes_) text += more;
   }
   return text;
@@ -337,6 +338,7 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
   error_.reset();
   is_registered_ = true;
   trust_.registered(sealing_pass(), reply.seal, reply.ticket.has_value(), now_ns);
+  report_terms_ = {reply.report_ticket, reply.router, reply.report_s, report_terms_.replies + 1};
   is_translated_ = is_translated;
   heartbeat_ns_ = answer.heartbeat_ns;
   selectors_digest_ = reply.selectors

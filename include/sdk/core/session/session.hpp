@@ -39,6 +39,14 @@ class Session {
     std::uint64_t epoch_ns;  // since 1970
   };
 
+  // What the first router has said about reports of calls.
+  struct ReportTerms {
+    std::optional<Ticket> ticket;  // nullopt: it takes none
+    Id router;
+    std::uint64_t interval_s = 0;
+    std::uint32_t replies = 0;  // grows with each registration
+  };
+
   // `datagram_bytes`: the largest that a registration may have.
   Session(Identity identity, std::size_t datagram_bytes);
   Session(const Session&) = delete;
@@ -72,6 +80,7 @@ class Session {
   bool take_repaired() noexcept { return std::exchange(is_repaired_, false); }
   // Once the agent is registered, this is later than any request of an earlier program.
   std::uint64_t last_request_ns() const noexcept { return clock_.last_ns(); }
+  const ReportTerms& report_terms() const noexcept { return report_terms_; }
   TrustKeeper& trust() noexcept { return trust_; }
   // Whether the agent seals if its tenant does.
   bool seals() const noexcept { return credential_.has_pass() && identity_.payload_keys.empty(); }
@@ -217,6 +226,7 @@ class Session {
   Tickets tickets_{identity_.routers.size(), failover_};
   std::uint64_t heartbeat_ns_ = 0;      // as the first router has granted it
   std::uint16_t selectors_digest_ = 0;  // of its last reply
+  ReportTerms report_terms_;
   std::size_t datagram_bytes_;
   std::vector<Capability> capabilities_;
   std::vector<Capability> remembered_;

@@ -1,0 +1,110 @@
+#include "sdk/core/driver/call_reporter.hpp"
+
+#include <utility>
+
+#include "sdk/core/driver/report_writer.hpp"
+#include "sdk/core/engine/path_size.hpp"
+#include "sluice/base/clock.hpp"
+
+namespace sluice::agentlib {
+
+CallReporter::CallReporter(CallCounts& counts, Session& session, std::uint64_t seed)
+    : counts_(counts), session_(session), random_(seed) {}
+
+void CallReporter::follow(std::uint64_t now_ns) {
+  const Session::ReportTerms& terms = session_.report_terms();
+  if (std::exchange(followed_, terms.replies) == terms.replies) return;
+  // The last router may have counted this report, and the sums of routers are added.
+  if (std::exchange(router_, terms.router) != terms.router && tries_ != 0) go_on(now_ns);
+  if (!ticket_) set_interval(terms.interval_s * 1000);
+  if (!ticket_ && tries_ <= 1) due_ns_ = now_ns;
+  ticket_ = terms.ticket;
+  counts_.turn(ticket_.has_value());
+  if (ticket_) return;
+  waiting_.clear();
+  tries_ = 0;
+}
+
+// Agents that begin together must drift apart.
+void CallReporter::set_interval(std::uint64_t interval_ms) {
+  interval_s_ = static_cast<std::uint32_t>(
+      std::clamp<std::uint64_t>(interval_ms / 1000, 1, kMostReportIntervalS));
+  wait_ns_ = interval_s_ * kNsPerMs * (800 + (random_.next() >> 32) % 400);
+}
+
+bool CallReporter::take_answer(const Envelope& envelope, std::uint64_t now_ns) {
+  const HeartbeatReply reply = read_heartbeat_reply(envelope);
+  const bool is_reported = reply.state == HeartbeatState::kReported;
+  if (tries_ == 0 || envelope.sequence.get() != sequence_) return is_reported;
+  if (is_reported) {
+    set_interval(reply.wait_ms);
+    go_on(now_ns);
+  } else if (reply.state == HeartbeatState::kRegister && ticket_) {
+    ticket_.reset();  // the reply to the registration says whether reports go on
+    session_.renew(now_ns);
+  } else if (finish_ns_ != kNever) {
+    finish_ns_ = 0;  // there is no control plane to wait for
+  }
+  return true;
+}
+
+void CallReporter::go_on(std::uint64_t now_ns) {
+  waiting_.pop_back();
+  tries_ = 0;
+  due_ns_ = now_ns;
+}
+
+void CallReporter::write(std::uint32_t datagram_bytes) {
+  had_failures_ = counts_.failed_ns() != kNever;
+  const std::size_t most = std::max(datagram_bytes, PathSize::kLeast) - kEnvelopeBytes;
+  const auto reports = write_reports(counts_.take(), std::min(most, kMaxReportBytes));
+  waiting_.insert(waiting_.begin(), reports.rbegin(), reports.rend());
+}
+
+std::string CallReporter::first_datagram() {
+  if (tries_++ == 0) {
+    sequence_ = session_.new_question();
+    number_ = static_cast<std::uint16_t>(number_ % kReportNumbers + 1);
+  }
+  const Identity& identity = session_.identity();
+  const std::string& payload = waiting_.back();
+  const Envelope e = make_report(identity.id, identity.tenant, ticket_.value_or(Ticket{}),
+                                 {.sequence = sequence_,
+                                  .number = number_,
+                                  .interval_s = finish_ns_ == kNever ? interval_s_ : 0,
+                                  .bytes = payload.size()});
+  return std::string(reinterpret_cast<const char*>(&e), sizeof e) + payload;
+}
+
+std::optional<std::string> CallReporter::next(std::uint32_t datagram_bytes,
+                                              std::uint64_t round_trip_ns, std::uint64_t now_ns) {
+  // After two minutes or more. The path may be too narrow for it, and later ones must get a chance.
+  constexpr std::uint32_t kMostTries = 30;
+  if (now_ns < next_ns()) return std::nullopt;
+  if (tries_ >= kMostTries) go_on(now_ns);
+  if (waiting_.empty()) write(datagram_bytes);
+  if (waiting_.empty()) return std::nullopt;
+  const std::uint64_t usual_ns = std::min((200 * kNsPerMs) << std::min(tries_, 12U), wait_ns_);
+  due_ns_ = now_ns + 2 * round_trip_ns + (finish_ns_ == kNever ? usual_ns : 30 * kNsPerMs);
+  return first_datagram();
+}
+
+bool CallReporter::finish(std::uint64_t round_trip_ns, std::uint64_t now_ns) {
+  if (finish_ns_ == kNever) {
+    finish_ns_ = now_ns + 200 * kNsPerMs + std::min(6 * round_trip_ns, kNsPerSecond);
+    due_ns_ = now_ns;
+  }
+  wait_ns_ = 0;
+  return now_ns < finish_ns_ && next_ns() != kNever;
+}
+
+std::vector<std::string> CallReporter::take_rest(std::uint32_t datagram_bytes) {
+  std::vector<std::string> datagrams;
+  if (!ticket_) return datagrams;
+  finish_ns_ = 0;
+  for (write(datagram_bytes); !waiting_.empty(); go_on(0))
+    datagrams.push_back(first_datagram());
+  return datagrams;
+}
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,143 @@
+#include "sdk/core/driver/report_writer.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <string_view>
+#include <utility>
+
+#include "sdk/core/engine/failure.hpp"
+#include "sdk/core/session/identity.hpp"
+#include "sluice/agent/call_report_reader.hpp"
+#include "sluice/base/protobuf.hpp"
+#include "sluice/base/utf8.hpp"
+
+namespace sluice::agentlib {
+namespace {
+
+using namespace report_field;
+
+void append_count(std::string& text, std::uint64_t count) {
+  for (; count >= 0x80; count >>= 7)
+    text.push_back(static_cast<char>(count | 0x80));
+  text.push_back(static_cast<char>(count));
+}
+
+std::string_view text_of_id(const Id& id) noexcept {
+  return {reinterpret_cast<const char*>(id.bytes.data()), id.bytes.size()};
+}
+
+std::string fit_for_report(const std::string& text, std::size_t most_bytes) {
+  return shortened(without_controls(without_secrets(text)), most_bytes);
+}
+
+// Fills reports with rows. A row that does not fit goes on in the next one, under the same key.
+class ReportPacker {
+ public:
+  explicit ReportPacker(std::size_t most_bytes) : most_bytes_(most_bytes) {}
+
+  void add(const CountedCalls& row) {
+    key_ = ProtobufWriter()
+               .number(kKind, std::to_underlying(row.kind))
+               .number(kTarget, std::to_underlying(row.target))
+               .bytes(kName, fit_for_report(row.name, kMaxRowNameBytes))
+               .bytes(kTool, fit_for_report(row.tool, kMaxToolBytes))
+               .take();
+    if (rows_ == kMaxReportRows) end_report();
+    add_calls(row);
+    if (row.last_error) add_error(*row.last_error);
+    add_times(kWaited, kWaitedSum, row.waited);
+    add_times(kTaken, kTakenSum, row.taken);
+    for (const MemberCalls& member : row.members) {
+      std::string bytes(text_of_id(member.id));
+      append_count(bytes, member.calls);
+      append_count(bytes, member.failed);
+      add_fields(ProtobufWriter().bytes(kMember, bytes).take());
+    }
+    add_fields(ProtobufWriter().number(kAtOtherMembers, row.calls_at_other_members).take());
+    end_row();
+  }
+  std::vector<std::string> take() {
+    end_report();
+    return std::move(reports_);
+  }
+
+ private:
+  static constexpr std::size_t kFieldHeadBytes = 3;
+
+  // What fits beside the key in a report of its own: at least 84 bytes.
+  std::size_t most_field_bytes() const noexcept {
+    return most_bytes_ - kFieldHeadBytes - key_.size();
+  }
+  void add_fields(const std::string& fields) {
+    if (report_.size() + fields_.size() + fields.size() > most_field_bytes()) end_report();
+    fields_ += fields;
+  }
+  void end_row() {
+    if (fields_.empty()) return;
+    report_ += ProtobufWriter().bytes(kRow, key_ + std::exchange(fields_, {})).take();
+    ++rows_;
+  }
+  void end_report() {
+    end_row();
+    if (!report_.empty()) reports_.push_back(std::exchange(report_, {}));
+    rows_ = 0;
+  }
+
+  void add_calls(const CountedCalls& row) {
+    std::string pairs;
+    for (std::size_t reason = 0; reason < row.failed.size(); ++reason) {
+      if (row.failed[reason] == 0) continue;
+      append_count(pairs, reason);
+      append_count(pairs, row.failed[reason]);
+    }
+    add_fields(ProtobufWriter().number(kCalls, row.calls).bytes(kFailed, pairs).take());
+  }
+  void add_error(const CountedCalls::Error& error) {
+    constexpr std::size_t kBesideText = 32;
+    const std::size_t room = std::min(kMaxErrorTextBytes, most_field_bytes() - kBesideText);
+    const std::string bytes =
+        ProtobufWriter()
+            .number(kErrorReason, std::to_underlying(error.reason))
+            .number(kErrorCode, error.code)
+            .bytes(kErrorMember,
+                   error.member == Id{} ? std::string_view() : text_of_id(error.member))
+            .bytes(kErrorText, fit_for_report(error.text, room))
+            .take();
+    add_fields(ProtobufWriter().bytes(kError, bytes).take());
+  }
+  // A row has each field of times only once, so more buckets than fit begin another row.
+  void add_times(std::uint32_t field, std::uint32_t sum_field, const TimeCounts& times) {
+    constexpr std::size_t kBesidePairs = kFieldHeadBytes + 11 + 6;  // the sum, and one more pair
+    std::string pairs;
+    for (std::size_t i = 0; i < times.counts.size(); ++i) {
+      if (times.counts[i] == 0) continue;
+      if (pairs.size() + kBesidePairs > most_field_bytes()) {
+        add_fields(ProtobufWriter().bytes(field, std::exchange(pairs, {})).take());
+        end_report();
+      }
+      append_count(pairs, times.first + i);
+      append_count(pairs, times.counts[i]);
+    }
+    add_fields(ProtobufWriter().bytes(field, pairs).number(sum_field, times.sum_us).take());
+  }
+
+  std::size_t most_bytes_;
+  std::vector<std::string> reports_;
+  std::string report_;  // its whole rows so far
+  std::size_t rows_ = 0;
+  std::string key_;     // of the present row
+  std::string fields_;  // its others
+};
+
+}  // namespace
+
+std::vector<std::string> write_reports(std::span<const CountedCalls> rows, std::size_t most_bytes) {
+  ReportPacker packer(most_bytes);
+  for (const bool has_failed : {true, false}) {
+    for (const CountedCalls& row : rows)
+      if (row.last_error.has_value() == has_failed) packer.add(row);
+  }
+  return packer.take();
+}
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,101 @@
+// Counts each call of the program when it ends, for the reports to the router.
+#include <algorithm>
+#include <memory>
+#include <string>
+
+#include "sdk/core/engine/engine.hpp"
+
+namespace sluice::agentlib {
+namespace {
+
+// For CallOptions and PostOptions.
+template <class Options>
+CallKey key_of(CallKind kind, const Options& options) noexcept {
+  if (options.capability) return {kind, CallTarget::kCapability, *options.capability};
+  if (!options.expression.empty()) return {kind, CallTarget::kExpression, options.expression};
+  if (options.service) return {kind, CallTarget::kService, *options.service};
+  return {kind, CallTarget::kId};
+}
+
+CallFailure counted_as(const Call& call, const Failure& failure) noexcept {
+  switch (failure.reason) {
+    case SLUICE_UNREACHABLE:
+      return call.options.to.capability && call.missing_ns != 0 && call.peer == nullptr
+                 ? CallFailure::kNoMember
+                 : CallFailure::kUnreachable;
+    case SLUICE_REFUSED:
+      return CallFailure::kHandlerError;
+    case SLUICE_BUSY:
+      return CallFailure::kBusy;
+    case SLUICE_TIMEOUT:
+      return CallFailure::kTimeout;
+    case SLUICE_LOST_CONTACT:
+      return CallFailure::kLostContact;
+    case SLUICE_RESTARTED:
+      return CallFailure::kRestarted;
+    case SLUICE_TOO_LARGE:
+      return CallFailure::kTooLarge;
+    case SLUICE_DENIED:
+      return CallFailure::kDenied;
+    case SLUICE_CANCELLED:
+      return CallFailure::kCancelled;
+    default:
+      return CallFailure::kOther;
+  }
+}
+
+}  // namespace
+
+std::shared_ptr<const std::string> service_of(std::string_view agent) {
+  const std::size_t end = agent.rfind('/');
+  if (end == std::string_view::npos) return nullptr;
+  return std::make_shared<const std::string>(agent.substr(0, end));
+}
+
+// `failure` nullptr: it has succeeded.
+void Engine::count(const Call& call, const Failure* failure, std::uint64_t now_ns) {
+  constexpr std::uint64_t kNsPerUs = 1000;
+  const CallOptions& given = call.options;
+  if (!call_counts_.is_on() || !given.is_counted || call.collector != 0 || given.is_post) return;
+  CallKey key = key_of(given.to.all         ? CallKind::kToAll
+                       : call.wants_reply() ? CallKind::kRequest
+                                            : CallKind::kSend,
+                       given);
+  if (given.tool) key.tool = *given.tool;
+  CountedCalls& row = call_counts_.row(key, now_ns);
+  ++row.calls;
+  // An agent that was called by name is no member if nothing was ever heard of it.
+  const Id* member = call.peer != nullptr && call.peer->incarnation != 0 ? &call.peer->id : nullptr;
+  if (member != nullptr) {
+    MemberCalls* one = row.member(*member);
+    ++(one != nullptr ? one->calls : row.calls_at_other_members);
+  }
+  if (!given.to.all) {
+    const std::uint64_t begin_ns = call.first_offer_ns;
+    const std::uint64_t taken_ns = now_ns - std::min(now_ns, begin_ns);
+    const std::uint64_t waited_ns = call.started_ns - std::min(call.started_ns, begin_ns);
+    row.waited.add((member != nullptr ? waited_ns : taken_ns) / kNsPerUs);
+    row.taken.add(taken_ns / kNsPerUs);
+  }
+  if (failure == nullptr) return;
+  // Routers must not learn from a report what they cannot read in a reply.
+  const bool has_replies = call.peer != nullptr || call.members != 0 || !call.replies.empty();
+  const bool is_hidden = options_.sealed_bytes != 0 && has_replies;
+  call_counts_.fail(row, counted_as(call, *failure), failure->code, member,
+                    is_hidden ? std::string_view() : failure->text, now_ns);
+}
+
+void Engine::count_post(const PostOptions& options, std::uint64_t now_ns) {
+  if (call_counts_.is_on()) ++call_counts_.row(key_of(CallKind::kPost, options), now_ns).calls;
+}
+
+void Engine::count_tool_error(std::string_view capability, std::string_view tool, const Id& member,
+                              std::uint64_t now_ns) {
+  if (!call_counts_.is_on() || capability.empty()) return;
+  CountedCalls& row =
+      call_counts_.row({CallKind::kRequest, CallTarget::kCapability, capability, tool}, now_ns);
+  call_counts_.fail(row, CallFailure::kToolError, 0, member == Id{} ? nullptr : &member, {},
+                    now_ns);
+}
+
+}  // namespace sluice::agentlib
