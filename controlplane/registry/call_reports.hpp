@@ -59,8 +59,10 @@ class CallReports final : private RegistryObserver {
   std::uint32_t interval_s(std::uint16_t tenant) const;
   const ReportCounters& counters() const { return counters_; }
 
-  // Call this for each accepted registration.
-  void registered(const Leases::Granted& granted, bool reports);
+  // Whether the dataplane passes reports on. If not, no agent is asked for them.
+  void set_possible(bool is_possible) { is_possible_ = is_possible; }
+  // Call this for each accepted registration. Returns whether the agent is to report.
+  bool registered(const Leases::Granted& granted, bool can_report);
   Ticket issue(const Requester& who, std::uint32_t valid_s, Time now) const;
   // The dataplane has checked the ticket. Everything else is checked here.
   void take(const link::Report& report, std::string_view payload, Time now);
@@ -86,6 +88,7 @@ class CallReports final : private RegistryObserver {
   Parts parts_;
   SipKey key_;
   CallObserver* observer_ = nullptr;
+  bool is_possible_ = true;
   // By slot: Reporting, above the number of the last report; 0: none.
   ChunkedArray<std::uint16_t> states_;
   std::unordered_map<std::uint16_t, std::array<std::uint32_t, 3>> counts_;  // by tenant

@@ -7,6 +7,7 @@
 
 #include "agent.pb.h"
 #include "config/process/log.hpp"
+#include "controlplane/registry/call_reports.hpp"
 #include "controlplane/registry/inband_request.hpp"
 #include "controlplane/registry/renewals.hpp"
 #include "sluice/agent/pass.hpp"
@@ -273,6 +274,11 @@ InBand::Outcome InBand::do_register(const Request& request) {
     const Ticket ticket = renewals_->issue(request.who(), standby, request.now);
     *reply.mutable_ticket() = as_text(ticket);
     reply.set_ticket_s(ticket_s);
+  }
+  if (reports_ != nullptr && reports_->registered(*granted, body.reports()) && !standby) {
+    const std::uint32_t valid_s = ticket_s + 2 * granted->lease_s;
+    *reply.mutable_report_ticket() = as_text(reports_->issue(request.who(), valid_s, request.now));
+    reply.set_report_s(reports_->interval_s(tenant));
   }
   *reply.mutable_seen_to() = as_text(request.to);
   std::string& seen_from = *reply.mutable_seen_from() = as_text(request.from.address);

@@ -45,6 +45,7 @@ struct InBandCounters {
   std::uint64_t rate_limited = 0;  // not answered
 };
 
+class CallReports;
 class Resolver;
 class Renewals;
 
@@ -75,6 +76,8 @@ class InBand {
   // Null: agents get no tickets for short heartbeats.
   void set_renewals(Renewals* renewals) { renewals_ = renewals; }
   Renewals* renewals() const { return renewals_; }
+  // Null: agents get no tickets for reports of their calls.
+  void set_reports(CallReports* reports) { reports_ = reports; }
   void set_reply_path(ReplyPath path) { replies_.set_path(std::move(path)); }
 
   // Handles a request that was received by the dataplane: logs it, and answers it as soon as the
@@ -160,6 +163,7 @@ class InBand {
   AddressLeases* addresses_ = nullptr;
   SelectorRequests* selectors_ = nullptr;
   Renewals* renewals_ = nullptr;
+  CallReports* reports_ = nullptr;
   DelayedReplies replies_;
   std::vector<IpAddress> public_;
   RecentMoves moves_;

@@ -7,7 +7,7 @@ registry_lib = static_library('sluice_registry',
   'credentials/credential_check.cpp', 'credentials/credential_table.cpp', 'credentials/lease_sweep.cpp',
   'credentials/vouchers.cpp',
   'shares.cpp', 'tenants.cpp',
-  'renewals.cpp', 'name_list.cpp',
+  'renewals.cpp', 'name_list.cpp', 'call_reports.cpp',
   dependencies: registry_deps,
   override_options: grouped)
 registry_dep = declare_dependency(link_with: registry_lib, dependencies: registry_deps)

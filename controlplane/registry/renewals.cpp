@@ -55,7 +55,7 @@ link::HeartbeatSettings Renewals::settings(bool leaving, Time now) {
           .old_until_s = *old_until_s_,
           .generation = generation(),
           .leaving = static_cast<std::uint8_t>(leaving),
-          .reserved = 0};
+          .reports = 0};
 }
 
 Ticket Renewals::issue(const Requester& who, bool standby, Time now) const {

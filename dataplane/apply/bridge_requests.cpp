@@ -52,13 +52,21 @@ bool ControlBridge::State::take_punts(const WorkerContext& worker) {
 
 void ControlBridge::State::punt(rte_mbuf* frame, const WorkerContext& worker) {
   const auto view = view_of(*frame);
+  const auto* bytes = rte_pktmbuf_mtod(frame, const std::uint8_t*);
+  const std::uint16_t port = ingress(*frame);
+  const Envelope envelope = view ? load<Envelope>(bytes + view->offset) : Envelope{};
+  if (view && is_report(envelope)) {
+    add_report(punt_header(bytes, frame->l2_len, frame->l3_len, *view, port, realtime_now),
+               bytes + view->offset);
+    return rte_pktmbuf_free(frame);
+  }
+  // An agent's last report counts only while it is registered.
+  if (envelope.type == std::to_underlying(MessageType::kUnregister)) send_reports(true);
   const bool fits = view && view->bytes <= sizeof(link::Slot::data);
   const bool is_marked = takes_beats();  // an older control plane would refuse the marks
   if (fits && is_marked && !admit_request(frame, worker)) return;
   link::Slot* slot = fits ? next_slot() : nullptr;
   if (slot != nullptr && view && punts) {
-    const auto* bytes = rte_pktmbuf_mtod(frame, const std::uint8_t*);
-    const std::uint16_t port = ingress(*frame);
     const bool is_guarded =
         options.tables->forwarding.load(std::memory_order_relaxed)->port[port].source_guard;
     slot->header = punt_header(bytes, frame->l2_len, frame->l3_len, *view, port, realtime_now);

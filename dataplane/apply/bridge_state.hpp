@@ -1,6 +1,6 @@
 // Internals of the bridge, shared by its files: control_bridge.cpp (turn, traces, injects),
-// bridge_requests.cpp (punts, heartbeats), bridge_hold.cpp (the hold queue's sink), bridge_dead.cpp
-// (dead letters). Manager thread only.
+// bridge_requests.cpp (punts, heartbeats), bridge_reports.cpp, bridge_hold.cpp (the hold queue's
+// sink), bridge_dead.cpp (dead letters). Manager thread only.
 #pragma once
 
 #include <array>
@@ -63,8 +63,10 @@ struct ControlBridge::State final : HoldSink {
   std::deque<BeatBatch> beats;                                         // for the control plane
   std::uint64_t beats_due_ns = 0;        // when they have waited long enough
   std::deque<std::uint64_t> beat_slots;  // positions in `punts` that may be unread
-  std::uint64_t now_ns = 0;              // monotonic clock at the start of this turn
-  std::uint64_t realtime_now = 0;        // wall clock at the start of this turn
+  std::deque<link::Slot> reports;        // for the control plane
+  std::uint64_t reports_due_ns = 0;
+  std::uint64_t now_ns = 0;        // monotonic clock at the start of this turn
+  std::uint64_t realtime_now = 0;  // wall clock at the start of this turn
 
   State(const BridgeOptions& o, EventSender& e);
 
@@ -86,6 +88,9 @@ struct ControlBridge::State final : HoldSink {
   BeatBatch& open_batch();
   void add_beat(const link::Beat& beat);
   void send_beats();
+  bool takes_reports() const;
+  void add_report(const link::SlotHeader& header, const std::uint8_t* message);
+  void send_reports(bool at_once);
   void lose_punt();
   link::Slot* next_slot();
   void forward_trace(link::TimedTrace trace);

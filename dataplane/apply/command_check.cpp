@@ -81,7 +81,7 @@ bool good(const link::GroupDefine& body) noexcept {
 
 bool good(const link::Settings& body) noexcept {
   return body.message_port != 0 && body.hold_ms <= kMaxHoldMs && body.heartbeats.leaving <= 1 &&
-         body.heartbeats.reserved == 0;
+         body.heartbeats.reports <= 1;
 }
 
 bool good_state(AdjacencyState state) noexcept {

@@ -85,6 +85,7 @@ ControlBridge::Progress ControlBridge::run(std::uint64_t now_ns) {
     s.take_denied(*worker);
     more |= s.take_loads(*worker);
   }
+  s.send_reports(false);
   more |= s.take_injects();
   more |= s.hold.advance(now_ns, kHeldPerTurn);
   s.send_dead_letters();
@@ -249,7 +250,8 @@ std::uint64_t ControlBridge::next_deadline_ns() const {
   const bool waits = !s.dead_letters.empty() && s.punts;  // for the control plane to read
   const std::uint64_t soon_ns = s.now_ns + kNsPerMs;
   return std::min({s.hold.next_deadline_ns(), waits ? soon_ns : UINT64_MAX,
-                   s.beats.empty() ? UINT64_MAX : std::max(s.beats_due_ns, soon_ns)});
+                   s.beats.empty() ? UINT64_MAX : std::max(s.beats_due_ns, soon_ns),
+                   s.reports.empty() ? UINT64_MAX : std::max(s.reports_due_ns, soon_ns)});
 }
 
 bool ControlBridge::take_wakeup() {

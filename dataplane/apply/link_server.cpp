@@ -210,7 +210,8 @@ struct LinkServer::Impl {
     region->features = link::kSourceVariants | link::kFlagTraces | link::kLinkProbes |
                        link::kMemberGroups | link::kDeadLetters | link::kContentRules |
                        link::kUnreadRules | link::kAdjacencyPairs | link::kLivePorts |
-                       link::kHasGauges | link::kSeveralWays | link::kShortHeartbeats;
+                       link::kHasGauges | link::kSeveralWays | link::kShortHeartbeats |
+                       link::kCallReports;
     region->bytes = sizeof(link::Region);
     region->dataplane_instance = status.segment().instance;
     region->connection = ++connections;

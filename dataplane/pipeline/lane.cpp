@@ -82,7 +82,10 @@ void Lane::adopt(const ForwardingState& state) noexcept {
   set(desk.heartbeats, settings.heartbeats.per_second);
   set(desk.refusals, std::max(settings.heartbeats.per_second, settings.punts_per_second));
   desk.requests.set(share(settings.punts_per_second), config.tsc_hz);
+  set(desk.reports, link::kReportCostPerSecond);
+  set(desk.report_refusals, link::kReportCostPerSecond);
   desk.ticket_key = ticket_key(state.secrets);
+  desk.report_key = report_key(desk.ticket_key);
 }
 
 Burst begin_burst(Lane& lane, std::uint16_t port, std::uint64_t now_tsc, Arrival arrival) noexcept {

@@ -86,7 +86,10 @@ struct RequestDesk {
   WaitingLines waiting;
   FairRate heartbeats;
   FairRate refusals;  // answers to senders that are not proven
+  FairRate reports;   // of link::report_cost()
+  FairRate report_refusals;
   SipKey ticket_key;
+  SipKey report_key;
   bool has_lost = false;  // heartbeats, of which the control plane has not been told
   std::array<Told, link::kBeatClasses> drops{};  // the last that the control plane was told of
 };

@@ -1,5 +1,5 @@
-// What a worker does with the messages of agents for the router itself: it passes requests on to
-// the control plane, and answers short heartbeats (sluice/wire/heartbeat.hpp).
+// What a worker does with the messages of agents for the router itself: it passes requests and
+// reports on to the control plane, and answers short heartbeats (sluice/wire/heartbeat.hpp).
 #include <rte_ring.h>
 #include <rte_ring_elem.h>
 
@@ -13,6 +13,7 @@
 #include "dataplane/pipeline/police.hpp"
 #include "dataplane/pipeline/verdicts.hpp"
 #include "dataplane/table/party.hpp"
+#include "sluice/agent/call_report.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/route/ticket.hpp"
 
@@ -168,6 +169,46 @@ void take_heartbeat(Lane& lane, const Burst& burst, unsigned i, const Message& m
   reply_in_place(lane, burst, i, message, reply, dropped);
 }
 
+void hand_to_manager(Lane& lane, const Burst& burst, unsigned i) noexcept {
+  ++lane.tally.punted;
+  lane.manager_has_work = true;
+  trace_end(lane, burst, i, {.stage = TraceStage::kPolice, .verdict = Verdict::kPunt});
+}
+
+// Reports have a limit of their own, and leave three quarters of the ring to requests. The control
+// plane checks that the ticket's holder is still registered.
+void take_report(Lane& lane, const Burst& burst, unsigned i, const Message& message) noexcept {
+  RequestDesk& desk = lane.desk;
+  const Envelope& envelope = message.envelope;
+  const auto terms = read_ticket(
+      desk.report_key,
+      {envelope.source, message.sender.address, message.sender.udp_port, envelope.tenant.get()},
+      envelope.destination);
+  const bool is_proven = terms && burst.now_ns / kNsPerSecond < terms->until_s;
+  const auto party = [&] { return party_of_sender(lane, burst, message, is_proven); };
+  const auto refuse = [&](DropReason reason) { drop(lane, burst, i, reason, TraceStage::kPolice); };
+  const auto answer = [&](HeartbeatState state, DropReason dropped) {
+    reply_in_place(lane, burst, i, message, {.state = state}, dropped);
+  };
+  if (!is_proven) {
+    if (!desk.report_refusals.allow(burst.now_tsc, party)) return refuse(DropReason::kSourceDenied);
+    return answer(HeartbeatState::kRegister, DropReason::kSourceDenied);
+  }
+  if (envelope.payload_length.get() > kMaxReportBytes) return refuse(DropReason::kPuntTooBig);
+  for (std::uint32_t cost = link::report_cost(envelope.payload_length.get()); cost != 0; --cost)
+    if (!desk.reports.allow(burst.now_tsc, party)) return refuse(DropReason::kReportLimited);
+  if (!burst.state->control_plane_synced || burst.state->control_plane_stalled)
+    return answer(HeartbeatState::kNoControlPlane, DropReason::kCount);
+  rte_mbuf* frame = lane.batch.frame[i];
+  mark_headers(*frame, lane.batch.parsed(i));
+  rte_ring* ring = lane.config.exits.to_control;
+  if (ring == nullptr || rte_ring_count(ring) > rte_ring_get_capacity(ring) / 4 ||
+      rte_ring_sp_enqueue(ring, frame) != 0) {
+    return refuse(DropReason::kReportLimited);
+  }
+  hand_to_manager(lane, burst, i);
+}
+
 // Drops a request for which there is no room, and tells its sender when to come back.
 void turn_away(Lane& lane, const Burst& burst, unsigned i, const Message& message, bool is_known,
                DropReason reason) noexcept {
@@ -190,6 +231,8 @@ void turn_away(Lane& lane, const Burst& burst, unsigned i, const Message& messag
 }  // namespace
 
 void punt(Lane& lane, const Burst& burst, unsigned i, const Message& message) noexcept {
+  if (is_report(message.envelope) && burst.state->settings.heartbeats.reports != 0)
+    return take_report(lane, burst, i, message);
   if (message.envelope.type == std::to_underlying(MessageType::kHeartbeat))
     return take_heartbeat(lane, burst, i, message);
   rte_mbuf* frame = lane.batch.frame[i];
@@ -208,9 +251,7 @@ void punt(Lane& lane, const Burst& burst, unsigned i, const Message& message) no
       rte_ring_sp_enqueue(ring, frame) != 0) {
     return turn_away(lane, burst, i, message, is_known, DropReason::kPuntFull);
   }
-  ++lane.tally.punted;
-  lane.manager_has_work = true;
-  trace_end(lane, burst, i, {.stage = TraceStage::kPolice, .verdict = Verdict::kPunt});
+  hand_to_manager(lane, burst, i);
 }
 
 }  // namespace sluice::dataplane

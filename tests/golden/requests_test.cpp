@@ -39,6 +39,17 @@ Packet registration(const Host& from, std::uint16_t tenant = kTenant) {
   return packet;
 }
 
+Packet report(const Host& from, std::uint16_t tenant = kTenant, std::size_t bytes = 100,
+              const TicketTerms& terms = kTerms) {
+  const Id id = World::agent_id(from);
+  const Ticket ticket =
+      make_ticket(report_key(ticket_key(capability_secrets(kHashKey))),
+                  {id, World::host_address(from), World::agent_port(from), tenant}, terms);
+  Packet packet = World::message(from, ticket, bytes);
+  packet.envelope = make_report(id, tenant, ticket, {17, 1, 5, bytes});
+  return packet;
+}
+
 struct Requests : ::testing::Test {
   Requests() {
     world.add_agent(kSender);
@@ -48,7 +59,7 @@ struct Requests : ::testing::Test {
                   .old_until_s = 0,
                   .generation = kGeneration,
                   .leaving = 0,
-                  .reserved = 0};
+                  .reports = 1};
     world.publish();
   }
   void TearDown() override { EXPECT_TRUE(world.balanced()) << world.counters(); }
@@ -125,6 +136,45 @@ TEST_F(Requests, WithoutSourceGuardOrUnderAnOlderControlPlaneAgentsMustRegister)
   EXPECT_EQ(answer_to(heartbeat(kSender)), HeartbeatReply{.state = HeartbeatState::kRegister});
   EXPECT_TRUE(send(heartbeat({kTrunk, Family::kIpv4, 1}), kTrunk).empty());
   EXPECT_TRUE(world.beats().empty());
+}
+
+TEST_F(Requests, AReportNeedsItsOwnTicketAndRenewsNothing) {
+  EXPECT_TRUE(is_punted(report(kSender)));
+  std::vector<Packet> wrong{report(kSender, kTenant, 100, {.until_s = kNowS})};
+  ++wrong.emplace_back(report(kSender)).from_port;
+  wrong.emplace_back(report(kSender)).envelope.tenant.set(kLoudTenant);
+  wrong.emplace_back(report(kSender)).envelope.source = World::agent_id(kLoud);
+  wrong.emplace_back(report(kSender)).envelope.destination =
+      heartbeat(kSender).envelope.destination;
+  wrong.emplace_back(heartbeat(kSender)).envelope.destination =
+      report(kSender).envelope.destination;
+  for (const Packet& packet : wrong)
+    EXPECT_EQ(answer_to(packet), HeartbeatReply{.state = HeartbeatState::kRegister});
+  EXPECT_TRUE(send(report(kSender, kTenant, 1101)).empty());
+  EXPECT_TRUE(world.beats().empty());
+  EXPECT_NE(world.counters().find("0.source_denied=5"), std::string::npos);
+  EXPECT_NE(world.counters().find("0.punt_too_big=1"), std::string::npos);
+}
+
+TEST_F(Requests, AReportThatNoControlPlaneTakesIsAnsweredAndNotDropped) {
+  world.state().control_plane_stalled = true;
+  world.publish();
+  EXPECT_EQ(answer_to(report(kSender)), HeartbeatReply{.state = HeartbeatState::kNoControlPlane});
+  world.state().control_plane_stalled = false;
+  settings().reports = 0;
+  world.publish();
+  EXPECT_EQ(answer_to(report(kSender)), HeartbeatReply{.state = HeartbeatState::kRegister});
+  EXPECT_NE(world.counters().find("0.answered=2"), std::string::npos);
+}
+
+TEST_F(Requests, AFloodOfReportsHarmsNeitherOtherTenantsNorLeases) {
+  flood(report(kLoud, kLoudTenant, 1000), 1500);
+  EXPECT_TRUE(send(report(kLoud, kLoudTenant)).empty());
+  EXPECT_NE(world.counters().find("0.report_limited="), std::string::npos);
+  EXPECT_TRUE(is_punted(report(kSender)));
+  EXPECT_TRUE(is_punted(registration(kLoud, kLoudTenant)));
+  EXPECT_EQ(answer_to(heartbeat(kLoud, kTerms, kLoudTenant)), HeartbeatReply{});
+  EXPECT_EQ(world.beats().size(), 1U);
 }
 
 TEST_F(Requests, AStandbyNeedsNoRouteThatLeadsToIt) {

@@ -89,6 +89,8 @@ std::string_view remedy_for(DropReason reason) noexcept {
              "burst";
     case DropReason::kRulesLoading:
       return "wait some seconds; `sluice rule list` shows when the rules are in use";
+    case DropReason::kReportLimited:
+      return "nothing, if it ends: agents repeat their reports, and are told to send fewer";
     case DropReason::kCount:
       break;
   }

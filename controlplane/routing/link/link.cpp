@@ -84,15 +84,17 @@ struct Link::Impl {
         beat_timer(context),
         poll_timer(context) {
     feed.on_waiting([this] { post_pump(); });
-    handlers = {.on_punt = [this](const auto& header, auto bytes) { on_punt(header, bytes); },
-                .on_dead_letter =
-                    [this](const auto& header, auto bytes) {
-                      tell(&LinkObserver::on_dead_letter, header, bytes);
-                    },
-                .on_beats = [this](auto beats) { tell(&LinkObserver::on_beats, beats); },
-                .on_trace = [this](const auto& record) { tell(&LinkObserver::on_trace, record); },
-                .on_event = [this](const auto& event) { on_event(event); },
-                .on_invalid = [this](auto element, auto field) { on_invalid(element, field); }};
+    handlers = {
+        .on_punt = [this](const auto& header, auto bytes) { on_punt(header, bytes); },
+        .on_dead_letter = [this](
+                              const auto& header,
+                              auto bytes) { tell(&LinkObserver::on_dead_letter, header, bytes); },
+        .on_beats = [this](auto beats) { tell(&LinkObserver::on_beats, beats); },
+        .on_report = [this](const auto& report,
+                            auto payload) { tell(&LinkObserver::on_report, report, payload); },
+        .on_trace = [this](const auto& record) { tell(&LinkObserver::on_trace, record); },
+        .on_event = [this](const auto& event) { on_event(event); },
+        .on_invalid = [this](auto element, auto field) { on_invalid(element, field); }};
   }
 
   void enter(LinkState state) {

@@ -27,17 +27,30 @@ LinkedRenewals::LinkedRenewals(const Parts& parts)
                 {.router = parts.router,
                  .ticket_key = ticket_key(parts.secrets),
                  .selectors = [this](const Id& id) { return digest_of(parts_.selectors, id); },
-                 .answer = std::bind_front(&LinkedRenewals::answer, this)}) {
+                 .answer = std::bind_front(&LinkedRenewals::answer, this)}),
+      reports_(parts.registry, {.router = parts.router,
+                                .ticket_key = ticket_key(parts.secrets),
+                                .answer = std::bind_front(&LinkedRenewals::answer, this)}) {
+  parts_.inband.set_reports(&reports_);
   parts_.inband.set_renewals(&renewals_);
   parts_.link.observe(*this);
 }
 
 LinkedRenewals::~LinkedRenewals() {
   parts_.inband.set_renewals(nullptr);
+  parts_.inband.set_reports(nullptr);
+}
+
+void LinkedRenewals::on_connected() {
+  reports_.set_possible((parts_.link.info().features & link::kCallReports) != 0);
 }
 
 void LinkedRenewals::on_beats(std::span<const link::Beat> beats) {
   renewals_.take(beats, {monotonic_ns(), realtime_ns()});
+}
+
+void LinkedRenewals::on_report(const link::Report& report, std::string_view payload) {
+  reports_.take(report, payload, {monotonic_ns(), realtime_ns()});
 }
 
 void LinkedRenewals::answer(const link::Beat& beat, const Envelope& envelope) {
@@ -57,7 +70,10 @@ void LinkedRenewals::answer(const link::Beat& beat, const Envelope& envelope) {
 
 void LinkedRenewals::tick(Time now, std::uint16_t message_port) {
   message_port_ = message_port;
-  parts_.programmer.router().set_heartbeats(renewals_.settings(parts_.inband.is_leaving(), now));
+  link::HeartbeatSettings settings = renewals_.settings(parts_.inband.is_leaving(), now);
+  settings.reports = 1;
+  parts_.programmer.router().set_heartbeats(settings);
+  reports_.tick(now.monotonic_ns);
   const LinkInfo& link = parts_.link.info();
   const bool is_ready = link.state == LinkState::kReady && !link.stalled;
   // Before the first connection, the leases have the time that a restart gives them.

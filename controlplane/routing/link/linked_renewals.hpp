@@ -1,11 +1,13 @@
-// Connects the short heartbeats of the registry to the link: passes batches on, keeps the workers'
-// settings current, and watches for heartbeats that were lost before a worker saw them. Control
-// thread only.
+// Connects the registry's short heartbeats and reports of calls to the link: passes batches on,
+// keeps the workers' settings current, and watches for heartbeats that were lost before a worker
+// saw them. Control thread only.
 #pragma once
 
 #include <cstdint>
 #include <span>
+#include <string_view>
 
+#include "controlplane/registry/call_reports.hpp"
 #include "controlplane/registry/inband.hpp"
 #include "controlplane/registry/renewals.hpp"
 #include "controlplane/routing/link/link.hpp"
@@ -31,6 +33,8 @@ class LinkedRenewals final : private LinkObserver {
   // Call this before leases expire.
   void tick(Time now, std::uint16_t message_port);
   const Renewals& renewals() const { return renewals_; }
+  CallReports& reports() { return reports_; }
+  const CallReports& reports() const { return reports_; }
   // Whether agents could renew at any time since this process started.
   bool was_ready() const { return was_ready_; }
 
@@ -41,12 +45,15 @@ class LinkedRenewals final : private LinkObserver {
     std::uint64_t dropped = 0;  // requests and heartbeats
   };
 
+  void on_connected() override;
   void on_beats(std::span<const link::Beat> beats) override;
+  void on_report(const link::Report& report, std::string_view payload) override;
   void answer(const link::Beat& beat, const Envelope& envelope);
   Totals totals() const;
 
   Parts parts_;
   Renewals renewals_;
+  CallReports reports_;
   std::uint16_t message_port_ = 0;
   bool was_ready_ = false;
   std::uint64_t counted_ns_ = 0;

@@ -40,6 +40,8 @@ class LinkObserver {
                               std::span<const std::uint8_t> /*message*/) {}
   // Short heartbeats; their kinds and ports are valid.
   virtual void on_beats(std::span<const link::Beat> /*beats*/) {}
+  // A report of calls; its port is valid, but nothing in its payload is checked.
+  virtual void on_report(const link::Report& /*report*/, std::string_view /*payload*/) {}
   virtual void on_trace(const link::TimedTrace& /*trace*/) {}
 };
 

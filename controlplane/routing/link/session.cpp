@@ -97,7 +97,27 @@ bool Session::drain(const Handlers& handlers) {
   return !corrupt_ && (events_.available(ok) > 0 || punts_.available(ok) > 0);
 }
 
+namespace {
+
+void hand_out_reports(const link::Slot& slot, const Session::Handlers& handlers) {
+  if (slot.header.bytes > slot.data.size()) return handlers.on_invalid("report", "bytes");
+  std::string_view rest(reinterpret_cast<const char*>(slot.data.data()), slot.header.bytes);
+  while (!rest.empty()) {
+    if (rest.size() < sizeof(link::Report)) return handlers.on_invalid("report", "bytes");
+    const auto report = load<link::Report>(rest.data());
+    rest.remove_prefix(sizeof report);
+    if (report.bytes > rest.size()) return handlers.on_invalid("report", "bytes");
+    if (const auto field = invalid_field(report.from); !field.empty())
+      return handlers.on_invalid("report", field);
+    handlers.on_report(report, rest.substr(0, report.bytes));
+    rest.remove_prefix(report.bytes);
+  }
+}
+
+}  // namespace
+
 void Session::handle_slot(const link::Slot& slot, const Handlers& handlers) {
+  if (slot.header.kind == link::SlotKind::kReports) return hand_out_reports(slot, handlers);
   if (slot.header.kind == link::SlotKind::kBeats) {
     std::array<link::Beat, link::kBeatsPerSlot> all;
     if (slot.header.bytes > sizeof all || slot.header.bytes % sizeof(link::Beat) != 0)

@@ -20,6 +20,7 @@ class Session final : public CommandWriter {
     std::function<void(const link::SlotHeader&, std::span<const std::uint8_t>)> on_punt;
     std::function<void(const link::SlotHeader&, std::span<const std::uint8_t>)> on_dead_letter;
     std::function<void(std::span<const link::Beat>)> on_beats;
+    std::function<void(const link::Report&, std::string_view)> on_report;
     std::function<void(const link::TimedTrace&)> on_trace;
     std::function<void(const link::Event&)> on_event;
     // An element was discarded because this field is invalid. `element`: event, message or trace.

@@ -17,6 +17,10 @@ link::Command fitting(link::Command command, const Connection& connection) {
       !connection.has_feature(link::kShortHeartbeats)) {
     command.body.settings.heartbeats = {};
   }
+  if (command.header.kind == link::CommandKind::kSettings &&
+      !connection.has_feature(link::kCallReports)) {
+    command.body.settings.heartbeats.reports = 0;
+  }
   return command;
 }
 

@@ -60,7 +60,8 @@ namespace sluice {
   X(kRule, "rule", "refused by a content rule", kRefused)                                     \
   X(kRuleLimit, "rule_limit", "exceeds the rate of a content rule", kRateLimited)             \
   X(kRulesLoading, "rules_loading", "the content rules of its tenant are still being loaded", \
-    kCongested)
+    kCongested)                                                                               \
+  X(kReportLimited, "report_limited", "too many reports of calls", kNone)
 
 enum class DropReason : std::uint8_t {
 #define SLUICE_X(name, label, text, notice) name,

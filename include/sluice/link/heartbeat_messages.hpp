@@ -20,7 +20,7 @@ struct HeartbeatSettings {
   std::uint32_t old_until_s;  // since the Unix epoch: tickets of another generation end then
   std::uint16_t generation;
   std::uint8_t leaving;  // 1: the router will leave the cluster soon
-  std::uint8_t reserved;
+  std::uint8_t reports;  // 1: the control plane takes them; requires kCallReports
 
   friend bool operator==(const HeartbeatSettings&, const HeartbeatSettings&) = default;
 };

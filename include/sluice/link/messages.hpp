@@ -20,6 +20,7 @@
 #include "sluice/link/group_messages.hpp"
 #include "sluice/link/heartbeat_messages.hpp"
 #include "sluice/link/object_messages.hpp"
+#include "sluice/link/report_messages.hpp"
 #include "sluice/link/rule_messages.hpp"
 #include "sluice/route/action.hpp"
 #include "sluice/route/adjacency.hpp"
@@ -397,7 +398,8 @@ enum class SlotKind : std::uint8_t {
   kTimedTrace = 3,  // TimedTrace
   kDeadLetter = 4,  // see dead_letter.hpp
   kReplay = 5,
-  kBeats = 6,  // see heartbeat_messages.hpp
+  kBeats = 6,    // see heartbeat_messages.hpp
+  kReports = 7,  // see report_messages.hpp
 };
 
 struct SlotHeader {

@@ -12,8 +12,6 @@ namespace sluice::link {
 
 // A bit of Region::features: the dataplane takes HeartbeatSettings::reports.
 inline constexpr std::uint32_t kCallReports = 4096;
-// A bit of SlotHeader::detail for a request: the dataplane would pass its sender's reports on.
-inline constexpr std::uint32_t kPassesReports = 4;
 
 // Limits count a long report as several, because it takes the control plane longer.
 constexpr std::uint32_t report_cost(std::size_t payload_bytes) noexcept {
