@@ -51,20 +51,12 @@ class Asking(Events):
     def submit(self, to: str, data: Any, timeout: float | None, flags: int, conversation: Any, kind: int,
                options: Options | None) -> int:
         self.check()
-        fields = call_fields(to, "request" if flags & ANSWER_WANTED else "send", conversation, kind)
+        fields = call_fields(to, "request" if flags & ANSWER_WANTED else "send", conversation, kind, options)
         if to.startswith("*") and flags & (ANSWER_WANTED | PART) == ANSWER_WANTED:
             raise several_replies()
         if flags & REPEATABLE:
             fields["repeatable"] = True
-        parent = None
-        if options is not None:
-            if options.priority is not None:
-                fields["priority"] = options.priority
-            if options.wait_ms:
-                fields["wait_ms"] = options.wait_ms
-            if options.silence_ms:
-                fields["silence_ms"] = options.silence_ms
-            parent = None if options.parent is None else options.parent._message.call
+        parent = None if options is None or options.parent is None else options.parent._message.call
         return self._begin(Call(next(self._ids), flags, fields, milliseconds(timeout)), checked(data), parent)
 
     def _begin(self, call: Call, data: Any, parent: Call | None = None) -> int:
@@ -172,12 +164,10 @@ class Asking(Events):
         flags = PART if call.flags & PART and not frame.last else 0
         return self._report(call, EVENT_PART if flags else EVENT_REPLY, Received(self, call, flags, data))
 
-    def post(self, to: str, data: Any, conversation: Any, kind: int, priority: int | None,
+    def post(self, to: str, data: Any, conversation: Any, kind: int, options: Options | None,
              lifetime: float | None) -> None:
         self.check()
-        fields, data = call_fields(to, "post", conversation, kind), checked(data)
-        if priority is not None:
-            fields["priority"] = priority
+        fields, data = call_fields(to, "post", conversation, kind, options), checked(data)
         if lifetime is not None:
             fields["lifetime_ms"] = milliseconds(lifetime)
         with self._lock:

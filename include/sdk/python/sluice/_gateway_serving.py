@@ -13,9 +13,10 @@ from ._connection import TICK_S, Connection
 from ._gateway_events import Events
 from ._message import (ANSWER_WANTED, EVENT_CANCELLED, EVENT_MESSAGE, EVENT_READABLE, LAST, PART, Error, Message,
                        closed)
+from ._traces import valid_traceparent
 
 _STALL_S = 1
-_KEPT = ("from", "caller", "capability", "type", "priority", "movable", "mode")  # fields of a call
+_KEPT = ("from", "caller", "capability", "type", "priority", "movable", "mode", "traceparent")  # fields of a call
 
 
 class Serving(Events):
@@ -162,7 +163,10 @@ class Serving(Events):
 
     def _hand_out(self, call: Call, flags: int, data: memoryview) -> None:
         self._unfetched[call.id] = call
-        self._emit(EVENT_MESSAGE, call, Received(self, call, flags, data))
+        received = Received(self, call, flags, data)
+        if "traceparent" in call.fields:
+            received.traceparent = valid_traceparent(call.fields["traceparent"])
+        self._emit(EVENT_MESSAGE, call, received)
 
     def _fetch(self, call: Call) -> bool:
         """Returns whether the program gets the message."""

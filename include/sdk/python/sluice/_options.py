@@ -10,13 +10,14 @@ from ._message import Error, Message, milliseconds
 
 class Handling:
     """A handler's work on one message. Tasks that the handler starts share it with their context. `message` is None
-    once their calls are independent."""
+    once their calls are independent; they stay in its trace."""
 
-    __slots__ = ("link", "message")
+    __slots__ = ("link", "message", "traceparent")
 
     def __init__(self, link: Any, message: Message) -> None:
         self.link = link
         self.message: Message | None = message
+        self.traceparent: str | None = message._message.traceparent
 
 
 handling: contextvars.ContextVar[Handling | None] = contextvars.ContextVar("handling", default=None)
@@ -29,6 +30,8 @@ class Options(NamedTuple):
     wait_ms: int = 0
     silence_ms: int = 0
     parent: Message | None = None
+    traceparent: str | None = None  # a valid one
+    trace: bool = False
 
 
 def checked_priority(priority: Any) -> int | None:
@@ -50,10 +53,11 @@ def checked_lifetime(lifetime: float | None) -> float | None:
 
 
 def options_of(link: Any, timeout: float | None, is_request: bool, priority: int | None, wait: float | None,
-               silence: float | None, detached: bool) -> tuple[float | None, Options | None]:
+               silence: float | None, detached: bool, traceparent: str | None,
+               trace: bool) -> tuple[float | None, Options | None]:
     """Returns the timeout of a call, and its options if it has any."""
     work = None if detached else handling.get()
-    if work is None and priority is None and wait is None and silence is None:
+    if work is None and priority is None and wait is None and silence is None and traceparent is None and not trace:
         return timeout, None
     if not ((wait or 0) >= 0 and (silence or 0) >= 0):
         raise Error("wait and silence are numbers that are not negative")
@@ -69,7 +73,13 @@ def options_of(link: Any, timeout: float | None, is_request: bool, priority: int
                 timeout = left if timeout is None else min(timeout, left)
             parent = None
     return timeout, Options(checked_priority(priority), milliseconds(wait or None), milliseconds(silence or None),
-                            parent)
+                            parent, traceparent, bool(trace))
+
+
+def options_of_post(priority: int | None, traceparent: str | None, trace: bool) -> Options | None:
+    if priority is None and traceparent is None and not trace:
+        return None
+    return Options(checked_priority(priority), traceparent=traceparent, trace=bool(trace))
 
 
 def parent_cancelled(delivered: str) -> Error:

@@ -14,6 +14,7 @@ from ._message import (EVENT_MESSAGE, EVENT_ROUTER, EVENT_WARNING, LAST, PART, W
 from ._options import Handling, handling
 from ._sync_link import WAIT_MS, SharedLink
 from ._threads import Threads
+from ._traces import Telemetry
 
 
 class Input(Incoming):
@@ -34,24 +35,26 @@ class Input(Incoming):
                 yield part
 
 
-def answer(link: Any, function: Any, message: Message, write: Callable[[Any, Any, Any, int], bool]) -> None:
+def answer(link: Any, function: Any, message: Message, write: Callable[[Any, Any, Any, int], bool],
+           telemetry: Telemetry) -> None:
     """Runs a handler. The requester gets what it returns, yields or raises. `write`: as of SharedLink."""
     work = Handling(link, message)
     before = handling.set(work)
     try:
-        try:
-            result, flags = function(message), 0
-            if type(result) not in WHOLE:
-                if inspect.iscoroutine(result):
-                    result.close()
-                    raise TypeError("a handler with 'async def' needs sluice.Agent")
-                if has_parts(result):
-                    _write_parts(link, message, result, write)
-                    result, flags = b"", LAST
-        finally:
-            work.message = None
-        if message.wants_reply:
-            link.reply(message, encode(b"" if result is None else result), flags)
+        with telemetry.processing(message, work) as step:
+            try:
+                result, flags = function(message), 0
+                if type(result) not in WHOLE:
+                    if inspect.iscoroutine(result):
+                        result.close()
+                        raise TypeError("a handler with 'async def' needs sluice.Agent")
+                    if has_parts(result):
+                        _write_parts(link, message, result, write)
+                        result, flags = b"", LAST
+            finally:
+                work.message = None
+            if message.wants_reply and not link.reply(message, encode(b"" if result is None else result), flags):
+                step.abandoned()
     except Exception as exception:
         note_failure(message, exception)
         link.refuse(message, *failure_of(exception))
@@ -84,8 +87,9 @@ class Handler(NamedTuple):
 class Handlers:
     """The handlers of one agent."""
 
-    def __init__(self, shared: SharedLink) -> None:
+    def __init__(self, shared: SharedLink, telemetry: Telemetry) -> None:
         self._shared = shared
+        self._telemetry = telemetry
         self._by_capability: dict[str | None, Handler] = {}
         self._only: Handler | None = None  # if there is one, it gets all messages
         self._changed = threading.Condition()
@@ -179,7 +183,7 @@ class Handlers:
             return
         message._handlers = self
         if handler.threads is None:
-            answer(link, handler.function, message, self._shared.write)
+            answer(link, handler.function, message, self._shared.write, self._telemetry)
             return
         with self._changed:
             handler.threads.submit(self._answer_in_thread, handler, message)
@@ -191,7 +195,7 @@ class Handlers:
                 if message.cancelled:  # while it waited for a thread that a cancelled handler still had
                     link.refuse(message, "the handler was cancelled")
                 else:
-                    answer(link, handler.function, message, self._shared.write)
+                    answer(link, handler.function, message, self._shared.write, self._telemetry)
         except (SystemExit, KeyboardInterrupt) as exception:
             self._failure = exception
         finally:

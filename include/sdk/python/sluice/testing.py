@@ -16,6 +16,7 @@ from ._message import (ANSWER_WANTED, LAST, NORMAL_PRIORITY, PART, Error, Incomi
                        milliseconds)
 from ._options import Handling, checked_priority
 from ._sync_handlers import answer
+from ._traces import Telemetry, valid_traceparent
 
 __all__ = ["Reply", "Request", "handle", "handle_sync", "message"]
 
@@ -108,7 +109,7 @@ def _caller(name: str | None, tenant: int, user: str | None) -> dict[str, Any] |
 
 def message(payload: Any = b"", *, capability: str | None = None, sender: str = _NOBODY, type: int = 0,
             timeout: float | None = None, priority: int = NORMAL_PRIORITY, caller: str | None = None, tenant: int = 1,
-            user: str | None = None) -> Request:
+            user: str | None = None, traceparent: str | None = None) -> Request:
     """Makes a request. An iterator gives a message in parts, as a handler with parts=True gets it. `caller`: the whole
     name of an agent, which has sealed the request, with its `tenant` and `user`."""
     fields = {"from": sender, "capability": capability, "type": type, "priority": checked_priority(priority),
@@ -118,6 +119,7 @@ def message(payload: Any = b"", *, capability: str | None = None, sender: str = 
     request = Request(_Made(call, first))
     request._further = [Message(_Made(call, part)) for part in further]
     request._interrupt = None
+    request._message.traceparent = valid_traceparent(traceparent)
     if further:
         request._message.flags |= PART
     return request
@@ -125,7 +127,7 @@ def message(payload: Any = b"", *, capability: str | None = None, sender: str = 
 
 async def handle(handler: Callable[[Any], Any], request: Request) -> Reply:
     """Runs a handler as sluice.Agent does."""
-    requester, handlers = _Requester(), Handlers()
+    requester, handlers = _Requester(), Handlers(Telemetry())
     handlers.agent = requester
     handlers.add(None, handler, 1, True)
     loop, left = asyncio.get_running_loop(), request.time_left
@@ -149,5 +151,5 @@ async def handle(handler: Callable[[Any], Any], request: Request) -> Reply:
 def handle_sync(handler: Callable[[Any], Any], request: Request) -> Reply:
     """Runs a handler as sluice.sync.Agent does."""
     requester = _Requester()
-    answer(requester, handler, request, lambda reply, *arguments: reply(*arguments))
+    answer(requester, handler, request, lambda reply, *arguments: reply(*arguments), Telemetry())
     return requester.result()

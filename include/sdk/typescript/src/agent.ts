@@ -9,6 +9,7 @@ import type {Options, Platform} from './options.js';
 import type {Payload} from './payload.js';
 import {Selectors, type Recipients, type SelectorOptions} from './selectors.js';
 import {Service, type Handler, type Reporter, type ServeOptions} from './service.js';
+import {Spans} from './traces.js';
 
 const MOST_JOINED = 128 << 20;
 const COUNTERS = ['sent', 'received', 'received_unconfirmed', 'handler_failed', 'refused_closing', 'refused_full',
@@ -39,6 +40,7 @@ export class Agent {
       count: (name, times = 1) => this.#counters.set(name, (this.#counters.get(name) ?? 0) + times),
       warn: (text, cause) => this.#warn(text, cause),
     };
+    const spans = options.telemetry ? new Spans(options.telemetry) : undefined;
     this.#options = options;
     this.#gateways = new Gateways(options, platform, {
       connected: (connection) => this.#connected(connection),
@@ -47,8 +49,8 @@ export class Agent {
       received: (connection, frame) => this.#received(connection, frame),
       warn: reporter.warn,
     });
-    this.#asking = new Asking(this.#gateways, reporter);
-    this.#service = new Service(this.#gateways, reporter);
+    this.#asking = new Asking(this.#gateways, reporter, spans);
+    this.#service = new Service(this.#gateways, reporter, spans);
     this.#selectors = new Selectors(this.#asking);
   }
 

@@ -6,6 +6,7 @@ import {EMPTY, Kind, MOST_PAYLOAD} from './frames.js';
 import type {Gateways} from './gateways.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
 import type {Reporter} from './service.js';
+import {validTraceparent, type Spans, type Step} from './traces.js';
 
 interface MessageOptions {
   /** With policy hash or range, calls of one conversation get one member. */
@@ -18,6 +19,10 @@ interface MessageOptions {
   parent?: Input;
   /** In a handler: the call neither has the deadline and priority of the handler's request, nor ends with it. */
   detached?: boolean;
+  /** As in W3C's header; an invalid one is left out. Default: that of the active span, or of the handler's message. */
+  traceparent?: string;
+  /** The routers record the path of the first datagram, for `sluice trace --recent`. */
+  trace?: boolean;
 }
 
 export interface PostOptions extends MessageOptions {
@@ -94,11 +99,22 @@ export class Asking {
   /** The calls that wait for a connection, and what tries to start each. */
   readonly #unsent = new Map<Call, () => void>();
 
-  constructor(readonly gateways: Gateways, readonly reporter: Reporter) {}
+  constructor(readonly gateways: Gateways, readonly reporter: Reporter, readonly spans?: Spans) {}
 
   post(to: string, payload: Payload, options: PostOptions): void {
     check(to, options, this.reporter);
     const data = bytesOf(payload);
+    const {step, traceparent} = this.#traced({to, mode: 'post'}, options);
+    try {
+      this.#post(to, data, options, traceparent);
+    } catch (error) {
+      step?.endCall({error});
+      throw error;
+    }
+    step?.endCall();
+  }
+
+  #post(to: string, data: Uint8Array, options: PostOptions, traceparent?: string): void {
     const {conversation, type, lifetimeMs} = options;
     const connection = this.gateways.current;
     if (this.isClosed) throw closed();
@@ -114,7 +130,8 @@ export class Asking {
     const number = connection.nextNumber();
     if (connection.posts.push(number) > 100) connection.posts.shift();
     connection.send(Kind.call, true, number, {to, mode: 'post', conversation, type,
-      priority: priorityOf(options, this.#parentOf(options)), lifetime_ms: wholeMs(lifetimeMs || undefined)}, data);
+      priority: priorityOf(options, this.#parentOf(options)), lifetime_ms: wholeMs(lifetimeMs || undefined),
+      traceparent, trace: options.trace ? true : undefined}, data);
   }
 
   call(purpose: Purpose, payload: Payload, options: CallOptions): Call {
@@ -126,7 +143,8 @@ export class Asking {
     const data = parts ? EMPTY : bytesOf(payload);
     const parent = this.#parentOf(options);
     const followed = mode === 'request' && parent?.mode === 'request' ? parent : undefined;
-    const call = this.#open(mode, options, followed);
+    const {step, traceparent} = this.#traced(purpose, options);
+    const call = this.#open(purpose, options, followed, step);
     if (call.hasEnded) return call;
     // Returns false if there is no connection for it.
     const start = (first: Uint8Array) => {
@@ -141,7 +159,8 @@ export class Asking {
       call.send(Kind.call, first, !parts, {to, mode, conversation, type, repeatable: repeatable ? true : undefined,
         timeout_ms: wholeMs(call.timeLeftMs()), priority: priorityOf(options, parent),
         wait_ms: wholeMs(waitMs || undefined), silence_ms: wholeMs(silenceMs || undefined),
-        parent: ofParent && followed?.number, record_bytes: purpose.record_bytes});
+        parent: ofParent && followed?.number, record_bytes: purpose.record_bytes, traceparent,
+        trace: options.trace ? true : undefined});
       return true;
     };
     if (parts) void this.#upload(call, parts, start, waitMs);
@@ -176,8 +195,17 @@ export class Asking {
     return call?.isRunning || (parent && !call?.hasEnded) ? call : undefined;
   }
 
+  /** Begins the span of a call. It is in the trace of its handler, also if it is detached or outlives that. */
+  #traced({to, mode}: Purpose, options: MessageOptions): {step?: Step; traceparent?: string} {
+    if (to === undefined) return {};
+    const given = validTraceparent(options.traceparent);
+    const handled = options.parent ? Input.callOf(options.parent) : this.gateways.platform.context?.getStore();
+    const step = this.spans?.sending(to, mode === 'request', given, handled?.traceparent);
+    return {step, traceparent: step?.traceparent ?? given ?? handled?.traceparent};
+  }
+
   /** Makes a call that ends at its time, by its signal, or with its parent, which may be at another gateway. */
-  #open(mode: string, options: CallOptions, parent?: Call): Call {
+  #open({to, mode}: Purpose, options: CallOptions, parent?: Call, step?: Step): Call {
     const {signal} = options;
     const timeoutMs = options.timeoutMs ?? Infinity;
     const delivered = () => call.number ? 'unknown' : 'no';
@@ -193,6 +221,7 @@ export class Asking {
       this.#unsent.delete(call);
       const error = call.failure?.error;
       if (error instanceof SluiceError) this.reporter.count(`failed_${error.reason.replace(' ', '_')}`);
+      step?.endCall(call.failure, mode === 'request' && !to?.startsWith('*') ? call.sender : undefined);
     });
     this.calls.set(call, Boolean(options.repeatable));
     this.reporter.count('sent');

@@ -3,6 +3,7 @@ import {callerOf, type Caller} from './callers.js';
 import type {Connection} from './connection.js';
 import type {SluiceError} from './error.js';
 import {EMPTY, Kind, type Fields, type Frame} from './frames.js';
+import {validTraceparent} from './traces.js';
 
 export const NORMAL_PRIORITY = 3;
 const FIRST_CREDIT = 1 << 20;
@@ -18,9 +19,12 @@ export class Message {
   /** Who has sent it; undefined if it came in clear. */
   readonly caller: Caller | undefined;
   readonly type: number;
+  /** The sender's trace context, as in W3C's header; undefined if it has given none, and in a reply. */
+  readonly traceparent: string | undefined;
 
   /** @internal */
-  constructor(data: Uint8Array, fields: Fields) {
+  constructor(data: Uint8Array, fields: Fields, traceparent?: string) {
+    this.traceparent = traceparent;
     this.data = data;
     this.sender = fields.from ?? '';
     this.caller = callerOf(fields);
@@ -47,7 +51,7 @@ export class Input extends Message {
 
   /** @internal */
   constructor(data: Uint8Array, call: Call) {
-    super(data, call.fields);
+    super(data, call.fields, validTraceparent(call.fields.traceparent));
     this.capability = call.fields.capability || undefined;
     this.wantsReply = call.mode === 'request';
     this.priority = call.priority;
@@ -88,6 +92,10 @@ export class Call {
   priority = NORMAL_PRIORITY;
   /** Of the agent, in a call to it. */
   ownTenant = 0;
+  /** What the calls of its handler carry. */
+  traceparent: string | undefined;
+  /** Who has sent the latest part, read or not. */
+  sender: string | undefined;
   /** Its handler has begun, and has not ended. */
   isRunning = false;
   /** Of the latest part that has named its sender. */
@@ -138,6 +146,7 @@ export class Call {
       this.#credit += frame.fields.bytes ?? 0;
     } else if (!this.isComplete) {
       this.#inbox.push(frame);
+      this.sender = frame.fields.from ?? this.sender;
       this.isComplete = frame.last;
     }
     this.#changed();

@@ -26,6 +26,7 @@ export interface Fields {
   code?: number;
   revision?: number;
   priority?: number;
+  traceparent?: unknown;
   movable?: boolean;
   ping?: boolean;
   stopping?: boolean;

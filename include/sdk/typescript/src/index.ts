@@ -13,6 +13,7 @@ export type {Options} from './options.js';
 export type {Payload} from './payload.js';
 export type {Recipients, SelectorOptions} from './selectors.js';
 export type {Handler, ServeOptions} from './service.js';
+export type {Telemetry} from './traces.js';
 
 const web: Platform = {
   dial(url, listener) {

@@ -1,5 +1,6 @@
 // How a program connects, and what the package needs from Node.js or a browser.
 import type {Call} from './call.js';
+import type {Telemetry} from './traces.js';
 
 export interface Options {
   /**
@@ -26,6 +27,8 @@ export interface Options {
   closeTimeoutMs?: number;
   /** Hears of lost gateways, failed handlers, dropped messages and the end of the pass. Default: console.warn. */
   onWarning?: (text: string, cause?: unknown) => void;
+  /** The module `@opentelemetry/api`. With it, calls and handlers have spans. */
+  telemetry?: Telemetry;
   /** Only in Node.js: further options of https.request(), such as `ca`, or the `agent` of a proxy. */
   https?: object;
 }

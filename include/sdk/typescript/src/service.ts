@@ -7,6 +7,7 @@ import {Kind, MOST_PAYLOAD, type Frame} from './frames.js';
 import type {Gateways} from './gateways.js';
 import {Offers, type Terms} from './offers.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
+import type {Spans} from './traces.js';
 
 /**
  * Returns the reply, or yields it in parts. If it throws, the requester gets the error's text, and the code of a
@@ -58,7 +59,7 @@ export class Service {
   #isDraining = false;
   #isDrained = false;
 
-  constructor(readonly gateways: Gateways, readonly reporter: Reporter) {
+  constructor(readonly gateways: Gateways, readonly reporter: Reporter, readonly spans?: Spans) {
     this.finished = new Promise((resolve) => this.#finish = resolve);
     this.#offers = new Offers(gateways, (name) => this.#find(name), reporter.warn);
   }
@@ -193,8 +194,10 @@ export class Service {
       call.refuse(refusal);
       return this.#forget(call);
     }
-    const {context} = this.gateways.platform;
-    const run = () => answer(served.handler, new Input(data, call), call);
+    const {spans, gateways: {platform: {context}}} = this;
+    const input = new Input(data, call);
+    call.traceparent = input.traceparent;
+    const run = () => spans ? answerInSpan(spans, served.handler, input, call) : answer(served.handler, input, call);
     served.running++;
     call.isRunning = true;
     try {
@@ -235,6 +238,18 @@ export function answer(handler: Handler, input: Input, call: Call): Promise<void
   const result = handler(input);
   if (typeof (result as PromiseLike<Payload> | undefined)?.then !== 'function') return reply(result, input, call);
   return Promise.resolve(result).then((value) => reply(value, input, call));
+}
+
+async function answerInSpan(spans: Spans, handler: Handler, input: Input, call: Call): Promise<void> {
+  const step = spans.processing(input.capability, input.sender, input.wantsReply, input.traceparent);
+  call.traceparent = step.traceparent;
+  try {
+    await spans.within(step, () => answer(handler, input, call));
+  } catch (error) {
+    step.end(call.failure ?? {error});
+    throw error;
+  }
+  step.end(call.failure);
 }
 
 function reply(result: Payload, input: Input, call: Call): Promise<void> | undefined {

@@ -18,6 +18,7 @@ export interface MessageOptions {
   type?: number;
   priority?: number;
   timeoutMs?: number;
+  traceparent?: string;
   /** Cancels the request, as a caller does. */
   signal?: AbortSignal;
 }
@@ -73,7 +74,7 @@ export function message(payload?: Payload, options: MessageOptions = {}): Input 
   };
   call.number = 2;
   call.priority = priority;
-  call.fields = {from: sender, caller: callerIn(options), capability, type};
+  call.fields = {from: sender, caller: callerIn(options), capability, type, traceparent: options.traceparent};
   const frame = {call: call.number, last: false, fields: {}, payload: EMPTY};
   call.take({...frame, kind: Kind.credit, fields: {bytes: Infinity}});
   for (const part of further) call.take({...frame, kind: Kind.part, payload: part});

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -12,7 +13,7 @@ import unittest
 import unittest.mock
 
 SOURCE, BUILD = sys.argv[1:3]
-os.environ.setdefault("SLUICE_AGENT_LIBRARY", f"{BUILD}/include/sdk/core/libsluice-agent.so.0")
+os.environ.setdefault("SLUICE_AGENT_LIBRARY", os.path.abspath(f"{BUILD}/include/sdk/core/libsluice-agent.so.0"))
 sys.path.insert(0, f"{SOURCE}/include/sdk/python")
 import sluice  # noqa: E402  pylint: disable=wrong-import-position
 import sluice._native  # noqa: E402  pylint: disable=wrong-import-position
@@ -93,6 +94,27 @@ class AgentTest(unittest.IsolatedAsyncioTestCase):
                 self.assertEqual((server.id, asker.id), (reply.sender, reply.text))
                 server.name = asker.id = "mine"  # as programs for earlier releases may do
                 self.assertEqual((server.name, asker.id), ("mine", "mine"))
+
+    def test_the_package_does_without_what_release_0_3_0_lacks(self):
+        newer = "allow|caller_of|error_text|fail|is_cancelled|name|post_call|registered|traceparent"
+        with open(f"{SOURCE}/include/sluice/agent.h", encoding="utf-8") as header:
+            text = re.sub(rf"SLUICE_API [^;(]*sluice_({newer})\([^;]*;", "", header.read())
+        program = f"""if True:
+            import asyncio, sluice
+            async def main():
+                one, other = (sluice.Agent(name=f"a/b/c/{{n}}", tenant=1, routers="{self.address}") for n in "12")
+                async with one, other:
+                    other.serve(lambda message: message.json() + [message.traceparent, message.caller])
+                    print((await one.request(other.name, [1], traceparent="00-{'1' * 32}-{'2' * 16}-01")).text)
+                    print(*await asyncio.gather(one.request(other.name, "7"), return_exceptions=True))
+                    other.serve("pay", callers=["**"])(print)
+            asyncio.run(main())"""
+        with tempfile.NamedTemporaryFile("w", encoding="utf-8") as older:
+            print(text, file=older, flush=True)
+            done = subprocess.run([sys.executable, "-Bc", program], cwd=sys.path[0], capture_output=True, text=True,
+                                  env=os.environ | {"SLUICE_AGENT_HEADER": older.name}, timeout=30, check=False)
+        self.assertRegex(done.stdout, r"^\[1,null,null\]\n.*unsupported operand", done.stderr)
+        self.assertIn("older than release 0.4.0, and does not know callers", done.stderr)
 
     async def test_a_record_reaches_those_who_want_it(self):
         async with self.agent("billing") as billing, self.agent("shop") as shop:

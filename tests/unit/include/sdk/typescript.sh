@@ -5,6 +5,7 @@ set -euo pipefail
 root=$(cd "$(dirname "$0")/../../../.." && pwd)
 sdk=$("$root/scripts/npm-modules" --sdk)
 others=$("$root/scripts/npm-modules" "$root/tests/support/npm")
+telemetry=$("$root/scripts/npm-modules" "$root/tests/support/telemetry")
 tools=$("$root/scripts/npm-modules" "$root/include/sdk/typescript")
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -14,7 +15,7 @@ release=$(sed -n "s/^ *version: '\(.*\)',$/\1/p" "$root/meson.build" | head -n 1
 [ -e "$sdk/../sluice-agent-$release.tgz" ] || { echo "the package does not have the version $release"; exit 1; }
 
 mkdir "$work/node_modules"
-ln -s "$sdk/sluice-agent" "$others/ws" "$work/node_modules"
+ln -s "$sdk/sluice-agent" "$others/ws" "$telemetry/@opentelemetry" "$work/node_modules"
 cp "$(dirname "$0")"/typescript_*.mjs "$work"
 cp "$(dirname "$0")/typescript_types.ts" "$work/types.mts"
 cd "$work"

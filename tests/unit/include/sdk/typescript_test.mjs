@@ -10,6 +10,7 @@ import {Kind, decode, header} from './node_modules/sluice-agent/dist/frames.js';
 import {reader} from './node_modules/sluice-agent/dist/websocket.js';
 import './typescript_callers_test.mjs';
 import './typescript_life_test.mjs';
+import './typescript_traces_test.mjs';
 import {FROM, PASS, gateway, it, open, text} from './typescript_peer.mjs';
 
 const QUARTER = Buffer.alloc(256 << 10, 'q');

@@ -1,4 +1,5 @@
 // Is only compiled: the installed package has types, which need none of Node.js.
+import * as telemetry from '@opentelemetry/api';
 import {HandlerError, SluiceError, connect, type Agent, type Message} from 'sluice-agent';
 import {handle, message as made} from 'sluice-agent/testing';
 
@@ -6,6 +7,8 @@ const agent: Agent = await connect({routers: ['wss://agents.example.com'], pass:
 await agent.serve('count', async function* (message) {
   for await (const part of message) yield part.data.length + (message.signal.aborted ? 0 : 1);
 }, {parts: true});
+await connect({telemetry});
+await agent.serve(({traceparent}) => agent.post('@log', '', {traceparent, trace: true}));
 await agent.serve((message) => message.json<{text: string}>().text);
 await agent.serve('pay', ({caller}) => caller?.user ?? caller?.passId, {callers: ['acme/prod/web']});
 // @ts-expect-error: it is a list
