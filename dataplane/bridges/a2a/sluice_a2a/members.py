@@ -158,7 +158,8 @@ class Members:
         if has_head:
             payload = framing.pack(call.body, capability=self.capability, version=call.version, headers=call.headers)
             kind = framing.FRAMED
-        stream = self._agent.stream(member or self.address, payload, timeout, conversation=conversation, type=kind)
+        stream = self._agent.stream(member or self.address, payload, timeout, conversation=conversation, type=kind,
+                                    traceparent=call.traceparent)
         try:
             async for part in stream:
                 yield self._head_of(part) if has_head else Body(bytes(part), part.sender)

@@ -146,6 +146,8 @@ class Outgoing:
         headers = framing.select(rpc.object_of(head.get("headers")).items(), self._passed)
         if caller is not None:
             headers |= callers.headers_for(caller.name, caller.tenant, caller.user)
+        if message.traceparent is not None:
+            headers["traceparent"] = message.traceparent
         call = rpc.Call(body, number, headers)
         async with contextlib.aclosing(server.answer(call, is_framed)) as parts:
             async for part in parts:

@@ -1,8 +1,9 @@
-"""Tells a server who calls: in `_meta`, and by HTTP also in headers, which are made from that."""
+"""Tells a server who calls, and in which trace: in `_meta`, and by HTTP also in headers, which are made from that."""
 
 import dataclasses
 
 import sluice
+from sluice._traces import valid_traceparent
 from sluice_bridge_common import callers
 
 from .messages import Json, Message
@@ -22,6 +23,13 @@ def without_claims(message: Message, place: str) -> Message:
     return message.patched({place: patch})
 
 
+def with_trace(request: Message, traceparent: str | None) -> Message:
+    """A valid context of the request itself stays. A `tracestate` beside an invalid one is of another trace."""
+    if traceparent is None or valid_traceparent(request.get("params", "_meta", "traceparent")):
+        return request
+    return request.patched({"params": {"_meta": {"traceparent": traceparent, "tracestate": None}}})
+
+
 def meta_for(caller: sluice.Caller | None) -> Json:
     """Returns a patch of `_meta`."""
     return {} if caller is None else {KEY: dataclasses.asdict(caller)}
@@ -29,4 +37,6 @@ def meta_for(caller: sluice.Caller | None) -> Json:
 
 def headers_of(message: Message) -> dict[str, str]:
     found = message.get("params", "_meta", KEY)
-    return {} if found is None else callers.headers_for(found["name"], found["tenant"], found.get("user"))
+    headers = {} if found is None else callers.headers_for(found["name"], found["tenant"], found.get("user"))
+    traceparent = valid_traceparent(message.get("params", "_meta", "traceparent"))
+    return headers | ({"traceparent": traceparent} if traceparent else {})

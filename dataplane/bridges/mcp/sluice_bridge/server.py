@@ -13,7 +13,7 @@ from sluice_bridge_common import MAX_BYTES
 from sluice_bridge_common.callers import bare
 
 from . import messages
-from .caller import meta_for, without_claims
+from .caller import meta_for, with_trace, without_claims
 from .description import Description
 from .link import Link
 from .messages import (PREFIX, TOO_DEEP, TOO_LARGE, VERSION, Down, Failure, Json, Message, Refused, Rejected,
@@ -111,7 +111,7 @@ class Server:
             yield refusal.text.encode()
             return
         try:
-            request = without_claims(request, "params")
+            request = with_trace(without_claims(request, "params"), message.traceparent)
             async with contextlib.aclosing(self._replies_to(request, message.sender, message.caller)) as replies:
                 async for reply in replies:
                     if len(data := reply.text.encode()) > MAX_BYTES:

@@ -11,6 +11,7 @@ from unittest import mock
 
 from a2a_rig import message
 from mcp_rig import STDIO, McpRig
+from traces_test import TracesTest  # noqa: F401
 
 import sluice
 from aiohttp import web
