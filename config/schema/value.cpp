@@ -230,6 +230,9 @@ std::string allowed(const Rule& rule, std::uint32_t) {
 std::string allowed(const Rule& rule, const std::optional<std::uint32_t>&) {
   return fmt::format("{}, or {}", number_allowed(rule), rule.word);
 }
+std::string allowed(const Rule& rule, double) {
+  return fmt::format("a number from {} to {}, such as 0.25", rule.min, rule.max);
+}
 std::string allowed(const Rule& rule, const std::string&) {
   return std::string(rule.secret ? kKeyAllowed : (rule.syntax ? *rule.syntax : kAnyText).allowed);
 }
@@ -317,6 +320,18 @@ void read(const Place& place, const Node& node, const Rule& rule,
   const auto value = number_in(rule, *text);
   if (!value) return refuse(place, node, allowed(rule, out));
   out = static_cast<std::uint32_t>(*value);
+}
+
+void read(const Place& place, const Node& node, const Rule& rule, double& out) {
+  const auto* text = scalar(place, node, allowed(rule, out));
+  if (text == nullptr) return;
+  double value = 0;
+  const auto [end, error] = std::from_chars(text->data(), text->data() + text->size(), value);
+  const bool fits =
+      value >= static_cast<double>(rule.min) && value <= static_cast<double>(rule.max);
+  if (error != std::errc() || end != text->data() + text->size() || !fits)
+    return refuse(place, node, allowed(rule, out));
+  out = value;
 }
 
 void read(const Place& place, const Node& node, const Rule& rule, std::string& out) {
@@ -456,6 +471,9 @@ Value write(const Rule&, std::uint32_t value) {
 }
 Value write(const Rule& rule, const std::optional<std::uint32_t>& value) {
   return value ? bare_value(std::to_string(*value)) : text_value(std::string(rule.word));
+}
+Value write(const Rule&, double value) {
+  return bare_value(fmt::format("{}", value));
 }
 Value write(const Rule& rule, const std::string& value) {
   return text_value(rule.secret && !value.empty() ? std::string(kHidden) : value);
