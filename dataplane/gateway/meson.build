@@ -38,7 +38,7 @@ gateway_dep = declare_dependency(link_with: [gateway_lib, gateway_codec_lib],
   dependencies: gateway_deps + [cjose_dep, config_dep, simdjson_dep])
 
 sluice_gateway = executable('sluice-gateway',
-  'certificate.cpp', 'check_token.cpp', 'issuer.cpp', 'main.cpp', 'server.cpp', 'sockets.cpp',
+  'certificate.cpp', 'check_token.cpp', 'issuer.cpp', 'main.cpp', 'server.cpp', 'sockets.cpp', 'web_client.cpp',
   dependencies: [gateway_dep, process_dep, curl_dep, dependency('libssl', include_type: 'system'), systemd_dep,
                  version_dep],
   override_options: grouped, link_whole: processor_check, install: true, install_dir: get_option('sbindir'))
