@@ -34,6 +34,8 @@ struct GatewayLimits {
   std::uint32_t memory_mb = 1024;
   std::uint32_t unknown_passes = 500;
   std::uint32_t unknown_passes_per_address = 5;
+  std::uint32_t restricted_priority = 3;
+  std::uint32_t restricted_traces = 0;
 };
 
 // What the users get whose token fits.
@@ -59,6 +61,13 @@ struct GatewaySignIn {
   friend bool operator==(const GatewaySignIn&, const GatewaySignIn&) = default;
 };
 
+struct GatewayTraces {
+  std::string url;  // empty: no spans
+  std::string headers_file;
+  std::string ca_file;
+  double sample = 0;
+};
+
 struct Gateway {
   Endpoint listen{IpAddress::v4(Big32(std::uint32_t{0x7f000001})), 7680};
   std::string url;          // never empty; no slash at its end
@@ -71,7 +80,14 @@ struct Gateway {
   std::optional<Endpoint> metrics_listen = Endpoint{listen.address, 9466};
   std::string audit = "users";  // or "all", "off"
   GatewaySignIn sign_in;
+  GatewayTraces traces;
   GatewayLimits limits;
+
+  // All that the settings name; some are empty.
+  std::vector<std::string> files() const {
+    return {certificate,         key,           sign_in.pass_file, sign_in.ca_file,
+            traces.headers_file, traces.ca_file};
+  }
 };
 
 bool is_loopback(const IpAddress& address);

@@ -116,9 +116,16 @@ void complete(const Node& document, Report& report, Gateway& gateway) {
   }
   if (gateway.metrics_listen == gateway.listen) wrong("metrics-listen", "is the same as listen");
   check_sign_in(document, report, gateway.sign_in);
+  if (!gateway.traces.url.empty() && path_of(gateway.traces.url, false).value_or("").size() < 2) {
+    const Steps steps{"gateway", "traces", "url"};
+    report.add(mark_of(document, steps), text_of(steps),
+               "must be like http://127.0.0.1:4318/v1/traces, with its path; a key belongs into "
+               "headers-file");
+  }
   const auto folder = std::filesystem::path(report.file()).parent_path();
   for (std::string* path :
-       {&gateway.certificate, &gateway.key, &gateway.sign_in.pass_file, &gateway.sign_in.ca_file}) {
+       {&gateway.certificate, &gateway.key, &gateway.sign_in.pass_file, &gateway.sign_in.ca_file,
+        &gateway.traces.headers_file, &gateway.traces.ca_file}) {
     if (!path->empty()) *path = folder / *path;
   }
 }

@@ -51,6 +51,18 @@ inline constexpr std::tuple kGatewayLimitKeys{
         gateway_limit("Passes per second that the router is asked about.", 1'000'000)},
     Key{"unknown-passes-per-address", &GatewayLimits::unknown_passes_per_address,
         gateway_limit("Of these, from one IPv4 address or IPv6 network (/64).", 1'000'000)},
+    Key{"restricted-priority",
+        &GatewayLimits::restricted_priority,
+        {.help = "Highest priority of users, and of passes with --call or --tool.",
+         .change = Change::kLive,
+         .min = 0,
+         .max = 7}},
+    Key{"restricted-traces",
+        &GatewayLimits::restricted_traces,
+        {.help = "Calls per second for which these may ask for the routers' records.",
+         .change = Change::kLive,
+         .min = 0,
+         .max = 1000}},
 };
 
 constexpr Rule gateway_text(std::string_view help, const Syntax& syntax = kAnyText) noexcept {
@@ -84,6 +96,20 @@ inline constexpr std::tuple kSignInKeys{
     Key{"blocked", &GatewaySignIn::blocked,
         gateway_text("Users who are refused although their token holds.")},
     List{"grants", &GatewaySignIn::grants, kGrantKeys, "What users may call.", Change::kLive, ""},
+};
+
+inline constexpr std::tuple kTraceKeys{
+    Key{"url", &GatewayTraces::url, gateway_text("Where spans are posted, as OTLP/HTTP.")},
+    Key{"headers-file", &GatewayTraces::headers_file,
+        gateway_text("File with the headers of these posts, one in each line.", kAnyPath)},
+    Key{"ca-file", &GatewayTraces::ca_file,
+        gateway_text("PEM file with the receiver's authority; default: the system's.", kAnyPath)},
+    Key{"sample",
+        &GatewayTraces::sample,
+        {.help = "Share of the calls without a trace context that begin a trace.",
+         .change = Change::kLive,
+         .min = 0,
+         .max = 1}},
 };
 
 inline constexpr std::tuple kGatewayKeys{
@@ -121,6 +147,7 @@ inline constexpr std::tuple kGatewayKeys{
     Key{"audit", &Gateway::audit,
         gateway_text("Whose calls get a line in the log: users, all or off.", kAuditWord)},
     Section{"sign-in", &Gateway::sign_in, kSignInKeys, "How people sign in with OAuth.", ""},
+    Section{"traces", &Gateway::traces, kTraceKeys, "The export of a span for each call.", ""},
     Section{"limits", &Gateway::limits, kGatewayLimitKeys, "What clients may use.", ""},
 };
 

@@ -18,6 +18,7 @@
 #include "dataplane/gateway/issuer.hpp"
 #include "dataplane/gateway/server.hpp"
 #include "dataplane/gateway/sockets.hpp"
+#include "dataplane/gateway/span_sender.hpp"
 #include "sluice/agent/local_port.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/unique_fd.hpp"
@@ -111,8 +112,16 @@ Result<CertificateVerdict> read_files(const std::string& file) {
   if (!tls) return std::unexpected(tls.error());
   const auto pass = read_users_pass(settings->sign_in);
   if (!pass) return std::unexpected(pass.error());
+  if (const auto receiver = read_span_receiver(settings->traces); !receiver)
+    return std::unexpected(receiver.error());
   const std::uint64_t now_s = realtime_ns() / kNsPerSecond;
   CertificateVerdict verdict = judge_certificate(tls->get(), *settings, now_s);
+  if (const config::GatewayTraces& traces = settings->traces;
+      !traces.headers_file.empty() && traces.url.starts_with("http:") &&
+      !config::is_loopback_url(traces.url)) {
+    verdict.warnings.emplace_back(
+        "gateway.traces.url is not https, so the lines of headers-file travel in the clear");
+  }
   if (pass->text.empty()) return verdict;
   if (std::string warning = agent::pass_warning(pass->claims, now_s); !warning.empty())
     verdict.warnings.push_back(std::move(warning));

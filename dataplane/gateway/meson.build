@@ -18,11 +18,12 @@ gateway_routes_lib = static_library('sluice-gateway-routes',
   'mcp/joined.cpp', 'mcp/links.cpp', 'mcp/request.cpp', 'mcp/routes.cpp', 'mcp/schemas.cpp', 'mcp/server_lists.cpp',
   dependencies: gateway_deps, override_options: grouped)
 gateway_sign_in_lib = static_library('sluice-gateway-sign-in',
-  'common/audit.cpp', 'sign_in/discovery.cpp', 'sign_in/keys.cpp', 'sign_in/sign_in.cpp', 'sign_in/token.cpp',
+  'common/audit.cpp', 'common/otlp.cpp', 'common/spans.cpp',
+  'sign_in/discovery.cpp', 'sign_in/keys.cpp', 'sign_in/sign_in.cpp', 'sign_in/token.cpp',
   dependencies: gateway_deps + [cjose_dep], override_options: grouped)
 gateway_lib = static_library('sluice-gateway',
-  'agents/agent.cpp', 'agents/calls.cpp', 'agents/lookups.cpp', 'agents/pool.cpp', 'agents/selector_jobs.cpp',
-  'common/refusals.cpp', 'common/request.cpp',
+  'agents/agent.cpp', 'agents/calls.cpp', 'agents/counting.cpp', 'agents/lookups.cpp', 'agents/options.cpp',
+  'agents/pool.cpp', 'agents/selector_jobs.cpp', 'common/refusals.cpp', 'common/request.cpp',
   'http/admission.cpp', 'http/connection.cpp', 'http/failures.cpp', 'http/head.cpp', 'http/metrics.cpp',
   'http/response.cpp', 'http/routes.cpp',
   'websocket/frame_socket.cpp', 'websocket/frames.cpp', 'websocket/frames_asking.cpp', 'websocket/frames_life.cpp',
@@ -38,7 +39,8 @@ gateway_dep = declare_dependency(link_with: [gateway_lib, gateway_codec_lib],
   dependencies: gateway_deps + [cjose_dep, config_dep, simdjson_dep])
 
 sluice_gateway = executable('sluice-gateway',
-  'certificate.cpp', 'check_token.cpp', 'issuer.cpp', 'main.cpp', 'server.cpp', 'sockets.cpp', 'web_client.cpp',
+  'certificate.cpp', 'check_token.cpp', 'issuer.cpp', 'main.cpp', 'server.cpp', 'sockets.cpp',
+  'span_sender.cpp', 'web_client.cpp',
   dependencies: [gateway_dep, process_dep, curl_dep, dependency('libssl', include_type: 'system'), systemd_dep,
                  version_dep],
   override_options: grouped, link_whole: processor_check, install: true, install_dir: get_option('sbindir'))

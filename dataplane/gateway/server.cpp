@@ -20,6 +20,7 @@
 #include "dataplane/gateway/http/connection.hpp"
 #include "dataplane/gateway/issuer.hpp"
 #include "dataplane/gateway/sockets.hpp"
+#include "dataplane/gateway/span_sender.hpp"
 #include "sdk/core/local/attachment.hpp"
 #include "sluice/base/unique_fd.hpp"
 
@@ -134,6 +135,7 @@ class Loop final : public Server, private RouterLink {
   KeyFetcher fetcher_;
   std::unique_ptr<Codec> codec_ = Codec::create();
   AgentPool pool_{settings_.limits, clock_, *this};
+  SpanSender span_sender_{pool_.spans()};
   ServerState state_{.settings = settings_, .pool = pool_, .codec = *codec_};
   std::array<char, 16 << 10> buffer_{};  // the longest record of TLS
   std::deque<int> woken_;
@@ -148,6 +150,9 @@ Status Loop::open() {
   auto pass = read_users_pass(settings_.sign_in);
   if (!pass) return std::unexpected(pass.error());
   pool_.sign_in().use(*std::move(pass));
+  auto receiver = read_span_receiver(settings_.traces);
+  if (!receiver) return std::unexpected(receiver.error());
+  span_sender_.configure(settings_, *std::move(receiver));
   auto attachment = agentlib::Attachment::create(settings_.router);
   if (!attachment) return std::unexpected(attachment.error());
   attachment_ = std::move(*attachment);
@@ -167,7 +172,8 @@ Status Loop::open() {
   std::signal(SIGPIPE, SIG_IGN);
   signals_ = UniqueFd(::signalfd(-1, &taken, SFD_NONBLOCK | SFD_CLOEXEC));
   epoll_ = UniqueFd(::epoll_create1(EPOLL_CLOEXEC));
-  for (const int fd : {signals_.get(), listener_.get(), attachment_->fd(), fetcher_.fd()})
+  for (const int fd :
+       {signals_.get(), listener_.get(), attachment_->fd(), fetcher_.fd(), span_sender_.fd()})
     if (!watch(EPOLL_CTL_ADD, fd, EPOLLIN)) return system_error("cannot wait for events");
   if (metrics_listener_ && !watch(EPOLL_CTL_ADD, metrics_listener_.get(), EPOLLIN))
     return system_error("cannot wait for events");
@@ -200,6 +206,7 @@ void Loop::run() {
     attachment_->set_signals(false);
   }
   pool_.leave();
+  span_sender_.finish();
   spdlog::info("event=stopped");
 }
 
@@ -264,6 +271,7 @@ void Loop::take(const epoll_event& event) {
   const int fd = event.data.fd;
   if (fd == signals_.get()) return take_signal();
   if (fd == fetcher_.fd()) return fetcher_.hand_over(pool_.sign_in());
+  if (fd == span_sender_.fd()) return span_sender_.hand_over();
   if (fd == listener_.get() || fd == metrics_listener_.get()) {
     accept(fd);
     return;
@@ -515,7 +523,10 @@ Status Loop::reload() {
     return fail(ErrorCode::kInvalidArgument, after.wrong_name);
   auto pass = read_users_pass(next->sign_in);
   if (!pass) return std::unexpected(pass.error());
+  auto receiver = read_span_receiver(next->traces);
+  if (!receiver) return std::unexpected(receiver.error());
   settings_ = std::move(*next);
+  span_sender_.configure(settings_, *std::move(receiver));
   use(std::move(*tls));
   apply_sign_in(*std::move(pass));
   fit_descriptors(settings_.limits);

@@ -12,8 +12,10 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "sluice/agent/call_report_reader.hpp"
 #include "sluice/base/text.hpp"
 #include "tests/fuzz/fuzz.hpp"
+#include "tests/unit/dataplane/gateway/decoded_spans.hpp"
 #include "tests/unit/dataplane/gateway/toy_server.hpp"
 #include "tests/unit/dataplane/gateway/transcript.hpp"
 
@@ -35,11 +37,26 @@ const std::string& pass_number(unsigned digit) {
   return pick(passes, digit);
 }
 
+// A receiver refuses a whole batch for one bad text.
+void check_spans(const std::vector<Span>& batch) {
+  const std::string request = export_request({}, batch);
+  const std::vector<DecodedSpan> spans = spans_in(request);
+  FUZZ_REQUIRE(spans.size() == batch.size() && request.size() < 200 + 2500 * batch.size());
+  for (const DecodedSpan& span : spans) {
+    FUZZ_REQUIRE(parse_traceparent(span.traceparent()) && span.began_ns <= span.ended_ns);
+    FUZZ_REQUIRE(find_bad_utf8(span.text) == span.text.size());
+  }
+}
+
 class Run {
  public:
   Run() {
     server_.world.bad_passes = {5};
+    server_.world.takes_reports = true;
     set_limits(0);
+    Spans& spans = server_.world.pool.spans();
+    spans.configure(true, 0);
+    spans.post = [](const std::vector<Span>& batch) { check_spans(batch); };
   }
 
   void step(char letter, unsigned digit, std::string_view text) {
@@ -83,6 +100,9 @@ class Run {
       case 'o':
         change_fleet(digit);
         break;
+      case 'p':  // the receiver of spans answers, and the share of calls that begin a trace changes
+        answer_post(digit, text);
+        break;
       case 'd':
         stop();
         break;
@@ -108,6 +128,11 @@ class Run {
         server_.destroy(one);
     }
     require_empty(server_.leftovers());
+    static CallReportReader reader;
+    for (const std::string& report : server_.world.reports)
+      FUZZ_REQUIRE(reader.read(report));  // or the router would lose all of its rows
+    while (server_.world.pool.spans().waiting() != 0)
+      answer_post(0, {});
     for (const Peer& one : server_.peers) {
       require_empty(Transcript(one.received + one.lost, has_head_).fault);
       FUZZ_REQUIRE(!one.is_shut || one.lost.empty());
@@ -236,6 +261,15 @@ class Run {
       default:
         world.settings.url = "http://gw/in";
     }
+  }
+
+  void answer_post(unsigned digit, std::string_view response) {
+    Spans& spans = server_.world.pool.spans();
+    spans.flush();
+    spans.posted(digit == 9 ? fail(ErrorCode::kUnavailable, "it is away")
+                            : Result<std::uint64_t>(spans_rejected_in(response)));
+    spans.configure(true, digit % 2);
+    server_.world.limits.restricted_traces = digit;
   }
 
   void stop() { server_.world.pool.is_draining() ? server_.give_up() : server_.drain(); }

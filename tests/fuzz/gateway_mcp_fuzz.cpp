@@ -66,6 +66,9 @@ void run(std::string_view input) {
       }
     }
   }
+  // A trace context has been written into some of them.
+  for (const Asked& call : fleet.calls)
+    FUZZ_REQUIRE(call.tool.empty() || JsonObject::parse(call.payload));
   if (client.handler) client.handler->on_drain();
   FUZZ_REQUIRE(client.ends == 1 && client.counted.size() <= 1);
   // Only a card that an agent has written can be near the limits of the reader.

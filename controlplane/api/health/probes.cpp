@@ -126,8 +126,7 @@ bool can_be_loaded(const std::vector<std::string>& files) {
 void check_tls_files(const config::Gateway& settings, const GatewayLook& before,
                      GatewayLook& look) {
   constexpr std::string_view kFault = "sluice-gateway: ";
-  std::vector<std::string> files = {settings.certificate, settings.key, settings.sign_in.pass_file,
-                                    settings.sign_in.ca_file};
+  std::vector<std::string> files = settings.files();
   if (std::ranges::none_of(files, [](const auto& one) { return ::access(one.c_str(), F_OK) == 0; }))
     return;
   files.push_back(look.facts.file);

@@ -208,8 +208,7 @@ class Collector {
     const auto gateway = config::load_gateway(file).value_or(config::Gateway());
     if (::access(file.c_str(), F_OK) == 0)
       add(Role::kNamed, configuration == config::kDefaultPath ? file : "gateway.yaml", file);
-    for (const std::string& path :
-         {gateway.certificate, gateway.key, gateway.sign_in.pass_file, gateway.sign_in.ca_file}) {
+    for (const std::string& path : gateway.files()) {
       if (::access(path.c_str(), F_OK) == 0) add(Role::kNamed, path, path);
     }
   }

@@ -53,6 +53,7 @@ class CallHandler final : public Handler {
 
   void call(Ask ask, void (CallHandler::*step)(const Outcome&)) {
     ask.member = member_;
+    ask.may_move = true;
     if (deadline_ns_ != kNever) ask.timeout_ms = ms_until(deadline_ns_);
     if (moves_ != 0) ask.wait_ms = std::max(ms_until(patient_until_ns_), kMissingMs);
     if (member_) ask.wait_ms = kMissingMs;
@@ -71,6 +72,8 @@ class CallHandler final : public Handler {
     hello.payload = {};
     hello.type = kHelloType;
     hello.joined = true;
+    hello.context.reset();
+    hello.wants_records = hello.is_counted = false;
     call(hello, &CallHandler::take_greeting);
   }
 
@@ -78,6 +81,7 @@ class CallHandler final : public Handler {
     if (!part && part.error().reason != SLUICE_REFUSED) {
       Failure failure = part.error();
       failure.delivered = SLUICE_NOT_DELIVERED;  // the client's call
+      if (!member_) exchange_.caller().count_unmade({.to = ask_.to}, failure);
       return go_on(failure);
     }
     if (!part || !part->data.starts_with(kGreeting)) return call(ask_, &CallHandler::take);
@@ -130,6 +134,10 @@ class CallHandler final : public Handler {
     const std::string_view data = part->data;
     if (const auto code = std::exchange(has_reply_, true) ? "" : error_code_in(data);
         !code.empty()) {
+      // The other errors are answers about tasks.
+      const bool is_failure = code == std::to_string(kInternalErrorCode);
+      call_->conclude(is_failure ? std::optional(CallFailure::kHandlerError) : std::nullopt,
+                      rpc_error_text(code));
       const bool may_be_elsewhere =
           code == kTaskNotFound && !rpc_.task.empty() && is_to_capability() && !has_searched_;
       return may_be_elsewhere ? search(0, data) : finish(data);

@@ -74,7 +74,9 @@ class CardHandler final : public Handler {
          .type = a2a_version_of(request),
          .repeatable = true,
          .joined = true,
-         .wait_ms = wait_ms},
+         .wait_ms = wait_ms,
+         .context = exchange_.context(),
+         .may_move = true},
         [this, member](const std::expected<Part, Failure>& part) {
           if (part) return take(*part);
           if (member && part.error().reason != SLUICE_REFUSED)

@@ -52,13 +52,13 @@ void Search::go_on() {
   if (found_ || now_ns >= until_ns_) return std::exchange(on_end_, nullptr)(found_);
   timer_.at(std::min(now_ns + kRoundNs, until_ns_));
   if (rounds_.size() == kOpenRounds) rounds_.pop_front();
-  auto round =
-      exchange_.caller().ask({.to = to_, .payload = question_, .type = version_, .joined = true},
-                             [this](const std::expected<Part, Failure>& part) {
-                               if (found_ || !part || !has_subject(part->data)) return;
-                               found_ = part->from;
-                               timer_.after(0);
-                             });
+  auto round = exchange_.caller().ask(
+      {.to = to_, .payload = question_, .type = version_, .joined = true, .is_counted = false},
+      [this](const std::expected<Part, Failure>& part) {
+        if (found_ || !part || !has_subject(part->data)) return;
+        found_ = part->from;
+        timer_.after(0);
+      });
   if (round) rounds_.push_back(*std::move(round));
 }
 

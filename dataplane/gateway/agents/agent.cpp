@@ -119,8 +119,14 @@ void Agent::attached() {
   touch();
 }
 
-void Agent::supersede() {
+void Agent::supersede(Agent& successor) {
   is_superseded_ = true;
+  // This one sends no more, and that one has made no call yet.
+  agentlib::CallCounts& theirs = successor.engine().call_counts();
+  if (theirs.is_on() && engine().call_counts().is_on() &&
+      successor.account().pass.claims.tenant == account_->pass.claims.tenant) {
+    std::swap(engine().call_counts(), theirs);
+  }
   if (is_open()) {
     end(Failure{.reason = SLUICE_CLOSED,
                 .delivered = SLUICE_MAYBE_DELIVERED,
@@ -229,7 +235,8 @@ bool Agent::finish() {
     kept_.reset();
   }
   if (is_superseded_ || !session().is_registered() || now_ns() >= until_ns_) return false;
-  const bool goes_on = !unsent_.empty() || engine().finish(now_ns()) || now_ns() < stays_until_ns_;
+  const bool goes_on = !unsent_.empty() || engine().finish(now_ns()) ||
+                       driver_.finish_reports(now_ns()) || now_ns() < stays_until_ns_;
   if (goes_on) driver_.drain(now_ns());
   return goes_on;
 }
@@ -246,6 +253,7 @@ bool Agent::turn() {
     event.reset();
   }
   hand_out();
+  end_concluded();
   if (BindingOwner* owner = sole_owner()) owner->on_turn();
   const bool stays = state_ <= State::kOpen || !bindings_.empty() || finish();
   if (stays || session().is_registered()) driver_.send(now);
@@ -271,6 +279,7 @@ void Agent::set_timer() {
         next, account_->pass.claims.expires_s * kNsPerSecond - pool_.clock().epoch_ns() + now);
   }
   if (state_ == State::kClosing || !due_.empty()) next = std::min(next, now + kLookNs);
+  if (!concluded_.empty()) next = std::min(next, concluded_.front().second);
   if (next > now + 8 * kStepNs) next = (next / kStepNs + 1) * kStepNs;
   const std::uint64_t of_driver = driver_.next_ns();
   timer_.at(std::max(of_driver == session().next_ns() ? next : std::min(next, of_driver), now + 1));

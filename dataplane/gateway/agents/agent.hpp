@@ -38,7 +38,7 @@ class Agent final : public Caller, private agentlib::Network {
   Agent(const Agent&) = delete;
   Agent& operator=(const Agent&) = delete;
 
-  // Caller (calls.cpp, lookups.cpp)
+  // Caller (options.cpp, calls.cpp, counting.cpp, lookups.cpp)
   std::uint64_t default_conversation() const override { return account_->conversation; }
   bool limits_calls() const override;
   bool may_call(std::string_view capability) const override;
@@ -47,6 +47,7 @@ class Agent final : public Caller, private agentlib::Network {
   bool has_only_tools() const override;
   bool may_log(const std::string& subject) override { return pool_.may_log(subject); }
   std::expected<std::unique_ptr<Call>, Failure> ask(const Ask& ask, OnReply on_reply) override;
+  void count_unmade(const Ask& ask, const Failure& failure) override;
   std::unique_ptr<Lookup> resolve(std::string resolve, OnAnswer on_answer) override;
   std::shared_ptr<void>& kept() override { return kept_; }
   std::optional<Failure> charge_kept(std::size_t bytes) override {
@@ -92,7 +93,7 @@ class Agent final : public Caller, private agentlib::Network {
   void attached();
   std::optional<Failure> offer_pass(std::shared_ptr<Account> account);
   // Another agent has its name now.
-  void supersede();
+  void supersede(Agent& successor);
   // Returns false when the agent has gone.
   bool turn();
   void unregister();
@@ -135,11 +136,22 @@ class Agent final : public Caller, private agentlib::Network {
   bool finish();
   void set_timer();
 
-  // calls.cpp
+  // options.cpp
+  static Result<agentlib::CallOptions> target_of(std::string_view text);
   std::string denial_of(std::string_view name) const;
   std::expected<agentlib::CallOptions, Failure> options_of(const Ask& ask) const;
+  void restrict(const Ask& ask, agentlib::CallOptions& options);
+
+  // calls.cpp
   bool hand_out_replies();
   void tell_room(std::uint64_t call);
+
+  // counting.cpp
+  static std::shared_ptr<const std::string> tool_of(const Ask& ask);
+  // `to`: as in Ask. `member`: that has answered; none: the engine never had the call.
+  void count_failure(std::string_view to, std::string_view tool, CallFailure failure,
+                     const std::optional<Id>& member, std::string_view why);
+  void end_concluded();
 
   // lookups.cpp
   bool take_answer(agentlib::Bytes datagram);
@@ -169,7 +181,8 @@ class Agent final : public Caller, private agentlib::Network {
   std::size_t unsent_bytes_ = 0;
   std::unordered_map<std::uint64_t, OpenCall*> calls_;  // by the engine's id
   std::vector<OpenCall*> due_;                          // have work that no event announces
-  OpenCall* called_ = nullptr;                          // null once its callback has destroyed it
+  std::vector<std::pair<std::uint64_t, std::uint64_t>> concluded_;  // calls, and until when
+  OpenCall* called_ = nullptr;  // null once its callback has destroyed it
   std::unordered_map<std::uint32_t, OpenLookup*> lookups_;
   std::map<std::pair<Id, std::string>, Membership> members_;  // by agent and capability
   std::unique_ptr<SelectorJobs> selectors_;                   // from their first use

@@ -14,7 +14,9 @@
 #include <string_view>
 
 #include "dataplane/gateway/common/refusals.hpp"
+#include "sluice/agent/call_report.hpp"
 #include "sluice/base/ids.hpp"
+#include "sluice/wire/trace_context.hpp"
 
 namespace sluice::gateway {
 
@@ -68,6 +70,14 @@ struct Ask {
   // The route has read the payload: it greets an MCP server, lists its tools, or calls one that
   // Caller::may_use(). Only such a call goes to a server of which single tools are allowed.
   bool is_of_tools = false;
+  std::optional<TraceContext> context = std::nullopt;
+  bool wants_records = false;        // of the routers on its way: the flag trace
+  std::uint8_t parent_priority = 0;  // a restricted caller may always pass this on
+  std::string_view tool = {};        // of MCP, as its server names it: the call counts for it
+  // For the reports to the router. The gateway's own questions are no calls of a service, and a
+  // `member` that has gone is no failure if the route then asks another.
+  bool is_counted = true;
+  bool may_move = false;
 };
 
 // A part of a reply. The last one ends the call, and may be empty. With "*" it is always empty, and
@@ -93,6 +103,9 @@ class Call {
   // Adds a part to a message with Ask::more. Returns false if there is no room; `on_room` is then
   // called when there is.
   virtual bool write(std::string_view part, bool is_last, std::function<void()> on_room) = 0;
+  // Call this once, when a part is the answer. The call then counts as answered, or as failed in
+  // this way, also if it is destroyed before its last part. Routers get `why`: no word of a reply.
+  virtual void conclude(std::optional<CallFailure> /*failure*/, std::string_view /*why*/) {}
 };
 
 // Destroying it gives up the lookup.
@@ -124,6 +137,9 @@ class Caller {
 
   // Checks the rights and limits of the pass, and begins a call.
   virtual std::expected<std::unique_ptr<Call>, Failure> ask(const Ask& ask, OnReply on_reply) = 0;
+  // Counts a call as failed that is not made, because a question before it has failed so, unless
+  // the gateway itself has refused that.
+  virtual void count_unmade(const Ask& /*ask*/, const Failure& /*failure*/) {}
   // Sends the router a serialized Resolve, again every 200 ms and after NOT_READY, for 3 s at most.
   // Rights are not checked.
   virtual std::unique_ptr<Lookup> resolve(std::string resolve, OnAnswer on_answer) = 0;

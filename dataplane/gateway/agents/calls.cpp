@@ -1,6 +1,5 @@
-// The calls of an agent, with the rights and limits of its pass.
+// The calls of an agent, with the limits of its pass.
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 
@@ -58,7 +57,11 @@ class Agent::OpenCall final : public Call {
     if (id_ == 0) return;
     agent_.calls_.erase(id_);
     if (!agent_.engine().is_open(id_)) return;
-    agent_.engine().cancel(id_, agent_.now_ns());
+    if (is_concluded_) {
+      agent_.concluded_.emplace_back(id_, agent_.now_ns() + kNsPerSecond);
+    } else {
+      agent_.engine().cancel(id_, agent_.now_ns());
+    }
     agent_.touch();
   }
   OpenCall(const OpenCall&) = delete;
@@ -72,6 +75,9 @@ class Agent::OpenCall final : public Call {
     options.payload = ask.borrows || is_quick ? agentlib::Payload::borrow(payload)
                                               : agentlib::Payload::copy(payload);
     to_ = ask.to;
+    tool_ = options.tool;
+    is_reported_ = ask.is_counted;
+    may_move_ = ask.may_move;
     lifetime_ms_ = ask.lifetime_ms;
     set_counted(true);
     if (ask.member) return ask_member(*ask.member, ask.to.substr(1), std::move(options));
@@ -102,6 +108,10 @@ class Agent::OpenCall final : public Call {
     on_room_ = std::move(on_room);
     return false;
   }
+  void conclude(std::optional<CallFailure> failure, std::string_view why) override {
+    is_concluded_ = true;
+    if (failure && is_reported_) agent_.count_failure(to_, tool(), *failure, from_, why);
+  }
   void tell_room() {
     if (on_room_) std::exchange(on_room_, nullptr)();
   }
@@ -121,6 +131,7 @@ class Agent::OpenCall final : public Call {
   }
 
  private:
+  std::string_view tool() const noexcept { return tool_ ? std::string_view(*tool_) : ""; }
   void set_counted(bool is_counted) noexcept {
     if (std::exchange(is_counted_, is_counted) == is_counted) return;
     const std::size_t step = is_counted ? 1 : SIZE_MAX;
@@ -159,7 +170,11 @@ class Agent::OpenCall final : public Call {
                             {.conversation = options.conversation,
                              .priority = options.priority.value_or(SLUICE_NORMAL_PRIORITY),
                              .lifetime_ms = lifetime_ms_,
-                             .capability = options.capability});
+                             .capability = options.capability,
+                             .service = options.service,
+                             .expression = options.expression,
+                             .trace = options.trace,
+                             .is_recorded = (options.flags & SLUICE_TRACE) != 0});
     if (!sent) return end_with(SLUICE_EVENT_FAILED, agentlib::failure_of(sent.error()));
     end_with(SLUICE_EVENT_DELIVERED);
   }
@@ -204,10 +219,11 @@ class Agent::OpenCall final : public Call {
   void ask_if(bool is_member, const Expression& address) {
     if (is_member) return submit(std::move(*std::exchange(waiting_, nullptr)));
     member_.reset();
-    end_with(SLUICE_EVENT_FAILED,
-             {.reason = SLUICE_UNREACHABLE,
-              .text = fmt::format("no agent {} offers '{}'", to_string(waiting_->to.id),
-                                  address.text())});
+    std::string why =
+        fmt::format("no agent {} offers '{}'", to_string(waiting_->to.id), address.text());
+    if (is_reported_ && !may_move_)
+      agent_.count_failure(to_, tool(), CallFailure::kUnreachable, std::nullopt, why);
+    end_with(SLUICE_EVENT_FAILED, {.reason = SLUICE_UNREACHABLE, .text = std::move(why)});
   }
 
   // The engine has only the id of a name, which may be mistyped.
@@ -241,7 +257,7 @@ class Agent::OpenCall final : public Call {
       outcome.error().refusal = refusal_;
     } else if (event.message) {
       outcome->data = text_in(*event.message);
-      outcome->from = event.message->sender();
+      from_ = outcome->from = event.message->sender();
       outcome->caller = event.message->caller.get();
       outcome->type = static_cast<std::uint16_t>(event.message->type);
     }
@@ -257,6 +273,8 @@ class Agent::OpenCall final : public Call {
   OnReply on_reply_;
   std::string to_;                                    // as in the Ask
   std::optional<std::pair<Id, std::string>> member_;  // the key in Agent::members_
+  std::shared_ptr<const std::string> tool_;
+  Id from_;  // of the last part
   std::function<void()> on_room_;
   MemoryCharge memory_{agent_.account_};
   std::uint64_t id_ = 0;  // in the engine
@@ -267,109 +285,12 @@ class Agent::OpenCall final : public Call {
   std::optional<Refusal> refusal_;        // of the lookup
   agentlib::Fifo<agentlib::Event> held_;  // the engine still counts them, and holds back the sender
   bool is_counted_ = false;
+  bool is_reported_ = true;  // Ask::is_counted
+  bool may_move_ = false;
+  bool is_concluded_ = false;
   bool is_paused_ = false;
   bool is_due_ = false;
 };
-
-bool Agent::limits_calls() const {
-  return account_->is_user() || agent::limits_calls(account_->pass.claims);
-}
-
-bool Agent::may_call(std::string_view capability) const {
-  return !limits_calls() || (check_capability_name(capability).has_value() &&
-                             agent::may_call(account_->pass.claims, capability) &&
-                             agent::may_call(account_->grants, capability));
-}
-
-bool Agent::may_reach(std::string_view capability) const {
-  return !limits_calls() || (check_capability_name(capability).has_value() &&
-                             agent::may_reach(account_->pass.claims, capability) &&
-                             agent::may_reach(account_->grants, capability));
-}
-
-bool Agent::may_use(std::string_view server, std::string_view tool) const {
-  if (!limits_calls()) return true;
-  const std::string capability = std::string("mcp/").append(server);
-  const auto allows = [&](const agent::PassClaims& claims) {
-    return agent::may_call(claims, capability) ||
-           std::ranges::any_of(claims.tools, [&](const std::string& pattern) {
-             return agent::fits_tool(pattern, server, tool);
-           });
-  };
-  return allows(account_->pass.claims) && allows(account_->grants);
-}
-
-bool Agent::has_only_tools() const {
-  const auto has_only = [](const agent::PassClaims& claims) {
-    return claims.call.empty() && !claims.tools.empty();
-  };
-  return has_only(account_->pass.claims) || has_only(account_->grants);
-}
-
-std::string Agent::denial_of(std::string_view name) const {
-  if (may_reach(name) && !may_call(name))
-    return fmt::format(
-        "of {}, only tools/list and tools/call of some tools are allowed, at the addresses for MCP",
-        name);
-  if (account_->is_user())
-    return fmt::format("this user may not call {}; see GET /capabilities", cited_text(name));
-  if (has_only_tools()) return "this pass may call only tools, at the addresses for MCP";
-  return fmt::format("this pass may call only {}; give the name of such a capability",
-                     fmt::join(account_->pass.claims.call, ", "));
-}
-
-std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) const {
-  constexpr std::size_t kOnePiece = 1000;  // as in the library
-  const auto wrong = [](std::string text, Refusal refusal = Refusal::kInvalid) {
-    return std::unexpected(refused(refusal, std::move(text)));
-  };
-  agentlib::CallOptions options;
-  agentlib::Target& to = options.to;
-  to.all = ask.to.starts_with('*');
-  to.capability = to.all || ask.to.starts_with('@');
-  const std::string_view name = ask.to.substr(to.capability ? 1 : 0);
-  if (!to.capability) {
-    const auto id = parse_agent(name);
-    if (!id) return wrong(id.error().message());
-    to.id = *id;
-  } else if (check_capability_name(name)) {
-    to.id = id_of_name(name);
-    options.capability = std::make_shared<const std::string>(name);
-  } else if (const auto expression = Expression::parse(name)) {
-    options.expression = expression->text();
-  } else {
-    return wrong(expression.error().message());
-  }
-  if (limits_calls() && !(to.capability && (ask.is_of_tools ? may_reach(name) : may_call(name))))
-    return wrong(denial_of(name), Refusal::kDenied);
-  if (ask.member && (to.all || !to.capability || ask.mode == Mode::kPost || ask.more))
-    return wrong("a certain member takes only whole messages with confirmation");
-  if (to.all && ask.mode == Mode::kSend)
-    return wrong("a message to all members cannot be confirmed: post it, or request replies");
-  if (ask.more && (to.all || ask.mode == Mode::kPost))
-    return wrong("a post, or a message to all members, cannot be sent in parts");
-  if (ask.type == UINT16_MAX) return wrong("the message type can be at most 65534");
-  if (ask.priority > SLUICE_HIGHEST_PRIORITY) return wrong("the priority can be at most 7");
-  if (ask.lifetime_ms != 0 && ask.mode != Mode::kPost)
-    return wrong("only a post has a lifetime; give other calls a timeout");
-  if (to.all && ask.payload.size() > kOnePiece)
-    return wrong("a message to all members can have at most 1000 bytes", Refusal::kTooLarge);
-  if (ask.payload.size() > SLUICE_MAX_MESSAGE_BYTES)
-    return wrong("a message can have at most 16 MiB", Refusal::kTooLarge);
-  if (ask.mode == Mode::kRequest) options.flags |= SLUICE_ANSWER_WANTED;
-  if (ask.mode == Mode::kRequest && !ask.joined) options.flags |= SLUICE_PART;
-  if (ask.more) options.flags |= SLUICE_MORE;
-  if (ask.repeatable) options.flags |= SLUICE_REPEATABLE;
-  if (ask.timeout_ms != 0) options.deadline_ns = now_ns() + ask.timeout_ms * kNsPerMs;
-  options.type = ask.type;
-  options.conversation = ask.conversation;
-  options.priority = ask.priority;
-  options.parent = ask.parent;
-  options.wait_ns = ask.wait_ms * kNsPerMs;
-  options.silence_ns = ask.silence_ms * kNsPerMs;
-  options.own = true;
-  return options;
-}
 
 std::optional<Failure> Agent::refusal_of_call() const {
   if (!is_open() || pool_.link().is_lost()) return no_router();
@@ -387,6 +308,7 @@ std::expected<std::unique_ptr<Call>, Failure> Agent::ask(const Ask& ask, OnReply
   auto options = options_of(ask);
   if (!options) return std::unexpected(std::move(options.error()));
   if (auto refusal = refusal_of_call()) return std::unexpected(std::move(*refusal));
+  restrict(ask, *options);
   auto call = std::make_unique<OpenCall>(*this, std::move(on_reply));
   if (auto refusal = call->begin(ask, std::move(*options)))
     return std::unexpected(std::move(*refusal));

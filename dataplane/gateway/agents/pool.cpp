@@ -186,6 +186,17 @@ std::expected<std::unique_ptr<Binding>, Failure> AgentPool::bind(std::string_vie
   return binding;
 }
 
+void AgentPool::record(Binding& binding, CallRecord&& call) {
+  const bool has_line = audit_.covers(binding.token() != nullptr);
+  if (has_line) audit_.add(binding.caller(), call);
+  if (!call.trace.has_span || !call.is_call) return;
+  // Whoever keeps users out of the log does not want them in traces either.
+  const Account& account = *binding.account();
+  spans_.add({.call = std::move(call),
+              .service = account.pass.claims.service,
+              .user = has_line ? account.user : ""});
+}
+
 void AgentPool::record_refusal(const Token& token, CallRecord call, const Failure& refusal) {
   if (!audit_.covers(true)) return;
   if (token.user_refusal) call.is_call = true;  // each attempt, as with one that is denied
@@ -278,6 +289,13 @@ std::optional<Failure> AgentPool::count_request(const Account& account) {
                   account.kind()));
 }
 
+bool AgentPool::allows_records() {
+  const std::uint32_t per_second = limits_.restricted_traces;
+  if (per_second == 0) return false;
+  records_.set(per_second, kNsPerSecond / per_second);
+  return records_.allow(clock_.now_ns());
+}
+
 // Counts a pass about which the router must be asked, or refuses it. A user's token has counted.
 std::optional<Failure> AgentPool::count_check(const Account& account, const IpAddress& from) {
   return account.is_user() ? std::nullopt : checks_.count_pass(from);
@@ -296,7 +314,7 @@ void AgentPool::registered(Agent& agent) {
   note_good(account);
   if (account.is_user()) sign_in_.note_verdict(account.pass.claims.id, nullptr);
   // A client that comes back may be quicker than the end of its old connection.
-  if (Agent* older = std::exchange(by_id_[agent.id()], &agent)) older->supersede();
+  if (Agent* older = std::exchange(by_id_[agent.id()], &agent)) older->supersede(agent);
   if (account.checker == &agent) release_waiting(account, std::nullopt);
 }
 

@@ -22,6 +22,7 @@
 #include "dataplane/gateway/common/check_limits.hpp"
 #include "dataplane/gateway/common/clock.hpp"
 #include "dataplane/gateway/common/refusals.hpp"
+#include "dataplane/gateway/common/spans.hpp"
 #include "dataplane/gateway/sign_in/sign_in.hpp"
 #include "sdk/core/engine/datagram.hpp"
 #include "sluice/agent/local_port.hpp"
@@ -172,6 +173,7 @@ struct Counters {
   std::uint64_t requests = 0;  // of HTTP
   std::uint64_t calls = 0;     // of clients
   std::uint64_t failed_calls = 0;
+  std::uint64_t restricted_calls = 0;
   std::uint64_t served = 0;  // messages to clients
   std::size_t open_calls = 0;
   std::size_t memory = 0;
@@ -202,6 +204,12 @@ class AgentPool {
 
   // See Caller::may_log().
   bool may_log(const std::string& subject);
+  // Whether a call needs a record, for its line in the log or for its span.
+  bool needs_record(const Binding& binding, const CallTrace& trace) const noexcept {
+    return trace.has_span || audit_.covers(binding.token() != nullptr);
+  }
+  // Makes these of a call that has ended.
+  void record(Binding& binding, CallRecord&& call);
   // Writes the line for a user whom bind() has refused.
   void record_refusal(const Token& token, CallRecord call, const Failure& refusal);
 
@@ -214,6 +222,9 @@ class AgentPool {
   // Counts a new agent, offer or lookup of a pass, or refuses it: all passes share what the
   // router takes from one address, and the UDP ports.
   std::optional<Failure> count_request(const Account& account);
+
+  // Counts a call for which a restricted caller wants the routers' records, or returns false.
+  bool allows_records();
 
   void take(std::uint16_t port, agentlib::Bytes datagram);
   // Call this when the link has come up.
@@ -233,6 +244,7 @@ class AgentPool {
   Counters& counters() noexcept { return counters_; }
   SignIn& sign_in() noexcept { return sign_in_; }
   Audit& audit() noexcept { return audit_; }
+  Spans& spans() noexcept { return spans_; }
   std::size_t agents() const noexcept { return agent_count_; }
   std::size_t passes() const noexcept { return accounts_.size(); }
 
@@ -280,6 +292,8 @@ class AgentPool {
   CheckLimits checks_{limits_, clock_};
   SignIn sign_in_{clock_, checks_};
   Audit audit_{clock_};
+  Spans spans_{clock_};
+  RateLimit records_{0, 1};
   Timer sweeper_;
   std::size_t agent_count_ = 0;
   bool is_draining_ = false;

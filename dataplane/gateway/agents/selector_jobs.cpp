@@ -36,6 +36,8 @@ class SelectorJobs::JobCall final : public Call {
     if (auto refusal = memory_.try_set(message.size())) return refusal;
     message_ = message;
     priority_ = ask.priority;
+    context_ = ask.context;
+    wants_records_ = ask.wants_records;
     return std::nullopt;
   }
 
@@ -83,7 +85,9 @@ class SelectorJobs::JobCall final : public Call {
                             .mode = Mode::kSend,
                             .timeout_ms = static_cast<std::uint32_t>(left_ms),
                             .borrows = true,
-                            .priority = priority_},
+                            .priority = priority_,
+                            .context = context_,
+                            .wants_records = wants_records_},
                            [this, id](const std::expected<Part, Failure>& part) {
                              if (!part) failed_[id] = to_json(part.error());
                              sends_.erase(id);
@@ -118,6 +122,8 @@ class SelectorJobs::JobCall final : public Call {
   MemoryCharge memory_;
   std::string message_;
   std::uint8_t priority_ = SLUICE_NORMAL_PRIORITY;
+  std::optional<TraceContext> context_;
+  bool wants_records_ = false;
   agent::Affected found_;
   std::size_t next_ = 0;                       // of its agents
   std::map<Id, std::string> failed_;           // as JSON

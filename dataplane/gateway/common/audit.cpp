@@ -4,6 +4,7 @@
 
 #include "dataplane/gateway/common/json.hpp"
 #include "sluice/agent/pass.hpp"
+#include "sluice/base/text.hpp"
 
 namespace sluice::gateway {
 namespace {
@@ -45,14 +46,6 @@ void CallRecord::end(const Failure& failure) noexcept {
       failure.delivered);
 }
 
-void CallRecord::note_trace(std::string_view traceparent) {
-  constexpr std::size_t kBytes = 55;
-  constexpr std::size_t kIdDigits = 32;
-  if (traceparent.size() < kBytes || traceparent[2] != '-') return;
-  const std::string_view rest = traceparent.substr(3);
-  if (rest.find_first_not_of("0123456789abcdef") == kIdDigits) trace = rest.substr(0, kIdDigits);
-}
-
 std::string caller_fields(std::string_view user, std::string_view client, std::string_view service,
                           std::uint64_t pass_id) {
   std::string fields;
@@ -75,7 +68,7 @@ void Audit::add(std::string_view caller, const CallRecord& call) {
   batch_.append(" ms=").append(std::to_string((clock_.now_ns() - call.began_ns) / kNsPerMs));
   batch_.append(" in=").append(std::to_string(call.in_bytes));
   batch_.append(" out=").append(std::to_string(call.out_bytes));
-  append_field(batch_, " trace=", call.trace);
+  if (call.trace.onward) batch_.append(" trace=").append(hex_of(call.trace.onward->trace_id));
   batch_ += '\n';
   ++lines_;
   if (batch_.size() >= kBatchBytes) flush();

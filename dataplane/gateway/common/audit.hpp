@@ -3,20 +3,31 @@
 // cost as much as the call. One thread.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "dataplane/gateway/common/clock.hpp"
 #include "dataplane/gateway/common/refusals.hpp"
 #include "sluice/wire/inet.hpp"
+#include "sluice/wire/trace_context.hpp"
 
 namespace sluice::gateway {
 
 // As much of a client's text as a line can show. A record counts against no limit of memory.
 std::string for_record(std::string_view text);
+
+// A call's place in a distributed trace.
+struct CallTrace {
+  // What goes on to the other agent: the caller's context, or that of the gateway's span.
+  std::optional<TraceContext> onward = std::nullopt;
+  std::array<std::uint8_t, 8> parent = {};  // of that span; zeros: it begins the trace
+  bool has_span = false;
+};
 
 // Empty texts are left out of the line.
 struct CallRecord {
@@ -26,7 +37,7 @@ struct CallRecord {
   std::string method = {};
   std::string tool = {};
   std::string member = {};
-  std::string trace = {};
+  CallTrace trace = {};
   std::string_view result = {};  // a literal; empty while the call is open
   sluice_delivered delivered = SLUICE_MAYBE_DELIVERED;
   std::size_t in_bytes = 0;
@@ -36,8 +47,6 @@ struct CallRecord {
   // The first result holds.
   void end(std::string_view its_result, sluice_delivered was_delivered = SLUICE_DELIVERED) noexcept;
   void end(const Failure& failure) noexcept;
-  // Takes the id out of a valid traceparent (W3C Trace Context).
-  void note_trace(std::string_view traceparent);
 };
 
 // The fields of a line that say who calls. The holder of a pass has only a `service`, and a user

@@ -285,6 +285,12 @@ std::string response_with_error(Json id, std::string_view error) {
   return response.member("jsonrpc", "2.0").raw("id", id.raw()).raw("error", error).take();
 }
 
+std::string rpc_error_text(std::string_view code) {
+  const bool is_code =
+      code.size() <= 11 && code.find_first_not_of("-0123456789") == std::string_view::npos;
+  return std::string("JSON-RPC error ").append(is_code && !code.empty() ? code : "without a code");
+}
+
 std::string error_response(Json id, int code, std::string_view message, std::string_view data) {
   auto error = JsonWriter::object();
   error.raw("code", std::to_string(code)).member("message", message).raw("data", data);

@@ -86,6 +86,8 @@ inline constexpr int kInternalErrorCode = -32603;
 std::string response_with(Json id, std::string_view result);
 std::string response_with_error(Json id, std::string_view error);
 std::string error_response(Json id, int code, std::string_view message, std::string_view data = {});
+// Names an error by its code as it is written, and by nothing else that a reply could have there.
+std::string rpc_error_text(std::string_view code);
 
 // For JsonWriter::fields(): the members of an object, but not those with these names. It lasts for
 // one expression.

@@ -1,4 +1,4 @@
-// Who sends a request, by its pass or token, and its line in the record of calls.
+// Who sends a request, by its pass or token, and its trace and record.
 #include <utility>
 
 #include "dataplane/gateway/http/connection.hpp"
@@ -59,7 +59,8 @@ bool Connection::bind(std::string_view authorization) {
   auto binding = pool.bind(bearer, {.from = client_address(), .token = token}, *this);
   if (!binding || !(*binding)->is_ready()) set_stranger(true);
   if (!binding) {
-    if (token) pool.record_refusal(*token, new_record(), binding.error());
+    if (token)
+      pool.record_refusal(*token, new_record({.onward = context_in_head()}), binding.error());
     fail(binding.error());
     return false;
   }
@@ -85,21 +86,38 @@ void Connection::review() {
   token_timer_.after(binding_->token()->ends_s() * kNsPerSecond - clock().epoch_ns());
 }
 
-CallRecord Connection::new_record() {
-  CallRecord call{.began_ns = clock().now_ns(), .from = client_address()};
+// Two such headers are no context: nobody knows which is meant.
+std::optional<TraceContext> Connection::context_in_head() const {
+  const auto text = request_.header("traceparent");
+  return text && request_.count("traceparent") == 1 ? parse_traceparent(*text) : std::nullopt;
+}
+
+void Connection::follow(const std::optional<TraceContext>& of_caller) {
+  // Only a POST is a call, and nothing may name a span that is never exported.
+  const CallTrace trace = request_.method == "POST" ? server_.pool.spans().follow(of_caller)
+                                                    : CallTrace{.onward = of_caller};
+  context_ = trace.onward;
+  if (record_) {
+    record_->trace = trace;
+  } else if (server_.pool.needs_record(*binding_, trace)) {
+    record_ = new_record(trace);
+  }
+}
+
+CallRecord Connection::new_record(const CallTrace& trace) {
+  CallRecord call{.began_ns = clock().now_ns(), .from = client_address(), .trace = trace};
   call.is_call = request_.method == "POST";
   const std::string_view path = request_.path;
   const bool has_address = is_to_one_agent(path) || path.starts_with("/all/");
   auto address = has_address ? address_of(path) : Address{std::string(path.substr(1))};
   call.to = for_record(address ? address->to : request_.path);
-  call.note_trace(request_.header("traceparent").value_or(""));
   return call;
 }
 
 void Connection::end_record() {
   if (!record_) return;
   record_->in_bytes = request_.body.size();
-  server_.pool.audit().add(binding_->caller(), *record_);
+  server_.pool.record(*binding_, *std::move(record_));
   record_.reset();
 }
 

@@ -269,7 +269,7 @@ bool Connection::has_room_for_member() {
 void Connection::begin_body() {
   set_stranger(false);
   state_ = State::kBody;
-  if (server_.pool.audit().covers(binding_->token() != nullptr)) record_ = new_record();
+  follow(context_in_head());
   timer_.after(limits().body_pause_s * kNsPerSecond);
   const auto expect = request_.header("expect");
   if (!expect || !is_http11_ || reader_->is_complete() ||

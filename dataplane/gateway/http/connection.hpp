@@ -86,6 +86,8 @@ class Connection final : private Exchange,
   IpAddress client_address() const override;
   std::string_view url() const override { return server_.settings.url; }
   CallRecord* record() override { return record_ ? &*record_ : nullptr; }
+  std::optional<TraceContext> context() const override { return context_; }
+  void follow(const std::optional<TraceContext>& of_caller) override;  // admission.cpp
   void respond(unsigned status, std::string_view type, std::string_view body,
                Headers headers) override;
   void fail(const Failure& failure) override;
@@ -129,7 +131,8 @@ class Connection final : private Exchange,
   void check_pass();
   bool bind(std::string_view authorization);
   std::optional<Failure> lapse_of_token();
-  CallRecord new_record();
+  std::optional<TraceContext> context_in_head() const;
+  CallRecord new_record(const CallTrace& trace);
   void end_record();
 
   // head.cpp
@@ -167,6 +170,7 @@ class Connection final : private Exchange,
   std::unique_ptr<Binding> binding_;
   std::shared_ptr<Timer> key_timer_;  // from its first token
   std::optional<CallRecord> record_;
+  std::optional<TraceContext> context_;
   std::optional<MemoryCharge> output_memory_;
   std::optional<MemoryCharge> request_memory_;
 

@@ -32,8 +32,13 @@ class Exchange {
   virtual IpAddress client_address() const = 0;
   // gateway.url, without a slash at its end.
   virtual std::string_view url() const = 0;
-  // Null unless the request gets a line in the log. A route adds what path and response do not say.
+  // Null unless the request gets a line in the log or a span. A route adds what path and response
+  // do not say.
   virtual CallRecord* record() { return nullptr; }
+  // The trace context for the calls of this request. It follows the header traceparent, unless the
+  // route has found a context in the body; it says so before it looks at record().
+  virtual std::optional<TraceContext> context() const = 0;
+  virtual void follow(const std::optional<TraceContext>& of_caller) = 0;
 
   // The whole response. `type` may be empty if the body is.
   virtual void respond(unsigned status, std::string_view type, std::string_view body,
@@ -92,6 +97,8 @@ inline bool is_to_one_agent(std::string_view path) noexcept {
 }
 // The call that a POST asks for, with the options of its query. It views request and address.
 std::expected<Ask, Failure> ask_of(Exchange& exchange, const Address& address);
+// Reads only the options that are for routers, too: `priority` and `trace`.
+std::expected<void, Failure> read_route_options(const Request& request, Ask& ask);
 
 // An event stream waits so long for its first part, so that a quick failure gets its status.
 inline constexpr std::uint64_t kEventsAfterSilenceNs = 15 * kNsPerSecond;

@@ -26,6 +26,12 @@ Value of_sign_in(const ServerState& server) {
   return sign_in.is_on() ? Value((sign_in.*kFunction)()) : std::nullopt;
 }
 
+template <auto kFunction>
+Value of_spans(const ServerState& server) {
+  const Spans& spans = server.pool.spans();
+  return spans.is_on() ? Value((spans.*kFunction)()) : std::nullopt;
+}
+
 constexpr std::array kMetrics{
     Metric{"sluice_gateway_attached", "Whether the gateway is attached to its router.",
            [](const ServerState& server) -> Value { return server.is_attached ? 1 : 0; }},
@@ -44,6 +50,9 @@ constexpr std::array kMetrics{
     Metric{"sluice_gateway_calls_total", "Calls of clients.", counted<&Counters::calls>},
     Metric{"sluice_gateway_failed_calls_total", "Calls of clients that failed in the fleet.",
            counted<&Counters::failed_calls>},
+    Metric{"sluice_gateway_restricted_calls_total",
+           "Calls that got a lower priority than they asked for, or no records of routers.",
+           counted<&Counters::restricted_calls>},
     Metric{"sluice_gateway_served_total", "Messages from the fleet to clients.",
            counted<&Counters::served>},
     Metric{"sluice_gateway_certificate_end_seconds", "When the certificate ends.", certificate_end},
@@ -71,6 +80,15 @@ constexpr std::array kMetrics{
            of_sign_in<&SignIn::tokens>},
     Metric{"sluice_gateway_audit_lines_total", "Calls whose line was given to the log.",
            [](const ServerState& server) -> Value { return server.pool.audit().lines(); }},
+    Metric{"sluice_gateway_spans_exported_total", "Spans that the receiver has taken.",
+           of_spans<&Spans::exported>},
+    Metric{"sluice_gateway_spans_dropped_total",
+           "Spans that found no room, or that the receiver has not taken.",
+           of_spans<&Spans::dropped>},
+    Metric{"sluice_gateway_spans_waiting", "Spans that wait for the receiver.",
+           of_spans<&Spans::waiting>},
+    Metric{"sluice_gateway_span_receiver_away", "Whether the last post of spans failed.",
+           of_spans<&Spans::receiver_is_away>},
     Metric{"sluice_gateway_log_lost_lines_total", "Log lines that could not be written.",
            [](const ServerState& server) -> Value { return server.log_lost(); }},
     Metric{"sluice_gateway_log_wait_seconds", "For how long the log has not taken a line.",

@@ -45,8 +45,6 @@ std::expected<void, Failure> read_query(const Request& request, Ask& ask) {
     if (!read_seconds(request, name, *ms))
       return invalid(std::string(name) + " must be a number of seconds, such as 30 or 0.5");
   }
-  if (const auto text = request.parameter("priority"); text && !read_number(*text, ask.priority))
-    return invalid("priority must be a number from 0 to 7");
   if (const auto text = request.parameter("conversation"))
     ask.conversation = agent::conversation_key(*text);
   if (const auto text = request.parameter("type"); text && !read_number(*text, ask.type))
@@ -54,7 +52,7 @@ std::expected<void, Failure> read_query(const Request& request, Ask& ask) {
   const std::string repeatable = request.parameter("repeatable").value_or("0");
   if (repeatable != "0" && repeatable != "1") return invalid("repeatable must be 0 or 1");
   ask.repeatable = repeatable == "1";
-  return {};
+  return read_route_options(request, ask);
 }
 
 class PlainCall final : public Handler {
@@ -158,6 +156,14 @@ std::expected<Address, Failure> address_of(std::string_view path, std::string_vi
   return Address{.to = '@' + name.substr(0, sign), .member = member};
 }
 
+std::expected<void, Failure> read_route_options(const Request& request, Ask& ask) {
+  // Earlier releases ignored this name, so other values are no error.
+  ask.wants_records = request.parameter("trace") == "1";
+  const auto text = request.parameter("priority");
+  if (!text || plain::read_number(*text, ask.priority)) return {};
+  return plain::invalid("priority must be a number from 0 to 7");
+}
+
 std::expected<Ask, Failure> ask_of(Exchange& exchange, const Address& address) {
   const Request& request = exchange.request();
   Ask ask{
@@ -168,7 +174,8 @@ std::expected<Ask, Failure> ask_of(Exchange& exchange, const Address& address) {
       .conversation = exchange.caller().default_conversation(),
       .type = a2a_version_of(request),
       .joined = address.to.starts_with('*'),
-      .borrows = true};
+      .borrows = true,
+      .context = exchange.context()};
   if (request.query.empty()) return ask;
   if (auto ok = plain::read_query(request, ask); !ok) return std::unexpected(std::move(ok.error()));
   return ask;

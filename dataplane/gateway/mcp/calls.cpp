@@ -69,8 +69,7 @@ class CallHandler final : public RequestHandler {
       if (method == "prompts/get") return get_prompt();
       if (method == "completion/complete") return complete();
     } else if (message_.is_greeting()) {
-      return pass_on(place_.server, request_of(message_.id.raw(), "server/discover",
-                                               JsonWriter::object(), message_.meta));
+      return pass_on(place_.server, request_with("server/discover", JsonWriter::object()));
     }
     const bool is_only_new = method == "server/discover" || method == "subscriptions/listen";
     if (place_.is_joined() || std::ranges::count(kOldMethods, method) != 0 ||
@@ -173,7 +172,7 @@ class CallHandler final : public RequestHandler {
     }
     const bool is_fitted = place_.is_joined() && may_be_fitted(name);
     if ((is_fitted || !message_.is_old) && exchange_.caller().may_reach("mcp/" + parts->server)) {
-      if (!has_tools_of(parts->server, is_fitted)) return;
+      if (!has_tools_of(*parts, is_fitted)) return;
       // A tool that is not in the list may be new, so its server decides.
       if (const Entry* tool = find_tool(*parts, name, is_fitted)) {
         parts->name = tool->name;
@@ -195,13 +194,15 @@ class CallHandler final : public RequestHandler {
         !exchange_.caller().may_use(parts->server, parts->name)) {
       return fail(refused(Refusal::kDenied, "the tool " + cited_text(name) + " is not allowed"));
     }
+    tool_ = parts->name;
     if (!place_.is_joined()) return pass_on(parts->server, as_sent());
     pass_on_with(parts->server, "name", json_text(parts->name));
   }
 
   // Returns false if the request has to wait, or has failed. Only the list knows a fitted name.
-  bool has_tools_of(const std::string& server, bool is_fitted) {
+  bool has_tools_of(const Target& parts, bool is_fitted) {
     using Need = ServerLists::Need;
+    const std::string& server = parts.server;
     if (!tools_) tools_ = ServerLists::of(exchange_)->list(server, ListKind::kTools, Need::kSoon);
     if (waits_for(*tools_)) return false;
     if (is_fitted && tools_->failure && !std::exchange(is_patient_, true)) {
@@ -211,6 +212,7 @@ class CallHandler final : public RequestHandler {
     }
     const std::optional<Failure>& failure = tools_->failure;
     if (!is_fitted || !failure) return true;
+    exchange_.caller().count_unmade({.to = "@mcp/" + server, .tool = parts.name}, *failure);
     fail({.reason = failure->reason, .detail = failure->detail, .refusal = failure->refusal});
     return false;
   }
@@ -257,12 +259,11 @@ class CallHandler final : public RequestHandler {
 
   // ---- calls
 
-  // The client's request in the fleet's form.
+  std::string request_with(std::string_view method, JsonWriter params) const {
+    return request_for(message_, method, std::move(params), exchange_.context());
+  }
   std::string as_sent() const {
-    if (!message_.is_old) return exchange_.request().body;
-    auto params = JsonWriter::object();
-    params.fields(AllBut{message_.params, {"_meta"}});
-    return request_of(message_.id.raw(), message_.method, std::move(params), message_.meta);
+    return in_fleets_form(message_, exchange_.request().body, exchange_.context());
   }
 
   // Passes a request at /mcp on, with this value in place of the client's.
@@ -276,8 +277,7 @@ class CallHandler final : public RequestHandler {
     } else {
       params.fields(AllBut{message_.params, {key, "_meta"}});
     }
-    pass_on(server,
-            request_of(message_.id.raw(), message_.method, std::move(params), message_.meta));
+    pass_on(server, request_with(message_.method, std::move(params)));
   }
 
   // Whether the result may name what the caller must not use.
@@ -289,13 +289,17 @@ class CallHandler final : public RequestHandler {
     call({.to = address,
           .payload = request,
           .member = member_in(message_.params["requestState"]),
-          .is_of_tools = message_.method == "tools/call" || is_about_server()},
+          .is_of_tools = message_.method == "tools/call" || is_about_server(),
+          .tool = tool_,
+          .is_counted = message_.method != "subscriptions/listen"},  // it lasts for hours
          [this](const Part& part) { take_part(part); });
   }
 
   void call(Ask ask, std::function<void(const Part&)> take) {
     ask.conversation = exchange_.caller().default_conversation();
+    ask.context = exchange_.context();
     if (CallRecord* record = exchange_.record()) record->to = for_record(ask.to);
+    if (const auto ok = read_route_options(exchange_.request(), ask); !ok) return fail(ok.error());
     auto begun = exchange_.caller().ask(
         ask, [this, take = std::move(take)](const std::expected<Part, Failure>& part) {
           if (CallRecord* record = exchange_.record(); record != nullptr && part)
@@ -311,10 +315,15 @@ class CallHandler final : public RequestHandler {
     fail({.reason = SLUICE_REFUSED, .delivered = SLUICE_DELIVERED, .detail = std::move(why)});
   }
 
+  void reject_server(std::string why) {
+    call_->conclude(CallFailure::kHandlerError, "the reply is no response of MCP");
+    reject_reply(std::move(why));
+  }
+
   // The parts of a reply are notifications, and then the response.
   void take_part(const Part& part) {
     const auto said = JsonObject::parse(part.data);
-    if (!said) return reject_reply("the server's reply cannot be read: " + said.error().message());
+    if (!said) return reject_server("the server's reply cannot be read: " + said.error().message());
     if ((*said)["method"].is_text() && !(*said)["id"] && !part.is_last) {
       if (!begin_events()) return;
       exchange_.event("message", part.data, {});
@@ -323,11 +332,16 @@ class CallHandler final : public RequestHandler {
     }
     if (const Json error = (*said)["error"]; error.is_object()) {
       if (CallRecord* record = exchange_.record()) record->end("error");
-      return respond(status_for(members_of(error)["code"].raw()),
-                     response_with_error(message_.id, error.raw()));
+      // Clients try out the other methods, and are often told that there is no such thing.
+      const std::string_view code = members_of(error)["code"].raw();
+      const bool is_failure =
+          message_.method == "tools/call" || code == std::to_string(kInternalError);
+      call_->conclude(is_failure ? std::optional(CallFailure::kHandlerError) : std::nullopt,
+                      rpc_error_text(code));
+      return respond(status_for(code), response_with_error(message_.id, error.raw()));
     }
     if (!(*said)["result"].is_object())
-      return reject_reply("the server's reply is no response of MCP");
+      return reject_server("the server's reply is no response of MCP");
     const Json result = (*said)["result"];
     if (!is_about_server() || exchange_.caller().may_call("mcp/" + server_))
       return take_result(result);
@@ -342,11 +356,11 @@ class CallHandler final : public RequestHandler {
     // Some tools switch others on.
     if (const auto lists = lists_.lock(); lists && message_.method == "tools/call")
       lists->doubt(server_);
-    CallRecord* record = exchange_.record();
-    if (record != nullptr && result.raw().contains("isError") &&
-        members_of(result)["isError"].is_true()) {
+    const bool is_error =
+        result.raw().contains("isError") && members_of(result)["isError"].is_true();
+    call_->conclude(is_error ? std::optional(CallFailure::kToolError) : std::nullopt, {});
+    if (CallRecord* record = exchange_.record(); record != nullptr && is_error)
       record->end("tool_error");
-    }
     const auto marked = marks_links_ ? result_with_marks(server_, result) : std::nullopt;
     const std::string_view text = marked ? std::string_view(*marked) : result.raw();
     if (!message_.is_old && !message_.is_greeting()) return answer(text);
@@ -361,6 +375,7 @@ class CallHandler final : public RequestHandler {
   }
 
   std::string server_;
+  std::string tool_;  // as the server names it
   std::shared_ptr<AwaitedList> tools_;
   bool is_patient_ = false;
   bool marks_links_ = place_.is_joined();

@@ -55,6 +55,7 @@ bool RequestHandler::gather(std::initializer_list<ListKind> kinds, ServerLists::
         if (is_of_tools(kind) || exchange_.caller().may_call("mcp/" + server))
           gathered_.push_back({server, kind, lists->list(server, kind, need)});
       }
+      if (!place_.chosen.empty()) lists->expect(server);
     }
     has_asked_all_ = true;
   }

@@ -137,6 +137,18 @@ std::string without_extensions(Json capabilities) {
       .take();
 }
 
+// Empty if the client's _meta has this context already.
+std::string meta_with(const Message& message, const std::optional<TraceContext>& context) {
+  if (!context) return {};
+  const auto given = message.context();
+  if (context == given) return {};
+  // A tracestate belongs to the traceparent beside it.
+  return JsonWriter::object()
+      .fields(AllBut{message.meta, {"traceparent", given ? "traceparent" : "tracestate"}})
+      .member("traceparent", to_traceparent(*context))
+      .take();
+}
+
 }  // namespace
 
 std::expected<Message, Rejection> read_message(const Request& request) {
@@ -199,6 +211,30 @@ std::string request_of(std::string_view id, std::string_view method, JsonWriter 
       .member("method", method)
       .raw("params", params.raw("_meta", whole.take()).take())
       .take();
+}
+
+std::string request_for(const Message& message, std::string_view method, JsonWriter params,
+                        const std::optional<TraceContext>& context) {
+  const std::string meta = meta_with(message, context);
+  if (meta.empty()) return request_of(message.id.raw(), method, std::move(params), message.meta);
+  // With a further member, it may have more than can be read.
+  return request_of(message.id.raw(), method, std::move(params),
+                    JsonObject::parse(meta).value_or(message.meta));
+}
+
+std::string in_fleets_form(const Message& message, std::string_view body,
+                           const std::optional<TraceContext>& context) {
+  if (message.is_old) {
+    auto params = JsonWriter::object();
+    params.fields(AllBut{message.params, {"_meta"}});
+    return request_for(message, message.method, std::move(params), context);
+  }
+  std::string request(body);
+  const std::string meta = meta_with(message, context);
+  const std::string_view given = message.params["_meta"].raw();  // a new client has one
+  if (!meta.empty())
+    request.replace(static_cast<std::size_t>(given.data() - body.data()), given.size(), meta);
+  return request;
 }
 
 std::string subscription_meta(const Message& listen) {

@@ -43,6 +43,9 @@ struct Message {
   bool is_greeting() const noexcept {
     return method == (is_old ? "initialize" : "server/discover");
   }
+  std::optional<TraceContext> context() const {
+    return parse_traceparent(meta["traceparent"].text().value_or(""));
+  }
 };
 
 // An argument that new clients repeat in a header.
@@ -70,6 +73,12 @@ bool is_server_name(std::string_view name);
 // the client with what an old one lacks, and without the extensions that are not announced.
 std::string request_of(std::string_view id, std::string_view method, JsonWriter params,
                        const JsonObject& meta);
+// The same on behalf of a client's request, with this trace context in its _meta.
+std::string request_for(const Message& message, std::string_view method, JsonWriter params,
+                        const std::optional<TraceContext>& context);
+// That request itself, which was read from `body`.
+std::string in_fleets_form(const Message& message, std::string_view body,
+                           const std::optional<TraceContext>& context);
 // The _meta of what belongs to a subscription, which is empty for an old client; and its result.
 std::string subscription_meta(const Message& listen);
 std::string end_of_subscription(const Message& listen);

@@ -49,19 +49,20 @@ bool asks_for_changes(const Request& request, const Place& place) {
          request.accepts("text/event-stream");
 }
 
-void note_request(CallRecord& record, const Message& message) {
-  record.is_call = static_cast<bool>(message.id);
-  record.method = for_record(message.method);
+// One HTTP request of a host may be in another trace than the call that it carries.
+void note_request(Exchange& exchange, const Message& message) {
+  if (const auto context = message.context()) exchange.follow(context);
+  CallRecord* record = exchange.record();
+  if (record == nullptr) return;
+  record->is_call = static_cast<bool>(message.id);
+  record->method = for_record(message.method);
   if (message.method == "tools/call")
-    record.tool = for_record(message.params["name"].text().value_or(""));
-  record.note_trace(message.meta["traceparent"].text().value_or(""));
+    record->tool = for_record(message.params["name"].text().value_or(""));
 }
 
 // The record says what was tried.
 Failure denial_of_server(Exchange& exchange, const std::string& server) {
-  if (CallRecord* record = exchange.record()) {
-    if (const auto message = read_message(exchange.request())) note_request(*record, *message);
-  }
+  if (const auto message = read_message(exchange.request())) note_request(exchange, *message);
   return refused(Refusal::kDenied, "this caller may not call mcp/" + server);
 }
 
@@ -74,7 +75,7 @@ std::unique_ptr<RequestHandler> handler_for(Exchange& exchange, Place place) {
     exchange.respond(400, "application/json", message.error().response, {});
     return nullptr;
   }
-  if (CallRecord* record = exchange.record()) note_request(*record, *message);
+  note_request(exchange, *message);
   if (!message->id) {
     if (message->method == "notifications/cancelled") take_cancellation(exchange, *message);
     exchange.respond(202, {}, {}, {});

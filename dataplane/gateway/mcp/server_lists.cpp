@@ -61,6 +61,7 @@ class ServerLists::Fetch {
   }
 
   bool is_doubted = false;
+  bool is_expected = false;
   std::uint64_t changes = 0;
 
  private:
@@ -91,7 +92,7 @@ class ServerLists::Fetch {
   void begin() {
     soon_ = std::make_shared<AwaitedList>();
     whole_ = std::make_shared<AwaitedList>();
-    is_doubted = false;
+    is_doubted = is_expected = false;
     forget_.stop();
     late_.after(kLateNs);
     give_up_.after(kGiveUpNs);
@@ -108,7 +109,8 @@ class ServerLists::Fetch {
                                     .payload = request,
                                     .member = draft_.member,
                                     .repeatable = true,
-                                    .is_of_tools = mcp::is_of_tools(kind_)},
+                                    .is_of_tools = mcp::is_of_tools(kind_),
+                                    .is_counted = false},
                                    [this](const std::expected<Part, Failure>& part) {
                                      part ? take(*part) : end(part.error());
                                    });
@@ -216,6 +218,8 @@ class ServerLists::Fetch {
       failure.reset();
     }
     if (!failure) keep_draft();
+    if (failure && is_expected && failure->reason == SLUICE_UNREACHABLE)
+      owner_.caller_.count_unmade({.to = address_}, *failure);
     release(draft_.memory_bytes);
     draft_ = {};
     if (!soon_->is_ready) hand_out(*soon_, failure);
@@ -324,6 +328,11 @@ std::vector<std::string> ServerLists::servers_in(const CapabilityList& list) {
 std::uint64_t ServerLists::changes_of(const std::string& server) const {
   const auto fetch = fetches_.find({server, ListKind::kTools});
   return fetch == fetches_.end() ? 0 : fetch->second->changes;
+}
+
+void ServerLists::expect(const std::string& server) {
+  const auto fetch = fetches_.find({server, ListKind::kTools});
+  if (fetch != fetches_.end()) fetch->second->is_expected = true;
 }
 
 void ServerLists::doubt(const std::string& server) {

@@ -51,6 +51,9 @@ class ServerLists {
   std::vector<std::string> servers_in(const CapabilityList& list);
   // Counts how often clients were given other tools of this server than before.
   std::uint64_t changes_of(const std::string& server) const;
+  // A client has named this server, whose tools are being fetched. If it is not offered, that
+  // counts as a call: nobody calls tools that are not listed, so nothing else would name it.
+  void expect(const std::string& server);
   // The server's tools may have changed, so watchers should look sooner.
   void doubt(const std::string& server);
 

@@ -125,6 +125,7 @@ class FrameClient final : private BindingOwner {
     std::uint64_t request = 0;  // 0: a whole message without reply, which has only these:
     std::uint32_t place = 0;
     std::size_t size = 0;
+    std::optional<TraceContext> context;
     std::uint8_t priority = SLUICE_NORMAL_PRIORITY;
     bool wants_reply = false;
     bool is_whole = false;  // the client has got the last part
@@ -188,7 +189,8 @@ class FrameClient final : private BindingOwner {
   void upload(std::uint32_t call);
   void pass_on(std::uint32_t call, const std::expected<Part, Failure>& part);
   void forget(std::uint32_t call);
-  std::unique_ptr<CallRecord> record_of(const ClientFrame& frame, const Ask& ask) const;
+  std::unique_ptr<CallRecord> record_of(const ClientFrame& frame, const Ask& ask,
+                                        const CallTrace& trace) const;
 
   // frames_offers.cpp
   void take_offer(const ClientFrame& frame);

@@ -37,6 +37,10 @@ std::optional<Ask> ask_in(const ClientFrame& frame, std::string& to) {
       is_valid = text || read(value, ask.conversation);
     } else if (name == "repeatable") {
       ask.repeatable = value.is_true();
+    } else if (name == "trace") {
+      ask.wants_records = value.is_true();
+    } else if (name == "traceparent") {
+      ask.context = parse_traceparent(value.text().value_or(""));
     } else if (name == "record_bytes") {
       is_valid = value.is_null() || read(value, ask.record_bytes.emplace());
     } else {
@@ -78,18 +82,22 @@ std::optional<Failure> FrameClient::follow_parent(const ClientFrame& frame, Ask&
                    .detail = "nobody waits for the request whose handler makes this call"};
   }
   if (!frame.json["priority"].is_number()) ask.priority = parent->second.priority;
+  ask.parent_priority = parent->second.priority;
+  if (!ask.context) ask.context = parent->second.context;
   if (parent->second.wants_reply) ask.parent = parent->second.request;
   return std::nullopt;
 }
 
-// Null if the call gets no line in the log.
-std::unique_ptr<CallRecord> FrameClient::record_of(const ClientFrame& frame, const Ask& ask) const {
-  if (!pool_.audit().covers(binding_->token() != nullptr)) return nullptr;
+// Null if the call gets neither a line in the log nor a span.
+std::unique_ptr<CallRecord> FrameClient::record_of(const ClientFrame& frame, const Ask& ask,
+                                                   const CallTrace& trace) const {
+  if (!pool_.needs_record(*binding_, trace)) return nullptr;
   return std::make_unique<CallRecord>(CallRecord{.began_ns = pool_.clock().now_ns(),
                                                  .from = from_,
                                                  .to = is_about_selectors(ask.mode)
                                                            ? frame.json["mode"].text().value_or("")
                                                            : for_record(ask.to),
+                                                 .trace = trace,
                                                  .in_bytes = frame.payload.size()});
 }
 
@@ -105,14 +113,16 @@ void FrameClient::take_call(const ClientFrame& frame) {
                                   "a call needs to, and valid values for its mode and options"));
   }
   if (const auto failure = follow_parent(frame, *ask)) return refuse(number, *failure);
-  auto record = record_of(frame, *ask);
+  const CallTrace trace = pool_.spans().follow(ask->context);
+  ask->context = trace.onward;
+  auto record = record_of(frame, *ask, trace);
   auto call = has_token_ended_ ? std::unexpected(token_has_ended(*binding_->token()))
                                : binding_->agent().ask(*ask, [this, number](const auto& part) {
                                    pass_on(number, part);
                                  });
   if (!call && record) {
     record->end(call.error());
-    pool_.audit().add(binding_->caller(), *record);
+    pool_.record(*binding_, std::move(*record));
   }
   if (!call) return refuse(number, call.error());
   Asked& asked = asked_[number];
@@ -171,7 +181,7 @@ void FrameClient::forget(std::uint32_t call) {
   for (const std::string& part : asked_.at(call).unsent)
     unsent_bytes_ -= part.size();
   if (memory_) memory_->set(unsent_bytes_ + message_.size());
-  if (const auto& record = asked_.at(call).record) pool_.audit().add(binding_->caller(), *record);
+  if (const auto& record = asked_.at(call).record) pool_.record(*binding_, std::move(*record));
   asked_.erase(call);
   if (has_token_ended_) binding_->agent().touch();
 }

@@ -30,6 +30,7 @@ FrameClient::Served FrameClient::served_of(const agentlib::Message& message) noe
   served.request = message.id;
   served.place = message.place;
   served.size = message.size;
+  served.context = message.trace;
   served.priority = static_cast<std::uint8_t>(message.priority);
   served.wants_reply = (message.flags & SLUICE_ANSWER_WANTED) != 0;
   served.is_whole = (message.flags & SLUICE_PART) == 0;
@@ -99,6 +100,7 @@ void FrameClient::deliver(agentlib::Message& message) {
   if (message.type != 0) json.member("type", message.type);
   if (served.priority != SLUICE_NORMAL_PRIORITY) json.member("priority", message.priority);
   if (is_revised_ && agent.engine().may_turn_back(message.id)) json.member("movable", true);
+  if (message.trace) json.member("traceparent", to_traceparent(*message.trace));
   const std::uint32_t call = last_even_ += 2;
   pacer_.sent(call);
   ++pool_.counters().served;

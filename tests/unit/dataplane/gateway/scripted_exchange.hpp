@@ -23,6 +23,7 @@ struct Asked {
   std::uint16_t type = 0;
   OnReply on_reply = {};
   OnAnswer on_answer = {};
+  std::string tool = {};
   bool is_open = true;  // its handle exists
   bool is_paused = false;
 
@@ -59,8 +60,13 @@ class ScriptedCaller final : public Caller {
   bool may_log(const std::string& /*subject*/) override { return true; }
   std::expected<std::unique_ptr<Call>, Failure> ask(const Ask& ask, OnReply on_reply) override {
     if (!may_call(ask.to)) return std::unexpected(refused(Refusal::kDenied, "not allowed"));
-    return std::make_unique<Handle>(calls.emplace_back(Asked{
-        std::string(ask.to), std::string(ask.payload), ask.member, ask.type, std::move(on_reply)}));
+    return std::make_unique<Handle>(calls.emplace_back(Asked{std::string(ask.to),
+                                                             std::string(ask.payload),
+                                                             ask.member,
+                                                             ask.type,
+                                                             std::move(on_reply),
+                                                             {},
+                                                             std::string(ask.tool)}));
   }
   std::unique_ptr<Lookup> resolve(std::string resolve, OnAnswer on_answer) override {
     return std::make_unique<Handle>(lookups.emplace_back(
@@ -100,6 +106,7 @@ class Client final : public Exchange {
  public:
   Client(ScriptedCaller& fleet, Route route, Request request)
       : fleet_(fleet), request_(std::move(request)) {
+    follow(parse_traceparent(request_.header("traceparent").value_or("")));
     handler = route(*this);
   }
   ~Client() { handler.reset(); }
@@ -111,6 +118,12 @@ class Client final : public Exchange {
   Clock& clock() override { return fleet_.clock; }
   IpAddress client_address() const override { return {}; }
   std::string_view url() const override { return "https://gateway.example/in"; }
+  std::optional<TraceContext> context() const override { return context_; }
+  // As if the gateway had a span for each sampled call.
+  void follow(const std::optional<TraceContext>& of_caller) override {
+    context_ = of_caller;
+    if (context_ && context_->is_sampled()) context_->parent_id.fill(0x11);
+  }
   void respond(unsigned given, std::string_view, std::string_view bytes, Headers all) override {
     status = given;
     headers.assign(all.begin(), all.end());
@@ -144,6 +157,7 @@ class Client final : public Exchange {
  private:
   ScriptedCaller& fleet_;
   Request request_;
+  std::optional<TraceContext> context_;
 };
 
 }  // namespace sluice::gateway::scripted

@@ -15,6 +15,7 @@
 #include "dataplane/gateway/websocket/frames.hpp"
 #include "sluice/agent/refusal.hpp"
 #include "sluice/base/names.hpp"
+#include "sluice/wire/heartbeat.hpp"
 
 namespace sluice::gateway::toy {
 
@@ -79,7 +80,11 @@ class World final : public RouterLink {
   bool answers = true;     // its control plane
   bool knows_all = false;  // it answers lookups, and tells of unknown destinations
   bool is_away = false;
+  bool takes_reports = false;
+  int reports_to_lose = 0;
+  std::vector<std::string> reports;  // of calls
   std::size_t registrations = 0;
+  std::size_t traced = 0;             // messages with that flag
   std::map<Id, std::uint16_t> ports;  // of agents and capabilities
 
  private:
@@ -96,6 +101,7 @@ class World final : public RouterLink {
     const auto type = static_cast<MessageType>(envelope.type);
     const std::string_view payload = bytes.substr(kEnvelopeBytes);
     if (type == MessageType::kData) {
+      if ((envelope.flags & message_flag::kTrace) != 0) ++traced;
       if (const auto to = ports.find(envelope.destination); to != ports.end())
         return pool.take(to->second, std::as_bytes(std::span(bytes)));
       if (!knows_all || (envelope.flags & message_flag::kNotify) == 0) return;
@@ -105,6 +111,7 @@ class World final : public RouterLink {
       return answer(from, envelope, MessageType::kNotice, bytes.substr(0, kEnvelopeBytes));
     }
     if (!answers) return;
+    if (is_report(envelope)) return take_report(from, envelope, payload);
     if (type == MessageType::kResolve && knows_all)
       answer(from, envelope, MessageType::kResolveReply, look_up(fields(payload, 1).at(0)));
     if (type != MessageType::kRegister && type != MessageType::kUnregister) return;
@@ -112,6 +119,14 @@ class World final : public RouterLink {
     std::erase_if(offered_, [&](const auto& one) { return one.second == from; });
     if (type == MessageType::kRegister)
       answer(from, envelope, MessageType::kRegisterReply, enrol(from, envelope.source, payload));
+  }
+
+  void take_report(std::uint16_t from, const Envelope& envelope, std::string_view payload) {
+    const auto agent = ports.find(envelope.source);
+    if (agent == ports.end() || agent->second != from || --reports_to_lose >= 0) return;
+    reports.emplace_back(payload);
+    answer(from, make_heartbeat_reply(envelope, {}, {HeartbeatState::kReported, false, 5000}, 0),
+           MessageType::kHeartbeatReply, {});
   }
 
   std::string enrol(std::uint16_t from, const Id& id, std::string_view request) {
@@ -125,6 +140,7 @@ class World final : public RouterLink {
     ports[id] = from;
     for (const std::string_view capability : fields(fields(request, 1).at(0), 2))
       ports[id_of_name(capability)] = offered_[std::string(capability)] = from;
+    if (takes_reports) reply.bytes(16, std::string(sizeof(Ticket), 't')).number(19, 5);
     return reply.number(4, 10).take();
   }
 

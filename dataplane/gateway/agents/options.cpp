@@ -1,0 +1,138 @@
+// What an agent's pass or user may call, and the engine's options for a call.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
+#include "dataplane/gateway/agents/agent.hpp"
+#include "sluice/base/expression.hpp"
+#include "sluice/base/names.hpp"
+
+namespace sluice::gateway {
+
+bool Agent::limits_calls() const {
+  return account_->is_user() || agent::limits_calls(account_->pass.claims);
+}
+
+bool Agent::may_call(std::string_view capability) const {
+  return !limits_calls() || (check_capability_name(capability).has_value() &&
+                             agent::may_call(account_->pass.claims, capability) &&
+                             agent::may_call(account_->grants, capability));
+}
+
+bool Agent::may_reach(std::string_view capability) const {
+  return !limits_calls() || (check_capability_name(capability).has_value() &&
+                             agent::may_reach(account_->pass.claims, capability) &&
+                             agent::may_reach(account_->grants, capability));
+}
+
+bool Agent::may_use(std::string_view server, std::string_view tool) const {
+  if (!limits_calls()) return true;
+  const std::string capability = std::string("mcp/").append(server);
+  const auto allows = [&](const agent::PassClaims& claims) {
+    return agent::may_call(claims, capability) ||
+           std::ranges::any_of(claims.tools, [&](const std::string& pattern) {
+             return agent::fits_tool(pattern, server, tool);
+           });
+  };
+  return allows(account_->pass.claims) && allows(account_->grants);
+}
+
+bool Agent::has_only_tools() const {
+  const auto has_only = [](const agent::PassClaims& claims) {
+    return claims.call.empty() && !claims.tools.empty();
+  };
+  return has_only(account_->pass.claims) || has_only(account_->grants);
+}
+
+std::string Agent::denial_of(std::string_view name) const {
+  if (may_reach(name) && !may_call(name))
+    return fmt::format(
+        "of {}, only tools/list and tools/call of some tools are allowed, at the addresses for MCP",
+        name);
+  if (account_->is_user())
+    return fmt::format("this user may not call {}; see GET /capabilities", cited_text(name));
+  if (has_only_tools()) return "this pass may call only tools, at the addresses for MCP";
+  return fmt::format("this pass may call only {}; give the name of such a capability",
+                     fmt::join(account_->pass.claims.call, ", "));
+}
+
+Result<agentlib::CallOptions> Agent::target_of(std::string_view text) {
+  agentlib::CallOptions options;
+  agentlib::Target& to = options.to;
+  to.all = text.starts_with('*');
+  to.capability = to.all || text.starts_with('@');
+  const std::string_view name = text.substr(to.capability ? 1 : 0);
+  if (!to.capability) {
+    const auto id = parse_agent(name);
+    if (!id) return std::unexpected(id.error());
+    to.id = *id;
+    options.service = agentlib::service_of(name);
+  } else if (check_capability_name(name)) {
+    to.id = id_of_name(name);
+    options.capability = std::make_shared<const std::string>(name);
+  } else if (const auto expression = Expression::parse(name)) {
+    options.expression = expression->text();
+  } else {
+    return std::unexpected(expression.error());
+  }
+  return options;
+}
+
+std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) const {
+  constexpr std::size_t kOnePiece = 1000;  // as in the library
+  const auto wrong = [](std::string text, Refusal refusal = Refusal::kInvalid) {
+    return std::unexpected(refused(refusal, std::move(text)));
+  };
+  auto target = target_of(ask.to);
+  if (!target) return wrong(target.error().message());
+  agentlib::CallOptions options = *std::move(target);
+  const agentlib::Target& to = options.to;
+  const std::string_view name = ask.to.substr(to.capability ? 1 : 0);
+  if (limits_calls() && !(to.capability && (ask.is_of_tools ? may_reach(name) : may_call(name))))
+    return wrong(denial_of(name), Refusal::kDenied);
+  if (ask.member && (to.all || !to.capability || ask.mode == Mode::kPost || ask.more))
+    return wrong("a certain member takes only whole messages with confirmation");
+  if (to.all && ask.mode == Mode::kSend)
+    return wrong("a message to all members cannot be confirmed: post it, or request replies");
+  if (ask.more && (to.all || ask.mode == Mode::kPost))
+    return wrong("a post, or a message to all members, cannot be sent in parts");
+  if (ask.type == UINT16_MAX) return wrong("the message type can be at most 65534");
+  if (ask.priority > SLUICE_HIGHEST_PRIORITY) return wrong("the priority can be at most 7");
+  if (ask.lifetime_ms != 0 && ask.mode != Mode::kPost)
+    return wrong("only a post has a lifetime; give other calls a timeout");
+  if (to.all && ask.payload.size() > kOnePiece)
+    return wrong("a message to all members can have at most 1000 bytes", Refusal::kTooLarge);
+  if (ask.payload.size() > SLUICE_MAX_MESSAGE_BYTES)
+    return wrong("a message can have at most 16 MiB", Refusal::kTooLarge);
+  if (ask.mode == Mode::kRequest) options.flags |= SLUICE_ANSWER_WANTED;
+  if (ask.mode == Mode::kRequest && !ask.joined) options.flags |= SLUICE_PART;
+  if (ask.more) options.flags |= SLUICE_MORE;
+  if (ask.repeatable) options.flags |= SLUICE_REPEATABLE;
+  if (ask.wants_records) options.flags |= SLUICE_TRACE;
+  if (ask.timeout_ms != 0) options.deadline_ns = now_ns() + ask.timeout_ms * kNsPerMs;
+  options.type = ask.type;
+  options.conversation = ask.conversation;
+  options.priority = ask.priority;
+  options.parent = ask.parent;
+  options.wait_ns = ask.wait_ms * kNsPerMs;
+  options.silence_ns = ask.silence_ms * kNsPerMs;
+  options.own = true;
+  options.tool = tool_of(ask);
+  options.trace = ask.context;
+  options.is_counted = ask.is_counted;
+  return options;
+}
+
+// The call goes on with less: its caller may only have passed on what it has got itself.
+void Agent::restrict(const Ask& ask, agentlib::CallOptions& options) {
+  if (!limits_calls()) return;
+  const auto highest = static_cast<std::uint8_t>(
+      std::max<std::uint32_t>(pool_.limits().restricted_priority, ask.parent_priority));
+  const bool loses_records = ask.wants_records && !pool_.allows_records();
+  if (ask.priority > highest) options.priority = highest;
+  if (loses_records) options.flags &= ~std::uint32_t{SLUICE_TRACE};
+  if (ask.priority > highest || loses_records) ++pool_.counters().restricted_calls;
+}
+
+}  // namespace sluice::gateway

@@ -1,0 +1,126 @@
+#include "dataplane/gateway/common/spans.hpp"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+#include <utility>
+
+#include "sluice/base/json_writer.hpp"
+#include "sluice/base/random.hpp"
+
+namespace sluice::gateway {
+namespace {
+
+constexpr std::uint64_t kSpansWaitNs = 5 * kNsPerSecond;
+constexpr std::uint64_t kProbeNs = 30 * kNsPerSecond;
+
+}  // namespace
+
+Spans::Spans(Clock& clock)
+    : clock_(clock),
+      batch_timer_(clock, [this] { flush(); }),
+      // Without calls, a receiver that is back would stay a problem.
+      probe_timer_(clock,
+                   [this] {
+                     if (batches_.empty() && !on_way_) batches_.emplace_back();
+                     flush();
+                   }),
+      key_(SipKey::of(random_bytes<16>())) {}
+
+void Spans::configure(bool is_on, double sample) {
+  is_on_ = is_on;
+  sample_ = sample;
+  if (is_on) return;
+  dropped_ += std::exchange(queued_, 0);
+  batches_.clear();
+}
+
+void Spans::forget_receiver() {
+  dropped_ += std::exchange(on_way_, std::nullopt).value_or(0);
+  is_away_ = has_told_away_ = false;
+  probe_timer_.stop();
+  go_on();
+}
+
+std::uint64_t Spans::draw() noexcept {
+  ++drawn_;
+  return siphash24(key_, {reinterpret_cast<const std::uint8_t*>(&drawn_), sizeof drawn_});
+}
+
+CallTrace Spans::follow(const std::optional<TraceContext>& of_caller) {
+  const auto is_chosen = [this] {
+    return sample_ > 0 && static_cast<double>(draw() >> 11) * 0x1p-53 < sample_;
+  };
+  if (!is_on_ || !(of_caller ? of_caller->is_sampled() : is_chosen())) return {.onward = of_caller};
+  const auto fill = [this](auto& id) {
+    for (std::size_t at = 0; at < id.size(); at += sizeof(std::uint64_t)) {
+      const std::uint64_t word = std::max<std::uint64_t>(draw(), 1);  // no id is all zeros
+      std::memcpy(id.data() + at, &word, sizeof word);
+    }
+  };
+  TraceContext own = of_caller.value_or(TraceContext());
+  const auto parent = own.parent_id;
+  fill(own.parent_id);
+  if (!of_caller) {
+    fill(own.trace_id);
+    own.flags = TraceContext::kSampled;
+  }
+  return {.onward = own, .parent = parent, .has_span = true};
+}
+
+void Spans::add(Span span) {
+  if (!is_on_) return;
+  if (queued_ >= kMostWaiting) return drop(1, "the receiver does not keep up");
+  span.ended_ns = clock_.epoch_ns();
+  span.began_ns = span.ended_ns - (clock_.now_ns() - span.call.began_ns);
+  if (batches_.empty() || batches_.back().size() == kBatch) {
+    batches_.emplace_back();
+    batch_timer_.after(kSpansWaitNs);
+  }
+  batches_.back().push_back(std::move(span));
+  ++queued_;
+  go_on();
+}
+
+void Spans::flush() {
+  is_due_ = !batches_.empty();
+  go_on();
+}
+
+void Spans::go_on() {
+  if (on_way_ || !post || batches_.empty() || (batches_.front().size() < kBatch && !is_due_))
+    return;
+  std::vector<Span> batch = std::move(batches_.front());
+  batches_.pop_front();
+  is_due_ = is_due_ && !batches_.empty();
+  queued_ -= batch.size();
+  on_way_ = batch.size();
+  post(std::move(batch));
+}
+
+void Spans::drop(std::size_t count, std::string_view why) {
+  dropped_ += count;
+  if (count != 0 && !is_away_ && drop_lines_.allow(clock_.now_ns()))
+    spdlog::warn("event=spans_dropped total={} reason=\"{}\"", dropped_, why);
+}
+
+void Spans::posted(const Result<std::uint64_t>& rejected) {
+  const std::size_t count = std::exchange(on_way_, std::nullopt).value_or(0);
+  const std::size_t lost = std::min<std::uint64_t>(rejected.value_or(count), count);
+  is_away_ = !rejected;
+  exported_ += count - lost;
+  drop(lost, "the receiver has rejected them");
+  probe_timer_.at(is_away_ ? clock_.now_ns() + kProbeNs : kNever);
+  if (!rejected && !has_told_away_ && away_lines_.allow(clock_.now_ns())) {
+    has_told_away_ = true;
+    spdlog::warn("event=span_receiver_away error={} effect=\"spans are dropped\"",
+                 json_text(rejected.error().message()));
+  } else if (rejected && std::exchange(has_told_away_, false)) {
+    spdlog::info("event=span_receiver_back dropped={}", dropped_);
+  }
+  go_on();
+}
+
+}  // namespace sluice::gateway

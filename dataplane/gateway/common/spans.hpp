@@ -1,0 +1,74 @@
+// The gateway's spans: which call gets one, and the queue in which they wait for the receiver. It
+// has no socket: it hands over one batch at a time, and is told what has become of it. No call
+// waits; what does not fit is dropped and counted. One thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <vector>
+
+#include "dataplane/gateway/common/clock.hpp"
+#include "dataplane/gateway/common/otlp.hpp"
+#include "sluice/base/rate_limit.hpp"
+#include "sluice/hash/siphash.hpp"
+
+namespace sluice::gateway {
+
+class Spans {
+ public:
+  static constexpr std::size_t kBatch = 512;
+  static constexpr std::size_t kMostWaiting = 4096;  // beside the batch that is on its way
+
+  explicit Spans(Clock& clock);
+
+  // `sample`: the share of calls without a context that begin a trace.
+  void configure(bool is_on, double sample);
+  // The settings name another receiver, and the batch on its way has been given up.
+  void forget_receiver();
+
+  // What a call with this context of its caller passes on, and whether it has a span.
+  CallTrace follow(const std::optional<TraceContext>& of_caller);
+  // Takes the span of a call that has ended now, and gives it its times.
+  void add(Span span);
+  // What waits does not wait for a full batch.
+  void flush();
+
+  // Must not wait. It is not called again before posted() or forget_receiver().
+  std::function<void(std::vector<Span> batch)> post;
+  // `rejected`: how many of the batch the receiver has not kept. No batch is posted twice.
+  void posted(const Result<std::uint64_t>& rejected);
+
+  bool is_on() const noexcept { return is_on_; }
+  bool receiver_is_away() const noexcept { return is_away_; }
+  std::size_t waiting() const noexcept { return queued_ + on_way_.value_or(0); }
+  std::uint64_t exported() const noexcept { return exported_; }
+  std::uint64_t dropped() const noexcept { return dropped_; }
+
+ private:
+  std::uint64_t draw() noexcept;
+  void drop(std::size_t count, std::string_view why);
+  void go_on();
+
+  Clock& clock_;
+  Timer batch_timer_;
+  Timer probe_timer_;
+  const SipKey key_;
+  std::uint64_t drawn_ = 0;
+  bool is_on_ = false;
+  double sample_ = 0;
+  std::deque<std::vector<Span>> batches_;  // all but the last are full
+  std::size_t queued_ = 0;                 // their spans
+  bool is_due_ = false;                    // the last one goes as it is
+  std::optional<std::size_t> on_way_;
+  bool is_away_ = false;
+  bool has_told_away_ = false;
+  std::uint64_t exported_ = 0;
+  std::uint64_t dropped_ = 0;
+  RateLimit away_lines_{5, 60 * kNsPerSecond};
+  RateLimit drop_lines_{1, 60 * kNsPerSecond};
+};
+
+}  // namespace sluice::gateway
