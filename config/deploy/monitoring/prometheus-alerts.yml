@@ -456,6 +456,17 @@ groups:
             Run `sluice status` on the router. Remedy: write one from `sluice pass create --users` to
             gateway.sign-in.pass-file.
 
+      - alert: SluiceSpanReceiverAway
+        expr: sluice_health_problems{problem="span_receiver_away"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }}: The gateway cannot post its spans to gateway.traces.url
+          description: >-
+            Run `sluice status` on the router. Remedy: correct what the gateway's log names with
+            event=span_receiver_away.
+
       - alert: SluiceCertificateEnded
         expr: sluice_health_problems{problem="certificate_ended"} > 0
         for: 1m

@@ -71,6 +71,7 @@ struct GatewayFacts {
   bool reload_failed = false;
   bool issuer_is_away = false;
   bool users_pass_is_refused = false;
+  bool span_receiver_is_away = false;
   std::uint64_t issuer_keys = 0;
   std::uint64_t certificate_ends_s = 0;   // 0: it has none
   std::uint64_t certificate_lasts_s = 0;  // 0: not known

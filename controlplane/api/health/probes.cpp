@@ -85,6 +85,7 @@ void read_metrics(std::string_view text, const config::GatewayLimits& limits, Ga
   to.reload_failed = value("reload_failed") != 0;
   to.issuer_is_away = value("issuer_away") != 0;
   to.users_pass_is_refused = value("users_pass_refused") != 0;
+  to.span_receiver_is_away = value("span_receiver_away") != 0;
   to.issuer_keys = value("issuer_keys");
   to.certificate_ends_s = value("certificate_end_seconds");
   to.certificate_lasts_s = value("certificate_lifetime_seconds");

@@ -100,6 +100,11 @@ void issuer_away(const Facts& facts, Found& found) {
                            : "it gets no keys from its issuer; those that it has hold for a day");
 }
 
+void span_receiver_away(const Facts& facts, Found& found) {
+  if (facts.gateway.span_receiver_is_away)
+    found.add("gateway", "its receiver of spans takes none, so traces have gaps; calls go on");
+}
+
 // Returns the seconds until the end, which are negative after it; nothing without a certificate.
 std::optional<std::int64_t> certificate_left_s(const Facts& facts) {
   if (facts.gateway.certificate_ends_s == 0) return std::nullopt;
@@ -178,6 +183,9 @@ constexpr Row kRows[] = {
      "The pass of the people who sign in at the gateway has ended, or the router refuses it",
      "write one from `sluice pass create --users` to gateway.sign-in.pass-file",
      users_pass_refused},
+    {"span_receiver_away", Severity::kHarms, {"SluiceSpanReceiverAway", "15m"},
+     "The gateway cannot post its spans to gateway.traces.url",
+     "correct what the gateway's log names with event=span_receiver_away", span_receiver_away},
     {"certificate_ended", Severity::kStops, {"SluiceCertificateEnded", "1m"},
      "The gateway's certificate, or that of its issuer, has expired",
      kRenew, certificate_ended},

@@ -178,6 +178,8 @@ const std::vector<Cause>& all_causes() {
       {"gateway_files_bad", "the old ones", [](R& r) { r.facts.gateway.reload_failed = true; }},
       {"users_pass_refused", "nobody can sign in",
        [](R& r) { r.facts.gateway.users_pass_is_refused = true; }},
+      {"span_receiver_away", "calls go on",
+       [](R& r) { r.facts.gateway.span_receiver_is_away = true; }},
       {"issuer_away", "nobody can sign in", [](R& r) { r.facts.gateway.issuer_is_away = true; }},
       {"issuer_away", "for a day",
        [](R& r) {
