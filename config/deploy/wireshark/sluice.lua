@@ -1,6 +1,6 @@
 -- Wireshark dissector of Sluice messages: the envelope, what agents and routers tell each other, and the frames of the
 -- agents' library. It recognises messages on UDP port 7600, and well-formed ones on every port. The layouts are those
--- of include/sluice/wire/envelope.hpp, options.hpp, frame.hpp and link_probe.hpp, and of
+-- of include/sluice/wire/envelope.hpp, options.hpp, trace_context.hpp, frame.hpp, heartbeat.hpp and link_probe.hpp, and of
 -- include/sluice/agent/agent.proto.
 
 local MESSAGE_PORT = 7600
@@ -11,17 +11,17 @@ local REGISTER_REPLY, RESOLVE_REPLY, NOTICE, LINK_PROBE, LOAD = 2, 5, 6, 9, 10
 local HEARTBEAT, HEARTBEAT_REPLY = 11, 12
 local PIECE, ACKNOWLEDGEMENT, OFFER, ACCEPT, REFUSE, AT_WORK = 1, 2, 3, 4, 5, 7
 local COMPRESSED, ENCRYPTED = 16, 32
-local SEAL, HELLO, WELCOME = 1, 2, 3
+local SEAL, HELLO, WELCOME, TRACE = 1, 2, 3, 4
 
 local types = {[0] = "data", "register", "register-reply", "unregister", "resolve", "resolve-reply", "notice", "echo",
   "echo-reply", "link-probe", "load", "heartbeat", "heartbeat-reply"}
-local heartbeat_states = {[0] = "renewed", "register", "no control plane", "busy"}
+local heartbeat_states = {[0] = "renewed", "register", "no control plane", "busy", "reported"}
 local reasons = {[0] = "none", "unknown destination", "unreachable", "expired", "hop limit reached", "tenant denied",
   "rate limited", "congested", "too big", "source denied", "too many members", "refused by a rule"}
 local kinds = {"piece", "acknowledgement", "offer", "accept", "refuse", "cancel", "at work", "probe"}
 local refusals = {[0] = "none", "busy", "too large", "expired", "restarted", "abandoned", "clock", "no key",
   "damaged", "superseded", "denied"}
-local option_kinds = {"seal", "hello", "welcome"}
+local option_kinds = {"seal", "hello", "welcome", "trace"}
 local seal_modes = {[0] = "off", "offered", "required"}
 local statuses = {[0] = "OK", "BAD_REQUEST", "UNKNOWN_TENANT", "BAD_TOKEN", "BAD_TIME", "CONFLICT", "LIMIT",
   "NOT_FOUND", "NOT_READY", "UNAVAILABLE"}
@@ -74,12 +74,18 @@ define("option.units", "uint8", "Length in units of 16 bytes")
 define("option.channel", "uint32", "The receiver's number of the channel", base.HEX)
 define("option.counter", "uint64", "Counter")
 define("option.tag", "bytes", "Tag")
+define("option.trace_flags", "uint8", "Trace flags", base.HEX)
+define("option.trace_id", "bytes", "Trace id")
+define("option.parent_id", "bytes", "Parent id")
+define("option.traceparent", "string", "traceparent")
 define("handshake", "bytes", "Handshake of Noise IX")
 define("payload", "bytes", "Payload")
 define("undelivered", "none", "Undelivered message")
 define("load", "uint16", "Load of the agent, 0 to 255")
 define("heartbeat.ticket", "bytes", "Ticket")
 define("heartbeat.selectors", "uint16", "Digest of the selectors", base.HEX)
+define("heartbeat.report", "uint16", "Number of the report")
+define("heartbeat.interval_s", "uint32", "Interval of reports in s")
 define("heartbeat.state", "uint16", "State", base.DEC, heartbeat_states, 0xff)
 define("heartbeat.leaving", "bool", "The router is leaving", 16, nil, 0x100)
 define("heartbeat.wait_ms", "uint32", "Wait in ms")
@@ -129,7 +135,8 @@ local messages = {
     {"call", "string"}, {"issued_s", "number"}, {"weight", "number"}, {"instances", "number"}, {"key", "number"},
     {"sealed", "bool"}, {"users", "bool"}, {"tools", "string"}},
   Register = {{"name", "string"}, {"capabilities", "string"}, {"lease_s", "number"}, {"router", "address"},
-    {"standby", "bool"}, {"incarnation", "wide"}, {"seals", "bool"}, [20] = {"selectors", "SelectorChange"}},
+    {"standby", "bool"}, {"incarnation", "wide"}, {"seals", "bool"}, {"reports", "bool"},
+    [20] = {"selectors", "SelectorChange"}},
   Unregister = {},
   SelectorChange = {{"replace", "bool"}, {"add", "string"}, {"remove", "string"}},
   SelectorState = {{"status", "status"}, {"message", "string"}, {"count", "number"}, {"sum", "fixed"}},
@@ -140,8 +147,8 @@ local messages = {
   RegisterReply = {{"status", "status"}, {"message", "string"}, {"lease_s", "number"}, {"heartbeat_s", "number"},
     {"router_id", "ids"}, {"router_name", "string"}, {"leaving", "bool"}, {"standby", "bool"},
     {"seen_from", "bytes"}, {"seal", "seal"}, [12] = {"accepted_ns", "wide"}, [13] = {"seen_to", "address"},
-    [14] = {"ticket", "bytes"}, [15] = {"ticket_s", "number"}, [17] = {"knows_passes", "bool"},
-    [18] = {"previous_key", "bool"},
+    [14] = {"ticket", "bytes"}, [15] = {"ticket_s", "number"}, [16] = {"report_ticket", "bytes"},
+    [17] = {"knows_passes", "bool"}, [18] = {"previous_key", "bool"}, [19] = {"report_s", "number"},
     [20] = {"selectors", "SelectorState"}},
   ResolveReply = {{"status", "status"}, {"message", "string"}, {"members", "Member"}, {"address", "ids"},
     {"lease_s", "number"}, [12] = {"accepted_ns", "wide"}, [20] = {"selected", "Selected"},
@@ -154,13 +161,19 @@ local messages = {
   Selected = {{"agents", "ids"}, {"unreachable", "ids"}, {"next", "bytes"}, {"silent", "string"}},
   Member = {{"id", "ids"}, {"name", "string"}, {"tenant", "number"}, {"available", "bool"},
     {"capabilities", "string"}},
+  CallReport = {{"rows", "CallRow"}},
+  CallRow = {{"kind", "number"}, {"target", "number"}, {"name", "string"}, {"tool", "string"}, {"calls", "number"},
+    {"failed", "bytes"}, {"waited", "bytes"}, {"waited_sum_us", "long"}, {"taken", "bytes"}, {"taken_sum_us", "long"},
+    {"members", "bytes"}, {"calls_at_other_members", "number"}, {"last_error", "CallError"}},
+  CallError = {{"reason", "number"}, {"code", "number"}, {"member", "ids"}, {"text", "string"}},
 }
 local payload_of = {"Register", [REGISTER_REPLY] = "RegisterReply", [3] = "Unregister", [4] = "Resolve",
   [RESOLVE_REPLY] = "ResolveReply"}
 local field_types = {bytes = "bytes", string = "string", number = "uint32", fixed = "uint32", bool = "bool",
-  address = "ipv6", ids = "guid", status = "uint32", seal = "uint32", wide = "uint64"}
+  address = "ipv6", ids = "guid", status = "uint32", seal = "uint32", wide = "uint64", long = "uint64"}
 local VARINT, FIXED64, LENGTH, FIXED32 = 0, 1, 2, 5
-local wire_types = {number = VARINT, bool = VARINT, status = VARINT, seal = VARINT, fixed = FIXED32, wide = FIXED64}
+local wire_types = {number = VARINT, bool = VARINT, status = VARINT, seal = VARINT, long = VARINT, fixed = FIXED32,
+  wide = FIXED64}
 
 -- RegisterReply -> register_reply
 local function prefix_of(message)
@@ -250,6 +263,8 @@ local function show_value(kind, name, tvb, at, size, value, tree)
     tree:add(field, tvb(at, size), value ~= 0)
   elseif kind == "number" or kind == "status" or kind == "seal" then
     tree:add(field, tvb(at, size), value % 2 ^ 32)
+  elseif kind == "long" then
+    tree:add(field, tvb(at, size), UInt64(value % 2 ^ 32, math.floor(value / 2 ^ 32) % 2 ^ 32))
   elseif kind == "fixed" or kind == "wide" then
     tree:add_le(field, tvb(at, size))
   elseif kind == "ids" then
@@ -390,6 +405,16 @@ local function show_frame(tvb, at, size, envelope_flags, option, pinfo, parent, 
   return text
 end
 
+local function show_trace(tvb, at, tree)
+  local flags, trace, parent = tvb(at + 2, 1), tvb(at + 8, 16), tvb(at + 24, 8)
+  tree:add(fields["option.trace_flags"], flags)
+  tree:add(fields["option.trace_id"], trace)
+  tree:add(fields["option.parent_id"], parent)
+  local function hex(range) return range:bytes():tohex(true) end
+  local text = table.concat({"00", hex(trace), hex(parent), hex(flags)}, "-")
+  tree:add(fields["option.traceparent"], tvb(at, 32), text):set_generated()
+end
+
 -- Returns the kind of the first option that belongs to a channel, if any.
 local function show_options(tvb, stop, parent)
   if stop == ENVELOPE_BYTES then return nil end
@@ -400,8 +425,10 @@ local function show_options(tvb, stop, parent)
     if size == 0 or at + size > stop then break end
     local item = tree:add(fields["option.kind"], tvb(at, 1))
     item:add(fields["option.units"], tvb(at + 1, 1))
-    if option_kinds[kind] and size ~= (kind == SEAL and 32 or 16) then
+    if option_kinds[kind] and size ~= ((kind == SEAL or kind == TRACE) and 32 or 16) then
       item:add_proto_expert_info(malformed, "The option has a wrong length")
+    elseif kind == TRACE then
+      show_trace(tvb, at, item)
     elseif option_kinds[kind] then
       first = first or kind
       if kind ~= HELLO then item:add(fields["option.channel"], tvb(at + 4, 4)) end
@@ -460,6 +487,11 @@ local function show_by_type(type, tvb, at, size, pinfo, tree, root)
     return tostring(value:uint())
   elseif type == HEARTBEAT then
     tree:add(fields["heartbeat.ticket"], tvb(16, 16))
+    if size > 0 then
+      tree:add(fields["heartbeat.report"], value)
+      tree:add(fields["heartbeat.interval_s"], tvb(52, 4))
+      return show_message("CallReport", tvb, at, size, tree) and "report of calls"
+    end
     tree:add(fields["heartbeat.selectors"], value)
   elseif type == HEARTBEAT_REPLY then
     tree:add(fields["heartbeat.state"], value)
@@ -523,7 +555,7 @@ end
 local function recognise(tvb, pinfo, root)
   if tvb:captured_len() < ENVELOPE_BYTES then return false end
   local units = tvb(0, 1):uint() - 0x10
-  if units < 4 or units > 6 or not types[tvb(1, 1):uint()] or tvb(2, 1):uint() >= 64
+  if units < 4 or units > 8 or not types[tvb(1, 1):uint()] or tvb(2, 1):uint() >= 64
     or units * 16 + tvb(6, 2):uint() ~= tvb:reported_len() then
     return false
   end

@@ -207,6 +207,16 @@ class DissectorTest(unittest.TestCase):
         self.assertEqual(number(beat["sluice.heartbeat.selectors"]), 7)
         self.assertEqual([number(reply["sluice.heartbeat." + name]) for name in ("state", "leaving")], [3, 1])
 
+    def test_reports_of_calls(self):
+        row = b"\x1a\x04work\x28\x07\x50\x80\x80\x80\x80\x10\x6a\x06\x08\x03\x22\x02no"
+        report, damaged = map(values, dissect([datagram(11, b"\x0a" + bytes([len(row)]) + row, message_type=9),
+                                               datagram(11, b"\x0a\x05")]))
+        self.assertNotIn("_ws.expert", report)
+        expected = {"heartbeat.report": "9", "heartbeat.interval_s": "8", "call_row.name": "work",
+                    "call_row.calls": "7", "call_row.taken_sum_us": str(2 ** 32), "call_error.text": "no"}
+        self.assertEqual({name: report["sluice." + name] for name in expected}, expected)
+        self.assertIn("sluice.malformed", damaged)
+
     def test_encrypted_payload(self):
         sealed = self.frame(1, payload=ID + bytes(7) + b"\5" + b"secret" + ID, key=3, flags=32)
         shown = values(dissect([sealed])[0])
@@ -236,6 +246,10 @@ class DissectorTest(unittest.TestCase):
         self.assertEqual(number(welcome["sluice.option.channel"]), 78)
         self.assertIn("sluice.malformed", wrong)
         self.assertNotIn("sluice.option.kind", empty)
+        trace = b"\4\2\1" + bytes(5) + ID + ID[:8]
+        for shown in map(values, dissect([with_options(trace, 1, b"{}"), with_options(seal + trace, 1, b"x")], 9999)):
+            self.assertNotIn("_ws.expert", shown)
+            self.assertEqual(shown["sluice.option.traceparent"], f"00-{ID.hex()}-{ID[:8].hex()}-01")
 
     def test_short_and_malformed_messages_get_a_note(self):
         whole = [bytes.fromhex(row["datagram"]) for row in VECTORS] + [
