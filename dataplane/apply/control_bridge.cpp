@@ -184,12 +184,12 @@ void ControlBridge::State::take_denied(const WorkerContext& worker) {
 bool ControlBridge::State::take_loads(const WorkerContext& worker) {
   if (worker.rings.loads == nullptr) return false;
   MemberTable& members = options.tables->members;
-  std::array<LoadReport, kBridgeBurst> reports;
+  std::array<LoadReport, kBridgeBurst> loads;
   for (unsigned done = 0; done < kLoadsPerTurn; done += kBridgeBurst) {
-    const unsigned n = rte_ring_sc_dequeue_burst_elem(worker.rings.loads, reports.data(),
+    const unsigned n = rte_ring_sc_dequeue_burst_elem(worker.rings.loads, loads.data(),
                                                       sizeof(LoadReport), kBridgeBurst, nullptr);
     for (unsigned i = 0; i < n; ++i) {
-      const LoadReport& report = reports[i];
+      const LoadReport& report = loads[i];
       if (const auto member = members.find({report.agent, report.tenant}))
         members.set_load(*member, report.load);
     }

@@ -68,7 +68,7 @@ struct BridgeRequests : ::testing::Test {
     EXPECT_EQ(rte_mempool_in_use_count(pool()), 0U);
   }
 
-  void configure(std::uint32_t heartbeats_per_second) {
+  void configure(std::uint32_t heartbeats_per_second, std::uint8_t reports = 0) {
     auto state = std::make_unique<ForwardingState>();
     state->control_plane_synced = true;
     state->settings.hold_per_id = state->settings.hold_total = 64;
@@ -76,6 +76,7 @@ struct BridgeRequests : ::testing::Test {
     state->settings.punts_per_second = 1000;
     state->settings.notices_per_second = state->settings.discoveries_per_second = 1000;
     state->settings.heartbeats.per_second = heartbeats_per_second;
+    state->settings.heartbeats.reports = reports;
     bridge->settings_changed(state->settings);
     tables->publish(std::unique_ptr<const ForwardingState>(std::move(state)));
   }
@@ -83,7 +84,7 @@ struct BridgeRequests : ::testing::Test {
   void send(const Ring& to, std::uint8_t host, Envelope envelope) {
     envelope.source = Id{{host}};
     link::SlotHeader header{};
-    header.bytes = sizeof envelope;
+    header.bytes = sizeof envelope + envelope.payload_length.get();
     header.family = Family::kIpv4;
     header.local = IpAddress::v4(Big32(0x0a000000U + host));
     header.remote = IpAddress::v4(Big32(0x0a000001));
@@ -92,7 +93,7 @@ struct BridgeRequests : ::testing::Test {
     ASSERT_NE(frame, nullptr);
     const std::size_t before = inject_header_bytes(header);
     auto* bytes = reinterpret_cast<std::uint8_t*>(
-        rte_pktmbuf_append(frame, static_cast<std::uint16_t>(before + sizeof envelope)));
+        rte_pktmbuf_append(frame, static_cast<std::uint16_t>(before + header.bytes)));
     store(bytes + before, envelope);
     write_inject_headers(header, {2}, bytes);
     frame->port = 0;
@@ -110,6 +111,10 @@ struct BridgeRequests : ::testing::Test {
     for (unsigned i = 0; i < n; ++i)
       send(to_control, host, envelope);
     return region->punts.head - before;
+  }
+  void reports(unsigned n, std::size_t bytes, std::uint32_t interval_s = 5) {
+    for (unsigned i = 0; i < n; ++i)
+      send(to_control, kKnown, make_report({}, 1, {}, {i, 9, interval_s, bytes}));
   }
   void heartbeats(unsigned n) {
     link::Beat beat{};
@@ -181,6 +186,38 @@ TEST_F(BridgeRequests, AnOlderControlPlaneGetsNothingThatItDoesNotKnow) {
   wait_ms(20);
   EXPECT_EQ(region->punts.head, 2U);
   EXPECT_EQ(region->punts.at[1].header.detail, 0U);
+}
+
+TEST_F(BridgeRequests, ReportsWaitForEachOtherUnlessTheirAgentEnds) {
+  configure(1000, 1);
+  reports(12, 100);
+  EXPECT_EQ(region->punts.head, 0U);
+  EXPECT_LE(bridge->next_deadline_ns(), now_ns + 20 * kNsPerMs);
+  wait_ms(20);
+  ASSERT_EQ(region->punts.head, 2U);
+  const link::Slot& slot = region->punts.at[1];
+  EXPECT_EQ(slot.header.kind, link::SlotKind::kReports);
+  EXPECT_EQ(slot.header.bytes, sizeof(link::Report) + 100);
+  const auto last = load<link::Report>(slot.data.data());
+  EXPECT_EQ(last.from.agent, Id{{kKnown}});
+  EXPECT_EQ(last.sequence, 11U);
+  EXPECT_EQ(last.number, 9);
+
+  reports(1, 100, 0);
+  EXPECT_EQ(region->punts.head, 3U);
+  reports(1, 100);
+  Envelope goodbye = make_heartbeat({}, 1, {}, 1);
+  goodbye.type = static_cast<std::uint8_t>(MessageType::kUnregister);
+  send(to_control, kKnown, goodbye);
+  ASSERT_EQ(region->punts.head, 5U);
+  EXPECT_EQ(region->punts.at[3].header.kind, link::SlotKind::kReports);
+}
+
+TEST_F(BridgeRequests, ReportsTakeOnlyAQuarterOfTheRing) {
+  configure(1000, 1);
+  reports(1500, 1000, 0);
+  EXPECT_EQ(region->punts.head, link::PuntRing::capacity / 4);
+  EXPECT_EQ(registrations(kNew, 200), 200U);
 }
 
 TEST_F(BridgeRequests, NewcomersLeaveRoomAndAreToldToWait) {

@@ -7,6 +7,7 @@ test('agent_engine', executable('agent_engine_test', 'blocks_test.cpp', 'compres
 test('agent_session', executable('agent_session_test', 'session_changes_test.cpp', 'session_test.cpp',
   'bulk_test.cpp', 'credential_test.cpp', 'local_test.cpp', 'sealer_test.cpp', 'tickets_test.cpp',
   'standing_test.cpp', 'noise_test.cpp', 'sealing_test.cpp', 'sealing_input_test.cpp',
+  'call_counts_test.cpp', 'call_reporter_test.cpp', 'traces_test.cpp',
   dependencies: [agent_dep, gtest_dep, gmock_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit', timeout: 120)
 # A router without DPDK on 127.0.0.1, also for tests in other languages and by hand.
@@ -15,7 +16,7 @@ toy_router = executable('toy-router', 'toy_router_main.cpp', link_with: toy_rout
 # Through sluice/agent.hpp, which cannot share a group with the library's own headers: each has a sluice::Error.
 test('agent_library', executable('agent_library_test', 'library_batch_test.cpp', 'library_events_test.cpp',
   'library_parts_test.cpp', 'library_selectors_test.cpp', 'library_service_test.cpp', 'library_test.cpp',
-  'library_testing_test.cpp', 'library_files_test.cpp', 'library_handlers_test.cpp',
+  'library_testing_test.cpp', 'library_files_test.cpp', 'library_handlers_test.cpp', 'library_traces_test.cpp',
   link_with: toy_router_lib, dependencies: [agent_dep, gtest_dep, gmock_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit')
 if get_option('agent-only') and not meson.is_cross_build()

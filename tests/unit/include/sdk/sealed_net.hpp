@@ -28,6 +28,7 @@ class Net {
     std::string text;
     std::string caller;  // its name; empty: the message came in clear
     std::uint32_t flags = 0;
+    std::optional<TraceContext> trace;
   };
   struct Outcome {
     bool has_ended = false;
@@ -78,6 +79,8 @@ class Net {
   std::function<bool(std::string& datagram)> on_path = [](std::string&) { return true; };
   // Sees each answer of the control plane.
   std::function<void(std::string& datagram)> on_answer = [](std::string&) {};
+  // Returns the answer to a report of calls.
+  std::function<std::optional<HeartbeatReply>(const Envelope& report)> on_report;
   std::uint64_t now_ns = kNsPerSecond;
 
   // Replaces an agent of this name. `claims` nullopt: it has a token.
@@ -148,7 +151,7 @@ class Net {
  private:
   static Handled handled_of(Message& message) {
     return {std::string(static_cast<const char*>(message.data), message.size),
-            message.caller ? message.caller->name : "", message.flags};
+            message.caller ? message.caller->name : "", message.flags, message.trace};
   }
 
   void step(Agent& one) const {
@@ -182,6 +185,8 @@ class Net {
       e.type = std::to_underlying(MessageType::kResolveReply);
       payload = vouching.answer(std::string_view(datagram).substr(kEnvelopeBytes),
                                 (kEpochNs + now_ns) / kNsPerSecond);
+    } else if (const auto reply = is_report(e) && on_report ? on_report(e) : std::nullopt) {
+      e = make_heartbeat_reply(e, e.source, *reply, 0);
     } else {
       return;
     }

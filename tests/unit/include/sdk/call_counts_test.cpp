@@ -1,0 +1,229 @@
+// What the engine counts of its calls, and how that is written and read as reports.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sdk/core/driver/report_writer.hpp"
+#include "sluice/agent/call_report_reader.hpp"
+#include "sluice/base/names.hpp"
+#include "tests/unit/include/sdk/world.hpp"
+
+namespace sluice::agentlib::call_counts_test {
+namespace {
+
+std::shared_ptr<const std::string> shared(const char* text) {
+  return std::make_shared<const std::string>(text);
+}
+std::uint32_t failed(const CountedCalls& row, CallFailure reason) {
+  return row.failed[std::to_underlying(reason)];
+}
+
+struct CallCounting : ::testing::Test {
+  CallCounting() {
+    counts().turn(true);
+    world.offer(member, id_of_name("work"));
+  }
+
+  CallCounts& counts() { return world[caller].call_counts(); }
+  static CallOptions to(const char* capability) {
+    return {.to = {.id = id_of_name(capability), .capability = true},
+            .flags = SLUICE_ANSWER_WANTED,
+            .capability = shared(capability)};
+  }
+  // The member needs `job_ms`, if the call reaches it.
+  void call(CallOptions options, std::uint64_t job_ms = 0, std::uint32_t flags = 0) {
+    world[caller].submit(std::move(options), world.now_ns);
+    world.flush(caller);
+    if (const auto event = world.next(member, kNsPerSecond); event && event->id != 0) {
+      EXPECT_FALSE(world.next(member, job_ms * kNsPerMs));
+      world.reply(member, event->id, "no such order", flags);
+    }
+    for (auto event = world.next(caller, 20 * kNsPerSecond);
+         event && event->kind == SLUICE_EVENT_PART;)
+      event = world.next(caller, 20 * kNsPerSecond);
+  }
+
+  World world{1};
+  std::size_t caller = world.add();
+  std::size_t member = world.add();
+};
+
+TEST_F(CallCounting, ARowHasCallsTimesMembersAndTheLastError) {
+  call(to("work"), 40);
+  EXPECT_EQ(counts().failed_ns(), kNever);
+  call(to("work"), 40, SLUICE_REFUSE);
+  const auto rows = counts().take();
+  ASSERT_EQ(rows.size(), 1U);
+  const CountedCalls& row = rows[0];
+  EXPECT_EQ(row.name, "work");
+  EXPECT_EQ(row.calls, 2U);
+  EXPECT_EQ(failed(row, CallFailure::kHandlerError), 1U);
+  EXPECT_EQ(row.waited.sum_us, 2 * 100U);  // an offer and its answer
+  EXPECT_EQ(row.taken.sum_us, 2 * 40'200U);
+  EXPECT_EQ(row.taken.first, time_bucket(40'200));
+  EXPECT_THAT(row.taken.counts, ::testing::ElementsAre(2));
+  ASSERT_EQ(row.members.size(), 1U);
+  EXPECT_EQ(row.members[0].id, world.id(member));
+  EXPECT_EQ(std::pair(row.members[0].calls, row.members[0].failed), std::pair(2U, 1U));
+  EXPECT_EQ(row.last_error.value_or(CountedCalls::Error{}).text, "no such order");
+  EXPECT_EQ(counts().first_ns(), kNever);
+}
+
+TEST_F(CallCounting, AMissingServiceHasItsName) {
+  call(to("gone"));
+  call({.to = {.id = id_of_name("a/b/c/1")}, .service = service_of("a/b/c/1")});
+  const auto rows = counts().take();
+  ASSERT_EQ(rows.size(), 2U);
+  EXPECT_EQ(rows[0].name, "gone");
+  EXPECT_EQ(failed(rows[0], CallFailure::kNoMember), 1U);
+  EXPECT_EQ(rows[1].name, "a/b/c");
+  EXPECT_EQ(rows[1].target, CallTarget::kService);
+  EXPECT_EQ(rows[1].kind, CallKind::kSend);
+  EXPECT_EQ(failed(rows[1], CallFailure::kUnreachable), 1U);
+  EXPECT_TRUE(rows[0].members.empty() && rows[1].members.empty());
+}
+
+TEST_F(CallCounting, KindsAndToolsHaveRowsOfTheirOwn) {
+  CallOptions options = to("work");
+  options.tool = shared("search");
+  call(std::move(options));
+  world[caller].count_tool_error("work", "search", world.id(member), world.now_ns);
+  options = to("work");
+  options.to.all = true;
+  call(std::move(options));
+  world[caller].count_post({.expression = "a & b"}, world.now_ns);
+  call({.to = {.id = world.id(member)}, .flags = SLUICE_ANSWER_WANTED});
+  options = to("work");
+  options.is_counted = false;
+  call(std::move(options));
+  std::vector<std::string> keys;
+  const auto rows = counts().take();
+  for (const CountedCalls& row : rows) {
+    EXPECT_EQ(row.calls, 1U);
+    keys.push_back(std::string(to_string(row.kind)) + " " + std::string(to_string(row.target)) +
+                   " " + row.name + " " + row.tool);
+  }
+  ASSERT_THAT(keys,
+              ::testing::ElementsAre("request capability work search", "to_all capability work ",
+                                     "post expression a & b ", "request id  "));
+  EXPECT_EQ(failed(rows[0], CallFailure::kToolError), 1U);
+  EXPECT_EQ(rows[0].members.at(0).failed, 1U);
+}
+
+TEST_F(CallCounting, ACancelledCallIsNoErrorAndAnEncryptedErrorHasNoText) {
+  world[caller].cancel(world[caller].submit(to("work"), world.now_ns), world.now_ns);
+  EXPECT_TRUE(world[caller].take_event());
+  EXPECT_EQ(counts().failed_ns(), kNever);
+  world[caller].options().sealed_bytes = sizeof(SealOption);
+  call(to("work"), 0, SLUICE_REFUSE);
+  const CountedCalls row = counts().take().at(0);
+  EXPECT_EQ(failed(row, CallFailure::kCancelled), 1U);
+  EXPECT_EQ(failed(row, CallFailure::kHandlerError), 1U);
+  EXPECT_EQ(row.last_error.value_or(CountedCalls::Error{.text = "none"}).text, "");
+}
+
+TEST_F(CallCounting, NothingIsKeptForARouterThatTakesNoReports) {
+  call(to("work"));
+  counts().turn(false);
+  call(to("work"));
+  EXPECT_TRUE(counts().take().empty());
+}
+
+TEST(CallReport, TheMiddleOfABucketIsNearAllItsTimes) {
+  for (std::size_t bucket = 4; bucket < kTimeBuckets; ++bucket) {
+    const std::uint64_t begin = bucket_begin_us(bucket);
+    const std::uint64_t end = bucket_begin_us(bucket + 1);
+    EXPECT_EQ(time_bucket(begin), bucket);
+    EXPECT_EQ(time_bucket(end - 1), bucket);
+    EXPECT_LE(4 * (end - begin), begin);
+  }
+}
+
+TEST(CallReport, ManyAndLongRowsAreBoundedSplitAndAddUp) {
+  for (const std::size_t most_bytes : {std::size_t{480}, kMaxReportBytes}) {
+    CallCounts counts;
+    const std::string longest(300, 'n');
+    for (std::uint8_t i = 0; i < kTimeBuckets; ++i) {
+      CountedCalls& row =
+          counts.row({.target = CallTarget::kExpression, .name = longest, .tool = longest}, 1);
+      ++row.calls;
+      row.taken.add(bucket_begin_us(kTimeBuckets - 1 - i));
+      const Id id{{i}};
+      MemberCalls* member = row.member(id);
+      ++(member != nullptr ? member->calls : row.calls_at_other_members);
+      counts.fail(row, CallFailure::kBusy, 7, &id, longest, 1);
+    }
+    for (int i = 0; i < 100'000; i += 50)
+      ++counts.row({.target = CallTarget::kCapability, .name = std::to_string(i)}, 1).calls;
+    std::map<std::string, std::uint64_t> sums;
+    CallReportReader reader;
+    for (const std::string& report : write_reports(counts.take(), most_bytes)) {
+      EXPECT_LE(report.size(), most_bytes);
+      for (const CallRow& row : reader.read(report).value_or(std::span<const CallRow>())) {
+        sums[std::string(to_string(row.target))] += row.calls;
+        sums["busy"] += row.failed[std::to_underlying(CallFailure::kBusy)];
+        sums["unlisted"] += row.calls_at_other_members;
+        sums["code"] += row.last_error.value_or(LastError{}).code;
+        for (const BucketCount& one : row.taken.buckets)
+          sums["timed"] += one.count;
+        for (const MemberCalls& one : row.members)
+          sums["listed"] += one.calls;
+      }
+    }
+    const std::map<std::string, std::uint64_t> expected{
+        {"expression", 124}, {"capability", 255}, {"other", 2000 - 255}, {"busy", 124},
+        {"timed", 124},      {"listed", 32},      {"unlisted", 92},      {"code", 7}};
+    EXPECT_EQ(sums, expected);
+  }
+}
+
+TEST(CallReport, TextsLoseControlCharactersAndSecrets) {
+  CallCounts counts;
+  CountedCalls& row = counts.row({.target = CallTarget::kExpression, .name = "<b>\n\xff"}, 1);
+  counts.fail(row, CallFailure::kOther, 0, nullptr, std::string(140, '.') + std::string(64, 'a'),
+              1);
+  const std::string report = write_reports(counts.take(), kMaxReportBytes).at(0);
+  CallReportReader reader;
+  const auto rows = reader.read(report).value_or(std::span<const CallRow>());
+  ASSERT_EQ(rows.size(), 1U);
+  EXPECT_EQ(rows[0].name, "<b>??");
+  EXPECT_THAT(std::string(rows[0].last_error.value_or(LastError{}).text),
+              ::testing::EndsWith("**"));
+}
+
+TEST(CallReport, ADamagedOneIsRefusedWholeAndRowsOfLaterReleasesAreSkipped) {
+  using namespace report_field;
+  CallReportReader reader;
+  const auto row = [](ProtobufWriter& fields) {
+    return ProtobufWriter().bytes(kRow, fields.take()).take();
+  };
+  const auto named = [&](std::uint32_t field, const std::string& bytes) {
+    return row(ProtobufWriter().bytes(kName, "work").bytes(field, bytes));
+  };
+  const std::string good = named(kTaken, "\x7b\x01");
+  const auto rows_in = [&](const std::string& report) {
+    const auto rows = reader.read(report);
+    return rows ? std::ssize(*rows) : -1;
+  };
+  EXPECT_EQ(rows_in(good + row(ProtobufWriter().number(kKind, 99)) + named(50, "x")), 2);
+  std::string many;
+  for (std::size_t i = 0; i < kMaxReportRows; ++i)
+    many += good;
+  for (const std::string& bad :
+       {named(kTaken, "\x7c\x01"), named(kTaken, "\x01"), named(kMember, "short"),
+        named(kFailed, "\x01\xff\xff\xff\xff\x7f"), named(kTool, "a\nb"), named(kTool, "\xc3"),
+        named(kTool, std::string(kMaxToolBytes + 1, 't')), named(kError, "\x08"),
+        named(50, std::string(kMaxReportBytes, 'x')), row(ProtobufWriter().number(kCalls, 1)),
+        row(ProtobufWriter().bytes(kName, "work").number(kCalls, 1ULL << 32)), many,
+        good.substr(0, 5)}) {
+    EXPECT_EQ(rows_in(good + bad), -1) << ::testing::PrintToString(bad);
+  }
+}
+
+}  // namespace
+}  // namespace sluice::agentlib::call_counts_test
