@@ -118,7 +118,11 @@ constexpr Option kAskOptions[] = {
     {"priority", "N", Form::kValue, Kind::kClass,
      "0 to 7; a member takes the higher of its waiting requests first", "3"},
     {"wait", "SECONDS", Form::kValue, Kind::kDuration,
-     "how long to wait for an agent or a first member that is not there", "2"}};
+     "how long to wait for an agent or a first member that is not there", "2"},
+    {"traceparent", "TEXT", Form::kValue, Kind::kAnyText,
+     "trace context for the other agent, as in W3C's header; one that is not valid is left out"},
+    {"trace", "", Form::kFlag, Kind::kText,
+     "let the routers record the first datagrams; 'sluice trace --recent' lists them"}};
 constexpr Parameter kRevoked[] = {
     {"WHAT", Kind::kText,
      "id of a pass; or name or id of an agent, a service, or a pattern such as 'acme/*/web/*', "

@@ -60,6 +60,10 @@ Result<std::unique_ptr<sluice_message, FreeMessage>> request(const Context& c, s
   call.timeout_ms = ms_of(c, "timeout");
   call.priority = static_cast<std::uint32_t>(c.args.number("priority"));
   call.wait_ms = std::max(ms_of(c, "wait"), 1U);  // 0 would mean the default
+  const std::string traceparent = c.args.text("traceparent");
+  call.traceparent = traceparent.c_str();
+  call.flags |= SLUICE_TRACEPARENT;
+  if (c.args.has("trace")) call.flags |= SLUICE_TRACE;
   sluice_event event{};
   const std::uint64_t id = sluice_submit(agent, &call, &event.error);
   if (id == 0) return failed(event.error);
