@@ -12,6 +12,7 @@ import traceback
 import rows  # noqa: F401
 import rows_callers  # noqa: F401
 import rows_service  # noqa: F401
+import rows_traces  # noqa: F401
 from scene import Scene
 from table import CONTRACT, ROWS, gaps
 from world import CLEAR, SEALED, WAYS, C, World

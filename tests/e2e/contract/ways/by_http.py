@@ -35,9 +35,10 @@ async def call_at(session, url, pass_, order, is_last):
     to, kind = order["to"], order["kind"]
     path = {"@": "/any/" + to[1:], "*": "/all/" + to[1:]}.get(to[0], "/agent/" + to)
     query = {**{key: str(int(order[key]) / 1000) for key in TIMES if key in order},
-             **{key: order[key] for key in ("priority", "type", "repeatable", "conversation") if key in order},
+             **{key: order[key] for key in ("priority", "type", "repeatable", "conversation", "trace") if key in order},
              "mode": "request" if kind == "stream" else kind}
     headers = {"Authorization": "Bearer " + pass_, "Accept": "text/event-stream" if kind == "stream" else "*/*"}
+    headers.update({key: order[key] for key in ("traceparent",) if key in order})
     async with session.post(url + path, params=query, headers=headers, data=order["data"].encode(),
                             chunked=True if "pieces" in order else None) as response:
         if response.status >= 300:
@@ -48,7 +49,8 @@ async def call_at(session, url, pass_, order, is_last):
         elif kind == "stream":
             await read_events(order, response)
         else:
-            say("done", id=order["id"], text=await response.text("utf-8"), sender=response.headers.get("Sluice-From"))
+            say("done", id=order["id"], text=await response.text("utf-8"), sender=response.headers.get("Sluice-From"),
+                traceparent=response.headers.get("traceparent"))
     return True
 
 

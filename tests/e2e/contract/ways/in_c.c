@@ -61,6 +61,10 @@ static void put_caller(const sluice_message* message) {
   if (who) printf("\tcaller=%s %s %u %s", who->name, who->service, who->tenant, who->pass_id);
   if (who && who->user) printf(" %s", who->user);
 }
+static void put_traceparent(const sluice_message* message) {
+  char text[SLUICE_TRACEPARENT_BYTES];
+  if (sluice_traceparent(message, text)) put("traceparent", text);
+}
 static void begin(const char* what, const char* key, const char* value) {
   flockfile(stdout);
   fputs(what, stdout);
@@ -75,6 +79,7 @@ static void end(void) {
 static void say_message(const char* what, const Order* order, const sluice_message* message) {
   begin(what, "id", field(order, "id"));
   if (message) put("text", message->data), put_id("sender", message->from), put_caller(message);
+  if (message) put_traceparent(message);
   end();
 }
 static void say_error(const char* what, const char* id, const sluice_error* error) {
@@ -121,7 +126,10 @@ static int begin_call(Order* order, const sluice_message* parent) {
   sluice_call call = {.size = sizeof call, .to = field(order, "to"), .data = data,
       .data_size = in_pieces ? piece_of(data) : strlen(data), .type = number(order, "type"), .parent = parent,
       .timeout_ms = number(order, is_post ? "lifetime" : "timeout"), .priority = number(order, "priority"),
-      .wait_ms = number(order, "wait"), .silence_ms = number(order, "silence")};
+      .wait_ms = number(order, "wait"), .silence_ms = number(order, "silence"),
+      .traceparent = field(order, "traceparent")};
+  if (call.traceparent) call.flags |= SLUICE_TRACEPARENT;
+  if (field(order, "trace")) call.flags |= SLUICE_TRACE;
   if (field(order, "priority")) call.flags |= SLUICE_PRIORITY;
   const char* conversation = field(order, "conversation");
   if (conversation) call.conversation = sluice_conversation(conversation, strlen(conversation));
@@ -172,6 +180,7 @@ static void say_begun(const char* job, const sluice_message* message) {
   put("text", message->data);
   put_id("sender", message->from);
   put_caller(message);
+  put_traceparent(message);
   put("capability", message->capability);
   put("wants_reply", message->flags & SLUICE_ANSWER_WANTED ? "1" : NULL);
   printf("\ttype=%u\tpriority=%u", message->type, message->priority);

@@ -77,7 +77,8 @@ void say_message(const char* what, const Order& order, const sluice::Message& me
   say(what, {{"id", order.text("id")},
              {"text", std::string(message.text())},
              {"sender", message.sender()},
-             {"caller", caller_of(message)}});
+             {"caller", caller_of(message)},
+             {"traceparent", message.traceparent()}});
 }
 
 void say_error(const char* what, const Order& order, const sluice::Error& error) {
@@ -105,6 +106,8 @@ sluice::CallOptions options_of(const Order& order) {
   options.silence = Milliseconds(order.number("silence"));
   options.detached = order.has("detached");
   options.lifetime = Milliseconds(order.number("lifetime"));
+  options.traceparent = order.text("traceparent");
+  options.trace = order.has("trace");
   return options;
 }
 
@@ -237,6 +240,7 @@ class Program {
                   {"text", std::string(message.text())},
                   {"sender", message.sender()},
                   {"caller", caller_of(message)},
+                  {"traceparent", message.traceparent()},
                   {"capability", std::string(message.capability())},
                   {"type", std::to_string(message.type())},
                   {"priority", std::to_string(message.priority())},

@@ -24,7 +24,8 @@ const say = (what, fields = {}) => process.stdout.write(compose(what, fields));
 const callerOf = ({caller: who} = {}) =>
   who && [who.name, who.service, who.tenant, who.passId, who.user].join(' ').trim();
 const sayMessage = (what, {id}, message) =>
-  say(what, {id, text: message?.text, sender: message?.sender, caller: callerOf(message)});
+  say(what, {id, text: message?.text, sender: message?.sender, caller: callerOf(message),
+    traceparent: message?.traceparent});
 const sayError = (what, {id}, {reason, delivered, retryable, code, message}) =>
   say(what, {id, reason, delivered, retryable, code, text: message});
 const numbers = (order, names) =>
@@ -34,8 +35,9 @@ async function call(order) {
   const payload = order.pieces ? order.data.match(/\S+ ?/g).values() : order.data;
   const options = numbers(order, {timeout: 'timeoutMs', wait: 'waitMs', silence: 'silenceMs', lifetime: 'lifetimeMs',
     priority: 'priority', type: 'type'});
-  for (const flag of ['repeatable', 'detached']) if (order[flag]) options[flag] = true;
+  for (const flag of ['repeatable', 'detached', 'trace']) if (order[flag]) options[flag] = true;
   options.conversation = order.conversation;
+  options.traceparent = order.traceparent;
   cancellers.set(order.id, new AbortController());
   if (order.kind !== 'post') options.signal = cancellers.get(order.id).signal;
   try {
@@ -68,7 +70,7 @@ async function* inParts(message) {
   const {text, sender, capability, type, priority, wantsReply, timeLeftMs, signal} = message;
   const [job] = text.split(' ');
   say('begun', {job, text, sender, capability, type, priority, wants_reply: wantsReply, caller: callerOf(message),
-    time_left: timeLeftMs === undefined ? undefined : Math.floor(timeLeftMs)});
+    time_left: timeLeftMs === undefined ? undefined : Math.floor(timeLeftMs), traceparent: message.traceparent});
   if (job.startsWith('echo')) return yield job;
   const orders = ordersOf(job);
   const aborted = once(signal, 'abort');
