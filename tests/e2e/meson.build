@@ -131,6 +131,7 @@ scenarios_by_suite = {
     ['tenants/requests', [datagram_agent], 120, 'leases of seconds must outlast a flood'],
     ['tenants/revoke', [], 270],
     ['tenants/shares', [], 170],
+    ['traces/traces', [if_gateway, if_plain_library], 300],
   ],
   # These two suites run only on request.
   'conformance': [
