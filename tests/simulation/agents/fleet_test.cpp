@@ -36,6 +36,20 @@ void check_failures(const Ledger& ledger, Fault only) {
   }
 }
 
+// Reports are lost only with a program, or if their sender changes its router.
+void check_reports(const Site& site, bool are_whole) {
+  const std::vector<Task>& tasks = site.ledger.tasks();
+  const Routers::Reported& reported = site.routers.reported;
+  EXPECT_LE(reported.calls, tasks.size());
+  if (!are_whole) return;
+  EXPECT_EQ(reported.calls, tasks.size());
+  EXPECT_EQ(reported.failed,
+            tasks.size() - std::ranges::count(tasks, SLUICE_OK, [](const Task& task) {
+              return task.failure.reason;
+            }));
+  EXPECT_EQ(reported.timed, tasks.size() - std::ranges::count(tasks, Kind::kAll, &Task::kind));
+}
+
 void run_seed(std::uint64_t seed, Seal seal) {
   Fleet fleet(seed, seal);
   Site& site = fleet.site();
@@ -64,6 +78,8 @@ void run_seed(std::uint64_t seed, Seal seal) {
     ASSERT_EQ(task.failure.reason, SLUICE_OK) << "after the faults: " << to_string(task);
   }
   EXPECT_EQ(fleet.memory(), 0u);
+  check_reports(site,
+                !site.routers.reported.has_moved && std::ranges::count(faults, Fault::kCrash) == 0);
 }
 
 TEST(AgentFleet, EveryPromiseHoldsUnderFaults) {
@@ -105,6 +121,28 @@ TEST(AgentFleet, EachKindOfCallGoesOnSoonAfterTheFirstRouterHasDied) {
       EXPECT_EQ(task.failure.reason, SLUICE_OK) << to_string(task);
     }
   }
+}
+
+TEST(AgentFleet, CallsAreCountedExactlyUnderHeavyLossAlsoByAProgramThatCloses) {
+  for_each_seed(4, [](auto seed) {
+    Site site(seed);
+    Host near;
+    Host host;
+    Program member(site, near, "sim/fleet/agent/1", 0, {"work"});
+    Program caller(site, host, "sim/fleet/agent/0", 0, {});
+    site.agenda.run(100 * kNsPerMs);
+    host = {.loss = 15, .twice = 30, .late = 30};
+    for (int i = 0; i < 300; ++i) {
+      const Target to{.id = id_of_name(i % 10 == 0 ? "gone" : "work"), .capability = true};
+      caller.call({.kind = Kind::kAny, .bytes = 100}, to, kNsPerSecond);
+      site.agenda.run(100 * kNsPerMs);
+    }
+    site.agenda.run(kNsPerSecond);
+    caller.close();
+    site.agenda.run(2 * kNsPerSecond);
+    EXPECT_FALSE(caller.is_alive());
+    check_reports(site, true);
+  });
 }
 
 TEST(AgentFleet, AProgramThatOnlyPostsLeavesADeadRouter) {

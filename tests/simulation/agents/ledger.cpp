@@ -32,6 +32,13 @@ std::string Ledger::text_of(std::uint64_t number, std::size_t bytes) {
   return text;
 }
 
+std::optional<TraceContext> Ledger::context_of(std::uint64_t number) {
+  if (number % 3 == 0) return std::nullopt;
+  TraceContext context{.trace_id = {1}};
+  store(context.parent_id.data(), number);
+  return context;
+}
+
 std::uint64_t Ledger::add(Task task) {
   tasks_.push_back(std::move(task));
   return tasks_.size() - 1;

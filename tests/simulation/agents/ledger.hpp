@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -47,6 +48,9 @@ class Ledger {
  public:
   // The message of a task begins with its number; the reply is the same text.
   static std::string text_of(std::uint64_t number, std::size_t bytes);
+
+  // Two of three tasks have one.
+  static std::optional<TraceContext> context_of(std::uint64_t number);
 
   std::uint64_t add(Task task);
   // Returns the task whose message begins with these bytes, or nullptr.

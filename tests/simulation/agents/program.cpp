@@ -61,7 +61,8 @@ void Program::call(Task task, const Target& to, std::uint64_t timeout_ns) {
                        .deadline_ns = timeout_ns == 0 ? kNever : now_ns() + timeout_ns,
                        .conversation = task.key,
                        .user = reinterpret_cast<void*>(number),  // NOLINT(*-no-int-to-ptr)
-                       .priority = task.priority},
+                       .priority = task.priority,
+                       .trace = Ledger::context_of(number)},
                       now_ns());
   if (has_parts) {
     // The last part is always taken, so this program never has to wait for room.
@@ -134,7 +135,8 @@ Status Program::send(std::size_t router, std::span<const Datagram> datagrams) {
   for (const Datagram& datagram : datagrams) {
     std::string bytes(reinterpret_cast<const char*>(&datagram.head), datagram.head_bytes);
     bytes.append(reinterpret_cast<const char*>(datagram.body.data()), datagram.body.size());
-    if (datagram.head_bytes == sizeof datagram.head) note_sent(datagram);
+    if (const auto in = parse(std::as_bytes(std::span(bytes))); in && has_frame(*in))
+      note_sent(*in);
     travel(bytes.size(), [this, router, from = addresses_[router], bytes] {
       note_owner(std::as_bytes(std::span(bytes)));
       site_.routers.take(router, from, bytes);
@@ -147,8 +149,8 @@ Status Program::send(std::size_t router, std::span<const Datagram> datagrams) {
 void Program::note_owner(Bytes datagram) {
   const auto envelope = load<Envelope>(datagram.data());
   if ((envelope.flags & message_flag::kCapability) == 0) return;
-  const Task* named =
-      site_.ledger.find(datagram.subspan(std::min(datagram.size(), sizeof(Datagram::Head))));
+  const Task* named = site_.ledger.find(
+      datagram.subspan(std::min(datagram.size(), envelope.header_bytes() + sizeof(Frame))));
   for (const std::uint64_t number : tasks_) {
     Task& task = site_.ledger[number];
     const bool is_meant =
@@ -157,13 +159,15 @@ void Program::note_owner(Bytes datagram) {
   }
 }
 
-void Program::note_sent(const Datagram& datagram) {
-  const Frame& frame = datagram.head.frame;
+void Program::note_sent(const Received& sent) {
+  if (!find_option(sent.header, OptionKind::kSeal).empty()) return;
+  const auto frame = load<Frame>(sent.payload.data());
   if (frame.kind() != FrameKind::kPiece || frame.offset.get() != 0 || frame.packet.get() == 0 ||
       frame.heard.get() != 0) {
     return;
   }
-  if (Task* task = site_.ledger.find(datagram.body)) task->is_first_contact = true;
+  if (Task* task = site_.ledger.find(sent.payload.subspan(sizeof frame)))
+    task->is_first_contact = true;
 }
 
 void Program::receive(std::size_t router, Routers::Address to, const std::string& datagram) {
@@ -227,6 +231,10 @@ void Program::handle(const Event& event) {
     EXPECT_EQ(id_of_name(event.message->caller->name), event.message->sender());
   }
   Task* task = site_.ledger.find(message);
+  if (task != nullptr) {
+    EXPECT_EQ(event.message->trace, Ledger::context_of(load<std::uint64_t>(message.data())))
+        << to_string(*task);
+  }
   if (event.id == 0 || task == nullptr) return;
   if (task->handled_ns == 0) task->handled_ns = now_ns();
   running_.emplace(event.id, load<std::uint64_t>(message.data()));
@@ -261,7 +269,8 @@ void Program::answer(std::uint64_t request, const std::string& text, std::size_t
 // Returns false when the program has ended.
 bool Program::go_on_closing() {
   Engine& engine = driver_->engine();
-  if (!engine.is_drained() || engine.finish(now_ns())) return true;
+  if (!engine.is_drained() || engine.finish(now_ns()) || driver_->finish_reports(now_ns()))
+    return true;
   driver_->send(now_ns());
   driver_->unregister(now_ns());
   return false;

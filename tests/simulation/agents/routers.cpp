@@ -1,17 +1,23 @@
 #include "tests/simulation/agents/routers.hpp"
 
+#include <gtest/gtest.h>
+
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
+#include "sluice/agent/call_report_reader.hpp"
 #include "sluice/agent/refusal.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/protobuf.hpp"
+#include "sluice/wire/heartbeat.hpp"
 #include "sluice/wire/terms.hpp"
 
 namespace sluice::agentlib::fleet {
 namespace {
 
 constexpr std::uint64_t kLeaseS = 9;
+constexpr std::uint32_t kReportS = 1;
 constexpr std::uint64_t kDeadAfterNs = 120 * kNsPerMs;
 constexpr std::uint64_t kHoldNs = 200 * kNsPerMs;  // of a message to an unknown agent
 constexpr std::uint64_t kDiskNs = 3 * kNsPerMs;    // until a registration is answered
@@ -24,6 +30,7 @@ Id id_of_router(std::size_t router) {
 struct Registration {
   std::vector<Id> capabilities;
   bool is_standby = false;
+  std::uint64_t incarnation = 0;
 };
 
 Registration registration_in(Bytes payload) {
@@ -35,6 +42,7 @@ Registration registration_in(Bytes payload) {
     while (const auto field = body.next()) {
       if (field->number == 2) found.capabilities.push_back(id_of_name(field->bytes));
       if (field->number == 5) found.is_standby = field->value != 0;
+      if (field->number == 6) found.incarnation = field->value;
     }
   }
   return found;
@@ -99,6 +107,7 @@ void Routers::take(std::size_t router, Address from, const std::string& datagram
   const auto type = static_cast<MessageType>(envelope.type);
   if (type == MessageType::kRegister || type == MessageType::kUnregister) return take_request(in);
   if (type == MessageType::kLoad) return;
+  if (is_report(envelope)) return take_report(in);
   if (type == MessageType::kResolve) {
     Envelope reply = envelope;
     reply.type = std::to_underlying(MessageType::kResolveReply);
@@ -147,9 +156,15 @@ void Routers::take_request(const Arrival& in) {
   const Registration registration = registration_in(in.message.payload);
   Place& place = registration.is_standby ? agent.standby : agent.first;
   Place& other = registration.is_standby ? agent.first : agent.standby;
+  if (!registration.is_standby && registration.capabilities.empty() && place.until_ns != 0 &&
+      place.router != in.router) {
+    reported.has_moved = true;
+  }
   place = {in.router, in.from, agenda_.now_ns() + kLeaseS * kNsPerSecond};
   if (other.router == in.router) other = {};
   agent.capabilities = registration.capabilities;
+  if (std::exchange(agent.incarnation, registration.incarnation) != registration.incarnation)
+    agent.report = {};
   const Id id = id_of_router(in.router);
   std::string seen_from(16, '\xff');
   seen_from += {static_cast<char>(in.from >> 8), static_cast<char>(in.from)};
@@ -161,8 +176,34 @@ void Routers::take_request(const Arrival& in) {
              .number(8, registration.is_standby)
              .bytes(9, seen_from)
              .number(10, std::to_underlying(vouching.seal))
+             .bytes(16, std::string(sizeof(Ticket), 't'))
+             .number(19, kReportS)
              .take(),
          kDiskNs);
+}
+
+void Routers::take_report(const Arrival& in) {
+  const Envelope& envelope = in.message.envelope;
+  const auto reply = [&](HeartbeatState state) {
+    answer(in, make_heartbeat_reply(envelope, {}, {.state = state, .wait_ms = kReportS * 1000}, 0),
+           {}, 0);
+  };
+  Agent& agent = agents_[envelope.source];
+  const Place& place = agent.first.router == in.router ? agent.first : agent.standby;
+  if (!is_valid(place) || place.address != in.from) return reply(HeartbeatState::kRegister);
+  reply(HeartbeatState::kReported);
+  if (!is_later_report(envelope.message_type.get(), agent.report[in.router])) return;
+  agent.report[in.router] = envelope.message_type.get();
+  CallReportReader reader;
+  const auto rows = reader.read(
+      {reinterpret_cast<const char*>(in.message.payload.data()), in.message.payload.size()});
+  EXPECT_TRUE(rows);
+  for (const CallRow& row : rows.value_or(std::span<const CallRow>())) {
+    reported.calls += row.calls;
+    reported.failed += std::accumulate(row.failed.begin(), row.failed.end(), std::uint64_t{0});
+    for (const BucketCount& one : row.taken.buckets)
+      reported.timed += one.count;
+  }
 }
 
 void Routers::forward(const Arrival& in, const std::string& datagram) {

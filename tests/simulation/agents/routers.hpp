@@ -1,7 +1,7 @@
 // A model of a cluster of routers, as agents see it: registrations with leases, clocks and
-// standbys, source guard, a tenant's rate, capabilities by turn and by key, notices and echoes. The
-// routers know of each other's agents at once, but notice a dead router only after a while. One
-// thread.
+// standbys, source guard, a tenant's rate, capabilities by turn and by key, notices, echoes and
+// reports. The routers know of each other's agents at once, but notice a dead router only after a
+// while. One thread.
 #pragma once
 
 #include <array>
@@ -37,6 +37,13 @@ class Routers {
   std::optional<Id> owner(std::uint64_t key) const;
   std::optional<std::size_t> first_router(const Id& agent) const;
 
+  // The sums of all reports of calls.
+  struct Reported {
+    std::uint64_t calls = 0;
+    std::uint64_t failed = 0;
+    std::uint64_t timed = 0;
+    bool has_moved = false;  // an agent that offers nothing, to another first router
+  } reported;
   test::Vouching vouching;
   std::function<void(std::size_t router, Address to, std::string datagram)> deliver;
 
@@ -51,6 +58,8 @@ class Routers {
     Place standby;
     std::vector<Id> capabilities;
     std::array<std::uint64_t, kCount> request_ns{};  // the last one that each router accepted
+    std::array<std::uint16_t, kCount> report{};      // likewise
+    std::uint64_t incarnation = 0;
   };
   struct Arrival {
     std::size_t router;
@@ -63,6 +72,7 @@ class Routers {
   std::vector<Id> members(const Id& capability) const;
   bool is_over_rate();
   void take_request(const Arrival& in);
+  void take_report(const Arrival& in);
   void forward(const Arrival& in, const std::string& datagram);
   void notify(const Arrival& in, NoticeReason reason, std::uint64_t after_ns = 0);
   void answer(const Arrival& in, Envelope envelope, const std::string& payload,
