@@ -9,6 +9,7 @@ if get_option('fuzzing')
   # Name: linked dependencies, directory of seeds.
   fuzz_targets = {
     'agent': [[agent_engine_dep], meson.current_source_dir() / 'corpus' / 'agent'],
+    'call_report': [[agent_dep], meson.current_source_dir() / 'corpus' / 'call_report'],
     'config': [[config_dep], meson.project_source_root() / 'config/deploy/examples'],
     'dead_letter': [[dead_letters_dep], meson.current_source_dir() / 'corpus' / 'dead_letter'],
     'frame': [[pipeline_dep], meson.current_source_dir() / 'corpus' / 'frame'],
