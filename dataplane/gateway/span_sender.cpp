@@ -66,7 +66,7 @@ void SpanSender::hand_over() {
 void SpanSender::finish() {
   const std::uint64_t until_ns = monotonic_ns() + 2 * kNsPerSecond;
   spans_.flush();
-  for (std::uint64_t now_ns = 0; spans_.waiting() != 0 && (now_ns = monotonic_ns()) < until_ns;) {
+  for (std::uint64_t now_ns = 0; spans_.is_posting() && (now_ns = monotonic_ns()) < until_ns;) {
     pollfd ready{.fd = fd(), .events = POLLIN, .revents = 0};
     ::poll(&ready, 1, static_cast<int>((until_ns - now_ns) / kNsPerMs + 1));
     hand_over();

@@ -14,15 +14,18 @@ namespace sluice::gateway {
 namespace {
 
 constexpr std::uint64_t kSpansWaitNs = 5 * kNsPerSecond;
-constexpr std::uint64_t kProbeNs = 30 * kNsPerSecond;
 
 }  // namespace
 
 Spans::Spans(Clock& clock)
     : clock_(clock),
-      batch_timer_(clock, [this] { flush(); }),
+      batch_timer_(clock,
+                   [this] {
+                     is_due_ = !batches_.empty();
+                     go_on();
+                   }),
       // Without calls, a receiver that is back would stay a problem.
-      probe_timer_(clock,
+      pause_timer_(clock,
                    [this] {
                      if (batches_.empty() && !on_way_) batches_.emplace_back();
                      flush();
@@ -39,8 +42,8 @@ void Spans::configure(bool is_on, double sample) {
 
 void Spans::forget_receiver() {
   dropped_ += std::exchange(on_way_, std::nullopt).value_or(0);
-  is_away_ = has_told_away_ = false;
-  probe_timer_.stop();
+  is_paused_ = is_away_ = has_told_away_ = false;
+  pause_timer_.stop();
   go_on();
 }
 
@@ -85,12 +88,14 @@ void Spans::add(Span span) {
 }
 
 void Spans::flush() {
+  is_paused_ = false;
   is_due_ = !batches_.empty();
   go_on();
 }
 
 void Spans::go_on() {
-  if (on_way_ || !post || batches_.empty() || (batches_.front().size() < kBatch && !is_due_))
+  if (on_way_ || is_paused_ || !post || batches_.empty() ||
+      (batches_.front().size() < kBatch && !is_due_))
     return;
   std::vector<Span> batch = std::move(batches_.front());
   batches_.pop_front();
@@ -109,10 +114,10 @@ void Spans::drop(std::size_t count, std::string_view why) {
 void Spans::posted(const Result<std::uint64_t>& rejected) {
   const std::size_t count = std::exchange(on_way_, std::nullopt).value_or(0);
   const std::size_t lost = std::min<std::uint64_t>(rejected.value_or(count), count);
-  is_away_ = !rejected;
+  is_paused_ = is_away_ = !rejected;
   exported_ += count - lost;
   drop(lost, "the receiver has rejected them");
-  probe_timer_.at(is_away_ ? clock_.now_ns() + kProbeNs : kNever);
+  pause_timer_.at(is_away_ ? clock_.now_ns() + kSpansWaitNs : kNever);
   if (!rejected && !has_told_away_ && away_lines_.allow(clock_.now_ns())) {
     has_told_away_ = true;
     spdlog::warn("event=span_receiver_away error={} effect=\"spans are dropped\"",

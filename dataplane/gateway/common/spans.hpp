@@ -33,16 +33,18 @@ class Spans {
   CallTrace follow(const std::optional<TraceContext>& of_caller);
   // Takes the span of a call that has ended now, and gives it its times.
   void add(Span span);
-  // What waits does not wait for a full batch.
+  // What waits goes on now, also if it is no full batch, or if the last post has just failed.
   void flush();
 
   // Must not wait. It is not called again before posted() or forget_receiver().
   std::function<void(std::vector<Span> batch)> post;
-  // `rejected`: how many of the batch the receiver has not kept. No batch is posted twice.
+  // `rejected`: how many of the batch the receiver has not kept. No batch is posted twice. After a
+  // failure nothing is posted for 5 s, so that a receiver that refuses costs next to nothing.
   void posted(const Result<std::uint64_t>& rejected);
 
   bool is_on() const noexcept { return is_on_; }
   bool receiver_is_away() const noexcept { return is_away_; }
+  bool is_posting() const noexcept { return on_way_.has_value(); }
   std::size_t waiting() const noexcept { return queued_ + on_way_.value_or(0); }
   std::uint64_t exported() const noexcept { return exported_; }
   std::uint64_t dropped() const noexcept { return dropped_; }
@@ -54,7 +56,7 @@ class Spans {
 
   Clock& clock_;
   Timer batch_timer_;
-  Timer probe_timer_;
+  Timer pause_timer_;
   const SipKey key_;
   std::uint64_t drawn_ = 0;
   bool is_on_ = false;
@@ -63,6 +65,7 @@ class Spans {
   std::size_t queued_ = 0;                 // their spans
   bool is_due_ = false;                    // the last one goes as it is
   std::optional<std::size_t> on_way_;
+  bool is_paused_ = false;
   bool is_away_ = false;
   bool has_told_away_ = false;
   std::uint64_t exported_ = 0;

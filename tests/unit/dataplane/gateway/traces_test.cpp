@@ -278,14 +278,16 @@ TEST_F(GatewayTraces, AReceiverThatHangsCostsOnlySpans) {
   EXPECT_EQ(posts_.size(), 1U);
   EXPECT_EQ(spans_.waiting(), Spans::kMostWaiting + Spans::kBatch);
   EXPECT_EQ(spans_.dropped(), 5001 - spans_.waiting());
-  while (spans_.waiting() != 0)
+  for (std::size_t posts = 1; posts <= 9; ++posts) {
     spans_.posted(fail(ErrorCode::kUnavailable, "no answer"));
-  EXPECT_EQ(posts_.size(), 9U);
+    gateway_.pass(4000, 1000);
+    ASSERT_EQ(posts_.size(), posts);
+    gateway_.pass(1000, 1000);
+  }
   EXPECT_EQ(spans_.dropped(), 5001U);
   EXPECT_TRUE(spans_.receiver_is_away());
 
   // It is found again without a call.
-  gateway_.pass(31'000, 1000);
   ASSERT_EQ(posts_.size(), 10U);
   EXPECT_TRUE(posts_.back().empty());
   spans_.posted(0);
