@@ -5,17 +5,19 @@
 #   --smoke           a quick run, without a peer that is not installed; its figures are meaningless
 #   --runs N          default: 9        --seconds S   length of a run; default: 1
 #   --connections N   idle ones; default: 10000
-#   --only 'PART...'  post, token, node or idle; the last takes minutes, which Node.js needs for its handshakes
+#   --only 'PART...'  post, token, spans, node or idle; the last takes minutes, which Node.js needs for its handshakes
 #
 #   post   client - gateway - router - agent in C; client - nginx with one worker - a second nginx. The processor time
 #          is that of the process in the middle, with 32 kept connections; the latency is with one, five times as long
 #   token  the same POST with a remembered token, without and with its line in the log, against a pass at that gateway
+#   spans  the same POST at a gateway with gateway.traces, against one without: with no trace context, and sampled
+#          with a receiver that takes the spans, hangs, refuses, or answers with 1 GB
 #   node   requests between two programs in Node.js, each with the library of its system, over WebSockets
 #   idle   the server's resident memory with so many clients, each of which has connected and then waits
 #
 # The router's worker has the last core for itself, as on a real router. Gateway, nginx and their clients share the
 # others. NATS and its clients have all cores.
-runs=9 seconds=1 connections=10000 only='post token node idle' smoke=no
+runs=9 seconds=1 connections=10000 only='post token spans node idle' smoke=no
 read_options() {
   while [ $# -gt 0 ]; do
     case $1 in
@@ -150,6 +152,33 @@ measure_token() {
   start_server sluice
 }
 
+measure_spans() {
+  local receiver name context params
+  local -A got=()
+  need_echo
+  start receiver /usr/bin/python3 -B "$source_root/tests/e2e/gateway/span_receiver.py" 4318
+  wait_for 30 listens 4318
+  for receiver in unused take hang refuse flood; do
+    start_gateway exporter 8447 tls "traces: {url: 'http://127.0.0.1:4318/$receiver'}"
+    context=00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01 params="receiver: \"$receiver\""
+    [ $receiver != unused ] || context=
+    for _ in $(seq "$runs"); do
+      for name in sluice exporter; do
+        got[$name]=$(TRACEPARENT=$context "${load[@]}" post sluice "${url_of[$name]}/any/echo" 32 "$seconds" \
+          "${pid_of[$name]}")
+      done
+      for name in 'cpu .cpu_us[0]' 'rate .count' 'p99 .p99_us'; do
+        keep "gateway_spans_${name% *}_against_none" ratio "$params" \
+          "(${got[exporter]} | ${name#* }) / (${got[sluice]} | ${name#* })"
+      done
+    done
+    [ $receiver = unused ] || check "/$receiver gets posts" wait_for 10 logged receiver "^post /$receiver "
+    check "the spans that wait are bounded" test "$(gateway_metric exporter sluice_gateway_spans_waiting)" -le 4608
+    kill9 exporter 2>/dev/null
+  done
+  kill9 receiver 2>/dev/null
+}
+
 measure_node() {
   local systems system open
   local -A rate=()
@@ -202,6 +231,7 @@ for part in $only; do
   case $part in
     post) measure_post ;;
     token) measure_token ;;
+    spans) measure_spans ;;
     node) measure_node ;;
     idle) measure_idle ;;
     *) bail "there is no part $part; see --help" ;;

@@ -1,7 +1,7 @@
 // The clients of gateway_bench.sh: node load.mjs ROLE SYSTEM URL [COUNT [SECONDS [PID...]]]. The pass: SLUICE_PASS.
 //
 //   post    COUNT connections each POST 1 kB and wait for 1 kB; prints the 99th percentile, and the processor time that
-//           each PID has taken for a request
+//           each PID has taken for a request. TRACEPARENT is sent as that header
 //   serve   answers requests over a WebSocket with their payload
 //   ask     keeps COUNT such requests open; prints how many were answered per second
 //   idle    opens COUNT connections, and keeps them
@@ -39,6 +39,7 @@ async function repeat(requests, ms) {
 async function poster() {
   const {hostname, port, host, pathname} = new URL(url);
   const request = Buffer.from(`POST ${pathname} HTTP/1.1\r\nHost: ${host}\r\nContent-Length: ${PAYLOAD.length}\r\n` +
+    (process.env.TRACEPARENT ? `traceparent: ${process.env.TRACEPARENT}\r\n` : '') +
     `Authorization: Bearer ${process.env.SLUICE_PASS}\r\nContent-Type: application/octet-stream\r\n\r\n${PAYLOAD}`);
   const socket = tls.connect({host: hostname, port}).setNoDelay().setEncoding('latin1');
   const body = `\r\n\r\n${PAYLOAD}`;
@@ -99,7 +100,8 @@ const roles = {
     const times = await repeat(requests, seconds * 1000);
     const costs = pids.map((pid, i) => (processorNs(pid) - before[i]) / 1000 / times.length);
     times.sort((a, b) => a - b);
-    console.log(JSON.stringify({cpu_us: costs, p99_us: 1000 * times[Math.floor(times.length * 0.99)]}));
+    const p99Ms = times[Math.floor(times.length * 0.99)];
+    console.log(JSON.stringify({cpu_us: costs, p99_us: 1000 * p99Ms, count: times.length}));
     process.exit();
   },
   issue() {
