@@ -59,8 +59,9 @@ class FakeDataplane {
     bool ok = true;
     EXPECT_EQ(events_.push(&event, 1, ok), 1u);
   }
-  void send(const link::SlotHeader& header) {
+  void send(const link::SlotHeader& header, const std::string& data = {}) {
     link::Slot slot{};
+    std::memcpy(slot.data.data(), data.data(), data.size());
     slot.header = header;
     bool ok = true;
     EXPECT_EQ(punts_.push(&slot, 1, ok), 1u);

@@ -72,6 +72,36 @@ TEST_F(LinkTest, WhatIsInvalidIsCountedAndTheFirstIsLogged) {
   EXPECT_EQ(log.find("event=link_invalid_data", first + 1), std::string::npos) << log;
 }
 
+TEST_F(LinkTest, TheReportsInASlotAreHandedOutUpToTheFirstThatIsInvalid) {
+  struct Reports final : LinkObserver {
+    void on_report(const link::Report&, std::string_view payload) override { all += payload; }
+    std::string all;
+  } reports;
+  link_.observe(reports);
+  const auto report = [](const std::string& payload, std::uint8_t port = 0) {
+    link::Report head{};
+    head.from.port = port;
+    head.bytes = static_cast<std::uint32_t>(payload.size());
+    return std::string(reinterpret_cast<const char*>(&head), sizeof head) + payload;
+  };
+  const auto send = [this](const std::string& data, int more_bytes = 0) {
+    link::SlotHeader header{};
+    header.kind = link::SlotKind::kReports;
+    header.bytes = static_cast<std::uint32_t>(std::ssize(data) + more_bytes);
+    dataplane_.send(header, data);
+  };
+  send(report("a") + report("bc"));
+  send(report("d") + report("cut"), -1);
+  send(report("e"), 5);
+  send(report("too long"), 5000);
+  send(report("no port", kMaxPorts) + report("behind"));
+  link_.start();
+  dataplane_.accept();
+  run_until([this] { return link_.info().invalid == 4; });
+  link_.stop();
+  EXPECT_EQ(reports.all, "abcde");
+}
+
 TEST_F(LinkTest, ACallbackForAnEventMayStopTheLink) {
   int events = 0;
   LinkListener listener(link_);
