@@ -3,8 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 
+#include "dataplane/loadtest/sample_report.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/protobuf.hpp"
@@ -18,19 +20,29 @@ constexpr std::uint32_t kAnswerMs = 500;
 constexpr std::uint32_t kBusyPauseMs = 2;
 constexpr std::uint32_t kSignedFirstEvery = 8;  // frames
 constexpr std::uint32_t kServices = 1000;
+constexpr std::uint32_t kCalledCapabilities = 100;
 constexpr double kLongestCatchUpS = 0.5;  // after this program has not run for a while
 constexpr std::uint32_t kNobody = UINT32_MAX;
 
 // Fields of sluice/agent/agent.proto.
 enum : std::uint8_t { kBody = 1, kMac = 2 };
-enum : std::uint8_t { kName = 1, kOffer = 2, kWantedLease = 3, kRouter = 4, kIncarnation = 6 };
+enum : std::uint8_t {
+  kName = 1,
+  kOffer = 2,
+  kWantedLease = 3,
+  kRouter = 4,
+  kIncarnation = 6,
+  kReports = 8
+};
 enum : std::uint8_t {
   kStatus = 1,
   kReason = 2,
   kLease = 3,
   kHeartbeat = 4,
   kTicket = 14,
-  kTicketSeconds = 15
+  kTicketSeconds = 15,
+  kReportTicket = 16,
+  kReportSeconds = 19
 };
 
 template <class T>
@@ -81,6 +93,13 @@ void LivingAgents::send_messages(double per_second) {
   talkers_ = static_cast<std::uint32_t>(agents_.size());
 }
 
+void LivingAgents::report_calls(std::uint32_t agents) {
+  const auto before = static_cast<std::uint32_t>(callers_.size());
+  callers_.resize(std::min<std::size_t>(agents, agents_.size()));
+  for (std::uint32_t number = before; number < callers_.size(); ++number)
+    want_signed(number);
+}
+
 void LivingAgents::set_time(std::uint64_t monotonic_ns, std::uint64_t realtime_ns) {
   if (began_ns_ == 0) began_ns_ = now_ns_ = monotonic_ns;
   const double passed_s = static_cast<double>(monotonic_ns - now_ns_) / kNsPerSecond;
@@ -93,6 +112,7 @@ void LivingAgents::set_time(std::uint64_t monotonic_ns, std::uint64_t realtime_n
   if (const double period_s = heartbeat_s_ / 100.0 * period_percent_; period_s > 0)
     add(beats_due_, static_cast<double>(agents_.size()) / period_s);
   add(messages_due_, messages_per_second_);
+  if (report_s_ != 0) add(reports_due_, static_cast<double>(callers_.size()) / report_s_);
   repeat_unanswered();
 }
 
@@ -159,7 +179,7 @@ std::size_t LivingAgents::write_registration(std::uint8_t* frame, std::uint32_t 
   fields.bytes(kName, name);
   if (options_.capabilities != 0)
     fields.bytes(kOffer, fmt::format("skill/{}", number % options_.capabilities));
-  fields.number(kWantedLease, options_.lease_s);
+  fields.number(kWantedLease, options_.lease_s).number(kReports, number < callers_.size());
   fields.bytes(kRouter, text_of(places_.subnets().front().router().bytes));
   const std::string body = fields.fixed64(kIncarnation, began_ns_ + number).take();
 
@@ -198,6 +218,29 @@ std::size_t LivingAgents::write_heartbeat(std::uint8_t* frame) {
     ++counts_.short_sent;
     return write_from(frame, number,
                       make_heartbeat(agent.id, options_.link.tenant, agent.ticket, number + 1), {});
+  }
+  return 0;
+}
+
+std::size_t LivingAgents::write_report(std::uint8_t* frame) {
+  while (reports_due_ >= 1 && !callers_.empty()) {
+    --reports_due_;
+    const auto number = static_cast<std::uint32_t>(next_report_ % callers_.size());
+    next_report_ = number + 1;
+    Caller& caller = callers_[number];
+    if (number < dead_ || caller.ticket.is_nil()) continue;
+    caller.number = static_cast<std::uint16_t>(caller.number % kReportNumbers + 1);
+    const std::uint32_t capability = number % kCalledCapabilities;
+    std::array<Id, 3> members;
+    for (std::size_t i = 0; i < members.size(); ++i)
+      members[i] = agents_[(capability + i * kCalledCapabilities) % agents_.size()].id;
+    const std::string payload =
+        sample_report(fmt::format("skill/{}", capability), members, random_());
+    ++counts_.reports_sent;
+    const ReportHead head{number + 1, caller.number, report_s_, payload.size()};
+    return write_from(frame, number,
+                      make_report(agents_[number].id, options_.link.tenant, caller.ticket, head),
+                      payload);
   }
   return 0;
 }
@@ -247,6 +290,7 @@ std::size_t LivingAgents::write(std::uint8_t* frame) {
     if (const std::size_t bytes = write_signed(frame); bytes != 0) return bytes;
   }
   if (const std::size_t bytes = write_heartbeat(frame); bytes != 0) return bytes;
+  if (const std::size_t bytes = write_report(frame); bytes != 0) return bytes;
   return write_signed(frame);
 }
 
@@ -298,6 +342,12 @@ void LivingAgents::read_register_reply(std::uint32_t number, std::string_view pa
     if (field->number == kTicketSeconds) ticket_ms = seconds * 1000;
     if (field->number == kTicket && field->bytes.size() == sizeof ticket)
       ticket = load<Ticket>(field->bytes.data());
+    if (field->number == kReportSeconds) report_s_ = seconds;
+    if (field->number == kReportTicket && field->bytes.size() == sizeof ticket &&
+        number < callers_.size()) {
+      if (callers_[number].ticket.is_nil()) ++counts_.callers;
+      callers_[number].ticket = load<Ticket>(field->bytes.data());
+    }
   }
   agent.ticket = ticket;
   if (refused) {
@@ -317,6 +367,11 @@ void LivingAgents::read_register_reply(std::uint32_t number, std::string_view pa
 
 void LivingAgents::read_short_reply(std::uint32_t number, const HeartbeatReply& reply) {
   Agent& agent = agents_[number];
+  if (reply.state == HeartbeatState::kReported) {
+    ++counts_.reported;
+    report_s_ = reply.wait_ms / 1000;
+    return;
+  }
   if (reply.state == HeartbeatState::kBusy) {
     ++counts_.busy;
     if (agent.paced) paused_until_ms_ = now_ms_ + kBusyPauseMs;

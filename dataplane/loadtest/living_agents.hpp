@@ -44,6 +44,9 @@ struct LivingCounts {
   std::uint64_t late = 0;             // times that an agent had no answer for a whole lease
   std::uint64_t messages_sent = 0;
   std::uint64_t messages_received = 0;
+  std::uint64_t callers = 0;  // agents that have got a ticket for reports
+  std::uint64_t reports_sent = 0;
+  std::uint64_t reported = 0;  // of these
 };
 
 class LivingAgents {
@@ -61,6 +64,9 @@ class LivingAgents {
   void stretch(std::uint32_t percent) { period_percent_ = percent; }
   // From now on, the agents that have been started so far send messages to each other.
   void send_messages(double per_second);
+  // From now on, so many of the first agents report calls, as often as the router asks. They make
+  // none, and repeat no report.
+  void report_calls(std::uint32_t agents);
 
   // Call this before each burst of write() or read().
   void set_time(std::uint64_t monotonic_ns, std::uint64_t realtime_ns);
@@ -84,6 +90,10 @@ class LivingAgents {
     bool paced : 1 = false;  // counts among those that wait for an answer
     bool plain : 1 = false;  // does not ask for a ticket this time
   };
+  struct Caller {
+    Ticket ticket;  // nil: it has none
+    std::uint16_t number = 0;
+  };
   using Timed = std::pair<std::uint32_t, std::uint32_t>;  // a time in ms, and an agent's number
 
   std::uint32_t below(std::uint32_t end) { return static_cast<std::uint32_t>(random_() % end); }
@@ -96,6 +106,7 @@ class LivingAgents {
   std::size_t write_signed(std::uint8_t* frame);
   std::size_t write_registration(std::uint8_t* frame, std::uint32_t number);
   std::size_t write_heartbeat(std::uint8_t* frame);
+  std::size_t write_report(std::uint8_t* frame);
   std::size_t write_message(std::uint8_t* frame);
   std::size_t write_from(std::uint8_t* frame, std::uint32_t number, const Envelope& envelope,
                          std::string_view payload) const;
@@ -134,6 +145,10 @@ class LivingAgents {
   double messages_per_second_ = 0;
   double messages_due_ = 0;
   std::uint32_t talkers_ = 0;
+  std::vector<Caller> callers_;
+  std::uint32_t report_s_ = 0;  // as the router has said last; 0: not yet
+  std::uint32_t next_report_ = 0;
+  double reports_due_ = 0;
 };
 
 }  // namespace sluice::loadtest

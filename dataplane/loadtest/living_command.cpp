@@ -141,7 +141,9 @@ std::string json_of(const LivingCounts& c) {
   json.member("refused", c.refused).member("busy", c.busy).member("short_sent", c.short_sent);
   json.member("renewed", c.renewed).member("without_control", c.without_control);
   json.member("unknown", c.unknown).member("late", c.late).member("messages_sent", c.messages_sent);
-  return json.member("messages_received", c.messages_received).end_object().take();
+  json.member("messages_received", c.messages_received).member("callers", c.callers);
+  json.member("reports_sent", c.reports_sent).member("reported", c.reported);
+  return json.end_object().take();
 }
 
 std::string summary_of(const LivingCounts& c) {
@@ -223,8 +225,9 @@ bool follow(const std::string& line, LivingAgents& agents) {
   if (order == "kill") agents.kill(number);
   if (order == "sign") agents.sign(number);
   if (order == "send") agents.send_messages(number);
+  if (order == "call") agents.report_calls(number);
   if (order == "stretch") agents.stretch(number);
-  return order == "kill" || order == "sign" || order == "send" ||
+  return order == "kill" || order == "sign" || order == "send" || order == "call" ||
          (order == "stretch" && number != 0);
 }
 

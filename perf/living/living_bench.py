@@ -37,6 +37,7 @@ def options_of(words: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--runs", type=int, default=3, help="parts of that time, and rounds of the rest; default: 3")
     parser.add_argument("--capabilities", type=int, default=0, help="each agent offers one of so many; default: none")
     parser.add_argument("--requests", type=count, help="sets limits.punts-per-second, so that they register sooner")
+    parser.add_argument("--callers", type=count, default=0, help="then so many of them report calls, such as 100k")
     parser.add_argument("--newcomers", type=count, default=0, help="then so many more register at once")
     parser.add_argument("--commands", action="store_true", help="then lists, searches and a reload are timed")
     parser.add_argument("--kill", action="store_true", help="then the control plane is killed while messages flow")
@@ -47,9 +48,11 @@ def options_of(words: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--smoke", action="store_true", help="a quick run; its figures are meaningless")
     options = parser.parse_args(words)
     if options.smoke:
-        options.agents, options.seconds, options.runs = 2000, 1, 1
+        options.agents, options.seconds, options.runs, options.callers = 2000, 1, 1, 500
     if min(options.agents, options.seconds, options.runs) <= 0 or not 0 <= options.deaths < options.agents:
         parser.error("--agents, --seconds and --runs must be above 0, and --deaths below --agents")
+    if not 0 <= options.callers <= options.agents:
+        parser.error("--callers: at most --agents")
     if options.agents + options.newcomers > 60_000_000:
         parser.error("--agents and --newcomers: at most 60M together")
     return options
@@ -107,6 +110,7 @@ class Bench:
         self.options, self.rig = options, rig
         self.dead = 0  # since the control plane has started
         self.pause_ms = 0.0
+        self.idle_cores = 0.0  # while the agents only live
 
     def check(self, after: str) -> None:
         self.pause_ms = max(self.pause_ms, 1000 * self.rig.metric("sluice_controlplane_longest_pause_seconds"))
@@ -141,6 +145,7 @@ class Bench:
             rates.append(beats * 1e9 / took)
             say(f"{rates[-1]:.0f} heartbeats per second, {cores[-1]:.3f} of a core")
         self.check("their life")
+        self.idle_cores = statistics.median(cores)
         result("living_heartbeat_ns", "ns", costs, kind="short")
         result("living_core", "cores", cores, agents=agents)
         result("living_heartbeats_per_second", "heartbeats/s", rates, agents=agents)
@@ -160,6 +165,34 @@ class Bench:
             costs.append(max(0, used - others) / (after["accepted"] - before["accepted"]))
         self.check("the signed heartbeats")
         result("living_heartbeat_ns", "ns", costs, kind="signed")
+
+    def callers(self) -> None:
+        """The heartbeats go on, and their cost is subtracted."""
+        rig, callers = self.rig, self.options.callers
+        rig.order(f"call {callers}")
+        rig.wait("the tickets for reports", lambda: rig.order("report")["callers"] >= 0.99 * callers, 120)
+        if not self.options.smoke:
+            self.settle()  # the router also chooses the interval meanwhile
+        costs, cores, rates = [], [], []
+        for _ in range(self.options.runs):
+            began, used, before = time.monotonic_ns(), rig.used_ns(), rig.order("report")
+            time.sleep(self.options.seconds / self.options.runs)
+            rig.wait("a confirmed report", lambda: rig.order("report")["reported"] > before["reported"], 60)
+            used, reports = rig.used_ns() - used, rig.order("report")["reported"] - before["reported"]
+            took = time.monotonic_ns() - began
+            cores.append(max(0, used / took - self.idle_cores))
+            costs.append(cores[-1] * took / reports)
+            rates.append(reports * 1e9 / took)
+            say(f"{rates[-1]:.0f} reports per second, {cores[-1]:.3f} of a core more")
+        result("living_report_ns", "ns", costs)
+        result("living_reports_core", "cores", cores, agents=self.options.agents, callers=callers)
+        result("living_reports_per_second", "reports/s", rates, callers=callers)
+        began = time.monotonic_ns()
+        if "skill/0" not in rig.sluice("service", "list"):
+            rig.give_up("'sluice service list' does not show what the agents have reported")
+        result("living_command_seconds", "s", [(time.monotonic_ns() - began) / 1e9], command="service list")
+        rig.order("call 0")
+        self.check("the reports")
 
     def outlast_leases(self, after: str) -> None:
         """A lease that was lost shows only when it and its grace period have ended."""
@@ -224,7 +257,10 @@ class Bench:
         self.check("the registrations")
         if not options.smoke:
             self.settle()
-        self.sign(self.live(empty))
+        short_ns = self.live(empty)
+        if options.callers:
+            self.callers()
+        self.sign(short_ns)
         steps = [step for wanted, step in ((options.newcomers, self.newcomers), (options.commands, self.commands),
                                            (options.kill, self.kill), (options.deaths, self.deaths)) if wanted]
         for step in steps:
