@@ -13,6 +13,7 @@ namespace sluice::dataplane {
 namespace {
 
 constexpr std::uint64_t kReportsWaitNs = 20 * kNsPerMs;
+constexpr std::size_t kEnoughReportSlots = 16;  // their answers fit into the ring back
 constexpr std::size_t kMostReportSlots = 1024;  // that wait for the ring: 2 MiB
 constexpr std::uint32_t kSlotsKeptFree = link::PuntRing::capacity * 3 / 4;
 
@@ -54,7 +55,7 @@ void ControlBridge::State::send_reports(bool at_once) {
   if (reports.empty()) return;
   if (!punts || !takes_reports()) return reports.clear();
   auto& ring = *punts;
-  if (!at_once && now_ns < reports_due_ns) return;
+  if (!at_once && now_ns < reports_due_ns && reports.size() < kEnoughReportSlots) return;
   for (std::uint32_t free = free_slots(); !reports.empty() && free > kSlotsKeptFree; --free) {
     link::Slot* slot = next_slot();
     if (slot == nullptr) break;

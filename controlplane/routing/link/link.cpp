@@ -67,7 +67,7 @@ struct Link::Impl {
   asio::steady_timer poll_timer;
   bool poll_armed = false;
   bool pump_posted = false;
-  bool settling = false;
+  bool injects_many = false;
   std::uint64_t sync_started_ns = 0;
   std::uint64_t sync_sequence = 0;  // sequence of kEndSync; 0: not written yet
   std::uint32_t next_token = 1;
@@ -84,17 +84,16 @@ struct Link::Impl {
         beat_timer(context),
         poll_timer(context) {
     feed.on_waiting([this] { post_pump(); });
-    handlers = {
-        .on_punt = [this](const auto& header, auto bytes) { on_punt(header, bytes); },
-        .on_dead_letter = [this](
-                              const auto& header,
-                              auto bytes) { tell(&LinkObserver::on_dead_letter, header, bytes); },
-        .on_beats = [this](auto beats) { tell(&LinkObserver::on_beats, beats); },
-        .on_report = [this](const auto& report,
-                            auto payload) { tell(&LinkObserver::on_report, report, payload); },
-        .on_trace = [this](const auto& record) { tell(&LinkObserver::on_trace, record); },
-        .on_event = [this](const auto& event) { on_event(event); },
-        .on_invalid = [this](auto element, auto field) { on_invalid(element, field); }};
+    handlers = {.on_punt = [this](const auto& header, auto bytes) { on_punt(header, bytes); },
+                .on_dead_letter =
+                    [this](const auto& header, auto bytes) {
+                      tell(&LinkObserver::on_dead_letter, header, bytes);
+                    },
+                .on_beats = [this](auto beats) { tell(&LinkObserver::on_beats, beats); },
+                .on_report = [this](const auto& report, auto bytes) { on_report(report, bytes); },
+                .on_trace = [this](const auto& record) { tell(&LinkObserver::on_trace, record); },
+                .on_event = [this](const auto& event) { on_event(event); },
+                .on_invalid = [this](auto element, auto field) { on_invalid(element, field); }};
   }
 
   void enter(LinkState state) {
@@ -298,9 +297,9 @@ struct Link::Impl {
     }
     // The waiters may inject thousands of replies, which need no wake-up each, and must not
     // overrun the ring.
-    settling = true;
+    injects_many = true;
     waiters.settle(feed.written_mark(), written, applied, session ? session->inject_room() : 0);
-    settling = false;
+    injects_many = false;
     if (session) session->wake_if_needed();
   }
 
@@ -328,11 +327,23 @@ struct Link::Impl {
         });
   }
 
-  // The following three functions do nothing after a callback has stopped the link.
+  // The following four functions do nothing after a callback has stopped the link.
   void on_punt(const link::SlotHeader& header, std::span<const std::uint8_t> bytes) {
     if (!session) return;
     ++info.punts;
     if (receive) receive(header, bytes);
+  }
+
+  // Its answer needs no wake-up of its own, and leaves half of the ring to other replies.
+  void on_report(const link::Report& report, std::string_view payload) {
+    if (!session) return;
+    if (session->inject_room() < link::InjectRing::capacity / 2) {
+      ++info.injects_lost;  // the agent repeats the report
+      return;
+    }
+    injects_many = true;
+    tell(&LinkObserver::on_report, report, payload);
+    injects_many = false;
   }
 
   // Logs only the first element of each connection, because others are likely to follow.
@@ -421,7 +432,7 @@ struct Link::Impl {
       return fail(ErrorCode::kInvalidArgument, "the message exceeds the size of a ring slot");
     auto passed = session->inject(header, bytes, kind);
     ++(passed ? info.injects : info.injects_lost);
-    if (passed && (!settling || info.injects % kInjectsPerWake == 0)) session->wake_if_needed();
+    if (passed && (!injects_many || info.injects % kInjectsPerWake == 0)) session->wake_if_needed();
     return passed;
   }
 

@@ -102,6 +102,27 @@ TEST_F(LinkTest, TheReportsInASlotAreHandedOutUpToTheFirstThatIsInvalid) {
   EXPECT_EQ(reports.all, "abcde");
 }
 
+TEST_F(LinkTest, AnswersToReportsLeaveHalfOfTheRingToOtherReplies) {
+  struct Answers final : LinkObserver {
+    explicit Answers(Link& its_link) : link(its_link) {}
+    void on_report(const link::Report&, std::string_view) override {
+      EXPECT_TRUE(link.inject({}, {}));
+    }
+    Link& link;
+  } answers(link_);
+  link_.observe(answers);
+  link::SlotHeader header{};
+  header.kind = link::SlotKind::kReports;
+  header.bytes = 20 * sizeof(link::Report);
+  for (int i = 0; i < 60; ++i)
+    dataplane_.send(header);
+  link_.start();
+  dataplane_.accept();
+  run_until([this] { return link_.info().injects + link_.info().injects_lost == 1200; });
+  EXPECT_EQ(link_.info().injects, link::InjectRing::capacity / 2 + 1);
+  link_.stop();
+}
+
 TEST_F(LinkTest, ACallbackForAnEventMayStopTheLink) {
   int events = 0;
   LinkListener listener(link_);
