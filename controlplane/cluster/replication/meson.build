@@ -15,6 +15,7 @@ replication_protocol_lib = static_library('sluice_replication_protocol',
   'protocol/finder.cpp', 'protocol/follower.cpp', 'protocol/frames.cpp', 'protocol/handover.cpp', 'protocol/judge.cpp',
   'protocol/mirror.cpp', 'protocol/offer_table.cpp', 'protocol/own_log.cpp', 'protocol/own_offers.cpp',
   'protocol/questions.cpp', 'protocol/replica.cpp', 'protocol/tenant_match.cpp', 'protocol/revocation_exchange.cpp',
+  'protocol/find_calls.cpp',
   dependencies: replication_deps, override_options: grouped)
 replication_protocol_dep = declare_dependency(link_with: replication_protocol_lib, dependencies: replication_deps)
 

@@ -191,6 +191,7 @@ void Finder::receive(std::uint32_t router, const Find& question) {
   answer.set_number(question.number());
   add_agents(question, answer);
   if (question.has_names()) add_own_names(question, answer);
+  if (question.has_calls() && calls_) answer.set_calls(calls_(question.calls()));
   if (question.has_trace()) {
     const auto& message = question.trace();
     const OwnTraces own =

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -46,6 +47,18 @@ struct OwnTraces {
   bool possible = false;  // whether the dataplane writes records
 };
 
+// A question about calls, as the function of set_calls() takes it at the other routers.
+struct SoughtCalls {
+  std::string question;
+  std::set<std::string> without;  // routers that are not asked
+  std::uint64_t patience_ns = 0;
+};
+struct FoundCalls {
+  std::vector<std::pair<std::string, std::string>> answers;  // behind the name of the router
+  std::vector<std::string> silent;
+  std::vector<std::string> unable;  // too old
+};
+
 class Finder final : public controlplane::AgentFinder, public controlplane::SelectorFinder {
  public:
   struct Parts {
@@ -74,6 +87,8 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
 
   // Asks all routers, because the message may have passed any of them. Calls `done` like find().
   void find_traces(const SoughtTraces& sought, std::function<void(FoundTraces)> done);
+  // Likewise (find_calls.cpp).
+  void find_calls(const SoughtCalls& sought, std::function<void(FoundCalls)> done);
 
   // Whether an agent of this router can be reached; part of its answers.
   void set_availability(std::function<bool(std::uint32_t slot)> is_available) {
@@ -83,6 +98,10 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
   // Returns the records that this router has of a message.
   using Traces = std::function<OwnTraces(const Id& source, std::uint32_t sequence)>;
   void set_traces(Traces traces) { traces_ = std::move(traces); }
+
+  // Answers a question about calls, in less than kMostFrameBytes.
+  using Calls = std::function<std::string(const std::string& question)>;
+  void set_calls(Calls calls) { calls_ = std::move(calls); }
 
   // Returns the agents of this router that have one of the selectors.
   using Select =
@@ -107,6 +126,7 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
   Questions questions_;
   std::function<bool(std::uint32_t)> is_available_;
   Traces traces_;
+  Calls calls_;
   Select select_;
 };
 

@@ -36,9 +36,9 @@ class Questions {
 
   // Asks all `routers`. Calls `done` exactly once: before this function returns if
   // none of them can be asked or too many questions are open, otherwise from receive() or tick().
-  // `asker`: the tenant that wants to know; 0: an operator.
+  // `asker`: the tenant that wants to know; 0: an operator. `patience_ns`: 0 is the usual one.
   void ask(Find question, std::span<const std::uint32_t> routers, std::uint64_t now_ns, Done done,
-           std::uint16_t asker = 0);
+           std::uint16_t asker = 0, std::uint64_t patience_ns = 0);
   // Ignores answers that come too late, or from a router that was not asked.
   void receive(std::uint32_t router, Found answer);
   // Ends the questions whose time is over. Call it every few milliseconds while has_open().

@@ -207,5 +207,24 @@ TEST_F(FinderTest, RecordsOfAMessageComeFromAllRouters) {
   EXPECT_EQ(find(9).unable, (std::vector<std::string>{"other"})) << "its dataplane is too old";
 }
 
+TEST_F(FinderTest, CallsComeFromAllRoutersThatKnowTheQuestion) {
+  const auto find = [&](const SoughtCalls& sought) {
+    std::optional<FoundCalls> found;
+    ours_.find_calls(sought, [&](FoundCalls calls) { found = std::move(calls); });
+    EXPECT_EQ(found.has_value(), sought.without.contains("silent"));
+    ours_.tick(monotonic_ns() + sought.patience_ns);
+    return found.value_or(FoundCalls{});
+  };
+  const FoundCalls old = find({.question = "q", .without = {}, .patience_ns = 1});
+  EXPECT_EQ(old.unable, (std::vector<std::string>{"other"}));
+  EXPECT_EQ(old.silent, (std::vector<std::string>{"silent"}));
+  theirs_.set_calls([](const std::string& question) { return question.substr(1); });
+  for (const std::string question : {"q", "qa"}) {
+    const FoundCalls found = find({.question = question, .without = {"silent"}});
+    ASSERT_EQ(found.answers.size(), 1U);
+    EXPECT_EQ(found.answers[0].first + " q" + found.answers[0].second, "other " + question);
+  }
+}
+
 }  // namespace
 }  // namespace sluice::replication::finder_test
