@@ -17,11 +17,6 @@ constexpr std::size_t kMostNamesKept = 100;   // a reply has room for hardly mor
 constexpr std::size_t kMostNameReplyBytes = 1200;
 constexpr std::size_t kMostSilentBytes = 400;
 
-// Whether the name only says how its agent is chosen.
-bool is_trait(std::string_view name) {
-  return name == kDrainingName || name.starts_with("weight:") || name.starts_with("shard:");
-}
-
 FoundNames first_names_of(const Capabilities& capabilities, const SoughtNames& sought,
                           std::uint16_t tenant, bool with_peers) {
   const std::string_view fixed =
@@ -48,6 +43,10 @@ FoundNames first_names_of(const Capabilities& capabilities, const SoughtNames& s
 }
 
 }  // namespace
+
+bool is_trait(std::string_view name) {
+  return name == kDrainingName || name.starts_with("weight:") || name.starts_with("shard:");
+}
 
 FoundNames first_names(const Capabilities& capabilities, const SoughtNames& sought,
                        bool with_peers) {

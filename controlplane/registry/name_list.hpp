@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "controlplane/registry/agent_finder.hpp"
 #include "controlplane/registry/capabilities.hpp"
@@ -12,6 +13,8 @@
 
 namespace sluice::controlplane {
 
+// Whether the name of a capability only says how its agent is chosen.
+bool is_trait(std::string_view name);
 // `sought` has passed check_list_query(). `with_peers`: agents behind peers count, too.
 FoundNames first_names(const Capabilities& capabilities, const SoughtNames& sought,
                        bool with_peers);

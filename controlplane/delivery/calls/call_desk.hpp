@@ -1,0 +1,82 @@
+// The public face of this folder: takes the reports of this router's agents, and answers questions
+// (sheet.proto) about their calls and about the members of services. The work for an answer has a
+// bound that does not grow with the number of agents or capabilities. Control thread only.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "controlplane/delivery/calls/call_table.hpp"
+#include "controlplane/registry/address_leases.hpp"
+#include "controlplane/registry/call_reports.hpp"
+#include "controlplane/registry/registry.hpp"
+#include "controlplane/registry/tenants.hpp"
+
+namespace sluice::controlplane {
+class RouterMembers;
+}
+
+namespace sluice::calls {
+
+namespace sheet {
+class Coverage;
+class Question;
+class Question_Ranking;  // NOLINT(readability-identifier-naming): protoc has chosen it
+class Service;
+class Sheet;
+}  // namespace sheet
+struct Rank;
+struct ServiceKey;
+
+class CallDesk final : private controlplane::RegistryObserver {
+ public:
+  struct Parts {
+    controlplane::Registry& registry;  // must not change after the desk is destroyed
+    const controlplane::Tenants& tenants;
+    controlplane::CallReports& reports;
+    const controlplane::AddressLeases* expressions = nullptr;  // null: their members are unknown
+  };
+  CallDesk(const Parts& parts, controlplane::Time start);
+  ~CallDesk() override { parts_.reports.observe(nullptr); }
+  CallDesk(const CallDesk&) = delete;
+  CallDesk& operator=(const CallDesk&) = delete;
+
+  void set_routers(const controlplane::RouterMembers& routers) { routers_ = &routers; }
+  // Call this every second or more often.
+  void tick(std::uint64_t now_ns);
+  // Both are serialized. A question that cannot be parsed gets an empty sheet.
+  std::string answer(const std::string& question, std::uint64_t now_ns);
+
+  CallTable& table() { return table_; }
+  const CallTable& table() const { return table_; }
+  const controlplane::CallReports& reports() const { return parts_.reports; }
+  const controlplane::Tenants& tenants() const { return parts_.tenants; }
+
+ private:
+  struct Departed {
+    Id id;
+    std::string name;
+  };
+
+  void member_removed(std::uint32_t capability, std::uint32_t slot) override;
+  std::uint64_t count_members(std::uint16_t tenant, std::string_view name, const Id& id) const;
+  void rank(const sheet::Question_Ranking& wanted, std::uint32_t now_s, sheet::Sheet& to) const;
+  bool add_uncalled(const sheet::Question_Ranking& wanted, std::vector<Rank>& ranks) const;
+  void describe_members(const ServiceKey& key, bool deep, sheet::Service& service,
+                        sheet::Sheet& to) const;
+  void add_agent(std::uint32_t slot, sheet::Sheet& to) const;
+  void name_agents(const sheet::Question& question, sheet::Sheet& to) const;
+  void cover(const sheet::Question_Ranking& wanted, sheet::Coverage& to) const;
+
+  Parts parts_;
+  const controlplane::RouterMembers* routers_ = nullptr;
+  CallTable table_;
+  std::uint64_t next_review_ns_ = 0;
+  // Members that have left, because callers know only their ids. A ring.
+  std::vector<Departed> departed_;
+  std::size_t last_departed_ = 0;
+};
+
+}  // namespace sluice::calls

@@ -1,0 +1,231 @@
+#include "controlplane/delivery/calls/call_table.hpp"
+
+#include <algorithm>
+
+#include "sluice/base/names.hpp"
+
+namespace sluice::calls {
+namespace {
+
+constexpr std::uint64_t kStepNs = kStepS * kNsPerSecond;
+
+ServiceKind kind_of(const CallRow& row) {
+  if (row.target == CallTarget::kId) return ServiceKind::kId;
+  if (row.target == CallTarget::kOther || row.name.empty()) return ServiceKind::kOther;
+  return row.target == CallTarget::kService ? ServiceKind::kName : ServiceKind::kCapability;
+}
+
+// The other two rows exist once for each tenant, and need no share.
+bool is_named(ServiceKind kind) {
+  return kind == ServiceKind::kCapability || kind == ServiceKind::kName;
+}
+
+std::size_t index_of(ServiceKind kind) {
+  return static_cast<std::size_t>(kind);
+}
+
+bool take_room(controlplane::SharedRoom& room, std::uint16_t tenant) {
+  if (!room.may_take(tenant)) return false;
+  room.add(tenant);
+  return true;
+}
+
+}  // namespace
+
+// The seconds begin so late that no time before them is negative.
+CallTable::CallTable(Parts parts, controlplane::Time start)
+    : parts_(std::move(parts)),
+      shift_ns_((kForgetS + kStepS) * kNsPerSecond + start.realtime_ns % kStepNs -
+                start.monotonic_ns % kStepNs) {}
+
+void CallTable::calls_reported(const controlplane::Reporter& reporter,
+                               std::span<const CallRow> rows, controlplane::Time now) {
+  const std::uint16_t tenant = reporter.tenant;
+  const Arrival at{seconds(now.monotonic_ns), parts_.interval_s(tenant)};
+  OfTenant& own = tenants_[tenant];
+  for (const CallRow& row : rows) {
+    ServiceCalls& calls = row_for(tenant, own, row, at.now_s);
+    const bool may_be_absent = row.kind == CallKind::kPost || absences_in(row) != 0;
+    if (!calls.capability.is_nil() && (may_be_absent || calls.is_absent()))
+      calls.set_has_members(parts_.has_members(tenant, row.name, calls.capability), at.now_s);
+    calls.add(row, reporter.service.empty() ? kUnnamed : reporter.service, at);
+    if (!calls.is_exported) own.not_exported.add(row);
+    if (!row.tool.empty()) add_tool(tenant, own, calls, row, at.now_s);
+  }
+}
+
+ServiceCalls& CallTable::row_for(std::uint16_t tenant, OfTenant& own, const CallRow& row,
+                                 std::uint32_t now_s) {
+  ServiceKind kind = kind_of(row);
+  if (is_named(kind)) {
+    Rows& rows = own.rows[index_of(kind)];
+    if (const auto found = rows.find(row.name); found != rows.end()) return found->second;
+    if (ServiceCalls* made = new_row(tenant, own, kind, row, now_s)) return *made;
+    kind = ServiceKind::kOther;
+  }
+  if (kind == ServiceKind::kOther) without_row_.add(tenant, row.calls);
+  Rows& rows = own.rows[index_of(kind)];
+  if (rows.empty()) {
+    const bool is_by_id = kind == ServiceKind::kId;
+    rows.emplace(is_by_id ? kByIdName : kOtherName, kind).first->second.is_exported = is_by_id;
+  }
+  return rows.begin()->second;
+}
+
+// Only rows that a review has chosen give way, so a flood of names makes few rows a second.
+ServiceCalls* CallTable::new_row(std::uint16_t tenant, OfTenant& own, ServiceKind kind,
+                                 const CallRow& row, std::uint32_t now_s) {
+  const bool is_spare = !take_room(services_, tenant);
+  if (is_spare) {
+    own.crowded_s = now_s;
+    if (2 * faults_in(row.failed) <= row.calls) return nullptr;
+    if (!take_room(spare_, tenant)) {
+      if (own.weakest.empty()) return nullptr;
+      const auto [weak_kind, weak] = own.weakest.back();
+      own.weakest.pop_back();
+      without_row_.add(tenant, weak->second.ledger().total.all_calls());
+      erase(tenant, own, weak_kind, weak);
+      spare_.add(tenant);
+    }
+  }
+  ServiceCalls& calls = own.rows[index_of(kind)].emplace(row.name, kind).first->second;
+  calls.is_spare = is_spare;
+  calls.is_exported = !is_spare && take_room(exported_services_, tenant);
+  if (kind == ServiceKind::kCapability && check_capability_name(row.name))
+    calls.capability = id_of_name(row.name);
+  return &calls;
+}
+
+void CallTable::add_tool(std::uint16_t tenant, OfTenant& own, ServiceCalls& calls,
+                         const CallRow& row, std::uint32_t now_s) {
+  auto tool = calls.tools.find(row.tool);
+  if (tool == calls.tools.end()) {
+    // One row of each service needs no share.
+    if (row.tool != kOtherName && calls.tools.size() + 1 < kMostTools &&
+        take_room(tools_, tenant)) {
+      tool = calls.tools.try_emplace(std::string(row.tool)).first;
+      tool->second.is_exported = calls.is_exported && take_room(exported_tools_, tenant);
+    } else {
+      own.crowded_s = now_s;
+      tool = calls.tools.try_emplace(std::string(kOtherName)).first;
+    }
+  }
+  tool->second.ledger.add(row, now_s);
+  tool->second.used_s = now_s;
+  if (!tool->second.is_exported) own.tools_not_exported.add(row);
+}
+
+void CallTable::forget_tools(std::uint16_t tenant, ServiceCalls& calls, std::uint32_t before_s) {
+  std::erase_if(calls.tools, [&](const auto& tool) {
+    if (tool.second.used_s >= before_s) return false;
+    if (tool.first != kOtherName) tools_.remove(tenant);
+    if (tool.second.is_exported) exported_tools_.remove(tenant);
+    return true;
+  });
+}
+
+CallTable::Rows::iterator CallTable::erase(std::uint16_t tenant, OfTenant& own, ServiceKind kind,
+                                           Rows::iterator row) {
+  ServiceCalls& calls = row->second;
+  forget_tools(tenant, calls, UINT32_MAX);
+  if (is_named(kind)) {
+    (calls.is_spare ? spare_ : services_).remove(tenant);
+    if (calls.is_exported) exported_services_.remove(tenant);
+  }
+  return own.rows[index_of(kind)].erase(row);
+}
+
+void CallTable::review(std::uint64_t now_ns) {
+  const std::uint32_t now_s = seconds(now_ns);
+  has_suspects_ = false;
+  bool is_any_missed = false;
+  for (auto& [tenant, own] : tenants_)
+    review(tenant, own, now_s, is_any_missed);
+  if (is_any_missed && std::exchange(missed_s_, now_s) != now_s) ++absence_s_;
+}
+
+void CallTable::review(std::uint16_t tenant, OfTenant& own, std::uint32_t now_s,
+                       bool& is_any_missed) {
+  const bool is_crowded = now_s - own.crowded_s <= kWindowS;
+  const std::uint32_t before_s = now_s - (is_crowded ? kForgetCrowdedS : kForgetS);
+  std::size_t erased = 0;
+  own.weakest.clear();
+  for (std::size_t index = 0; index < kServiceKinds; ++index) {
+    const auto kind = static_cast<ServiceKind>(index);
+    for (auto row = own.rows[index].begin(); row != own.rows[index].end();) {
+      ServiceCalls& calls = row->second;
+      if (calls.used_s() < before_s && erased++ < kMostForgottenAtOnce) {
+        row = erase(tenant, own, kind, row);
+        continue;
+      }
+      forget_tools(tenant, calls, before_s);
+      if (!calls.capability.is_nil() && calls.watches_members(now_s))
+        calls.set_has_members(parts_.has_members(tenant, row->first, calls.capability), now_s);
+      has_suspects_ = has_suspects_ || calls.is_suspect(now_s);
+      is_any_missed = is_any_missed || calls.is_missed(now_s);
+      if (calls.is_spare && take_room(services_, tenant)) {
+        spare_.remove(tenant);
+        calls.is_spare = false;
+      }
+      if (calls.is_spare) own.weakest.emplace_back(kind, row);
+      ++row;
+    }
+  }
+  std::ranges::sort(own.weakest, std::greater(), [&](const auto& one) {
+    const ServiceCalls& calls = one.second->second;
+    return std::pair(calls.ledger().recent_calls(now_s), calls.used_s());
+  });
+  const auto kept = static_cast<std::ptrdiff_t>(own.weakest.size() / 2);
+  own.weakest.erase(own.weakest.begin(), own.weakest.begin() + kept);
+}
+
+void CallTable::forget(std::uint16_t tenant) {
+  const auto own = tenants_.find(tenant);
+  if (own == tenants_.end()) return;
+  for (std::size_t index = 0; index < kServiceKinds; ++index) {
+    Rows& rows = own->second.rows[index];
+    while (!rows.empty())
+      erase(tenant, own->second, static_cast<ServiceKind>(index), rows.begin());
+  }
+  if (const std::uint64_t count = without_row_.of(tenant); count != 0)
+    without_row_.remove(tenant, count);
+  tenants_.erase(own);
+}
+
+const ServiceCalls* CallTable::find(std::uint16_t tenant, ServiceKind kind,
+                                    std::string_view name) const {
+  const auto own = tenants_.find(tenant);
+  if (own == tenants_.end()) return nullptr;
+  const Rows& rows = own->second.rows[index_of(kind)];
+  const auto row = rows.find(name);
+  return row == rows.end() ? nullptr : &row->second;
+}
+
+void CallTable::for_each(const Visit& visit) const {
+  for (const auto& [tenant, own] : tenants_) {
+    for (std::size_t index = 0; index < kServiceKinds; ++index)
+      for (const auto& [name, calls] : own.rows[index])
+        visit(tenant, static_cast<ServiceKind>(index), name, calls);
+  }
+}
+
+// A row has its labels from its first call on or never, so each call is in exactly one series.
+std::vector<Exported> CallTable::exported() const {
+  std::vector<Exported> all;
+  for_each([&](auto tenant, ServiceKind kind, const std::string& name, const ServiceCalls& calls) {
+    if (!calls.is_exported) return;
+    all.push_back({tenant, kind, name, {}, calls.ledger().total});
+    for (const auto& [tool_name, tool] : calls.tools)
+      if (tool.is_exported) all.push_back({tenant, kind, name, tool_name, tool.ledger.total});
+  });
+  const std::string other(kOtherName);
+  for (const auto& [tenant, own] : tenants_) {
+    if (own.not_exported.all_calls() != 0)
+      all.push_back({tenant, ServiceKind::kOther, other, {}, own.not_exported});
+    if (own.tools_not_exported.all_calls() != 0)
+      all.push_back({tenant, ServiceKind::kOther, other, other, own.tools_not_exported});
+  }
+  return all;
+}
+
+}  // namespace sluice::calls

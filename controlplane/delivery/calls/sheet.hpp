@@ -1,0 +1,58 @@
+// The limits of a sheet (sheet.proto), the order of its services, and the way of figures into it
+// and out of it. A sheet may come from another router, so reading one trusts nothing. Any thread.
+#pragma once
+
+#include <algorithm>
+#include <compare>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "controlplane/delivery/calls/service_calls.hpp"
+#include "sheet.pb.h"
+
+namespace sluice::calls {
+
+// With these, the longest answer has less than a megabyte, which is a frame between routers.
+inline constexpr std::size_t kMostRanks = 1000;
+inline constexpr std::size_t kMostServicesAsked = 32;
+inline constexpr std::size_t kMostAgentsAsked = 256;
+inline constexpr std::size_t kMostServedBy = 8;
+inline constexpr std::size_t kMostQuiet = 10;
+
+struct ServiceKey {
+  std::uint16_t tenant = 0;
+  ServiceKind kind = ServiceKind::kCapability;
+  std::string name;
+
+  friend auto operator<=>(const ServiceKey&, const ServiceKey&) = default;
+};
+
+struct Rank {
+  ServiceKey key;
+  bool is_suspect = false;
+  std::uint64_t calls = 0;
+};
+// Keeps the first `most`, and returns whether there were more. Tenants take turns, each with its
+// suspects first and then its busiest, so that none can push the others out of a list.
+bool keep_first(std::vector<Rank>& ranks, std::size_t most);
+
+inline std::string bytes_of(const Id& id) {
+  return {id.bytes.begin(), id.bytes.end()};
+}
+void write(const ServiceKey& key, sheet::Key& to);
+std::optional<ServiceKey> read(const sheet::Key& key);  // nullopt: it is invalid
+// `deep`: also tools, errors and history.
+void write(const ServiceCalls& calls, std::uint32_t now_s, bool deep, sheet::Service& to);
+
+// Each adds what is valid.
+void add(const sheet::Histogram& from, Histogram<std::uint64_t>& to);
+void add(const sheet::Figures& from, Figures& to);
+void add(const sheet::Tally& from, Standing& to);
+void add(double from, double& to);
+// Cuts a text to the length of a name, and replaces what is not printable.
+std::string safe_text(const std::string& text);
+
+}  // namespace sluice::calls

@@ -1,0 +1,149 @@
+// What one router keeps of its agents' reports: rates, times, and the bounds of its tables.
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "controlplane/delivery/calls/sheet.hpp"
+#include "tests/unit/controlplane/delivery/calls/reporting_router.hpp"
+
+namespace sluice::calls::table_test {
+namespace {
+
+constexpr std::uint32_t kIntervalS = controlplane::CallReports::kLeastIntervalS;
+
+std::size_t rows_of(const ReportingRouter& router) {
+  std::size_t rows = 0;
+  router.desk.table().for_each([&](auto, auto, const auto&, const auto&) { ++rows; });
+  return rows;
+}
+
+TEST(CallTimes, QuantilesAreWithinAnEighth) {
+  for (std::uint64_t us = 4; us < 1'000'000'000; us = us * 9 / 8 + 1) {
+    Histogram<std::uint32_t> times;
+    times.add(time_bucket(3 * us), 2);
+    times.add(time_bucket(us), 98);
+    const auto ns = static_cast<double>(us) * 1000;
+    EXPECT_NEAR(static_cast<double>(times.quantile_ns(0.5)), ns, ns / 8);
+    EXPECT_NEAR(static_cast<double>(times.quantile_ns(0.99)), 3 * ns, 3 * ns / 8);
+  }
+}
+
+TEST(CallTable, ASteadyCallerHasALevelRateFromItsFirstReportOn) {
+  ReportingRouter router;
+  for (std::uint32_t second = 0; second < 700; ++second) {
+    if (second % kIntervalS == 0) router.report({.to = "price", .calls = 12 * kIntervalS});
+    ASSERT_NEAR(router.row("price")->rates(router.now_s()).calls, 12, 1e-9) << second;
+    router.pass(1);
+  }
+  const ServiceCalls& calls = *router.row("price");
+  for (std::uint32_t age = 1; age <= kHistorySteps; ++age)
+    EXPECT_NEAR(calls.step(router.now_s() / kStepS - age)->sums.calls, 12 * kStepS, 1e-9) << age;
+  router.pass(kWindowS + 2 * kStepS);
+  EXPECT_EQ(calls.rates(router.now_s()).calls, 0);
+  EXPECT_EQ(calls.ledger().recent_calls(router.now_s()), 0U);
+  EXPECT_EQ(calls.ledger().total.all_calls(), 12U * 700);
+}
+
+TEST(CallTable, AFloodOfNamesIsCountedAndLeavesOtherTenantsTheirRows) {
+  constexpr std::uint32_t kNames = 100'000;
+  ReportingRouter router;
+  router.report({.to = "price", .calls = 7});
+  for (std::uint32_t i = 0; i < kNames; ++i)
+    router.report({.to = "junk/" + std::to_string(i), .tenant = 2});
+  router.report({.to = "price", .calls = 1000, .failed = 1000, .tenant = 2});
+  router.report({.to = "stock", .calls = 3});
+  EXPECT_LE(rows_of(router), CallTable::kMostServices + 4);
+  EXPECT_EQ(router.row("price")->ledger().total.all_calls(), 7U);
+  EXPECT_EQ(faults_in(router.row("price")->ledger().total.failed), 0U);
+  EXPECT_EQ(router.row("stock")->ledger().total.all_calls(), 3U);
+  EXPECT_EQ(router.desk.table().calls_without_row().of(1), 0U);
+  EXPECT_EQ(router.desk.table().calls_without_row().of(2),
+            router.row(kOtherName, 2)->ledger().total.all_calls());
+
+  std::uint64_t in_rows = 0;
+  router.desk.table().for_each([&](auto, auto, const auto&, const ServiceCalls& calls) {
+    in_rows += calls.ledger().total.all_calls();
+  });
+  EXPECT_EQ(in_rows, kNames + 1010);
+  const auto exported = router.desk.table().exported();
+  EXPECT_LE(exported.size(), CallTable::kMostExported + 3);
+  std::uint64_t in_metrics = 0;
+  for (const Exported& row : exported)
+    in_metrics += row.total.all_calls();
+  EXPECT_EQ(in_metrics, in_rows);
+}
+
+TEST(CallTable, AFullTableTakesAServiceThatIsMissingAndKeepsIt) {
+  ReportingRouter router;
+  int names = 0;
+  const auto flood = [&](int count) {
+    for (int i = 0; i < count; ++i)
+      router.report(to_nobody("junk/" + std::to_string(names++), 1));
+    router.pass(1);
+  };
+  flood(5000);
+  router.report({.to = "healthy"});
+  EXPECT_EQ(router.row("healthy"), nullptr);
+  router.report(to_nobody("price", 3));
+  for (int second = 0; second < 10; ++second)
+    flood(1000);
+  ASSERT_NE(router.row("price"), nullptr);
+  EXPECT_TRUE(router.row("price")->is_missed(router.now_s()));
+  EXPECT_LE(rows_of(router), CallTable::kMostServices + CallTable::kMostSpare + 1);
+}
+
+TEST(CallTable, OldRowsAreForgottenAndSoonerIfOthersWait) {
+  ReportingRouter router;
+  router.report({.to = "rare", .tool = "read", .tenant = 2});
+  for (std::size_t i = 0; i < CallTable::kMostServices; ++i)
+    router.report({.to = "old/" + std::to_string(i)});
+  router.now_ns += CallTable::kForgetCrowdedS * kNsPerSecond;
+  router.report({.to = "new"});
+  ASSERT_EQ(router.row("new"), nullptr);
+  router.pass(1);
+  router.report({.to = "new"});
+  EXPECT_NE(router.row("new"), nullptr);
+  EXPECT_NE(router.row("rare", 2), nullptr);
+  router.now_ns += CallTable::kForgetS * kNsPerSecond;
+  router.pass(10);
+  EXPECT_EQ(rows_of(router), 0U);
+  router.report({.to = "later"});
+  EXPECT_TRUE(router.row("later")->is_exported) << "the shares are free again";
+  router.desk.table().forget(1);
+  EXPECT_EQ(rows_of(router), 0U);
+}
+
+TEST(CallTable, TheLongestSheetFitsIntoAFrame) {
+  ReportingRouter router;
+  const std::string name(240, 'x');
+  sheet::Question question;
+  for (std::size_t service = 0; service < kMostServicesAsked; ++service) {
+    const std::string to = name + std::to_string(service);
+    write(ServiceKey{1, ServiceKind::kCapability, to}, *question.add_services());
+    for (std::size_t i = 0; i < (service == 0 ? 2 * kMostTools : kMostMembers); ++i) {
+      for (std::size_t bucket = 0; bucket < kTimeBuckets;
+           bucket += service == 0 && i < 130 ? 1 : 61) {
+        const std::string unique = name + std::to_string(i);
+        router.report({.to = to,
+                       .calls = UINT32_MAX,
+                       .failed = 1,
+                       .member = unique,
+                       .took_us = bucket_begin_us(bucket),
+                       .tool = service == 0 ? unique.substr(unique.size() - kMaxToolBytes) : "",
+                       .caller = unique});
+      }
+    }
+  }
+  EXPECT_EQ(router.row(name + "0")->tools.size(), kMostTools);
+  for (const bool deep : {false, true}) {
+    question.set_deep(deep);
+    const std::size_t bytes =
+        router.desk.answer(question.SerializeAsString(), router.now_ns).size();
+    EXPECT_GT(bytes, 100'000U);
+    EXPECT_LT(bytes, 700'000U);
+  }
+  EXPECT_EQ(router.desk.answer("\xff\xff", router.now_ns), "");
+}
+
+}  // namespace
+}  // namespace sluice::calls::table_test

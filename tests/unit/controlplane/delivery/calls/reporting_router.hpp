@@ -1,0 +1,80 @@
+// A router of which only the calls matter: agents offer capabilities, and callers report. Time is
+// virtual. One thread.
+#pragma once
+
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "controlplane/delivery/calls/call_desk.hpp"
+#include "sluice/base/names.hpp"
+
+namespace sluice::calls {
+
+// The calls of one report to one service.
+struct Made {
+  std::string to;
+  std::uint32_t calls = 1;
+  std::uint32_t failed = 0;
+  CallFailure reason = CallFailure::kHandlerError;
+  std::string member = {};  // at which they have ended
+  std::uint64_t took_us = 1000;
+  std::string tool = {};
+  std::string caller = "acme/prod/shop";
+  std::uint16_t tenant = 1;
+  CallKind kind = CallKind::kRequest;
+  CallTarget target = CallTarget::kCapability;
+};
+
+inline Made to_nobody(std::string to, std::uint32_t calls) {
+  return {.to = std::move(to), .calls = calls, .failed = calls, .reason = CallFailure::kNoMember};
+}
+
+struct ReportingRouter {
+  void report(const Made& made) {
+    const BucketCount time{time_bucket(made.took_us), made.calls};
+    const MemberCalls member{id_of_name(made.member), made.calls, made.failed};
+    CallRow row;
+    row.kind = made.kind;
+    row.target = made.target;
+    row.name = made.to;
+    row.tool = made.tool;
+    row.calls = made.calls;
+    row.failed[static_cast<std::size_t>(made.reason)] = made.failed;
+    row.waited = row.taken = {{&time, 1}, made.took_us * made.calls};
+    if (!made.member.empty()) row.members = {&member, 1};
+    if (made.failed != 0)
+      row.last_error = {made.reason, 500, made.member.empty() ? Id() : member.id, "<b>no</b>"};
+    desk.table().calls_reported({{}, made.tenant, made.caller}, {&row, 1}, {now_ns, now_ns});
+  }
+  void offer(const std::string& name, const std::string& capability, std::uint16_t tenant = 1) {
+    const std::vector<std::string> capabilities{capability};
+    ASSERT_TRUE(registry.add({.id = id_of_name(name),
+                              .name = name,
+                              .tenant = tenant,
+                              .endpoint = parse_endpoint("10.0.0.2:7601").value_or(Endpoint{}),
+                              .capabilities = capabilities},
+                             {}));
+  }
+  void remove(const std::string& name) { ASSERT_TRUE(registry.remove(id_of_name(name), {})); }
+  void pass(unsigned seconds) {
+    for (unsigned second = 0; second < seconds; ++second)
+      desk.tick(now_ns += kNsPerSecond);
+  }
+  std::uint32_t now_s() const { return desk.table().seconds(now_ns); }
+  const ServiceCalls* row(std::string_view name, std::uint16_t tenant = 1) const {
+    const auto kind = name == kOtherName ? ServiceKind::kOther : ServiceKind::kCapability;
+    return desk.table().find(tenant, kind, name);
+  }
+
+  std::uint64_t now_ns = 3 * kNsPerSecond;
+  controlplane::Tenants tenants{{1, {.name = "one"}}, {2, {.name = "two"}}};
+  controlplane::Registry registry{SipKey{1, 2}};
+  controlplane::CallReports reports{registry, {}};
+  CallDesk desk{{registry, tenants, reports}, {now_ns, now_ns}};
+};
+
+}  // namespace sluice::calls
