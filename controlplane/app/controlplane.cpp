@@ -76,6 +76,7 @@ void ControlPlane::Impl::tick() {
   selectors->selectors().tick(
       now_ns, [this](std::uint16_t tenant) { return persistence->tenants().is_returning(tenant); });
   dead_letters->letters.tick(now_ns);
+  call_desk->tick(now_ns);
   tell_settings();
   exchange.tick(now_ns, config_now);
   registry.revocations.expire(now_ns, realtime_ns() / kNsPerSecond);
@@ -193,6 +194,7 @@ void ControlPlane::Impl::stop() {
   registry.leases.tell_renewals();
   closer = std::jthread([this] {
     api->shutdown();
+    health_watch->stop();
     committer->stop();
     metrics.reset();
     if (cluster) cluster->leave();

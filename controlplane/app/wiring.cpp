@@ -107,6 +107,8 @@ Status ControlPlane::Impl::make_link_observers() {
   renewals = std::make_unique<LinkedRenewals>(LinkedRenewals::Parts{
       registry, *inband, selectors->messages(), programmer, *link, config::router_id(config_now),
       capability_secrets(persistence->hash_key())});
+  call_desk = std::make_unique<calls::CallDesk>(
+      calls::CallDesk::Parts{registry, tenants, renewals->reports(), groups.get()}, now());
   images = std::make_unique<LinkedImageManager>(io, programmer, *link, persistence->fs(),
                                                 persistence->hash_key(), config_now);
   rules = std::make_unique<LinkedRuleManager>(registry, programmer, *link);
@@ -240,6 +242,8 @@ void ControlPlane::Impl::connect_exchange(replication::Replication& replication)
       own.records.push_back(trace.SerializeAsString());
     return own;
   });
+  replication.finder().set_calls(
+      [this](const std::string& question) { return call_desk->answer(question, monotonic_ns()); });
   auto& routes = replication.routes();
   routes.set_own(*forwarding);
   routes.on_released([this](const Id& id) { groups->refresh(id); });
@@ -252,6 +256,7 @@ void ControlPlane::Impl::connect_exchange(replication::Replication& replication)
   members.on_change([this](const Id& capability) { groups->refresh(capability); });
   members.on_told([this] { groups->refresh_peers(); });
   groups->set_routers(members);
+  call_desk->set_routers(members);
   replication.expressions().connect(groups->shared());
 }
 
@@ -340,7 +345,7 @@ Status ControlPlane::Impl::start_servers() {
          [this] { return log->lost(); }, [this] { return persistence->info(); },
          [this] { return images->manager().info(); }, cluster_parts, rules->manager(), wanted,
          &dead_letters->letters, [this] { return pauses.longest_ns(); },
-         [this] { return health_watch->problems(); }},
+         [this] { return health_watch->problems(); }, call_desk.get()},
         [this](const std::function<void()>& work) { ControlThread(io).run(work); });
     if (!exporter) return fail(std::move(exporter.error()), "metrics");
     metrics = std::move(*exporter);
@@ -363,7 +368,8 @@ Status ControlPlane::Impl::start_servers() {
                         index,
                         wanted,
                         dead_letters.get(),
-                        committer.get()};
+                        committer.get(),
+                        call_desk.get()};
   health_watch = std::make_unique<HealthWatch>(io, subsystems);
   subsystems.health = health_watch.get();
   auto server = ApiServer::create({config_now.api.socket, config_now.api.group}, io, subsystems);

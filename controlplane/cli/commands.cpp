@@ -7,6 +7,7 @@
 #include "controlplane/cli/setup_options.hpp"
 #include "controlplane/cli/shell/command.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/watch_options.hpp"
 
 namespace sluice::cli {
 namespace {
@@ -66,14 +67,6 @@ constexpr Parameter kLine[] = {{"LINE", Kind::kAnyText, "the command line up to 
 
 constexpr Option kTenant{"tenant", "N", Form::kRequired, Kind::kTenant, "tenant of the agent"};
 constexpr Option kOnPort{"port", "PORT", Form::kValue, Kind::kPort, "only this port"};
-constexpr Option kWatch{"watch",
-                        "SECONDS",
-                        Form::kOptionalValue,
-                        Kind::kDuration,
-                        "repeat at this interval and show rates; default interval: 1 s",
-                        "1"};
-constexpr Option kSamples{"samples", "N", Form::kValue, Kind::kCount,
-                          "with --watch: stop after this many samples"};
 
 constexpr Option kStatusOptions[] = {
     {"strict", "", Form::kFlag, Kind::kText, "exit with status 1 if something is wrong"},
@@ -379,6 +372,10 @@ constexpr Command kCommands[] = {
      kGatewayOptions, gateway_set},
     {"gateway", "unset", "give keys of the gateway their defaults again", kGatewayNames,
      kGatewayOptions, gateway_unset},
+    {"service", "list", "list the services of all routers with their calls, failures and times",
+     kNoParameters, kServiceListOptions, service_list},
+    {"service", "show", "show one service with its callers, members, MCP tools and last errors",
+     kCalledService, kServiceShowOptions, service_show},
     {"capability", "list",
      "list the capability names, patterns and expressions to which messages can be addressed",
      kNoParameters, kCapabilityListOptions, capability_list},

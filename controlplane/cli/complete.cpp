@@ -120,6 +120,19 @@ Candidates agent_names(Client& client, const std::string& prefix) {
   return names;
 }
 
+Candidates service_names(Client& client, const std::string& prefix) {
+  constexpr std::uint32_t kMost = 200;
+  api::ListServicesRequest request;
+  request.set_prefix(prefix);
+  request.set_limit(kMost);
+  Candidates names;
+  if (const auto reply = client.call(request); reply) {
+    for (const auto& service : reply->services())
+      if (std::ranges::count(names, service.name()) == 0) names.push_back(service.name());
+  }
+  return names;
+}
+
 // Returns the names that the running router knows; empty if the router does not answer.
 Candidates values_of(Kind kind, Client& client, const std::string& prefix) {
   Candidates found;
@@ -129,6 +142,8 @@ Candidates values_of(Kind kind, Client& client, const std::string& prefix) {
     case Kind::kTarget:
     case Kind::kDestination:
       return agent_names(client, prefix);
+    case Kind::kService:
+      return service_names(client, prefix);
     case Kind::kPort:
       if (const auto ports = client.call(api::ListPortsRequest{}); ports) {
         for (const auto& port : ports->ports())

@@ -97,6 +97,7 @@ groups:
             Without free buffers the router loses frames. Run `sluice doctor` on it, and raise `dataplane.mbufs`.
 
       # Content rules drop messages on purpose, and other stations' frames are not for the router.
+      # The drops of a missing service are left to SluiceServiceMissing.
       - alert: SluiceMessagesDropped
         expr: >-
           (
@@ -107,6 +108,10 @@ groups:
           / on (job, instance) group_left ()
           sum by (job, instance) (rate(sluice_port_received_messages_total[5m]))
           > 0.01
+          unless on (job, instance, reason) (
+            sluice_port_dropped_messages_total{reason=~"unknown_destination|hold_full|hold_expired|empty_group"}
+            and on (job, instance) max_over_time(sluice_service_problems{problem="service_missing"}[5m]) > 0
+          )
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -228,6 +233,34 @@ groups:
           summary: "The certificate of the gateway at {{ $labels.instance }} expires soon"
           description: >-
             `sluice status` on its router says when. Renew it, and reload sluice-gateway.
+
+      # All routers know the problems of a service, and it gets one alert.
+      - alert: SluiceServiceMissing
+        expr: max by (job, service) (sluice_service_problems{problem="service_missing"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The service {{ $labels.service }} is called, and has no member
+          description: >-
+            Start it. `sluice service list` on any router names its tenant and its callers.
+
+      - alert: SluiceServiceFailing
+        expr: max by (job, service) (sluice_service_problems{problem="service_failing"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Most calls to the service {{ $labels.service }} fail
+          description: >-
+            `sluice service show NAME` on any router has its callers and its last errors.
+
+      - alert: SluiceServiceDegraded
+        expr: max by (job, service) (sluice_service_problems{problem="service_degraded"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A member of the service {{ $labels.service }} fails most of its calls
+          description: >-
+            `sluice service show NAME` on any router names the member, and has its last errors.
 
       # The rest is made from the code: SLUICE_UPDATE_GOLDEN=1 scripts/test metrics
 

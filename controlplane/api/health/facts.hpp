@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "calls.pb.h"
 #include "controlplane/api/health/trends.hpp"
 #include "passes.pb.h"
 #include "sluice.pb.h"
@@ -55,6 +56,7 @@ struct DropKind {
   std::string reason;
   std::string text;
   std::string remedy;
+  bool follows_absence = false;  // the calls to a missing service are dropped for this reason
 };
 
 // What sluice-gateway says of itself, at the address for metrics that gateway.yaml names.
@@ -129,6 +131,7 @@ struct Facts {
   std::vector<GatewayPort> gateway_ports;  // at which a gateway should be
   GatewayFacts gateway;
   std::vector<AgentUnit> agent_units;
+  api::ListServicesReply troubled_services;  // of all routers; those with enough fresh failures
 };
 
 // The key in Facts::recent of a value that a port, member, worker, process or reason has.

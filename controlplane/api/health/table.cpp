@@ -22,8 +22,8 @@ std::string_view word_of(Severity severity) noexcept {
 const std::vector<Row>& all_rows() {
   static const std::vector<Row> kAll = [] {
     std::vector<Row> rows;
-    for (const auto part :
-         {machine_rows(), network_rows(), service_rows(), agent_rows(), dataplane_rows()})
+    for (const auto part : {machine_rows(), network_rows(), service_rows(), agent_rows(),
+                            call_rows(), dataplane_rows()})
       rows.insert(rows.end(), part.begin(), part.end());
     return rows;
   }();

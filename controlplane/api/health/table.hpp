@@ -77,6 +77,9 @@ std::span<const Row> machine_rows();
 std::span<const Row> network_rows();
 std::span<const Row> agent_rows();
 std::span<const Row> service_rows();
+std::span<const Row> call_rows();
+// The check of a finding of call_rows() is this text, and then the name of its service.
+inline constexpr std::string_view kServiceCheck = "service ";
 
 const std::vector<Row>& all_rows();
 // Returns what is wrong, worst first.

@@ -9,8 +9,10 @@
 #include <algorithm>
 #include <exception>
 #include <iterator>
+#include <map>
 
 #include "config/os/missing_address.hpp"
+#include "controlplane/api/metrics/calls.hpp"
 #include "controlplane/api/metrics/cluster.hpp"
 #include "controlplane/api/metrics/credentials.hpp"
 #include "controlplane/api/metrics/dataplane.hpp"
@@ -58,8 +60,19 @@ std::vector<prometheus::MetricFamily> collect_problems(const health::Findings& p
     family.add(static_cast<double>(std::ranges::count(problems, row.name, &health::Finding::name)),
                {{"problem", std::string(row.name)}, {"level", std::string(word_of(row.severity))}});
   }
+  std::map<std::pair<std::string, std::string>, double> by_service;
+  for (const health::Finding& problem : problems) {
+    if (problem.check.starts_with(health::kServiceCheck))
+      ++by_service[{problem.name, problem.check.substr(health::kServiceCheck.size())}];
+  }
+  Family services("sluice_service_problems",
+                  "The problems of services, by their names; all routers have the same",
+                  Kind::kGauge);
+  for (const auto& [labels, count] : by_service)
+    services.add(count, {{"problem", labels.first}, {"service", labels.second}});
   Families families;
   family.into(families);
+  services.into(families);
   return families;
 }
 
@@ -73,15 +86,18 @@ class Collector final : public prometheus::Collectable {
   Families Collect() const override {
     Families families;
     replication::FleetStatus fleet;
+    CallMetrics call_figures;
     auto* const member = sources_.cluster.member.load();
     const auto* const exchange = sources_.cluster.exchange.load();
     run_([&] {
       families = collect_metrics(sources_);
+      if (sources_.calls != nullptr) call_figures = copy_calls(*sources_.calls);
       if (exchange != nullptr) fleet = exchange->status();
     });
     const auto add = [&families](Families more) {
       std::move(more.begin(), more.end(), std::back_inserter(families));
     };
+    add(collect_calls(call_figures));
     // The cluster member and the connections to other routers have threads of their own, and the
     // control thread must not wait for them.
     if (member != nullptr) add(collect_cluster(member->status()));

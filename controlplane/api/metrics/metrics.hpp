@@ -28,6 +28,10 @@ namespace prometheus {
 struct MetricFamily;
 }
 
+namespace sluice::calls {
+class CallDesk;
+}
+
 namespace sluice::controlplane {
 
 struct MetricSources {
@@ -47,6 +51,7 @@ struct MetricSources {
   const DeadLetters* dead_letters = nullptr;  // null only in tests
   std::function<std::uint64_t()> longest_pause_ns = [] { return std::uint64_t{0}; };
   std::function<health::Findings()> problems = {};  // waits for the control thread
+  const calls::CallDesk* calls = nullptr;           // null only in tests
 };
 
 std::vector<prometheus::MetricFamily> collect_metrics(const MetricSources& sources);

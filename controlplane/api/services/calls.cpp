@@ -2,6 +2,7 @@
 
 #include <tuple>
 
+#include "calls.grpc.pb.h"
 #include "capability.grpc.pb.h"
 #include "cluster.grpc.pb.h"
 #include "configuration.grpc.pb.h"
@@ -15,7 +16,7 @@
 #include "store.grpc.pb.h"
 
 namespace sluice::controlplane {
-namespace calls {
+namespace call_rows {
 namespace {
 
 template <class Method>
@@ -139,6 +140,11 @@ struct Capabilities final : Front<api::Capabilities> {
   SLUICE_CALL(Delete, kChanges, "address tenant")
   SLUICE_CALL(Drain, kChanges, "agent stop")
 };
+struct Calls final : Front<api::Calls> {
+  using Front::Front;
+  SLUICE_CALL(List, kObserves, "")
+  SLUICE_CALL(Show, kObserves, "")
+};
 struct Rules final : Front<api::Rules> {
   using Front::Front;
   SLUICE_CALL(List, kObserves, "")
@@ -205,18 +211,19 @@ struct Store final : Front<api::Store> {
 // Calls `visit` with a null pointer to each kind of front.
 template <class Visit>
 void for_each_front(const Visit& visit) {
-  using All = std::tuple<Router*, Agents*, Forwarding*, Cluster*, Capabilities*, Rules*, Passes*,
-                         Selectors*, Configuration*, DeadLetters*, Revocations*, Store*, LoadTest*>;
+  using All =
+      std::tuple<Router*, Agents*, Forwarding*, Cluster*, Capabilities*, Rules*, Passes*,
+                 Selectors*, Configuration*, DeadLetters*, Revocations*, Store*, LoadTest*, Calls*>;
   std::apply([&](auto*... kind) { (visit(kind), ...); }, All{});
 }
 
 }  // namespace
-}  // namespace calls
+}  // namespace call_rows
 
 std::vector<std::unique_ptr<grpc::Service>> fronts_of(std::span<grpc::Service* const> real,
                                                       const Gate& gate) {
   std::vector<std::unique_ptr<grpc::Service>> fronts;
-  calls::for_each_front([&]<class Kind>(Kind*) {
+  call_rows::for_each_front([&]<class Kind>(Kind*) {
     for (grpc::Service* service : real) {
       if (auto* fitting = dynamic_cast<typename Kind::Real*>(service))
         fronts.push_back(std::make_unique<Kind>(fitting, &gate));
@@ -227,7 +234,7 @@ std::vector<std::unique_ptr<grpc::Service>> fronts_of(std::span<grpc::Service* c
 
 std::vector<Call> all_calls() {
   std::vector<Call> all;
-  calls::for_each_front([&]<class Kind>(Kind*) {
+  call_rows::for_each_front([&]<class Kind>(Kind*) {
     const Kind front(nullptr, nullptr);
     all.insert(all.end(), front.rows().begin(), front.rows().end());
   });

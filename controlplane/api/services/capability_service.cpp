@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 
+#include "controlplane/api/services/calls_service.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/services.hpp"
 #include "controlplane/delivery/capabilities/explain.hpp"
@@ -60,6 +61,18 @@ std::string why_refused(link::RefusedReason reason) {
   }
   return fmt::format("the dataplane refused this address (reason {})",
                      static_cast<unsigned>(reason));
+}
+
+std::string who_calls(const calls::AskRouters& routers, const std::string& address) {
+  api::ListServicesRequest request;
+  request.set_prefix(address);
+  const api::ListServicesReply list = calls::list_services(routers, request);
+  for (const api::ServiceRow& service : list.services()) {
+    if (service.name() != address || service.callers().empty()) continue;
+    return fmt::format("but {}{} it, as `sluice service list` shows", service.callers(0).name(),
+                       service.callers_size() == 1 ? " calls" : " and others call");
+  }
+  return "and nobody uses it as an address";
 }
 
 Status check_sender(const Tenants& tenants, std::uint32_t tenant) {
@@ -193,10 +206,10 @@ grpc::Status CapabilityService::Show(grpc::ServerContext*,
     return true;
   });
   if (found) return grpc::Status::OK;
-  return {
-      grpc::StatusCode::NOT_FOUND,
-      fmt::format("no agent offers '{}', and nobody uses it as an address{}", expression->text(),
-                  suggest_capabilities(control_, subsystems_, expression->text()))};
+  return {grpc::StatusCode::NOT_FOUND,
+          fmt::format("no agent offers '{}', {}{}", expression->text(),
+                      who_calls(all_routers(control_, subsystems_), expression->text()),
+                      suggest_capabilities(control_, subsystems_, expression->text()))};
 }
 
 // ---- explain -----------------------------------------------------------------------------------

@@ -40,13 +40,14 @@ std::string_view remedy_for(DropReason reason) noexcept {
       return "`sluice tenant limits` shows which tenant it is; let it send less, or raise its "
              "tenants[].rate and tenants[].burst";
     case DropReason::kUnknownDestination:
-      return "start the agent, or correct the name that the sender uses; `sluice agent show NAME` "
-             "says whether it is registered";
+      return "start the agent, or correct the name that the sender uses; `sluice service list` "
+             "names what is called and missing, and its callers";
     case DropReason::kHoldFull:
-      return "start the agent that the messages wait for, or raise hold.per-id and hold.total";
+      return "start the agent that the messages wait for, which `sluice service list` names, or "
+             "raise hold.per-id and hold.total";
     case DropReason::kHoldExpired:
-      return "start the agent, or correct the name that the sender uses; `sluice agent show NAME` "
-             "says whether it is registered. For agents that start late, raise hold.time-ms";
+      return "start the agent, or correct the name that the sender uses; `sluice service list` "
+             "names what is called and missing. For agents that start late, raise hold.time-ms";
     case DropReason::kUnreachable:
       return "`sluice agent show NAME` has the agent's endpoint and state; for agents of other "
              "routers: `sluice cluster check`";
@@ -56,7 +57,8 @@ std::string_view remedy_for(DropReason reason) noexcept {
     case DropReason::kPortDown:
       return "restore the link; `sluice port list` shows the port";
     case DropReason::kEmptyGroup:
-      return "start a member; `sluice capability explain ADDRESS` says why none can be chosen";
+      return "start a member; `sluice service list` names the address, and `sluice capability "
+             "explain ADDRESS` says why none can be chosen";
     case DropReason::kTooBig:
       return "send smaller messages, or raise ports[].mtu";
     case DropReason::kEgressFull:

@@ -48,4 +48,11 @@ replication::FoundTraces find_traces_elsewhere(ControlThread& control, const Sub
       [&](replication::Finder& finder, auto done) { finder.find_traces(sought, std::move(done)); });
 }
 
+replication::FoundCalls find_calls_elsewhere(ControlThread& control, const Subsystems& subsystems,
+                                             const replication::SoughtCalls& sought) {
+  return answer_of<replication::FoundCalls>(
+      control, subsystems,
+      [&](replication::Finder& finder, auto done) { finder.find_calls(sought, std::move(done)); });
+}
+
 }  // namespace sluice::controlplane

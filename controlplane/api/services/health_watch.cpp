@@ -13,9 +13,12 @@
 #include "controlplane/api/health/facts.hpp"
 #include "controlplane/api/health/probe.hpp"
 #include "controlplane/api/health/probes.hpp"
+#include "controlplane/api/services/calls_service.hpp"
 #include "controlplane/api/services/cluster_view.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/health_facts.hpp"
+#include "controlplane/api/services/service_log.hpp"
+#include "controlplane/delivery/calls/call_desk.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::controlplane {
@@ -91,7 +94,8 @@ HealthWatch::HealthWatch(asio::io_context& io, const Subsystems& subsystems)
     : control_(io),
       subsystems_(subsystems),
       probes_(std::make_unique<Probes>()),
-      history_(std::make_unique<History>()) {}
+      history_(std::make_unique<History>()),
+      service_log_(std::make_unique<ServiceLog>(all_routers(control_, subsystems_))) {}
 
 HealthWatch::~HealthWatch() = default;
 
@@ -101,11 +105,16 @@ void HealthWatch::tick(std::uint64_t now_ns) {
   history_->next_ns = now_ns + kNsPerSecond;
   sample();
   if (history_->samples++ % 2 != 0) return;
+  if (subsystems_.calls != nullptr) service_log_->tick(subsystems_.calls->table().has_suspects());
   ask_probes();
   const std::string& file = subsystems_.runtime.config_file();
   probes_->units.ask([directory = watching::beside(file, "agents")](const auto&) {
     return health::look_at_units(directory);
   });
+}
+
+void HealthWatch::stop() {
+  service_log_->stop();
 }
 
 void HealthWatch::sample() {
@@ -168,6 +177,7 @@ health::Facts HealthWatch::gather() {
   });
   if (const auto view = view_cluster(control_, subsystems_))
     watching::fill_cluster(*view, *facts.status.mutable_cluster());
+  facts.troubled_services = calls::troubled_services(all_routers(control_, subsystems_));
   const auto add_disk = [&](const Probes::Disk& probe, const char* use, const std::string& path) {
     auto [disk, waits_ns] = probe.latest(kPatience);
     facts.disk_waits.push_back({use, path, waits_ns});

@@ -1,7 +1,8 @@
 // Gathers the facts for the table of problems (controlplane/api/health/table.hpp), and puts the
 // verdict into the router's status. What the control thread knows is read at the time of asking;
 // counters are sampled each second; disks, files and other processes are asked by probes, so that
-// one that hangs delays a status by a third of a second at most.
+// one that hangs delays a status by a third of a second at most. So does a silent router, when all
+// are asked about their calls.
 #pragma once
 
 #include <cstdint>
@@ -17,6 +18,8 @@ class StatusReply;
 
 namespace sluice::controlplane {
 
+class ServiceLog;
+
 class HealthWatch {
  public:
   HealthWatch(asio::io_context& io, const Subsystems& subsystems);
@@ -30,6 +33,7 @@ class HealthWatch {
   // Any thread but the control thread, for which these wait.
   void fill(api::StatusReply& reply);
   health::Findings problems();
+  void stop();  // after the last tick()
 
  private:
   struct Probes;
@@ -43,6 +47,7 @@ class HealthWatch {
   Subsystems subsystems_;
   std::unique_ptr<Probes> probes_;
   std::unique_ptr<History> history_;  // control thread
+  std::unique_ptr<ServiceLog> service_log_;
 };
 
 }  // namespace sluice::controlplane

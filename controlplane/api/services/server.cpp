@@ -14,6 +14,7 @@
 #include "config/load/read_socket.hpp"
 #include "config/process/log.hpp"
 #include "controlplane/api/services/calls.hpp"
+#include "controlplane/api/services/calls_service.hpp"
 #include "controlplane/api/services/capability_service.hpp"
 #include "controlplane/api/services/cluster_service.hpp"
 #include "controlplane/api/services/configuration_service.hpp"
@@ -99,6 +100,7 @@ struct ApiServer::Impl {
         cluster(control, subsystems, streams, stopping),
         store(control, subsystems, streams, stopping),
         capabilities(control, subsystems, streams),
+        calls(control, subsystems),
         rules(control, subsystems),
         passes(control, subsystems),
         load_test(control, subsystems),
@@ -118,6 +120,7 @@ struct ApiServer::Impl {
   ClusterService cluster;
   StoreService store;
   CapabilityService capabilities;
+  CallsService calls;
   RulesService rules;
   PassesService passes;
   LoadTestService load_test;
@@ -145,7 +148,7 @@ Result<std::unique_ptr<ApiServer>> ApiServer::create(const ApiOptions& options,
       &impl->router,    &impl->agents,        &impl->forwarding,   &impl->cluster,
       &impl->store,     &impl->capabilities,  &impl->rules,        &impl->passes,
       &impl->selectors, &impl->configuration, &impl->dead_letters, &impl->revocations,
-      &impl->load_test};
+      &impl->load_test, &impl->calls};
   if (auto ok = impl->full.open({options.socket, options.group, std::nullopt}, services); !ok)
     return std::unexpected(ok.error());
   // The router works without this socket, so a failure is only logged.

@@ -141,6 +141,9 @@ FoundSelectors find_selectors_elsewhere(ControlThread& control, const Subsystems
 // Asks the other routers for the records of a message.
 replication::FoundTraces find_traces_elsewhere(ControlThread& control, const Subsystems& subsystems,
                                                const replication::SoughtTraces& sought);
+// Asks the other routers about the calls of their agents.
+replication::FoundCalls find_calls_elsewhere(ControlThread& control, const Subsystems& subsystems,
+                                             const replication::SoughtCalls& sought);
 // Returns this router's records of the messages from `source` with this sequence number. Control
 // thread.
 std::vector<api::TraceMessage> kept_traces(const TraceLog& log, const config::Config& config,

@@ -28,6 +28,10 @@
 #include "controlplane/state/reload/committer.hpp"
 #include "controlplane/store/index.hpp"
 
+namespace sluice::calls {
+class CallDesk;
+}
+
 namespace sluice::controlplane {
 
 class HealthWatch;
@@ -81,6 +85,7 @@ struct Subsystems {
   Selectors* selectors = nullptr;          // likewise
   DeadLetterDesk* dead_letters = nullptr;  // null only in tests
   Committer* committer = nullptr;          // likewise; any thread but the control thread
+  calls::CallDesk* calls = nullptr;        // null only in tests
   HealthWatch* health = nullptr;           // likewise
 };
 

@@ -6,6 +6,7 @@
 #include "controlplane/cli/router/rates.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/shell/watch.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::cli {
@@ -131,31 +132,12 @@ void print_sample(Context& c, const api::StatsReply& s, const Rates* rates, bool
     c.print(json.end_object().take());
     return;
   }
-  // On a terminal each sample replaces the previous one.
-  if (c.args.has("watch")) c.print(c.environment.terminal ? "\x1b[H\x1b[2J" : "\n");
+  begin_sample(c);
   if (restarted)
     c.print(c.paint.warn(
         "the counters were reset: the dataplane restarted, or the counters were cleared\n"));
   if (rates != nullptr) c.print(fmt::format("per second, over {:.1f} s\n", rates->seconds()));
   c.print(port_table(s, rates, c.paint) + worker_table(s, rates, c.paint));
-}
-
-// Repeats the request as specified by --watch and --samples; `print` prints each reply.
-template <class Request, class Print>
-Outcome watch(Context& c, const Request& request, Print print) {
-  const std::uint64_t samples = c.args.has("samples") ? c.args.number("samples") : UINT64_MAX;
-  auto period = c.args.has("watch") ? c.args.duration("watch") : std::chrono::nanoseconds(0);
-  if (c.args.has("watch") && period < std::chrono::milliseconds(100)) {
-    return wrong_usage("--watch: the interval must be at least 100 ms");
-  }
-  for (std::uint64_t n = 0; n < samples; ++n) {
-    if (n > 0) c.environment.sleep(period);
-    const auto reply = c.client.call(request);
-    if (!reply) return std::unexpected(reply.error());
-    print(*reply);
-    if (!c.args.has("watch") || !c.can_print()) break;
-  }
-  return kDone;
 }
 
 std::string drop_table(const api::DropsReply& now, const api::DropsReply* before,
@@ -231,7 +213,7 @@ Outcome drops(Context& c) {
       c.print(JsonWriter(!c.args.has("watch")).value(now).take());
       return;
     }
-    if (c.args.has("watch")) c.print(c.environment.terminal ? "\x1b[H\x1b[2J" : "\n");
+    begin_sample(c);
     const bool comparable = before && before->dataplane_instance() == now.dataplane_instance() &&
                             now.taken_ns() > before->taken_ns();
     c.print(drop_table(now, comparable ? &*before : nullptr, c.paint));

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <grpcpp/grpcpp.h>
 
+#include "calls.grpc.pb.h"
 #include "capability.grpc.pb.h"
 #include "cluster.grpc.pb.h"
 #include "configuration.grpc.pb.h"
@@ -109,6 +110,7 @@ struct Client::Stubs {
         Configuration(api::Configuration::NewStub(channel)),
         Store(api::Store::NewStub(channel)),
         Capabilities(api::Capabilities::NewStub(channel)),
+        Calls(api::Calls::NewStub(channel)),
         Passes(api::Passes::NewStub(channel)),
         LoadTest(api::LoadTest::NewStub(channel)),
         Revocations(api::Revocations::NewStub(channel)),
@@ -125,6 +127,7 @@ struct Client::Stubs {
   std::unique_ptr<api::Configuration::Stub> Configuration;
   std::unique_ptr<api::Store::Stub> Store;
   std::unique_ptr<api::Capabilities::Stub> Capabilities;
+  std::unique_ptr<api::Calls::Stub> Calls;
   std::unique_ptr<api::Passes::Stub> Passes;
   std::unique_ptr<api::LoadTest::Stub> LoadTest;
   std::unique_ptr<api::Revocations::Stub> Revocations;

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "calls.pb.h"
 #include "capability.pb.h"
 #include "cluster.pb.h"
 #include "configuration.pb.h"
@@ -66,6 +67,8 @@
   X(Capabilities, Add, AddCapabilityRequest, AddCapabilityReply)             \
   X(Capabilities, Delete, DeleteCapabilityRequest, DeleteCapabilityReply)    \
   X(Capabilities, Drain, DrainAgentRequest, DrainAgentReply)                 \
+  X(Calls, List, ListServicesRequest, ListServicesReply)                     \
+  X(Calls, Show, ShowServiceRequest, ShowServiceReply)                       \
   X(Revocations, Revoke, RevokeRequest, RevokeReply)                         \
   X(Passes, Create, CreatePassRequest, CreatePassReply)                      \
   X(Passes, List, ListPassesRequest, ListPassesReply)                        \

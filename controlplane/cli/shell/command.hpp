@@ -23,6 +23,7 @@ enum class Kind : std::uint8_t {
   kTarget,       // agent, capability or id of either
   kCapability,   // name
   kAddress,      // name, pattern or expression
+  kService,      // a name in `service list`
   kDestination,  // a target or an address
   kPolicy,       // turn, hash, least, range
   kPreference,   // any, local, zone

@@ -33,6 +33,9 @@ Outcome agent_list(Context& c);
 Outcome agent_show(Context& c);
 Outcome agent_resolve(Context& c);
 Outcome agent_token(Context& c);
+// service_commands.cpp
+Outcome service_list(Context& c);
+Outcome service_show(Context& c);
 // capability_commands.cpp
 Outcome agent_drain(Context& c);
 Outcome capability_list(Context& c);

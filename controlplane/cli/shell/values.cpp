@@ -256,6 +256,7 @@ Status check_value(Kind kind, std::string_view text) {
     case Kind::kText:
     case Kind::kAnyText:
     case Kind::kNode:
+    case Kind::kService:
     case Kind::kFile:
     case Kind::kConfigKey:
     case Kind::kConfigValue:

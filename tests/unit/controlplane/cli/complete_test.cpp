@@ -40,6 +40,7 @@ TEST_F(Complete, NamesTheRouterKnows) {
   EXPECT_EQ(at("sluice stats --port a"), "agents\n");
   EXPECT_EQ(at("sluice agent show acme/"), "acme/prod/translate/7\n");
   EXPECT_EQ(router_.state().requests.back(), R"(List limit: 200 name_prefix: "acme/")");
+  EXPECT_EQ(at("sluice service show f"), "files\n");
   EXPECT_EQ(at("sluice peer delete "), "r2\n");
   EXPECT_EQ(at("sluice agent list --tenant "), "research\n");
   EXPECT_EQ(at("sluice --socket /nowhere port show "), "");  // that router does not answer

@@ -22,6 +22,7 @@ struct FakeControlPlane::Services {
         cluster(state),
         store(state),
         capabilities(state),
+        calls(state),
         rules(state),
         selectors(state),
         revocations(state),
@@ -139,6 +140,12 @@ struct FakeControlPlane::Services {
     FAKE(Drain, DrainAgentRequest, DrainAgentReply, *answer = s.drained)
     FakeState& s;
   };
+  struct Calls : api::Calls::Service {
+    explicit Calls(FakeState& state) : s(state) {}
+    FAKE(List, ListServicesRequest, ListServicesReply, *answer = s.services)
+    FAKE(Show, ShowServiceRequest, ShowServiceReply, *answer = s.service)
+    FakeState& s;
+  };
   struct Rules : api::Rules::Service {
     explicit Rules(FakeState& state) : s(state) {}
     FAKE(List, ListRulesRequest, ListRulesReply, *answer = s.rules)
@@ -183,6 +190,7 @@ struct FakeControlPlane::Services {
   Cluster cluster;
   Store store;
   Capabilities capabilities;
+  Calls calls;
   Rules rules;
   Selectors selectors;
   Revocations revocations;
@@ -203,6 +211,7 @@ FakeControlPlane::FakeControlPlane() : services_(std::make_unique<Services>(stat
   builder.RegisterService(&services_->store);
   builder.RegisterService(&services_->cluster);
   builder.RegisterService(&services_->capabilities);
+  builder.RegisterService(&services_->calls);
   builder.RegisterService(&services_->rules);
   builder.RegisterService(&services_->selectors);
   builder.RegisterService(&services_->revocations);

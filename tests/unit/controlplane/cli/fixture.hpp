@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "calls.grpc.pb.h"
 #include "capability.grpc.pb.h"
 #include "cluster.grpc.pb.h"
 #include "configuration.grpc.pb.h"
@@ -77,6 +78,8 @@ struct FakeState {
   api::ExplainCapabilityReply explained;
   api::DrainAgentReply drained;
   api::ListRulesReply rules;
+  api::ListServicesReply services;
+  api::ShowServiceReply service;
   api::CommitConfigReply committed;
   api::ConfigStateReply config_state;
   api::AddAgentsReply agents_added;
@@ -130,6 +133,7 @@ class FakeControlPlane {
 
 // A router with something of everything, for the golden texts.
 void fill(FakeState& state);
+void fill_services(FakeState& state);
 void fill_limits_and_traces(FakeState& state, const api::Tenant& tenant);
 
 // The file of expected output with this name; each noun has a folder.

@@ -589,6 +589,7 @@ void fill(FakeState& state) {
   fill_stats(state);
   fill_forwarding(state);
   fill_capabilities(state);
+  fill_services(state);
 }
 
 }  // namespace sluice::cli

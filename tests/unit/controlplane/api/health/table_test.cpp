@@ -123,6 +123,19 @@ TEST(Problems, AStepThatCorrectsTheClockIsNone) {
   EXPECT_EQ(names_of(find_problems(router.facts)), "");
 }
 
+TEST(Problems, ARemedyIsSafeToPaste) {
+  Facts facts;
+  facts.status.mutable_dataplane();
+  for (const char* name : {"a/* and $(b)", "a'; b"}) {
+    facts.troubled_services.add_services()->set_name(name);
+    facts.troubled_services.mutable_services()->rbegin()->set_health(api::HEALTH_MISSING);
+  }
+  const Findings found = find_problems(facts);
+  ASSERT_EQ(found.size(), 2U);
+  EXPECT_TRUE(found[0].remedy.ends_with("`sluice service show 'a/* and $(b)' --tenant 0`"));
+  EXPECT_TRUE(found[1].remedy.ends_with("`sluice service list --tenant 0`"));
+}
+
 TEST(Trends, ACounterThatIsClearedHasNotGrown) {
   Trends trends;
   for (const std::uint64_t value : {500U, 510U, 3U, 5U})
@@ -179,7 +192,8 @@ TEST(Problems, FireTheirAlertsUnderPromtool) {
   std::string series;
   std::string fired;
   for (const Cause& cause : all_causes()) {
-    if (!rules.contains(fmt::format("problem=\"{}\"", cause.row))) continue;  // see alerts_test.yml
+    // alerts_test.yml has the others.
+    if (!rules.contains(fmt::format("health_problems{{problem=\"{}\"", cause.row))) continue;
     ToyRouter router;
     cause.provoke(router);
     router.pass(kSeconds);

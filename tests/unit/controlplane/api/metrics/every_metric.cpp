@@ -9,12 +9,14 @@
 #include <string>
 #include <utility>
 
+#include "controlplane/api/metrics/calls.hpp"
 #include "controlplane/api/metrics/cluster.hpp"
 #include "controlplane/api/metrics/dataplane.hpp"
 #include "controlplane/api/metrics/exchange.hpp"
 #include "controlplane/api/metrics/metrics.hpp"
 #include "controlplane/routing/host/kernel.hpp"
 #include "sluice/base/names.hpp"
+#include "tests/unit/controlplane/delivery/calls/reporting_router.hpp"
 
 namespace sluice::controlplane {
 namespace {
@@ -146,7 +148,14 @@ std::vector<prometheus::MetricFamily> every_metric() {
   status->lookups = link::Lookups::kDirect;
   add(collect_dataplane(*status, std::vector<std::string>{"p1"}, true));
   add(collect_cluster({}));
-  add(collect_problems({}));
+  health::Findings problems;
+  for (const health::Row& row : health::call_rows())
+    problems.push_back({row.severity, "service files", {}, {}, std::string(row.name)});
+  add(collect_problems(problems));
+  calls::ReportingRouter router;
+  for (const auto reason : {CallFailure::kToolError, CallFailure::kCancelled})
+    router.report({.to = "files", .failed = 1, .reason = reason, .tool = "read"});
+  add(collect_calls(copy_calls(router.desk)));
   replication::FleetStatus fleet;
   fleet.routers.resize(1);
   add(collect_exchange(fleet, {}));

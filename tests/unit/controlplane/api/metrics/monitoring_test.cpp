@@ -93,6 +93,7 @@ class Exported {
     static const std::regex kValue(R"([^|]+)");
     if (kOfPrometheus.contains(label)) return;
     const auto known = labels.find(label);
+    if (known != labels.end() && values.starts_with('$')) return;  // a variable of the dashboard
     for (const auto& value : matches(values, kValue)) {
       if (known == labels.end() || !known->second.contains(value[0]))
         wrong.insert(label + "=" + value[0].str());
@@ -132,10 +133,9 @@ TEST(Monitoring, AlertsUseExportedMetricsAndNameACommand) {
   EXPECT_GT(alerts, 0U);
 }
 
-TEST(Monitoring, DashboardUsesExportedMetrics) {
-  const Exported exported;
+void check_dashboard(const Exported& exported, const char* file) {
   std::size_t queries = 0;
-  const auto dashboard = read("grafana-dashboard.json");
+  const auto dashboard = read(file);
   for (const auto& panel : dashboard["panels"]) {
     for (const auto& target : panel["targets"]) {
       ++queries;
@@ -151,6 +151,12 @@ TEST(Monitoring, DashboardUsesExportedMetrics) {
     if (!query) continue;  // the data source
     EXPECT_EQ(exported.unknown(query.as<std::string>(), ""), Strings{});
   }
+}
+
+TEST(Monitoring, DashboardsUseExportedMetrics) {
+  const Exported exported;
+  check_dashboard(exported, "grafana-dashboard.json");
+  check_dashboard(exported, "grafana-services.json");
 }
 
 }  // namespace

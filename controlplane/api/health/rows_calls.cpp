@@ -1,0 +1,89 @@
+// Rows for services, by the calls that their callers report at any router.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "controlplane/api/health/facts.hpp"
+#include "controlplane/api/health/table.hpp"
+
+namespace sluice::health {
+namespace called {
+namespace {
+
+constexpr int kCallersNamed = 3;
+
+std::string callers_of(const api::ServiceRow& service) {
+  std::vector<std::string> names;
+  for (const api::ServiceCaller& caller : service.callers())
+    if (caller.failed() != 0) names.push_back(caller.name());
+  if (names.size() > kCallersNamed) {
+    names[kCallersNamed] = fmt::format("and {} more", names.size() - kCallersNamed);
+    names.resize(kCallersNamed + 1);
+  }
+  return names.empty() ? "" : fmt::format("; called by {}", fmt::join(names, ", "));
+}
+
+// Agents choose the name, and an operator pastes the command into a shell.
+std::string show_command(const api::ServiceRow& service) {
+  constexpr std::string_view kPlain =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._:=-";
+  const std::string& name = service.name();
+  if (name.starts_with('-') || name.find_first_of("'`") != std::string::npos)
+    return fmt::format("sluice service list --tenant {}", service.tenant());
+  const bool is_plain = name.find_first_not_of(kPlain) == std::string::npos;
+  return fmt::format("sluice service show {0}{1}{0} --tenant {2}", is_plain ? "" : "'", name,
+                     service.tenant());
+}
+
+void add_services(const Facts& facts, api::ServiceHealth health, std::string_view remedy,
+                  Found& found) {
+  const auto& services = facts.troubled_services.services();
+  for (const api::ServiceRow& service : services) {
+    if (service.health() != health) continue;
+    const std::string tenant =
+        service.tenant_name().empty() ? std::to_string(service.tenant()) : service.tenant_name();
+    found.add(std::string(kServiceCheck) + service.name(),
+              fmt::format("{}{} (tenant {})", service.problem(), callers_of(service), tenant),
+              fmt::format("{}: `{}`", remedy, show_command(service)));
+  }
+  if (facts.troubled_services.more() && !services.empty() && services.rbegin()->health() == health)
+    found.add("services", "more of them have problems", "sluice service list");
+}
+
+void service_missing(const Facts& facts, Found& found) {
+  add_services(facts, api::HEALTH_MISSING, "start it, or correct the name that its callers use",
+               found);
+}
+
+void service_failing(const Facts& facts, Found& found) {
+  add_services(facts, api::HEALTH_FAILING, "see its last errors", found);
+}
+
+void service_degraded(const Facts& facts, Found& found) {
+  add_services(facts, api::HEALTH_DEGRADED, "mend or stop that member; see its last errors", found);
+}
+
+// clang-format off
+constexpr Row kRows[] = {
+    {"service_missing", Severity::kHarms, {"SluiceServiceMissing"},
+     "A service is called, and has no member",
+     "start it; `sluice service list` names it and its callers", service_missing},
+    {"service_failing", Severity::kHarms, {"SluiceServiceFailing"},
+     "Most calls to a service fail",
+     "`sluice service show NAME` has its last errors", service_failing},
+    {"service_degraded", Severity::kHarms, {"SluiceServiceDegraded"},
+     "One of several members of a service fails most of its calls",
+     "`sluice service show NAME` names the member", service_degraded},
+};
+// clang-format on
+
+}  // namespace
+}  // namespace called
+
+std::span<const Row> call_rows() {
+  return called::kRows;
+}
+
+}  // namespace sluice::health

@@ -1,0 +1,143 @@
+#include "controlplane/api/metrics/calls.hpp"
+
+#include <limits>
+#include <string>
+#include <utility>
+
+namespace sluice::controlplane {
+namespace called {
+namespace {
+
+// Bounds are the powers of two from 64 us to 134 s, which are also bounds of the reports' buckets.
+constexpr std::size_t kFirstBound = time_bucket(64);
+constexpr std::size_t kLastBound = time_bucket(std::uint64_t{1} << 27);
+constexpr std::size_t kBucketsPerBound = 4;
+constexpr std::array<const char*, calls::kServiceKinds> kKinds = {"capability", "name", "id",
+                                                                  "other"};
+
+prometheus::MetricFamily histograms(const char* name, const char* help) {
+  return {name, help, prometheus::MetricType::Histogram, {}};
+}
+
+void add_times(const calls::Histogram<std::uint64_t>& times, std::uint64_t sum_us,
+               const Labels& labels, prometheus::MetricFamily& to) {
+  if (times.empty()) return;
+  prometheus::ClientMetric& metric = to.metric.emplace_back();
+  metric.label = labels;
+  std::uint64_t count = 0;
+  std::size_t next = 0;
+  const auto add_below = [&](std::size_t bound, double seconds) {
+    for (; next < times.counts().size() && times.first() + next < bound; ++next)
+      count += times.counts()[next];
+    metric.histogram.bucket.push_back({count, seconds});
+  };
+  for (std::size_t bound = kFirstBound; bound <= kLastBound; bound += kBucketsPerBound)
+    add_below(bound, static_cast<double>(bucket_begin_us(bound)) / 1e6);
+  add_below(kTimeBuckets, std::numeric_limits<double>::infinity());
+  metric.histogram.sample_count = count;
+  metric.histogram.sample_sum = static_cast<double>(sum_us) / 1e6;
+}
+
+// A series appears with its first count.
+template <class Label, std::size_t Size>
+void add_counts(const std::array<std::uint64_t, Size>& counts, const char* label, Labels labels,
+                Family& to) {
+  labels.push_back({label, {}});
+  for (std::size_t index = 0; index < Size; ++index) {
+    if (counts[index] == 0) continue;
+    labels.back().value = to_string(static_cast<Label>(index));
+    to.add(static_cast<double>(counts[index]), labels);
+  }
+}
+
+void collect_services(const CallMetrics& figures, Families& families) {
+  Family all("sluice_service_calls_total", "Calls of this router's agents that have ended",
+             Kind::kCounter);
+  Family failed("sluice_service_failed_calls_total", "Those that failed or were cancelled",
+                Kind::kCounter);
+  auto waited = histograms("sluice_service_waited_seconds", "Time until a member took a call");
+  auto taken = histograms("sluice_service_taken_seconds", "Time from a call's begin to its end");
+  for (const calls::Exported& row : figures.rows) {
+    if (!row.tool.empty()) continue;
+    const Labels labels{{"tenant", std::to_string(row.tenant)},
+                        {"service", row.name},
+                        {"kind", kKinds[static_cast<std::size_t>(row.kind)]}};
+    add_counts<CallKind>(row.total.calls, "call", labels, all);
+    add_counts<CallFailure>(row.total.failed, "reason", labels, failed);
+    add_times(row.total.waited, row.total.waited_us, labels, waited);
+    add_times(row.total.taken, row.total.taken_us, labels, taken);
+  }
+  all.into(families);
+  failed.into(families);
+  families.push_back(std::move(waited));
+  families.push_back(std::move(taken));
+}
+
+void collect_tools(const CallMetrics& figures, Families& families) {
+  Family all("sluice_service_tool_calls_total",
+             "Calls of MCP tools, which also count for their service", Kind::kCounter);
+  Family failed("sluice_service_tool_failed_calls_total", "Those that failed or were cancelled",
+                Kind::kCounter);
+  auto taken = histograms("sluice_service_tool_taken_seconds", "Time that a tool's call took");
+  for (const calls::Exported& row : figures.rows) {
+    if (row.tool.empty()) continue;
+    const Labels labels{{"tenant", std::to_string(row.tenant)},
+                        {"service", row.name},
+                        {"kind", kKinds[static_cast<std::size_t>(row.kind)]},
+                        {"tool", row.tool}};
+    all.add(static_cast<double>(row.total.all_calls()), labels);
+    add_counts<CallFailure>(row.total.failed, "reason", labels, failed);
+    add_times(row.total.taken, row.total.taken_us, labels, taken);
+  }
+  all.into(families);
+  failed.into(families);
+  families.push_back(std::move(taken));
+}
+
+void collect_reports(const CallMetrics& figures, Families& families) {
+  Family agents("sluice_service_caller_agents",
+                "Registered agents by whether they report their calls", Kind::kGauge);
+  Family without_row("sluice_service_calls_without_row_total",
+                     "Calls for whose destination a table had no room", Kind::kCounter);
+  for (const auto& [number, own] : figures.tenants) {
+    const std::string tenant = std::to_string(number);
+    agents.add(static_cast<double>(own.reporting), {{"tenant", tenant}, {"reports", "yes"}});
+    agents.add(static_cast<double>(own.not_reporting), {{"tenant", tenant}, {"reports", "no"}});
+    without_row.add(static_cast<double>(own.calls_without_row), {{"tenant", tenant}});
+  }
+  agents.into(families);
+  without_row.into(families);
+  Family reports("sluice_service_reports_total", "Reports of callers, by what became of them",
+                 Kind::kCounter);
+  const ReportCounters& counters = figures.reports;
+  for (const auto& [result, count] :
+       {std::pair("taken", counters.taken), std::pair("repeated", counters.repeated),
+        std::pair("malformed", counters.malformed),
+        std::pair("unregistered", counters.unregistered)}) {
+    reports.add(static_cast<double>(count), {{"result", result}});
+  }
+  reports.into(families);
+}
+
+}  // namespace
+}  // namespace called
+
+CallMetrics copy_calls(const calls::CallDesk& desk) {
+  CallMetrics figures{desk.table().exported(), {}, desk.reports().counters()};
+  for (const auto& [tenant, info] : desk.tenants()) {
+    figures.tenants[tenant] = {desk.reports().count(tenant, Reporting::kYes),
+                               desk.reports().count(tenant, Reporting::kNo),
+                               desk.table().calls_without_row().of(tenant)};
+  }
+  return figures;
+}
+
+Families collect_calls(const CallMetrics& figures) {
+  Families families;
+  called::collect_services(figures, families);
+  called::collect_tools(figures, families);
+  called::collect_reports(figures, families);
+  return families;
+}
+
+}  // namespace sluice::controlplane

@@ -1,0 +1,29 @@
+// Metrics of the calls that this router's agents have reported. Each call is counted at one router,
+// so the metrics of all routers can be added. The control thread only copies the figures.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "controlplane/api/metrics/family.hpp"
+#include "controlplane/delivery/calls/call_desk.hpp"
+
+namespace sluice::controlplane {
+
+struct CallMetrics {
+  struct OfTenant {
+    std::uint64_t reporting = 0;  // agents
+    std::uint64_t not_reporting = 0;
+    std::uint64_t calls_without_row = 0;
+  };
+  std::vector<calls::Exported> rows;
+  std::map<std::uint16_t, OfTenant> tenants;
+  ReportCounters reports;
+};
+
+CallMetrics copy_calls(const calls::CallDesk& desk);  // control thread
+Families collect_calls(const CallMetrics& figures);   // any thread
+
+}  // namespace sluice::controlplane

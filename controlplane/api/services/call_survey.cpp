@@ -1,0 +1,258 @@
+#include "controlplane/api/services/call_survey.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <span>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "controlplane/api/services/call_sums.hpp"
+#include "sluice/base/bytes.hpp"
+#include "sluice/base/clock.hpp"
+
+namespace sluice::calls {
+namespace {
+
+constexpr std::uint64_t kStatusPatienceNs = 250 * kNsPerMs;
+constexpr std::size_t kMostSuspects = 64;
+constexpr std::size_t kMostProblems = 20;
+
+class Survey {
+ public:
+  // `patience_ns`: 0 is that for operators.
+  Survey(const AskRouters& ask, std::uint64_t patience_ns) : ask_(ask), patience_ns_(patience_ns) {}
+
+  // Returns the first services; `more` says whether there are others.
+  std::vector<Rank> rank(const sheet::Question::Ranking& wanted, bool with_coverage, bool& more);
+  // At most kMostServicesAsked; with `deep`, one.
+  std::vector<ServiceSums> sum(std::span<const Rank> ranks, bool deep);
+  const KnownAgents& known() const { return known_; }
+  void describe(api::CallCoverage& to) const;
+
+ private:
+  using Sheets = std::vector<std::pair<std::string, sheet::Sheet>>;
+  Sheets ask(const sheet::Question& question);
+  void add_coverage(const sheet::Coverage& told);
+
+  const AskRouters& ask_;
+  std::uint64_t patience_ns_;
+  std::vector<std::string> answered_;
+  std::set<std::string> silent_;
+  std::set<std::string> old_;
+  KnownAgents known_;
+  sheet::Coverage coverage_;
+  std::map<std::pair<std::uint32_t, std::string>, std::uint64_t> quiet_;
+};
+
+Survey::Sheets Survey::ask(const sheet::Question& question) {
+  replication::SoughtCalls sought{question.SerializeAsString(), silent_, patience_ns_};
+  sought.without.insert(old_.begin(), old_.end());
+  const replication::FoundCalls found = ask_(sought);
+  silent_.insert(found.silent.begin(), found.silent.end());
+  old_.insert(found.unable.begin(), found.unable.end());
+  Sheets sheets;
+  answered_.clear();
+  for (const auto& [router, bytes] : found.answers) {
+    sheet::Sheet sheet;
+    if (!sheet.ParseFromString(bytes) || sheet.services_size() != question.services_size()) {
+      silent_.insert(router);
+      continue;
+    }
+    answered_.push_back(router);
+    known_.add(router, sheet);
+    sheets.emplace_back(router, std::move(sheet));
+  }
+  known_.is_complete = silent_.empty() && old_.empty();
+  return sheets;
+}
+
+std::vector<Rank> Survey::rank(const sheet::Question::Ranking& wanted, bool with_coverage,
+                               bool& more) {
+  sheet::Question question;
+  *question.mutable_ranking() = wanted;
+  question.set_coverage(with_coverage);
+  std::map<ServiceKey, Rank> all;
+  for (const auto& [router, sheet] : ask(question)) {
+    more = more || sheet.more();
+    add_coverage(sheet.coverage());
+    const int count = std::min(sheet.ranks_size(), static_cast<int>(wanted.most()));
+    for (int i = 0; i < count; ++i) {
+      const auto key = read(sheet.ranks(i).key());
+      if (!key || (wanted.has_tenant() && key->tenant != wanted.tenant())) continue;
+      if (wanted.exact() ? key->name != wanted.prefix() : !key->name.starts_with(wanted.prefix()))
+        continue;
+      Rank& rank = all[*key];
+      rank.key = *key;
+      rank.is_suspect = rank.is_suspect || sheet.ranks(i).suspect();
+      rank.calls += sheet.ranks(i).calls();
+    }
+  }
+  std::vector<Rank> ranks;
+  ranks.reserve(all.size());
+  for (auto& [key, rank] : all)
+    ranks.push_back(std::move(rank));
+  more = keep_first(ranks, wanted.most()) || more;
+  return ranks;
+}
+
+std::vector<ServiceSums> Survey::sum(std::span<const Rank> ranks, bool deep) {
+  sheet::Question question;
+  question.set_deep(deep);
+  std::vector<ServiceSums> sums;
+  for (const Rank& rank : ranks) {
+    write(rank.key, *question.add_services());
+    sums.emplace_back(rank.key);
+  }
+  for (const auto& [router, sheet] : ask(question)) {
+    for (std::size_t i = 0; i < sums.size(); ++i) {
+      if (!sums[i].add(sheet.services(static_cast<int>(i))) || !deep) continue;
+      for (const sheet::Agent& agent : sheet.agents())
+        if (agent.id().size() == sizeof(Id)) sums[i].add_member(load<Id>(agent.id().data()));
+    }
+  }
+  sheet::Question for_names;
+  for (const ServiceSums& service : sums) {
+    for (const Id& id : service.agents_wanted(deep))
+      if (!known_.agents.contains(id)) for_names.add_agents(bytes_of(id));
+  }
+  if (!for_names.agents().empty()) ask(for_names);
+  return sums;
+}
+
+void Survey::add_coverage(const sheet::Coverage& told) {
+  coverage_.set_not_reporting(coverage_.not_reporting() + told.not_reporting());
+  coverage_.set_calls_without_row(coverage_.calls_without_row() + told.calls_without_row());
+  coverage_.set_reports_refused(coverage_.reports_refused() + told.reports_refused());
+  for (int i = 0; i < std::min(told.quiet_size(), static_cast<int>(kMostQuiet)); ++i)
+    quiet_[{told.quiet(i).tenant(), safe_text(told.quiet(i).name())}] += told.quiet(i).agents();
+}
+
+void Survey::describe(api::CallCoverage& to) const {
+  to.set_window_s(kWindowS);
+  to.mutable_routers()->Add(answered_.begin(), answered_.end());
+  to.mutable_silent_routers()->Add(silent_.begin(), silent_.end());
+  to.mutable_old_routers()->Add(old_.begin(), old_.end());
+  to.set_not_reporting(coverage_.not_reporting());
+  to.set_calls_without_row(coverage_.calls_without_row());
+  to.set_reports_refused(coverage_.reports_refused());
+  std::vector<std::pair<std::pair<std::uint32_t, std::string>, std::uint64_t>> largest(
+      quiet_.begin(), quiet_.end());
+  std::ranges::stable_sort(largest, std::greater(), [](const auto& one) { return one.second; });
+  largest.resize(std::min(largest.size(), kMostQuiet));
+  for (const auto& [service, agents] : largest) {
+    api::QuietService& quiet = *to.add_not_reporting_services();
+    quiet.set_tenant(service.first);
+    quiet.set_name(service.second);
+    quiet.set_agents(agents);
+  }
+}
+
+ServiceKey key_of(const api::ServiceRow& row) {
+  return {static_cast<std::uint16_t>(row.tenant()), static_cast<ServiceKind>(row.kind()),
+          row.name()};
+}
+
+api::ListServicesReply list(Survey& survey, const sheet::Question::Ranking& wanted) {
+  api::ListServicesReply reply;
+  bool more = false;
+  const std::vector<Rank> ranks = survey.rank(wanted, !wanted.suspects(), more);
+  for (std::size_t at = 0; at < ranks.size(); at += kMostServicesAsked) {
+    const auto part = std::span(ranks).subspan(at, std::min(kMostServicesAsked, ranks.size() - at));
+    for (const ServiceSums& sums : survey.sum(part, false)) {
+      const bool has_problem = sums.describe(survey.known(), *reply.add_services());
+      if (wanted.suspects() && !has_problem) reply.mutable_services()->RemoveLast();
+    }
+  }
+  std::sort(reply.mutable_services()->pointer_begin(), reply.mutable_services()->pointer_end(),
+            [](const api::ServiceRow* a, const api::ServiceRow* b) {
+              const auto place = [](const api::ServiceRow& row) {
+                return std::tuple(-row.health(), ~row.recent().calls(), row.tenant(),
+                                  std::string_view(row.name()), row.kind());
+              };
+              return place(*a) < place(*b);
+            });
+  reply.set_more(more);
+  survey.describe(*reply.mutable_coverage());
+  return reply;
+}
+
+template <class Request>
+sheet::Question::Ranking ranking_for(const Request& request, const std::string& prefix,
+                                     std::size_t most) {
+  sheet::Question::Ranking wanted;
+  if (request.filter_tenant()) wanted.set_tenant(request.tenant());
+  if (prefix.size() <= kMaxRowNameBytes) {
+    wanted.set_prefix(prefix);
+  } else {
+    wanted.set_exact(true);  // finds nothing, because no service has the empty name
+  }
+  wanted.set_most(static_cast<std::uint32_t>(most == 0 ? kMostRanks : std::min(most, kMostRanks)));
+  return wanted;
+}
+
+}  // namespace
+
+api::ListServicesReply list_services(const AskRouters& ask,
+                                     const api::ListServicesRequest& request) {
+  Survey survey(ask, 0);
+  return list(survey, ranking_for(request, request.prefix(), request.limit()));
+}
+
+api::ListServicesReply troubled_services(const AskRouters& ask) {
+  Survey survey(ask, kStatusPatienceNs);
+  sheet::Question::Ranking wanted;
+  wanted.set_suspects(true);
+  wanted.set_most(kMostSuspects);
+  api::ListServicesReply reply = list(survey, wanted);
+  std::vector<Rank> ranks;
+  for (const api::ServiceRow& row : reply.services())
+    ranks.push_back({key_of(row), true, row.recent().failed()});
+  reply.set_more(keep_first(ranks, kMostProblems));
+  auto& rows = *reply.mutable_services();
+  for (auto row = rows.begin(); row != rows.end();)
+    row = std::ranges::count(ranks, key_of(*row), &Rank::key) == 0 ? rows.erase(row) : row + 1;
+  return reply;
+}
+
+Result<api::ShowServiceReply> show_service(const AskRouters& ask,
+                                           const api::ShowServiceRequest& request,
+                                           std::uint64_t realtime_ns) {
+  Survey survey(ask, 0);
+  // Callers write a capability with this sign.
+  const std::string name = request.name().substr(request.name().starts_with('@') ? 1 : 0);
+  sheet::Question::Ranking wanted = ranking_for(request, name, 0);
+  wanted.set_exact(true);
+  bool more = false;
+  std::vector<Rank> ranks = survey.rank(wanted, true, more);
+  const auto is_called = [](const Rank& rank) { return rank.is_suspect || rank.calls != 0; };
+  if (std::ranges::any_of(ranks, is_called)) std::erase_if(ranks, std::not_fn(is_called));
+  std::set<std::uint16_t> tenants;
+  for (const Rank& rank : ranks)
+    tenants.insert(rank.key.tenant);
+  api::ShowServiceReply reply;
+  if (tenants.empty()) {
+    survey.describe(*reply.mutable_coverage());
+    const auto& silent = reply.coverage().silent_routers();
+    return fail(ErrorCode::kNotFound,
+                fmt::format("no service '{}' has members or calls{}{}; `sluice service list` shows "
+                            "those that have",
+                            safe_text(name), silent.empty() ? "" : ", but no answer came from ",
+                            fmt::join(silent, ", ")));
+  }
+  if (tenants.size() > 1) {
+    return fail(ErrorCode::kInvalidArgument,
+                fmt::format("the tenants {} each have a service '{}'; choose one with --tenant",
+                            fmt::join(tenants, ", "), safe_text(name)));
+  }
+  const ServiceSums sums = std::move(survey.sum(std::span(ranks).first(1), true).front());
+  sums.describe(survey.known(), *reply.mutable_service());
+  sums.describe_depth(survey.known(), realtime_ns, reply);
+  survey.describe(*reply.mutable_coverage());
+  return reply;
+}
+
+}  // namespace sluice::calls

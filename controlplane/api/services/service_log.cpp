@@ -1,0 +1,55 @@
+#include "controlplane/api/services/service_log.hpp"
+
+#include <fmt/format.h>
+#include <spdlog/spdlog.h>
+
+#include <vector>
+
+#include "config/process/log.hpp"
+#include "sluice/base/clock.hpp"
+
+namespace sluice::controlplane {
+
+void ServiceLog::tick(bool has_suspects) {
+  if (is_running_.load(std::memory_order_acquire) || (!has_suspects && told_.empty())) return;
+  is_running_.store(true, std::memory_order_relaxed);  // starting the thread publishes it
+  thread_ = std::jthread([this] {
+    survey();
+    is_running_.store(false, std::memory_order_release);
+  });
+}
+
+void ServiceLog::survey() {
+  constexpr std::size_t kCallersNamed = 3;
+  const api::ListServicesReply troubled = calls::troubled_services(ask_);
+  const auto may_log = [&](const Key& key) {
+    return lines_.allow(static_cast<std::uint16_t>(std::get<0>(key)), monotonic_ns());
+  };
+  std::map<Key, api::ServiceHealth> now;
+  for (const api::ServiceRow& service : troubled.services()) {
+    const Key key{service.tenant(), service.kind(), service.name()};
+    const auto before = told_.extract(key);
+    const bool is_told = !before.empty() && before.mapped() == service.health();
+    if (!is_told && !may_log(key)) continue;  // the next survey tries again
+    now.emplace(key, service.health());
+    if (is_told) continue;
+    std::vector<std::string> callers;
+    for (const api::ServiceCaller& caller : service.callers())
+      if (caller.failed() != 0 && callers.size() < kCallersNamed) callers.push_back(caller.name());
+    const char* const event = service.health() == api::HEALTH_MISSING   ? "service_missing"
+                              : service.health() == api::HEALTH_FAILING ? "service_failing"
+                                                                        : "service_degraded";
+    spdlog::warn("event={} service={} tenant={} problem={} callers={}", event,
+                 quoted_value(service.name()), service.tenant(), quoted_value(service.problem()),
+                 quoted_value(fmt::format("{}", fmt::join(callers, ","))));
+  }
+  // A service that a full list leaves out may still have its problem.
+  for (const auto& [key, health] : told_) {
+    if (troubled.more() || !may_log(key)) continue;
+    spdlog::info("event=service_problem_ended service={} tenant={}", quoted_value(std::get<2>(key)),
+                 std::get<0>(key));
+  }
+  told_ = std::move(now);
+}
+
+}  // namespace sluice::controlplane

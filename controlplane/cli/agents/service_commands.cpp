@@ -1,0 +1,240 @@
+// service list, show: the calls to each service, from all routers
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/shell/watch.hpp"
+
+namespace sluice::cli {
+namespace called {
+namespace {
+
+constexpr int kNamesInCell = 2;
+
+std::string rate_text(double per_second) {
+  if (per_second <= 0) return "0";
+  return per_second < 100 ? fmt::format("{:.1f}", std::max(per_second, 0.1))
+                          : scaled_text(per_second);
+}
+
+std::string failed_text(std::uint64_t failed, std::uint64_t calls) {
+  return calls == 0 ? "-" : percent_text(std::min(failed, calls), calls);
+}
+
+std::string time_cell(bool is_known, std::uint64_t ns) {
+  return is_known ? duration_text(ns) : "-";
+}
+
+std::string times_text(const api::CallTimes& times) {
+  return fmt::format("p50 {}, p99 {}", duration_text(times.p50_ns()),
+                     duration_text(times.p99_ns()));
+}
+
+std::string health_text(api::ServiceHealth health, const Paint& paint) {
+  const std::string word = enum_word(api::ServiceHealth_Name(health));
+  if (health == api::HEALTH_IDLE) return paint.faint(word);
+  if (health == api::HEALTH_GOOD) return paint.good(word);
+  return health == api::HEALTH_DEGRADED ? paint.warn(word) : paint.bad(word);
+}
+
+std::string tenant_of(const api::ServiceRow& row) {
+  return row.tenant_name().empty() ? std::to_string(row.tenant()) : printable(row.tenant_name());
+}
+
+std::string name_of(const api::ServiceRow& row) {
+  return printable(row.name()) + (row.kind() == api::SERVICE_NAME ? " (by name)" : "");
+}
+
+std::string first_callers(const api::ServiceRow& row) {
+  std::vector<std::string> names;
+  for (int i = 0; i < std::min(row.callers_size(), kNamesInCell); ++i)
+    names.push_back(printable(row.callers(i).name()));
+  if (row.callers_size() > kNamesInCell)
+    names.push_back(fmt::format("{} more", row.callers_size() - kNamesInCell));
+  return names.empty() ? "-" : fmt::format("{}", fmt::join(names, ", "));
+}
+
+std::string figures_text(const api::CallFigures& figures) {
+  std::string text = counted(figures.calls(), "call");
+  if (figures.sends() + figures.posts() != 0) {
+    text += fmt::format(" ({}, {})", counted(figures.sends(), "send"),
+                        counted(figures.posts(), "post"));
+  }
+  std::vector<std::string> reasons;
+  std::string cancelled;
+  for (const auto& failure : figures.failures()) {
+    const std::string count =
+        with_commas(failure.calls()) + " " + words(printable(failure.reason()));
+    if (failure.reason() == "cancelled") {
+      cancelled = "; " + count;
+    } else {
+      reasons.push_back(count);
+    }
+  }
+  if (reasons.empty()) return text + cancelled;
+  return fmt::format("{}; {} failed: {}{}", text, with_commas(figures.failed()),
+                     fmt::join(reasons, ", "), cancelled);
+}
+
+std::string what_is_left_out(const api::CallCoverage& coverage, const Paint& paint) {
+  std::string text;
+  const auto add = [&](const std::string& line) { text += paint.warn(printable(line)) + "\n"; };
+  if (!coverage.silent_routers().empty()) {
+    add(fmt::format("calls are missing from routers that did not answer: {}",
+                    fmt::join(coverage.silent_routers(), ", ")));
+  }
+  if (!coverage.old_routers().empty()) {
+    add(fmt::format("calls are missing from routers of an earlier release: {}",
+                    fmt::join(coverage.old_routers(), ", ")));
+  }
+  if (coverage.not_reporting() != 0) {
+    std::vector<std::string> services;
+    for (const auto& service : coverage.not_reporting_services())
+      services.push_back(fmt::format("{} ({})", service.name(), with_commas(service.agents())));
+    add(fmt::format("not reporting their calls: {}{}{}", counted(coverage.not_reporting(), "agent"),
+                    services.empty() ? "" : ", of ", fmt::join(services, ", ")));
+  }
+  if (coverage.calls_without_row() != 0)
+    add(fmt::format("found no room in a table: {}", counted(coverage.calls_without_row(), "call")));
+  if (coverage.reports_refused() != 0)
+    add(fmt::format("were broken: {}", counted(coverage.reports_refused(), "report")));
+  return text;
+}
+
+std::string render_list(const api::ListServicesReply& reply, const Paint& paint) {
+  Table table({"SERVICE", "TENANT", "HEALTH", ">MEMBERS", ">CALLS/S", ">FAILED", ">P50", ">P99",
+               ">WAITED P99", "CALLERS"});
+  std::string problems;
+  for (const auto& row : reply.services()) {
+    const api::CallFigures& recent = row.recent();
+    table.row({name_of(row), tenant_of(row), health_text(row.health(), paint),
+               row.has_members() ? with_commas(row.members()) : "-",
+               rate_text(row.calls_per_second()), failed_text(recent.failed(), recent.calls()),
+               time_cell(recent.has_taken(), recent.taken().p50_ns()),
+               time_cell(recent.has_taken(), recent.taken().p99_ns()),
+               time_cell(recent.has_waited(), recent.waited().p99_ns()), first_callers(row)});
+    if (!row.problem().empty())
+      problems += fmt::format("{}: {}\n", name_of(row), printable(row.problem()));
+  }
+  return (table.empty() ? "no service has members or calls\n" : table.text(paint)) + problems +
+         (reply.more() ? "there are more services; raise --limit, or use --prefix\n" : "") +
+         what_is_left_out(reply.coverage(), paint);
+}
+
+std::string headline(const api::ShowServiceReply& reply, const Paint& paint) {
+  const api::ServiceRow& row = reply.service();
+  Fields fields;
+  fields.add("service", name_of(row));
+  fields.add("tenant", tenant_of(row));
+  fields.add("health", health_text(row.health(), paint) +
+                           (row.problem().empty() ? "" : ": " + printable(row.problem())));
+  if (row.has_members()) {
+    fields.add("members", printable(fmt::format("{}{}{}", with_commas(row.members()),
+                                                row.served_by().empty() ? "" : ", of ",
+                                                fmt::join(row.served_by(), ", "))));
+  }
+  fields.add("per second", fmt::format("{} calls, {} failures", rate_text(row.calls_per_second()),
+                                       rate_text(row.failed_per_second())));
+  fields.add(fmt::format("last {} s", reply.coverage().window_s()), figures_text(row.recent()));
+  if (row.recent().has_waited()) fields.add("waited", times_text(row.recent().waited()));
+  if (row.recent().has_taken()) fields.add("taken", times_text(row.recent().taken()));
+  fields.add("in all", figures_text(row.total()));
+  return fields.text(paint);
+}
+
+Table caller_table(const api::ServiceRow& row) {
+  Table table({"CALLER", ">CALLS/S", ">CALLS", ">FAILED"});
+  for (const auto& caller : row.callers()) {
+    table.row({printable(caller.name()), rate_text(caller.calls_per_second()),
+               with_commas(caller.calls()), failed_text(caller.failed(), caller.calls())});
+  }
+  return table;
+}
+
+Table member_table(const api::ShowServiceReply& reply, const Paint& paint) {
+  Table table({"MEMBER", "ROUTER", ">SHARE", ">CALLS", ">FAILED", "NOTE"});
+  for (const auto& member : reply.members()) {
+    const bool has_gone = member.router().empty() && !member.id().empty();
+    const bool is_quiet = member.has_reporting() && !member.reporting();
+    const std::string note = member.failing() ? paint.bad("fails its calls")
+                             : has_gone       ? "has gone"
+                             : is_quiet       ? "does not report its own calls"
+                                              : "";
+    table.row({name_or_id(member.name(), member.id()),
+               member.router().empty() ? "-" : printable(member.router()),
+               fmt::format("{:.1f} %", 100 * member.share()), with_commas(member.calls()),
+               failed_text(member.failed(), member.calls()), note});
+  }
+  table.drop_if_empty("NOTE");
+  return table;
+}
+
+Table tool_table(const api::ShowServiceReply& reply) {
+  Table table({"TOOL", ">CALLS/S", ">CALLS", ">FAILED", ">P50", ">P99", ">IN ALL"});
+  for (const auto& tool : reply.tools()) {
+    const api::CallFigures& recent = tool.recent();
+    table.row({printable(tool.name()), rate_text(tool.calls_per_second()),
+               with_commas(recent.calls()), failed_text(recent.failed(), recent.calls()),
+               time_cell(recent.has_taken(), recent.taken().p50_ns()),
+               time_cell(recent.has_taken(), recent.taken().p99_ns()),
+               with_commas(tool.total().calls())});
+  }
+  return table;
+}
+
+Table error_table(const api::ShowServiceReply& reply) {
+  Table table({"REPORTED", "ERROR", "CODE", "CALLER", "TOOL", "MEMBER", "TEXT"});
+  for (const auto& error : reply.errors()) {
+    table.row({time_text(error.time_ns()), words(printable(error.reason())),
+               error.code() == 0 ? "" : std::to_string(error.code()), printable(error.caller()),
+               printable(error.tool()), printable(error.member()), printable(error.text())});
+  }
+  for (const char* heading : {"CODE", "TOOL", "MEMBER", "TEXT"})
+    table.drop_if_empty(heading);
+  return table;
+}
+
+std::string render_shown(const api::ShowServiceReply& reply, const Paint& paint) {
+  std::string text = headline(reply, paint);
+  for (const Table& table : {caller_table(reply.service()), member_table(reply, paint),
+                             tool_table(reply), error_table(reply)}) {
+    if (!table.empty()) text += "\n" + table.text(paint);
+  }
+  const std::string left_out = what_is_left_out(reply.coverage(), paint);
+  return left_out.empty() ? text : text + "\n" + left_out;
+}
+
+template <class Request, class Reply>
+Outcome ask(Context& c, Request request, std::string (*render)(const Reply&, const Paint&)) {
+  request.set_filter_tenant(c.args.has("tenant"));
+  request.set_tenant(static_cast<std::uint32_t>(c.args.number("tenant")));
+  return watch(c, request, [&](const Reply& reply) {
+    if (!c.json) begin_sample(c);
+    c.print(c.json ? JsonWriter(!c.args.has("watch")).value(reply).take() : render(reply, c.paint));
+  });
+}
+
+}  // namespace
+}  // namespace called
+
+Outcome service_list(Context& c) {
+  constexpr std::uint64_t kMostServices = 1000;
+  if (c.args.number("limit") > kMostServices)
+    return wrong_usage("--limit: at most 1000; --prefix and --tenant choose among more services");
+  api::ListServicesRequest request;
+  request.set_prefix(c.args.text("prefix"));
+  request.set_limit(static_cast<std::uint32_t>(c.args.number("limit")));
+  return called::ask(c, request, called::render_list);
+}
+
+Outcome service_show(Context& c) {
+  api::ShowServiceRequest request;
+  request.set_name(c.args.text("SERVICE"));
+  return called::ask(c, request, called::render_shown);
+}
+
+}  // namespace sluice::cli
