@@ -4,18 +4,20 @@
 #
 #   --smoke       a quick run with 2000 agents; its figures are meaningless
 #   --agents N    default: 1000000    --runs N    default: 5    --seconds S    for each share of a core; default: 20
+#   --capabilities N   that the agents offer; default: 100000. Twenty more are called
 #
-#   first-page     from opening the link to the verdict, the map and the figures
+#   first-page     from opening the link to the verdict, the map of services and the figures
 #   search         from the last key to the result, for one agent, for none, and for a text that all have
 #   status         `sluice status` as the console asks it, while searches follow each other without a pause
 #   open-page      processor time with the first page open: what the console and the control plane take beyond what
 #                  the control plane takes without a console; and all processes of the browser, which has no GPU here
-agents=1000000 runs=5 seconds=20
+agents=1000000 capabilities=100000 runs=5 seconds=20
 read_options() {
   while [ $# -gt 0 ]; do
     case $1 in
-      --smoke) agents=2000 runs=1 seconds=1 ;;
+      --smoke) agents=2000 capabilities=1000 runs=1 seconds=1 ;;
       --agents) agents=$2 && shift ;;
+      --capabilities) capabilities=$2 && shift ;;
       --runs) runs=$2 && shift ;;
       --seconds) seconds=$2 && shift ;;
       --help) sed -n '2,/^agents=/s/^# \{0,1\}//p' "$0" && exit ;;
@@ -33,8 +35,9 @@ exec 3>&1 1>&2
 
 # result NAME UNIT [WHAT] <VALUES
 result() {
-  jq -sc --arg name "$1" --arg unit "$2" --arg what "${3:-}" --argjson agents "$agents" 'sort | {name: $name,
-    params: ({agents: $agents, what: $what} | del(.what | select(. == ""))), unit: $unit,
+  jq -sc --arg name "$1" --arg unit "$2" --arg what "${3:-}" --argjson agents "$agents" \
+    --argjson capabilities "$capabilities" 'sort | {name: $name,
+    params: ({agents: $agents, capabilities: $capabilities, what: $what} | del(.what | select(. == ""))), unit: $unit,
     min: .[0], median: .[length / 2 | floor], max: .[-1], runs: length}' >&3
 }
 # processor_ns PID...
@@ -45,9 +48,9 @@ processor_ns() {
 }
 share() { jq -n "($2 - $1) / $seconds / 1e7"; }
 
-awk -v agents="$agents" 'BEGIN {
+awk -v agents="$agents" -v capabilities="$capabilities" 'BEGIN {
   for (i = 0; i < agents; i++)
-    printf "bench/prod/service%d/%d 1 10.77.2.2:%d work/%d\n", i % 1000, i, 1024 + i % 60000, i % 1000
+    printf "bench/prod/service%d/%d 1 10.77.2.2:%d work/%d\n", i % 1000, i, 1024 + i % 60000, i % capabilities
 }' >/run/agents
 write_router r 'memory-mb: 512' "routes: $((agents + 16384))" <<YAML
 $two_ports
@@ -64,10 +67,15 @@ alone=$(share "$before" "$(processor_ns "${pid_of[r-cp]}")")
 
 start_console r
 start_browser
+for name in server caller; do
+  ask pass create "bench/prod/$name" --tenant 1 --offer 'called/*' --router 10.77.1.1 --file "$work/$name.agent"
+done
+for i in {1..20}; do start_in h1 "server$i" "$sluice" answer "called/$i" --file "$work/server.agent"; done
+for i in {1..20}; do wait_for 60 in_host h1 "$sluice" ask "@called/$i" --file "$work/caller.agent" --data x; done
 for _ in $(seq "$runs"); do
   visit about:blank
   visit "$link"
-  shows '#view:has(.map):has(.tile) h1' 'All is well' >/dev/null
+  shows '#view:has(.drawing .line):has(.tile) h1' 'All is well' >/dev/null
   in_page 'return performance.now()'
 done | result first-page ms
 

@@ -22,6 +22,9 @@ struct Query {
 constexpr Query kQueries[] = {
     {"status", ""},
     {"drops", ""},
+    {"service", "list", "", {"tenant", "prefix", "limit"}},
+    {"service", "show", "name", {"tenant"}},
+    {"pass", "list", "", {"tenant", "ending"}},
     {"port", "show", "port"},
     {"peer", "list"},
     {"node", "list"},

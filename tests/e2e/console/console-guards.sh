@@ -38,7 +38,7 @@ answered() {
     rm -f "$work/headers"
   done | xargs
 }
-is "the read-only socket refuses all calls but these" "$(answered)" "$(echo Agents/{List,Show} \
+is "the read-only socket refuses all calls but these" "$(answered)" "$(echo Agents/{List,Show} Calls/{List,Show} \
   Capabilities/{Explain,List,Show} Cluster/{Check,ListNodes} Configuration/{History,State} DeadLetters/List \
   Forwarding/{ListLimits,ListPeers,ListPorts,ListTenants,LookupRoute} Passes/List \
   Router/{Drops,ListTraces,Stats,Status} Rules/List)"

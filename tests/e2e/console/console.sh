@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The console in Chromium, beside three routers: every view, the keyboard, a phone's width, texts with markup, and four
+# The console in Chromium, beside three routers: every view, the keyboard, a phone's width, texts with markup, and five
 # kinds of trouble on the first page. The times that these take are printed; the test's own limits are generous.
 # shellcheck source=tests/e2e/cluster.sh disable=SC2317,SC2016  # functions are called by name; JavaScript
 . "$(dirname "$0")/../cluster.sh"
@@ -15,6 +15,9 @@ side_by_side
 start_cluster 'r s t' 'role: trunk' "capabilities: [{address: work, policy: least}]
 leases: {restart-grace-s: 1}
 rules: [{name: no-markup, tenant: 1, literal: '$markup', action: drop}]"
+agent_file() { ask agent token "$(agent "$1")" --tenant 1 --router "${2:-10.77.1.1}" --file "$work/$1.agent"; }
+for name in busy idle bob shop; do agent_file $name; done
+agent_file files 10.77.2.1
 start_console r
 start_browser
 wait_for 30 agrees r
@@ -25,12 +28,24 @@ check "without the secret, the page says how to get in" shows .locked 'sluice co
 visit "$link"
 check "the first page says that all is well" shows h1 'All is well'
 is "the secret has left the address" "$(drive GET /url)" "${link%%#*}#/"
-check "the map has the ports and the routers" shows .map p1 core 'This routerr' 's0 agents' 't0 agents'
 check "the page shows its command" shows .verdict 'sluice --socket /run/r/api.sock status'
+view fleet
+check "the map has the ports and the routers" shows .map p1 core 'This routerr' 's0 agents' 't0 agents'
+
+# ---- A service at another router.
+start_in h2 files "$sluice" answer mcp/files --file "$work/files.agent"
+call() { in_host h1 "$sluice" ask @mcp/files --file "$work/shop.agent" --data x "$@"; }
+wait_for 20 call
+wait_for 20 gets '["e2e/test/files"]' '.services[] | select(.recent.calls > 0).served_by' service list
+view ''
+check "the first page draws who calls it" shows .calls 'e2e/test/shop → mcp/files' 'e2e/test/files'
+check "it is among the MCP servers" shows '[aria-label="MCP servers"] tr' files
+in_page 'document.querySelector(".calls .service").focus()' >/dev/null
+press '\n'
+check "the keyboard reaches its page, with members" shows '[aria-label=Members] tr' "$(agent files)" 'at s' '100 %'
+check "and callers" shows '[aria-label=Callers] tr' e2e/test/shop
 
 # ---- The views.
-agent_file() { ask agent token "$(agent "$1")" --tenant 1 --router 10.77.1.1 --file "$work/$1.agent"; }
-for name in busy idle bob; do agent_file $name; done
 for name in busy idle; do start_in h1 $name "$programs/slow-agent" "$work/$name.agent" $name; done
 wait_for 20 gets 2 '.usable' capability members work --tenant 1
 start_in h1 bob "$programs/agent-burst" "$work/bob.agent" "$(agent busy)" 20 100
@@ -39,6 +54,7 @@ check "the command lists shares and loads" wait_for 20 gets 'busy 0.5 20, idle 0
   capability members work --tenant 1
 listen_at h2 sue 10.77.2.1 s
 
+view history
 press /
 check "the key / leads to the search" shows h2 agents
 press IDLE
@@ -51,6 +67,8 @@ check "a whole name is found at another router" shows_afar tr "$(agent sue)" 'at
 
 view capabilities
 check "the capabilities are listed" shows tr work 2
+is "with one field" "$(in_page 'return [...document.querySelectorAll(".field")].filter((one) => one.checkVisibility())
+  .length')" 1
 press '/work and'
 check "half an expression is explained" shows .failed 'a name is missing at the end'
 press ' not beta'
@@ -100,8 +118,11 @@ in_page 'const [markup] = arguments;
     .replaceAll("e2e/test", markup).replaceAll(`"s"`, JSON.stringify(markup)));' "$markup" >/dev/null
 view agents
 check "the name of an agent would be text" shows 'td a' "$markup/idle/1"
-view ''
+view fleet
 check "and that of a router" shows .stop "$markup"
+view 'service?name=mcp/files'
+check "and that of a service" shows '#view:has(.calls svg) .verdict' "served by $markup/files"
+view ''
 in_page 'window.fetch = async () => new Response("<h1>Bad Gateway</h1>", {status: 502})' >/dev/null
 check "a proxy's error is not blamed on the router" shows h1 'The console is not answering'
 is "no script has run" "$(in_page 'window.fetch = honest; return window.ran')" null
@@ -112,6 +133,14 @@ on_first_page() {
   check "$1 is on the first page, with its remedy" shows .finding "${@:2}"
   note "$1: shown after $(($(now_ms) - began)) ms"
 }
+stop files
+began=$(now_ms)
+is_missed() { not call --wait 0.1 && gets true 'any(.problems[]; .name == "service_missing")' status; }
+wait_for 30 is_missed
+on_first_page "a missing service" mcp/files e2e/test/shop 'sluice service show mcp/files'
+check "the map says so in words" shows '.calls .service.fail' mcp/files 'no member'
+check "its drops are a part of that finding" shows .finding mcp/files 'Drops that go with it'
+
 options ann 10.77.1.1
 began=$(now_ms)
 run_as h1 ann send "$(agent sue)" "${given[@]}" --text "$markup"
@@ -126,7 +155,9 @@ on_first_page "a pulled cable" 'Port p1' 'has no link' 'ip link set wire1 up'
 began=$(now_ms)
 kill -KILL "${pid_of[t-dp]}" "${pid_of[t-cp]}"
 on_first_page "a killed router" 't: ' 'sluice node force-leave t'
+view fleet
 check "the map marks it" shows '.stop.fail[title=t]' t
+view ''
 kill9 t-dp
 kill9 t-cp
 
@@ -136,7 +167,7 @@ on_first_page "a full disk" 'the disk of the store is full' 'df -h /run/r/state'
 rm /run/r/state/filler
 
 screen 360 740 dark
-for each in '' fleet traffic agents 'capabilities?address=work' paths tenants history; do
+for each in '' 'service?name=mcp/files' fleet traffic agents 'capabilities?address=work' paths tenants history; do
   view "$each"
   shows '#view:not(:has(.loading)) .panel' ' ' >/dev/null
   is "'$each' fits a phone" "$(in_page 'return document.documentElement.scrollWidth <= innerWidth')" true

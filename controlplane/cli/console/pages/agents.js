@@ -3,6 +3,7 @@
 import {ask, link} from './api.js';
 import {h} from './dom.js';
 import {counted, duration} from './format.js';
+import {localPlace} from './hosts.js';
 import {agentLink, empty, facts, field, head, panel, reach, table, tenantField} from './parts.js';
 
 const PAGE = 200;
@@ -16,13 +17,15 @@ function originOf(agent) {
   return agent.router || agent.peer ? `at ${agent.router || agent.peer}` : agent.origin;
 }
 
-function agentTable(list, tenants) {
+const endpointOf = (agent, status) => localPlace(status, agent.port) ?? agent.endpoint;
+
+function agentTable(list, tenants, status) {
   const names = new Map(tenants.map(({id, name}) => [id, name]));
   const sorted = list.toSorted((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}));
   return table(['Agent', 'State', 'Tenant?', 'Origin?', 'Endpoint?', '>Lease left?', 'Capabilities?'],
     sorted.map((agent) => [
       agentLink(agent.name, agent.id), reach(agent.reachability), names.get(agent.tenant) || agent.tenant,
-      originOf(agent), agent.endpoint, agent.lease_left_ns > 0 ? duration(agent.lease_left_ns) : '–',
+      originOf(agent), endpointOf(agent, status), agent.lease_left_ns > 0 ? duration(agent.lease_left_ns) : '–',
       capabilityLinks(agent),
     ]));
 }
@@ -39,7 +42,7 @@ function search(page) {
     if (list.length > 0) {
       const isPart = more || after;
       const hint = isPart && h('p.hint', 'Pages go by id, so a name can be on any of them. Search to find one.');
-      return [hint, agentTable(list, tenants), isPart && h('p.pages',
+      return [hint, agentTable(list, tenants, page.live.status.answer), isPart && h('p.pages',
         after && h('a', {href: link('agents', {...page.values, after: ''})}, 'First page'),
         more && h('a', {href: link('agents', {...page.values, after: list.at(-1).id})}, `Next ${PAGE}`))];
     }
@@ -71,10 +74,11 @@ function search(page) {
   };
 }
 
-function agentFacts(agent) {
+function agentFacts(agent, status) {
   const {name, reachability, capabilities, standby, standby_in_use: inUse, lease_s: lease, moves, ...rest} = agent;
   return facts({
-    name, state: reach(reachability), ...rest, capabilities: capabilities.length > 0 ? capabilityLinks(agent) : null,
+    name, state: reach(reachability), ...rest, endpoint: endpointOf(agent, status),
+    capabilities: capabilities.length > 0 ? capabilityLinks(agent) : null,
     ...lease > 0 && {lease: `${lease} s`, moves}, ...standby && {standby: inUse ? 'in use' : 'waiting'},
   });
 }
@@ -89,9 +93,13 @@ function details(page) {
     async refresh(wanted) {
       const [agent, way] = await Promise.all([ask('agent/show', {agent: name}), ask('route/lookup', {name})]);
       if (!wanted()) return;
-      about.show(agent, agentFacts);
-      route.show(way, ({kind, reason, udp_port: port, adjacency}) =>
-        facts({kind, reason, udp_port: port || null, ...adjacency}));
+      const status = page.live.status.answer;
+      about.show(agent, (answer) => agentFacts(answer, status));
+      route.show(way, ({kind, reason, udp_port: port, adjacency}) => {
+        const place = localPlace(status, adjacency?.port);
+        return facts({kind, reason,
+          ...place ? {port: adjacency.port, next_hop: place} : {udp_port: port || null, ...adjacency}});
+      });
     },
   };
 }

@@ -1,8 +1,8 @@
 // Chooses the view by the address, keeps it up to date, and draws what is around it.
 //
 // A view is a function of the page: {values (from the address), set(values), live}. It returns {content,
-// refresh(wanted)} and perhaps update(live), close(), `pause` in milliseconds, and `once` if it is refreshed only when
-// its values change.
+// refresh(wanted)} and perhaps update(live), close(), `title`, pause(took) in milliseconds, and `once` if it is
+// refreshed only when its values change.
 
 import {agents} from './agents.js';
 import {link, remember, remembered, repeat, takeSecret} from './api.js';
@@ -11,17 +11,19 @@ import {h, patch} from './dom.js';
 import {fleet} from './fleet.js';
 import {revisions} from './history.js';
 import {nextLive} from './live.js';
-import {overview} from './overview.js';
 import {empty, head, icon, prose, state} from './parts.js';
 import {paths} from './paths.js';
+import {service} from './service.js';
+import {services} from './services.js';
 import {tenants} from './tenants.js';
 import {traffic} from './traffic.js';
 
 const VIEWS = new Map([
-  ['', ['Overview', overview]], ['fleet', ['Fleet', fleet]], ['traffic', ['Traffic', traffic]],
+  ['', ['Services', services]], ['fleet', ['Fleet', fleet]], ['traffic', ['Traffic', traffic]],
   ['agents', ['Agents', agents]], ['capabilities', ['Capabilities', capabilities]], ['paths', ['Paths', paths]],
   ['tenants', ['Tenants', tenants]], ['history', ['History', revisions]],
 ]);
+const BELOW_FIRST = new Map([['service', service]]);  // views without a place in the menu
 const THEMES = ['auto', 'light', 'dark'];
 const TYPING_MS = 150;
 const DAY_MS = 864e5;
@@ -48,14 +50,14 @@ function locked() {
     prose('Open the link that `sluice console` has printed. For the unit: `sudo sluice console --link`')), form)};
 }
 
-const unknown = () => ({content: empty('There is no such view', h('a', {href: link('')}, 'Overview'))});
+const unknown = () => ({content: empty('There is no such view', h('a', {href: link('')}, 'Services'))});
 
 function drawFrame() {
   const known = live && !isLocked();
   const problems = known && live.tone !== 'good' ? live.problems : 0;
   patch(byId('nav'), [...VIEWS].map(([key, [title]]) =>
-    h('a', {href: link(key), 'aria-current': key === name && 'page'}, icon(key || 'overview'), title,
-      key === '' && problems > 0 && h(`span.count.${live.tone}`, problems))));
+    h('a', {href: link(key), 'aria-current': key === (BELOW_FIRST.has(name) ? '' : name) && 'page'},
+      icon(key || 'services'), title, key === '' && problems > 0 && h(`span.count.${live.tone}`, problems))));
   const router = live?.status.answer?.router_name;
   patch(byId('pulse'), router ? state('good', `${router} · live`) : known && state('fail', 'no answer'));
   patch(byId('said'), known && live.verdict);
@@ -64,14 +66,15 @@ function drawFrame() {
   patch(byId('banner'), away && name !== '' &&
     h('p.banner', h('b', `${live.verdict}.`), ' What you see may be out of date. ',
       h('a', {href: link('')}, 'What to do')));
-  const title = [problems > 0 && `(${problems})`, VIEWS.get(name)?.[0], router && `· ${router}`, '· Sluice'];
+  const title = [problems > 0 && `(${problems})`, view.title ?? VIEWS.get(name)?.[0], router && `· ${router}`,
+    '· Sluice'];
   document.title = title.filter(Boolean).join(' ');
 }
 
 // A query that keeps the router busy for long is asked seldom.
 function pauseAfter(took) {
   if (view.once) return live?.status.answer && !document.hidden ? DAY_MS : 1000;
-  return view.pause ?? Math.min(Math.max(1000, (took - 50) * 100), 30000);
+  return view.pause?.(took) ?? Math.min(Math.max(1000, (took - 50) * 100), 30000);
 }
 
 function open() {
@@ -95,7 +98,7 @@ function open() {
       return live;
     },
   };
-  view = (isLocked() ? locked : VIEWS.get(name)?.[1] ?? unknown)(page);
+  view = (isLocked() ? locked : VIEWS.get(name)?.[1] ?? BELOW_FIRST.get(name) ?? unknown)(page);
   byId('view').replaceChildren(...[view.content].flat());
   refreshing = repeat((wanted) =>
     live?.status.answer && view.refresh?.(() => wanted() && live?.status.answer), pauseAfter);

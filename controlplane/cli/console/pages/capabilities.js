@@ -3,7 +3,7 @@
 import {ask, link} from './api.js';
 import {h} from './dom.js';
 import {counted, number, percent, sentence} from './format.js';
-import {agentLink, empty, facts, field, head, meter, panel, prose, state, table, tenantField} from './parts.js';
+import {agentLink, bar, empty, facts, field, head, panel, prose, state, table, tenantField} from './parts.js';
 
 const LISTED = 200;
 const POLICIES = {
@@ -30,7 +30,6 @@ const memberName = ({name, id, agents}) => (agents === 0 ? agentLink(name, id) :
 function memberTable({candidates, slots}) {
   const largest = Math.max(...candidates.map((member) => member.share), 1e-9);
   const busiest = Math.max(...candidates.map((member) => member.load ?? 0), 10);
-  const bar = (text, share, label, tone) => h('span.amount', h('span', text), meter(share, label, tone));
   return table(['Member', 'Share', 'Load', 'State?'], candidates.map((member) => [
     [memberName(member), member.state !== 'usable' && h('small.narrow', state('warn', member.state))],
     slots > 0 ? bar(percent(member.share), member.share / largest, 'Share', 'flow') : '–',
@@ -67,18 +66,25 @@ async function senderFor(address, tenants) {
 
 export function capabilities(page) {
   const tenant = tenantField(page, 'Sender’s tenant', 'Automatic');
-  const list = panel('Addresses', {kind: '.third', fixed: h('div.fields', field(page, 'prefix', 'Beginning with'))});
+  const prefix = h('div.fields', field(page, 'prefix', 'Beginning with'));
+  const list = panel('Addresses', {fixed: prefix});
   const members = panel('Who gets a message', {kind: '.two-thirds', fixed: h('div.fields',
     field(page, 'why', 'Why, or why not, this agent?', {placeholder: 'name or id'}),
     field(page, 'key', 'Who gets this routing key?', {placeholder: 'number', inputmode: 'numeric'}))});
 
+  // The view opens with the list; every other field appears when it is of use.
+  function arrange(tenants, hasMore) {
+    const {address} = page.values;
+    members.element.hidden = !address;
+    tenant.element.hidden = !page.values.tenant && (!address || tenants.length < 2);
+    prefix.hidden = !hasMore && !('prefix' in page.values);
+    list.element.className = `panel ${address ? 'third' : 'wide'}`;
+  }
+  arrange([], false);
+
   async function explain(tenants, wanted) {
     const {address, why, key} = page.values;
-    if (!address) {
-      members.say(empty('Choose an address, or type one',
-        'Names and patterns such as translate/* can be joined with and, or, not and parentheses.'));
-      return;
-    }
+    if (!address) return;
     const sender = page.values.tenant || await senderFor(address, tenants);
     const [reply, asked] = await Promise.all([ask('capability/members', {address, tenant: sender}),
       (why || key) && ask('capability/explain', {address, tenant: sender, why, key})]);
@@ -88,7 +94,8 @@ export function capabilities(page) {
   }
 
   return {
-    content: [head('Capabilities', 'Type a name, a pattern or an expression, and see who gets the messages.'),
+    content: [head('Capabilities',
+      'Choose an address to see who gets its messages, or join names and patterns with and, or, not.'),
       h('div.fields', {role: 'search'},
         field(page, 'address', 'Address',
           {type: 'search', maxlength: 1024, placeholder: 'translate/* and gpu and not beta'}),
@@ -100,6 +107,7 @@ export function capabilities(page) {
       if (!wanted()) return;
       const known = tenants.answer?.tenants ?? [];
       tenant.show(known);
+      arrange(known, all.answer?.more);
       list.show(all, (answer) => addressTable(answer, page));
       await explain(known, wanted);
     },

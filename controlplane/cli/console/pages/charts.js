@@ -1,12 +1,14 @@
-// Live charts of rates, drawn by Chart.js, with a legend of plain text that has the latest values.
+// Live charts of rates and times, drawn by Chart.js, with a legend of plain text that has the latest values.
 
 import {h, patch} from './dom.js';
-import {duration, scaled, sum, words} from './format.js';
+import {duration, latency, rate, scaled, sum, words} from './format.js';
 import {empty} from './parts.js';
 
 const REASON_COLOURS = 6;
+const RATES = {axis: scaled, text: rate};
+const TIMES = {axis: (ns) => (ns > 0 ? latency(ns) : '0'), text: latency};
 
-function configuration(stacked) {
+function configuration(stacked, unit) {
   return {
     type: 'line',
     data: {datasets: []},
@@ -20,13 +22,13 @@ function configuration(stacked) {
         x: {type: 'linear', max: 0, grid: {display: false, drawBorder: false},
           ticks: {maxRotation: 0, callback: (s) => (s === 0 ? 'now' : s % 60 ? `${s} s` : `${s / 60} min`)}},
         y: {min: 0, suggestedMax: 1, grace: '8%', stacked, grid: {drawBorder: false, drawTicks: false},
-          ticks: {maxTicksLimit: 5, padding: 8, callback: scaled}},
+          ticks: {maxTicksLimit: 5, padding: 8, callback: unit.axis}},
       },
       plugins: {
         legend: {display: false},
         tooltip: {callbacks: {
           title: ([{parsed}]) => (parsed.x > -1 ? 'now' : `${duration(-parsed.x * 1e9)} ago`),
-          label: ({dataset, parsed}) => ` ${dataset.label}: ${scaled(parsed.y)}/s`,
+          label: ({dataset, parsed}) => ` ${dataset.label}: ${unit.text(parsed.y)}`,
         }},
       },
     },
@@ -43,20 +45,21 @@ function pointsOf(samples, value, now) {
 }
 
 // `linesOf(samples)` gives [{label, colour, value(sample), filled}]; a colour is a class of the style sheet.
-function chart(label, seconds, stacked, linesOf) {
+function chart(label, usualSeconds, {stacked = false, unit = RATES}, linesOf) {
   const canvas = h('canvas', {role: 'img', 'aria-label': label});
   const cover = h('div.cover');
   const legend = h('ul.legend');
   let drawn = null;
-  let wasBlank = '';
+  let last = null;
 
-  function draw(samples, lines, now) {
+  // Without `isNew`, only if theme or size have changed.
+  function draw({samples, lines, now, seconds}, isNew) {
     const style = getComputedStyle(canvas);
     const look = `${style.color} ${style.fontSize}`;
-    if (lines.length === 0 && wasBlank === look) return;
-    wasBlank = lines.length === 0 ? look : '';
+    if (!isNew && last?.look === look) return;
+    last = {samples, lines, now, seconds, look};
     const colour = (name) => style.getPropertyValue(`--${name}`).trim();
-    drawn ??= new globalThis.Chart(canvas, configuration(stacked));
+    drawn ??= new globalThis.Chart(canvas, configuration(stacked, unit));
     const {x, y} = drawn.config.options.scales;
     const ticks = {color: style.color, font: {family: style.fontFamily, size: parseFloat(style.fontSize)}};
     Object.assign(x.ticks, ticks, {stepSize: seconds / (seconds > 120 ? 5 : 4)});
@@ -68,31 +71,49 @@ function chart(label, seconds, stacked, linesOf) {
       label: line.label,
       data: pointsOf(samples, line.value, now),
       borderColor: colour(line.colour),
+      // A value between two gaps makes no line.
+      pointRadius: ({dataset: {data}, dataIndex: at}) =>
+        ([data[at - 1], data[at + 1]].every((point) => (point?.y ?? null) === null) ? 2 : 0),
       backgroundColor: `${colour(line.colour)}${stacked ? '55' : '26'}`,
       fill: line.filled && (stacked && i > 0 ? '-1' : 'origin'),
     }));
     drawn.update();
   }
 
-  function show(live, nothing) {
-    const now = live.rates.answer.now_ms;
-    const samples = live.samples.filter((sample) => sample.end_ms > now - (seconds + 2) * 1000);
+  // Each sample has `end_ms` and `seconds`; `latest` is for the legend.
+  function show({samples: all, now, latest, seconds = usualSeconds}, nothing) {
+    const samples = all.filter((sample) => sample.end_ms > now - (seconds + 2) * 1000);
     const lines = samples.length > 0 ? linesOf(samples) : [];
-    const latest = live.latest;
+    const text = (value) => (value === null ? '–' : unit.text(value));
     patch(legend, lines.map((line) =>
-      h(`li.${line.colour}`, line.label, h('b', latest ? `${scaled(line.value(latest))}/s` : '–'))));
+      h(`li.${line.colour}`, line.label, h('b', text(latest ? line.value(latest) : null)))));
     if (!globalThis.Chart) {
       patch(cover, empty('Charts need the package libjs-chart.js', 'Install it on the router, then reload this page.'));
       return;
     }
     patch(cover, samples.length === 0 ? empty('No rates yet') : lines.length === 0 && nothing);
-    draw(samples, lines, lines.length > 0 && latest ? latest.end_ms : now);
+    draw({samples, lines, seconds, now: latest?.end_ms ?? now}, lines.length > 0 || last?.lines.length > 0);
   }
 
-  return {element: h('div.chart', legend, h('div.plot', canvas, cover)), show, close: () => drawn?.destroy()};
+  return {
+    element: h('div.chart', legend, h('div.plot', canvas, cover)), show,
+    followTheme: () => last && draw(last, false), close: () => drawn?.destroy(),
+  };
 }
 
-export const messagesChart = (seconds) => chart('Messages per second', seconds, false, () => [
+export const callsChart = (seconds) => chart('Calls per second', seconds, {}, (samples) => [
+  samples.some((sample) => sample.failed_per_second > 0) &&
+    {label: 'failed', colour: 'fail', value: (sample) => sample.failed_per_second, filled: true},
+  {label: 'all', colour: 'flow', value: (sample) => sample.calls_per_second, filled: true},
+].filter(Boolean));
+
+export const timesChart = (seconds) => chart('Time that calls take', seconds, {unit: TIMES}, (samples) =>
+  (samples.some((sample) => sample.taken) ? [
+    {label: 'p50', colour: 'flow', value: (sample) => sample.taken?.p50_ns ?? null, filled: true},
+    {label: 'p99', colour: 'second', value: (sample) => sample.taken?.p99_ns ?? null, filled: false},
+  ] : []));
+
+export const datagramsChart = (seconds) => chart('Datagrams per second', seconds, {}, () => [
   {label: 'forwarded', colour: 'flow', value: (sample) => sample.forwarded, filled: true},
   {label: 'received', colour: 'second', value: (sample) => sample.messages, filled: false},
 ]);
@@ -106,7 +127,7 @@ function colourOf(reason) {
   return `reason${reasons.indexOf(reason) % REASON_COLOURS}`;
 }
 
-export const dropsChart = (seconds) => chart('Drops per second, by reason', seconds, true, (samples) => {
+export const dropsChart = (seconds) => chart('Drops per second, by reason', seconds, {stacked: true}, (samples) => {
   const line = (reason, value) => ({label: words(reason), colour: colourOf(reason), value, filled: true});
   const seen = new Set(samples.flatMap((sample) => Object.keys(sample.drops)));
   const lines = [...seen].map((reason) => line(reason, (sample) => sample.drops[reason] ?? 0));

@@ -6,10 +6,11 @@ const SHAPES = new Set(['svg', 'path', 'rect']);
 const present = (children) =>
   children.flat(Infinity).filter((child) => child !== null && child !== undefined && child !== false && child !== '');
 
-// h('a.node.bad', {href}, 'text', element, [more]); the attributes may be left out.
+// h('a.node.bad', {href}, 'text', element, [more]); the attributes may be left out. 'svg:a' is that element of SVG.
 export function h(name, ...rest) {
   const [tag, ...classes] = name.split('.');
-  const element = SHAPES.has(tag) ? document.createElementNS(SVG, tag) : document.createElement(tag);
+  const element = SHAPES.has(tag) || tag.startsWith('svg:') ?
+    document.createElementNS(SVG, tag.replace('svg:', '')) : document.createElement(tag);
   if (classes.length > 0) element.setAttribute('class', classes.join(' '));
   const attributes = rest[0]?.constructor === Object ? rest.shift() : {};
   for (const [key, value] of Object.entries(attributes)) {

@@ -35,3 +35,12 @@ export function duration(ns) {
   const [size, unit] = units.find(([least]) => ns >= least) ?? [1, 'ns'];
   return `${Math.floor(ns / size)} ${unit}`;
 }
+
+export const rate = (value) => (value > 0 && value < 0.05 ? '< 0.1/s' : `${scaled(value)}/s`);
+
+// Two digits, since the times of calls come from histograms.
+export function latency(ns) {
+  const rounded = Number(ns.toPrecision(2));
+  const [size, unit] = [[1e9, 's'], [1e6, 'ms']].find(([least]) => rounded >= least) ?? [1e3, 'µs'];
+  return `${Number((rounded / size).toPrecision(2))} ${unit}`;
+}

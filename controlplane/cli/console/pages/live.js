@@ -7,15 +7,27 @@ const KEPT_MS = 600000;
 const PATIENCE_MS = 5000;  // the console itself gives up on the router after 2 s
 const ORDER = ['fail', 'warn', 'note'];
 
+// An outage shows as drops for several of these reasons, and perhaps as a missing service.
+const REACH_NOBODY = /^drops (unknown_destination|hold_expired|hold_full|empty_group|unreachable)$/;
+
 // Findings with the same subject and remedy are one problem.
 function grouped(findings) {
   const groups = new Map();
   for (const {message, ...finding} of findings) {
     const key = JSON.stringify([finding.severity, finding.check, finding.remedy]);
-    if (!groups.has(key)) groups.set(key, {...finding, messages: []});
+    if (!groups.has(key)) groups.set(key, {...finding, messages: [], effects: []});
     groups.get(key).messages.push(message);
   }
   return [...groups.values()].sort((a, b) => ORDER.indexOf(a.severity) - ORDER.indexOf(b.severity));
+}
+
+// Such drops become `effects` of a missing service, or else of the first of them.
+function withOneOutage(findings) {
+  const drops = findings.filter(({check}) => REACH_NOBODY.test(check));
+  const cause = findings.find(({name}) => name === 'service_missing') ?? drops[0];
+  const effects = drops.filter((one) => one !== cause);
+  cause?.effects.push(...effects.map(({check}) => check));
+  return findings.filter((one) => !effects.includes(one));
 }
 
 function judge({answer, error}, rates) {
@@ -35,7 +47,7 @@ function judge({answer, error}, rates) {
   }
   const notices = answer.notices.map((message) => ({severity: 'note', check: 'configuration', message, remedy: ''}));
   const drops = (rates.answer?.problems ?? []).filter(({check}) => !answer.problems.some((one) => one.check === check));
-  const findings = grouped([...answer.problems, ...drops, ...notices]);
+  const findings = withOneOutage(grouped([...answer.problems, ...drops, ...notices]));
   const problems = findings.filter(({severity}) => severity !== 'note');
   return {
     findings, problems: problems.length, tone: problems[0]?.severity ?? 'good',

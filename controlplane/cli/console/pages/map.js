@@ -4,6 +4,7 @@
 import {ask, link} from './api.js';
 import {h} from './dom.js';
 import {counted, duration, scaled, words} from './format.js';
+import {gatewayAt, gatewayCondition, isLocal} from './hosts.js';
 import {state} from './parts.js';
 
 // The replies of `cluster check`, `node list` and `peer list`; the first two are null without a cluster.
@@ -40,14 +41,21 @@ export function otherRouters(status, check, nodes, peers) {
   return [...ofCluster, ...ofPeers].sort((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}));
 }
 
+// [tone, words]
+export function portCondition(port, status) {
+  if (!port.link_up) return ['fail', 'no link'];
+  const gateway = gatewayAt(status, port.name);
+  return gateway ? gatewayCondition(gateway, status) : ['good', 'up'];
+}
+
 function portStops(live) {
   return (live.status.answer?.dataplane?.ports ?? []).map((port) => {
     const rates = live.rates.answer?.ports.find((one) => one.port === port.name);
+    const [tone, condition] = portCondition(port, live.status.answer);
     return {
-      name: port.name, href: link('fleet', {port: port.name}), tone: port.link_up ? 'good' : 'fail',
-      weight: rates ? rates.messages + rates.sent : 0, aside: port.role,
-      condition: !port.link_up ? 'no link' :
-        rates ? `${scaled(rates.messages)} in · ${scaled(rates.sent)} out` : 'up',
+      name: port.name, href: link('fleet', {port: port.name}), tone,
+      weight: rates ? rates.messages + rates.sent : 0, aside: isLocal(port) ? 'this host' : port.role,
+      condition: tone === 'good' && rates ? `${scaled(rates.messages)} in · ${scaled(rates.sent)} out` : condition,
     };
   });
 }
@@ -102,12 +110,13 @@ export function map(live, routers, most) {
   const others = atMost(most, routerStops(routers), 'router');
   const rows = Math.max(ports.length, others.length, 2);
   const forwards = status.dataplane && !status.link.stalled;
-  return h('div.map',
-    h('span.caption', 'Ports', h('span.extra', ', traffic per second')), h('span.caption.end', 'Other routers'),
+  const isAlone = others.length === 0;
+  return h(isAlone ? 'div.map.alone' : 'div.map',
+    h('span.caption', 'Ports', h('span.extra', ', datagrams per second')),
+    !isAlone && h('span.caption.end', 'Other routers'),
     column('Ports', ports, status.dataplane ? 'No ports' : 'Not known without a dataplane'),
     bands(ports, rows, 'left'),
     h(`div.gate${forwards ? '' : '.fail'}`, h('small', 'This router'), h('b', status.router_name),
       h('span', forwards ? counted(status.registry.agents, 'agent') : 'not forwarding')),
-    bands(others, rows, 'right'),
-    column('Other routers', others, status.cluster ? 'No other router yet' : 'Not in a cluster'));
+    !isAlone && [bands(others, rows, 'right'), column('Other routers', others)]);
 }

@@ -4,8 +4,8 @@ import {link} from './api.js';
 import {h, patch} from './dom.js';
 import {bytes, duration, number, sentence, time, words} from './format.js';
 
-const ICONS = {
-  overview: 'M3 12h4l3-8 4 16 3-8h4',
+export const ICONS = {
+  services: 'M3 12h4l3-8 4 16 3-8h4',
   fleet: 'M3 9h6v6H3zM16 3h5v5h-5zM16 16h5v5h-5zM9 12c4 0 3-6.5 7-6.5M9 12c4 0 3 6.5 7 6.5',
   traffic: 'M4 4v16h16M8 15l4-5 3 3 5-7',
   agents: 'M4 10.5a6.5 6.5 0 1 0 13 0 6.5 6.5 0 1 0-13 0M15.5 15.5 21 21',
@@ -18,6 +18,8 @@ const ICONS = {
   warn: 'M12 5.5v8M12 18v.1',
   fail: 'm7 7 10 10M17 7 7 17',
   note: 'M12 11v7M12 6.5v.1',
+  missing: 'M8 8.5a4 4 0 1 1 6 3.5c-1.3.7-2 1.2-2 2.5M12 19.3v.1',
+  idle: 'M7 12h10',
   wait: 'M6 12v.1M12 12v.1M18 12v.1',
   copy: 'M9 9h11v11H9zM5 15H4V4h11v1',
   theme: 'M20 14.5A8.5 8.5 0 1 1 9.5 4a7 7 0 0 0 10.5 10.5',
@@ -51,6 +53,12 @@ export function meter(share, label, tone = share >= 0.95 ? 'fail' : share >= 0.8
   return h(`svg.meter.${tone}`, {role: 'meter', 'aria-label': label, 'aria-valuenow': filled},
     h('rect', {width: `${filled}%`, height: '100%', rx: 3}));
 }
+
+export const bar = (text, share, label, tone) => h('span.amount', h('span', text), meter(share, label, tone));
+
+export const tile = (label, value, note, {href, tone, noteTone} = {}) =>
+  h(`${href ? 'a' : 'div'}.tile${tone ? `.${tone}` : ''}`, {href: href || null},
+    h('span', label), h('b', value), h(noteTone ? `small.toned.${noteTone}` : 'small', note));
 
 export const gauge = (label, text, share) =>
   h('div.gauge', h('span', label), h('span.figure', text), share !== undefined && meter(share, label));

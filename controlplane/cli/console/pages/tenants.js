@@ -56,7 +56,7 @@ export function tenants(page) {
   const nameOf = (id) => last?.answer?.tenants.find((tenant) => tenant.id === id)?.name || String(id);
   const show = () => limits.show(last, (answer) => cards(answer.tenants, nameOf, page.values.search ?? ''));
   return {
-    pause: 1000,  // its time goes into measuring, not into work
+    pause: () => 1000,  // its time goes into measuring, not into work
     content: [head('Tenants', 'How much of its limits each tenant uses.'),
       h('div.fields', {role: 'search'}, field(page, 'search', 'Name or number', {type: 'search'})),
       h('div.grid.data', limits.element, rules.element)],

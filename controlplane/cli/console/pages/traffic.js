@@ -1,25 +1,35 @@
 // Rates, drops by reason, and the undelivered messages that the router keeps.
 
 import {ask, link} from './api.js';
-import {dropsChart, messagesChart} from './charts.js';
+import {dropsChart, datagramsChart} from './charts.js';
 import {h} from './dom.js';
-import {bytes, number, percent, scaled, sentence, time, words} from './format.js';
+import {bytes, number, percent, scaled, sentence, sum, time, words} from './format.js';
 import {agentLink, empty, gauge, head, panel, prose, table} from './parts.js';
 
 const MINUTES = ['1', '5', '10'];
 
-export function dropTable({ports}) {
-  const rows = ports.flatMap(({port, drops}) => drops.map((drop) => ({port, ...drop})));
-  if (rows.length === 0) return empty('Nothing was dropped', 'since the dataplane started');
-  return table(['Reason', 'Port?', '>Dropped', 'What to do'], rows.sort((a, b) => b.count - a.count).map((drop) => [
-    [h('b', words(drop.reason)), h('small', drop.text), drop.example && h('small', drop.example)],
-    drop.port, number(drop.count), prose(drop.remedy),
-  ]));
+// One entry for each piece of advice, with its reasons and their ports. A remedy that only adds to another replaces it.
+function dropList({ports}) {
+  const drops = ports.flatMap(({port, drops: all}) => all.map((drop) => ({port, ...drop})))
+    .sort((a, b) => b.count - a.count);
+  if (drops.length === 0) return empty('Nothing was dropped', 'since the dataplane started');
+  const remedies = drops.map((drop) => drop.remedy).sort((a, b) => b.length - a.length);
+  const entries = new Map();
+  for (const drop of drops) {
+    const remedy = remedies.find((one) => one.startsWith(drop.remedy));
+    const reasons = entries.get(remedy) ?? entries.set(remedy, new Map()).get(remedy);
+    reasons.set(drop.reason, [...reasons.get(drop.reason) ?? [], drop]);
+  }
+  const reason = (all) => h('p', h('b', words(all[0].reason)), ` · ${number(sum(all.map(({count}) => count)))}`,
+    h('small', all[0].text), all[0].example && h('small', all[0].example),
+    h('small', 'from ', all.map(({port, count}) => `port ${port}: ${number(count)}`).join(', ')));
+  return h('ul.entries.advised', [...entries].map(([remedy, reasons]) => h('li',
+    h('div', [...reasons.values()].map(reason)), h('div.remedy', h('h3', 'What to do'), h('p', prose(remedy))))));
 }
 
 function portTable({ports, workers}) {
   if (ports.length === 0) return empty('No rates', 'They come from the dataplane, once a second.');
-  const headings = ['Port', '>Messages in/s', '>Frames out/s', '>Dropped/s', '>Missed/s?', '>In?', '>Out?'];
+  const headings = ['Port', '>In/s', '>Out/s', '>Dropped/s', '>Missed/s?', '>Bytes in?', '>Bytes out?'];
   return [
     table(headings, ports.map((port) => [
       h('a', {href: link('fleet', {port: port.port})}, port.port),
@@ -43,8 +53,8 @@ function letterTable({letters, summary}) {
 
 export function traffic(page) {
   const minutes = MINUTES.includes(page.values.minutes) ? page.values.minutes : '5';
-  const [messages, drops] = [messagesChart(minutes * 60), dropsChart(minutes * 60)];
-  const rates = panel('Messages', {fixed: messages.element});
+  const [datagrams, drops] = [datagramsChart(minutes * 60), dropsChart(minutes * 60)];
+  const rates = panel('Datagrams', {fixed: datagrams.element});
   const lost = panel('Drops', {fixed: drops.element});
   const reasons = panel('Drops since the dataplane started', {kind: '.wide'});
   const ports = panel('Ports and workers', {kind: '.wide'});
@@ -52,20 +62,22 @@ export function traffic(page) {
   const range = h('nav.choice', {'aria-label': 'Time shown'}, MINUTES.map((one) =>
     h('a', {href: link('traffic', {minutes: one}), 'aria-current': one === minutes && 'true'}, `${one} min`)));
   return {
-    content: [h('div.bar', head('Traffic', 'What this router forwards, and why it drops the rest.'), range),
+    content: [h('div.bar', head('Traffic',
+      'What this router forwards, and why it drops the rest. One call takes several datagrams.'), range),
       h('div.grid.data', [rates, lost, reasons, ports, letters].map((one) => one.element))],
     update(live) {
-      rates.show(live.rates, () => messages.show(live));
+      const series = {samples: live.samples, latest: live.latest, now: live.rates.answer?.now_ms};
+      rates.show(live.rates, () => datagrams.show(series));
       ports.show(live.rates, portTable);
-      if (live.rates.answer) drops.show(live, empty('Nothing dropped', 'in this time'));
+      if (live.rates.answer) drops.show(series, empty('Nothing dropped', 'in this time'));
     },
     async refresh(wanted) {
       const [counts, kept] = await Promise.all([ask('drops'), ask('dead/list', {limit: 20})]);
       if (!wanted()) return;
       lost.show(counts, () => null);
-      reasons.show(counts, dropTable);
+      reasons.show(counts, dropList);
       letters.show(kept, letterTable);
     },
-    close: () => [messages, drops].forEach((one) => one.close()),
+    close: () => [datagrams, drops].forEach((one) => one.close()),
   };
 }

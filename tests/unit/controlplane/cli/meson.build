@@ -7,4 +7,7 @@ test('cli', executable('cli_test',
   'sample_limits.cpp', 'sample_services.cpp', 'revoke_test.cpp', 'backup_test.cpp',
   dependencies: [cli_dep, gtest_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit', timeout: 120, env: ['TZ=UTC', 'GRPC_VERBOSITY=NONE'])
+if get_option('b_sanitize') == 'none'
+  test('console_map', find_program('env'), args: ['node', files('console_map_test.mjs')], suite: 'unit', timeout: 60)
+endif
 subdir('setup')

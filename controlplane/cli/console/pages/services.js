@@ -1,0 +1,127 @@
+// The first page: is all well, who calls whom, and what stands around the services.
+
+import {ask, link} from './api.js';
+import {callMap} from './call-map.js';
+import {
+  addressOf, askServices, failedShare, figureCells, health, healthOf, kindOf, LISTED, pauseAfter, serviceLink,
+  toneOfShare,
+} from './calls.js';
+import {h, patch} from './dom.js';
+import {latency, number, percent, scaled, sum} from './format.js';
+import {inTrouble, keyOf} from './graph.js';
+import {empty, field, panel, table, tenantField, tile} from './parts.js';
+import {coverage, gateways, mcpServers, passes} from './surroundings.js';
+import {verdict, waiting} from './verdict.js';
+
+const ROWS_AT_FIRST = 15;
+const CALLERS_NAMED = 3;
+
+function tiles({services: rows, more, coverage: {window_s: seconds}}) {
+  const troubled = rows.filter(inTrouble);
+  const all = {calls: sum(rows.map((row) => row.recent.calls)), failed: sum(rows.map((row) => row.recent.failed))};
+  const [slowest] = rows.filter((row) => row.recent.taken && row.health !== 'missing')
+    .sort((a, b) => b.recent.taken.p99_ns - a.recent.taken.p99_ns);
+  const [mostFailed] = rows.toSorted((a, b) => b.recent.failed - a.recent.failed);
+  const idle = rows.filter((row) => row.health === 'idle').length;
+  return [
+    tile('Services', `${number(rows.length)}${more ? '+' : ''}`,
+      troubled.length > 0 ? `${number(troubled.length)} in trouble` : idle > 0 ? `${number(idle)} idle` :
+        'none in trouble', {noteTone: troubled.length > 0 && healthOf(troubled[0]).tone}),
+    tile('Calls', scaled(sum(rows.map((row) => row.calls_per_second))),
+      more ? `per second, to these ${number(rows.length)}` : 'per second'),
+    tile('Failed', all.calls > 0 ? percent(failedShare(all)) : '–', `${number(all.failed)} in the last ${seconds} s`,
+      {tone: toneOfShare(failedShare(all)), href: all.failed > 0 && addressOf(mostFailed)}),
+    tile('Slowest, p99', slowest ? latency(slowest.recent.taken.p99_ns) : '–', slowest?.name ?? 'no calls',
+      {href: slowest && addressOf(slowest)}),
+  ];
+}
+
+function callersOf({callers}) {
+  const rest = callers.length - CALLERS_NAMED;
+  return h('span.chips', callers.slice(0, CALLERS_NAMED).map(({name}) =>
+    h('a.chip', {href: link('', {search: name}), title: name}, name.split('/').at(-1))),
+  rest > 0 && h('small', `+${rest}`));
+}
+
+function serviceTable(rows, isPart, page) {
+  const shown = page.values.rows === 'all' ? rows : rows.slice(0, ROWS_AT_FIRST);
+  const withTenant = new Set(rows.map((row) => row.tenant)).size > 1;
+  const remark = (row) => [withTenant && `tenant ${row.tenant_name || row.tenant}`, kindOf(row)].filter(Boolean);
+  return [
+    table(['Service', 'Health?', 'Called by?', '>Members?', '>Calls', '>Failed', '>p50?', '>p99'], shown.map((row) => [
+      [serviceLink(row), remark(row).length > 0 && h('small', remark(row).join(' · ')), h('div.narrow', health(row))],
+      health(row), callersOf(row), row.members === null ? '–' : number(row.members), ...figureCells(row),
+    ])),
+    shown.length < rows.length &&
+      h('p.pages', h('button.plain', {type: 'button', 'data-rows': 'all'}, `Show all ${number(rows.length)}`)),
+    isPart && h('p.hint', `The router has more than ${LISTED} services. Search for the beginning of a name.`),
+  ];
+}
+
+// Those of `list` that have the text in their name or in that of a program, and all of `begun`.
+function matching(list, begun, search) {
+  const has = (name) => name.toLowerCase().includes(search.toLowerCase());
+  const found = list.services.filter((row) =>
+    [row.name, ...row.served_by, ...row.callers.map(({name}) => name)].some(has));
+  const known = new Set(found.map(keyOf));
+  return [...found, ...begun?.services.filter((row) => !known.has(keyOf(row))) ?? []];
+}
+
+const nothing = (values) => (values.search || values.tenant ? empty('No service matches') :
+  empty('No service yet', 'A service appears here when an agent offers or calls it.'));
+
+export function services(page) {
+  const top = h('div.top', waiting());
+  const figures = h('div.tiles');
+  const map = callMap();
+  const tenant = tenantField(page, 'Tenant', 'All tenants');
+  tenant.element.hidden = true;
+  const picture = panel('Who calls whom', {kind: '.wide', fixed: map.element,
+    aside: h('div.fields.inline', {role: 'search'},
+      field(page, 'search', 'Service or caller', {type: 'search', maxlength: 255, placeholder: 'Service or caller'}),
+      tenant.element)});
+  const list = panel('Services', {kind: '.wide'});
+  list.element.addEventListener('click', ({target}) => target.dataset.rows && page.set({rows: target.dataset.rows}));
+  const [mcp, doors, ending, lacking] =
+    ['MCP servers', 'Gateways', 'Passes that end soon', 'What is not counted'].map((title) => panel(title));
+  let last = null;
+
+  function showServices(reply, begun) {
+    const rows = reply.answer ? matching(reply.answer, begun?.answer, page.values.search ?? '') : [];
+    const isPart = (begun ?? reply).answer?.more;
+    patch(figures, reply.answer && tiles(reply.answer));
+    map.show(rows, {isPart});
+    picture.show(reply, () => rows.length === 0 && nothing(page.values));
+    list.element.hidden = rows.length === 0;
+    list.show(begun ?? reply, () => serviceTable(rows, isPart, page));
+    lacking.show(reply, (answer) => coverage(answer.coverage));
+  }
+
+  return {
+    pause: pauseAfter,  // a new finding refreshes it at once
+    content: [top, h('div.grid.data', figures, [picture, list, mcp, doors, ending, lacking].map((one) => one.element))],
+    update(live) {
+      patch(top, verdict(live, last !== null));
+      if (live.status.answer) doors.show(live.status, gateways);
+    },
+    async refresh(wanted) {
+      const {search, tenant: chosen} = page.values;
+      const askFor = (prefix) => askServices({tenant: chosen, prefix});
+      if (last && last.search !== search) showServices(last.reply);
+      const [reply, tenants, soon] = await Promise.all([
+        askFor(), ask('tenant/list'), ask('pass/list', {tenant: chosen, ending: 1})]);
+      if (!wanted()) return;
+      last = {reply, search};
+      tenant.show(tenants.answer?.tenants ?? []);
+      tenant.element.hidden = !chosen && !(tenants.answer?.tenants.length > 1);
+      ending.show(soon, (answer) => passes(answer, page.live.status.answer.now_ns));
+      const isPart = reply.answer?.more;
+      if (!isPart || !search) showServices(reply);
+      const [begun, servers] = isPart ? await Promise.all([search && askFor(search), askFor('mcp/')]) : [null, reply];
+      if (!wanted()) return;
+      if (begun) showServices(reply, begun);
+      mcp.show(servers, mcpServers);
+    },
+    close: map.close,
+  };
+}

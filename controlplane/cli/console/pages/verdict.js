@@ -1,0 +1,61 @@
+// The top of the first page: is it healthy, and if not, what do I do? Every finding and remedy is the router's or the
+// command's.
+
+import {link} from './api.js';
+import {h} from './dom.js';
+import {duration, sentence, words} from './format.js';
+import {command, icon, prose} from './parts.js';
+
+const SERVICES_IN_FULL = 3;
+const SEVERITIES = {fail: 'Failure', warn: 'Warning', note: 'Note'};
+
+// A remedy that is nothing but a command, perhaps with a remark in brackets, can be copied.
+function remedy(text) {
+  const [, line, remark] = text.match(/^((?:sluice|systemctl|ip|df|ethtool) [^(),;`]+)( \([^()`]+\))?$/) ?? [];
+  return line ? [command(line), remark] : prose(text);
+}
+
+const serviceOf = ({name, check}) => name?.startsWith('service_') && check.match(/^service (.*)/s)?.[1];
+const toService = (one) => h('a', {href: link('service',
+  {name: serviceOf(one), tenant: one.remedy.match(/--tenant (\d+)`$/)?.[1]})}, serviceOf(one));
+
+function titleOf(one) {
+  if (serviceOf(one)) return ['Service ', toService(one)];
+  return sentence(one.check.startsWith('drops ') ? `dropped: ${words(one.check.slice(6))}` : one.check);
+}
+
+function finding(one) {
+  const {severity, messages, remedy: text, effects} = one;
+  return h(`li.finding.${severity}`,
+    h('span.badge', icon(severity), h('span.unseen', SEVERITIES[severity])),
+    h('div.what', h('h2', titleOf(one)),
+      messages.map((message) => h('p', prose(message))),
+      effects.length > 0 && h('p.hint', h('a', {href: link('traffic')}, 'Drops'), ' that go with it: ',
+        effects.map((effect) => words(effect.slice(6))).join(', '))),
+    text && h('div.remedy', h('h3', 'What to do'), h('p', remedy(text))));
+}
+
+// Many services can fail at once, and must not push the map off the page.
+function findings(all) {
+  const further = all.filter(serviceOf).slice(SERVICES_IN_FULL);
+  return h('ul.findings', all.filter((one) => !further.includes(one)).map(finding),
+    further.length > 0 && h('li.finding.warn', h('span.badge', icon('warn')), h('div.what',
+      h('p', 'Also in trouble: ', further.map((one, i) => [i > 0 && ', ', toService(one)])))));
+}
+
+export const waiting = () =>
+  h('header.verdict.quiet', h('span.badge', icon('wait')), h('h1', 'Asking the router…'));
+
+export function verdict(live, anyKnown) {
+  const status = live.status.answer;
+  const summary = status ? [
+    `Router ${status.router_name}`,
+    `up ${duration(status.control_plane.uptime_ns)}`,
+    `release ${status.control_plane.version.split(' ')[0]}`,
+  ].join(' · ') : anyKnown && 'What follows is the last that was known.';
+  return [
+    h(`header.verdict.${live.tone}`, h('span.badge', icon(live.tone)),
+      h('div', h('h1', live.verdict), h('p', summary)), live.status.command && command(live.status.command)),
+    live.findings.length > 0 && findings(live.findings),
+  ];
+}
