@@ -89,6 +89,7 @@ scenarios_by_suite = {
     ['gateway/mcp-direct', [if_gateway, if_plain_library], 350],
     ['gateway/mcp-many', [if_gateway, if_plain_library], 200],
     ['gateway/sign-in', [if_gateway, if_plain_library], 450],
+    ['gateway/spans', [if_gateway, if_plain_library], 200],
     ['gateway/node-client', [if_gateway, if_plain_library], 400],
     ['gateway/python-client', [if_gateway, if_plain_library], 400],
     ['living/fleet-restart', [sluice_loadtest], 180],
