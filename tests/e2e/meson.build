@@ -94,6 +94,7 @@ scenarios_by_suite = {
     ['gateway/python-client', [if_gateway, if_plain_library], 400],
     ['living/fleet-restart', [sluice_loadtest], 180],
     ['living/heartbeats', [], 180, 'counts the heartbeats that miss their time'],
+    ['living/reports', [], 150],
     ['operating/agreement', [], 210],
     ['operating/backup', [], 210],
     ['operating/copies', [], 220],
