@@ -36,7 +36,7 @@ check "the map has the ports and the routers" shows .map p1 core 'This routerr' 
 start_in h2 files "$sluice" answer mcp/files --file "$work/files.agent"
 call() { in_host h1 "$sluice" ask @mcp/files --file "$work/shop.agent" --data x "$@"; }
 wait_for 20 call
-wait_for 20 gets '["e2e/test/files"]' '.services[] | select(.recent.calls > 0).served_by' service list
+wait_for 20 gets e2e/test/files '.services[] | select(.recent.calls > 0).served_by[]' service list
 view ''
 check "the first page draws who calls it" shows .calls 'e2e/test/shop → mcp/files' 'e2e/test/files'
 check "it is among the MCP servers" shows '[aria-label="MCP servers"] tr' files
@@ -111,6 +111,9 @@ check "so is a comment" shows .timeline "${markup}20"
 check "the history shows the change" shows tr tenants.two.rate 77
 view "agents?agent=$(jq -rn --arg text "$markup" '$text | @uri')"
 check "an error that cites markup is text" shows .failed "$markup"
+not in_host h1 "$sluice" ask "@$markup" --file "$work/shop.agent" --data x --wait 0.1 >"$work/out" 2>&1
+view "service?name=$(jq -rn --arg text "$markup" '$text | @uri')"
+check "so is a destination that a caller has made up" shows .calls "e2e/test/shop → $markup"
 # As if a router of another make had let such names in.
 in_page 'const [markup] = arguments;
   window.honest = fetch;
@@ -120,9 +123,8 @@ view agents
 check "the name of an agent would be text" shows 'td a' "$markup/idle/1"
 view fleet
 check "and that of a router" shows .stop "$markup"
-view 'service?name=mcp/files'
-check "and that of a service" shows '#view:has(.calls svg) .verdict' "served by $markup/files"
 view ''
+check "and that of a card" shows .calls "$markup/files"
 in_page 'window.fetch = async () => new Response("<h1>Bad Gateway</h1>", {status: 502})' >/dev/null
 check "a proxy's error is not blamed on the router" shows h1 'The console is not answering'
 is "no script has run" "$(in_page 'window.fetch = honest; return window.ran')" null

@@ -28,7 +28,7 @@ export function revisions(page) {
   const made = panel('Changes');
   const back = panel('Rollback');
   return {
-    pause: 5000,
+    pause: () => 5000,
     content: [head('History', 'Who changed the configuration, when and why. Secrets are not shown.'),
       h('div.grid.data', list.element, h('div.stack.two-thirds', made.element, back.element))],
     async refresh(wanted) {
