@@ -17,7 +17,8 @@ install_data('examples/default.yaml', rename: 'sluice.yaml',
   install_dir: get_option('datadir') / 'doc' / 'sluice' / 'examples')
 install_data('logrotate/sluice', rename: 'sluice.logrotate',
   install_dir: get_option('datadir') / 'doc' / 'sluice' / 'examples')
-install_data('monitoring/prometheus-alerts.yml', 'monitoring/grafana-dashboard.json', 'monitoring/grafana-services.json',
+install_data('monitoring/prometheus-alerts.yml', 'monitoring/grafana-dashboard.json',
+  'monitoring/grafana-services.json',
   install_dir: get_option('datadir') / 'sluice')
 install_subdir('../../perf/pktgen', install_dir: get_option('datadir') / 'sluice')
 # Wireshark of Debian finds it below /usr only.
