@@ -84,7 +84,7 @@ export function gaps(about) {
 
 export function coverage(about) {
   const found = gaps(about);
-  if (found.length === 0) return empty('Nothing', 'Every agent reports its calls.');
+  if (found.length === 0) return empty('Nothing', 'Every registered agent reports its calls.');
   return h('ul.gaps', found.map(([tone, title, text]) =>
     h('li', signed({tone, sign: tone, word: title}), h('div.hint', text))));
 }
