@@ -34,8 +34,6 @@ struct GatewayLimits {
   std::uint32_t memory_mb = 1024;
   std::uint32_t unknown_passes = 500;
   std::uint32_t unknown_passes_per_address = 5;
-  std::uint32_t restricted_priority = 3;
-  std::uint32_t restricted_traces = 0;
 };
 
 // What the users get whose token fits.

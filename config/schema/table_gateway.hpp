@@ -51,18 +51,6 @@ inline constexpr std::tuple kGatewayLimitKeys{
         gateway_limit("Passes per second that the router is asked about.", 1'000'000)},
     Key{"unknown-passes-per-address", &GatewayLimits::unknown_passes_per_address,
         gateway_limit("Of these, from one IPv4 address or IPv6 network (/64).", 1'000'000)},
-    Key{"restricted-priority",
-        &GatewayLimits::restricted_priority,
-        {.help = "Highest priority of users, and of passes with --call or --tool.",
-         .change = Change::kLive,
-         .min = 0,
-         .max = 7}},
-    Key{"restricted-traces",
-        &GatewayLimits::restricted_traces,
-        {.help = "Calls per second for which these may ask for the routers' records.",
-         .change = Change::kLive,
-         .min = 0,
-         .max = 1000}},
 };
 
 constexpr Rule gateway_text(std::string_view help, const Syntax& syntax = kAnyText) noexcept {

@@ -69,7 +69,7 @@ constexpr Option kTenant{"tenant", "N", Form::kRequired, Kind::kTenant, "tenant 
 constexpr Option kOnPort{"port", "PORT", Form::kValue, Kind::kPort, "only this port"};
 
 constexpr Option kStatusOptions[] = {
-    {"strict", "", Form::kFlag, Kind::kText, "exit with status 1 if something is wrong"},
+    {"strict", "", Form::kFlag, Kind::kText, "exit with status 1 if this router has a problem"},
     {"wait", "SECONDS", Form::kValue, Kind::kDuration,
      "wait until the dataplane is connected and has all routes, and the kernel has resolved the "
      "address of every host or given up"}};

@@ -24,7 +24,7 @@ class CallObserver {
   virtual ~CallObserver() = default;
 
   // Views are valid only during the call. It comes about 12,000 times a second in a large fleet,
-  // and up to 50,000 times in a flood, so it should take a microsecond or two for each row.
+  // and with up to 120,000 rows in a flood, so it should take a microsecond or two for each.
   virtual void calls_reported(const Reporter& reporter, std::span<const CallRow> rows,
                               Time now) = 0;
 };

@@ -79,14 +79,17 @@ void CallReports::take(const link::Report& report, std::string_view payload, Tim
     return answer(report, {.state = HeartbeatState::kRegister}, now);
   }
   Pace& pace = paces_[from.tenant];
+  if (std::min(paid_ns_, pace.paid_ns) > now.monotonic_ns + kNsPerSecond) {
+    ++counters_.limited;
+    return;
+  }
   const bool has_number = report.number != 0 && report.number <= kReportNumbers;
   if (has_number && !is_later_report(report.number, last_number(slot))) {
     ++counters_.repeated;
   } else if (const auto rows = has_number ? reader_.read(payload) : std::nullopt) {
     ++counters_.taken;
     set(slot, Reporting::kYes, report.number);
-    pace.asked += std::uint64_t{link::report_cost(payload.size())} *
-                  std::clamp<std::uint32_t>(report.interval_s, 1, kMostReportIntervalS);
+    charge(pace, report, payload.size(), rows->size(), now.monotonic_ns);
     const std::string_view name = agent->name_view();
     if (observer_ != nullptr) {
       observer_->calls_reported({from.agent, from.tenant, name.substr(0, name.rfind('/'))}, *rows,
@@ -96,6 +99,22 @@ void CallReports::take(const link::Report& report, std::string_view payload, Tim
     ++counters_.malformed;
   }
   answer(report, {.state = HeartbeatState::kReported, .wait_ms = pace.interval_s * 1000}, now);
+}
+
+void CallReports::charge(Pace& pace, const link::Report& report, std::size_t bytes,
+                         std::size_t rows, std::uint64_t now_ns) {
+  constexpr std::size_t kRowsPerCost = 4;
+  static_assert(kRowsPerCost * kWantedCostPerSecond < kMostRowsPerSecond);
+  const std::uint64_t cost =
+      std::max<std::size_t>(link::report_cost(bytes), (rows + kRowsPerCost - 1) / kRowsPerCost);
+  pace.asked += cost * std::clamp<std::uint32_t>(report.interval_s, 1, kMostReportIntervalS);
+  // Neither debt grows beyond its limit while the other lets reports pass.
+  const auto add = [now_ns](std::uint64_t& paid_ns, std::uint64_t ns) {
+    if (paid_ns <= now_ns + kNsPerSecond) paid_ns = std::max(paid_ns, now_ns) + ns;
+  };
+  const std::uint64_t ns = rows * kNsPerSecond / kMostRowsPerSecond;
+  add(paid_ns_, ns);
+  add(pace.paid_ns, ns * paces_.size());
 }
 
 void CallReports::answer(const link::Report& report, const HeartbeatReply& reply, Time now) const {

@@ -24,12 +24,13 @@ namespace sluice::controlplane {
 // registers or reports again.
 enum class Reporting : std::uint8_t { kUnknown, kYes, kNo };
 
-// Reports with a wrong ticket or over the limit are drops of the dataplane.
+// Reports with a wrong ticket or over the limit of bytes are drops of the dataplane.
 struct ReportCounters {
   std::uint64_t taken = 0;
   std::uint64_t repeated = 0;      // confirmed again, and not counted
   std::uint64_t malformed = 0;     // confirmed, so that they do not come again
   std::uint64_t unregistered = 0;  // the sender was told to register
+  std::uint64_t limited = 0;       // not confirmed, so they come again
 };
 
 class CallReports final : private RegistryObserver {
@@ -37,6 +38,8 @@ class CallReports final : private RegistryObserver {
   static constexpr std::uint32_t kLeastIntervalS = 5;
   // Of link::report_cost(), for all tenants: 100,000 agents then report every 8 s.
   static constexpr std::uint32_t kWantedCostPerSecond = 12'500;
+  // Short rows cost more than their bytes. Beyond this rate, each tenant gets an equal part of it.
+  static constexpr std::uint32_t kMostRowsPerSecond = 60'000;
 
   struct Parts {
     Id router;
@@ -77,10 +80,13 @@ class CallReports final : private RegistryObserver {
     std::uint64_t asked = 0;  // in this period: the sum of cost times interval
     std::uint64_t round = 0;  // the cost if all agents of the tenant report once
     std::uint32_t interval_s = kLeastIntervalS;
+    std::uint64_t paid_ns = 0;  // until then its part of the rows is used up
   };
 
   void agent_removed(std::uint32_t slot) override;
   std::uint16_t last_number(std::uint32_t slot) const;
+  void charge(Pace& pace, const link::Report& report, std::size_t bytes, std::size_t rows,
+              std::uint64_t now_ns);
   void set(std::uint32_t slot, Reporting reporting, std::uint16_t number);
   void answer(const link::Report& report, const HeartbeatReply& reply, Time now) const;
 
@@ -94,6 +100,7 @@ class CallReports final : private RegistryObserver {
   std::unordered_map<std::uint16_t, std::array<std::uint32_t, 3>> counts_;  // by tenant
   std::unordered_map<std::uint16_t, Pace> paces_;
   std::uint64_t period_ns_ = 0;  // its begin
+  std::uint64_t paid_ns_ = 0;    // as in Pace, for all tenants
   CallReportReader reader_;
   ReportCounters counters_;
 };

@@ -269,7 +269,6 @@ class Run {
     spans.posted(digit == 9 ? fail(ErrorCode::kUnavailable, "it is away")
                             : Result<std::uint64_t>(spans_rejected_in(response)));
     spans.configure(true, digit % 2);
-    server_.world.limits.restricted_traces = digit;
   }
 
   void stop() { server_.world.pool.is_draining() ? server_.give_up() : server_.drain(); }

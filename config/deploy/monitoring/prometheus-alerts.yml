@@ -97,7 +97,6 @@ groups:
             Without free buffers the router loses frames. Run `sluice doctor` on it, and raise `dataplane.mbufs`.
 
       # Content rules drop messages on purpose, and other stations' frames are not for the router.
-      # The drops of a missing service are left to SluiceServiceMissing.
       - alert: SluiceMessagesDropped
         expr: >-
           (
@@ -108,10 +107,6 @@ groups:
           / on (job, instance) group_left ()
           sum by (job, instance) (rate(sluice_port_received_messages_total[5m]))
           > 0.01
-          unless on (job, instance, reason) (
-            sluice_port_dropped_messages_total{reason=~"unknown_destination|hold_full|hold_expired|empty_group"}
-            and on (job, instance) max_over_time(sluice_service_problems{problem="service_missing"}[5m]) > 0
-          )
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -236,25 +231,25 @@ groups:
 
       # All routers know the problems of a service, and it gets one alert.
       - alert: SluiceServiceMissing
-        expr: max by (job, service) (sluice_service_problems{problem="service_missing"}) > 0
+        expr: max by (job, tenant, service) (sluice_service_problems{problem="service_missing"}) > 0
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: The service {{ $labels.service }} is called, and has no member
           description: >-
-            Start it. `sluice service list` on any router names its tenant and its callers.
+            Start it. `sluice service list` on any router names its callers.
 
       - alert: SluiceServiceFailing
-        expr: max by (job, service) (sluice_service_problems{problem="service_failing"}) > 0
+        expr: max by (job, tenant, service) (sluice_service_problems{problem="service_failing"}) > 0
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: Most calls to the service {{ $labels.service }} fail
           description: >-
             `sluice service show NAME` on any router has its callers and its last errors.
 
       - alert: SluiceServiceDegraded
-        expr: max by (job, service) (sluice_service_problems{problem="service_degraded"}) > 0
+        expr: max by (job, tenant, service) (sluice_service_problems{problem="service_degraded"}) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -552,7 +547,7 @@ groups:
             {{ $labels.instance }}: Agents are refused, because their tenant or pass requires sealing and they
             cannot seal
           description: >-
-            Run `sluice status` on the router. Remedy: the log names them with reason=seal_needed; give them a pass
+            Run `sluice status` on the router. Remedy: the log names them with event=request_refused; give them a pass
             and the present library.
 
       - alert: SluiceWorkerHangs

@@ -56,7 +56,6 @@ struct DropKind {
   std::string reason;
   std::string text;
   std::string remedy;
-  bool follows_absence = false;  // the calls to a missing service are dropped for this reason
 };
 
 // What sluice-gateway says of itself, at the address for metrics that gateway.yaml names.

@@ -144,7 +144,7 @@ constexpr Row kRows[] = {
      "the log names the pass; replace it with `sluice pass create`", pass_ended},
     {"seal_needed", Severity::kHarms, {"SluiceSealNeeded", "1m"},
      "Agents are refused, because their tenant or pass requires sealing and they cannot seal",
-     "the log names them with reason=seal_needed; give them a pass and the present library",
+     "the log names them with event=request_refused; give them a pass and the present library",
      seal_needed},
     {"calls_in_clear", Severity::kNote, {},
      "A tenant with agents does not require sealed calls, or leaves them readable; "

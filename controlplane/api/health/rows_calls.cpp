@@ -12,19 +12,6 @@ namespace sluice::health {
 namespace called {
 namespace {
 
-constexpr int kCallersNamed = 3;
-
-std::string callers_of(const api::ServiceRow& service) {
-  std::vector<std::string> names;
-  for (const api::ServiceCaller& caller : service.callers())
-    if (caller.failed() != 0) names.push_back(caller.name());
-  if (names.size() > kCallersNamed) {
-    names[kCallersNamed] = fmt::format("and {} more", names.size() - kCallersNamed);
-    names.resize(kCallersNamed + 1);
-  }
-  return names.empty() ? "" : fmt::format("; called by {}", fmt::join(names, ", "));
-}
-
 // Agents choose the name, and an operator pastes the command into a shell.
 std::string show_command(const api::ServiceRow& service) {
   constexpr std::string_view kPlain =
@@ -44,12 +31,17 @@ void add_services(const Facts& facts, api::ServiceHealth health, std::string_vie
     if (service.health() != health) continue;
     const std::string tenant =
         service.tenant_name().empty() ? std::to_string(service.tenant()) : service.tenant_name();
-    found.add(std::string(kServiceCheck) + service.name(),
-              fmt::format("{}{} (tenant {})", service.problem(), callers_of(service), tenant),
-              fmt::format("{}: `{}`", remedy, show_command(service)));
+    const std::string callers = failing_callers(service);
+    Finding& finding =
+        found.add("service " + service.name(),
+                  fmt::format("{}{}{} (tenant {})", service.problem(),
+                              callers.empty() ? "" : "; called by ", callers, tenant),
+                  fmt::format("{}: `{}`", remedy, show_command(service)));
+    finding.service = service.name();
+    finding.tenant = service.tenant();
   }
   if (facts.troubled_services.more() && !services.empty() && services.rbegin()->health() == health)
-    found.add("services", "more of them have problems", "sluice service list");
+    found.add("services", "more of them have problems", "sluice service list").service = "(other)";
 }
 
 void service_missing(const Facts& facts, Found& found) {
@@ -81,6 +73,20 @@ constexpr Row kRows[] = {
 
 }  // namespace
 }  // namespace called
+
+// Posts have no failures, so all callers of a missing service count.
+std::string failing_callers(const api::ServiceRow& service) {
+  constexpr std::size_t kNamed = 3;
+  std::vector<std::string> names;
+  for (const api::ServiceCaller& caller : service.callers())
+    if (caller.failed() != 0 || service.health() == api::HEALTH_MISSING)
+      names.push_back(caller.name());
+  if (names.size() > kNamed) {
+    names[kNamed] = fmt::format("and {} more", names.size() - kNamed);
+    names.resize(kNamed + 1);
+  }
+  return fmt::format("{}", fmt::join(names, ", "));
+}
 
 std::span<const Row> call_rows() {
   return called::kRows;

@@ -98,16 +98,10 @@ void rules_not_in_use(const Facts& facts, Found& found) {
   if (!facts.rules_fault.empty()) found.add("rules", facts.rules_fault);
 }
 
-// Every agent that ends or moves costs a few messages, so only a steady loss counts. The drops of a
-// missing service are no second problem, also while they fade after its return.
+// Every agent that ends or moves costs a few messages, so only a steady loss counts.
 void messages_dropped(const Facts& facts, Found& found) {
   const std::uint64_t messages = facts.recent["messages"].growth;
-  const auto& services = facts.troubled_services.services();
-  const bool has_absence =
-      facts.recent["absence_s"].growth != 0 ||
-      std::ranges::count(services, api::HEALTH_MISSING, &api::ServiceRow::health) != 0;
   for (const DropKind& kind : facts.drop_kinds) {
-    if (kind.follows_absence && has_absence) continue;
     const Trend dropped = facts.recent[key_of("dropped", kind.reason)];
     if (!dropped.keeps_growing() || dropped.growth <= kTrendSeconds) continue;
     if (dropped.growth * 100 <= messages) continue;

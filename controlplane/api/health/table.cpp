@@ -49,6 +49,8 @@ void set_problems(const Findings& findings, api::StatusReply& status) {
     problem.set_message(without_controls(finding.message));  // a field must be UTF-8
     problem.set_remedy(without_controls(finding.remedy));
     problem.set_name(finding.name);
+    problem.set_service(finding.service);
+    problem.set_tenant(finding.tenant);
   }
 }
 
@@ -58,8 +60,8 @@ Findings problems_in(const api::StatusReply& status) {
     Severity severity = Severity::kHarms;  // also for a word of a later release
     for (const Severity other : {Severity::kStops, Severity::kNote})
       if (problem.severity() == word_of(other)) severity = other;
-    found.push_back(
-        {severity, problem.check(), problem.message(), problem.remedy(), problem.name()});
+    found.push_back({severity, problem.check(), problem.message(), problem.remedy(), problem.name(),
+                     problem.service(), problem.tenant()});
   }
   return found;
 }

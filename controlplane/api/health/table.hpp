@@ -12,8 +12,9 @@
 #include <vector>
 
 namespace sluice::api {
+class ServiceRow;
 class StatusReply;
-}
+}  // namespace sluice::api
 
 namespace sluice::health {
 
@@ -31,6 +32,9 @@ struct Finding {
   std::string message;
   std::string remedy;     // the command that fixes it, or what to change; may be empty
   std::string name = {};  // of the row; empty for doctor's checks of the machine
+  // If it is of a service, and so the same at all routers.
+  std::string service = {};
+  std::uint32_t tenant = 0;
 
   friend bool operator==(const Finding&, const Finding&) = default;
 };
@@ -60,10 +64,11 @@ class Found {
  public:
   Found(const Row& row, Findings& to) : row_(row), to_(to) {}
   // Without a remedy, the finding has that of the row.
-  void add(std::string check, std::string message, std::string remedy = {}) {
+  Finding& add(std::string check, std::string message, std::string remedy = {}) {
     if (remedy.empty()) remedy = row_.remedy;
     to_.push_back({row_.severity, std::move(check), std::move(message), std::move(remedy),
                    std::string(row_.name)});
+    return to_.back();
   }
 
  private:
@@ -78,12 +83,13 @@ std::span<const Row> network_rows();
 std::span<const Row> agent_rows();
 std::span<const Row> service_rows();
 std::span<const Row> call_rows();
-// The check of a finding of call_rows() is this text, and then the name of its service.
-inline constexpr std::string_view kServiceCheck = "service ";
 
 const std::vector<Row>& all_rows();
 // Returns what is wrong, worst first.
 Findings find_problems(const Facts& facts);
+
+// Those whose calls to a service in trouble fail: three names at most, and the number of the rest.
+std::string failing_callers(const api::ServiceRow& service);
 
 // The field StatusReply.problems.
 void set_problems(const Findings& findings, api::StatusReply& status);

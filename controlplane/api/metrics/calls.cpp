@@ -112,7 +112,7 @@ void collect_reports(const CallMetrics& figures, Families& families) {
   const ReportCounters& counters = figures.reports;
   for (const auto& [result, count] :
        {std::pair("taken", counters.taken), std::pair("repeated", counters.repeated),
-        std::pair("malformed", counters.malformed),
+        std::pair("malformed", counters.malformed), std::pair("limited", counters.limited),
         std::pair("unregistered", counters.unregistered)}) {
     reports.add(static_cast<double>(count), {{"result", result}});
   }

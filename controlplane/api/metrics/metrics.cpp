@@ -10,6 +10,7 @@
 #include <exception>
 #include <iterator>
 #include <map>
+#include <tuple>
 
 #include "config/os/missing_address.hpp"
 #include "controlplane/api/metrics/calls.hpp"
@@ -60,16 +61,18 @@ std::vector<prometheus::MetricFamily> collect_problems(const health::Findings& p
     family.add(static_cast<double>(std::ranges::count(problems, row.name, &health::Finding::name)),
                {{"problem", std::string(row.name)}, {"level", std::string(word_of(row.severity))}});
   }
-  std::map<std::pair<std::string, std::string>, double> by_service;
-  for (const health::Finding& problem : problems) {
-    if (problem.check.starts_with(health::kServiceCheck))
-      ++by_service[{problem.name, problem.check.substr(health::kServiceCheck.size())}];
-  }
   Family services("sluice_service_problems",
                   "The problems of services, by their names; all routers have the same",
                   Kind::kGauge);
-  for (const auto& [labels, count] : by_service)
-    services.add(count, {{"problem", labels.first}, {"service", labels.second}});
+  // A capability and a service that is called by name can have one name.
+  std::map<std::tuple<std::string, std::uint32_t, std::string>, double> by_service;
+  for (const health::Finding& problem : problems)
+    if (!problem.service.empty()) ++by_service[{problem.name, problem.tenant, problem.service}];
+  for (const auto& [labels, count] : by_service) {
+    const auto& [name, tenant, service] = labels;
+    services.add(count,
+                 {{"problem", name}, {"tenant", std::to_string(tenant)}, {"service", service}});
+  }
   Families families;
   family.into(families);
   services.into(families);

@@ -9,7 +9,6 @@
 
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/passes_service.hpp"
-#include "controlplane/delivery/calls/call_desk.hpp"
 #include "sluice/link/bond_state.hpp"
 
 namespace sluice::controlplane {
@@ -35,11 +34,6 @@ void for_each_port(const Subsystems& subsystems, const auto& visit) {
 bool is_intended(DropReason reason) {
   return reason == DropReason::kForeignMac || reason == DropReason::kShutdown ||
          reason == DropReason::kRule || reason == DropReason::kRuleLimit;
-}
-
-bool follows_absence(DropReason reason) {
-  return reason == DropReason::kUnknownDestination || reason == DropReason::kHoldFull ||
-         reason == DropReason::kHoldExpired || reason == DropReason::kEmptyGroup;
 }
 
 std::vector<health::PortAddress> interfaces_down(const Subsystems& subsystems) {
@@ -143,7 +137,6 @@ health::Trends::Sample sample_health(const Subsystems& subsystems) {
   sample["wrong_times"] = credentials.wrong_times().count;
   sample["ended_passes"] = credentials.refused()[Denial::kPassEnded];
   sample["unsealed"] = credentials.refused()[Denial::kSealNeeded];
-  if (subsystems.calls != nullptr) sample["absence_s"] = subsystems.calls->table().absence_s();
   const link::StatusRegion* status = facts_of::live_status(subsystems);
   if (status == nullptr) return sample;
   sample[key_of("log_lost", "dataplane")] = link::read(status->log.lost);
@@ -185,8 +178,7 @@ void fill_facts(const Subsystems& subsystems, health::Facts& facts) {
     const auto reason = static_cast<DropReason>(number);
     if (facts_of::is_intended(reason)) continue;
     facts.drop_kinds.push_back({std::string(info(reason).label), std::string(info(reason).text),
-                                std::string(remedy_for(reason)),
-                                facts_of::follows_absence(reason)});
+                                std::string(remedy_for(reason))});
   }
 }
 

@@ -1,11 +1,9 @@
 #include "controlplane/api/services/service_log.hpp"
 
-#include <fmt/format.h>
 #include <spdlog/spdlog.h>
 
-#include <vector>
-
 #include "config/process/log.hpp"
+#include "controlplane/api/health/table.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::controlplane {
@@ -20,7 +18,7 @@ void ServiceLog::tick(bool has_suspects) {
 }
 
 void ServiceLog::survey() {
-  constexpr std::size_t kCallersNamed = 3;
+  constexpr std::size_t kMostKept = 100;
   const api::ListServicesReply troubled = calls::troubled_services(ask_);
   const auto may_log = [&](const Key& key) {
     return lines_.allow(static_cast<std::uint16_t>(std::get<0>(key)), monotonic_ns());
@@ -33,18 +31,20 @@ void ServiceLog::survey() {
     if (!is_told && !may_log(key)) continue;  // the next survey tries again
     now.emplace(key, service.health());
     if (is_told) continue;
-    std::vector<std::string> callers;
-    for (const api::ServiceCaller& caller : service.callers())
-      if (caller.failed() != 0 && callers.size() < kCallersNamed) callers.push_back(caller.name());
     const char* const event = service.health() == api::HEALTH_MISSING   ? "service_missing"
                               : service.health() == api::HEALTH_FAILING ? "service_failing"
                                                                         : "service_degraded";
     spdlog::warn("event={} service={} tenant={} problem={} callers={}", event,
                  quoted_value(service.name()), service.tenant(), quoted_value(service.problem()),
-                 quoted_value(fmt::format("{}", fmt::join(callers, ","))));
+                 quoted_value(health::failing_callers(service)));
   }
-  // A service that a full list leaves out may still have its problem.
+  // A service may still have its problem if a full list leaves it out, or a router is silent.
+  const bool is_whole = troubled.coverage().silent_routers().empty();
   for (const auto& [key, health] : told_) {
+    if (!is_whole && now.size() < kMostKept) {
+      now.emplace(key, health);
+      continue;
+    }
     if (troubled.more() || !may_log(key)) continue;
     spdlog::info("event=service_problem_ended service={} tenant={}", quoted_value(std::get<2>(key)),
                  std::get<0>(key));

@@ -194,7 +194,10 @@ void write_problems(JsonWriter& json, const Findings& findings) {
     if (f.severity == Severity::kGood) continue;
     json.begin_object().member("severity", word_of(f.severity));
     json.member("check", f.check).member("message", f.message).member("remedy", f.remedy);
-    json.member("name", f.name).end_object();
+    json.member("name", f.name)
+        .member("service", f.service)
+        .member("tenant", f.tenant)
+        .end_object();
   }
   json.end_array();
 }

@@ -210,7 +210,7 @@ Outcome show_status(Context& c, const Result<api::StatusReply>& reply) {
   const auto state = std::ranges::any_of(reply->problems(), hangs)
                          ? api::ConfigStateReply()
                          : c.client.call(api::ConfigStateRequest{});
-  const auto problems = problems_of(*reply, state ? error_in_file(*state) : std::string());
+  auto problems = problems_of(*reply, state ? error_in_file(*state) : std::string());
   const auto notices = state ? notices_of(*state) : std::vector<std::string>();
   if (c.json) {
     api::StatusReply shown = *reply;
@@ -222,6 +222,8 @@ Outcome show_status(Context& c, const Result<api::StatusReply>& reply) {
   } else {
     c.print(render(*reply, problems, notices, c.paint));
   }
+  // Otherwise one caller could fail the health checks of all routers.
+  std::erase_if(problems, [](const auto& problem) { return !problem.service.empty(); });
   return c.args.has("strict") && is_wrong(problems) ? kFailed : kDone;
 }
 

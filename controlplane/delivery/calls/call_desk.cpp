@@ -92,7 +92,8 @@ std::string CallDesk::answer(const std::string& question, std::uint64_t now_ns) 
   if (!asked.ParseFromString(question)) return {};
   const std::uint32_t now_s = table_.seconds(now_ns);
   sheet::Sheet sheet;
-  if (asked.has_ranking()) {
+  // Each status and each scrape, at any router, asks for suspects.
+  if (asked.has_ranking() && (!asked.ranking().suspects() || table_.has_suspects())) {
     table_.review(now_ns);
     rank(asked.ranking(), now_s, sheet);
   }
@@ -120,7 +121,9 @@ void CallDesk::rank(const sheet::Question::Ranking& wanted, std::uint32_t now_s,
                       const ServiceCalls& calls) {
     if (!is_of(wanted, tenant) || !has_name(wanted, name)) return;
     if (calls.is_suspect(now_s)) {
-      ranks.push_back({{tenant, kind, name}, true, calls.standing(calls.faults(), now_s).failed});
+      // Failures that are over must not push present ones out of a full list.
+      const Standing faults = calls.standing(calls.faults(), now_s);
+      ranks.push_back({{tenant, kind, name}, true, faults.is_fresh ? faults.failed : 0});
     } else if (!wanted.suspects()) {
       ranks.push_back({{tenant, kind, name}, false, calls.ledger().recent_calls(now_s)});
     }

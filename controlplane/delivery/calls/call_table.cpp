@@ -46,9 +46,12 @@ void CallTable::calls_reported(const controlplane::Reporter& reporter,
   for (const CallRow& row : rows) {
     ServiceCalls& calls = row_for(tenant, own, row, at.now_s);
     const bool may_be_absent = row.kind == CallKind::kPost || absences_in(row) != 0;
-    if (!calls.capability.is_nil() && (may_be_absent || calls.is_absent()))
+    if (!calls.capability.is_nil() && (may_be_absent || calls.is_absent()) &&
+        std::exchange(calls.looked_s, at.now_s) != at.now_s)
       calls.set_has_members(parts_.has_members(tenant, row.name, calls.capability), at.now_s);
     calls.add(row, reporter.service.empty() ? kUnnamed : reporter.service, at);
+    if (!has_suspects_ && (may_be_absent || faults_in(row.failed) != 0))
+      has_suspects_ = calls.is_suspect(at.now_s);
     if (!calls.is_exported) own.not_exported.add(row);
     if (!row.tool.empty()) add_tool(tenant, own, calls, row, at.now_s);
   }
@@ -138,14 +141,11 @@ CallTable::Rows::iterator CallTable::erase(std::uint16_t tenant, OfTenant& own, 
 void CallTable::review(std::uint64_t now_ns) {
   const std::uint32_t now_s = seconds(now_ns);
   has_suspects_ = false;
-  bool is_any_missed = false;
   for (auto& [tenant, own] : tenants_)
-    review(tenant, own, now_s, is_any_missed);
-  if (is_any_missed && std::exchange(missed_s_, now_s) != now_s) ++absence_s_;
+    review(tenant, own, now_s);
 }
 
-void CallTable::review(std::uint16_t tenant, OfTenant& own, std::uint32_t now_s,
-                       bool& is_any_missed) {
+void CallTable::review(std::uint16_t tenant, OfTenant& own, std::uint32_t now_s) {
   const bool is_crowded = now_s - own.crowded_s <= kWindowS;
   const std::uint32_t before_s = now_s - (is_crowded ? kForgetCrowdedS : kForgetS);
   std::size_t erased = 0;
@@ -162,7 +162,6 @@ void CallTable::review(std::uint16_t tenant, OfTenant& own, std::uint32_t now_s,
       if (!calls.capability.is_nil() && calls.watches_members(now_s))
         calls.set_has_members(parts_.has_members(tenant, row->first, calls.capability), now_s);
       has_suspects_ = has_suspects_ || calls.is_suspect(now_s);
-      is_any_missed = is_any_missed || calls.is_missed(now_s);
       if (calls.is_spare && take_room(services_, tenant)) {
         spare_.remove(tenant);
         calls.is_spare = false;

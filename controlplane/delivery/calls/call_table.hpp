@@ -62,9 +62,8 @@ class CallTable final : public controlplane::CallObserver {
   void for_each(const Visit& visit) const;
   std::vector<Exported> exported() const;
   const controlplane::TenantCounts& calls_without_row() const { return without_row_; }
-  // As of the last review.
+  // Only a review finds that there are none any more.
   bool has_suspects() const { return has_suspects_; }
-  std::uint64_t absence_s() const { return absence_s_; }  // seconds in which a service was missed
 
  private:
   static constexpr std::size_t kMostForgottenAtOnce = 256;  // of a tenant; freeing takes time
@@ -85,7 +84,7 @@ class CallTable final : public controlplane::CallObserver {
                         std::uint32_t now_s);
   void add_tool(std::uint16_t tenant, OfTenant& own, ServiceCalls& calls, const CallRow& row,
                 std::uint32_t now_s);
-  void review(std::uint16_t tenant, OfTenant& own, std::uint32_t now_s, bool& is_any_missed);
+  void review(std::uint16_t tenant, OfTenant& own, std::uint32_t now_s);
   void forget_tools(std::uint16_t tenant, ServiceCalls& calls, std::uint32_t before_s);
   Rows::iterator erase(std::uint16_t tenant, OfTenant& own, ServiceKind kind, Rows::iterator row);
 
@@ -99,8 +98,6 @@ class CallTable final : public controlplane::CallObserver {
   controlplane::SharedRoom exported_tools_{kMostExported};
   controlplane::TenantCounts without_row_;
   bool has_suspects_ = false;
-  std::uint64_t absence_s_ = 0;
-  std::uint32_t missed_s_ = 0;
 };
 
 }  // namespace sluice::calls

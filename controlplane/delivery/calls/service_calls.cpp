@@ -149,11 +149,4 @@ bool ServiceCalls::is_suspect(std::uint32_t now_s) const {
   });
 }
 
-bool ServiceCalls::is_missed(std::uint32_t now_s) const {
-  if (kind_ == ServiceKind::kId || kind_ == ServiceKind::kOther) return false;
-  if (!absences_.has_failed(now_s, fresh_s())) return false;
-  const Standing absences = standing(absences_, now_s);
-  return absences.failed >= kLeastAbsences && (absent_s_ != 0 || absences.mostly_fails());
-}
-
 }  // namespace sluice::calls

@@ -99,12 +99,11 @@ class ServiceCalls {
   const std::vector<Failure>& errors() const { return errors_; }  // latest first
   // If the calls of all routers show a problem, this holds at one of them at least.
   bool is_suspect(std::uint32_t now_s) const;
-  // Whether calls keep finding nobody.
-  bool is_missed(std::uint32_t now_s) const;
 
   // These belong to the table, which knows the tenant's shares.
   std::map<std::string, Tool, std::less<>> tools;
-  Id capability;  // nil: the service is no single capability
+  Id capability;               // nil: the service is no single capability
+  std::uint32_t looked_s = 0;  // when a report last made it look for members
   bool is_exported = false;
   bool is_spare = false;
 

@@ -73,7 +73,7 @@ class CallHandler final : public Handler {
     hello.type = kHelloType;
     hello.joined = true;
     hello.context.reset();
-    hello.wants_records = hello.is_counted = false;
+    hello.wants_records = hello.is_reported = false;
     call(hello, &CallHandler::take_greeting);
   }
 

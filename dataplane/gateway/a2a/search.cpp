@@ -53,7 +53,7 @@ void Search::go_on() {
   timer_.at(std::min(now_ns + kRoundNs, until_ns_));
   if (rounds_.size() == kOpenRounds) rounds_.pop_front();
   auto round = exchange_.caller().ask(
-      {.to = to_, .payload = question_, .type = version_, .joined = true, .is_counted = false},
+      {.to = to_, .payload = question_, .type = version_, .joined = true, .is_reported = false},
       [this](const std::expected<Part, Failure>& part) {
         if (found_ || !part || !has_subject(part->data)) return;
         found_ = part->from;

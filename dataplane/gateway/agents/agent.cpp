@@ -290,7 +290,7 @@ void Agent::set_timer() {
 void Agent::count_memory() {
   constexpr std::size_t kMuch = 64 << 10;
   const std::size_t before = memory_.bytes();
-  memory_.set(engine().status().memory + unsent_bytes_);
+  memory_.set(engine().status().memory + engine().call_counts().memory() + unsent_bytes_);
   engine().options().max_waiting = memory_.bytes() != 0 && memory_.excess() ? 0 : most_waiting_;
   if (!is_open() || memory_.bytes() <= std::max(before, kMuch)) return;
   const auto excess = memory_.excess(0, 150);

@@ -140,7 +140,6 @@ class Agent final : public Caller, private agentlib::Network {
   static Result<agentlib::CallOptions> target_of(std::string_view text);
   std::string denial_of(std::string_view name) const;
   std::expected<agentlib::CallOptions, Failure> options_of(const Ask& ask) const;
-  void restrict(const Ask& ask, agentlib::CallOptions& options);
 
   // calls.cpp
   bool hand_out_replies();
@@ -149,8 +148,8 @@ class Agent final : public Caller, private agentlib::Network {
   // counting.cpp
   static std::shared_ptr<const std::string> tool_of(const Ask& ask);
   // `to`: as in Ask. `member`: that has answered; none: the engine never had the call.
-  void count_failure(std::string_view to, std::string_view tool, CallFailure failure,
-                     const std::optional<Id>& member, std::string_view why);
+  void count_failure(std::string_view to, std::shared_ptr<const std::string> tool,
+                     CallFailure failure, const std::optional<Id>& member, std::string_view why);
   void end_concluded();
 
   // lookups.cpp

@@ -71,12 +71,11 @@ struct Ask {
   // Caller::may_use(). Only such a call goes to a server of which single tools are allowed.
   bool is_of_tools = false;
   std::optional<TraceContext> context = std::nullopt;
-  bool wants_records = false;        // of the routers on its way: the flag trace
-  std::uint8_t parent_priority = 0;  // a restricted caller may always pass this on
-  std::string_view tool = {};        // of MCP, as its server names it: the call counts for it
+  bool wants_records = false;  // of the routers on its way: the flag trace
+  std::string_view tool = {};  // of MCP, as its server names it: the call counts for it
   // For the reports to the router. The gateway's own questions are no calls of a service, and a
   // `member` that has gone is no failure if the route then asks another.
-  bool is_counted = true;
+  bool is_reported = true;
   bool may_move = false;
 };
 

@@ -76,7 +76,7 @@ class Agent::OpenCall final : public Call {
                                               : agentlib::Payload::copy(payload);
     to_ = ask.to;
     tool_ = options.tool;
-    is_reported_ = ask.is_counted;
+    is_reported_ = ask.is_reported;
     may_move_ = ask.may_move;
     lifetime_ms_ = ask.lifetime_ms;
     set_counted(true);
@@ -110,7 +110,7 @@ class Agent::OpenCall final : public Call {
   }
   void conclude(std::optional<CallFailure> failure, std::string_view why) override {
     is_concluded_ = true;
-    if (failure && is_reported_) agent_.count_failure(to_, tool(), *failure, from_, why);
+    if (failure && is_reported_) agent_.count_failure(to_, tool_, *failure, from_, why);
   }
   void tell_room() {
     if (on_room_) std::exchange(on_room_, nullptr)();
@@ -131,7 +131,6 @@ class Agent::OpenCall final : public Call {
   }
 
  private:
-  std::string_view tool() const noexcept { return tool_ ? std::string_view(*tool_) : ""; }
   void set_counted(bool is_counted) noexcept {
     if (std::exchange(is_counted_, is_counted) == is_counted) return;
     const std::size_t step = is_counted ? 1 : SIZE_MAX;
@@ -222,7 +221,7 @@ class Agent::OpenCall final : public Call {
     std::string why =
         fmt::format("no agent {} offers '{}'", to_string(waiting_->to.id), address.text());
     if (is_reported_ && !may_move_)
-      agent_.count_failure(to_, tool(), CallFailure::kUnreachable, std::nullopt, why);
+      agent_.count_failure(to_, tool_, CallFailure::kUnreachable, std::nullopt, why);
     end_with(SLUICE_EVENT_FAILED, {.reason = SLUICE_UNREACHABLE, .text = std::move(why)});
   }
 
@@ -285,7 +284,7 @@ class Agent::OpenCall final : public Call {
   std::optional<Refusal> refusal_;        // of the lookup
   agentlib::Fifo<agentlib::Event> held_;  // the engine still counts them, and holds back the sender
   bool is_counted_ = false;
-  bool is_reported_ = true;  // Ask::is_counted
+  bool is_reported_ = true;
   bool may_move_ = false;
   bool is_concluded_ = false;
   bool is_paused_ = false;
@@ -308,7 +307,6 @@ std::expected<std::unique_ptr<Call>, Failure> Agent::ask(const Ask& ask, OnReply
   auto options = options_of(ask);
   if (!options) return std::unexpected(std::move(options.error()));
   if (auto refusal = refusal_of_call()) return std::unexpected(std::move(*refusal));
-  restrict(ask, *options);
   auto call = std::make_unique<OpenCall>(*this, std::move(on_reply));
   if (auto refusal = call->begin(ask, std::move(*options)))
     return std::unexpected(std::move(*refusal));

@@ -13,42 +13,21 @@ std::shared_ptr<const std::string> Agent::tool_of(const Ask& ask) {
       without_credentials(ask.tool.substr(0, 2 * kMaxToolBytes)));
 }
 
-void Agent::count_failure(std::string_view to, std::string_view tool, CallFailure failure,
-                          const std::optional<Id>& member, std::string_view why) {
-  agentlib::CallCounts& counts = engine().call_counts();
-  if (!counts.is_on()) return;
-  // The same row as in the engine, which has the calls that are made.
-  const auto options = target_of(to);
+void Agent::count_failure(std::string_view to, std::shared_ptr<const std::string> tool,
+                          CallFailure failure, const std::optional<Id>& member,
+                          std::string_view why) {
+  auto options = target_of(to);
   if (!options) return;
-  agentlib::CallKey key{.tool = tool};
-  if (options->capability) {
-    key.target = CallTarget::kCapability;
-    key.name = *options->capability;
-  } else if (options->to.capability) {
-    key.target = CallTarget::kExpression;
-    key.name = options->expression;
-  } else if (options->service) {
-    key.target = CallTarget::kService;
-    key.name = *options->service;
-  }
-  agentlib::CountedCalls& row = counts.row(key, now_ns());
-  if (!member) ++row.calls;
-  counts.fail(row, failure, 0, member && *member != Id{} ? &*member : nullptr, why, now_ns());
+  options->tool = std::move(tool);
+  engine().count_failure(*options, failure, member, why, now_ns());
   touch();
 }
 
 void Agent::count_unmade(const Ask& ask, const Failure& failure) {
   if (failure.refusal) return;
   const bool is_missing = ask.to.starts_with('@') && !ask.member;
-  CallFailure kind = CallFailure::kOther;
-  if (failure.reason == SLUICE_UNREACHABLE)
-    kind = is_missing ? CallFailure::kNoMember : CallFailure::kUnreachable;
-  if (failure.reason == SLUICE_REFUSED) kind = CallFailure::kHandlerError;
-  if (failure.reason == SLUICE_BUSY) kind = CallFailure::kBusy;
-  if (failure.reason == SLUICE_TIMEOUT) kind = CallFailure::kTimeout;
-  if (failure.reason == SLUICE_LOST_CONTACT) kind = CallFailure::kLostContact;
-  const auto tool = tool_of(ask);
-  count_failure(ask.to, tool ? std::string_view(*tool) : "", kind, std::nullopt, {});
+  count_failure(ask.to, tool_of(ask), agentlib::counted_as(failure.reason, is_missing),
+                std::nullopt, {});
 }
 
 // The end of a reply follows its answer at once, but perhaps in a datagram of its own.

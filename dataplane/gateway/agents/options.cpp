@@ -109,7 +109,8 @@ std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) 
   if (ask.mode == Mode::kRequest && !ask.joined) options.flags |= SLUICE_PART;
   if (ask.more) options.flags |= SLUICE_MORE;
   if (ask.repeatable) options.flags |= SLUICE_REPEATABLE;
-  if (ask.wants_records) options.flags |= SLUICE_TRACE;
+  // The routers keep few records, which are for operators.
+  if (ask.wants_records && !limits_calls()) options.flags |= SLUICE_TRACE;
   if (ask.timeout_ms != 0) options.deadline_ns = now_ns() + ask.timeout_ms * kNsPerMs;
   options.type = ask.type;
   options.conversation = ask.conversation;
@@ -120,19 +121,8 @@ std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) 
   options.own = true;
   options.tool = tool_of(ask);
   options.trace = ask.context;
-  options.is_counted = ask.is_counted;
+  options.is_counted = ask.is_reported;
   return options;
-}
-
-// The call goes on with less: its caller may only have passed on what it has got itself.
-void Agent::restrict(const Ask& ask, agentlib::CallOptions& options) {
-  if (!limits_calls()) return;
-  const auto highest = static_cast<std::uint8_t>(
-      std::max<std::uint32_t>(pool_.limits().restricted_priority, ask.parent_priority));
-  const bool loses_records = ask.wants_records && !pool_.allows_records();
-  if (ask.priority > highest) options.priority = highest;
-  if (loses_records) options.flags &= ~std::uint32_t{SLUICE_TRACE};
-  if (ask.priority > highest || loses_records) ++pool_.counters().restricted_calls;
 }
 
 }  // namespace sluice::gateway

@@ -289,13 +289,6 @@ std::optional<Failure> AgentPool::count_request(const Account& account) {
                   account.kind()));
 }
 
-bool AgentPool::allows_records() {
-  const std::uint32_t per_second = limits_.restricted_traces;
-  if (per_second == 0) return false;
-  records_.set(per_second, kNsPerSecond / per_second);
-  return records_.allow(clock_.now_ns());
-}
-
 // Counts a pass about which the router must be asked, or refuses it. A user's token has counted.
 std::optional<Failure> AgentPool::count_check(const Account& account, const IpAddress& from) {
   return account.is_user() ? std::nullopt : checks_.count_pass(from);

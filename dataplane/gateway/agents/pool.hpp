@@ -173,7 +173,6 @@ struct Counters {
   std::uint64_t requests = 0;  // of HTTP
   std::uint64_t calls = 0;     // of clients
   std::uint64_t failed_calls = 0;
-  std::uint64_t restricted_calls = 0;
   std::uint64_t served = 0;  // messages to clients
   std::size_t open_calls = 0;
   std::size_t memory = 0;
@@ -222,9 +221,6 @@ class AgentPool {
   // Counts a new agent, offer or lookup of a pass, or refuses it: all passes share what the
   // router takes from one address, and the UDP ports.
   std::optional<Failure> count_request(const Account& account);
-
-  // Counts a call for which a restricted caller wants the routers' records, or returns false.
-  bool allows_records();
 
   void take(std::uint16_t port, agentlib::Bytes datagram);
   // Call this when the link has come up.
@@ -293,7 +289,6 @@ class AgentPool {
   SignIn sign_in_{clock_, checks_};
   Audit audit_{clock_};
   Spans spans_{clock_};
-  RateLimit records_{0, 1};
   Timer sweeper_;
   std::size_t agent_count_ = 0;
   bool is_draining_ = false;

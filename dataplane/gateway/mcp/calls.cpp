@@ -291,7 +291,7 @@ class CallHandler final : public RequestHandler {
           .member = member_in(message_.params["requestState"]),
           .is_of_tools = message_.method == "tools/call" || is_about_server(),
           .tool = tool_,
-          .is_counted = message_.method != "subscriptions/listen"},  // it lasts for hours
+          .is_reported = message_.method != "subscriptions/listen"},  // it lasts for hours
          [this](const Part& part) { take_part(part); });
   }
 

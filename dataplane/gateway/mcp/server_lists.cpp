@@ -110,7 +110,7 @@ class ServerLists::Fetch {
                                     .member = draft_.member,
                                     .repeatable = true,
                                     .is_of_tools = mcp::is_of_tools(kind_),
-                                    .is_counted = false},
+                                    .is_reported = false},
                                    [this](const std::expected<Part, Failure>& part) {
                                      part ? take(*part) : end(part.error());
                                    });

@@ -82,7 +82,6 @@ std::optional<Failure> FrameClient::follow_parent(const ClientFrame& frame, Ask&
                    .detail = "nobody waits for the request whose handler makes this call"};
   }
   if (!frame.json["priority"].is_number()) ask.priority = parent->second.priority;
-  ask.parent_priority = parent->second.priority;
   if (!ask.context) ask.context = parent->second.context;
   if (parent->second.wants_reply) ask.parent = parent->second.request;
   return std::nullopt;

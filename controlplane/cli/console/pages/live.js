@@ -8,7 +8,7 @@ const PATIENCE_MS = 5000;  // the console itself gives up on the router after 2 
 const ORDER = ['fail', 'warn', 'note'];
 
 // An outage shows as drops for several of these reasons, and perhaps as a missing service.
-const REACH_NOBODY = /^drops (unknown_destination|hold_expired|hold_full|empty_group|unreachable)$/;
+const REACH_NOBODY = /^drops (unknown_destination|hold_expired|hold_full|empty_group)$/;
 
 // Findings with the same subject and remedy are one problem.
 function grouped(findings) {

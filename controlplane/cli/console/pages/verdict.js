@@ -15,12 +15,11 @@ function remedy(text) {
   return line ? [command(line), remark] : prose(text);
 }
 
-const serviceOf = ({name, check}) => name?.startsWith('service_') && check.match(/^service (.*)/s)?.[1];
-const toService = (one) => h('a', {href: link('service',
-  {name: serviceOf(one), tenant: one.remedy.match(/--tenant (\d+)`$/)?.[1]})}, serviceOf(one));
+const toService = ({service, tenant}) =>
+  h('a', {href: tenant ? link('service', {name: service, tenant}) : link('')}, service);
 
 function titleOf(one) {
-  if (serviceOf(one)) return ['Service ', toService(one)];
+  if (one.service) return ['Service ', toService(one)];
   return sentence(one.check.startsWith('drops ') ? `dropped: ${words(one.check.slice(6))}` : one.check);
 }
 
@@ -37,7 +36,7 @@ function finding(one) {
 
 // Many services can fail at once, and must not push the map off the page.
 function findings(all) {
-  const further = all.filter(serviceOf).slice(SERVICES_IN_FULL);
+  const further = all.filter(({service}) => service).slice(SERVICES_IN_FULL);
   return h('ul.findings', all.filter((one) => !further.includes(one)).map(finding),
     further.length > 0 && h('li.finding.warn', h('span.badge', icon('warn')), h('div.what',
       h('p', 'Also in trouble: ', further.map((one, i) => [i > 0 && ', ', toService(one)])))));

@@ -13,9 +13,13 @@
 #include <vector>
 
 #include "sdk/core/engine/timers.hpp"
+#include "sluice/agent.h"
 #include "sluice/agent/call_report.hpp"
 
 namespace sluice::agentlib {
+
+// `is_missing`: the call was to a capability, and has found no member.
+CallFailure counted_as(sluice_reason reason, bool is_missing) noexcept;
 
 struct CallKey {
   CallKind kind = CallKind::kRequest;
@@ -85,6 +89,8 @@ class CallCounts {
   // When the first call, and the first failure, were counted; kNever: none was.
   std::uint64_t first_ns() const noexcept { return first_ns_; }
   std::uint64_t failed_ns() const noexcept { return failed_ns_; }
+  // About what rows with long texts take.
+  std::size_t memory() const noexcept { return rows_.size() * 1024; }
   // Returns all rows, and begins anew.
   std::vector<CountedCalls> take();
 

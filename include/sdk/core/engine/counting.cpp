@@ -8,6 +8,8 @@
 namespace sluice::agentlib {
 namespace {
 
+constexpr std::uint16_t kGreetingType = 0xfffe;
+
 // For CallOptions and PostOptions.
 template <class Options>
 CallKey key_of(CallKind kind, const Options& options) noexcept {
@@ -17,12 +19,12 @@ CallKey key_of(CallKind kind, const Options& options) noexcept {
   return {kind, CallTarget::kId};
 }
 
-CallFailure counted_as(const Call& call, const Failure& failure) noexcept {
-  switch (failure.reason) {
+}  // namespace
+
+CallFailure counted_as(sluice_reason reason, bool is_missing) noexcept {
+  switch (reason) {
     case SLUICE_UNREACHABLE:
-      return call.options.to.capability && call.missing_ns != 0 && call.peer == nullptr
-                 ? CallFailure::kNoMember
-                 : CallFailure::kUnreachable;
+      return is_missing ? CallFailure::kNoMember : CallFailure::kUnreachable;
     case SLUICE_REFUSED:
       return CallFailure::kHandlerError;
     case SLUICE_BUSY:
@@ -44,8 +46,6 @@ CallFailure counted_as(const Call& call, const Failure& failure) noexcept {
   }
 }
 
-}  // namespace
-
 std::shared_ptr<const std::string> service_of(std::string_view agent) {
   const std::size_t end = agent.rfind('/');
   if (end == std::string_view::npos) return nullptr;
@@ -57,6 +57,9 @@ void Engine::count(const Call& call, const Failure* failure, std::uint64_t now_n
   constexpr std::uint64_t kNsPerUs = 1000;
   const CallOptions& given = call.options;
   if (!call_counts_.is_on() || !given.is_counted || call.collector != 0 || given.is_post) return;
+  const bool is_missing = given.to.capability && call.missing_ns != 0 && call.peer == nullptr;
+  // A bridge greets before the call itself, which is not made if the greeting finds nobody.
+  if (given.type == kGreetingType && !(failure != nullptr && is_missing)) return;
   CallKey key = key_of(given.to.all         ? CallKind::kToAll
                        : call.wants_reply() ? CallKind::kRequest
                                             : CallKind::kSend,
@@ -81,7 +84,7 @@ void Engine::count(const Call& call, const Failure* failure, std::uint64_t now_n
   // Routers must not learn from a report what they cannot read in a reply.
   const bool has_replies = call.peer != nullptr || call.members != 0 || !call.replies.empty();
   const bool is_hidden = options_.sealed_bytes != 0 && has_replies;
-  call_counts_.fail(row, counted_as(call, *failure), failure->code, member,
+  call_counts_.fail(row, counted_as(failure->reason, is_missing), failure->code, member,
                     is_hidden ? std::string_view() : failure->text, now_ns);
 }
 
@@ -89,13 +92,15 @@ void Engine::count_post(const PostOptions& options, std::uint64_t now_ns) {
   if (call_counts_.is_on()) ++call_counts_.row(key_of(CallKind::kPost, options), now_ns).calls;
 }
 
-void Engine::count_tool_error(std::string_view capability, std::string_view tool, const Id& member,
-                              std::uint64_t now_ns) {
-  if (!call_counts_.is_on() || capability.empty()) return;
-  CountedCalls& row =
-      call_counts_.row({CallKind::kRequest, CallTarget::kCapability, capability, tool}, now_ns);
-  call_counts_.fail(row, CallFailure::kToolError, 0, member == Id{} ? nullptr : &member, {},
-                    now_ns);
+void Engine::count_failure(const CallOptions& given, CallFailure failure,
+                           const std::optional<Id>& member, std::string_view why,
+                           std::uint64_t now_ns) {
+  if (!call_counts_.is_on()) return;
+  CallKey key = key_of(CallKind::kRequest, given);
+  if (given.tool) key.tool = *given.tool;
+  CountedCalls& row = call_counts_.row(key, now_ns);
+  if (!member) ++row.calls;
+  call_counts_.fail(row, failure, 0, member && *member != Id{} ? &*member : nullptr, why, now_ns);
 }
 
 }  // namespace sluice::agentlib

@@ -178,10 +178,10 @@ class Engine {
   // Counting for reports (counting.cpp). All calls but posts are counted when they end.
   CallCounts& call_counts() noexcept { return call_counts_; }
   void count_post(const PostOptions& options, std::uint64_t now_ns);
-  // Counts a request that has got its reply as failed after all: the result has `isError`. The
-  // texts are those of its CallOptions; `member` has sent the reply, or is nil.
-  void count_tool_error(std::string_view capability, std::string_view tool, const Id& member,
-                        std::uint64_t now_ns);
+  // Counts a failure that the engine does not see. With a `member`, which may be nil, it is written
+  // in the reply to a request that is counted anyway. Without one, the request was never made.
+  void count_failure(const CallOptions& given, CallFailure failure, const std::optional<Id>& member,
+                     std::string_view why, std::uint64_t now_ns);
   Access& access() noexcept { return access_; }
   // How many messages the program has not fetched, not answered, or still has in a place.
   std::size_t waiting() const noexcept { return requests_.size() + posts_waiting_; }

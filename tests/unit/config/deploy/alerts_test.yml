@@ -177,19 +177,24 @@ tests:
           - {labels: '{alertname="SluiceCertificateEnds", instance="older gateway"}', value: 1}
           - {labels: '{alertname="SluiceCertificateEnds", instance="router"}', value: 1}
 
-  - name: a service has one alert, however many routers know its problem and drop its messages
+  - name: a tenant's service has one alert, however many routers know its problem
     interval: 30s
     input_series:
-      - {series: 'sluice_service_problems{instance="a", problem="service_missing", service="price"}', values: 1+0x80}
-      - {series: 'sluice_service_problems{instance="b", problem="service_missing", service="price"}', values: 1+0x80}
-      - {series: 'sluice_service_problems{instance="a", problem="service_failing", service="stock"}', values: 1+0x80}
-      - {series: 'sluice_service_problems{instance="a", problem="service_degraded", service="files"}', values: 1+0x80}
-      - {series: 'sluice_port_received_messages_total{instance="a", port="p1"}', values: 0+3000x80}
-      - {series: 'sluice_port_dropped_messages_total{instance="a", port="p1", reason="empty_group"}', values: 0+900x80}
+      - series: 'sluice_service_problems{instance="a", problem="service_missing", tenant="1", service="x"}'
+        values: 1+0x80
+      - series: 'sluice_service_problems{instance="b", problem="service_missing", tenant="1", service="x"}'
+        values: 1+0x80
+      - series: 'sluice_service_problems{instance="b", problem="service_missing", tenant="2", service="x"}'
+        values: 1+0x80
+      - series: 'sluice_service_problems{instance="a", problem="service_failing", tenant="1", service="y"}'
+        values: 1+0x80
+      - series: 'sluice_service_problems{instance="a", problem="service_degraded", tenant="1", service="z"}'
+        values: 1+0x80
     promql_expr_test:
-      - expr: count by (alertname, service) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, tenant, service) (ALERTS{alertstate="firing"})
         eval_time: 20m
         exp_samples:
-          - {labels: '{alertname="SluiceServiceMissing", service="price"}', value: 1}
-          - {labels: '{alertname="SluiceServiceFailing", service="stock"}', value: 1}
-          - {labels: '{alertname="SluiceServiceDegraded", service="files"}', value: 1}
+          - {labels: '{alertname="SluiceServiceMissing", tenant="1", service="x"}', value: 1}
+          - {labels: '{alertname="SluiceServiceMissing", tenant="2", service="x"}', value: 1}
+          - {labels: '{alertname="SluiceServiceFailing", tenant="1", service="y"}', value: 1}
+          - {labels: '{alertname="SluiceServiceDegraded", tenant="1", service="z"}', value: 1}

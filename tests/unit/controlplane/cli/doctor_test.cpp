@@ -350,6 +350,17 @@ TEST_F(DoctorRouter, ShowsWhatTheControlPlaneHasFoundAndDoesNotJudgeAgain) {
   EXPECT_EQ(nlohmann::json::parse(ran.out)["problems"][0]["name"], "gateway_hangs");
 }
 
+TEST_F(DoctorRouter, AProblemOfAServiceIsShownAndFailsNoHealthCheckOfARouter) {
+  const Findings told = {{Severity::kHarms, "service a", "is gone", "", "service_missing", "a", 7}};
+  status().set_checks(1);
+  health::set_problems(told, status());
+  EXPECT_EQ(problems_of(status()), told);
+  EXPECT_TRUE(is_wrong(told)) << "for doctor";
+  const auto ran = router_.run({"status", "--strict", "--json"});
+  EXPECT_EQ(ran.status, kDone);
+  EXPECT_EQ(nlohmann::json::parse(ran.out)["problems"][0]["service"], "a");
+}
+
 TEST_F(DoctorRouter, AnInterfaceThatTheControlPlaneDoesNotSeeStopsTheRouter) {
   auto& port = *status().mutable_dataplane()->mutable_ports(0);
   port.clear_addresses();

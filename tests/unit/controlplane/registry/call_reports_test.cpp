@@ -141,6 +141,28 @@ TEST_F(ReportsOfCalls, ABrokenOneIsCountedAndConfirmed) {
   EXPECT_EQ(reporting(1), Reporting::kYes);
 }
 
+TEST_F(ReportsOfCalls, AFloodOfShortRowsIsLimitedAndOtherTenantsGoOn) {
+  constexpr unsigned kRows = 25;
+  std::string many;
+  for (unsigned row = 0; row < kRows; ++row)
+    many += kReport;
+  join(1);
+  join(2, true, 2);
+  const auto next = [&] { return static_cast<std::uint16_t>(calls_ / 7 % kReportNumbers + 1); };
+  for (unsigned i = 1; i <= 100'000; ++i) {  // in 2 s
+    now_ns_ += 20'000;
+    take(report_of(1, next()), many);
+    if (i % 1000 != 0) continue;
+    const std::uint64_t before = calls_;
+    take(report_of(2, static_cast<std::uint16_t>(i / 1000), 2));
+    ASSERT_EQ(std::exchange(calls_, before), before + 7);
+  }
+  const std::uint64_t taken = calls_ / 7;
+  EXPECT_GE(taken * kRows, 2 * CallReports::kMostRowsPerSecond);
+  EXPECT_LE(taken * kRows, 4 * CallReports::kMostRowsPerSecond);
+  EXPECT_EQ(taken + reports_.counters().limited, 100'000U);
+}
+
 TEST_F(ReportsOfCalls, ALargeFleetGetsALongerIntervalAndOtherTenantsKeepTheirs) {
   join(1);
   join(2, true, 2);

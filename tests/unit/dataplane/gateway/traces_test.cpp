@@ -309,34 +309,12 @@ TEST_F(GatewayTraces, AReloadTakesWhatWaitsToTheNewReceiver) {
   EXPECT_EQ(spans_.dropped(), 2 * Spans::kBatch + 1);
 }
 
-TEST_F(GatewayTraces, RestrictedCallersDoNotGetAhead) {
-  const auto priority = [&](const std::string& bearer, std::string_view path = "/any/web/a") {
-    const std::string body = rpc_of("tools/call", R"("name":"t")");
-    return at(relay(post_of(fmt::format("{}?priority=7", path), body, {}, bearer)).json,
-              {"priority"});
-  };
-  const std::string restricted = pass_of(2, {"web/a", "mcp/a"});
-  EXPECT_EQ(priority(pass_of(1)) + priority(pass_of(1), "/mcp/a"), "77");
-  EXPECT_EQ(priority(restricted) + priority(restricted, "/mcp/a") + priority(token_with("{}")), "");
-  EXPECT_EQ(gateway_.world.pool.counters().restricted_calls, 3U);
-  gateway_.world.limits.restricted_priority = 5;
-  EXPECT_EQ(priority(restricted), "5");
-
-  Client client(gateway_.world);
-  client.hello(restricted);
-  client.say(kOffer, 3, R"({"capabilities":["web/b"]})");
-  client.got.clear();
-  gateway_.send(post_of("/any/web/b?priority=6", "hi"));
-  const std::string parent = fmt::format(R"("parent":{})", client.next().call);
-  for (const auto& [members, wanted] : {std::pair<std::string, const char*>(R"("priority":7)", "5"),
-                                        {R"("priority":1)", "1"},
-                                        {parent, "6"},
-                                        {parent + R"(,"priority":7)", "6"}}) {
-    EXPECT_EQ(at(relay(client, members).json, {"priority"}), wanted) << members;
-  }
+TEST_F(GatewayTraces, McpTakesAPriority) {
+  const std::string body = rpc_of("tools/call", R"("name":"t")");
+  EXPECT_EQ(at(relay(post_of("/mcp/a?priority=7", body, {}, pass_of(1))).json, {"priority"}), "7");
 }
 
-TEST_F(GatewayTraces, RestrictedCallersGetRecordsOfRoutersOnlyIfAllowed) {
+TEST_F(GatewayTraces, UsersAndLimitedPassesGetNoRecordsOfRouters) {
   const auto traced = [&](const std::string& bearer, std::string_view query = "trace=1") {
     for (int i = 0; i < 3; ++i) {
       const std::string path = fmt::format("/any/web/a?{}", query);
@@ -347,8 +325,6 @@ TEST_F(GatewayTraces, RestrictedCallersGetRecordsOfRoutersOnlyIfAllowed) {
   EXPECT_EQ(traced(pass_of(1)), 3U);
   EXPECT_EQ(traced(pass_of(1), "trace=of-something-else"), 0U);
   EXPECT_EQ(traced(pass_of(2, {"web/a"})) + traced(token_with("{}")), 0U);
-  gateway_.world.limits.restricted_traces = 2;
-  EXPECT_EQ(traced(pass_of(2, {"web/a"})) + traced(token_with("{}")), 2U);
   Client client(gateway_.world);
   client.hello(pass_of(1));
   relay(client, R"("trace":true)");

@@ -91,8 +91,11 @@ TEST_F(CallCounting, AMissingServiceHasItsName) {
 TEST_F(CallCounting, KindsAndToolsHaveRowsOfTheirOwn) {
   CallOptions options = to("work");
   options.tool = shared("search");
+  world[caller].count_failure(options, CallFailure::kToolError, world.id(member), {}, world.now_ns);
   call(std::move(options));
-  world[caller].count_tool_error("work", "search", world.id(member), world.now_ns);
+  options = to("work");
+  options.type = 0xfffe;  // a greeting
+  call(std::move(options));
   options = to("work");
   options.to.all = true;
   call(std::move(options));

@@ -65,8 +65,7 @@ void ToyRouter::heal() {
   facts.disks = {{{}, 1000, 1'000'000}};
   facts.logs = {{"dataplane", 4 * kNsPerSecond}};
   facts.local_ports = {{"local", 63, 64}};
-  facts.drop_kinds = {{"too_big", "too large", "send smaller messages"},
-                      {"empty_group", "no member", "start one", true}};
+  facts.drop_kinds = {{"too_big", "too large", "send smaller messages"}};
   facts.gateway_ports = {{"gateway", 1}};
   facts.gateway.port = "gateway";
   facts.gateway.answer = GatewayFacts::Answer::kGiven;
@@ -76,13 +75,8 @@ void ToyRouter::heal() {
   facts.gateway.limits = {{"agents", 89, 100}};
   facts.agent_units = {{"sluice-agent@files", true, "running", 9, 60 * kNsPerSecond},
                        {"sluice-agent@spare", false, "dead", 0, 0}};
-  rates = {{"messages", 1000},
-           {"dropped/too_big", 10},
-           {"dropped/empty_group", 0},
-           {"frames/agents", 1000},
-           {"missed/agents", 1},
-           {"loops/1", 5000},
-           {"waited_ns/1", 50 * kNsPerMs}};
+  rates = {{"messages", 1000},   {"dropped/too_big", 10}, {"frames/agents", 1000},
+           {"missed/agents", 1}, {"loops/1", 5000},       {"waited_ns/1", 50 * kNsPerMs}};
   conditions.clear();
 }
 
@@ -242,7 +236,7 @@ const std::vector<Cause>& all_causes() {
       {"service_missing", "has no member; called by a/b/shop (tenant 1)",
        [](R& r) {
          toy::add_service(r, api::HEALTH_MISSING, "has no member");
-         r.rates["dropped/empty_group"] = 500;
+         r.facts.troubled_services.mutable_services(0)->mutable_callers(0)->set_failed(0);  // posts
        }},
       {"service_failing", "calls fail; called by a/b/shop",
        [](R& r) { toy::add_service(r, api::HEALTH_FAILING, "calls fail"); }},
@@ -263,7 +257,6 @@ const std::vector<Cause>& all_causes() {
       {"table_filling", "90 of 100", [](R& r) { r.dataplane().mutable_tables()->set_routes(90); }},
       {"buffers_low", "of 1,000", [](R& r) { r.conditions["few_buffers"] = 1; }},
       {"rules_not_in_use", "refused", [](R& r) { r.facts.rules_fault = "refused"; }},
-      {"messages_dropped", "no member: 77 of", [](R& r) { r.rates["dropped/empty_group"] = 11; }},
       {"messages_dropped", "too large: 77 of 7,000", [](R& r) { r.rates["dropped/too_big"] = 11; }},
   };
   return kCauses;

@@ -150,7 +150,7 @@ std::vector<prometheus::MetricFamily> every_metric() {
   add(collect_cluster({}));
   health::Findings problems;
   for (const health::Row& row : health::call_rows())
-    problems.push_back({row.severity, "service files", {}, {}, std::string(row.name)});
+    problems.push_back({row.severity, "service files", {}, {}, std::string(row.name), "files", 1});
   add(collect_problems(problems));
   calls::ReportingRouter router;
   for (const auto reason : {CallFailure::kToolError, CallFailure::kCancelled})

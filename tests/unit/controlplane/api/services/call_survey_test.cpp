@@ -150,7 +150,6 @@ TEST_F(CallSurvey, AMissingServiceIsOneProblemUntilItIsBack) {
   EXPECT_EQ(show("price").members(0).name(), "a/b/orders/1") << "it is known after it has gone";
   EXPECT_EQ(show("price").members(0).router(), "");
   pass(2);
-  EXPECT_NE(a_.desk.table().absence_s(), 0U);
   a_.offer("a/b/orders/2", "price");
   EXPECT_EQ(problems(), "");
   pass(4);
@@ -239,6 +238,14 @@ TEST_F(CallSurvey, TenantsHaveTheirOwnFiguresAndProblems) {
   b_.tenants[1].name = "stranger";
   b_.report({.to = "price", .calls = 100});
   EXPECT_EQ(show("price", 1).service().total().calls(), 7U) << "b has another tenant 1";
+}
+
+TEST_F(CallSurvey, FailuresThatAreOverDoNotHideAPresentOne) {
+  for (int i = 0; i < 100; ++i)
+    a_.report(to_nobody("old/" + std::to_string(i), 1000));
+  pass(25);
+  a_.report(to_nobody("price", 3));
+  EXPECT_EQ(problems(), "price: is called, and has no member");
 }
 
 TEST_F(CallSurvey, RoutersWithoutAnAnswerAreNamedAndAskedOnce) {

@@ -88,7 +88,7 @@ TEST(CallTable, AFullTableTakesAServiceThatIsMissingAndKeepsIt) {
   for (int second = 0; second < 10; ++second)
     flood(1000);
   ASSERT_NE(router.row("price"), nullptr);
-  EXPECT_TRUE(router.row("price")->is_missed(router.now_s()));
+  EXPECT_TRUE(router.row("price")->is_suspect(router.now_s()));
   EXPECT_LE(rows_of(router), CallTable::kMostServices + CallTable::kMostSpare + 1);
 }
 
