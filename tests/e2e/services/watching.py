@@ -36,9 +36,8 @@ async def query(router, *words):
 
 
 async def problems(router, command="status"):
-    """Of tenant 1. Drops count, because a missing service must not show as these, too."""
     found = (await query(router, command))["problems"]
-    return [each for each in found if each["name"] == "messages_dropped" or "(tenant one)" in each["message"]]
+    return [each for each in found if each["tenant"] == 1]
 
 
 async def soon(scene, what, attempt):

@@ -1,14 +1,13 @@
 #!/usr/bin/env bash
-# One trace, by OpenTelemetry's own SDKs: a client in Node.js, the gateway, an agent in Python, another at a second
+# One trace, by OpenTelemetry's SDKs: a client in Node.js, the gateway, an agent in Python, another at a second
 # router, and an MCP server behind a bridge. In clear and sealed, whole and in parts, with and without the gateway's
-# span. Then the example of config/manual/traces.md.
+# span. Then the example of config/manual/traces.md. Python's SDK has a stand-in, unless it is installed.
 # shellcheck disable=SC2317  # functions are called by name
 here=$(cd "$(dirname "$0")" && pwd)
 scripts=$here/../../../scripts
 # Before the scenario loses its network.
 sdk=$("$scripts/npm-modules" --sdk) && mcp=$("$scripts/npm-modules" "$here/../../support/npm") &&
-  for_node=$("$scripts/npm-modules" "$here/../../support/telemetry") &&
-  for_python=$("$scripts/python-modules" "$here/../../support/telemetry") || exit 1
+  for_node=$("$scripts/npm-modules" "$here/../../support/telemetry") || exit 1
 # shellcheck source=tests/e2e/cluster.sh
 . "$here/../cluster.sh"
 # shellcheck source=tests/e2e/gateway/bridges.sh
@@ -16,7 +15,8 @@ sdk=$("$scripts/npm-modules" --sdk) && mcp=$("$scripts/npm-modules" "$here/../..
 mkdir "$work/node_modules"
 ln -s "$sdk/sluice-agent" "$mcp/@modelcontextprotocol" "$for_node/@opentelemetry" "$work/node_modules"
 cp "$here"/*.mjs "$work"
-export SPANS=$work/spans.jsonl PYTHONPATH=$PYTHONPATH:$for_python PYTHONDONTWRITEBYTECODE=1
+export SPANS=$work/spans.jsonl PYTHONDONTWRITEBYTECODE=1
+/usr/bin/python3 -c 'import opentelemetry.sdk.trace' 2>/dev/null || PYTHONPATH+=:$here/../../support/telemetry
 : >"$SPANS"
 
 more_ports=$gateway_ports

@@ -1,4 +1,4 @@
-"""Trace context and spans in Python, with OpenTelemetry's own SDK, through a gateway that the test plays:
+"""Trace context and spans in Python, with OpenTelemetry's SDK or its stand-in, through a gateway that the test plays:
 python_traces_test.py SOURCE."""
 
 import asyncio
@@ -11,8 +11,8 @@ from python_peer import FROM, PASS, SOURCE, Case
 import sluice
 from sluice._frames import CALL, CANCEL, FAIL, HELLO, PART
 
-MODULES = subprocess.check_output([SOURCE / "scripts/python-modules", SOURCE / "tests/support/telemetry"], text=True)
-sys.path.insert(0, MODULES.strip())
+if subprocess.run([sys.executable, "-c", "import opentelemetry.sdk.trace"], capture_output=True).returncode != 0:
+    sys.path.insert(0, str(SOURCE / "tests/support/telemetry"))
 from opentelemetry import trace  # noqa: E402
 from opentelemetry.sdk.trace import TracerProvider, export  # noqa: E402
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter  # noqa: E402
