@@ -10,7 +10,7 @@
 #include "controlplane/cli/shell/watch.hpp"
 
 namespace sluice::cli {
-namespace called {
+namespace service_calls {
 namespace {
 
 constexpr int kNamesInCell = 2;
@@ -219,7 +219,7 @@ Outcome ask(Context& c, Request request, std::string (*render)(const Reply&, con
 }
 
 }  // namespace
-}  // namespace called
+}  // namespace service_calls
 
 Outcome service_list(Context& c) {
   constexpr std::uint64_t kMostServices = 1000;
@@ -228,13 +228,13 @@ Outcome service_list(Context& c) {
   api::ListServicesRequest request;
   request.set_prefix(c.args.text("prefix"));
   request.set_limit(static_cast<std::uint32_t>(c.args.number("limit")));
-  return called::ask(c, request, called::render_list);
+  return service_calls::ask(c, request, service_calls::render_list);
 }
 
 Outcome service_show(Context& c) {
   api::ShowServiceRequest request;
   request.set_name(c.args.text("SERVICE"));
-  return called::ask(c, request, called::render_shown);
+  return service_calls::ask(c, request, service_calls::render_shown);
 }
 
 }  // namespace sluice::cli
