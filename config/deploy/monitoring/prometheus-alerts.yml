@@ -547,8 +547,8 @@ groups:
             {{ $labels.instance }}: Agents are refused, because their tenant or pass requires sealing and they
             cannot seal
           description: >-
-            Run `sluice status` on the router. Remedy: the log names them with event=request_refused; give them a pass
-            and the present library.
+            Run `sluice status` on the router. Remedy: the log names them with event=request_refused; give them a
+            pass and the present library.
 
       - alert: SluiceWorkerHangs
         expr: sluice_health_problems{problem="worker_hangs"} > 0
