@@ -45,7 +45,8 @@ void CallTable::calls_reported(const controlplane::Reporter& reporter,
   OfTenant& own = tenants_[tenant];
   for (const CallRow& row : rows) {
     ServiceCalls& calls = row_for(tenant, own, row, at.now_s);
-    const bool may_be_absent = row.kind == CallKind::kPost || absences_in(row) != 0;
+    const bool may_be_absent = row.kind == CallKind::kPost || absences_in(row) != 0 ||
+                               row.failed[static_cast<std::size_t>(CallFailure::kCancelled)] != 0;
     if (!calls.capability.is_nil() && (may_be_absent || calls.is_absent()) &&
         std::exchange(calls.looked_s, at.now_s) != at.now_s)
       calls.set_has_members(parts_.has_members(tenant, row.name, calls.capability), at.now_s);

@@ -25,6 +25,13 @@ Entry* place_in(std::vector<Entry>& list, std::size_t most, Key Entry::* key, co
   return &*place;
 }
 
+std::uint64_t reached_in(const CallRow& row) {
+  std::uint64_t reached = row.calls_at_other_members;
+  for (const MemberCalls& member : row.members)
+    reached += member.calls;
+  return reached;
+}
+
 }  // namespace
 
 std::uint64_t absences_in(const CallRow& row) {
@@ -45,14 +52,12 @@ void ServiceCalls::add(const CallRow& row, std::string_view caller, Arrival at) 
   judge(row, faults, at);
   if (auto* entry = place_in(callers_, kMostCallers, &Caller::name, caller, faults != 0, at.now_s))
     entry->tally.add(row.calls, faults, at.now_s);
-  std::uint64_t reached = row.calls_at_other_members;
   for (const MemberCalls& member : row.members) {
-    reached += member.calls;
     const bool fails = std::uint64_t{member.failed} * 2 > member.calls;
     if (auto* entry = place_in(members_, kMostMembers, &Member::id, member.id, fails, at.now_s))
       entry->tally.add(member.calls, member.failed, at.now_s);
   }
-  reached_.add(reached, 0, at.now_s);
+  reached_.add(reached_in(row), 0, at.now_s);
   add_error(row, caller, at.now_s);
 }
 
@@ -74,8 +79,14 @@ void ServiceCalls::spread(const CallRow& row, std::uint64_t faults, Arrival at) 
 void ServiceCalls::judge(const CallRow& row, std::uint64_t faults, Arrival at) {
   std::uint64_t absences = absences_in(row);
   std::uint64_t calls = row.calls;
-  calls -=
+  const std::uint64_t cancelled =
       std::min<std::uint64_t>(calls, row.failed[static_cast<std::size_t>(CallFailure::kCancelled)]);
+  // Callers with a time limit of their own cancel before they are told that nobody is there.
+  const std::uint64_t in_vain =
+      absent_s_ == 0 ? 0 : std::min(cancelled, calls - std::min(calls, reached_in(row)));
+  calls -= cancelled - in_vain;
+  faults += in_vain;
+  absences += in_vain;
   if (row.kind == CallKind::kPost) {
     // Nobody confirms a post. These have failed if there was no member in all of their interval.
     const bool were_lost = absent_s_ != 0 && at.now_s - absent_s_ >= at.interval_s;

@@ -162,6 +162,20 @@ TEST_F(CallSurvey, AMissingServiceIsOneProblemUntilItIsBack) {
   EXPECT_EQ(problems(), "") << "nobody calls it any more";
 }
 
+TEST_F(CallSurvey, CallersThatGiveUpOnNobodyAreNoticed) {
+  Made given_up{.to = "price", .calls = 5, .failed = 5, .reason = CallFailure::kCancelled};
+  given_up.member = "a/b/orders/1";
+  a_.report(given_up);
+  EXPECT_EQ(problems(), "") << "these had a member, which has gone since";
+  given_up.member.clear();
+  a_.report(given_up);
+  EXPECT_EQ(problems(), "price: is called, and has no member");
+  a_.offer("a/b/orders/2", "price");
+  pass(20);
+  a_.report(given_up);
+  EXPECT_EQ(problems(), "");
+}
+
 TEST_F(CallSurvey, PostsToNobodyAreNoticed) {
   for (int report = 0; report < 2; ++report) {
     EXPECT_EQ(problems(), "");
