@@ -2,6 +2,7 @@
 
 #include <limits>
 #include <string>
+#include <type_traits>
 #include <utility>
 
 namespace sluice::controlplane {
@@ -38,13 +39,14 @@ void add_times(const calls::Histogram<std::uint64_t>& times, std::uint64_t sum_u
   metric.histogram.sample_sum = static_cast<double>(sum_us) / 1e6;
 }
 
-// A series appears with its first count.
+// rate() misses the count with which a series appears. So failures, which come in bursts, begin at
+// zero; a kind of call appears with its first count.
 template <class Label, std::size_t Size>
 void add_counts(const std::array<std::uint64_t, Size>& counts, const char* label, Labels labels,
                 Family& to) {
   labels.push_back({label, {}});
   for (std::size_t index = 0; index < Size; ++index) {
-    if (counts[index] == 0) continue;
+    if (counts[index] == 0 && !std::is_same_v<Label, CallFailure>) continue;
     labels.back().value = to_string(static_cast<Label>(index));
     to.add(static_cast<double>(counts[index]), labels);
   }

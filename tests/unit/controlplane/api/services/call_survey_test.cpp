@@ -317,6 +317,17 @@ TEST_F(CallSurvey, DamagedSheetsLeaveTheOwnFigures) {
   }
 }
 
+TEST_F(CallSurvey, CountersOfFailuresBeginAtZero) {
+  a_.report({.to = "files", .tool = "read"});
+  const auto families = controlplane::collect_calls(controlplane::copy_calls(a_.desk));
+  for (const char* name :
+       {"sluice_service_failed_calls_total", "sluice_service_tool_failed_calls_total"}) {
+    const auto family = std::ranges::find(families, name, &prometheus::MetricFamily::name);
+    ASSERT_NE(family, families.end()) << name;
+    EXPECT_EQ(family->metric.size(), kCallFailures) << name;
+  }
+}
+
 TEST_F(CallSurvey, HistogramsOfMetricsCountEachCallBelowItsBounds) {
   for (const std::uint64_t us : {1U, 1023U, 1024U, 4'000'000'000U})
     a_.report({.to = "price", .took_us = us});
