@@ -9,9 +9,9 @@ namespace sluice::controlplane {
 namespace called {
 namespace {
 
-// Bounds are the powers of two from 64 us to 134 s, which are also bounds of the reports' buckets.
+// Bounds are the powers of two from 64 us to 36 min, which are also bounds of the reports' buckets.
 constexpr std::size_t kFirstBound = time_bucket(64);
-constexpr std::size_t kLastBound = time_bucket(std::uint64_t{1} << 27);
+constexpr std::size_t kLastBound = time_bucket(std::uint64_t{1} << 31);
 constexpr std::size_t kBucketsPerBound = 4;
 constexpr std::array<const char*, calls::kServiceKinds> kKinds = {"capability", "name", "id",
                                                                   "other"};

@@ -338,7 +338,8 @@ TEST_F(CallSurvey, HistogramsOfMetricsCountEachCallBelowItsBounds) {
   EXPECT_EQ(times.sample_count, 4U);
   EXPECT_DOUBLE_EQ(times.sample_sum, 4000.002048);
   for (const auto& [count, bound] : times.bucket)
-    EXPECT_EQ(count, bound < 0.001 ? 1U : bound < 0.002 ? 2U : bound < 1000 ? 3U : 4U) << bound;
+    EXPECT_EQ(count, bound < 0.001 ? 1U : bound < 0.002 ? 2U : bound < 4000 ? 3U : 4U) << bound;
+  EXPECT_GT(times.bucket.rbegin()[1].upper_bound, 1800) << "streams take many minutes";
 }
 
 }  // namespace
