@@ -94,9 +94,13 @@ ServiceCalls* CallTable::new_row(std::uint16_t tenant, OfTenant& own, ServiceKin
   }
   ServiceCalls& calls = own.rows[index_of(kind)].emplace(row.name, kind).first->second;
   calls.is_spare = is_spare;
-  calls.is_exported = !is_spare && take_room(exported_services_, tenant);
   if (kind == ServiceKind::kCapability && check_capability_name(row.name))
     calls.capability = id_of_name(row.name);
+  // A row keeps its labels, so mistyped or generated names must leave some for real services.
+  const bool may_have_labels =
+      !row.members.empty() || exported_services_.of(tenant) < kMostExported / 2 ||
+      (!calls.capability.is_nil() && parts_.has_members(tenant, row.name, calls.capability));
+  calls.is_exported = !is_spare && may_have_labels && take_room(exported_services_, tenant);
   return &calls;
 }
 

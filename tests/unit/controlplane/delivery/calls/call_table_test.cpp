@@ -73,6 +73,18 @@ TEST(CallTable, AFloodOfNamesIsCountedAndLeavesOtherTenantsTheirRows) {
   EXPECT_EQ(in_metrics, in_rows);
 }
 
+TEST(CallTable, NamesWithoutMembersLeaveLabelsForRealServices) {
+  ReportingRouter router;
+  for (std::size_t i = 0; i < CallTable::kMostExported; ++i)
+    router.report(to_nobody("junk/" + std::to_string(i), 1));
+  router.offer("a/b/c/1", "events");
+  router.report({.to = "events", .kind = CallKind::kPost});
+  router.report({.to = "price", .member = "a/b/orders/1"});
+  EXPECT_TRUE(router.row("junk/0")->is_exported);
+  EXPECT_TRUE(router.row("events")->is_exported);
+  EXPECT_TRUE(router.row("price")->is_exported);
+}
+
 TEST(CallTable, AFullTableTakesAServiceThatIsMissingAndKeepsIt) {
   ReportingRouter router;
   int names = 0;
