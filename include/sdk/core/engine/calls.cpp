@@ -237,9 +237,12 @@ void Engine::advance(Call& call, std::uint64_t now_ns) {
   }
   if (call.message != nullptr) call.sign_ns = call.message->heard_ns;
   const bool has_sign = call.sign_ns != 0;
-  // Waits for packets that are still on their way, because they may arrive.
+  // Waits for packets that are still on their way, because they may arrive. Of the offers of a
+  // repeatable request that is never known, and it does no harm.
+  const bool awaits_first_member =
+      call.has(SLUICE_REPEATABLE) && call.state == Call::State::kOffering && call.members == 0;
   const bool is_missing = call.missing_ns != 0 && now_ns >= missing_until_ns(call) &&
-                          was_delivered(call) == SLUICE_NOT_DELIVERED;
+                          (awaits_first_member || was_delivered(call) == SLUICE_NOT_DELIVERED);
   const std::uint64_t accepted_ns =
       is_resolving ? call.started_ns + options_.accept_timeout_ns : accept_ns(call);
   if (is_late || is_missing || (!has_sign && now_ns >= accepted_ns)) {

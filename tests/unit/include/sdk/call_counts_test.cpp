@@ -88,6 +88,15 @@ TEST_F(CallCounting, AMissingServiceHasItsName) {
   EXPECT_TRUE(rows[0].members.empty() && rows[1].members.empty());
 }
 
+TEST_F(CallCounting, ARepeatableCallToNobodyFailsAsSoonAsAnyOther) {
+  CallOptions options = to("gone");
+  options.flags |= SLUICE_REPEATABLE;
+  call(std::move(options));
+  const CountedCalls row = counts().take().at(0);
+  EXPECT_EQ(failed(row, CallFailure::kNoMember), 1U);
+  EXPECT_LT(row.taken.sum_us, 3'000'000U);
+}
+
 TEST_F(CallCounting, KindsAndToolsHaveRowsOfTheirOwn) {
   CallOptions options = to("work");
   options.tool = shared("search");
