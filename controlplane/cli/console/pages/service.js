@@ -41,10 +41,14 @@ function tiles({service: row, coverage}) {
   ];
 }
 
-function memberState({id, router, failing}) {
+// A member that is killed or hangs stays until its lease ends, and calls that it never took are not its failures.
+function memberState({id, router, failing, calls}, row) {
   if (!id) return '';
   if (!router) return signed({tone: 'quiet', sign: 'idle', word: 'has gone'});
-  return signed(failing ? healthOf({health: 'failing'}) : {tone: 'good', sign: 'good', word: `at ${router}`});
+  if (failing) return signed(healthOf({health: 'failing'}));
+  if (row.health === 'missing') return signed({tone: 'fail', sign: 'missing', word: 'not reached'});
+  const isProven = calls > 0 && row.health !== 'failing';
+  return signed({...healthOf({health: isProven ? 'good' : 'idle'}), word: `at ${router}`});
 }
 
 function memberTable({service: row, members}) {
@@ -55,9 +59,10 @@ function memberTable({service: row, members}) {
   const sorted = members.toSorted((a, b) => b.failing - a.failing || !a.id - !b.id || a.name.localeCompare(b.name));
   return [table(['Member', 'State?', 'Share', '>Failed'], sorted.map((member) => [
     [member.id ? agentLink(member.name, member.id) : 'all others',
-      member.reporting === false && h('small', 'does not report its own calls'), h('div.narrow', memberState(member))],
-    memberState(member), bar(percent(member.share), member.share / largest, 'Share', member.failing ? 'fail' : 'flow'),
-    failures(member),
+      member.reporting === false && h('small', 'does not report its own calls'),
+      h('div.narrow', memberState(member, row))],
+    memberState(member, row),
+    bar(percent(member.share), member.share / largest, 'Share', member.failing ? 'fail' : 'flow'), failures(member),
   ])), row.members > present && h('p.hint', `And ${number(row.members - present)} more.`)];
 }
 
