@@ -34,12 +34,16 @@ function finding(one) {
     text && h('div.remedy', h('h3', 'What to do'), h('p', remedy(text))));
 }
 
+const isNote = ({severity}) => severity === 'note';
+
 // Many services can fail at once, and must not push the map off the page.
 function findings(all) {
   const further = all.filter(({service}) => service).slice(SERVICES_IN_FULL);
-  return h('ul.findings', all.filter((one) => !further.includes(one)).map(finding),
+  const shown = all.filter((one) => !further.includes(one));
+  return h('ul.findings', shown.filter((one) => !isNote(one)).map(finding),
     further.length > 0 && h('li.finding.warn', h('span.badge', icon('warn')), h('div.what',
-      h('p', 'Also in trouble: ', further.map((one, i) => [i > 0 && ', ', toService(one)])))));
+      h('p', 'Also in trouble: ', further.map((one, i) => [i > 0 && ', ', toService(one)])))),
+    shown.filter(isNote).map(finding));
 }
 
 export const waiting = () =>
