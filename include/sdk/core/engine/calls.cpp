@@ -238,9 +238,9 @@ void Engine::advance(Call& call, std::uint64_t now_ns) {
   if (call.message != nullptr) call.sign_ns = call.message->heard_ns;
   const bool has_sign = call.sign_ns != 0;
   // Waits for packets that are still on their way, because they may arrive. Of the offers of a
-  // repeatable request that is never known, and it does no harm.
-  const bool awaits_first_member =
-      call.has(SLUICE_REPEATABLE) && call.state == Call::State::kOffering && call.members == 0;
+  // repeatable request that is never known, so it waits as long as for any answer, unless it says.
+  const bool awaits_first_member = call.has(SLUICE_REPEATABLE) && call.options.wait_ns != 0 &&
+                                   call.state == Call::State::kOffering && call.members == 0;
   const bool is_missing = call.missing_ns != 0 && now_ns >= missing_until_ns(call) &&
                           (awaits_first_member || was_delivered(call) == SLUICE_NOT_DELIVERED);
   const std::uint64_t accepted_ns =

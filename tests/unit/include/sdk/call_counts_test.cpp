@@ -88,13 +88,14 @@ TEST_F(CallCounting, AMissingServiceHasItsName) {
   EXPECT_TRUE(rows[0].members.empty() && rows[1].members.empty());
 }
 
-TEST_F(CallCounting, ARepeatableCallToNobodyFailsAsSoonAsAnyOther) {
+TEST_F(CallCounting, ARepeatableCallToNobodyFailsAfterItsWait) {
   CallOptions options = to("gone");
   options.flags |= SLUICE_REPEATABLE;
+  options.wait_ns = kNsPerSecond;
   call(std::move(options));
   const CountedCalls row = counts().take().at(0);
   EXPECT_EQ(failed(row, CallFailure::kNoMember), 1U);
-  EXPECT_LT(row.taken.sum_us, 3'000'000U);
+  EXPECT_LT(row.taken.sum_us, 2'000'000U);
 }
 
 TEST_F(CallCounting, KindsAndToolsHaveRowsOfTheirOwn) {
