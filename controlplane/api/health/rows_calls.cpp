@@ -74,13 +74,14 @@ constexpr Row kRows[] = {
 }  // namespace
 }  // namespace called
 
-// Posts have no failures, so all callers of a missing service count.
+// Posts and cancelled calls are no failures, so all callers count if none has any.
 std::string failing_callers(const api::ServiceRow& service) {
   constexpr std::size_t kNamed = 3;
   std::vector<std::string> names;
+  const bool takes_all = service.health() == api::HEALTH_MISSING ||
+                         std::ranges::none_of(service.callers(), &api::ServiceCaller::failed);
   for (const api::ServiceCaller& caller : service.callers())
-    if (caller.failed() != 0 || service.health() == api::HEALTH_MISSING)
-      names.push_back(caller.name());
+    if (caller.failed() != 0 || takes_all) names.push_back(caller.name());
   if (names.size() > kNamed) {
     names[kNamed] = fmt::format("and {} more", names.size() - kNamed);
     names.resize(kNamed + 1);

@@ -184,9 +184,13 @@ ServiceSums::Verdict ServiceSums::judge(const KnownAgents& known) const {
             absences_.is_fresh && absences_.failed >= kLeastAbsences};
   }
   if (faults_.mostly_fails()) {
+    const std::string share = failed_percent(faults_);
+    const bool is_given_up = faults_in(recent_.failed) <
+                             recent_.failed[static_cast<std::size_t>(CallFailure::kCancelled)];
     return {api::HEALTH_FAILING,
-            fmt::format("{} of its calls fail, most with: {}", failed_percent(faults_),
-                        main_reason(recent_)),
+            is_given_up ? fmt::format("its callers give up {} of its calls before an answer", share)
+                        : fmt::format("{} of its calls fail; in the last minute most with: {}",
+                                      share, main_reason(recent_)),
             is_one_service && faults_.is_fresh && faults_.failed >= kLeastFaults};
   }
   if (member_count_ == 0U) return {api::HEALTH_IDLE, {}, false};

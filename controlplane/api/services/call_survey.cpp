@@ -215,6 +215,10 @@ api::ListServicesReply troubled_services(const AskRouters& ask) {
   auto& rows = *reply.mutable_services();
   for (auto row = rows.begin(); row != rows.end();)
     row = std::ranges::count(ranks, key_of(*row), &Rank::key) == 0 ? rows.erase(row) : row + 1;
+  // By their calls, problems would change places all the time.
+  std::sort(rows.pointer_begin(), rows.pointer_end(), [](const auto* a, const auto* b) {
+    return std::pair(-a->health(), key_of(*a)) < std::pair(-b->health(), key_of(*b));
+  });
   return reply;
 }
 

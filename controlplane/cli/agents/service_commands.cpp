@@ -14,6 +14,7 @@ namespace service_calls {
 namespace {
 
 constexpr int kNamesInCell = 2;
+constexpr int kProblemsSpelledOut = 20;
 
 std::string rate_text(double per_second) {
   if (per_second <= 0) return "0";
@@ -109,6 +110,7 @@ std::string render_list(const api::ListServicesReply& reply, const Paint& paint)
   Table table({"SERVICE", "TENANT", "HEALTH", ">MEMBERS", ">CALLS/S", ">FAILED", ">P50", ">P99",
                ">WAITED P99", "CALLERS"});
   std::string problems;
+  int troubled = 0;
   for (const auto& row : reply.services()) {
     const api::CallFigures& recent = row.recent();
     table.row({name_of(row), tenant_of(row), health_text(row.health(), paint),
@@ -117,10 +119,13 @@ std::string render_list(const api::ListServicesReply& reply, const Paint& paint)
                time_cell(recent.has_taken(), recent.taken().p50_ns()),
                time_cell(recent.has_taken(), recent.taken().p99_ns()),
                time_cell(recent.has_waited(), recent.waited().p99_ns()), first_callers(row)});
-    if (!row.problem().empty())
+    if (!row.problem().empty() && ++troubled <= kProblemsSpelledOut)
       problems += fmt::format("{}: {}\n", name_of(row), printable(row.problem()));
   }
-  return (table.empty() ? "no service has members or calls\n" : table.text(paint)) + problems +
+  if (troubled > kProblemsSpelledOut)
+    problems += fmt::format("and {} more\n", troubled - kProblemsSpelledOut);
+  return (table.empty() ? "found no service that has members or calls\n" : table.text(paint)) +
+         problems +
          (reply.more() ? "there are more services; raise --limit, or use --prefix\n" : "") +
          what_is_left_out(reply.coverage(), paint);
 }
@@ -160,8 +165,10 @@ Table member_table(const api::ShowServiceReply& reply, const Paint& paint) {
   for (const auto& member : reply.members()) {
     const bool has_gone = member.router().empty() && !member.id().empty();
     const bool is_quiet = member.has_reporting() && !member.reporting();
+    const bool is_missed = !member.id().empty() && reply.service().health() == api::HEALTH_MISSING;
     const std::string note = member.failing() ? paint.bad("fails its calls")
                              : has_gone       ? "has gone"
+                             : is_missed      ? paint.bad("not reached")
                              : is_quiet       ? "does not report its own calls"
                                               : "";
     table.row({name_or_id(member.name(), member.id()),

@@ -122,7 +122,7 @@ void CallDesk::rank(const sheet::Question::Ranking& wanted, std::uint32_t now_s,
     if (!is_of(wanted, tenant) || !has_name(wanted, name)) return;
     if (calls.is_suspect(now_s)) {
       // Failures that are over must not push present ones out of a full list.
-      const Standing faults = calls.standing(calls.faults(), now_s);
+      const Standing faults = calls.faults(now_s);
       ranks.push_back({{tenant, kind, name}, true, faults.is_fresh ? faults.failed : 0});
     } else if (!wanted.suspects()) {
       ranks.push_back({{tenant, kind, name}, false, calls.ledger().recent_calls(now_s)});

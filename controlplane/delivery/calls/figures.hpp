@@ -69,7 +69,7 @@ class Histogram {
   std::vector<Count> counts_;
 };
 
-// A call that its caller has cancelled says nothing against the service.
+// A call that its caller has cancelled is no failure.
 template <class Count>
 std::uint64_t faults_in(const std::array<Count, kCallFailures>& failed) {
   return std::accumulate(failed.begin(), failed.end(), std::uint64_t{0}) -
@@ -193,7 +193,12 @@ class Tally {
     latest_calls_ = latest_calls_ * weight + static_cast<double>(calls);
     latest_failed_ = latest_failed_ * weight + static_cast<double>(failed);
     added_s_ = now_s;
-    if (failed != 0) failed_s_ = now_s;
+    if (failed != 0 && failed_s_ != now_s) {
+      gap_s_ = has_failed(now_s, kWindowS) ? now_s - failed_s_ : 0;
+      if (gap_s_ == 0) in_a_row_ = 0;
+      failed_s_ = now_s;
+    }
+    in_a_row_ = calls > failed ? 0 : in_a_row_ + failed;
   }
   // Whether a call was counted, or has failed, within this time.
   bool was_used(std::uint32_t now_s, std::uint32_t within_s) const {
@@ -213,6 +218,13 @@ class Tally {
     });
     return sum;
   }
+  // For a verdict, which must also hold between rare calls: failures in a row count beyond the
+  // window, and the last one is fresh until the next is overdue.
+  Standing lasting(std::uint32_t now_s, std::uint32_t fresh_s) const {
+    Standing sum = standing(now_s, std::max(fresh_s, gap_s_ * 3 / 2));
+    if (sum.failed != 0) sum.failed = std::max(sum.failed, in_a_row_);
+    return sum;
+  }
 
  private:
   struct Counts {
@@ -228,6 +240,8 @@ class Tally {
 
   std::uint32_t added_s_ = 0;  // 0: never
   std::uint32_t failed_s_ = 0;
+  std::uint32_t gap_s_ = 0;  // between the last two failures
+  std::uint64_t in_a_row_ = 0;
   double latest_calls_ = 0;
   double latest_failed_ = 0;
   Ring<Counts, kRecentSteps> steps_;

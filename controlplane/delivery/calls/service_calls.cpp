@@ -84,8 +84,11 @@ void ServiceCalls::judge(const CallRow& row, std::uint64_t faults, Arrival at) {
   // Callers with a time limit of their own cancel before they are told that nobody is there.
   const std::uint64_t in_vain =
       absent_s_ == 0 ? 0 : std::min(cancelled, calls - std::min(calls, reached_in(row)));
-  calls -= cancelled - in_vain;
-  faults += in_vain;
+  // Nor are they told that a handler hangs: then all of their calls are cancelled.
+  const bool has_no_answer = cancelled == calls && row.kind != CallKind::kToAll;
+  const std::uint64_t given_up = has_no_answer ? cancelled : in_vain;
+  calls -= cancelled - given_up;
+  faults += given_up;
   absences += in_vain;
   if (row.kind == CallKind::kPost) {
     // Nobody confirms a post. These have failed if there was no member in all of their interval.

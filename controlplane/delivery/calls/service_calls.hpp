@@ -91,9 +91,10 @@ class ServiceCalls {
   Standing standing(const Tally& tally, std::uint32_t now_s) const {
     return tally.standing(now_s, fresh_s());
   }
-  const Tally& faults() const { return faults_; }
-  const Tally& absences() const { return absences_; }  // its failures: calls that reached nobody
-  const Tally& reached() const { return reached_; }    // calls that ended at any member
+  Standing faults(std::uint32_t now_s) const { return faults_.lasting(now_s, fresh_s()); }
+  // Its failures are the calls that reached nobody.
+  Standing absences(std::uint32_t now_s) const { return absences_.lasting(now_s, fresh_s()); }
+  const Tally& reached() const { return reached_; }  // calls that ended at any member
   const std::vector<Caller>& callers() const { return callers_; }
   const std::vector<Member>& members() const { return members_; }
   const std::vector<Failure>& errors() const { return errors_; }  // latest first

@@ -115,8 +115,8 @@ void write(const ServiceCalls& calls, std::uint32_t now_s, bool deep, sheet::Ser
   to.set_failed_per_second(rates.failed);
   write_figures(calls.ledger().recent(now_s), *to.mutable_recent());
   write_figures(calls.ledger().total, *to.mutable_total());
-  write_standing(calls.standing(calls.faults(), now_s), *to.mutable_faults());
-  write_standing(calls.standing(calls.absences(), now_s), *to.mutable_absences());
+  write_standing(calls.faults(now_s), *to.mutable_faults());
+  write_standing(calls.absences(now_s), *to.mutable_absences());
   for (const ServiceCalls::Caller& caller : calls.callers()) {
     const Standing standing = calls.standing(caller.tally, now_s);
     if (standing.calls == 0 && standing.failed == 0) continue;

@@ -35,6 +35,8 @@ check "a wrong key is named" says "the router refuses agents: .*token" --living 
 check "agents register" live --living "$agents" --hosts 1 --address 10.78.1.1/24 --key-file "$work/one.key" \
   --seconds 0.05
 is "all of them" "$(result .registered)" "$agents"
+check "they do not report calls, like earlier libraries, and that is said" gets "$agents 10" \
+  '.coverage | "\(.not_reporting) \(.not_reporting_services | length)"' service list
 
 kill -KILL "${pid_of[r-cp]}"
 wait "${pid_of[r-cp]}" 2>/dev/null || true

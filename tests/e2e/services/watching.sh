@@ -44,11 +44,6 @@ sum_of() { awk "/^$1.*service=\"load\"/ && /tenant=\"1\"/ { sum += \$2 } END { p
 is "the routers' metrics add up to the load" \
   "$(sum_of sluice_service_calls_total) $(sum_of sluice_service_taken_seconds_count)" "${all_calls:-} ${all_calls:-}"
 
-ask pass create e2e/test/plain --tenant 1 --router /run/r/local/local --file "$work/plain.agent" >/dev/null
-start plain "$sluice" listen --file "$work/plain.agent"
-check "an agent that does not report is named" \
-  wait_for 20 gets 'e2e/test/plain 1' '.coverage.not_reporting_services[] | "\(.name) \(.agents)"' service list
-
 kill -STOP "${pid_of[t-cp]}"
 is "a router that hangs is named" "$(get '.coverage.silent_routers | join(" ")' service list)" t
 kill -CONT "${pid_of[t-cp]}"

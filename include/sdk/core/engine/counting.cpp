@@ -80,7 +80,8 @@ void Engine::count(const Call& call, const Failure* failure, std::uint64_t now_n
     row.waited.add((member != nullptr ? waited_ns : taken_ns) / kNsPerUs);
     row.taken.add(taken_ns / kNsPerUs);
   }
-  if (failure == nullptr) return;
+  // A reader that leaves a stream has had its answer.
+  if (failure == nullptr || (failure->reason == SLUICE_CANCELLED && call.has_parts)) return;
   // Routers must not learn from a report what they cannot read in a reply.
   const bool has_replies = call.peer != nullptr || call.members != 0 || !call.replies.empty();
   const bool is_hidden = options_.sealed_bytes != 0 && has_replies;

@@ -109,7 +109,7 @@ TEST_F(GatewayCounting, AnAnswerBeforeTheEndOfItsReplyIsNoCancellation) {
   reply(begin(tool_call("/mcp/a", "stays")), R"("result":{})", false);
   gateway_.pass(1200);
   EXPECT_EQ(gateway_.agent->next().kind, kCancel);
-  EXPECT_EQ(reported_soon(), "mcp/a ends calls=1; mcp/a stays calls=1 cancelled=1");
+  EXPECT_EQ(reported_soon(), "mcp/a ends calls=1; mcp/a stays calls=1");
 }
 
 TEST_F(GatewayCounting, AServerWithoutAMemberIsNamedOnceForEachCall) {

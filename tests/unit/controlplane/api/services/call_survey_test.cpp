@@ -164,15 +164,27 @@ TEST_F(CallSurvey, AMissingServiceIsOneProblemUntilItIsBack) {
 
 TEST_F(CallSurvey, CallersThatGiveUpOnNobodyAreNoticed) {
   Made given_up{.to = "price", .calls = 5, .failed = 5, .reason = CallFailure::kCancelled};
-  given_up.member = "a/b/orders/1";
-  a_.report(given_up);
-  EXPECT_EQ(problems(), "") << "these had a member, which has gone since";
-  given_up.member.clear();
   a_.report(given_up);
   EXPECT_EQ(problems(), "price: is called, and has no member");
   a_.offer("a/b/orders/2", "price");
+  EXPECT_EQ(problems(), "");
   pass(20);
+  given_up.member = "a/b/orders/2";
   a_.report(given_up);
+  EXPECT_EQ(problems(), "price: its callers give up 100 % of its calls before an answer");
+}
+
+TEST_F(CallSurvey, RareCallsMakeOneLastingProblem) {
+  a_.offer("a/b/orders/1", "stock");
+  for (int call = 1; call <= 10; ++call) {
+    a_.report(to_nobody("price", 1));
+    a_.report({.to = "stock", .failed = 1});
+    for (int second = 0; second < 25; ++second) {
+      ASSERT_EQ(troubled_services(ask_).services_size(), (call >= 3) + (call >= 5)) << call;
+      pass(1);
+    }
+  }
+  pass(15);
   EXPECT_EQ(problems(), "");
 }
 
@@ -197,7 +209,8 @@ TEST_F(CallSurvey, FailuresComeAndGoWithinTwoReports) {
   EXPECT_FALSE(a_.desk.table().has_suspects());
   round(100, 100);
   round(100, 100);
-  EXPECT_EQ(problems(), "price: 93 % of its calls fail, most with: handler error");
+  EXPECT_EQ(problems(),
+            "price: 93 % of its calls fail; in the last minute most with: handler error");
   round(0, 0);
   round(0, 0);
   EXPECT_EQ(problems(), "");
@@ -225,7 +238,7 @@ TEST_F(CallSurvey, TheOneBadMemberOfAThousandIsFound) {
 
 TEST_F(CallSurvey, WhatSaysNothingAgainstAServiceIsNoProblem) {
   offer_three();
-  a_.report({.to = "price", .calls = 99, .failed = 99, .reason = CallFailure::kCancelled});
+  a_.report({.to = "price", .calls = 100, .failed = 99, .reason = CallFailure::kCancelled});
   a_.report({.to = "", .calls = 99, .failed = 99, .target = CallTarget::kId});
   EXPECT_EQ(problems(), "");
   a_.report({.to = "price", .calls = 900});
