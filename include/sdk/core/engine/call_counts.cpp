@@ -9,11 +9,6 @@
 namespace sluice::agentlib {
 namespace {
 
-bool has_key(const CountedCalls& row, const CallKey& key) noexcept {
-  return row.kind == key.kind && row.target == key.target && row.name == key.name &&
-         row.tool == key.tool;
-}
-
 std::string_view at_most(std::string_view text, std::size_t bytes) noexcept {
   return text.size() <= bytes ? text : text.substr(0, whole_characters(text, bytes));
 }
@@ -30,23 +25,14 @@ void TimeCounts::widen(std::size_t bucket) {
   }
 }
 
-MemberCalls* CountedCalls::member(const Id& id) {
-  const auto known = std::ranges::find(members, id, &MemberCalls::id);
-  if (known != members.end()) return &*known;
-  return members.size() < kMostMembers ? &members.emplace_back(MemberCalls{.id = id}) : nullptr;
-}
-
 void CallCounts::turn(bool is_on) {
   if (std::exchange(is_on_, is_on) && !is_on) take();
 }
 
-CountedCalls& CallCounts::row(CallKey key, std::uint64_t now_ns) {
-  key.name = at_most(key.name, kMaxRowNameBytes);
-  key.tool = at_most(key.tool, kMaxToolBytes);
-  if (last_ >= rows_.size() || !has_key(rows_[last_], key)) {
-    last_ = find_or_add(key);
-    first_ns_ = std::min(first_ns_, now_ns);
-  }
+CountedCalls& CallCounts::another_row(const CallKey& key, std::uint64_t now_ns) {
+  last_ = find_or_add({key.kind, key.target, at_most(key.name, kMaxRowNameBytes),
+                       at_most(key.tool, kMaxToolBytes)});
+  first_ns_ = std::min(first_ns_, now_ns);
   return rows_[last_];
 }
 
@@ -55,7 +41,7 @@ std::size_t CallCounts::find_or_add(const CallKey& wanted) {
   for (CallKey key = wanted;; key = {.kind = key.kind, .target = CallTarget::kOther}) {
     const auto hash = static_cast<std::uint32_t>(kHash(key.name) + 31 * kHash(key.tool));
     for (std::size_t i = 0; i < hashes_.size(); ++i)
-      if (hashes_[i] == hash && has_key(rows_[i], key)) return i;
+      if (hashes_[i] == hash && rows_[i].has(key)) return i;
     if (rows_.size() >= kMostRows && key.target != CallTarget::kOther) continue;
     hashes_.reserve(std::bit_ceil(rows_.size() + 1));  // so that both grow, or neither
     rows_.push_back({.kind = key.kind,

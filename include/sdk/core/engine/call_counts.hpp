@@ -68,8 +68,15 @@ struct CountedCalls {
   std::uint32_t calls_at_other_members = 0;
   std::optional<Error> last_error;
 
+  bool has(const CallKey& key) const noexcept {
+    return kind == key.kind && target == key.target && name == key.name && tool == key.tool;
+  }
   // Returns nullptr if there is no room for this one.
-  MemberCalls* member(const Id& id);
+  MemberCalls* member(const Id& id) {
+    for (MemberCalls& known : members)
+      if (known.id == id) return &known;
+    return members.size() < kMostMembers ? &members.emplace_back(MemberCalls{.id = id}) : nullptr;
+  }
 };
 
 class CallCounts {
@@ -81,7 +88,9 @@ class CallCounts {
   bool is_on() const noexcept { return is_on_; }
 
   // The row is valid until the next call of this function or of take().
-  CountedCalls& row(CallKey key, std::uint64_t now_ns);
+  CountedCalls& row(const CallKey& key, std::uint64_t now_ns) {
+    return last_ < rows_.size() && rows_[last_].has(key) ? rows_[last_] : another_row(key, now_ns);
+  }
   // Counts a failure, but not its call. `member` may be nullptr.
   void fail(CountedCalls& row, CallFailure reason, std::uint16_t code, const Id* member,
             std::string_view text, std::uint64_t now_ns);
@@ -95,6 +104,7 @@ class CallCounts {
   std::vector<CountedCalls> take();
 
  private:
+  CountedCalls& another_row(const CallKey& key, std::uint64_t now_ns);
   std::size_t find_or_add(const CallKey& key);
 
   std::vector<CountedCalls> rows_;
