@@ -1,4 +1,5 @@
-// Repeats a request for the commands that have --watch and --samples. One thread.
+// Repeats a request for the commands that have --watch and --samples, and otherwise makes it once.
+// One thread.
 #pragma once
 
 #include <chrono>

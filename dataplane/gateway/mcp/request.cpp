@@ -145,7 +145,7 @@ std::string meta_with(const Message& message, const std::optional<TraceContext>&
   // A tracestate belongs to the traceparent beside it.
   return JsonWriter::object()
       .fields(AllBut{message.meta, {"traceparent", given ? "traceparent" : "tracestate"}})
-      .member("traceparent", to_traceparent(*context))
+      .member("traceparent", std::string(traceparent_chars(*context).data()))
       .take();
 }
 

@@ -100,7 +100,8 @@ void FrameClient::deliver(agentlib::Message& message) {
   if (message.type != 0) json.member("type", message.type);
   if (served.priority != SLUICE_NORMAL_PRIORITY) json.member("priority", message.priority);
   if (is_revised_ && agent.engine().may_turn_back(message.id)) json.member("movable", true);
-  if (message.trace) json.member("traceparent", to_traceparent(*message.trace));
+  if (message.trace)
+    json.member("traceparent", std::string(traceparent_chars(*message.trace).data()));
   const std::uint32_t call = last_even_ += 2;
   pacer_.sent(call);
   ++pool_.counters().served;

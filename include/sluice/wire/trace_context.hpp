@@ -9,7 +9,6 @@
 #include <cstdint>
 #include <optional>
 #include <span>
-#include <string>
 #include <string_view>
 
 #include "sluice/wire/options.hpp"
@@ -86,10 +85,6 @@ inline std::array<char, kTraceparentBytes + 1> traceparent_chars(
   add(context.parent_id);
   add({&context.flags, 1});
   return text;
-}
-
-inline std::string to_traceparent(const TraceContext& context) {
-  return traceparent_chars(context).data();
 }
 
 struct TraceOption {

@@ -14,7 +14,7 @@
 namespace sluice::agentlib {
 namespace {
 
-using namespace report_field;
+namespace field = report_field;
 
 void append_count(std::string& text, std::uint64_t count) {
   for (; count >= 0x80; count >>= 7)
@@ -37,23 +37,23 @@ class ReportPacker {
 
   void add(const CountedCalls& row) {
     key_ = ProtobufWriter()
-               .number(kKind, std::to_underlying(row.kind))
-               .number(kTarget, std::to_underlying(row.target))
-               .bytes(kName, fit_for_report(row.name, kMaxRowNameBytes))
-               .bytes(kTool, fit_for_report(row.tool, kMaxToolBytes))
+               .number(field::kKind, std::to_underlying(row.kind))
+               .number(field::kTarget, std::to_underlying(row.target))
+               .bytes(field::kName, fit_for_report(row.name, kMaxRowNameBytes))
+               .bytes(field::kTool, fit_for_report(row.tool, kMaxToolBytes))
                .take();
     if (rows_ == kMaxReportRows) end_report();
     add_calls(row);
     if (row.last_error) add_error(*row.last_error);
-    add_times(kWaited, kWaitedSum, row.waited);
-    add_times(kTaken, kTakenSum, row.taken);
+    add_times(field::kWaited, field::kWaitedSum, row.waited);
+    add_times(field::kTaken, field::kTakenSum, row.taken);
     for (const MemberCalls& member : row.members) {
       std::string bytes(text_of_id(member.id));
       append_count(bytes, member.calls);
       append_count(bytes, member.failed);
-      add_fields(ProtobufWriter().bytes(kMember, bytes).take());
+      add_fields(ProtobufWriter().bytes(field::kMember, bytes).take());
     }
-    add_fields(ProtobufWriter().number(kAtOtherMembers, row.calls_at_other_members).take());
+    add_fields(ProtobufWriter().number(field::kAtOtherMembers, row.calls_at_other_members).take());
     end_row();
   }
   std::vector<std::string> take() {
@@ -74,7 +74,7 @@ class ReportPacker {
   }
   void end_row() {
     if (fields_.empty()) return;
-    report_ += ProtobufWriter().bytes(kRow, key_ + std::exchange(fields_, {})).take();
+    report_ += ProtobufWriter().bytes(field::kRow, key_ + std::exchange(fields_, {})).take();
     ++rows_;
   }
   void end_report() {
@@ -90,35 +90,36 @@ class ReportPacker {
       append_count(pairs, reason);
       append_count(pairs, row.failed[reason]);
     }
-    add_fields(ProtobufWriter().number(kCalls, row.calls).bytes(kFailed, pairs).take());
+    add_fields(
+        ProtobufWriter().number(field::kCalls, row.calls).bytes(field::kFailed, pairs).take());
   }
   void add_error(const CountedCalls::Error& error) {
     constexpr std::size_t kBesideText = 32;
     const std::size_t room = std::min(kMaxErrorTextBytes, most_field_bytes() - kBesideText);
     const std::string bytes =
         ProtobufWriter()
-            .number(kErrorReason, std::to_underlying(error.reason))
-            .number(kErrorCode, error.code)
-            .bytes(kErrorMember,
+            .number(field::kErrorReason, std::to_underlying(error.reason))
+            .number(field::kErrorCode, error.code)
+            .bytes(field::kErrorMember,
                    error.member == Id{} ? std::string_view() : text_of_id(error.member))
-            .bytes(kErrorText, fit_for_report(error.text, room))
+            .bytes(field::kErrorText, fit_for_report(error.text, room))
             .take();
-    add_fields(ProtobufWriter().bytes(kError, bytes).take());
+    add_fields(ProtobufWriter().bytes(field::kError, bytes).take());
   }
   // A row has each field of times only once, so more buckets than fit begin another row.
-  void add_times(std::uint32_t field, std::uint32_t sum_field, const TimeCounts& times) {
+  void add_times(std::uint32_t number, std::uint32_t sum_field, const TimeCounts& times) {
     constexpr std::size_t kBesidePairs = kFieldHeadBytes + 11 + 6;  // the sum, and one more pair
     std::string pairs;
     for (std::size_t i = 0; i < times.counts.size(); ++i) {
       if (times.counts[i] == 0) continue;
       if (pairs.size() + kBesidePairs > most_field_bytes()) {
-        add_fields(ProtobufWriter().bytes(field, std::exchange(pairs, {})).take());
+        add_fields(ProtobufWriter().bytes(number, std::exchange(pairs, {})).take());
         end_report();
       }
       append_count(pairs, times.first + i);
       append_count(pairs, times.counts[i]);
     }
-    add_fields(ProtobufWriter().bytes(field, pairs).number(sum_field, times.sum_us).take());
+    add_fields(ProtobufWriter().bytes(number, pairs).number(sum_field, times.sum_us).take());
   }
 
   std::size_t most_bytes_;

@@ -19,12 +19,19 @@ void fill_services(FakeState& state) {
       total { calls: 9000 failed: 240 failures { reason: "tool_error" calls: 240 } }
       callers { name: "acme/prod/shop" calls: 720 failed: 240 calls_per_second: 12 }
     }
-    members { id: "aaaaaaaaaaaaaaaa" name: "acme/prod/files/a" router: "r1" calls: 360 share: 0.5 reporting: false }
     members {
-      id: "bbbbbbbbbbbbbbbb" name: "acme/prod/files/b" router: "r2" calls: 240 failed: 240 share: 0.333 failing: true
+      id: "aaaaaaaaaaaaaaaa" name: "acme/prod/files/a" router: "r1"
+      calls: 360 share: 0.5 reporting: false
+    }
+    members {
+      id: "bbbbbbbbbbbbbbbb" name: "acme/prod/files/b" router: "r2"
+      calls: 240 failed: 240 share: 0.333 failing: true
     }
     members { id: "cccccccccccccccc" calls: 120 share: 0.167 }
-    tools { name: "<b>read\x1b[2J" calls_per_second: 12 recent { calls: 720 failed: 240 } total { calls: 9000 } }
+    tools {
+      name: "<b>read\x1b[2J" calls_per_second: 12
+      recent { calls: 720 failed: 240 } total { calls: 9000 }
+    }
     errors {
       time_ns: 1798527000000000000 reason: "handler_error" code: 500 text: "no\ndisk"
       caller: "acme/prod/shop" member: "acme/prod/files/b"

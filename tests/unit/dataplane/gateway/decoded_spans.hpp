@@ -1,4 +1,5 @@
-// Reads an export request of OTLP, for tests and fuzz targets. Plain values; any thread.
+// Reads an export request of OTLP, for tests and fuzz targets, which then compare its spans as
+// texts. Plain values; any thread.
 #pragma once
 
 #include <cstdint>

@@ -15,7 +15,7 @@ constexpr const char* kText = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba90
 
 std::string again(const std::string& text) {
   const auto context = parse_traceparent(text);
-  return context ? to_traceparent(*context) : "none";
+  return context ? std::string(traceparent_chars(*context).data()) : "none";
 }
 
 TEST(TraceContext, IsWrittenAsItWasRead) {
