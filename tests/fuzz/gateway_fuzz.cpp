@@ -22,7 +22,8 @@ void try_request(const std::string& text) {
   FUZZ_REQUIRE(!member || member->to.starts_with('@'));
   FUZZ_REQUIRE(!is_host_of("https://a.b", text) || equal_ignoring_case(text.substr(0, 3), "a.b"));
   FUZZ_REQUIRE(JsonObject::parse(to_json(refused(Refusal::kInvalid, text))));
-  for (const std::string& line : export_headers(text).value_or(std::vector<std::string>()))
+  const auto lines = export_headers(text).value_or(std::vector<std::string>());
+  for (const std::string& line : lines)
     FUZZ_REQUIRE(line.find_first_of(std::string_view("\r\n\0", 3)) == std::string::npos);
 }
 

@@ -198,7 +198,8 @@ void Routers::take_report(const Arrival& in) {
   const auto rows = reader.read(
       {reinterpret_cast<const char*>(in.message.payload.data()), in.message.payload.size()});
   EXPECT_TRUE(rows);
-  for (const CallRow& row : rows.value_or(std::span<const CallRow>())) {
+  const auto read = rows.value_or(std::span<const CallRow>());
+  for (const CallRow& row : read) {
     reported.calls += row.calls;
     reported.failed += std::accumulate(row.failed.begin(), row.failed.end(), std::uint64_t{0});
     for (const BucketCount& one : row.taken.buckets)

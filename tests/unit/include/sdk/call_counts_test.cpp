@@ -177,7 +177,8 @@ TEST(CallReport, ManyAndLongRowsAreBoundedSplitAndAddUp) {
     CallReportReader reader;
     for (const std::string& report : write_reports(counts.take(), most_bytes)) {
       EXPECT_LE(report.size(), most_bytes);
-      for (const CallRow& row : reader.read(report).value_or(std::span<const CallRow>())) {
+      const auto read = reader.read(report).value_or(std::span<const CallRow>());
+      for (const CallRow& row : read) {
         sums[std::string(to_string(row.target))] += row.calls;
         sums["busy"] += row.failed[std::to_underlying(CallFailure::kBusy)];
         sums["unlisted"] += row.calls_at_other_members;
