@@ -62,7 +62,7 @@ Status Session::inject(const link::SlotHeader& header, std::span<const std::uint
   slot->header = header;
   slot->header.kind = kind;
   slot->header.bytes = static_cast<std::uint32_t>(bytes.size());
-  std::memcpy(slot->data.data(), bytes.data(), bytes.size());
+  if (!bytes.empty()) std::memcpy(slot->data.data(), bytes.data(), bytes.size());
   injects_.commit(1);
   injected_ = true;
   return {};
