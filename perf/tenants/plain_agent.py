@@ -1,4 +1,4 @@
-"""An agent without the library, as config/manual/messages.md describes it. It never repeats anything by itself."""
+"""An agent without the library, as config/manual/wire-protocol.md describes it. It never repeats anything by itself."""
 
 import hashlib
 import hmac

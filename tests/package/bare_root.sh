@@ -101,8 +101,8 @@ machine_by host "$(line_of install.md '# agents')"
 check "a host of agents has the library and the unit" \
   on host sh -c 'python3 -c "import sluice._native" && systemctl cat sluice-agent@x'
 discard host
-machine_by host "$(line_of bridges.md)"
-check "the line of bridges.md gives its bridge" on host sluice-a2a --help
+machine_by host "$(line_of a2a.md)"
+check "the line of a2a.md gives its bridge" on host sluice-a2a --help
 discard host
 
 machine_by host "$(line_of install.md '# bridges')"
@@ -190,9 +190,9 @@ is "and starts with it" "$(on router systemctl is-active sluice-{dataplane,contr
 discard router
 
 # ---- A restore, and the first tool.
-machine_by router "$(line_of store.md)"
-check "the other lines of store.md restore the router" \
-  enter router /packages /proc/self/ns/net bash -ec "$(block store.md 'apt install' | tail -n +2)"
+machine_by router "$(line_of backup.md)"
+check "the other lines of backup.md restore the router" \
+  enter router /packages /proc/self/ns/net bash -ec "$(block backup.md 'apt install' | tail -n +2)"
 power_off router
 power_on router
 cp -a "$work/first" "$roots/router/etc/sluice/"
