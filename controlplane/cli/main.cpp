@@ -28,6 +28,7 @@ int main(int argc, char** argv) {
   }
   environment.release = sluice::build::release();
   environment.commit = sluice::build::commit();
+  environment.quick_build = sluice::build::is_quick();
   environment.edit = sluice::cli::edit_file;
   environment.sleep = [](std::chrono::nanoseconds time) { std::this_thread::sleep_for(time); };
   const std::vector<std::string> words(argv + 1, argv + argc);

@@ -55,7 +55,7 @@ struct ScanCounters {
 // The part of a rule set that belongs to one worker.
 struct RuleWorker {
   struct Free {
-    void operator()(hs_scratch_t* scratch) const noexcept { ::hs_free_scratch(scratch); }
+    void operator()(hs_scratch_t* space) const noexcept { ::hs_free_scratch(space); }
   };
   std::unique_ptr<hs_scratch_t, Free> scratch;
   std::vector<ScanCounters> scans;    // by tenant, as in RuleSet::tenants()

@@ -5,7 +5,11 @@
 
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/services.hpp"
+#include "controlplane/cluster/replication/cluster_parts.hpp"
 #include "controlplane/registry/lowest_ids.hpp"
+#include "controlplane/registry/registry.hpp"
+#include "controlplane/registry/tenants.hpp"
+#include "controlplane/routing/tables/peers.hpp"
 #include "sluice/agent/auth.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/name_search.hpp"

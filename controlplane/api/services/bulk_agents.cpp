@@ -7,6 +7,7 @@
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/load_test_service.hpp"
 #include "controlplane/api/services/services.hpp"
+#include "controlplane/registry/registry.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/loadtest/fleet.hpp"
 
@@ -68,12 +69,12 @@ grpc::Status ConfigurationService::AddAgents(grpc::ServerContext*,
 
 grpc::Status LoadTestService::Clean(grpc::ServerContext*, const api::CleanLoadTestRequest*,
                                     api::CleanLoadTestReply* reply) {
-  constexpr std::uint32_t kSlotsAtOnce = 100'000;
+  constexpr std::uint32_t kSlotsPerStep = 100'000;
   std::uint64_t deleted = 0;
   std::uint32_t slot = 0;
   const auto step = [&] {
     const auto& agents = subsystems_.registry.agents();
-    const std::uint32_t end = std::min(agents.slots_end(), slot + kSlotsAtOnce);
+    const std::uint32_t end = std::min(agents.slots_end(), slot + kSlotsPerStep);
     for (const std::uint64_t most = deleted + kAgentsAtOnce; slot < end && deleted < most; ++slot) {
       const Agent& agent = agents.at(slot);
       const Id id = agent.id;

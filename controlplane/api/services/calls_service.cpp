@@ -6,6 +6,7 @@
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/services.hpp"
 #include "controlplane/delivery/calls/call_desk.hpp"
+#include "controlplane/registry/tenants.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::controlplane {

@@ -12,6 +12,8 @@
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/cluster/membership/join_trial.hpp"
 #include "controlplane/cluster/membership/key_file.hpp"
+#include "controlplane/cluster/replication/cluster_parts.hpp"
+#include "controlplane/routing/host/host.hpp"
 
 namespace sluice::controlplane {
 namespace {

@@ -9,6 +9,7 @@
 #include "controlplane/api/services/cluster_view.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/cluster/membership/membership.hpp"
+#include "controlplane/cluster/replication/cluster_parts.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::controlplane {

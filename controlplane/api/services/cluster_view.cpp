@@ -9,6 +9,7 @@
 #include "controlplane/cluster/membership/join_trial.hpp"
 #include "controlplane/cluster/membership/seeds.hpp"
 #include "controlplane/cluster/replication/audit.hpp"
+#include "controlplane/cluster/replication/cluster_parts.hpp"
 
 namespace sluice::controlplane {
 namespace {

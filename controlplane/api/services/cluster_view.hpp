@@ -10,6 +10,7 @@
 
 #include "controlplane/api/services/control_thread.hpp"
 #include "controlplane/api/services/subsystems.hpp"
+#include "controlplane/cluster/replication/cluster_parts.hpp"
 
 namespace sluice::controlplane {
 

@@ -2,6 +2,8 @@
 // configuration file defines.
 #include "config/change/added.hpp"
 #include "controlplane/api/services/services.hpp"
+#include "controlplane/registry/registry.hpp"
+#include "controlplane/routing/tables/peers.hpp"
 
 namespace sluice::controlplane {
 

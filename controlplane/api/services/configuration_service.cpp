@@ -3,11 +3,13 @@
 #include <algorithm>
 
 #include "config/change/history.hpp"
+#include "config/change/named_files.hpp"
 #include "config/change/shown_changes.hpp"
 #include "config/os/read_file.hpp"
 #include "controlplane/api/services/caller.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/services.hpp"
+#include "controlplane/state/reload/committer.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::controlplane {

@@ -5,6 +5,7 @@
 #include "configuration.grpc.pb.h"
 #include "controlplane/api/services/control_thread.hpp"
 #include "controlplane/api/services/subsystems.hpp"
+#include "controlplane/state/reload/committer.hpp"
 
 namespace sluice::controlplane {
 

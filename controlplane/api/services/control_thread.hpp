@@ -3,12 +3,13 @@
 // must run until the server has shut down.
 #pragma once
 
-#include <asio/io_context.hpp>
-#include <asio/post.hpp>
-
-#include <future>
+#include <optional>
 #include <type_traits>
 #include <utility>
+
+namespace asio {
+class io_context;
+}
 
 namespace sluice::controlplane {
 
@@ -20,20 +21,20 @@ class ControlThread {
   template <class Work>
   auto run(Work&& work) -> std::invoke_result_t<Work&> {
     using Value = std::invoke_result_t<Work&>;
-    std::promise<Value> promise;
-    auto future = promise.get_future();
-    asio::post(io_, [&promise, &work] {
-      if constexpr (std::is_void_v<Value>) {
-        work();
-        promise.set_value();
-      } else {
-        promise.set_value(work());
-      }
-    });
-    return future.get();
+    if constexpr (std::is_void_v<Value>) {
+      auto call = [&work] { work(); };
+      run_erased([](void* erased) { (*static_cast<decltype(call)*>(erased))(); }, &call);
+    } else {
+      std::optional<Value> value;
+      run([&] { value.emplace(work()); });
+      return std::move(*value);
+    }
   }
 
  private:
+  // Not a template: the promise and asio's handler would be compiled for each of a hundred callers.
+  void run_erased(void (*function)(void*), void* argument);
+
   asio::io_context& io_;
 };
 

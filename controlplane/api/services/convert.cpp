@@ -6,6 +6,13 @@
 #include <algorithm>
 
 #include "controlplane/api/services/convert_bond.hpp"
+#include "controlplane/registry/registry.hpp"
+#include "controlplane/routing/host/host.hpp"
+#include "controlplane/routing/link/link.hpp"
+#include "controlplane/routing/tables/forwarding.hpp"
+#include "controlplane/routing/tables/next_hop_table.hpp"
+#include "controlplane/routing/tables/peers.hpp"
+#include "controlplane/routing/tables/programmer.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::controlplane {

@@ -9,10 +9,14 @@
 #include "controlplane/api/services/subsystems.hpp"
 #include "sluice.pb.h"
 #include "sluice/link/drop_reason.hpp"
+#include "sluice/link/messages.hpp"
 
 namespace sluice::controlplane {
 
 namespace proto = sluice::api;
+
+struct FoundAgent;
+struct Hop;
 
 // Converts an Error to a status of gRPC. Any thread.
 grpc::Status to_grpc(const Error& error);

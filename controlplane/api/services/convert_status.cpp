@@ -7,7 +7,16 @@
 #include <cstdio>
 
 #include "controlplane/api/services/convert.hpp"
+#include "controlplane/delivery/capabilities/capability.hpp"
+#include "controlplane/registry/inband.hpp"
+#include "controlplane/registry/registry.hpp"
 #include "controlplane/registry/renewals.hpp"
+#include "controlplane/routing/host/host.hpp"
+#include "controlplane/routing/image/image_manager.hpp"
+#include "controlplane/routing/link/link.hpp"
+#include "controlplane/routing/tables/forwarding.hpp"
+#include "controlplane/routing/tables/next_hop_table.hpp"
+#include "controlplane/routing/tables/programmer.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::controlplane {

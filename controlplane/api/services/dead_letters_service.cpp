@@ -11,6 +11,9 @@
 
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/services.hpp"
+#include "controlplane/delivery/dead_letters/desk.hpp"
+#include "controlplane/registry/registry.hpp"
+#include "controlplane/routing/link/link.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::controlplane {

@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "controlplane/api/services/services.hpp"
+#include "controlplane/cluster/replication/cluster_parts.hpp"
 
 namespace sluice::controlplane {
 namespace {

@@ -6,6 +6,10 @@
 
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/services.hpp"
+#include "controlplane/api/services/trace_hub.hpp"
+#include "controlplane/cluster/replication/protocol/finder.hpp"
+#include "controlplane/registry/registry.hpp"
+#include "controlplane/routing/link/link.hpp"
 
 namespace sluice::controlplane {
 namespace {

@@ -4,6 +4,15 @@
 
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/services.hpp"
+#include "controlplane/cluster/replication/cluster_parts.hpp"
+#include "controlplane/delivery/capabilities/capability.hpp"
+#include "controlplane/registry/registry.hpp"
+#include "controlplane/routing/host/host.hpp"
+#include "controlplane/routing/link/link.hpp"
+#include "controlplane/routing/tables/forwarding.hpp"
+#include "controlplane/routing/tables/next_hop_table.hpp"
+#include "controlplane/routing/tables/peers.hpp"
+#include "controlplane/routing/tables/programmer.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::controlplane {

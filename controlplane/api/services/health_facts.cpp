@@ -9,6 +9,13 @@
 
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/passes_service.hpp"
+#include "controlplane/delivery/rules/rule_manager.hpp"
+#include "controlplane/registry/inband.hpp"
+#include "controlplane/registry/registry.hpp"
+#include "controlplane/routing/host/host.hpp"
+#include "controlplane/routing/link/link.hpp"
+#include "controlplane/routing/tables/forwarding.hpp"
+#include "controlplane/routing/tables/next_hop_table.hpp"
 #include "sluice/link/bond_state.hpp"
 
 namespace sluice::controlplane {

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "config/change/named_files.hpp"
 #include "controlplane/api/health/facts.hpp"
 #include "controlplane/api/health/probe.hpp"
 #include "controlplane/api/health/probes.hpp"

@@ -6,6 +6,8 @@
 
 #include "config/tool_passes.hpp"
 #include "controlplane/api/services/convert.hpp"
+#include "controlplane/registry/registry.hpp"
+#include "controlplane/registry/tenants.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/selector.hpp"

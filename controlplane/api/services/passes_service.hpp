@@ -4,6 +4,7 @@
 
 #include "controlplane/api/services/control_thread.hpp"
 #include "controlplane/api/services/subsystems.hpp"
+#include "controlplane/registry/credentials/credential_table.hpp"
 #include "passes.grpc.pb.h"
 
 namespace sluice::controlplane {

@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "controlplane/api/services/services.hpp"
+#include "controlplane/routing/link/link.hpp"
 
 namespace sluice::controlplane {
 namespace {

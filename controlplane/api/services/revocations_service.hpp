@@ -10,6 +10,8 @@
 #include "controlplane/api/services/control_thread.hpp"
 #include "controlplane/api/services/stream_watch.hpp"
 #include "controlplane/api/services/subsystems.hpp"
+#include "controlplane/cluster/replication/protocol/fleet_status.hpp"
+#include "controlplane/registry/revocations.hpp"
 #include "revocations.grpc.pb.h"
 
 namespace sluice::controlplane {

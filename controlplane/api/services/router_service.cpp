@@ -9,6 +9,10 @@
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/health_watch.hpp"
 #include "controlplane/api/services/services.hpp"
+#include "controlplane/api/services/trace_hub.hpp"
+#include "controlplane/registry/registry.hpp"
+#include "controlplane/routing/host/host.hpp"
+#include "controlplane/routing/link/link.hpp"
 #include "controlplane/state/reload/unsealed_agents.hpp"
 #include "sluice/base/names.hpp"
 

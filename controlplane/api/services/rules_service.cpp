@@ -1,4 +1,5 @@
 #include "controlplane/api/services/rules_service.hpp"
+#include "controlplane/delivery/rules/rule_manager.hpp"
 
 namespace sluice::controlplane {
 

@@ -9,7 +9,11 @@
 #include "controlplane/api/services/selectors_service.hpp"
 #include "controlplane/api/services/services.hpp"
 #include "controlplane/api/services/store_progress.hpp"
+#include "controlplane/registry/registry.hpp"
+#include "controlplane/registry/tenants.hpp"
+#include "controlplane/store/index.hpp"
 #include "controlplane/store/route_tables.hpp"
+#include "controlplane/store/selector_elements.hpp"
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/names.hpp"
 

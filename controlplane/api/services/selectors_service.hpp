@@ -8,6 +8,7 @@
 #include "controlplane/api/services/control_thread.hpp"
 #include "controlplane/api/services/stream_watch.hpp"
 #include "controlplane/api/services/subsystems.hpp"
+#include "controlplane/delivery/selectors/selectors.hpp"
 #include "selectors.grpc.pb.h"
 
 namespace sluice::controlplane {

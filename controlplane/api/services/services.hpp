@@ -12,9 +12,20 @@
 #include "controlplane/api/services/control_thread.hpp"
 #include "controlplane/api/services/stream_watch.hpp"
 #include "controlplane/api/services/subsystems.hpp"
+#include "controlplane/registry/selector_finder.hpp"
 #include "sluice.grpc.pb.h"
+#include "sluice/link/gauge_messages.hpp"
+
+namespace sluice::replication {
+struct FoundCalls;
+struct FoundTraces;
+struct SoughtCalls;
+struct SoughtTraces;
+}  // namespace sluice::replication
 
 namespace sluice::controlplane {
+
+class TraceLog;
 
 class RouterService final : public api::Router::Service {
  public:

@@ -7,6 +7,7 @@
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/store_progress.hpp"
 #include "controlplane/store/file/fs.hpp"
+#include "controlplane/store/index.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::controlplane {

@@ -8,6 +8,7 @@
 #include "controlplane/api/services/control_thread.hpp"
 #include "controlplane/api/services/stream_watch.hpp"
 #include "controlplane/api/services/subsystems.hpp"
+#include "controlplane/store/index.hpp"
 #include "store.grpc.pb.h"
 
 namespace sluice::controlplane {

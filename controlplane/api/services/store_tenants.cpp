@@ -12,8 +12,11 @@
 #include "controlplane/api/services/services.hpp"
 #include "controlplane/api/services/store_progress.hpp"
 #include "controlplane/api/services/store_service.hpp"
+#include "controlplane/registry/registry.hpp"
+#include "controlplane/registry/tenants.hpp"
 #include "controlplane/state/records/agent_record.hpp"
 #include "controlplane/state/records/tenant_deletion.hpp"
+#include "controlplane/store/index.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/text.hpp"
 

@@ -9,32 +9,43 @@
 #include <vector>
 
 #include "config/config.hpp"
-#include "controlplane/api/services/trace_hub.hpp"
-#include "controlplane/cluster/replication/cluster_parts.hpp"
-#include "controlplane/delivery/capabilities/capability.hpp"
-#include "controlplane/delivery/dead_letters/desk.hpp"
-#include "controlplane/delivery/rules/rule_manager.hpp"
-#include "controlplane/delivery/selectors/selectors.hpp"
-#include "controlplane/registry/inband.hpp"
-#include "controlplane/registry/registry.hpp"
 #include "controlplane/registry/tenants.hpp"
-#include "controlplane/routing/host/host.hpp"
-#include "controlplane/routing/image/image_manager.hpp"
-#include "controlplane/routing/link/link.hpp"
-#include "controlplane/routing/tables/forwarding.hpp"
-#include "controlplane/routing/tables/programmer.hpp"
 #include "controlplane/state/records/store_info.hpp"
 #include "controlplane/state/records/stored_tenant.hpp"
-#include "controlplane/state/reload/committer.hpp"
-#include "controlplane/store/index.hpp"
+#include "sluice/base/result.hpp"
 
+// The subsystems are only declared, so that each service compiles only the ones that it uses.
 namespace sluice::calls {
 class CallDesk;
+}
+namespace sluice::config {
+struct LoadedFiles;
+}
+namespace sluice::replication {
+struct ClusterParts;
+}
+namespace sluice::controlplane::store {
+class Index;
 }
 
 namespace sluice::controlplane {
 
+class CapabilityGroups;
+class Committer;
+class DeadLetterDesk;
+class Forwarding;
 class HealthWatch;
+class Host;
+class InBand;
+class Link;
+class NextHopTable;
+class Peers;
+class Programmer;
+class RuleManager;
+class Selectors;
+class TraceHub;
+struct ImageManagerInfo;
+struct Registry;
 
 class Runtime {
  public:

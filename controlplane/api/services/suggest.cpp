@@ -4,6 +4,8 @@
 
 #include "controlplane/api/services/near_names.hpp"
 #include "controlplane/api/services/services.hpp"
+#include "controlplane/registry/registry.hpp"
+#include "controlplane/routing/tables/peers.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::controlplane {

@@ -1,6 +1,11 @@
 // The tenants, and how much of their limits they use.
 #include "config/seal.hpp"
 #include "controlplane/api/services/services.hpp"
+#include "controlplane/delivery/capabilities/capability.hpp"
+#include "controlplane/delivery/dead_letters/desk.hpp"
+#include "controlplane/delivery/selectors/selectors.hpp"
+#include "controlplane/registry/registry.hpp"
+#include "controlplane/registry/tenants.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/clock.hpp"
 

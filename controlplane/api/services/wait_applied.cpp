@@ -3,6 +3,8 @@
 #include <thread>
 
 #include "controlplane/api/services/services.hpp"
+#include "controlplane/routing/link/link.hpp"
+#include "controlplane/routing/tables/next_hop_table.hpp"
 
 namespace sluice::controlplane {
 

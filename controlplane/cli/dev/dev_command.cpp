@@ -13,6 +13,7 @@
 #include "config/os/check_run.hpp"
 #include "config/os/private_file.hpp"
 #include "config/os/read_file.hpp"
+#include "controlplane/cli/dev/build_tree.hpp"
 #include "controlplane/cli/dev/mcp_servers.hpp"
 #include "controlplane/cli/dev/router.hpp"
 #include "controlplane/cli/setup/system.hpp"
@@ -96,7 +97,8 @@ Outcome print_variables(Context& c) {
     if (sign != std::string::npos)
       variables.emplace_back(line.substr(0, sign), line.substr(sign + 1));
   }
-  c.print(variables_text(c, variables));
+  // The JSON describes only the router, because programs pass it on to other environments.
+  c.print(variables_text(c, c.json ? variables : with_search_paths(variables)));
   return kDone;
 }
 
@@ -157,9 +159,10 @@ std::string welcome(const Context& c, const Folder& folder, const Variables& var
                                                : "its link is the variable SLUICE_CONSOLE");
   std::string text = fmt::format(
       "{}\n\n{}\nIn another shell, get the pass and the addresses, and try it:\n"
-      "  eval \"$(sluice dev --env{})\"\n"
+      "  eval \"$({} dev --env{})\"\n"
       "  sluice ask @{} --data hello\n",
       c.paint.strong("The router is ready. Ctrl-C or SIGTERM ends it."), fields.text(c.paint),
+      find_program("sluice").empty() ? printable(for_shell(find_command("sluice"))) : "sluice",
       c.args.has("dir") ? " --dir " + printable(for_shell(folder.path())) : "", kEcho);
   if (c.args.has("mcp")) text += "  sluice-bridge --list\n";
   if (url.empty()) return text;
@@ -167,23 +170,10 @@ std::string welcome(const Context& c, const Folder& folder, const Variables& var
                             url, kEcho);
 }
 
-// Also finds our commands in a build directory; empty if there is no such program.
-std::string find_command(const std::string& name) {
-  std::string found = find_program(name);
-  const bool is_ours = name == "sluice" || name == kBridge || name == "sluice-a2a";
-  return found.empty() && is_ours ? find_program(config::path_of_program(name)) : found;
-}
-
-// The command finds ours even if they are not installed. gRPC is silenced only for this program.
+// gRPC is silenced only for this program.
 Variables for_command(Variables variables) {
-  std::string folders;
-  for (const char* name : {"sluice", kBridge}) {
-    if (find_program(name) != find_command(name)) folders += ":" + folder_of(find_command(name));
-  }
-  if (const char* path = std::getenv("PATH"); path != nullptr && !folders.empty())
-    variables.emplace_back("PATH", path + folders);
   if (variable("GRPC_VERBOSITY") == "NONE") variables.emplace_back("GRPC_VERBOSITY", "");
-  return past_proxies(std::move(variables));
+  return past_proxies(with_search_paths(std::move(variables)));
 }
 
 Outcome run_command(Context& c, Processes& processes, const std::string& program,

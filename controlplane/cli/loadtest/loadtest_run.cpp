@@ -342,6 +342,7 @@ Outcome run(Context& c) {
   plan->side = loadtest::passing_side(id_of_name(router->status.router_name()));
   const std::uint64_t core = core_for(c, *router);
   Words warnings = warnings_of(c, *router, core);
+  if (c.environment.quick_build) warnings.emplace_back(kQuickBuildWarning);
   const auto inputs = inputs_of(c, *plan, *router, warnings);
   if (!inputs) return std::unexpected(inputs.error());
   const auto command = c.args.has("files") ? Words() : command_here(c, *router, core);

@@ -261,10 +261,12 @@ Outcome version(Context& c) {
                 .begin_object()
                 .member("version", c.environment.release)
                 .member("commit", c.environment.commit)
+                .member("quick_build", c.environment.quick_build)
                 .end_object()
                 .take());
   } else {
-    c.print(fmt::format("sluice {} (commit {})\n", c.environment.release, c.environment.commit));
+    c.print(fmt::format("sluice {} (commit {}){}\n", c.environment.release, c.environment.commit,
+                        c.environment.quick_build ? ", quick build" : ""));
   }
   return kDone;
 }

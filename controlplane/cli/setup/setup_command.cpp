@@ -250,6 +250,8 @@ Outcome run(Context& c, System& system) {
     print_cards(c, cards);
     return kDone;
   }
+  if (c.environment.quick_build && !c.args.has("undo"))
+    c.environment.err(fmt::format("warning: {}\n", kQuickBuildWarning));
   const bool undoes = c.args.has("undo");
   const bool only_drop_ins = c.args.has("drop-ins");
   const auto has_asked =

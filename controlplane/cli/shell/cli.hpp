@@ -25,7 +25,12 @@ struct Environment {
   std::string default_socket = "/run/sluice/api.sock";  // empty: only that of default_config
   std::string release;                                  // of this program
   std::string commit;
+  bool quick_build = false;
 };
+
+inline constexpr std::string_view kQuickBuildWarning =
+    "this is a quick build, in which only the message path is optimised; for production and for "
+    "measurements, install the packages that scripts/package builds";
 
 inline constexpr int kDone = 0;
 inline constexpr int kFailed = 1;

@@ -255,12 +255,12 @@ Envelope Participant::message_to(const Id& destination) noexcept {
 }
 
 Result<std::size_t> Participant::send(std::span<agent::Outgoing> messages) {
-  constexpr std::size_t kMostBytes = 65535 - 40 - 8 - kEnvelopeBytes;
+  constexpr std::size_t kMaxPayloadBytes = 65535 - 40 - 8 - kEnvelopeBytes;
   for (agent::Outgoing& message : messages) {
-    if (message.payload.size() > kMostBytes) {
+    if (message.payload.size() > kMaxPayloadBytes) {
       return fail(ErrorCode::kInvalidArgument,
                   fmt::format("a payload of {} bytes is too large; the maximum is {}",
-                              message.payload.size(), kMostBytes));
+                              message.payload.size(), kMaxPayloadBytes));
     }
     message.envelope.payload_length.set(static_cast<std::uint16_t>(message.payload.size()));
   }

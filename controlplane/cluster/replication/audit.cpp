@@ -28,50 +28,49 @@ std::string text_of(const Sealing& sealing) {
 }
 
 std::string text_of(const TenantDifference& tenant) {
-  using Kind = TenantDifference::Kind;
   switch (tenant.kind) {
-    case Kind::kOtherName:
+    case TenantDifference::Kind::kOtherName:
       return fmt::format(
           "tenant {} is called '{}' on that router and '{}' on this one, with the same key; use "
           "the same name on both",
           tenant.number, tenant.there, tenant.here);
-    case Kind::kOtherKey:
+    case TenantDifference::Kind::kOtherKey:
       return fmt::format(
           "tenant {} ({}) has a different key on that router, so an agent's token is valid at only "
           "one of the two routers; use the same token-key",
           tenant.number, tenant.here);
-    case Kind::kOnlyHere:
+    case TenantDifference::Kind::kOnlyHere:
       return fmt::format(
           "it has no tenant {} ({}), so agents of that tenant cannot register there; configure the "
           "tenant on that router, with the same number and key",
           tenant.number, tenant.here);
-    case Kind::kOnlyThere:
+    case TenantDifference::Kind::kOnlyThere:
       return fmt::format(
           "it has tenant {} ({}), which this router lacks, so agents of that tenant cannot "
           "register here; configure the tenant on this router, with the same number and key, or "
           "join again with a token of `sluice cluster join-token --tenants`",
           tenant.number, tenant.there);
-    case Kind::kSwappedKeys:
+    case TenantDifference::Kind::kSwappedKeys:
       return fmt::format(
           "the key of tenant {} ({}) is being changed: both routers accept both keys, but make "
           "tokens and passes with different ones; swap the keys on all routers",
           tenant.number, tenant.here);
-    case Kind::kOtherPreviousKey:
+    case TenantDifference::Kind::kOtherPreviousKey:
       return fmt::format(
           "the key of tenant {} ({}) is being changed, and only one of the two routers accepts the "
           "second key; add or remove previous-token-key on all routers before the next step",
           tenant.number, tenant.here);
-    case Kind::kOtherTokens:
+    case TenantDifference::Kind::kOtherTokens:
       return fmt::format(
           "tenant {} ({}) accepts tokens at only one of the two routers; set tenants[].tokens "
           "alike on all routers",
           tenant.number, tenant.here);
-    case Kind::kOtherSeal:
+    case TenantDifference::Kind::kOtherSeal:
       return fmt::format(
           "tenant {} ({}) has {} on that router and {} on this one; set both alike on all routers "
           "before the next step",
           tenant.number, tenant.here, text_of(tenant.sealing_there), text_of(tenant.sealing_here));
-    case Kind::kOtherTenant:
+    case TenantDifference::Kind::kOtherTenant:
       break;
   }
   return fmt::format(

@@ -468,8 +468,9 @@ void Replication::route_later() {
   if (std::exchange(routing_, true)) return;
   asio::post(io_, [this] {
     routing_ = false;
-    const bool more = claims_.work(kRoutesPerTurn) | standbys_.work();
-    if (routes_->work(kRoutesPerTurn) || more) route_later();
+    const bool more_claims = claims_.work(kRoutesPerTurn);
+    const bool more_standbys = standbys_.work();
+    if (routes_->work(kRoutesPerTurn) || more_claims || more_standbys) route_later();
   });
 }
 

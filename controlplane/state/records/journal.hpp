@@ -23,14 +23,17 @@
 #include <vector>
 
 #include "controlplane/delivery/capabilities/address_journal.hpp"
-#include "controlplane/registry/registry.hpp"
-#include "controlplane/routing/tables/peers.hpp"
-#include "controlplane/state/records/stored_agent.hpp"
+#include "controlplane/registry/agent.hpp"
+#include "controlplane/registry/observer.hpp"
+#include "controlplane/registry/revocations.hpp"
+#include "controlplane/routing/tables/peer_journal.hpp"
 #include "controlplane/state/records/stored_tenant.hpp"
-#include "controlplane/store/route_tables.hpp"
 #include "controlplane/store/write_batch.hpp"
 
 namespace sluice::controlplane {
+
+class Peers;
+struct Registry;
 
 struct JournalInfo {
   std::uint64_t waiting = 0;  // changed agents, peers and tenants that are not durable yet
@@ -52,6 +55,7 @@ class Journal final : public RegistryObserver, public PeerJournal, public Addres
   using Health = std::function<Status()>;
 
   Journal(Registry& registry, Peers& peers, Write write, Post post, Clock clock);
+  ~Journal() override;
 
   // Returns an error while changes cannot be saved (disk full, read-only). New agents are then
   // refused with this error; known agents continue in memory.
@@ -158,7 +162,7 @@ class Journal final : public RegistryObserver, public PeerJournal, public Addres
   std::deque<Key> agents_;  // changed and not in a batch yet, each once
   // The same. A set stands still while it grows, and a failed disk can leave millions waiting.
   std::pmr::unsynchronized_pool_resource pool_;
-  std::pmr::vector<KeySet> queued_{kQueuedParts, &pool_};
+  std::pmr::vector<KeySet> queued_;
   std::unordered_map<Key, Parked, KeyHash> parked_;  // kept until their records are durable
   std::vector<std::string> peers_;
   std::set<std::uint16_t> tenants_;
@@ -179,7 +183,7 @@ class Journal final : public RegistryObserver, public PeerJournal, public Addres
   std::uint64_t ticked_ns_ = 0;
   std::uint64_t silent_ns_ = 0;  // for how long batches have been in flight without a result
   std::function<void(const Status&)> tell_;
-  Health health_ = [] { return Status{}; };
+  Health health_;
 };
 
 // Format of a peer's record: version (1), UDP port (2), address (16).

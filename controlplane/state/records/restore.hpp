@@ -14,6 +14,7 @@
 
 #include "controlplane/registry/claim.hpp"
 #include "controlplane/registry/tenants.hpp"
+#include "controlplane/routing/tables/peers.hpp"
 #include "controlplane/state/records/journal.hpp"
 #include "controlplane/state/records/stored_agent.hpp"
 #include "controlplane/state/records/stored_tenant.hpp"

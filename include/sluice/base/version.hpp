@@ -6,6 +6,7 @@ namespace sluice::build {
 
 const char* release() noexcept;  // "0.3.0"
 const char* commit() noexcept;   // as scripts/source-commit prints it
-const char* version() noexcept;  // both, for people
+bool is_quick() noexcept;        // only the message path is optimised
+const char* version() noexcept;  // all three, for people
 
 }  // namespace sluice::build

@@ -1,0 +1,52 @@
+#include "controlplane/cli/dev/build_tree.hpp"
+
+#include <filesystem>
+
+#include "config/os/check_run.hpp"
+#include "controlplane/cli/dev/folder.hpp"
+#include "controlplane/cli/dev/mcp_servers.hpp"
+#include "controlplane/cli/setup/system.hpp"
+
+namespace sluice::cli::dev {
+namespace {
+
+void extend_search_path(Variables& variables, const char* name, const Words& directories) {
+  const std::string before = variable(name);
+  std::string path = before;
+  for (const std::string& directory : directories) {
+    if (!setup::has(setup::split(path, ':'), directory))
+      path += (path.empty() ? "" : ":") + directory;
+  }
+  if (path != before) variables.emplace_back(name, path);
+}
+
+}  // namespace
+
+std::string find_command(const std::string& name) {
+  std::string found = find_program(name);
+  const bool is_ours = name == "sluice" || name == kBridge || name == "sluice-a2a";
+  return found.empty() && is_ours ? find_program(config::path_of_program(name)) : found;
+}
+
+Variables with_search_paths(Variables variables) {
+  namespace fs = std::filesystem;
+  Words programs;
+  for (const char* name : {"sluice", kBridge}) {
+    const fs::path command = find_command(name);
+    if (command != find_program(name)) programs.push_back(command.parent_path());
+  }
+  // An unset PATH stands for the system's default, which must not be replaced.
+  if (!variable("PATH").empty()) extend_search_path(variables, "PATH", programs);
+
+  // Meson creates these links beside the command, and does not install them.
+  std::error_code error;
+  const fs::path own = fs::read_symlink("/proc/self/exe", error).parent_path();
+  for (const auto& [name, link] :
+       {std::pair{"PYTHONPATH", "sdk-python"}, std::pair{"LD_LIBRARY_PATH", "sdk-library"}}) {
+    const fs::path directory = fs::canonical(own / link, error);
+    if (!error) extend_search_path(variables, name, {directory.string()});
+  }
+  return variables;
+}
+
+}  // namespace sluice::cli::dev
