@@ -8,6 +8,8 @@
 passed=0
 failed=0
 failures=()  # a line for each, because the end of a long output must say what went wrong
+skipped=()   # 'NAME: REASON' for each test that this machine cannot run; only with SLUICE_MAY_SKIP=1
+restriction= # if set, the reason why the tests of the suite `privileged` cannot run
 
 # count_case LABEL COMMAND...: counts one case, which passes if COMMAND succeeds.
 count_case() {
@@ -29,10 +31,22 @@ fail_case() {
   failed=$((failed + 1))
 }
 
+# skip_case 'NAME: REASON'
+skip_case() {
+  if [ "${SLUICE_MAY_SKIP:-}" = 1 ]; then skipped+=("$1"); else fail_case "cannot run $1"; fi
+}
+
+# select_tests DIR SUITES [test_select.py filters...]: prints the name and the ninja targets of each test.
+select_tests() {
+  local each
+  read -ra each <<<"$2"
+  /usr/bin/python3 "$root/scripts/test_select.py" "$root/$1" "${each[@]/#/--suite=}" "${@:3}"
+}
+
 # install_beside_build GROUP...: installs these groups of packages. On a fresh machine the programs compile meanwhile.
 install_beside_build() {
   "$root/scripts/install-deps" --check "$@" >/dev/null && return
-  "$root/scripts/install-deps" run build cache && setup_product programs || return 1
+  "$root/scripts/install-deps" run build dev && setup_quick programs || return 1
   run_ahead compile programs \
     flock "$root/build/.lock" "${for_compilers[@]}" ninja -C "$root/build" -j "$jobs" "${router_programs[@]}"
   "$root/scripts/install-deps" "$@"
@@ -40,11 +54,15 @@ install_beside_build() {
 
 # report_totals FILE: the end of a script with the option --totals FILE; without a file, prints its last lines.
 report_totals() {
+  if [ "${#skipped[@]}" -gt 0 ]; then
+    say "skipped, because this machine cannot run them:"
+    printf '  %s\n' "${skipped[@]}" | sort
+  fi
   if [ -n "$1" ]; then
     printf '%s\n' "$passed $failed" "${failures[@]}" >"$1"
   else
     print_failures
-    say "$passed passed, $failed failed"
+    say "$passed passed, $failed failed${skipped[0]:+, ${#skipped[@]} skipped}"
   fi
   [ "$failed" -eq 0 ] && [ "$passed" -gt 0 ]
 }
@@ -65,25 +83,32 @@ add_totals() {
 }
 
 # run_tests DIR SUITES LOGNAME TEST...: runs these tests, which are built, and prints their totals. SUITES has blanks
-# between several. Tests that compute run one for each CPU, those that mostly wait twice as many; one with
+# between several. Unit tests mostly compute, but scenarios mostly wait, so three run on each CPU; a test with
 # `is_parallel: false` runs alone. Callers may set the arrays test_options (of meson) and test_wrapper (a command
 # before it).
 run_tests() {
-  local name=$1 dir=$root/$1 suite=$2 log_name=$3 parallel=$((2 * jobs)) totals status=0 case_passed case_failed each
-  shift 3
+  local name=$1 dir=$root/$1 suite=$2 log_name=$3 parallel=$((3 * jobs)) totals status=0 case_passed case_failed each
+  local tests=() test privileged=
+  [ -z "$restriction" ] || privileged=$(select_tests "$name" privileged | cut -f 1)
+  for test in "${@:4}"; do
+    if grep -qxF "$test" <<<"$privileged"; then skip_case "$test: $restriction"; else tests+=("$test"); fi
+  done
+  [ "${#tests[@]}" -gt 0 ] || return 0
   read -ra each <<<"$suite"
-  case $suite in unit* | golden* | simulation | fuzz-smoke) parallel=$jobs ;; esac
+  case $suite in unit* | golden* | simulation | fuzz-smoke | integration) parallel=$((2 * jobs)) ;; esac
   # meson reads <test>.xml after each gtest program; an old one would be counted for a program that crashed.
   # Its own reports get the name of the wrapper, too.
   rm -f "$dir"/*.xml "$dir/meson-logs/$log_name-timed".*
   with_progress "test $name $suite" "$dir/$log_name.log" \
     "${test_wrapper[@]}" meson test -C "$dir" --no-rebuild --print-errorlogs --logbase "$log_name" \
-    --wrapper "'$root/scripts/timed'" --num-processes "$parallel" "${each[@]/#/--suite=}" "${test_options[@]}" "$@" ||
-    status=$?
+    --wrapper "'$root/scripts/timed'" --num-processes "$parallel" "${each[@]/#/--suite=}" "${test_options[@]}" \
+    "${tests[@]}" || status=$?
   if ! totals=$(/usr/bin/python3 "$root/scripts/test_totals.py" "$dir" "$log_name-timed"); then
     fail_case "$name $suite: meson test left no readable report (status $status)"
     return
   fi
+  while read -r test; do skip_case "$test"; done < <(sed -n 's/^skip //p' <<<"$totals")
+  totals=$(sed '/^skip /d' <<<"$totals")
   read -r case_passed case_failed <<<"$(tail -n 1 <<<"$totals")"
   sed '$d' <<<"$totals"
   if [ "$case_failed" -gt 0 ]; then
@@ -103,10 +128,8 @@ test_wrapper=()
 # build_and_run_tests DIR SUITES [test_select.py filters...]: builds what the selected tests need and runs them.
 # No test at all is a failure. The directory must be configured.
 build_and_run_tests() {
-  local name=$1 suite=$2 log_name=${2// /-} selected names=() targets=() test files paths each
-  shift 2
-  read -ra each <<<"$suite"
-  if ! selected=$(/usr/bin/python3 "$root/scripts/test_select.py" "$root/$name" "${each[@]/#/--suite=}" "$@"); then
+  local name=$1 suite=$2 log_name=${2// /-} selected names=() targets=() test files paths
+  if ! selected=$(select_tests "$@"); then
     fail_case "$name $suite: cannot select tests"
     return
   fi
@@ -163,12 +186,10 @@ run_ahead() {
 ahead=()
 declare -A last_ahead=()
 
-# build_ahead DIR [test_select.py filters...]: builds the selected tests by run_ahead.
+# build_ahead DIR SUITES [test_select.py filters...]: builds the selected tests by run_ahead.
 build_ahead() {
   local name=$1 dir=$root/$1 targets
-  shift
-  read -ra targets <<<"$(/usr/bin/python3 "$root/scripts/test_select.py" "$dir" "$@" 2>/dev/null |
-    cut -f 2 | tr '\n' ' ')"
+  read -ra targets <<<"$(select_tests "$@" 2>/dev/null | cut -f 2 | xargs)"
   [ "${#targets[@]}" -eq 0 ] || run_ahead compile "$name" \
     flock "$dir/.lock" "${for_compilers[@]}" ninja -C "$dir" -k 0 -j "$jobs" "${targets[@]}"
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Prints the result of scripts/quickstart from the JSON reports of the two receivers and the two senders.
 
-usage: quickstart_result.py RUN-DIRECTORY MESSAGES-EXPECTED
+usage: quickstart_result.py RUN-DIRECTORY MESSAGES-EXPECTED TRANSPORT TRANSPORT
 Writes the number of delivered messages to RUN-DIRECTORY/delivered; exits 0 only if all were delivered.
 """
 import json
@@ -35,7 +35,7 @@ def main():
     each = expected // 2
     rows = [
         ("", ["alice -> bob", "bob -> alice"]),
-        ("over", ["IPv4", "IPv6"]),
+        ("over", sys.argv[3:5]),
         ("sent", [f"{s.get('sent', 0):,}" for s in sent]),
         ("delivered", [f"{g.get('received', 0):,}" for g in got]),
         ("missing", [f"{each - g.get('received', 0):,}" for g in got]),
@@ -48,7 +48,7 @@ def main():
     ]
     for name, values in rows:
         print(ROW.format(name, *values))
-    print("    (one-way latency between the two programs, through two network stacks and the router)")
+    print("    (one-way latency between the two programs, through the router)")
     delivered = sum(g.get("received", 0) for g in got)
     (run / "delivered").write_text(str(delivered))
     return 0 if delivered == expected else 1

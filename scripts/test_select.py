@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Selects the tests of a build directory to run, and prints the ninja targets that they need.
 
-    test_select.py BUILD --suite unit [--suite golden] [--threads] [--without-grpc]
+    test_select.py BUILD --suite unit [--suite golden] [--no-suite core] [--threads] [--without-grpc]
 
 Prints one line per test: its name, a tab, its targets separated by blanks. Tests belong to suites by their
 declaration (test(..., suite: 'unit')). The two filters look at the sources and libraries of a test:
@@ -61,6 +61,7 @@ def main():
     parser = argparse.ArgumentParser(description="selects tests of a meson build directory")
     parser.add_argument("build", type=pathlib.Path)
     parser.add_argument("--suite", action="append", required=True)
+    parser.add_argument("--no-suite", action="append", default=[])
     parser.add_argument("--threads", action="store_true")
     parser.add_argument("--without-grpc", action="store_true")
     options = parser.parse_args()
@@ -70,7 +71,7 @@ def main():
     wanted = set(options.suite)
     seen = {}
     for test in introspect(build, "tests"):
-        if not wanted & suites_of(test):
+        if not wanted & suites_of(test) or suites_of(test) & set(options.no_suite):
             continue
         made_of = [targets[name] for name in test["depends"] if name in targets]
         if options.threads and "threads" not in suites_of(test) and not starts_threads(made_of):

@@ -6,11 +6,13 @@
 
 Cases come from gtest's and TAP's own reports; a program without such a report is one case. Everything
 that did not clearly pass counts as failed: a skipped or disabled case, a program that crashed after its last case, and
-one that ran no case. Prints a line per failure, then 'PASSED FAILED' as the last line.
+one that ran no case. The only exception is a scenario that says why this machine cannot run it. Prints a line per
+failure, a line 'skip NAME: REASON' per such scenario, then 'PASSED FAILED' as the last line.
 """
 
 import json
 import pathlib
+import re
 import sys
 import tempfile
 import xml.etree.ElementTree as ElementTree
@@ -52,6 +54,9 @@ def count(directory, log_name):
     for line in (directory / f"{log_name}.json").read_text(encoding="utf-8").splitlines():
         run = json.loads(line)
         program = plain(run["name"])
+        if run["result"] == "SKIP" and (reason := re.search(r"^1\.\.0 # SKIP (.+)", run.get("stdout", ""), re.M)):
+            messages.append(f"skip {program}: {reason[1]}")
+            continue
         cases = programs.get(program, [])
         if run["result"] != "OK" and cases == [(program, None)]:
             cases = []  # meson's report of a single-case program knows no timeouts
@@ -110,6 +115,11 @@ def self_test():
             if got != wanted or len(messages) != wanted[1]:
                 print(f"test_totals.py --self-test: {what}: expected {wanted}, got {got} {messages}")
                 wrong += 1
+        run = {"name": "sluice:e2e / p", "result": "SKIP", "returncode": 0, "stdout": "1..0 # SKIP no TUN\n"}
+        (directory / "x.json").write_text(json.dumps(run) + "\n", encoding="utf-8")
+        if count(directory, "x") != (0, 0, ["skip p: no TUN"]):
+            print("test_totals.py --self-test: a scenario that cannot run is not listed with its reason")
+            wrong += 1
     return wrong
 
 

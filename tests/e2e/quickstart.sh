@@ -20,7 +20,7 @@ is "the last line shows the result" "$(last_line)" "quickstart: delivered 1000 o
 check "it shows the latency" grep -qE 'latency p99 +[0-9,.]+ us' "$work/out"
 check "it shows the drops" grep -q 'nothing was dropped' "$work/out"
 check "it prints at most 40 lines besides its progress" test "$(grep -vcE '[0-9] s' "$work/out")" -le 40
-is "what it says to try next works" "$(grep ' dev -- ' "$work/out" | sh 2>/dev/null)" hello
+is "what it says to try next works" "$(grep ' dev -- sluice ' "$work/out" | sh 2>/dev/null)" hello
 check "it leaves nothing behind" nothing_left
 
 "${run[@]}" >"$work/out" 2>&1 </dev/null &

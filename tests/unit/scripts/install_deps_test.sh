@@ -8,7 +8,8 @@ tool() { install -m 755 <(printf '#!/bin/bash\n%s\n' "$2") "$work/bin/$1"; }
 tool dpkg-query "cat $work/installed"
 tool dpkg 'case $1 in --print-architecture) echo amd64 ;; --compare-versions) exec /usr/bin/dpkg "$@" ;;
   *) echo "$*" >>'"$work"'/calls ;; esac'
-tool apt-get '[[ " $* " == *" install "* ]] || exit 0
+tool apt-get '[[ " $* " != *" satisfy "* ]] || exec test "$(head -n 1 /etc/os-release)" != ID=outdated
+  [[ " $* " == *" install "* ]] || exit 0
   for word in "$@"; do [[ $word == *:arm64 ]] || word+=:amd64; echo "installed ${word%:*} ${word##*:} 99"
   done >>'"$work"'/installed'
 touch "$work/os-release" "$work/calls"
@@ -27,6 +28,10 @@ is "Debian 13" "$(on debian 13 run build)" "$done_line"
 said=$(on ubuntu 24.04 run build)
 check "Ubuntu is said to be untested" grep -q 'this is ubuntu 24.04, which is untested' <<<"$said"
 is "and is tried" "${said##*$'\n'}" "$done_line"
+for system in 'debian 11' 'ubuntu 22.04' 'outdated 1'; do
+  check "$system is rejected" grep "$system is not supported" <<<"$(on "${system% *}" "${system#* }" run build)"
+  is "before anything is installed" "$(cat "$work/installed")" ''
+done
 is "no architecture was added" "$(grep -c add-architecture "$work/calls" || true)" 0
 is "packages for arm64" "$(on debian 13 arm64)" "$done_line"
 check "need their architecture" grep -qx -- '--add-architecture arm64' "$work/calls"
