@@ -64,7 +64,7 @@ head -c 32 /dev/urandom | base64 | ask_of a cluster keys add - >"$work/out"
 second=$(get_of a ".keys[] | select(.fingerprint != \"$first\") | .fingerprint" cluster keys list)
 ask_of a cluster keys use "$second" >"$work/out"
 ask_of a cluster keys remove "$first" >"$work/out"
-check "a token with replaced keys is refused" refused '192.0.2.1:7946 refuses the token' ask_of b cluster join "$old"
+check "a token with replaced keys is refused" refused '192.0.2.1:7946 rejects the token' ask_of b cluster join "$old"
 check "the configuration is as before" cmp "$work/b.before" "$work/b.yaml"
 check "no keys are left" test ! -e /run/b/state/cluster.keys
 

@@ -10,14 +10,14 @@ groups:
         annotations:
           summary: The control plane of {{ $labels.instance }} does not answer
           description: >-
-            Messages flow on, but agents can neither register nor renew their leases. Run `sluice doctor` on the router.
+            Forwarding continues, but agents cannot register or renew their leases. Run `sluice doctor` on the router.
 
       - alert: SluiceDataplaneNotReady
         expr: sluice_link_state < 3 or sluice_link_stalled == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The dataplane of {{ $labels.instance }} does not run, does not respond, or has no routes yet
+          summary: The dataplane of {{ $labels.instance }} is down, is not responding, or has no routes yet
           description: >-
             The router probably forwards no messages. Run `sluice doctor` on it.
 
@@ -56,7 +56,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Router {{ $labels.router }} is not reached by {{ $value }} others
+          summary: Router {{ $labels.router }} is unreachable from {{ $value }} other routers
           description: >-
             Its agents may be unreachable. Run `sluice doctor` on it, and `sluice cluster check` on another router.
 
@@ -67,8 +67,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write to its store"
           description: >-
-            New agents are refused; the others are served. Run `sluice status` on the router to see the error, and make
-            room or repair the disk.
+            New agents are rejected; the others are served. Run `sluice status` on the router to see the error, and free
+            space or repair the disk.
 
       - alert: SluiceTableNearlyFull
         expr: >-
@@ -84,7 +84,7 @@ groups:
         annotations:
           summary: The table of {{ $labels.table }} of {{ $labels.instance }} is {{ $value | humanizePercentage }} full
           description: >-
-            When it is full, new agents are refused. `sluice status` shows the tables. Raise the limit of the same name
+            When it is full, new agents are rejected. `sluice status` shows the tables. Raise the limit of the same name
             below `dataplane` in the configuration, and restart the dataplane.
 
       - alert: SluiceBuffersNearlyUsedUp
@@ -156,7 +156,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The pass of {{ $value }} agents at {{ $labels.instance }} ends soon"
+          summary: "The pass of {{ $value }} agents at {{ $labels.instance }} expires soon"
           description: >-
             `sluice pass list --ending` on the router names it. Replace it with `sluice pass create`.
 
@@ -165,7 +165,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not use its present content rules"
+          summary: "{{ $labels.instance }} does not use its configured content rules"
           description: >-
             Run `sluice rule list` on the router; it says why.
 
@@ -200,7 +200,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} keeps leases from ending, because it drops heartbeats"
+          summary: "{{ $labels.instance }} has suspended lease expiry because it is dropping heartbeats"
           description: >-
             Messages still go to agents that have died. Run `sluice doctor` and `sluice drops` on the router.
 
@@ -235,9 +235,9 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The service {{ $labels.service }} is called, and has no member
+          summary: The service {{ $labels.service }} is being called but has no replica
           description: >-
-            Start it. `sluice service list` on any router names its callers.
+            Start the service. `sluice service list` on any router names its callers.
 
       - alert: SluiceServiceFailing
         expr: max by (job, tenant, service) (sluice_service_problems{problem="service_failing"}) > 0
@@ -246,16 +246,16 @@ groups:
         annotations:
           summary: Most calls to the service {{ $labels.service }} fail
           description: >-
-            `sluice service show NAME` on any router has its callers and its last errors.
+            `sluice service show NAME` on any router shows its callers and recent errors.
 
       - alert: SluiceServiceDegraded
         expr: max by (job, tenant, service) (sluice_service_problems{problem="service_degraded"}) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: A member of the service {{ $labels.service }} fails most of its calls
+          summary: A replica of the service {{ $labels.service }} fails most of its calls
           description: >-
-            `sluice service show NAME` on any router names the member, and has its last errors.
+            `sluice service show NAME` on any router names the replica and shows its recent errors.
 
       # The rest is made from the code: SLUICE_UPDATE_GOLDEN=1 scripts/test metrics
 

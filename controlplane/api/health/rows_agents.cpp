@@ -17,7 +17,7 @@ using quantities::percent_text;
 using quantities::with_commas;
 
 constexpr std::string_view kMoreAgents =
-    "raise store.agents; `sluice store estimate` says what else that needs";
+    "raise store.agents; `sluice store estimate` shows the memory and disk space that this needs";
 
 Use agents_of(const Facts& facts) {
   return {"agents", facts.status.registry().agents(), facts.status.registry().agents_limit()};
@@ -26,7 +26,7 @@ Use agents_of(const Facts& facts) {
 void agents_full(const Facts& facts, Found& found) {
   const Use agents = agents_of(facts);
   if (!agents.reaches(100)) return;
-  found.add("agents", fmt::format("the limit of {} is reached: new agents are refused",
+  found.add("agents", fmt::format("the limit of {} is reached: new agents are rejected",
                                   with_commas(agents.limit)));
 }
 
@@ -43,43 +43,45 @@ void near_limit(const Facts& facts, Found& found) {
   if (const Use agents = agents_of(facts); !agents.reaches(100)) add(agents, 95, "", kMoreAgents);
   const auto& load = facts.status.renewals();
   add({"heartbeats", load.heartbeats(), load.heartbeats_limit()}, 80, " a second",
-      "lengthen leases.default-s and leases.min-s, or raise limits.heartbeats-per-second");
+      "raise leases.default-s and leases.min-s, or raise limits.heartbeats-per-second");
   add({"requests", load.requests(), load.requests_limit()}, 80, " a second",
-      "if it lasts, give the agents a library with short heartbeats, or raise "
+      "if this persists, upgrade the agents to a library that sends short heartbeats, or raise "
       "limits.punts-per-second");
 }
 
 void overload(const Facts& facts, Found& found) {
   const std::uint64_t dropped = facts.status.renewals().dropped();
   if (dropped == 0) return;
-  found.add("overload", fmt::format("{} requests and heartbeats a second find no room: new agents "
-                                    "wait, and dead ones are noticed later",
-                                    with_commas(dropped)));
+  found.add("overload",
+            fmt::format("{} requests and heartbeats per second are dropped because of overload: "
+                        "new agents must wait, and dead agents are detected late",
+                        with_commas(dropped)));
 }
 
 void pass_ends(const Facts& facts, Found& found) {
   for (const auto& pass : facts.ending_passes.passes()) {
     found.add("passes",
-              fmt::format("pass {} of {} ends at {}, and with it the leases of {}", pass.id(),
+              fmt::format("pass {} of {} expires at {}, and so do the leases of {}", pass.id(),
                           pass.service(),
                           agent::pass_date_text(static_cast<std::uint32_t>(pass.expires_s())),
                           counted(pass.agents(), "agent")),
-              fmt::format("sluice pass create {} --tenant {} --file FILE, with the offers that "
-                          "`sluice pass show FILE` lists",
+              fmt::format("sluice pass create {} --tenant {} --file FILE, with the --offer values "
+                          "that `sluice pass show FILE` lists",
                           pass.service(), pass.tenant()));
   }
-  if (facts.ending_passes.more()) found.add("passes", "more end soon", "sluice pass list --ending");
+  if (facts.ending_passes.more())
+    found.add("passes", "more passes expire soon", "sluice pass list --ending");
 }
 
 // With a wrong clock, good passes seem to have ended.
 void pass_ended(const Facts& facts, Found& found) {
   if (facts.recent["ended_passes"].growth == 0 || facts.recent["wrong_times"].growth != 0) return;
-  found.add("passes", "agents are refused, because their pass has ended");
+  found.add("passes", "agents are rejected because their pass has expired");
 }
 
 void seal_needed(const Facts& facts, Found& found) {
   if (facts.recent["unsealed"].growth != 0)
-    found.add("sealing", "agents are refused, because they cannot seal their calls");
+    found.add("sealing", "agents are rejected because they cannot seal (encrypt) their calls");
 }
 
 // Names the next step of the first tenant that has one.
@@ -96,10 +98,11 @@ void calls_in_clear(const Facts& facts, Found& found) {
   if (first == tenants.end()) return;
   const auto others = std::count_if(first + 1, tenants.end(), has_step);
   const auto add = [&](const std::string& state, std::string remedy) {
-    found.add("sealing",
-              fmt::format("tenant {}: {}{}", first->name(), state,
-                          others == 0 ? "" : fmt::format(" ({} more can take a step)", others)),
-              std::move(remedy));
+    found.add(
+        "sealing",
+        fmt::format("tenant {}: {}{}", first->name(), state,
+                    others == 0 ? "" : fmt::format(" ({} more can be made stricter)", others)),
+        std::move(remedy));
   };
   const auto step_to = [&](std::string_view seal) {
     return fmt::format(
@@ -108,18 +111,20 @@ void calls_in_clear(const Facts& facts, Found& found) {
         seal, first->name());
   };
   if (first->seal() == "off") {
-    add("its calls travel in clear", step_to("offered"));
+    add("its calls are not encrypted", step_to("offered"));
   } else if (first->seal() == "required" ||
              (first->seal_readable() && first->seal_unknown() != 0)) {
-    add("its payloads are proven, but travel in clear",
-        fmt::format("unless its rules need them: sluice config set tenants.{}.seal-readable false",
+    add("its payloads are authenticated but not encrypted",
+        fmt::format("unless its content rules must read payloads: sluice config set "
+                    "tenants.{}.seal-readable false",
                     first->name()));
   } else if (first->cannot_seal() == 0) {
-    add("all its agents here can seal, but calls in clear are still taken", step_to("required"));
+    add("all its agents on this router support encryption, but plaintext calls are still accepted",
+        step_to("required"));
   } else {
     add(counted(first->cannot_seal(), "agent") + " cannot seal",
-        fmt::format("give a pass and the present library to those in: sluice agent list --tenant "
-                    "{} --cannot-seal",
+        fmt::format("give a pass and the current library to the agents listed by: sluice agent "
+                    "list --tenant {} --cannot-seal",
                     first->id()));
   }
 }
@@ -127,28 +132,29 @@ void calls_in_clear(const Facts& facts, Found& found) {
 // clang-format off
 constexpr Row kRows[] = {
     {"agents_full", Severity::kHarms, {"SluiceNearAgentLimits"},
-     "The router has as many agents as it may, and refuses new ones",
+     "The router has reached its agent limit and rejects new agents",
      kMoreAgents, agents_full},
     {"near_limit", Severity::kNote, {"SluiceNearAgentLimits"},
      "Agents are at 95 % of their limit, or heartbeats or requests at 80 %",
      "raise the limit", near_limit},
     {"overload", Severity::kHarms, {"SluiceDeadAgentsStay"},
-     "Requests and heartbeats find no room",
-     "nothing, if many agents have just started; otherwise `sluice drops` names the port, and "
-     "`sluice status` the limit that is reached", overload},
+     "Requests and heartbeats are dropped because the control plane is overloaded",
+     "no action is needed if many agents have just started; otherwise `sluice drops` names the "
+     "port, and `sluice status` the limit that is reached", overload},
     {"pass_ends", Severity::kHarms, {"SluicePassEnds"},
-     "A pass in use is in the last fifth of its time, and ends within 14 days",
+     "A pass in use is in the last fifth of its lifetime and expires within 14 days",
      "replace it with `sluice pass create`", pass_ends},
     {"pass_ended", Severity::kHarms, {"SluicePassEnded", "1m"},
-     "Agents are refused, because their pass has ended",
+     "Agents are rejected because their pass has expired",
      "the log names the pass; replace it with `sluice pass create`", pass_ended},
     {"seal_needed", Severity::kHarms, {"SluiceSealNeeded", "1m"},
-     "Agents are refused, because their tenant or pass requires sealing and they cannot seal",
-     "the log names them with event=request_refused; give them a pass and the present library",
+     "Agents are rejected because their tenant or pass requires sealing (end-to-end encryption), "
+     "which they do not support",
+     "the log names the agents in event=request_refused; give them a pass and the current library",
      seal_needed},
     {"calls_in_clear", Severity::kNote, {},
-     "A tenant with agents does not require sealed calls, or leaves them readable; "
-     "only `sluice doctor` says so",
+     "A tenant with agents does not require sealed (encrypted) calls, or leaves payloads "
+     "readable; only `sluice doctor` reports this",
      "take the next step towards `seal: required`", calls_in_clear},
 };
 // clang-format on

@@ -41,33 +41,34 @@ void add_services(const Facts& facts, api::ServiceHealth health, std::string_vie
     finding.tenant = service.tenant();
   }
   if (facts.troubled_services.more() && !services.empty() && services.rbegin()->health() == health)
-    found.add("services", "more of them have problems", "sluice service list").service = "(other)";
+    found.add("services", "more services have problems", "sluice service list").service = "(other)";
 }
 
 void service_missing(const Facts& facts, Found& found) {
-  add_services(facts, api::HEALTH_MISSING, "start it, or correct the name that its callers use",
-               found);
+  add_services(facts, api::HEALTH_MISSING,
+               "start the service, or correct the name that its callers use", found);
 }
 
 void service_failing(const Facts& facts, Found& found) {
-  add_services(facts, api::HEALTH_FAILING, "see its last errors", found);
+  add_services(facts, api::HEALTH_FAILING, "check its recent errors", found);
 }
 
 void service_degraded(const Facts& facts, Found& found) {
-  add_services(facts, api::HEALTH_DEGRADED, "mend or stop that member; see its last errors", found);
+  add_services(facts, api::HEALTH_DEGRADED, "repair or stop that replica; check its recent errors",
+               found);
 }
 
 // clang-format off
 constexpr Row kRows[] = {
     {"service_missing", Severity::kHarms, {"SluiceServiceMissing"},
-     "A service is called, and has no member",
-     "start it; `sluice service list` names it and its callers", service_missing},
+     "A service is being called but has no replica",
+     "start the service; `sluice service list` names it and its callers", service_missing},
     {"service_failing", Severity::kHarms, {"SluiceServiceFailing"},
      "Most calls to a service fail",
-     "`sluice service show NAME` has its last errors", service_failing},
+     "`sluice service show NAME` shows its recent errors", service_failing},
     {"service_degraded", Severity::kHarms, {"SluiceServiceDegraded"},
-     "One of several members of a service fails most of its calls",
-     "`sluice service show NAME` names the member", service_degraded},
+     "One of several replicas of a service fails most of its calls",
+     "`sluice service show NAME` names the replica", service_degraded},
 };
 // clang-format on
 

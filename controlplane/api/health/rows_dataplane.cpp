@@ -37,7 +37,7 @@ void dataplane_not_ready(const Facts& facts, Found& found) {
   const auto& link = facts.status.link();
   if (link.state() != api::LINK_SYNCING || link.stalled()) return;
   if (link.state_since_ns() < kHangsSeconds * kNsPerSecond) return;
-  found.add("dataplane", fmt::format("does not have all routes after {}: {}",
+  found.add("dataplane", fmt::format("has not loaded all routes after {}: {}",
                                      duration_text(link.state_since_ns()), link.detail()));
 }
 
@@ -121,12 +121,12 @@ constexpr Row kRows[] = {
      "The dataplane does not respond",
      "systemctl restart sluice-dataplane", dataplane_hangs},
     {"dataplane_not_ready", Severity::kHarms, {"SluiceDataplaneNotReady"},
-     "The dataplane has been getting its routes for more than 5 s",
+     "The dataplane has been loading its routes for more than 5 s",
      "with millions of agents, wait; otherwise see the logs of both processes",
      dataplane_not_ready},
     {"worker_hangs", Severity::kStops, {"SluiceWorkerHangs", "1m"},
      "A worker has not polled its ports for 5 s",
-     "end what else runs on its core, or: systemctl restart sluice-dataplane", worker_hangs},
+     "stop the other programs on its core, or: systemctl restart sluice-dataplane", worker_hangs},
     {"worker_loses_core", Severity::kHarms, {"SluiceWorkerLosesCore"},
      "Other programs take more than 5 % of the core of a worker that polls",
      "`sluice doctor` says how to isolate the core", worker_loses_core},
@@ -144,7 +144,7 @@ constexpr Row kRows[] = {
      "correct the rules, or: sluice dataplane replace", rules_not_in_use},
     {"messages_dropped", Severity::kHarms, {"SluiceMessagesDropped"},
      "More than 1 % of the messages, and more than one a second, keep being dropped for one reason",
-     "`sluice drops` has the remedy for each reason", messages_dropped},
+     "`sluice drops` shows the remedy for each reason", messages_dropped},
 };
 // clang-format on
 

@@ -24,7 +24,7 @@ void store_failing(const Facts& facts, Found& found) {
     return wait.use == "store" && wait.waits_ns >= kHangsNs;
   };
   if (store.error().empty() || std::ranges::any_of(facts.disk_waits, hangs)) return;
-  found.add("store", "cannot write, so new agents are refused: " + store.error(),
+  found.add("store", "cannot write, so new agents are rejected: " + store.error(),
             "df -h " + store.directory());
 }
 
@@ -77,7 +77,7 @@ void few_inodes(const Facts& facts, Found& found) {
   for (const auto& [disk, free_inodes, inodes] : facts.disks) {
     if (free_inodes >= std::min<std::uint64_t>(1000, inodes / 10)) continue;
     found.add("disk",
-              fmt::format("the disk of the {} has room for {}", disk.use(),
+              fmt::format("the disk of the {} has inodes for {}", disk.use(),
                           counted(free_inodes, "more file")),
               fmt::format("delete other files on it; `df -i {}` names it", disk.directory()));
   }
@@ -88,9 +88,9 @@ void log_lines_lost(const Facts& facts, Found& found) {
     const Trend lost = facts.recent[key_of("log_lost", process)];
     if (waits_ns < kHangsNs && lost.growth == 0) continue;
     found.add("log",
-              fmt::format("that of the {} {}: {} lost so far", process,
+              fmt::format("the log of the {} {}: {} lost so far", process,
                           waits_ns < kHangsNs ? "cannot be written"
-                                              : "has taken no line for " + duration_text(waits_ns),
+                                              : "has been blocked for " + duration_text(waits_ns),
                           counted(lost.value, "line")));
   }
 }
@@ -112,20 +112,21 @@ bool has_stepped_away(const Facts& facts) {
 void clock_stepped(const Facts& facts, Found& found) {
   if (!has_stepped_away(facts)) return;
   const std::int64_t step_ns = facts.refusing_step_ns;
-  found.add("clock", fmt::format("it has jumped {} {}, and all agents since then were refused",
-                                 apart(step_ns), step_ns > 0 ? "ahead" : "back"));
+  found.add("clock",
+            fmt::format("the clock jumped {} {}, and all agents have been rejected since then",
+                        apart(step_ns), step_ns > 0 ? "ahead" : "back"));
 }
 
 void clocks_differ(const Facts& facts, Found& found) {
   if (facts.recent["wrong_times"].growth == 0 || has_stepped_away(facts)) return;
   const std::int64_t ahead_ns = facts.agents_ahead_ns;
-  found.add("clock", fmt::format("agents are refused, because their clock is {} {} this router's",
+  found.add("clock", fmt::format("agents are rejected because their clock is {} {} this router's",
                                  apart(ahead_ns), ahead_ns > 0 ? "ahead of" : "behind"));
 }
 
 void file_invalid(const Facts& facts, Found& found) {
   if (facts.file_error.empty()) return;
-  found.add("configuration", "it has changed, and is not valid: " + facts.file_error);
+  found.add("configuration", "the file has changed and is not valid: " + facts.file_error);
 }
 
 void trial_overdue(const Facts& facts, Found& found) {
@@ -137,7 +138,8 @@ void trial_overdue(const Facts& facts, Found& found) {
 
 void old_program(const Facts& facts, Found& found) {
   for (const std::string& program : facts.outdated) {
-    found.add(program, "the old one still runs: its program was installed again after its start",
+    found.add(program,
+              "the old version is still running: the program was reinstalled after it started",
               program == "dataplane" ? "sluice dataplane replace"
                                      : "systemctl restart sluice-controlplane");
   }
@@ -146,45 +148,47 @@ void old_program(const Facts& facts, Found& found) {
 // clang-format off
 constexpr Row kRows[] = {
     {"store_failing", Severity::kStops, {"SluiceStoreFailing"},
-     "The store cannot be written, so new agents are refused",
-     "make room, or repair the disk", store_failing},
+     "The store cannot be written, so new agents are rejected",
+     "free disk space, or repair the disk", store_failing},
     {"store_incomplete", Severity::kHarms, {"SluiceStoreIncomplete", "1m"},
-     "Stored agents or peers could not be restored at the start",
+     "Stored agents or peers could not be restored at startup",
      "`sluice peer list` and the log's lines with not_restored say why", store_incomplete},
     {"disk_hangs", Severity::kStops, {"SluiceDiskHangs", "1m"},
      "The disk of the store or the log has not answered for 5 s",
      "repair the volume; `dmesg` may say why", disk_hangs},
     {"disk_full", Severity::kHarms, {"SluiceDiskFull", "1m"},
      "The disk of the store or the log has less than 64 MiB and 2 % free",
-     "delete other files on it, or enlarge it", disk_full},
+     "delete other files on the disk, or enlarge it", disk_full},
     {"disk_nearly_full", Severity::kHarms, {"SluiceDiskNearlyFull", "5m"},
      "The disk of the store or the log has less than 1 GiB and 10 % free",
-     "delete other files on it, or enlarge it", disk_nearly_full},
+     "delete other files on the disk, or enlarge it", disk_nearly_full},
     {"few_inodes", Severity::kHarms, {"SluiceFewInodes", "5m"},
      "The disk of the store or the log has less than 1,000 inodes and 10 % of them free",
-     "delete other files on it", few_inodes},
+     "delete other files on the disk", few_inodes},
     {"log_lines_lost", Severity::kHarms, {"SluiceLogLinesLost"},
-     "Lines of a log are lost, or none has been taken for 5 s",
-     "check the disk of log.file, or restart what reads the log, such as systemd-journald; if that "
-     "was a pipe, restart this process, too",
+     "Log lines are being lost, or the log has been blocked for 5 s",
+     "check the disk of log.file, or restart the program that reads the log, such as "
+     "systemd-journald; if the log goes to a pipe, restart this process, too",
      log_lines_lost},
     {"clock_stepped", Severity::kStops, {"SluiceClockStepped", "1m"},
-     "The router's clock has jumped, and all agents are refused",
+     "The router's clock has jumped, and all agents are rejected",
      "set this machine's clock, and keep it synchronised: `timedatectl set-ntp true`",
      clock_stepped},
     {"clocks_differ", Severity::kHarms, {"SluiceClocksDiffer", "1m"},
-     "Agents are refused, because their clock is more than 30 s off the router's",
+     "Agents are rejected because their clock is more than 30 s off the router's",
      "compare `date -u` here and on the agents' hosts, which the log names; synchronise all (NTP)",
      clocks_differ},
     {"configuration_invalid", Severity::kHarms, {"SluiceConfigurationInvalid", "15m"},
-     "The configuration or a file that it names is gone or invalid, so the router would not start",
-     "correct it, then: sluice config reload", file_invalid},
+     "The configuration or a file that it names is missing or invalid, so the router would not "
+     "start",
+     "correct the file, then: sluice config reload", file_invalid},
     {"trial_overdue", Severity::kHarms, {"SluiceTrialOverdue", "1m"},
-     "A trial was not confirmed, and the earlier configuration file is not back after 5 s",
-     "make its disk writable; the log says why it is not (event=config_not_taken_back)",
+     "A change made with --confirm was not confirmed, and the previous configuration file has "
+     "not been restored after 5 s",
+     "make the file's disk writable; the log shows the error (event=config_not_taken_back)",
      trial_overdue},
     {"old_program", Severity::kNote, {},
-     "A program was installed again after its start",
+     "A program was reinstalled, but its old version is still running",
      "finish the upgrade", old_program},
 };
 // clang-format on

@@ -54,9 +54,9 @@ std::string remedy_for_link(std::string_view device) {
 // What keeps a member out of its bond, and the remedy; the message is empty if nothing does.
 std::pair<std::string, std::string> fault_of(const api::BondMember& member, const Facts& facts) {
   if (std::ranges::count(facts.missing_members, member.device()) != 0) {
-    return {"is missing, or does not open",
-            "the dataplane's log says why (event=device_not_opened); if the card is back with its "
-            "kernel driver: sluice setup"};
+    return {"is missing or cannot be opened",
+            "the dataplane's log says why (event=device_not_opened); if the NIC is bound to its "
+            "kernel driver again: sluice setup"};
   }
   const auto& state = member.state();
   const auto partner =
@@ -67,16 +67,16 @@ std::pair<std::string, std::string> fault_of(const api::BondMember& member, cons
             "turn on LACP for its port on the switch, or set ports[].bond to active-backup"};
   }
   if (state == "other-partner") {
-    return {fmt::format("leads to {}, and the bond uses another switch or group", partner),
+    return {fmt::format("is connected to {}, and the bond uses another switch or group", partner),
             "put all members into one group of one switch or MLAG pair, or set ports[].bond to "
             "active-backup"};
   }
   if (state == "looped") return {"receives the bond's own LACP frames", "cable it to the switch"};
   if (state != "negotiating") return {};
-  return {member.has_partner() ? fmt::format("is not accepted by its partner {}", partner)
+  return {member.has_partner() ? fmt::format("is not accepted by its LACP partner {}", partner)
                                : "waits for the first LACP frame",
-          "if this lasts, check that the switch receives on this cable, and that the ports of its "
-          "group have the same speed"};
+          "if this persists, check that the switch receives on this cable, and that the ports of "
+          "its group have the same speed"};
 }
 
 void interface_missing(const Facts& facts, Found& found) {
@@ -135,9 +135,10 @@ void frames_missed(const Facts& facts, Found& found) {
     const Trend missed = facts.recent[key_of("missed", port.name())];
     const std::uint64_t all = missed.growth + facts.recent[key_of("frames", port.name())].growth;
     if (!missed.keeps_growing() || missed.growth * 1000 <= all) continue;
-    found.add("port " + port.name(),
-              fmt::format("loses {} of its frames: they find no room, or arrive damaged",
-                          percent_text(missed.growth, all)));
+    found.add(
+        "port " + port.name(),
+        fmt::format("loses {} of its frames: the receive queues overflow, or frames arrive damaged",
+                    percent_text(missed.growth, all)));
   }
 }
 
@@ -145,7 +146,7 @@ void local_port_full(const Facts& facts, Found& found) {
   for (const Use& port : facts.local_ports) {
     if (!port.reaches(100)) continue;
     found.add("port " + port.name,
-              fmt::format("has {}, and takes no more", counted(port.used, "program")));
+              fmt::format("has {} attached, which is its limit", counted(port.used, "program")));
   }
 }
 
@@ -174,8 +175,8 @@ void next_hop_down(const Facts& facts, Found& found) {
 
 void agents_without_route(const Facts& facts, Found& found) {
   if (facts.agents_without_route == 0 || !facts.recent["no_route"].holds()) return;
-  found.add("routes",
-            "no route over a port leads to " + counted(facts.agents_without_route, "agent"));
+  found.add("routes", "no route through a router port leads to " +
+                          counted(facts.agents_without_route, "agent"));
 }
 
 // The way to the other routers leads through the dataplane: without it, nothing is known of them.
@@ -226,7 +227,7 @@ constexpr Row kRows[] = {
      "systemctl restart sluice-dataplane", interface_missing},
     {"interface_down", Severity::kStops, {"SluiceInterfaceDown", "1m"},
      "The host interface of a port has been set down",
-     "set it up with `ip link`", interface_down},
+     "bring the interface up with `ip link`", interface_down},
     {"port_down", Severity::kHarms, {"SluicePortDown"},
      "A port has no link",
      "check the cable and the port at its other end", port_down},
@@ -238,10 +239,10 @@ constexpr Row kRows[] = {
      "check its cable and its port on the switch", member_flaps},
     {"frames_missed", Severity::kHarms, {"SluiceFramesMissed"},
      "A port keeps losing more than 0.1 % of its frames",
-     "if `sluice stats --watch` shows busy workers, add some; otherwise check the cable, or the "
-     "programs at a local port", frames_missed},
+     "if `sluice stats --watch` shows busy workers, add workers; otherwise check the cable, or "
+     "the programs at a local port", frames_missed},
     {"local_port_full", Severity::kHarms, {"SluiceLocalPortFull", "5m"},
-     "A local port has no place for another program",
+     "A local port has reached its limit of attached programs",
      "give the port a larger network, for up to 64 programs, or add a local port", local_port_full},
     {"address_missing", Severity::kHarms, {"SluiceAddressMissing", "1m"},
      "The host interface of a port lacks a configured address",
@@ -251,13 +252,13 @@ constexpr Row kRows[] = {
      "check that gateway and the cable to it; `sluice neighbor list` shows its state",
      next_hop_down},
     {"agents_without_route", Severity::kHarms, {"SluiceAgentsWithoutRoute"},
-     "No route over a port leads to some agents",
+     "Some agents have no route through any port of the router",
      "compare their endpoints in `sluice agent list` with `ip route`", agents_without_route},
     {"router_unreachable", Severity::kHarms, {"SluiceRouterUnreachable"},
      "A router of the cluster is not responding",
      "run `sluice doctor` on it, and check the cables to it", router_unreachable},
     {"cluster_obstacle", Severity::kHarms, {"SluiceReplicationDrift"},
-     "Routers do not find each other, or disagree about agents, tenants, rules or the time",
+     "Routers cannot discover each other, or disagree about agents, tenants, rules or the time",
      "sluice cluster check", cluster_obstacle},
     {"link_silent", Severity::kHarms, {"SluiceLinkSilent", "2m"},
      "No message gets through a link to a peer or another router",

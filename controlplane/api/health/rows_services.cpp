@@ -21,10 +21,11 @@ using quantities::with_commas;
 using Answer = GatewayFacts::Answer;
 
 constexpr std::string_view kCorrectAndRestart =
-    "correct what `sluice-gateway --check` or its log names; if it is not wanted, remove the port; "
-    "then: systemctl restart sluice-gateway";
+    "fix the error that `sluice-gateway --check` or its log reports; if you need no gateway, "
+    "remove the port; then: systemctl restart sluice-gateway";
 constexpr std::string_view kCorrectAndReload =
-    "correct what `sluice-gateway --check` or its log names, then: systemctl reload sluice-gateway";
+    "fix the error that `sluice-gateway --check` or its log reports, then: systemctl reload "
+    "sluice-gateway";
 
 std::string for_its_file(const Facts& facts, std::string_view remedy) {
   const std::string& file = facts.gateway.file;
@@ -40,27 +41,30 @@ void gateway_down(const Facts& facts, Found& found) {
     const Answer answer = port.name == facts.gateway.port ? facts.gateway.answer : Answer::kUnknown;
     if (port.attached.value_or(0) != 0) continue;
     if (answer == Answer::kGiven && !facts.gateway.is_attached) {
-      found.add("gateway", "it runs, but is not attached to port " + port.name,
+      found.add("gateway", "the gateway is running but is not attached to port " + port.name,
                 "its log says why (event=no_router)");
     } else if (port.attached && !facts.gateway.other_router.empty()) {
-      found.add("gateway",
-                fmt::format("none is attached to port {}, because {} names another socket: {}",
-                            port.name, facts.gateway.file, facts.gateway.other_router),
-                fmt::format("set gateway.router to local/{} in the router's run-dir, then: "
-                            "systemctl restart sluice-gateway",
-                            port.name));
+      found.add(
+          "gateway",
+          fmt::format("no gateway is attached to port {}, because {} names another socket: {}",
+                      port.name, facts.gateway.file, facts.gateway.other_router),
+          fmt::format("set gateway.router to local/{} in the router's run-dir, then: "
+                      "systemctl restart sluice-gateway",
+                      port.name));
     } else if (answer == Answer::kRefused || (answer == Answer::kUnknown && port.attached)) {
-      found.add("gateway",
-                fmt::format("none runs at port {}, so clients of HTTP, WebSocket and "
-                            "MCP are cut off",
-                            port.name),
-                for_its_file(facts, kCorrectAndRestart));
+      found.add(
+          "gateway",
+          fmt::format(
+              "no gateway is running on port {}, so HTTP, WebSocket and MCP clients are cut off",
+              port.name),
+          for_its_file(facts, kCorrectAndRestart));
     }
   }
 }
 
 void gateway_hangs(const Facts& facts, Found& found) {
-  if (facts.gateway.answer == Answer::kSilent) found.add("gateway", "it runs, but does not answer");
+  if (facts.gateway.answer == Answer::kSilent)
+    found.add("gateway", "the gateway is running but does not answer");
 }
 
 void gateway_nearly_full(const Facts& facts, Found& found) {
@@ -76,33 +80,38 @@ void gateway_nearly_full(const Facts& facts, Found& found) {
 
 void gateway_files_bad(const Facts& facts, Found& found) {
   if (!facts.gateway.file_error.empty()) {
-    found.add("gateway", "its file is not valid: " + facts.gateway.file_error,
+    found.add("gateway", "its configuration file is not valid: " + facts.gateway.file_error,
               for_its_file(facts, kCorrectAndReload));
   } else if (!facts.gateway.tls_error.empty()) {
-    found.add("gateway", "it cannot start again: " + facts.gateway.tls_error,
+    found.add("gateway", "a restart of the gateway would fail: " + facts.gateway.tls_error,
               for_its_file(facts, kCorrectAndReload));
   } else if (facts.gateway.reload_failed) {
     found.add("gateway",
-              "it has refused its changed file or certificate, and goes on with the old ones",
+              "the gateway rejected its changed configuration or certificate, and continues with "
+              "the old ones",
               for_its_file(facts, kCorrectAndReload));
   }
 }
 
 void users_pass_refused(const Facts& facts, Found& found) {
   if (facts.gateway.users_pass_is_refused)
-    found.add("gateway", "its pass for users has ended or is refused, so nobody can sign in");
+    found.add("gateway",
+              "the gateway's pass for users has expired or is rejected, so nobody can sign in");
 }
 
 void issuer_away(const Facts& facts, Found& found) {
   if (!facts.gateway.issuer_is_away) return;
-  found.add("gateway", facts.gateway.issuer_keys == 0
-                           ? "it gets no keys from its issuer, so nobody can sign in"
-                           : "it gets no keys from its issuer; those that it has hold for a day");
+  found.add("gateway",
+            facts.gateway.issuer_keys == 0
+                ? "the gateway cannot fetch the OAuth issuer's keys, so nobody can sign in"
+                : "the gateway cannot fetch the OAuth issuer's keys; the cached keys remain valid "
+                  "for a day");
 }
 
 void span_receiver_away(const Facts& facts, Found& found) {
   if (facts.gateway.span_receiver_is_away)
-    found.add("gateway", "its receiver of spans takes none, so traces have gaps; calls go on");
+    found.add("gateway",
+              "the trace collector accepts no spans, so traces have gaps; calls are not affected");
 }
 
 // Returns the seconds until the end, which are negative after it; nothing without a certificate.
@@ -116,7 +125,7 @@ void certificate_ended(const Facts& facts, Found& found) {
   const auto left_s = certificate_left_s(facts);
   if (!left_s || *left_s > 0) return;
   found.add("certificate",
-            fmt::format("that of the gateway expired {} ago, so clients refuse it",
+            fmt::format("the gateway's certificate expired {} ago, so clients reject it",
                         duration_text(static_cast<std::uint64_t>(1 - *left_s) * kNsPerSecond)));
 }
 
@@ -125,13 +134,13 @@ void certificate_refused(const Facts& facts, Found& found) {
   const auto left_s = certificate_left_s(facts);
   const auto lasts_s = static_cast<std::int64_t>(facts.gateway.certificate_lasts_s);
   if (facts.gateway.certificate_is_foreign) {
-    found.add("certificate", "that of the gateway is not for the host of its URL",
+    found.add("certificate", "the gateway's certificate is not for the host in gateway.url",
               for_its_file(facts, kCorrectAndReload));
   } else if (left_s && lasts_s != 0 && *left_s > lasts_s + kClocksDifferS) {
     found.add("certificate",
-              "that of the gateway becomes valid only in " +
+              "the gateway's certificate becomes valid only in " +
                   duration_text(static_cast<std::uint64_t>(*left_s - lasts_s) * kNsPerSecond),
-              "compare `date -u` with the true time, or install the certificate before");
+              "compare `date -u` with the correct time, or install the previous certificate");
   }
 }
 
@@ -142,7 +151,8 @@ void certificate_ends(const Facts& facts, Found& found) {
   const auto left = static_cast<std::uint64_t>(*left_s);
   const std::uint64_t lasts_s = facts.gateway.certificate_lasts_s;
   if (left > agent::kLongestPassWarningS || (lasts_s != 0 && left > lasts_s / 5)) return;
-  found.add("certificate", "that of the gateway expires in " + duration_text(left * kNsPerSecond));
+  found.add("certificate",
+            "the gateway's certificate expires in " + duration_text(left * kNsPerSecond));
 }
 
 // A program that fails soon after each start runs for most of the time.
@@ -152,15 +162,15 @@ void agent_unit_down(const Facts& facts, Found& found) {
     const bool loops = unit.state == "auto-restart" || (is_young && unit.restarts > 1);
     if (!loops && unit.state != "failed" && (unit.state != "dead" || !unit.is_enabled)) continue;
     found.add(unit.name,
-              loops ? fmt::format("its program keeps ending: {} so far",
+              loops ? fmt::format("its program keeps exiting: {} so far",
                                   counted(unit.restarts, "restart"))
-                    : "it does not run",
+                    : "the unit is not running",
               fmt::format("`journalctl -u {0}` says why; then: systemctl restart {0}", unit.name));
   }
 }
 
 constexpr std::string_view kRenew =
-    "renew it with its chain, then: systemctl reload sluice-gateway";
+    "renew the certificate and its chain, then: systemctl reload sluice-gateway";
 
 // clang-format off
 constexpr Row kRows[] = {
@@ -174,30 +184,30 @@ constexpr Row kRows[] = {
      "The gateway is at 90 % of its limit of connections, agents or memory",
      "raise the limit with `sluice gateway set`", gateway_nearly_full},
     {"gateway_files_bad", Severity::kHarms, {"SluiceGatewayFilesBad", "15m"},
-     "The gateway's file, certificate or key is not valid, or its last reload has failed",
+     "The gateway's configuration, certificate or key is not valid, or its last reload has failed",
      kCorrectAndReload, gateway_files_bad},
     {"issuer_away", Severity::kHarms, {"SluiceIssuerAway", "5m"},
-     "The gateway cannot fetch the keys of the issuer at which people sign in",
-     "correct what the gateway's log names with event=issuer_away", issuer_away},
+     "The gateway cannot fetch the signing keys of the OAuth issuer",
+     "fix the error that the gateway logs with event=issuer_away", issuer_away},
     {"users_pass_refused", Severity::kStops, {"SluiceUsersPassRefused", "1m"},
-     "The pass of the people who sign in at the gateway has ended, or the router refuses it",
-     "write one from `sluice pass create --users` to gateway.sign-in.pass-file",
+     "The gateway's pass for signed-in users has expired, or the router rejects it",
+     "write a new pass from `sluice pass create --users` to gateway.sign-in.pass-file",
      users_pass_refused},
     {"span_receiver_away", Severity::kHarms, {"SluiceSpanReceiverAway", "15m"},
-     "The gateway cannot post its spans to gateway.traces.url",
-     "correct what the gateway's log names with event=span_receiver_away", span_receiver_away},
+     "The gateway cannot export its spans to gateway.traces.url",
+     "fix the error that the gateway logs with event=span_receiver_away", span_receiver_away},
     {"certificate_ended", Severity::kStops, {"SluiceCertificateEnded", "1m"},
-     "The gateway's certificate, or that of its issuer, has expired",
+     "The gateway's certificate or its CA certificate has expired",
      kRenew, certificate_ended},
     {"certificate_refused", Severity::kHarms, {"SluiceCertificateRefused", "1m"},
      "The gateway's certificate is for another host, or not valid yet",
      kCorrectAndReload, certificate_refused},
     {"certificate_ends", Severity::kHarms, {"SluiceCertificateEnds"},
-     "The gateway's certificate is in the last fifth of its time, and expires within 14 days",
+     "The gateway's certificate is in the last fifth of its lifetime and expires within 14 days",
      kRenew, certificate_ends},
     {"agent_unit_down", Severity::kHarms, {"SluiceAgentUnitDown", "2m"},
-     "A bridge or agent of this machine (sluice-agent@NAME) does not run, or keeps ending",
-     "see its journal", agent_unit_down},
+     "A bridge or agent of this machine (sluice-agent@NAME) is not running, or keeps exiting",
+     "check the unit's journal", agent_unit_down},
 };
 // clang-format on
 

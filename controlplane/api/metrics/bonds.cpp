@@ -27,7 +27,7 @@ void collect_bonds(const link::StatusRegion& status, std::span<const std::string
       Kind::kGauge, [&](const Member& member) { return runs && is_usable(member.state); });
   add("sluice_bond_member_active", "1 while a member of a bond carries messages", Kind::kGauge,
       [&](const Member& member) { return runs && member.state == link::BondState::kActive; });
-  add("sluice_bond_member_failures_total", "Times that a member of a bond has ceased to be usable",
+  add("sluice_bond_member_failures_total", "Times that a member of a bond became unusable",
       Kind::kCounter, [](const Member& member) { return member.failures; });
   add("sluice_bond_member_received_frames_total", "Frames that a member of a bond has received",
       Kind::kCounter, [](const Member& member) { return member.received_frames; });

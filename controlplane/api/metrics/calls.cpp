@@ -53,12 +53,12 @@ void add_counts(const std::array<std::uint64_t, Size>& counts, const char* label
 }
 
 void collect_services(const CallMetrics& figures, Families& families) {
-  Family all("sluice_service_calls_total", "Calls of this router's agents that have ended",
+  Family all("sluice_service_calls_total", "Finished calls made by this router's agents",
              Kind::kCounter);
-  Family failed("sluice_service_failed_calls_total", "Those that failed or were cancelled",
+  Family failed("sluice_service_failed_calls_total", "Calls that failed or were cancelled",
                 Kind::kCounter);
-  auto waited = histograms("sluice_service_waited_seconds", "Time until a member took a call");
-  auto taken = histograms("sluice_service_taken_seconds", "Time from a call's begin to its end");
+  auto waited = histograms("sluice_service_waited_seconds", "Time until a replica accepted a call");
+  auto taken = histograms("sluice_service_taken_seconds", "Duration of a call");
   for (const calls::Exported& row : figures.rows) {
     if (!row.tool.empty()) continue;
     const Labels labels{{"tenant", std::to_string(row.tenant)},
@@ -78,9 +78,9 @@ void collect_services(const CallMetrics& figures, Families& families) {
 void collect_tools(const CallMetrics& figures, Families& families) {
   Family all("sluice_service_tool_calls_total",
              "Calls of MCP tools, which also count for their service", Kind::kCounter);
-  Family failed("sluice_service_tool_failed_calls_total", "Those that failed or were cancelled",
+  Family failed("sluice_service_tool_failed_calls_total", "Calls that failed or were cancelled",
                 Kind::kCounter);
-  auto taken = histograms("sluice_service_tool_taken_seconds", "Time that a tool's call took");
+  auto taken = histograms("sluice_service_tool_taken_seconds", "Duration of a tool call");
   for (const calls::Exported& row : figures.rows) {
     if (row.tool.empty()) continue;
     const Labels labels{{"tenant", std::to_string(row.tenant)},
@@ -100,7 +100,8 @@ void collect_reports(const CallMetrics& figures, Families& families) {
   Family agents("sluice_service_caller_agents",
                 "Registered agents by whether they report their calls", Kind::kGauge);
   Family without_row("sluice_service_calls_without_row_total",
-                     "Calls for whose destination a table had no room", Kind::kCounter);
+                     "Calls that are not tracked by destination because a table was full",
+                     Kind::kCounter);
   for (const auto& [number, own] : figures.tenants) {
     const std::string tenant = std::to_string(number);
     agents.add(static_cast<double>(own.reporting), {{"tenant", tenant}, {"reports", "yes"}});
@@ -109,7 +110,7 @@ void collect_reports(const CallMetrics& figures, Families& families) {
   }
   agents.into(families);
   without_row.into(families);
-  Family reports("sluice_service_reports_total", "Reports of callers, by what became of them",
+  Family reports("sluice_service_reports_total", "Call reports received from callers, by outcome",
                  Kind::kCounter);
   const ReportCounters& counters = figures.reports;
   for (const auto& [result, count] :

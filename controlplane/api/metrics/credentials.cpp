@@ -12,20 +12,23 @@ namespace {
 void collect_sealing(const MetricSources& sources, Families& families) {
   const VoucherCounters& counters = sources.inband.vouchers().counters();
   Family signatures("sluice_vouchers_signed_total",
-                    "Vouchers signed: one an hour for each pass whose agents seal", Kind::kCounter);
+                    "Vouchers (certificates for encryption) signed: one per hour for each pass "
+                    "whose agents encrypt",
+                    Kind::kCounter);
   signatures.add(static_cast<double>(counters.signatures));
   signatures.into(families);
 
   Family answers("sluice_trust_answers_total",
-                 "Answers to agents that seal: their own voucher, or another tenant's keys",
+                 "Answers to agents that encrypt: their own voucher, or another tenant's keys",
                  Kind::kCounter);
   answers.add(static_cast<double>(counters.own), {{"about", "own"}});
   answers.add(static_cast<double>(counters.other), {{"about", "other"}});
   answers.into(families);
 
-  Family agents("sluice_registry_sealing_agents",
-                "Registered agents by whether they can seal their calls: yes, no or unknown",
-                Kind::kGauge);
+  Family agents(
+      "sluice_registry_sealing_agents",
+      "Registered agents by whether they can seal (encrypt) their calls: yes, no or unknown",
+      Kind::kGauge);
   for (const auto& [seals, label] : {std::pair(Seals::kYes, "yes"), std::pair(Seals::kNo, "no"),
                                      std::pair(Seals::kUnknown, "unknown")}) {
     agents.add(static_cast<double>(sources.registry.leases.count(seals)), {{"seals", label}});
@@ -40,14 +43,14 @@ void collect_credentials(const MetricSources& sources, Families& families) {
     family.add(static_cast<double>(counts[reason]), {{"reason", std::string(to_string(reason))}});
   };
   Family refused("sluice_request_denied_total",
-                 "In-band requests refused for their token, pass, tenant or time, by reason",
+                 "In-band requests rejected for their token, pass, tenant or time, by reason",
                  Kind::kCounter);
   for (std::size_t reason = 0; reason < kDenials; ++reason)
     add(refused, sources.inband.credentials().refused(), static_cast<Denial>(reason));
   refused.into(families);
 
   Family ended("sluice_registry_cut_leases_total",
-               "Leases ended because their token or pass no longer counts, by reason",
+               "Leases terminated because their token or pass is no longer valid, by reason",
                Kind::kCounter);
   for (const Denial reason : {Denial::kNoProof, Denial::kTokensOff, Denial::kKeyRemoved,
                               Denial::kPassEnded, Denial::kRevoked, Denial::kSealNeeded})
@@ -63,7 +66,7 @@ void collect_credentials(const MetricSources& sources, Families& families) {
       agents += table.leases(number);
   }
   Family ending("sluice_registry_ending_pass_agents",
-                "Agents whose pass is in the last fifth of its time, and ends within 14 days",
+                "Agents whose pass is in the last fifth of its lifetime and expires within 14 days",
                 Kind::kGauge);
   ending.add(static_cast<double>(agents));
   ending.into(families);

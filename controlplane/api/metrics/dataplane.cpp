@@ -46,15 +46,13 @@ void collect_ports(const link::StatusRegion& status, std::span<const std::string
   }
   dropped.into(families);
   Family up("sluice_port_link_up", "1 while the port's link is up", Kind::kGauge);
-  Family missed(
-      "sluice_port_missed_frames_total",
-      "Received frames that the card or its driver lost: they found no room, or were damaged",
-      Kind::kCounter);
-  Family lacked(
-      "sluice_port_lacked_buffers_total",
-      "Buffers that the driver wanted for its receive queues and did not get; not a number "
-      "of frames",
-      Kind::kCounter);
+  Family missed("sluice_port_missed_frames_total",
+                "Received frames that the NIC or its driver lost because a queue was full or the "
+                "frame was damaged",
+                Kind::kCounter);
+  Family lacked("sluice_port_lacked_buffers_total",
+                "Receive buffer allocations that failed in the driver; not a number of frames",
+                Kind::kCounter);
   Family resets("sluice_port_resets_total",
                 "Times that a device of the port was reset and had to be opened again",
                 Kind::kCounter);

@@ -36,7 +36,7 @@ Families collect_dead_letters(const DeadLetters& letters) {
   }
   Family lost("sluice_dead_letters_lost_total",
               "Undelivered messages that were lost because newer ones replaced them or the store "
-              "refused them",
+              "rejected them",
               Kind::kCounter);
   for (const auto& [tenant, ring] : letters.rings()) {
     const auto add = [&](const char* reason, std::uint64_t count) {

@@ -31,8 +31,9 @@ constexpr RouterRow kRouterRows[] = {
      [](const FleetRouterStatus& s) { return s.silent ? 1.0 : 0.0; }},
     {"sluice_sync_agents", "Agents of the other router that are known to this router", Kind::kGauge,
      [](const FleetRouterStatus& s) { return static_cast<double>(s.agents); }},
-    {"sluice_sync_missing_agents", "Agents of the other router for which this router has no room",
-     Kind::kGauge, [](const FleetRouterStatus& s) { return static_cast<double>(s.missing); }},
+    {"sluice_sync_missing_agents",
+     "Agents of the other router for which this router has no capacity", Kind::kGauge,
+     [](const FleetRouterStatus& s) { return static_cast<double>(s.missing); }},
     {"sluice_sync_unused_agents",
      "Agents of the other router that are unreachable because their tenant's number belongs to a "
      "different tenant on this router",
@@ -66,7 +67,8 @@ constexpr ConnectionRow kConnectionRows[] = {
     {"sluice_sync_refused_connections_total",
      "Incoming connections from hosts that did not authenticate as routers of the cluster",
      &StreamCounters::refused},
-    {"sluice_sync_broken_connections_total", "Connections that ended", &StreamCounters::broken},
+    {"sluice_sync_broken_connections_total", "Connections that were closed",
+     &StreamCounters::broken},
 };
 
 void add_directions(const char* name, const char* help, std::uint64_t in, std::uint64_t out,
@@ -139,7 +141,7 @@ std::vector<prometheus::MetricFamily> collect_exchange(const FleetStatus& fleet,
   }
   collect_connections(streams, families);
   Family invalid("sluice_sync_invalid_frames_total",
-                 "Frames from other routers that were refused, which ends the connection",
+                 "Frames from other routers that were rejected, which closes the connection",
                  Kind::kCounter);
   invalid.add(static_cast<double>(fleet.invalid_frames + streams.too_long));
   invalid.into(families);

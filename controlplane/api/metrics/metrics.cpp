@@ -62,8 +62,7 @@ std::vector<prometheus::MetricFamily> collect_problems(const health::Findings& p
                {{"problem", std::string(row.name)}, {"level", std::string(word_of(row.severity))}});
   }
   Family services("sluice_service_problems",
-                  "The problems of services, by their names; all routers have the same",
-                  Kind::kGauge);
+                  "Problems of services, by service name; identical on all routers", Kind::kGauge);
   // A capability and a service that is called by name can have one name.
   std::map<std::tuple<std::string, std::uint32_t, std::string>, double> by_service;
   for (const health::Finding& problem : problems)

@@ -17,11 +17,11 @@ constexpr SelectorRow kSelectorRows[] = {
     {"sluice_selector_changes_total", "Selectors added or deleted", Kind::kCounter,
      [](const Selectors& s) { return static_cast<double>(s.counters().changes); }},
     {"sluice_selector_searches_total",
-     "Searches for the agents that a record concerns; a record that concerns many agents requires "
+     "Searches for the subscribers that match a record; a record with many subscribers requires "
      "several searches",
      Kind::kCounter, [](const Selectors& s) { return static_cast<double>(s.counters().searches); }},
     {"sluice_selector_found_agents_total",
-     "Agents found by the searches for agents that a record concerns", Kind::kCounter,
+     "Subscribers found by the searches for a record's subscribers", Kind::kCounter,
      [](const Selectors& s) { return static_cast<double>(s.counters().selected); }},
 };
 

@@ -149,7 +149,7 @@ inline constexpr TableRow kTableRows[] = {
      Kind::kCounter, &link::TableInfo::hold_released},
     {"sluice_table_commands_applied_total", "Commands that the dataplane applied", Kind::kCounter,
      &link::TableInfo::commands_applied},
-    {"sluice_table_commands_refused_total", "Commands that the dataplane refused", Kind::kCounter,
+    {"sluice_table_commands_refused_total", "Commands that the dataplane rejected", Kind::kCounter,
      &link::TableInfo::commands_refused},
     {"sluice_buffers_capacity", "Packet buffers of the dataplane", Kind::kGauge,
      &link::TableInfo::mbufs},
@@ -202,7 +202,7 @@ inline constexpr OwnRow kOwnRows[] = {
      Kind::kGauge,
      [](const MetricSources& s) { return static_cast<double>(s.link.info().commands_waiting); }},
     {"sluice_link_commands_refused_total",
-     "Commands that the dataplane refused, as reported by events", Kind::kCounter,
+     "Commands that the dataplane rejected, as reported by events", Kind::kCounter,
      [](const MetricSources& s) { return static_cast<double>(s.link.info().commands_refused); }},
     {"sluice_link_events_total", "Events from the dataplane", Kind::kCounter,
      [](const MetricSources& s) { return static_cast<double>(s.link.info().events); }},
@@ -247,15 +247,14 @@ inline constexpr OwnRow kOwnRows[] = {
                                   s.programmer.routes().memory_bytes());
      }},
     {"sluice_controlplane_longest_pause_seconds",
-     "Longest processor time since the start for which one task kept the control thread from "
-     "others",
+     "Longest CPU time for which a single task has blocked the control thread since startup",
      Kind::kGauge,
      [](const MetricSources& s) { return static_cast<double>(s.longest_pause_ns()) * 1e-9; }},
     {"sluice_registry_revocations", "Revocations of passes and tokens that are in force",
      Kind::kGauge,
      [](const MetricSources& s) { return static_cast<double>(s.registry.revocations.in_force()); }},
     {"sluice_registry_revocations_over_limit_total",
-     "Revocations that were refused because their tenant has too many", Kind::kCounter,
+     "Revocations that were rejected because their tenant has too many", Kind::kCounter,
      [](const MetricSources& s) {
        return static_cast<double>(s.registry.revocations.over_limit());
      }},
@@ -271,7 +270,7 @@ inline constexpr OwnRow kOwnRows[] = {
      [](const MetricSources& s) {
        return static_cast<double>(s.registry.leases.counters().moved);
      }},
-    {"sluice_lease_expirations_total", "Leases that ended without renewal", Kind::kCounter,
+    {"sluice_lease_expirations_total", "Leases that expired without renewal", Kind::kCounter,
      [](const MetricSources& s) {
        return static_cast<double>(s.registry.leases.counters().expired);
      }},
@@ -280,7 +279,7 @@ inline constexpr OwnRow kOwnRows[] = {
        return static_cast<double>(s.registry.leases.counters().unregistered);
      }},
     {"sluice_lease_excuses_total",
-     "Times that a lease did not end because the router may have dropped its heartbeats",
+     "Times that a lease did not expire because the router may have dropped its heartbeats",
      Kind::kCounter,
      [](const MetricSources& s) {
        return of_renewals(s, &Renewals::counters, &RenewalCounters::excused);
@@ -294,13 +293,13 @@ inline constexpr OwnRow kOwnRows[] = {
      [](const MetricSources& s) {
        return of_renewals(s, &Renewals::counters, &RenewalCounters::refused);
      }},
-    {"sluice_heartbeat_rate_limit", "Short heartbeats that the router takes in a second",
-     Kind::kGauge,
+    {"sluice_heartbeat_rate_limit",
+     "Maximum number of short heartbeats that the router accepts per second", Kind::kGauge,
      [](const MetricSources& s) {
        return of_renewals(s, &Renewals::policy, &RenewalPolicy::heartbeats_per_second);
      }},
-    {"sluice_request_rate_limit", "In-band requests that the router takes in a second",
-     Kind::kGauge,
+    {"sluice_request_rate_limit",
+     "Maximum number of in-band requests that the router accepts per second", Kind::kGauge,
      [](const MetricSources& s) {
        return of_renewals(s, &Renewals::policy, &RenewalPolicy::requests_per_second);
      }},
@@ -310,7 +309,7 @@ inline constexpr OwnRow kOwnRows[] = {
      }},
     {"sluice_request_accepted_total", "In-band requests accepted", Kind::kCounter,
      [](const MetricSources& s) { return static_cast<double>(s.inband.counters().accepted); }},
-    {"sluice_request_refused_total", "In-band requests refused", Kind::kCounter,
+    {"sluice_request_refused_total", "In-band requests rejected", Kind::kCounter,
      [](const MetricSources& s) { return static_cast<double>(s.inband.counters().refused); }},
     {"sluice_request_malformed_total", "In-band requests that were malformed", Kind::kCounter,
      [](const MetricSources& s) { return static_cast<double>(s.inband.counters().malformed); }},
@@ -337,7 +336,7 @@ inline constexpr OwnRow kOwnRows[] = {
      }},
     {"sluice_base_builds_total", "Route images built", Kind::kCounter,
      [](const MetricSources& s) { return static_cast<double>(s.image().built); }},
-    {"sluice_base_failures_total", "Route images that could not be built or were refused",
+    {"sluice_base_failures_total", "Route images that could not be built or were rejected",
      Kind::kCounter,
      [](const MetricSources& s) {
        const auto info = s.image();

@@ -81,7 +81,8 @@ Status check_known(const Subsystems& subsystems, std::uint32_t tenant) {
 Status check_filters(const Subsystems& subsystems, const api::ListAgentsRequest& request) {
   if (request.name_part().size() > kMaxNameBytes) {
     return fail(ErrorCode::kInvalidArgument,
-                fmt::format("a name has at most {} bytes; search for less", kMaxNameBytes));
+                fmt::format("a name can have at most {} bytes; use a shorter search string",
+                            kMaxNameBytes));
   }
   if (request.filter_tenant()) {
     if (auto ok = check_known(subsystems, request.tenant()); !ok) return ok;
@@ -100,8 +101,8 @@ Result<std::uint32_t> add_agent(const Subsystems& subsystems, const api::AddAgen
     return std::unexpected(ok.error());
   if (subsystems.tenants.at(static_cast<std::uint16_t>(request.tenant())).seal == Seal::kRequired) {
     return fail(ErrorCode::kInvalidArgument,
-                fmt::format("tenant {} requires sealed calls, and a static agent cannot seal; give "
-                            "static agents a tenant of their own",
+                fmt::format("tenant {} requires sealed calls, and a static agent cannot seal "
+                            "(encrypt) its calls; give static agents a tenant of their own",
                             request.tenant()));
   }
   const auto endpoint =
@@ -306,7 +307,7 @@ Result<std::vector<Id>> AgentsService::collect(const grpc::ServerContext& contex
   std::vector<Id> piece;
   bool more = true;
   for (std::uint32_t first = 0; more; first += kSlotsAtOnce) {
-    if (context.IsCancelled()) return fail(ErrorCode::kUnavailable, "the caller has left");
+    if (context.IsCancelled()) return fail(ErrorCode::kUnavailable, "the caller has disconnected");
     piece.clear();
     more = control_.run([&] {
       const Registry& registry = subsystems_.registry;

@@ -174,13 +174,14 @@ ServiceSums::Verdict ServiceSums::judge(const KnownAgents& known) const {
   const bool is_one_service =
       key_.kind == ServiceKind::kCapability || key_.kind == ServiceKind::kName;
   if (member_count_ == 0U && (absences_.failed != 0 || faults_.mostly_fails())) {
-    return {api::HEALTH_MISSING, "is called, and has no member",
+    return {api::HEALTH_MISSING, "is being called but has no replica",
             faults_.is_fresh && faults_.failed >= kLeastAbsences};
   }
   if (is_one_service && absences_.mostly_fails()) {
     return {api::HEALTH_MISSING,
-            key_.kind == ServiceKind::kName ? "its agents are called by name, and cannot be reached"
-                                            : "is called, and has no member that can be reached",
+            key_.kind == ServiceKind::kName
+                ? "its agents are called by name, and cannot be reached"
+                : "is being called but has no replica that can be reached",
             absences_.is_fresh && absences_.failed >= kLeastAbsences};
   }
   if (faults_.mostly_fails()) {
@@ -188,9 +189,10 @@ ServiceSums::Verdict ServiceSums::judge(const KnownAgents& known) const {
     const bool is_given_up = faults_in(recent_.failed) <
                              recent_.failed[static_cast<std::size_t>(CallFailure::kCancelled)];
     return {api::HEALTH_FAILING,
-            is_given_up ? fmt::format("its callers give up {} of its calls before an answer", share)
-                        : fmt::format("{} of its calls fail; in the last minute most with: {}",
-                                      share, main_reason(recent_)),
+            is_given_up
+                ? fmt::format("its callers cancel {} of its calls before the reply", share)
+                : fmt::format("{} of its calls fail; most frequent error in the last minute: {}",
+                              share, main_reason(recent_)),
             is_one_service && faults_.is_fresh && faults_.failed >= kLeastFaults};
   }
   if (member_count_ == 0U) return {api::HEALTH_IDLE, {}, false};
@@ -198,9 +200,9 @@ ServiceSums::Verdict ServiceSums::judge(const KnownAgents& known) const {
   std::erase_if(failing, [&](const Id& id) { return known.has_gone(id); });
   if (!is_one_service || failing.empty()) return {};
   return {api::HEALTH_DEGRADED,
-          fmt::format("its member {} fails {} of its calls{}", known.name_of(failing.front()),
+          fmt::format("its replica {} fails {} of its calls{}", known.name_of(failing.front()),
                       failed_percent(members_.at(failing.front())),
-                      failing.size() == 1 ? "" : ", and others fail, too"),
+                      failing.size() == 1 ? "" : ", and other replicas fail too"),
           true};
 }
 

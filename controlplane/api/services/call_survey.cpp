@@ -242,8 +242,8 @@ Result<api::ShowServiceReply> show_service(const AskRouters& ask,
     survey.describe(*reply.mutable_coverage());
     const auto& silent = reply.coverage().silent_routers();
     return fail(ErrorCode::kNotFound,
-                fmt::format("no service '{}' has members or calls{}{}; `sluice service list` shows "
-                            "those that have",
+                fmt::format("no service '{}' has replicas or calls{}{}; `sluice service list` "
+                            "shows the known services",
                             safe_text(name), silent.empty() ? "" : ", but no answer came from ",
                             fmt::join(silent, ", ")));
   }

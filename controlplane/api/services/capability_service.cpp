@@ -50,8 +50,8 @@ void fill_use(const AddressUse& use, std::uint64_t now_ns, api::CapabilityUse& t
 }
 
 constexpr std::string_view kNoRoomInShare =
-    "its tenant has its share of the groups, and the rest is kept for other tenants; raise "
-    "dataplane.groups, dataplane.group-memory-mb or dataplane.routes, or lower "
+    "its tenant has used up its share of the groups, and the rest is reserved for other tenants; "
+    "raise dataplane.groups, dataplane.group-memory-mb or dataplane.routes, or lower "
     "limits.reserved-percent";
 
 std::string why_refused(link::RefusedReason reason) {
@@ -59,7 +59,7 @@ std::string why_refused(link::RefusedReason reason) {
     return "the dataplane has no room for this address; raise dataplane.groups or "
            "dataplane.group-memory-mb, and restart sluice-dataplane";
   }
-  return fmt::format("the dataplane refused this address (reason {})",
+  return fmt::format("the dataplane rejected this address (reason {})",
                      static_cast<unsigned>(reason));
 }
 
@@ -324,7 +324,8 @@ void CapabilityService::ask_dataplane(const api::ExplainCapabilityRequest& reque
                                       const Expression& expression, const Id& source,
                                       api::ExplainCapabilityReply& reply) {
   if (reply.policy() != api::POLICY_HASH && reply.policy() != api::POLICY_RANGE) {
-    reply.set_problem("with this policy, the members take turns, regardless of the routing key");
+    reply.set_problem(
+        "with this policy, the members are chosen round robin, regardless of the routing key");
     return;
   }
   if (reply.slots() == 0) return;

@@ -61,7 +61,7 @@ Error nobody_joined(const std::vector<JoinAnswer>& answers) {
   const auto refusal = std::ranges::find(answers, JoinAnswer::Kind::kRefused, &JoinAnswer::kind);
   if (refusal != answers.end()) {
     return {ErrorCode::kPermissionDenied,
-            fmt::format("{} refuses the token: the cluster's keys have changed since the token was "
+            fmt::format("{} rejects the token: the cluster's keys have changed since the token was "
                         "created, or that router belongs to another cluster; create a new token "
                         "with 'sluice cluster join-token' on that router",
                         to_string(refusal->endpoint))};

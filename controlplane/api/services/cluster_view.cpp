@@ -52,7 +52,7 @@ bool is_self(const std::string& entry, const config::Config& config,
 
 std::string why_not_joined(const std::string& endpoint, std::string_view why) {
   if (membership::is_refusal(why)) {
-    return fmt::format("{} refuses this router: the two routers have different keys or labels",
+    return fmt::format("{} rejects this router: the two routers have different keys or labels",
                        endpoint);
   }
   return fmt::format("no answer from {}: {}", endpoint, why);

@@ -36,18 +36,18 @@ sluice::Status check_keys(const config::Config& now, const config::Config& next,
                             now.cluster.keys_file != next.cluster.keys_file;
   if (now.api.secrets_need_root && !caller.is_root() && (other_keys || other_guards)) {
     return fail(ErrorCode::kPermissionDenied,
-                "only root may change keys or who is let in, because api.secrets-need-root is set; "
-                "run the command with sudo");
+                "only root may change keys or access settings, because api.secrets-need-root is "
+                "set; run the command with sudo");
   }
   if (!other_keys || !is_unaware) return {};
   if (now.api.secrets_need_root) {
     return fail(ErrorCode::kInvalidArgument,
-                "this revision brings back credentials of a tenant that do not work now; if they "
-                "shall work again, add --keys");
+                "this revision restores tenant credentials that are currently invalid; to make "
+                "them valid again, add --keys");
   }
   notes.emplace_back(
-      "earlier credentials of a tenant work again; with api.secrets-need-root, such a rollback "
-      "needs root and --keys");
+      "previous credentials of a tenant are valid again; with api.secrets-need-root, such a "
+      "rollback needs root and --keys");
   return {};
 }
 
@@ -67,8 +67,8 @@ Committer::Wish wish_of(const Request& request, const Caller& caller, bool is_un
     return control.run([&]() -> sluice::Status {
       if (is_live_trial && next.cluster.bind && !runtime.config().cluster.bind) {
         return fail(ErrorCode::kUnavailable,
-                    "a router leaves a cluster only by a restart, so --confirm could not undo "
-                    "this change; add --restart, or go without --confirm");
+                    "a router leaves a cluster only by a restart, so --confirm could not undo this "
+                    "change; add --restart, or omit --confirm");
       }
       return check_keys(runtime.config(), next, caller, is_unaware, notes);
     });
@@ -166,7 +166,7 @@ grpc::Status ConfigurationService::History(grpc::ServerContext*,
   if (!changes && changes.error().code() == ErrorCode::kNotFound) return to_grpc(changes.error());
   if (!changes) {  // an error of the parser can cite the text, which has secrets
     return {grpc::StatusCode::FAILED_PRECONDITION,
-            "one of the two texts cannot be read; as root, the same command says why"};
+            "one of the two configurations cannot be read; run the command as root to see why"};
   }
   for (const auto& change : *changes) {
     auto& to = *reply->add_changes();

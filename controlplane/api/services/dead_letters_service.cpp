@@ -204,10 +204,9 @@ sluice::Status DeadLettersService::replay(std::uint64_t number, const std::optio
       return tenant.id == letter->envelope().tenant.get() && tenant.seal == Seal::kRequired;
     };
     if (letter != nullptr && std::ranges::any_of(subsystems_.runtime.config().tenants, forbids)) {
-      return done->set_value(
-          fail(ErrorCode::kUnavailable,
-               "it is in clear, and its tenant requires sealing, so the receiver "
-               "would drop it"));
+      return done->set_value(fail(ErrorCode::kUnavailable,
+                                  "the message is plaintext and its tenant requires sealing "
+                                  "(encryption), so the receiver would drop it"));
     }
     subsystems_.dead_letters->replayer.replay(
         number, to, [done](const sluice::Status& status) { done->set_value(status); });

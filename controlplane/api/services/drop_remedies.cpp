@@ -28,28 +28,29 @@ std::string_view remedy_for(DropReason reason) noexcept {
     case DropReason::kExpired:
       return "compare the clocks of sender and router, or allow a longer lifetime";
     case DropReason::kTypeNotAllowed:
-      return "correct the sender; reports of load need ports[].source-guard";
+      return "correct the sender; load reports need ports[].source-guard";
     case DropReason::kSourceDenied:
       return "let the agent register first and send from the same socket; the log names it "
              "(event=source_denied). A port that leads to other routers needs `routers: true`";
     case DropReason::kUnknownPeer:
       return "`sluice cluster check`; for a router outside the cluster: `sluice peer add`";
     case DropReason::kTenantDenied:
-      return "if the tenant should reach the other one, add that to its tenants[].allow";
+      return "if the tenant should reach the other one, add the other tenant to its "
+             "tenants[].allow";
     case DropReason::kRateLimited:
-      return "`sluice tenant limits` shows which tenant it is; let it send less, or raise its "
+      return "`sluice tenant limits` shows the tenant; reduce its traffic, or raise its "
              "tenants[].rate and tenants[].burst";
     case DropReason::kUnknownDestination:
       return "start the agent, or correct the name that the sender uses; `sluice service list` "
-             "names what is called and missing, and its callers";
+             "shows the missing services and their callers";
     case DropReason::kHoldFull:
       return "start the agent that the messages wait for, which `sluice service list` names, or "
              "raise hold.per-id and hold.total";
     case DropReason::kHoldExpired:
       return "start the agent, or correct the name that the sender uses; `sluice service list` "
-             "names what is called and missing. For agents that start late, raise hold.time-ms";
+             "shows the missing services. For agents that start late, raise hold.time-ms";
     case DropReason::kUnreachable:
-      return "`sluice agent show NAME` has the agent's endpoint and state; for agents of other "
+      return "`sluice agent show NAME` shows the agent's endpoint and state; for agents of other "
              "routers: `sluice cluster check`";
     case DropReason::kAdjacencyDown:
       return "`sluice neighbor list` shows the host that is not responding, `sluice cluster check` "
@@ -57,7 +58,7 @@ std::string_view remedy_for(DropReason reason) noexcept {
     case DropReason::kPortDown:
       return "restore the link; `sluice port list` shows the port";
     case DropReason::kEmptyGroup:
-      return "start a member; `sluice service list` names the address, and `sluice capability "
+      return "start a replica; `sluice service list` names the address, and `sluice capability "
              "explain ADDRESS` says why none can be chosen";
     case DropReason::kTooBig:
       return "send smaller messages, or raise ports[].mtu";
@@ -66,7 +67,8 @@ std::string_view remedy_for(DropReason reason) noexcept {
     case DropReason::kDispatchFull:
       return "add workers, or receive queues (ports[].rx-queues)";
     case DropReason::kPuntFull:
-      return "nothing, if it ends: too many agents register at once, and they ask again";
+      return "no action is needed if the drops stop: too many agents are registering at once, and "
+             "they will retry";
     case DropReason::kPuntLimited:
       return "`sluice status` shows whether requests or heartbeats are at their limit; find the "
              "sender, or raise limits.punts-per-second or limits.heartbeats-per-second";
@@ -78,10 +80,10 @@ std::string_view remedy_for(DropReason reason) noexcept {
     case DropReason::kNoBuffer:
       return "raise dataplane.mbufs, then: `systemctl restart sluice-dataplane`";
     case DropReason::kShutdown:
-      return "nothing: this is normal while the dataplane stops";
+      return "no action is needed: this is normal while the dataplane stops";
     case DropReason::kForeignMac:
-      return "nothing: this is normal if a switch floods frames, or the port is in promiscuous "
-             "mode";
+      return "no action is needed: this is normal if a switch floods frames, or the port is in "
+             "promiscuous mode";
     case DropReason::kTooManyMembers:
       return "raise limits.copies, or send to one member";
     case DropReason::kRule:
@@ -90,9 +92,10 @@ std::string_view remedy_for(DropReason reason) noexcept {
       return "`sluice rule list` shows which rule matches; send less, or raise the rule's rate and "
              "burst";
     case DropReason::kRulesLoading:
-      return "wait some seconds; `sluice rule list` shows when the rules are in use";
+      return "wait a few seconds; `sluice rule list` shows when the rules are in use";
     case DropReason::kReportLimited:
-      return "nothing, if it ends: agents repeat their reports, and are told to send fewer";
+      return "no action is needed if the drops stop: agents resend their reports, and are told to "
+             "send fewer";
     case DropReason::kCount:
       break;
   }

@@ -121,8 +121,10 @@ void fill_local_ports(const Subsystems& subsystems, const link::StatusRegion& st
 
 std::string rules_fault(RulesState state) {
   if (state == RulesState::kRefused)
-    return "the dataplane could not compile them, and its log says why";
-  return state == RulesState::kNotSupported ? "the dataplane is of a release that has none" : "";
+    return "the dataplane could not compile the rules; see its log for the reason";
+  return state == RulesState::kNotSupported
+             ? "the dataplane's release does not support content rules"
+             : "";
 }
 
 }  // namespace

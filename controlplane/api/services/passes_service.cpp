@@ -23,12 +23,12 @@ std::unexpected<Error> wrong(std::string why) {
 
 Status check_want(const std::string& pattern) {
   constexpr std::size_t kMostBytes = 180;  // written as an offer, it must be as short as a name
-  if (pattern.size() > kMostBytes) return wrong("a pattern of selectors has at most 180 bytes");
+  if (pattern.size() > kMostBytes) return wrong("a selector pattern can have at most 180 bytes");
   const std::size_t star = pattern.find('*');
   if (pattern.contains('=') ? star < pattern.find('=') || pattern.ends_with("=*")
                             : star != std::string::npos && star + 1 != pattern.size()) {
     return wrong(
-        "a pass allows a selector, a field with any value, or fields that begin alike, such as "
+        "a pass allows a selector, a field with any value, or fields with a common prefix, such as "
         "'order.customer=4711', 'order.customer', 'order.*' or '*'");
   }
   return check_selector(pattern.contains('=') ? pattern : pattern + "=VALUE");
@@ -37,13 +37,14 @@ Status check_want(const std::string& pattern) {
 // Returns the claims without their dates.
 Result<agent::PassClaims> claims_of(const api::CreatePassRequest& request) {
   if (request.lasts_s() == 0 || request.lasts_s() > kLongestDays * 86'400) {
-    return wrong(fmt::format("a pass lasts at least a second and at most {} days", kLongestDays));
+    return wrong(fmt::format(
+        "the lifetime of a pass must be at least one second and at most {} days", kLongestDays));
   }
   for (const std::string& offer : request.offer()) {
     if (offer.starts_with("weight:"))
-      return wrong("a weight is not an offer; allow it with --weight");
+      return wrong("a weight cannot be given with --offer; allow it with --weight");
     if (offer.starts_with("shard:") && is_pattern(offer))
-      return wrong("no pattern fits a shard; allow all shards with --offer shard");
+      return wrong("a pattern cannot match a shard; allow all shards with --offer shard");
   }
   for (const std::string& want : request.want())
     if (auto ok = check_want(want); !ok) return std::unexpected(ok.error());
@@ -87,10 +88,11 @@ Result<std::string> create(const Subsystems& subsystems, const api::CreatePassRe
                                                              .pass = claims->id,
                                                              .issued_s = claims->issued_s});
   if (voided.record != nullptr) {
-    return wrong(fmt::format(
-        "the revocation of {0} was made with a clock that was ahead, and would void this pass. "
-        "Run `sluice revoke --undo --tenant {1} '{0}'`, revoke it again, and then create the pass",
-        voided.record->first.what, claims->tenant));
+    return wrong(
+        fmt::format("the revocation of {0} was made with a clock that was ahead, and would "
+                    "invalidate this pass. Run `sluice revoke --undo --tenant {1} '{0}'`, revoke "
+                    "it again, and then create the pass",
+                    voided.record->first.what, claims->tenant));
   }
   const Admission& admission = subsystems.registry.directory.admission();
   if (auto ok = admission.check_name(claims->tenant, claims->service + "/INSTANCE"); !ok) {

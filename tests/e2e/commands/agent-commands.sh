@@ -95,7 +95,7 @@ is_old() { gets "$1" '[.problems[] | select(.remedy == "sluice dataplane replace
 check "the dataplane is the installed one" is_old 0 status
 cp --remove-destination "$(program sluice-dataplane)" "$dataplane"
 check "status says that the old dataplane runs" is_old 1 status
-check "so does doctor" grep -q 'dataplane: the old one still runs' <<<"$(ask doctor --timeout 10)"
+check "so does doctor" grep -q 'dataplane: the old version is still running' <<<"$(ask doctor --timeout 10)"
 stop r-dp
 start_dataplane r
 wait_ready r

@@ -114,5 +114,6 @@ cp "$work/good.yaml" "$work/r.yaml"
 kill9 gateway
 expect "a killed gateway" gateway_down
 ask report - >"$work/report"
-check "the report has it, and the gateway's file" grep -qzE 'FAIL  gateway: none runs.*metrics-listen' "$work/report"
+check "the report has it, and the gateway's file" \
+  grep -qzE 'FAIL  gateway: no gateway is running.*metrics-listen' "$work/report"
 finish

@@ -44,7 +44,7 @@ add_switch br1
 vsctl add-port br1 s3 lacp=active other_config:lacp-time=fast
 set_cable 1 up
 check "a member at another switch is left out" wait_for 20 states_are up 'active active other-partner'
-check "status says so" finds 'iface=m3 leads to .*, and the bond uses another switch'
+check "status says so" finds 'iface=m3 is connected to .*, and the bond uses another switch'
 is "so do the metrics" "$(metric sluice_bond_member_usable)" "1 1 0"
 check "and the list of ports" grep -q 'lacp, 2 of 3 members' <(ask port list)
 

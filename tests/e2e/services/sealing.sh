@@ -91,7 +91,7 @@ is "and agent list names them" "$(get '[.agents[].name] | sort | join(" ")' agen
   "e2e/test/old/1 e2e/test/plain/plain"
 check "config check says beforehand whom 'required' would cut off" \
   gets true '.warnings | any(.message | contains("cuts off 2 agents of tenant 1"))' config check --seal required
-is "doctor has the first step" "$(advice)" "tenant one: its calls travel in clear"
+is "doctor has the first step" "$(advice)" "tenant one: its calls are not encrypted"
 
 # ---- offered
 change offered $old

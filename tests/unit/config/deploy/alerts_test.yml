@@ -150,7 +150,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: sluice, router: c}
             exp_annotations:
-              summary: Router c is not reached by 2 others
+              summary: Router c is unreachable from 2 other routers
               description: >-
                 Its agents may be unreachable. Run `sluice doctor` on it, and `sluice cluster check` on another router.
     promql_expr_test:

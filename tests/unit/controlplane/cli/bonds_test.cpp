@@ -33,8 +33,9 @@ TEST(BondFindings, SayWhatKeepsEachMemberOut) {
   EXPECT_EQ(found("down"),
             "member 0000:3b:00.1 has no link; check the cable and the port at its other end");
   EXPECT_TRUE(found("no-partner").contains("receives no LACP frames; turn on LACP"));
-  EXPECT_TRUE(found("other-partner").contains("leads to 02:00:00:00:00:09 (key 7)"));
-  EXPECT_TRUE(found("negotiating").contains("is not accepted by its partner 02:00:00:00:00:09"));
+  EXPECT_TRUE(found("other-partner").contains("is connected to 02:00:00:00:00:09 (key 7)"));
+  EXPECT_TRUE(
+      found("negotiating").contains("is not accepted by its LACP partner 02:00:00:00:00:09"));
   EXPECT_TRUE(found("looped").contains("the bond's own LACP frames"));
   EXPECT_TRUE(router.run({"status"}).out.contains("lacp, 1 of 2 members"));
 }

@@ -311,7 +311,8 @@ TEST_F(DoctorRouter, AFileThatIsNotValidIsAProblem) {
   const auto ran = router_.run({"status", "--strict"});
   EXPECT_EQ(ran.status, kFailed);
   EXPECT_TRUE(ran.out.starts_with(
-      "problem        configuration: it has changed, and is not valid: " + file + ":3:1: portz: "))
+      "problem        configuration: the file has changed and is not valid: " + file +
+      ":3:1: portz: "))
       << ran.out;
   EXPECT_FALSE(ran.out.contains("config reload` applies it")) << ran.out;
   EXPECT_EQ(router_.run({"status", "--strict", "--json"}).status, kFailed);
@@ -400,7 +401,7 @@ TEST(DoctorOfLoad, SaysHowNearTheLimitsAre) {
   EXPECT_TRUE(is_wrong(problems_of(status)));
   status.mutable_registry()->set_agents(1000);
   EXPECT_EQ(problems_of(status)[0].message,
-            "the limit of 1,000 is reached: new agents are refused");
+            "the limit of 1,000 is reached: new agents are rejected");
 }
 
 TEST(DoctorTenants, SeveralTenantsShouldHaveLimitsAndNames) {

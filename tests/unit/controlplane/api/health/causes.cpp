@@ -110,7 +110,7 @@ const std::vector<Cause>& all_causes() {
       {"few_inodes", "999 more files", [](R& r) { r.facts.disks[0].free_inodes = 999; }},
       {"log_lines_lost", "dataplane cannot be written",
        [](R& r) { r.rates["log_lost/dataplane"] = 1; }},
-      {"log_lines_lost", "no line for 5.00 s",
+      {"log_lines_lost", "blocked for 5.00 s",
        [](R& r) { r.facts.logs[0].waits_ns = 5 * kNsPerSecond; }},
       {"clock_stepped", "jumped 2 h ahead",
        [](R& r) {
@@ -125,7 +125,7 @@ const std::vector<Cause>& all_causes() {
        }},
       {"configuration_invalid", "line 3", [](R& r) { r.facts.file_error = "line 3"; }},
       {"trial_overdue", "revision 7", [](R& r) { r.facts.overdue_trial = 7; }},
-      {"old_program", "installed again", [](R& r) { r.facts.outdated = {"dataplane"}; }},
+      {"old_program", "reinstalled", [](R& r) { r.facts.outdated = {"dataplane"}; }},
       // The network.
       {"interface_down", "sl-agents is down",
        [](R& r) {
@@ -164,12 +164,12 @@ const std::vector<Cause>& all_causes() {
        [](R& r) { r.facts.status.mutable_cluster()->add_obstacles("r2: its clock is ahead"); }},
       {"link_silent", "1 link", [](R& r) { r.facts.silent_links = 1; }},
       // The programs beside the router.
-      {"gateway_down", "none runs at port gateway",
+      {"gateway_down", "no gateway is running on port gateway",
        [](R& r) {
          r.facts.gateway_ports[0].attached = 0;
          r.facts.gateway = {};
        }},
-      {"gateway_down", "none runs",  // behind a dataplane of 0.3.0
+      {"gateway_down", "no gateway is running",  // behind a dataplane of 0.3.0
        [](R& r) {
          r.facts.gateway_ports[0].attached.reset();
          r.facts.gateway.answer = GatewayFacts::Answer::kRefused;
@@ -188,7 +188,7 @@ const std::vector<Cause>& all_causes() {
       {"gateway_files_bad", "the old ones", [](R& r) { r.facts.gateway.reload_failed = true; }},
       {"users_pass_refused", "nobody can sign in",
        [](R& r) { r.facts.gateway.users_pass_is_refused = true; }},
-      {"span_receiver_away", "calls go on",
+      {"span_receiver_away", "calls are not affected",
        [](R& r) { r.facts.gateway.span_receiver_is_away = true; }},
       {"issuer_away", "nobody can sign in", [](R& r) { r.facts.gateway.issuer_is_away = true; }},
       {"issuer_away", "for a day",
@@ -204,16 +204,16 @@ const std::vector<Cause>& all_causes() {
        [](R& r) { r.facts.gateway.certificate_ends_s = kNowS + 7 * kDayS; }},
       {"certificate_ends", "expires in 1 d",
        [](R& r) { r.facts.gateway.certificate_ends_s = kNowS + kDayS; }},
-      {"agent_unit_down", "keeps ending", [](R& r) { r.facts.agent_units[0].runs_ns = 1; }},
-      {"agent_unit_down", "does not run", [](R& r) { r.facts.agent_units[1].is_enabled = true; }},
+      {"agent_unit_down", "keeps exiting", [](R& r) { r.facts.agent_units[0].runs_ns = 1; }},
+      {"agent_unit_down", "is not running", [](R& r) { r.facts.agent_units[1].is_enabled = true; }},
       // Agents.
       {"agents_full", "limit of 100",
        [](R& r) { r.facts.status.mutable_registry()->set_agents(100); }},
       {"near_limit", "95 of 100", [](R& r) { r.facts.status.mutable_registry()->set_agents(95); }},
       {"overload", "3 requests", [](R& r) { r.facts.status.mutable_renewals()->set_dropped(3); }},
-      {"pass_ends", "of a/b/c ends",
+      {"pass_ends", "of a/b/c expires",
        [](R& r) { r.facts.ending_passes.add_passes()->set_service("a/b/c"); }},
-      {"pass_ended", "has ended", [](R& r) { r.rates["ended_passes"] = 1; }},
+      {"pass_ended", "has expired", [](R& r) { r.rates["ended_passes"] = 1; }},
       {"seal_needed", "cannot seal", [](R& r) { r.rates["unsealed"] = 1; }},
       {"calls_in_clear", "tenant acme: 2 agents cannot seal",
        [](R& r) {
@@ -223,7 +223,7 @@ const std::vector<Cause>& all_causes() {
          tenant.set_seal("offered");
          tenant.set_cannot_seal(2);
        }},
-      {"calls_in_clear", "tenant acme: its payloads are proven, but travel in clear",
+      {"calls_in_clear", "tenant acme: its payloads are authenticated but not encrypted",
        [](R& r) {
          api::Tenant& tenant = *r.facts.tenants.add_tenants();
          tenant.set_name("acme");

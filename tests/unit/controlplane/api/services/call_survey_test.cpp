@@ -146,7 +146,7 @@ TEST_F(CallSurvey, AMissingServiceIsOneProblemUntilItIsBack) {
   EXPECT_EQ(show("price").service().health(), api::HEALTH_MISSING);
   EXPECT_EQ(problems(), "") << "two calls may be a typing error";
   a_.report(to_nobody("price", 9));
-  EXPECT_EQ(problems(), "price: is called, and has no member");
+  EXPECT_EQ(problems(), "price: is being called but has no replica");
   EXPECT_EQ(show("price").members(0).name(), "a/b/orders/1") << "it is known after it has gone";
   EXPECT_EQ(show("price").members(0).router(), "");
   pass(2);
@@ -157,7 +157,7 @@ TEST_F(CallSurvey, AMissingServiceIsOneProblemUntilItIsBack) {
   EXPECT_EQ(problems(), "") << "a late report of the absence";
   pass(5);
   a_.report(to_nobody("price", 50));
-  EXPECT_EQ(problems(), "price: is called, and has no member that can be reached");
+  EXPECT_EQ(problems(), "price: is being called but has no replica that can be reached");
   pass(21);
   EXPECT_EQ(problems(), "") << "nobody calls it any more";
 }
@@ -165,13 +165,13 @@ TEST_F(CallSurvey, AMissingServiceIsOneProblemUntilItIsBack) {
 TEST_F(CallSurvey, CallersThatGiveUpOnNobodyAreNoticed) {
   Made given_up{.to = "price", .calls = 5, .failed = 5, .reason = CallFailure::kCancelled};
   a_.report(given_up);
-  EXPECT_EQ(problems(), "price: is called, and has no member");
+  EXPECT_EQ(problems(), "price: is being called but has no replica");
   a_.offer("a/b/orders/2", "price");
   EXPECT_EQ(problems(), "");
   pass(20);
   given_up.member = "a/b/orders/2";
   a_.report(given_up);
-  EXPECT_EQ(problems(), "price: its callers give up 100 % of its calls before an answer");
+  EXPECT_EQ(problems(), "price: its callers cancel 100 % of its calls before the reply");
 }
 
 TEST_F(CallSurvey, RareCallsMakeOneLastingProblem) {
@@ -194,7 +194,7 @@ TEST_F(CallSurvey, PostsToNobodyAreNoticed) {
     a_.report({.to = "events", .calls = 9, .kind = CallKind::kPost});
     pass(5);
   }
-  EXPECT_EQ(problems(), "events: is called, and has no member");
+  EXPECT_EQ(problems(), "events: is being called but has no replica");
 }
 
 TEST_F(CallSurvey, FailuresComeAndGoWithinTwoReports) {
@@ -204,13 +204,13 @@ TEST_F(CallSurvey, FailuresComeAndGoWithinTwoReports) {
   EXPECT_EQ(problems(), "");
   round(100, 0);
   round(100, 0);
-  EXPECT_EQ(problems(), "price: its member a/b/orders/1 fails 93 % of its calls");
+  EXPECT_EQ(problems(), "price: its replica a/b/orders/1 fails 93 % of its calls");
   EXPECT_TRUE(b_.desk.table().has_suspects());
   EXPECT_FALSE(a_.desk.table().has_suspects());
   round(100, 100);
   round(100, 100);
   EXPECT_EQ(problems(),
-            "price: 93 % of its calls fail; in the last minute most with: handler error");
+            "price: 93 % of its calls fail; most frequent error in the last minute: handler error");
   round(0, 0);
   round(0, 0);
   EXPECT_EQ(problems(), "");
@@ -230,7 +230,7 @@ TEST_F(CallSurvey, TheOneBadMemberOfAThousandIsFound) {
   for (int i = 0; i < 999; ++i)
     a_.report({.to = "price", .calls = 9, .member = "a/b/orders/" + std::to_string(i)});
   a_.report({.to = "price", .calls = 9, .failed = 9, .member = "a/b/orders/bad"});
-  EXPECT_EQ(problems(), "price: its member a/b/orders/bad fails 100 % of its calls");
+  EXPECT_EQ(problems(), "price: its replica a/b/orders/bad fails 100 % of its calls");
   const auto shown = show("price");
   EXPECT_EQ(shown.members().rbegin()->name(), kOtherName);
   EXPECT_DOUBLE_EQ(shown.members(0).share(), 0.001);
@@ -272,7 +272,7 @@ TEST_F(CallSurvey, FailuresThatAreOverDoNotHideAPresentOne) {
     a_.report(to_nobody("old/" + std::to_string(i), 1000));
   pass(25);
   a_.report(to_nobody("price", 3));
-  EXPECT_EQ(problems(), "price: is called, and has no member");
+  EXPECT_EQ(problems(), "price: is being called but has no replica");
 }
 
 TEST_F(CallSurvey, RoutersWithoutAnAnswerAreNamedAndAskedOnce) {
