@@ -58,15 +58,17 @@ void check_sign_in(const Node& document, Report& report, const GatewaySignIn& si
   };
   if (sign_in.issuer.empty()) {
     if (!sign_in.pass_file.empty() || !sign_in.grants.empty())
-      wrong({"issuer"}, "is missing; it is the value of the claim iss in the tokens");
+      wrong({"issuer"}, "is missing; set it to the value of the tokens' iss claim");
     return;
   }
   if (!path_of(sign_in.issuer, false) ||
       (sign_in.issuer.starts_with("http:") && !is_loopback_url(sign_in.issuer))) {
-    wrong({"issuer"}, "must be like https://id.example.com/realms/acme; http only on loopback");
+    wrong({"issuer"},
+          "must be like https://id.example.com/realms/acme; http is allowed only on loopback");
   }
   if (sign_in.pass_file.empty())
-    wrong({"pass-file"}, "is missing; it has a pass from 'sluice pass create --users'");
+    wrong({"pass-file"},
+          "is missing; name a file that contains a pass from 'sluice pass create --users'");
   for (const std::string& scope : sign_in.scopes) {
     const auto is_odd = [](char c) { return c <= ' ' || c > '~' || c == '"' || c == '\\'; };
     if (std::ranges::any_of(scope, is_odd))
@@ -75,9 +77,9 @@ void check_sign_in(const Node& document, Report& report, const GatewaySignIn& si
   for (std::size_t i = 0; i < sign_in.grants.size(); ++i) {
     const Grant& grant = sign_in.grants[i];
     if (grant.claim.empty() != grant.has.empty())
-      wrong({"grants", i}, "needs both claim and has, or neither to fit everybody");
+      wrong({"grants", i}, "needs both 'claim' and 'has', or neither to match all users");
     if (grant.call.empty() && grant.tools.empty())
-      wrong({"grants", i}, "gives nothing; it needs call or tools");
+      wrong({"grants", i}, "grants nothing; set 'call' or 'tools'");
     for (const std::string& tool : grant.tools) {
       if (const auto ok = agent::check_tool_pattern(tool); !ok)
         wrong({"grants", i, "tools"}, ok.error().message());
@@ -95,15 +97,16 @@ void complete(const Node& document, Report& report, Gateway& gateway) {
   } else if (!has_tls && !gateway.behind_proxy && !gateway.insecure &&
              !is_loopback(gateway.listen.address)) {
     wrong("listen",
-          "is not on loopback, so passes would travel in the clear; set certificate and key, or "
-          "behind-proxy if a proxy ends TLS");
+          "is not on loopback, so passes would be sent in plaintext; set certificate and key, or "
+          "behind-proxy if a proxy terminates TLS");
   }
   if (gateway.url.empty()) {
     Endpoint known = gateway.listen;
     if (gateway.insecure && known.address.is_unspecified())
       known.address = Gateway().listen.address;
     if (gateway.behind_proxy || known.address.is_unspecified())
-      wrong("url", "is missing; it is what clients use, such as https://agents.example.com");
+      wrong("url",
+            "is missing; set it to the URL that clients use, such as https://agents.example.com");
     gateway.url = (has_tls ? "https://" : "http://") + sluice::to_string(known);
   }
   while (gateway.url.ends_with('/'))
@@ -119,7 +122,7 @@ void complete(const Node& document, Report& report, Gateway& gateway) {
   if (!gateway.traces.url.empty() && path_of(gateway.traces.url, false).value_or("").size() < 2) {
     const Steps steps{"gateway", "traces", "url"};
     report.add(mark_of(document, steps), text_of(steps),
-               "must be like http://127.0.0.1:4318/v1/traces, with its path; a key belongs into "
+               "must be like http://127.0.0.1:4318/v1/traces, with its path; put an API key in "
                "headers-file");
   }
   const auto folder = std::filesystem::path(report.file()).parent_path();

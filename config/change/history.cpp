@@ -256,8 +256,8 @@ std::vector<std::string> files_that_stay(const Revision& revision, const std::st
         static_cast<std::uint64_t>(about.st_ctim.tv_nsec);
     if (is_dated && changed_ns + kFileTimeLagNs < revision.time_ns) continue;
     lines.push_back(fmt::format(
-        "{} may have changed since revision {}, and keeps its present content: the history has "
-        "no copy of it. To undo that change, edit the file and run `sluice config reload`",
+        "{} may have changed since revision {}, and keeps its current content: the history has no "
+        "copy of it. To undo that change, edit the file and run `sluice config reload`",
         path, revision.number));
   }
   return lines;

@@ -42,7 +42,8 @@ Status keep_beside(const std::string& path, std::uint32_t revision, const std::s
   const std::string real = behind_links(path);
   const std::string second = fmt::format("{}.tried-{}", real, revision);
   if (::link(real.c_str(), second.c_str()) != 0 && errno != EEXIST)
-    return errno == ENOENT ? Status() : file_error("cannot keep what was tried as", second);
+    return errno == ENOENT ? Status()
+                           : file_error("cannot save the unconfirmed configuration as", second);
   ::mkdir(fs::path(link).parent_path().c_str(), 0700);
   if (::symlink(second.c_str(), link.c_str()) == 0 || errno == EEXIST || errno == ENOSPC ||
       errno == EDQUOT) {
@@ -56,8 +57,8 @@ Status keep_beside(const std::string& path, std::uint32_t revision, const std::s
 std::vector<std::string> FilesBack::in_words() const {
   std::vector<std::string> lines = errors;
   for (const FileCopy& file : tried) {
-    lines.push_back(fmt::format("{} has its earlier content again; what was tried is in {}",
-                                file.path, kept_in));
+    lines.push_back(
+        fmt::format("{} has been restored; the unconfirmed version is in {}", file.path, kept_in));
   }
   return lines;
 }

@@ -118,7 +118,7 @@ Status LoadedFiles::check_restorable() const {
     if (file) continue;
     return fail(ErrorCode::kUnavailable,
                 fmt::format("{} has changed, and --confirm could not restore it: {}. Try the new "
-                            "content under another file name, or go without --confirm",
+                            "content under another file name, or omit --confirm",
                             copy.path, file.error().message()),
                 ErrorSource::kConfig);
   }

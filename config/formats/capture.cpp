@@ -18,8 +18,8 @@ using TakeFrame = std::function<Result<LeftOut>(const CapturedFrame&)>;
 // In the order of LeftOut.
 constexpr std::pair<std::string_view, std::string_view> kReasons[] = {
     {"", ""},
-    {"cut", "cut short when recorded; record with 'tcpdump -s 0'"},
-    {"link_type", "from a kind of interface that is not known"},
+    {"cut", "truncated when recorded; record with 'tcpdump -s 0'"},
+    {"link_type", "from an unknown type of interface"},
     {"not_udp", "not UDP"},
     {"fragment", "a fragment of an IP packet"},
     {"other_port", "to another UDP port than router.message-port"},
@@ -114,10 +114,10 @@ class CaptureReader {
     if (!bytes_.status()) return std::unexpected(bytes_.status().error());
     if (!taken_) return std::unexpected(taken_.error());
     if (!is_known) return bytes_.file().refuse(why_no_capture());
-    if (bytes_.is_damaged()) stop_ = "is damaged or cut short";
+    if (bytes_.is_damaged()) stop_ = "is damaged or truncated";
     if (!stop_.empty()) {
       summary_.warning = bytes_.file().name() + " " + std::string(stop_) + " after frame " +
-                         std::to_string(summary_.frames) + "; nothing behind that was read";
+                         std::to_string(summary_.frames) + "; the rest of the file was not read";
     }
     for (std::size_t i = 1; i < counts_.size(); ++i) {
       if (counts_[i] != 0)
@@ -130,7 +130,7 @@ class CaptureReader {
  private:
   static constexpr std::size_t kFileHeader = 24;
   static constexpr std::uint32_t kSectionBlock = 0x0a0d0d0a;
-  static constexpr std::string_view kEndsEarly = "is cut short";
+  static constexpr std::string_view kEndsEarly = "is truncated";
   static constexpr std::string_view kDamaged = "is damaged";
 
   struct Interface {
@@ -148,7 +148,7 @@ class CaptureReader {
 
   std::string why_no_capture() {
     const std::string_view start = bytes_.peek(kFileHeader);
-    if (bytes_.is_damaged()) return "is damaged or cut short";
+    if (bytes_.is_damaged()) return "is damaged or truncated";
     if (start.empty()) return "is empty";
     const std::string_view format = packed_format(start);
     if (!format.empty()) return "is " + std::string(format) + "; unpack it first";

@@ -214,7 +214,7 @@ bool TableReader::match_header(std::size_t required) {
       if (name.empty() || found == cells_.end()) continue;
       places[column] = static_cast<std::size_t>(found - cells_.begin());
       if (std::ranges::count_if(cells_, is_it) > 1)
-        doubt = "the header has the column " + std::string(name) + " twice; the first one counts";
+        doubt = "the header has the column " + std::string(name) + " twice; the first one is used";
       break;
     }
     if (places[column] == kNowhere && column < required) return false;

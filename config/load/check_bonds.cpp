@@ -43,9 +43,9 @@ class BondChecks {
     if (members == nullptr) return check_single(i);
     if (has(i, "device")) {
       wrong({"ports", i, "members"},
-            "cannot be combined with device; list all cards of the bond here, and remove device");
+            "cannot be combined with device; list all NICs of the bond here, and remove device");
     } else if (!members->is_scalar() && members->children.empty()) {
-      wrong({"ports", i, "members"}, "is empty; list the cards of the bond");
+      wrong({"ports", i, "members"}, "is empty; list the NICs of the bond");
     }
     if (has(i, "lacp-rate") && ports_[i].bond != BondMode::kLacp)
       wrong({"ports", i, "lacp-rate"}, "is only for 'bond: lacp'; remove it");
@@ -60,7 +60,7 @@ class BondChecks {
     for (const char* key : {"bond", "lacp-rate"}) {
       if (!has(i, key)) continue;
       wrong({"ports", i, key},
-            "is only for a bond; remove it, or list the cards in members instead of device");
+            "is only for a bond; remove it, or list the NICs in members instead of device");
     }
   }
 
@@ -69,8 +69,9 @@ class BondChecks {
       const auto device = parse_device(ports_[i].members[m]);
       if (!device || device->is_pci() || !device->driver->interface_argument.empty()) continue;
       wrong({"ports", i, "members", m},
-            fmt::format("{} has no cable; a member is a network card, net_af_packet or net_af_xdp",
-                        device->driver->name));
+            fmt::format(
+                "{} has no physical link; a bond member must be a NIC, net_af_packet or net_af_xdp",
+                device->driver->name));
     }
   }
 

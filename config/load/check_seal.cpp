@@ -103,8 +103,8 @@ class SealChecks {
     }
     if (tenant.dead_letters != 0) {
       warn({"tenants", i, "dead-letters"},
-           fmt::format("{}, no payload is kept, because a message is sent only once its receiver "
-                       "has answered; remove this key",
+           fmt::format("{}, no payload is kept as a dead letter, because a message is sent only "
+                       "once its receiver has answered; remove this key",
                        with_seal(tenant)));
     }
   }
@@ -152,15 +152,15 @@ class SealChecks {
     const bool has_pattern = !rule.match.empty() || !rule.literal.empty();
     if (rule.action == RuleAction::kSteer || rule.action == RuleAction::kMirror) {
       report_rule(report_, source, index, "action",
-                  fmt::format("{} cannot {} sealed calls, which only their receiver can take; "
+                  fmt::format("{} cannot {} sealed calls, which only their receiver can decrypt; "
                               "remove it, or set tenants.{}.seal to off",
                               about, to_string(rule.action), tenant->name));
     } else if (has_pattern && !tenant->seal_readable) {
-      report_rule(report_, source, index, rule.match.empty() ? "literal" : "match",
-                  fmt::format("{} cannot read payloads, which are encrypted; set "
-                              "tenants.{}.seal-readable to true, and they are proven but travel in "
-                              "clear",
-                              about, tenant->name));
+      report_rule(
+          report_, source, index, rule.match.empty() ? "literal" : "match",
+          fmt::format("{} cannot read payloads, which are encrypted; set tenants.{}.seal-readable "
+                      "to true, so that payloads are authenticated but not encrypted",
+                      about, tenant->name));
     } else if (const Tenant* other = has_pattern ? unreadable_partner(*tenant) : nullptr) {
       report_.warn({}, std::string(),
                    fmt::format("{} cannot read calls to tenant {}; set tenants.{}.seal-readable to "

@@ -118,7 +118,7 @@ class Checks {
       if (!is_used) return;
       wrong(where,
             "needs the kernel's network, and router.kernel is false; such a router has only ports "
-            "with 'device: local'. Make a full one with: sluice setup");
+            "with 'device: local'. Set up a full router with: sluice setup");
     };
     for (std::size_t i = 0; i < config_.ports.size(); ++i) {
       const Port& port = config_.ports[i];

@@ -57,8 +57,9 @@ class Loader {
                           report_, config_.file_rules);
       // A program that writes the file may have been interrupted.
       if (rules_document_ && rules_document_->is_null()) {
-        report_.warn(mark_of(document_, {"rules-file"}), "rules-file",
-                     "the file is empty, so it adds no rules; if that is meant, write 'rules: []'");
+        report_.warn(
+            mark_of(document_, {"rules-file"}), "rules-file",
+            "the file is empty, so it adds no rules; if that is intended, write 'rules: []'");
       }
     }
   }

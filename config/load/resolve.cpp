@@ -46,10 +46,9 @@ void round_burst(const Node& document, Report& report, Dataplane& dataplane) {
   constexpr std::uint32_t kGroup = 8;
   if (dataplane.burst % kGroup == 0) return;
   const std::uint32_t rounded = (dataplane.burst / kGroup + 1) * kGroup;
-  report.warn(
-      mark_of(document, {"dataplane", "burst"}), "dataplane.burst",
-      fmt::format("{} is taken as {}, because network cards receive in groups of {}; write {}",
-                  dataplane.burst, rounded, kGroup, rounded));
+  report.warn(mark_of(document, {"dataplane", "burst"}), "dataplane.burst",
+              fmt::format("{} is rounded up to {}, because NICs receive in groups of {}; write {}",
+                          dataplane.burst, rounded, kGroup, rounded));
   dataplane.burst = rounded;
 }
 

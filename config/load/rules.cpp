@@ -86,7 +86,7 @@ class RuleChecks {
     check_key(rule, "address", rule.action == kSteer || rule.action == kMirror, true);
     check_key(rule, "every", rule.action == kMirror, false);
     if (rule.action == kLimit && given("rate") && rule.rate == 0) {
-      wrong("rate", "must be at least 1; to refuse all such messages, use action 'drop'");
+      wrong("rate", "must be at least 1; to reject all such messages, use action 'drop'");
     }
   }
 

@@ -160,12 +160,12 @@ Result<Device> parse_device(std::string_view text) {
   if (device.driver != nullptr) return device;
   if (name.starts_with("net_bonding")) {
     return fail(ErrorCode::kInvalidArgument,
-                "a bond is not a device; list its cards in ports[].members", ErrorSource::kConfig);
+                "a bond is not a device; list its NICs in ports[].members", ErrorSource::kConfig);
   }
   if (!interface_name_of(text).empty()) {
     return fail(
         ErrorCode::kInvalidArgument,
-        fmt::format("this machine has no interface or card '{}'; see: sluice setup --list", name),
+        fmt::format("this machine has no interface or NIC '{}'; see: sluice setup --list", name),
         ErrorSource::kConfig);
   }
   return fail(

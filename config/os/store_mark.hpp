@@ -79,7 +79,7 @@ inline Status check_store_not_lost(const std::string& state_dir, const std::stri
     return check_store_not_covered(state_dir, directory);
   const std::string before = marked_store(state_dir);
   return fail(ErrorCode::kNotFound,
-              directory + " has no store, but this router has had one" +
+              directory + " has no store, but this router had one before" +
                   (before.empty() || before == directory ? "" : " in " + without_controls(before)) +
                   "; mount its disk, move it there, or restore a backup. To start afresh, without "
                   "the stored agents and revocations, run: rm " +

@@ -42,7 +42,7 @@ sluice.yaml \- configuration of a Sluice router
 .SH DESCRIPTION
 One YAML file configures both processes of a router, sluice\-dataplane and sluice\-controlplane.
 Its usual place is /etc/sluice/sluice.yaml.
-Unknown keys, keys given twice and values out of range are refused, with file, line and column.
+Unknown keys, keys given twice and values out of range are rejected, with file, line and column.
 .B sluice config check
 .I FILE
 reports every error in a file,

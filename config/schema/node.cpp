@@ -44,10 +44,11 @@ class Builder final : public YAML::EventHandler {
   void warn_of_unused_anchors() {
     for (const Anchor& anchor : anchors_) {
       if (anchor.is_used) continue;
-      report_.warn(anchor.mark, std::string(),
-                   fmt::format("no alias uses the anchor {}; if it is a part of the value, put "
-                               "that in quotes",
-                               cited("&" + anchor.name)));
+      report_.warn(
+          anchor.mark, std::string(),
+          fmt::format(
+              "no alias uses the anchor {}; if it is a part of the value, put the value in quotes",
+              cited("&" + anchor.name)));
     }
   }
 
@@ -89,7 +90,7 @@ class Builder final : public YAML::EventHandler {
                     "the next line"};
     }
     if (awaits_key() && value == kMergeKey && tag == kQuotedTag)
-      report_.add(place(mark), value, "unknown key; a merge key has no quotes");
+      report_.add(place(mark), value, "unknown key; a merge key must not be quoted");
     if (awaits_key()) return key(place(mark), value);
     add(Node{.kind = Node::Kind::kScalar,
              .mark = place(mark),
@@ -229,7 +230,7 @@ class Expander {
     if (std::ranges::find(aliases_, &alias) != aliases_.end())
       refuse(alias, "an alias cannot be a part of the value that it stands for");
     if (aliases_.size() >= kMaxKeysOfMap)
-      refuse(alias, fmt::format("more than {} aliases stand for one another", kMaxKeysOfMap));
+      refuse(alias, fmt::format("aliases are nested more than {} deep", kMaxKeysOfMap));
     aliases_.push_back(&alias);
     Node node = expand(*anchors_.at(alias.alias), depth);
     aliases_.pop_back();
@@ -312,8 +313,8 @@ std::optional<Node> parse_document(std::string_view text, Report& report, bool e
   } catch (const YAML::Exception& error) {
     const Mark mark = place(error.mark);
     const auto hint = error.msg.starts_with(YAML::ErrorMsg::UNKNOWN_ANCHOR)
-                          ? "an anchor must stand above its aliases, and text that begins with * "
-                            "needs quotes"
+                          ? "an anchor must be defined before its aliases, and text that begins "
+                            "with * needs quotes"
                           : syntax_hint(text, mark);
     const std::string what = without_controls(error.msg);
     report.add(mark, std::string(),

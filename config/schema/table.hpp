@@ -41,21 +41,21 @@ inline constexpr std::tuple kRouterKeys{
     Key{"service-addresses",
         &Router::service_addresses,
         {.help = "Addresses of the router that belong to no port, and are reached over every port. "
-                 "The addresses on lo count as such, too.",
+                 "The addresses on lo are service addresses, too.",
          .change = Change::kLive,
          .max_items = kMaxAddresses,
          .omit_empty = true}},
     Key{"gateways",
         &Router::gateways,
-        {.help = "Default gateways, each in a subnet of a port. Several of one family share the "
-                 "messages.",
+        {.help = "Default gateways, each in a subnet of a port. Traffic is balanced across "
+                 "gateways of the same address family.",
          .change = Change::kLive,
          .max_items = kMaxNextHops,
          .omit_empty = true}},
     Key{"kernel",
         &Router::kernel,
         {.help = "Whether the ports have host interfaces in the kernel. Without them the router "
-                 "needs no privilege, and can have only local ports; sluice dev runs it so."}},
+                 "needs no privilege, and can have only local ports; sluice dev uses this mode."}},
 };
 
 inline constexpr std::tuple kDataplaneKeys{
@@ -136,7 +136,7 @@ inline constexpr std::tuple kDataplaneKeys{
     Key{"burst",
         &Dataplane::burst,
         {.help = "Maximum number of messages that a worker receives from a queue at once. It is "
-                 "rounded up to a multiple of 8, which network cards need.",
+                 "rounded up to a multiple of 8, which NICs need.",
          .min = 4,
          .max = 64}},
     Key{"eal-args",
@@ -161,14 +161,14 @@ inline constexpr std::tuple kPortKeys{
         {.help = "Name of the port; must be unique.", .syntax = &kPortName, .required = true}},
     Key{"device",
         &Port::device,
-        {.help = "A network card by its Linux name or PCI address, or a virtual device of DPDK "
-                 "with its options. sluice setup gives a card to DPDK.",
+        {.help = "A NIC by its Linux name or PCI address, or a virtual device of DPDK with its "
+                 "options. sluice setup binds a NIC to DPDK.",
          .syntax = &kDeviceArgs,
          .omit_empty = true,
          .fallback = "none; required unless the port has members"}},
     Key{"members",
         &Port::members,
-        {.help = "Instead of device: the cards that form a bond, each written like a device.",
+        {.help = "Instead of device: the NICs that form a bond, each written like a device.",
          .syntax = &kDeviceArgs,
          .max_items = kMaxBondMembers}},
     Key{"bond",
@@ -177,8 +177,9 @@ inline constexpr std::tuple kPortKeys{
                  "switch; active-backup: one does, and another takes over if it loses its link."}},
     Key{"lacp-rate",
         &Port::lacp_rate,
-        {.help = "How often the switch is asked to send LACP frames. fast: every second, and a "
-                 "silent member is left out after 3 s; slow: every 30 s, and after 90 s."}},
+        {.help =
+             "How often the switch is asked to send LACP frames. fast: every second, and a silent "
+             "member is taken out of service after 3 s; slow: every 30 s, and after 90 s."}},
     Key{"role",
         &Port::role,
         {.help = "edge: agents connect through this port; trunk: other routers connect through it.",
@@ -205,8 +206,8 @@ inline constexpr std::tuple kPortKeys{
     Key{"mtu",
         &Port::mtu,
         {.help = "Size of the largest IP packet. A change requires a restart of sluice-dataplane "
-                 "if the new value exceeds the largest mtu at its last start, or if the card "
-                 "cannot change its MTU while running.",
+                 "if the new value exceeds the largest mtu at its last start, or if the NIC cannot "
+                 "change its MTU while running.",
          .change = Change::kLive,
          .min = 576,
          .max = 9600,
@@ -250,8 +251,9 @@ inline constexpr std::tuple kPortKeys{
          .omit_empty = true}},
     Key{"gateway",
         &Port::gateway,
-        {.help = "With the device local: the port is for sluice-gateway, which has many agents and "
-                 "enforces whom their passes may call. Only its user and root can attach."}},
+        {.help = "With 'device: local': reserve the port for sluice-gateway, which hosts many "
+                 "agents and enforces the call permissions of their passes. Only the gateway's "
+                 "user and root can attach."}},
 };
 
 inline constexpr std::tuple kHoldKeys{
@@ -265,8 +267,9 @@ inline constexpr std::tuple kHoldKeys{
          .unit = "messages"}},
     Key{"total",
         &Hold::total,
-        {.help = "Maximum number of held messages in total; at the limit, the tenant with most "
-                 "loses its newest. Must not exceed half of dataplane.mbufs; 0: hold no messages.",
+        {.help = "Maximum number of held messages in total; at the limit, the tenant with the most "
+                 "held messages loses its newest one. Must not exceed half of dataplane.mbufs; 0: "
+                 "hold no messages.",
          .change = Change::kLive,
          .max = kMaxIndex,
          .unit = "messages",
@@ -297,7 +300,7 @@ inline constexpr std::tuple kLimitsKeys{
     Key{"heartbeats-per-second",
         &Limits::heartbeats_per_second,
         {.help = "Maximum number of short heartbeats per second that the dataplane passes to the "
-                 "control plane. No lease ends for those over the limit.",
+                 "control plane. Heartbeats dropped by this limit do not cause leases to expire.",
          .change = Change::kLive,
          .min = 1,
          .max = 100'000'000,
@@ -323,15 +326,15 @@ inline constexpr std::tuple kLimitsKeys{
          .max = kMaxIndex}},
     Key{"reserved-percent",
         &Limits::reserved_percent,
-        {.help =
-             "Part of the tables for groups that is kept for the tenants in equal parts, if there "
-             "are several. 0: none is kept, and the time for a tenant's expressions has no limit.",
+        {.help = "Percentage of the group tables that is reserved for tenants in equal shares, if "
+                 "there are several tenants. 0: nothing is reserved, and the CPU time for a "
+                 "tenant's expressions is not limited.",
          .change = Change::kLive,
          .max = 100}},
     Key{"rule-cycles",
         &Limits::rule_cycles,
         {.help = "Maximum cost of checking a message against the content rules of its tenant. "
-                 "Rules that cost more are refused.",
+                 "Rules that cost more are rejected.",
          .change = Change::kLive,
          .min = 50,
          .max = 1'000'000,
@@ -355,7 +358,7 @@ inline constexpr std::tuple kCapabilityKeys{
          .word = "all"}},
     Key{"policy",
         &Capability::policy,
-        {.help = "How the member that gets a message is chosen. turn: each member in turn; hash: "
+        {.help = "How the member (replica) that gets a message is chosen. turn: round robin; hash: "
                  "the same member for all messages with the same routing key; least: the less busy "
                  "of two members; range: each member serves part of the range of routing keys.",
          .change = Change::kLive}},
@@ -443,9 +446,9 @@ inline constexpr std::tuple kApiKeys{
          .syntax = &kUnixGroup}},
     Key{"secrets-need-root",
         &Api::secrets_need_root,
-        {.help = "Refuse members of api.group all that shows or sets a secret, or shows payloads: "
-                 "tokens, passes, keys, traces, undelivered messages, backups. A rollback to other "
-                 "keys of tenants then also needs --keys.",
+        {.help = "Deny members of api.group every command that shows or sets a secret, or shows "
+                 "payloads: tokens, passes, keys, traces, undelivered messages, backups. A "
+                 "rollback to other keys of tenants then also needs --keys.",
          .change = Change::kLive}},
 };
 

@@ -32,16 +32,16 @@ inline constexpr std::tuple kLeasesKeys{
          .unit = "s"}},
     Key{"grace-s",
         &Leases::grace_s,
-        {.help = "How long an agent remains reachable after its lease has ended.",
+        {.help = "How long an agent remains reachable after its lease has expired.",
          .change = Change::kLive,
          .max = 3600,
          .unit = "s"}},
     Key{"restart-grace-s",
         &Leases::restart_grace_s,
         {.help =
-             "Time after a restart of the control plane during which no lease ends, so that agents "
-             "can renew leases that expired during the restart. If the store is new, the dataplane "
-             "also keeps its existing routes for this time until agents confirm them.",
+             "Time after a restart of the control plane during which no lease expires, so that "
+             "agents can renew leases that expired during the restart. If the store is new, the "
+             "dataplane also keeps its existing routes for this time until agents confirm them.",
          .change = Change::kLive,
          .max = 3600,
          .unit = "s"}},
@@ -170,7 +170,7 @@ inline constexpr std::tuple kClusterKeys{
          .fallback = "<state-dir>/cluster.keys"}},
     Key{"verify-incoming",
         &Cluster::verify_incoming,
-        {.help = "Refuse unencrypted traffic; set to false only while encryption is being "
+        {.help = "Reject unencrypted traffic; set to false only while encryption is being "
                  "introduced."}},
     Key{"verify-outgoing",
         &Cluster::verify_outgoing,
@@ -188,7 +188,7 @@ inline constexpr std::tuple kClusterKeys{
     Key{"dead-after-ms",
         &Cluster::dead_after_ms,
         {.help = "Time without a response after which the dataplane treats another router as dead, "
-                 "including routers in peers. It then uses another link to that router, or refuses "
+                 "including routers in peers. It then uses another link to that router, or rejects "
                  "messages to it. Routers probe one another six times within this time. 0: no "
                  "probes. Use a higher value if dataplanes share their cores with other programs. "
                  "With profile 'wan', the default is 1000.",

@@ -21,15 +21,15 @@ inline constexpr std::tuple kRouteKeys{
          .network = true}},
     Key{"via",
         &StaticRoute::via,
-        {.help = "Next hops. Several, also in several entries for the same network, share the "
-                 "messages. An IPv4 network may have IPv6 next hops.",
+        {.help = "Next hops. Traffic is balanced across all next hops of a network, even if they "
+                 "are in separate entries. An IPv4 network may have IPv6 next hops.",
          .change = Change::kLive,
          .max_items = kMaxNextHops,
          .required = true}},
     Key{"port",
         &StaticRoute::port,
-        {.help = "Port at which the next hops are. Needed if they are link-local, or in no subnet "
-                 "of a port.",
+        {.help = "Port through which the next hops are reached. Needed if they are link-local, or "
+                 "in no subnet of a port.",
          .change = Change::kLive,
          .syntax = &kPortName,
          .omit_empty = true}},

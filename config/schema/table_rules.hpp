@@ -57,10 +57,10 @@ inline constexpr std::tuple kRuleKeys{
          .syntax = &kRuleDestination}},
     Key{"action",
         &ContentRule::action,
-        {.help = "What happens to a message that matches. drop: it is refused; count: it is "
+        {.help = "What happens to a message that matches. drop: it is rejected; count: it is "
                  "counted and delivered as usual; class: it gets another traffic class; limit: it "
-                 "is refused if matching messages exceed a rate; steer: it is sent to a capability "
-                 "instead; mirror: a copy is sent to a capability.",
+                 "is rejected if matching messages exceed a rate; steer: it is sent to a "
+                 "capability instead; mirror: a copy is sent to a capability.",
          .change = Change::kLive,
          .required = true}},
     Key{"class",

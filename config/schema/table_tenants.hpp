@@ -38,8 +38,8 @@ inline constexpr std::tuple kTenantKeys{
          .omit_empty = true}},
     Key{"previous-token-key",
         &Tenant::previous_token_key,
-        {.help = "A second key, for a change of the key: its tokens and passes are accepted, but "
-                 "none are made with it. When a key is removed, its leases end at once.",
+        {.help = "A second key, for key rotation: its tokens and passes are accepted, but none are "
+                 "issued with it. When a key is removed, its leases are terminated immediately.",
          .change = Change::kLive,
          .secret = true,
          .omit_empty = true}},
@@ -51,19 +51,20 @@ inline constexpr std::tuple kTenantKeys{
          .omit_empty = true}},
     Key{"tokens",
         &Tenant::tokens,
-        {.help = "Whether agents may register with tokens, which never end and may offer anything. "
-                 "false: only with passes.",
+        {.help = "Whether agents may register with tokens, which never expire and may offer any "
+                 "capability. false: only with passes.",
          .change = Change::kLive}},
     Key{"seal",
         &Tenant::seal,
-        {.help = "Whether agents with passes encrypt their calls and prove who they are. offered: "
-                 "they do if both can, and otherwise go on in clear. required: agents that cannot "
-                 "are refused. Change it by one step at a time, on all routers.",
+        {.help = "End-to-end encryption and authentication of calls between agents with passes. "
+                 "offered: calls are encrypted if both agents support it, and are plaintext "
+                 "otherwise. required: agents that cannot encrypt are rejected. Change it by one "
+                 "step at a time, on all routers.",
          .change = Change::kLive}},
     Key{"seal-readable",
         &Tenant::seal_readable,
-        {.help = "Sealed payloads are proven but not encrypted, so that the patterns of content "
-                 "rules can read them.",
+        {.help = "Sealed payloads are authenticated but not encrypted, so that the patterns of "
+                 "content rules can read them.",
          .change = Change::kLive}},
     Key{"allow",
         &Tenant::allow,
@@ -105,16 +106,15 @@ inline constexpr std::tuple kTenantKeys{
          .unit = "MiB"}},
     Key{"agents",
         &Tenant::agents,
-        {.help =
-             "Maximum number of agents of the tenant at this router. With a limit, the tenant also "
-             "leaves the others their part of dataplane.members and dataplane.adjacencies. 0: "
-             "only store.agents limits it.",
+        {.help = "Maximum number of agents of the tenant at this router. With a limit, the tenant "
+                 "also cannot use the other tenants' share of dataplane.members and "
+                 "dataplane.adjacencies. 0: only store.agents limits it.",
          .change = Change::kLive,
          .max = 1'000'000'000}},
     Key{"names",
         &Tenant::names,
-        {.help = "Names that the tenant's agents may register, and those of other tenants may not. "
-                 "If any tenant has some, no agent can register without a name.",
+        {.help = "Agent names that are reserved for this tenant. Its agents may register only "
+                 "these names. If any tenant reserves names, no agent can register without a name.",
          .change = Change::kLive,
          .syntax = &kAgentPattern,
          .max_items = 256}},

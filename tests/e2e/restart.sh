@@ -115,7 +115,7 @@ for source in elsewhere store; do
 done
 mv /run/r/state/store "$work/away"
 check "a missing store is no first start" start_refused "$work/r.yaml" \
-  'has no store, but this router has had one.*rm /run/r/state/store.expected'
+  'has no store, but this router had one before.*rm /run/r/state/store.expected'
 check "nor can it be backed up" refused 'no backup was written.*has no store' \
   "$sluice" --config "$work/r.yaml" backup "$work/none"
 rm /run/r/state/store.expected

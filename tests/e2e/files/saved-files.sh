@@ -79,7 +79,7 @@ editcap -s 380 plain.pcap long.pcapng
 is "a frame counts if it has all that rules see" "$(tested long.pcapng .messages)" 1000
 mergecap -a -w - cut.pcapng plain.pcap | gzip >mixed.gz
 loads=("$loadtest" --in net_null0 --out net_null1 --core 1023)
-check "the load test reads the same forms" says 'left out 1000 of 2000 frames: cut' "${loads[@]}" mixed.gz
+check "the load test reads the same forms" says 'left out 1000 of 2000 frames: truncated' "${loads[@]}" mixed.gz
 
 # ---- Limits. A sanitizer needs more address space than this.
 limited() { (

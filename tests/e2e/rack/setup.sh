@@ -71,7 +71,7 @@ check "at once, and the first port waits for no restart" \
 
 with_device() { sed "s/device: eth2/device: $1/" /etc/sluice/sluice.yaml >/etc/sluice/try.yaml; }
 with_device eth9
-check "config check refuses a name that the machine lacks" says 1 "no interface or card 'eth9'" \
+check "config check refuses a name that the machine lacks" says 1 "no interface or NIC 'eth9'" \
   config check /etc/sluice/try.yaml
 with_device net_bonding0
 check "and a device that no machine has" says 1 'try.yaml:[0-9]+:[0-9]+: ports\[2\].device' \

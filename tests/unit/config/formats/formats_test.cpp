@@ -136,7 +136,7 @@ TEST(Tables, WhatIsDoubtfulIsNamed) {
             (Texts{"the header has no column capabilities, and the column 'capabilites' is ignored",
                    "2:a|1|e||y"}));
   EXPECT_EQ(rows_in("name,tenant,endpoint,Tenant\n"),
-            Texts{"the header has the column tenant twice; the first one counts"});
+            Texts{"the header has the column tenant twice; the first one is used"});
   EXPECT_EQ(rows_in("name,tenant,endpoint\n\"a,1,e\nb,1,e\n\"c\",1,e\n\"d\"x,1,e\n\"e,1,e\nf,1,e"),
             (Texts{"2:a quoted value has no closing quote", "3:b|1|e||", "4:c|1|e||",
                    "5:text follows a quoted value", "6:a quoted value has no closing quote",
@@ -302,15 +302,15 @@ TEST(Captures, AFileThatEndsAnywhereSaysSo) {
     EXPECT_EQ(found_in(file.substr(0, bytes)),
               bytes < 24    ? "F is not a capture file of tcpdump or Wireshark"
               : bytes == 24 ? "0"
-                            : "0 F is cut short after frame 0; nothing behind that was read");
+                            : "0 F is truncated after frame 0; the rest of the file was not read");
   }
   EXPECT_EQ(found_in(file + std::string(64, '\0')),
-            "1 F is damaged after frame 1; nothing behind that was read");
+            "1 F is damaged after frame 1; the rest of the file was not read");
   EXPECT_EQ(found_in(pcapng(false) + words({0xbad, 12, 16})),
-            "3 F is damaged after frame 3; nothing behind that was read");
+            "3 F is damaged after frame 3; the rest of the file was not read");
   const std::string packed = gzip(file);
   for (std::size_t bytes = 2; bytes < packed.size(); ++bytes)
-    EXPECT_TRUE(found_in(packed.substr(0, bytes)).contains("damaged or cut short")) << bytes;
+    EXPECT_TRUE(found_in(packed.substr(0, bytes)).contains("damaged or truncated")) << bytes;
   EXPECT_EQ(found_in("\x28\xb5\x2f\xfd...."), "F is compressed with zstd; unpack it first");
 }
 

@@ -34,7 +34,8 @@ TEST(Bonds, APortHasADeviceOrMembers) {
   expect_mistake(file_of(kCards + ", device: net_null0"), "cannot be combined with device");
   expect_mistake(file_of("members: []"), "ports[0].members: is empty");
   expect_mistake(file_of("members: 0000:3b:00.0"), "ports[0].members: must be a list");
-  expect_mistake(file_of("members: [net_tap0]"), "ports[0].members[0]: net_tap has no cable");
+  expect_mistake(file_of("members: [net_tap0]"),
+                 "ports[0].members[0]: net_tap has no physical link");
 }
 
 TEST(Bonds, KeysWithoutEffectAreRefused) {

@@ -25,7 +25,7 @@ TEST(Burst, IsRoundedUpToWhatCardsCanReceive) {
     EXPECT_EQ(checked.warnings.size(), burst % 8 == 0 ? 0U : 1U) << burst;
   }
   EXPECT_EQ(to_string(check_text(with_dataplane("burst: 12"), "f").warnings.at(0)),
-            "f:3:10: dataplane.burst: 12 is taken as 16, because network cards receive in groups "
+            "f:3:10: dataplane.burst: 12 is rounded up to 16, because NICs receive in groups "
             "of 8; write 16");
 }
 

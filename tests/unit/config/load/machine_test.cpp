@@ -85,7 +85,7 @@ TEST_F(Machine, AStoreThatTheNextStartWouldMiss) {
   std::ofstream(store_mark(folder_ + "/state")) << folder_ << "/old\n";
   EXPECT_TRUE(found(changed, Files::kStart)
                   .starts_with("store.directory: " + folder_ +
-                               "/new has no store, but this router has had one in " + folder_));
+                               "/new has no store, but this router had one before in " + folder_));
   EXPECT_EQ(found(changed), "") << "it may be moved after the commit";
   EXPECT_TRUE(found(same, Files::kStart).contains("/old has no store"));
   EXPECT_EQ(found(same), "") << "a running router still reloads";
