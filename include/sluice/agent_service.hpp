@@ -101,7 +101,8 @@ class Service {
   // other handlers may wait for this one, so they get only a moment.
   void end_from_within() {
     constexpr std::chrono::seconds kMoment(1);
-    constexpr std::string_view kText = "the other program has ended while it handled this request";
+    constexpr std::string_view kText =
+        "the other program exited while it was handling this request";
     std::unique_lock<std::mutex> lock(mutex_);
     ended_by_ = std::this_thread::get_id();
     sluice_drain(agent_);
@@ -161,7 +162,8 @@ class Service {
       const Error refusal(error);
       (*handler)(&refusal);
     } else {
-      std::fprintf(stderr, "sluice: this agent gets no messages: %s\n", sluice_error_text(&error));
+      std::fprintf(stderr, "sluice: this agent cannot receive messages: %s\n",
+                   sluice_error_text(&error));
     }
   }
 
@@ -219,7 +221,7 @@ class Service {
     const auto [handler, admits] = find_handler(*event.message);
     if (!admits) {
       return AnyHandler::refuse(agent_, Message(event.message),
-                                "this agent takes no such message from this caller", 403);
+                                "this agent does not accept this message from this caller", 403);
     }
     if (handler && !handler->reads() && (event.message->flags & SLUICE_PART) != 0) {
       // This handler needs whole messages, so the library collects the parts and then delivers the

@@ -92,7 +92,7 @@ TestReply test_handle(Handler handler, TestMessage&& message) {
   const AnyHandler any(std::move(handler), nullptr);
   const TestMessage request(std::move(message));
   if (!any.reads() && (request.get()->flags & SLUICE_PART) != 0) {
-    throw std::invalid_argument("a message in parts needs a handler that takes a Reader");
+    throw std::invalid_argument("a streamed message needs a handler that takes a Reader");
   }
   any.handle(nullptr, request);
   return request.reply();

@@ -18,7 +18,7 @@ void try_text(std::string_view text) {
   if (!pass) {
     constexpr std::array<std::string_view, 4> kAll = {
         "this is not a pass, which begins with 'sluice-pass1.'", "the pass is too long",
-        "the pass is cut short or damaged; copy all of it again",
+        "the pass is truncated or damaged; copy all of it again",
         "the pass is damaged: its claims cannot be read"};
     FUZZ_REQUIRE(std::ranges::find(kAll, pass.error().message()) != kAll.end());
     return;

@@ -63,7 +63,7 @@ Result<Identity> identity_of(const sluice_options& options) {
     if (auto ok = set_identity(identity, key, value); !ok) return std::unexpected(ok.error());
   }
   if (options.tenant > UINT16_MAX) {
-    return fail(ErrorCode::kInvalidArgument, "a tenant is a number from 1 to 65535");
+    return fail(ErrorCode::kInvalidArgument, "the tenant must be a number from 1 to 65535");
   }
   if (options.tenant != 0) identity.tenant = static_cast<std::uint16_t>(options.tenant);
   if (options.compress != 0) identity.compress = options.compress;
@@ -109,18 +109,20 @@ bool prepare(sluice_agent* agent, const char* to, const void* data, std::size_t 
   const bool is_sure = (call.flags & SLUICE_ANSWER_WANTED) == 0;
   if (target->all && is_sure) {
     return tell(error, SLUICE_INVALID,
-                "a message to all members cannot be confirmed: use sluice_post(), or request "
+                "a message to all replicas cannot be acknowledged: use sluice_post(), or request "
                 "replies"),
            false;
   }
   constexpr std::size_t kOnePiece = 1000;  // fits into one datagram on nearly every path
   if (target->all && size > kOnePiece) {
-    return tell(error, SLUICE_TOO_LARGE, "a message to all members can be at most 1000 bytes long"),
+    return tell(error, SLUICE_TOO_LARGE,
+                "a message to all replicas can be at most 1000 bytes long"),
            false;
   }
   const bool in_parts = (call.flags & SLUICE_MORE) != 0;
   if (target->all && in_parts) {
-    return tell(error, SLUICE_INVALID, "a message to all members cannot be sent in parts"), false;
+    return tell(error, SLUICE_INVALID, "a message to all replicas cannot be streamed in chunks"),
+           false;
   }
   return true;
 }
@@ -153,7 +155,7 @@ bool prepare(sluice_agent* agent, const sluice_call& given, CallOptions& call,
   call.user = given.user;
   if ((given.flags & SLUICE_PRIORITY) != 0) {
     if (given.priority > SLUICE_HIGHEST_PRIORITY)
-      return tell(error, SLUICE_INVALID, "a priority is a number from 0 to 7"), false;
+      return tell(error, SLUICE_INVALID, "the priority must be a number from 0 to 7"), false;
     call.priority = static_cast<std::uint8_t>(given.priority);
   }
   if ((given.flags & SLUICE_PATIENT) != 0) {
@@ -318,7 +320,7 @@ int sluice_request(sluice_agent* agent, const char* to, const void* data, size_t
     if (!prepare(agent, to, data, size, timeout_ms, call, error)) return kFailed;
     if (call.to.all) {
       return tell(error, SLUICE_INVALID,
-                  "a request to all members gets several replies: use sluice_submit()");
+                  "a request to all replicas gets several replies: use sluice_submit()");
     }
     call.payload = Payload::borrow(bytes_of(data, size));
     Event event = agent->core->run(std::move(call));
@@ -335,7 +337,8 @@ uint64_t sluice_submit(sluice_agent* agent, const sluice_call* given, sluice_err
     const sluice_call& all = *known;
     if ((all.flags & SLUICE_UNCONFIRMED) != 0) {
       return tell(error, SLUICE_INVALID,
-                  "a call is always confirmed; to send without confirmation, use sluice_post()"),
+                  "a call is always acknowledged; to send without acknowledgement, use "
+                  "sluice_post()"),
              0;
     }
     CallOptions call;
@@ -380,17 +383,19 @@ int sluice_write(sluice_agent* agent, uint64_t call, const void* data, size_t si
     if (!is_usable(agent, error)) return kFailed;
     if (data == nullptr && size != 0) return tell(error, SLUICE_INVALID, "the data is missing");
     if (size > SLUICE_MAX_MESSAGE_BYTES) {
-      return tell(error, SLUICE_TOO_LARGE, "a part has at most 16 MiB");
+      return tell(error, SLUICE_TOO_LARGE, "a chunk can be at most 16 MiB long");
     }
     switch (agent->core->write(call, bytes_of(data, size), flags)) {
       case ReplyOutcome::kTaken:
         return 0;
       case ReplyOutcome::kFull:
-        return tell(error, SLUICE_WOULD_BLOCK, "the other agent has not taken earlier parts yet");
+        return tell(error, SLUICE_WOULD_BLOCK,
+                    "the other agent has not read the previous chunks yet");
       case ReplyOutcome::kNobodyWaits:
         break;
     }
-    return tell(error, SLUICE_CANCELLED, "the call takes no parts, or has ended");
+    return tell(error, SLUICE_CANCELLED,
+                "the call is not a streaming call, or has already finished");
   });
 }
 
@@ -407,10 +412,10 @@ int sluice_read(sluice_agent* agent, const sluice_message* message, sluice_messa
   return guarded(error, kFailed, [&] {
     if (!is_made_by_hand(message) && !is_usable(agent, error)) return kFailed;
     if (message == nullptr || part == nullptr || (message->flags & SLUICE_PART) == 0) {
-      return tell(error, SLUICE_INVALID, "this message has no further parts");
+      return tell(error, SLUICE_INVALID, "this message has no further chunks");
     }
     Message& first = message_of(message);
-    if (first.was_read) return tell(error, SLUICE_INVALID, "the last part was read already");
+    if (first.was_read) return tell(error, SLUICE_INVALID, "the last chunk has already been read");
     MessagePtr next;
     switch (is_made_by_hand(message) ? read_added_part(first, next)
                                      : agent->core->read(message->id, deadline_of(wait_ms), next)) {
@@ -421,11 +426,12 @@ int sluice_read(sluice_agent* agent, const sluice_message* message, sluice_messa
       case ReadOutcome::kNone:
         return is_usable(agent, error) ? 0 : kFailed;
       case ReadOutcome::kEnd:
-        return tell(error, SLUICE_INVALID, "the last part was read already");
+        return tell(error, SLUICE_INVALID, "the last chunk has already been read");
       case ReadOutcome::kCancelled:
         break;
     }
-    return tell(error, SLUICE_CANCELLED, "the sender has cancelled the message, or is gone");
+    return tell(error, SLUICE_CANCELLED,
+                "the sender has cancelled the message, or has disconnected");
   });
 }
 
@@ -433,14 +439,14 @@ int sluice_join(sluice_agent* agent, sluice_message* message, sluice_error* erro
   return guarded(error, kFailed, [&] {
     if (!is_usable(agent, error)) return kFailed;
     if (message == nullptr || message->id == 0 || (message->flags & SLUICE_PART) == 0) {
-      return tell(error, SLUICE_INVALID, "this message has no further parts");
+      return tell(error, SLUICE_INVALID, "this message has no further chunks");
     }
     struct Lent {  // stays with the program unless the agent has taken it
       MessagePtr message;
       ~Lent() { (void)message.release(); }
     } first{MessagePtr(&message_of(message))};
     if (agent->core->join(first.message)) return 0;
-    return tell(error, SLUICE_INVALID, "further parts were read already");
+    return tell(error, SLUICE_INVALID, "later chunks have already been read");
   });
 }
 

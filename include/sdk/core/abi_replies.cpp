@@ -43,7 +43,7 @@ int answer(sluice_agent* agent, const sluice_message* request, Bytes bytes, std:
   }
   if (bytes.size() > SLUICE_MAX_MESSAGE_BYTES) {
     return tell(error, SLUICE_TOO_LARGE,
-                "a reply can be at most 16 MiB long; send a longer one in parts");
+                "a reply can be at most 16 MiB long; stream a longer reply in chunks");
   }
   Message& message = message_of(request);
   switch (is_made_by_hand(request)
@@ -55,7 +55,7 @@ int answer(sluice_agent* agent, const sluice_message* request, Bytes bytes, std:
         message.is_answered.store(true, std::memory_order_relaxed);  // see is_open_request()
       return 0;
     case ReplyOutcome::kFull:
-      return tell(error, SLUICE_WOULD_BLOCK, "the requester has not read the earlier parts yet");
+      return tell(error, SLUICE_WOULD_BLOCK, "the requester has not read the previous chunks yet");
     case ReplyOutcome::kNobodyWaits:
       break;
   }
@@ -95,7 +95,7 @@ int sluice_fail(sluice_agent* agent, const sluice_message* request, int32_t code
   return guarded(error, kFailed, [&] {
     if (text == nullptr && size != 0) return tell(error, SLUICE_INVALID, "the text is missing");
     if (code < 0 || code > SLUICE_MAX_CODE) {
-      return tell(error, SLUICE_INVALID, "a handler's code is a number from 0 to 32767");
+      return tell(error, SLUICE_INVALID, "a handler's error code must be a number from 0 to 32767");
     }
     const std::string sent = shortened({text, size}, SLUICE_MAX_ERROR_BYTES);
     return answer(agent, request, bytes_of(sent.data(), sent.size()), SLUICE_REFUSE,

@@ -50,7 +50,7 @@ class Recipients : public sluice_recipients {
     for (const Id& id : found.unreachable) {
       add(id, {.reason = SLUICE_UNREACHABLE,
                .retryable = true,
-               .text = "its router cannot reach this agent at present"});
+               .text = "the router cannot reach this agent at the moment"});
     }
     for (const std::string& name : silent_)
       names_.push_back(name.c_str());

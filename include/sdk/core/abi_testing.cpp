@@ -96,7 +96,8 @@ MessagePtr copy_as_message(const void* data, std::size_t size, sluice_error* err
     return tell(error, SLUICE_INVALID, "the data is missing"), nullptr;
   }
   if (size > SLUICE_MAX_MESSAGE_BYTES) {
-    return tell(error, SLUICE_TOO_LARGE, "a message or a part has at most 16 MiB"), nullptr;
+    return tell(error, SLUICE_TOO_LARGE, "a message or a chunk can be at most 16 MiB long"),
+           nullptr;
   }
   MessagePtr message = Message::create(size);
   if (!message) return tell_system(error, "out of memory"), nullptr;
@@ -147,7 +148,8 @@ int sluice_test_add_part(sluice_message* message, const void* data, size_t size,
     const auto requester =
         is_made_by_hand(message) ? TestRequester::of(static_cast<Message&>(*message)) : nullptr;
     if (!requester) {
-      return tell(error, SLUICE_INVALID, "this is no open request of sluice_test_message()");
+      return tell(error, SLUICE_INVALID,
+                  "the message is not an unanswered request from sluice_test_message()");
     }
     MessagePtr part = copy_as_message(data, size, error);
     if (!part) return kFailed;
@@ -163,8 +165,8 @@ int sluice_test_set_caller(sluice_message* message, const char* name, uint32_t t
   return guarded(error, kFailed, [&] {
     if (!is_made_by_hand(message) || name == nullptr || tenant == 0 || tenant > UINT16_MAX) {
       return tell(error, SLUICE_INVALID,
-                  "this needs a request of sluice_test_message(), a name, and a tenant from 1 to "
-                  "65535");
+                  "this function needs a request from sluice_test_message(), a name, and a tenant "
+                  "from 1 to 65535");
     }
     if (auto ok = check_agent_name(name); !ok) return tell(error, ok.error());
     const std::string_view whole = name;
@@ -186,8 +188,8 @@ int sluice_test_set_traceparent(sluice_message* message, const char* traceparent
     const auto context = parse_traceparent(traceparent == nullptr ? "" : traceparent);
     if (!is_made_by_hand(message) || !context) {
       return tell(error, SLUICE_INVALID,
-                  "this needs a request of sluice_test_message(), and a text like "
-                  "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01");
+                  "this function needs a request from sluice_test_message(), and a traceparent "
+                  "such as 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01");
     }
     message_of(message).trace = context;
     return 0;

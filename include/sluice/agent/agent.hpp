@@ -211,7 +211,7 @@ class Agent {
       const auto reply =
           request(failover_.first(), MessageType::kResolve,
                   detail::message_of(*asked).SerializeAsString(), left_until(deadline));
-      if (!reply) return fail(reply.error(), "looking for the agents that a record concerns");
+      if (!reply) return fail(reply.error(), "looking up the subscribers of a record");
       ResolveReply parsed;
       if (!parsed.ParseFromString(*reply)) return fail(ErrorCode::kCorrupt, "unreadable reply");
       if (auto ok = detail::check_reply(parsed.status(), parsed.message()); !ok) {

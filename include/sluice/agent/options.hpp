@@ -80,7 +80,7 @@ inline Result<Id> check_options(const Options& options) {
     if (auto ok = check_agent_name(options.name); !ok) return std::unexpected(ok.error());
   }
   if (options.pass && (options.token || options.name.empty())) {
-    return fail(ErrorCode::kInvalidArgument, "an agent with a pass has a name, and no token");
+    return fail(ErrorCode::kInvalidArgument, "an agent with a pass must have a name and no token");
   }
   if ((options.token || options.pass) && !detail::try_hmac_sha256(Token{}, {})) {
     return fail(ErrorCode::kInternal,

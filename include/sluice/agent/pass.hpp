@@ -104,14 +104,15 @@ constexpr std::uint32_t pass_warning_s(std::uint32_t issued_s, std::uint32_t exp
 inline std::string pass_warning(const PassClaims& claims, std::uint64_t epoch_s) {
   if (epoch_s < pass_warning_s(claims.issued_s, claims.expires_s)) return {};
   return "pass " + pass_id_text(claims.id) + " of " + claims.service +
-         (epoch_s < claims.expires_s ? " ends at " : " ended at ") +
+         (epoch_s < claims.expires_s ? " expires at " : " expired at ") +
          pass_date_text(claims.expires_s) + "; replace it with one from 'sluice pass create'";
 }
 
 // Returns what a program should be told after RegisterReply.previous_key.
 inline std::string previous_key_warning(bool has_pass) {
   return std::string("this agent's ") + (has_pass ? "pass" : "token") +
-         " was made with the tenant's previous key, and ends when that is removed; replace it";
+         " was made with the tenant's previous key, and becomes invalid when that key is removed; "
+         "replace it";
 }
 
 // Returns the text with stars in place of passes, which users give by mistake as names or paths.
@@ -193,8 +194,9 @@ inline Status check_tool_pattern(std::string_view pattern) {
       std::ranges::all_of(tool, is_plain)) {
     return {};
   }
-  return detail::bad_pass("a tool is given as SERVER/TOOL, with '*' only at the end, not as '" +
-                          std::string(pattern) + "'");
+  return detail::bad_pass(
+      "a tool must be given as SERVER/TOOL, with '*' only at the end, not as '" +
+      std::string(pattern) + "'");
 }
 
 // Fails unless a router could accept these claims. The errors repeat the claims, so they are for
@@ -211,7 +213,7 @@ inline Status check_claims(const PassClaims& claims) {
     return ok;
   }
   if (claims.id == 0) return bad_pass("a pass needs an id");
-  if (claims.expires_s <= claims.issued_s) return bad_pass("a pass must end after it is issued");
+  if (claims.expires_s <= claims.issued_s) return bad_pass("a pass must expire after it is issued");
   if (claims.weight == 0 || claims.weight > kMaxPassWeight) {
     return bad_pass("the weight of a pass must be 1 to 1000");
   }
@@ -338,7 +340,7 @@ inline Result<Pass> parse_pass(std::string_view text) {
   auto bytes = detail::from_base64url(text.substr(0, dot));
   const auto secret = detail::from_base64url(text.substr(std::min(dot + 1, text.size())));
   if (!bytes || !secret || secret->size() != sizeof(Token)) {
-    return detail::bad_pass("the pass is cut short or damaged; copy all of it again");
+    return detail::bad_pass("the pass is truncated or damaged; copy all of it again");
   }
   auto claims = read_claims(*bytes);
   if (!claims) return std::unexpected(claims.error());
@@ -420,8 +422,8 @@ inline std::size_t pass_bytes(const std::optional<Pass>& pass, std::string_view 
 // Fails unless an agent of this name and tenant can use the pass.
 inline Status check_holder(const PassClaims& claims, std::string_view name, std::uint16_t tenant) {
   if (tenant != claims.tenant) {
-    return detail::bad_pass("the pass is of tenant " + std::to_string(claims.tenant) +
-                            ", not of tenant " + std::to_string(tenant));
+    return detail::bad_pass("the pass belongs to tenant " + std::to_string(claims.tenant) +
+                            ", not to tenant " + std::to_string(tenant));
   }
   if (!instance_of(claims.service, name).empty()) return {};
   return detail::bad_pass("the pass is for the names " + claims.service + "/*, not for '" +
@@ -477,9 +479,10 @@ inline std::string user_of_instance(std::string_view instance) {
 
 // Returns the error for a refusal with BAD_TOKEN that lacks RegisterReply.knows_passes.
 inline Error passes_unknown() {
-  return {ErrorCode::kPermissionDenied,
-          "the router refused: its release is too old to know passes; upgrade it, or use a token",
-          ErrorSource::kRemote, false};
+  return {
+      ErrorCode::kPermissionDenied,
+      "the router refused: its release is too old to support passes; upgrade it, or use a token",
+      ErrorSource::kRemote, false};
 }
 
 }  // namespace sluice::agent

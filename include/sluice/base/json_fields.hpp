@@ -135,7 +135,7 @@ class JsonFields {
           static_cast<std::size_t>(std::ranges::find_if(plain, is_control) - plain.begin());
       if (const std::size_t bad = std::min(control, find_bad_utf8(plain)); bad != plain.size()) {
         at_ += bad;
-        return stop(bad == control ? "a line break or tab in a text must be written as \\n or \\t"
+        return stop(bad == control ? "a line break or tab in a string must be written as \\n or \\t"
                                    : "this byte is not valid UTF-8");
       }
       out += plain;
@@ -143,7 +143,7 @@ class JsonFields {
       if (peek() == '"') return ++at_, true;
       if (at_ < text_.size() && !read_escape(out)) return false;
     }
-    return stop("the text has no closing quote");
+    return stop("the string has no closing quote");
   }
 
   bool read_escape(std::string& out) {

@@ -28,7 +28,7 @@ namespace sluice {
   X(kUnknownType, "unknown_type", "unknown message type", kNone)                              \
   X(kReservedBits, "reserved_bits", "a reserved bit or field is not zero", kNone)             \
   X(kHopLimit, "hop_limit", "hop limit reached zero", kHopLimit)                              \
-  X(kExpired, "expired", "lifetime ended", kExpired)                                          \
+  X(kExpired, "expired", "lifetime expired", kExpired)                                        \
   X(kTypeNotAllowed, "type_not_allowed", "type not allowed on this port", kNone)              \
   X(kSourceDenied, "source_denied", "source id not registered from that address and port",    \
     kSourceDenied)                                                                            \
@@ -61,7 +61,7 @@ namespace sluice {
   X(kRuleLimit, "rule_limit", "exceeds the rate of a content rule", kRateLimited)             \
   X(kRulesLoading, "rules_loading", "the content rules of its tenant are still being loaded", \
     kCongested)                                                                               \
-  X(kReportLimited, "report_limited", "too many reports of calls", kNone)
+  X(kReportLimited, "report_limited", "too many call reports", kNone)
 
 enum class DropReason : std::uint8_t {
 #define SLUICE_X(name, label, text, notice) name,

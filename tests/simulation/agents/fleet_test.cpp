@@ -21,7 +21,7 @@ constexpr std::size_t kMixtures = 8;  // runs with several faults, after one wit
 const char* cause_in_errors(Fault fault) {
   if (fault == Fault::kNoRate) return "rate";
   if (fault == Fault::kNoRouter) return "no router answer";
-  return fault == Fault::kCallersFreeze ? "stood still" : nullptr;
+  return fault == Fault::kCallersFreeze ? "was stalled" : nullptr;
 }
 
 void check_failures(const Ledger& ledger, Fault only) {

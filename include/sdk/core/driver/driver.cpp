@@ -52,14 +52,13 @@ Status Driver::post(const Target& to, Bytes payload, std::uint16_t type, std::ui
                     const PostOptions& options) {
   if (const Error* denial = session_.denial()) return std::unexpected(*denial);
   if (sealer_) {
-    return fail(
-        ErrorCode::kInvalidArgument,
-        "this agent has payload-keys, and a datagram without confirmation cannot be encrypted");
+    return fail(ErrorCode::kInvalidArgument,
+                "this agent has payload-keys, and an unacknowledged datagram cannot be encrypted");
   }
   const std::size_t most = engine_.options().datagram_bytes - kEnvelopeBytes;
   if (payload.size() > most) {
     return fail(ErrorCode::kExhausted, "a datagram can have at most " + std::to_string(most) +
-                                           " bytes; send longer messages with confirmation");
+                                           " bytes; send longer messages with acknowledgement");
   }
   engine_.count_post(options, now_ns);
   if (engine_.options().seal == Seal::kRequired) {
@@ -95,8 +94,8 @@ Status Driver::allow(const char* capability,
     list = std::move(*parsed);
     if (!channels_.is_on()) {
       warn({.reason = SLUICE_DENIED,
-            .text = "this agent allows only some callers, so it refuses all while it does not "
-                    "seal: " +
+            .text = "this agent restricts its callers, so it rejects all calls while it does not "
+                    "seal (encrypt): " +
                     engine_.options().seal_problem});
     }
   }

@@ -41,7 +41,7 @@ Result<CallerList> CallerList::parse(std::span<const std::string> patterns,
                                      std::uint16_t own_tenant) {
   constexpr std::size_t kMost = 1000;
   if (patterns.empty() || patterns.size() > kMost) {
-    return fail(ErrorCode::kInvalidArgument, "a list of callers has 1 to 1000 services");
+    return fail(ErrorCode::kInvalidArgument, "a list of callers must have 1 to 1000 services");
   }
   CallerList list;
   for (const std::string& pattern : patterns) {
@@ -56,8 +56,8 @@ Result<CallerList> CallerList::parse(std::span<const std::string> patterns,
     if (!ok) {
       return fail(ErrorCode::kInvalidArgument,
                   "'" + agent::without_passes(pattern.substr(0, kMaxNameBytes)) +
-                      "' is no caller; name a service without its instance, as in acme/prod/web, "
-                      "acme/*/web or acme/**, and add @2 for one of tenant 2");
+                      "' is not a valid caller; name a service without its instance, as in "
+                      "acme/prod/web, acme/*/web or acme/**, and add @2 for a service of tenant 2");
     }
     list.entries_.push_back(std::move(entry));
   }

@@ -97,7 +97,7 @@ void Engine::begin(Call& call, std::uint64_t now_ns) {
     if (call.is_direct && !fits) {
       return fail(call,
                   {.reason = SLUICE_TOO_LARGE,
-                   .text = "on this path, a message to all members can have at most " +
+                   .text = "on this path, a message to all replicas can have at most " +
                            std::to_string(piece_bytes()) + " bytes"},
                   now_ns);
     }
@@ -218,7 +218,7 @@ void Engine::advance(Call& call, std::uint64_t now_ns) {
     return fail(call,
                 {.reason = SLUICE_CANCELLED,
                  .delivered = was_delivered(call),
-                 .text = "nobody waits any longer for the request that this call was made for"},
+                 .text = "nobody is waiting for the parent request of this call any more"},
                 now_ns);
   }
   const bool is_late = now_ns >= call.options.deadline_ns;

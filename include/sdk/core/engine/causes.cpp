@@ -60,7 +60,7 @@ Failure Engine::timeout_of(const Call& call) const {
     failure.text = with_cause(call, "no reply within the time limit");
   } else if (call.was_busy) {
     failure.reason = SLUICE_BUSY;
-    failure.text = "the other agent has no room for more messages at the moment";
+    failure.text = "the other agent is busy and cannot accept more messages at the moment";
   } else if (call.missing_ns != 0) {
     failure.reason = SLUICE_UNREACHABLE;
     const bool is_certain = failure.delivered == SLUICE_NOT_DELIVERED;
@@ -83,11 +83,11 @@ Failure Engine::timeout_of(const Call& call) const {
 std::string Engine::why_missing(const Call& call) const {
   if (call.options.to.capability && call.peer != nullptr) {
     const std::string name = name_of(call);
-    return "; the chosen member" + (name.empty() ? name : " of" + name) + " has gone";
+    return "; the chosen replica" + (name.empty() ? name : " of" + name) + " has disconnected";
   }
   return name_of(call) +
          (call.options.is_member
-              ? "; this agent is its only member, and never gets a message from itself"
+              ? "; this agent is its only member, and never receives its own messages"
               : "");
 }
 
@@ -112,12 +112,12 @@ std::string Engine::with_cause(const Call& call, std::string text) const {
 // Returns an empty text if no cause is known.
 std::string Engine::cause_of(const Call& call) const {
   if (resumed_ns_ > call.started_ns) {
-    return "this program stood still for " + std::to_string(stood_still_ns_ / kNsPerMs) + " ms";
+    return "this program was stalled for " + std::to_string(stood_still_ns_ / kNsPerMs) + " ms";
   }
   if (options_.is_router_silent) return "no router answers";
   if (outage_ns_ > call.started_ns) return "no router answered for a while";
   if (options_.seal == Seal::kRequired && !options_.seal_problem.empty())
-    return "this agent cannot seal: " + options_.seal_problem;
+    return "this agent cannot seal (encrypt): " + options_.seal_problem;
   if (call.state == Call::State::kOffering && call.hindrance != nullptr) return call.hindrance;
   const bool is_sent = call.state == Call::State::kWaiting && !call.upload;
   std::uint32_t too_long = call.peer == nullptr ? 0 : call.peer->sender.size().blocked();
@@ -129,7 +129,7 @@ std::string Engine::cause_of(const Call& call) const {
            " bytes do not reach the other agent; check the MTU of the path";
   }
   if (limited_ns_ >= call.started_ns) {
-    return "the router drops messages above the rate of the tenant or of a rule";
+    return "the router drops messages that exceed the rate limit of the tenant or of a rule";
   }
   if (is_sent || call.notice == NoticeReason::kNone || call.notice == NoticeReason::kTooBig) {
     return {};

@@ -21,7 +21,7 @@ Failure failure_of(RefuseReason reason) {
     case RefuseReason::kAbandoned:
       failure.reason = SLUICE_LOST_CONTACT;
       failure.retryable = true;
-      failure.text = "the other agent has waited too long for the rest of the message";
+      failure.text = "the other agent timed out waiting for the rest of the message";
       break;
     case RefuseReason::kClock:
       failure.text = "the clocks of the two agents differ by more than a minute; synchronise them";
@@ -38,7 +38,7 @@ Failure failure_of(RefuseReason reason) {
     default:
       failure.reason = SLUICE_BUSY;
       failure.retryable = true;
-      failure.text = "the other agent has no room for more messages at the moment";
+      failure.text = "the other agent is busy and cannot accept more messages at the moment";
   }
   return failure;
 }
@@ -375,8 +375,8 @@ void Engine::take_echo(const Envelope& envelope, std::uint64_t now_ns) {
     fail(*call,
          {.reason = SLUICE_REFUSED,
           .delivered = call->first_contact != 0 ? SLUICE_NOT_DELIVERED : SLUICE_MAYBE_DELIVERED,
-          .text = "the other agent does not acknowledge messages; it takes only single datagrams, "
-                  "as from the library's post or 'sluice send'"},
+          .text = "the other agent does not acknowledge messages; it accepts only single "
+                  "datagrams, as from the library's post or 'sluice send'"},
          now_ns);
   }
 }

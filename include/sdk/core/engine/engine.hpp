@@ -261,7 +261,7 @@ class Engine {
   static constexpr std::uint32_t kMostParts = 64;             // parts of a message in flight
   static constexpr std::uint64_t kMostBytes = 4 << 20;        // bytes of these parts
   static constexpr char kCannotSeal[] =
-      "the other agent cannot seal, which this agent's tenant or pass requires";
+      "the other agent cannot seal (encrypt) calls, which this agent's tenant or pass requires";
 
   // Limits for the use of the memory, in eighths: a message or part is accepted only if the total
   // then stays below the limit for its kind. What the program is waiting for has the highest limit,

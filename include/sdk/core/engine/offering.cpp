@@ -174,7 +174,7 @@ void Engine::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t
     return fail(call,
                 {.reason = SLUICE_UNREACHABLE,
                  .retryable = true,
-                 .text = "not delivered: this member has left the capability"},
+                 .text = "not delivered: this replica no longer serves the capability"},
                 now_ns);
   }
   call.was_busy = true;

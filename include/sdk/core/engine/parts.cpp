@@ -43,7 +43,7 @@ ReplyOutcome Engine::write(std::uint64_t id, Payload& payload, std::uint32_t fla
     fail(*call,
          {.reason = SLUICE_BUSY,
           .retryable = true,
-          .text = "no memory at the moment to join the parts, which the other agent's older "
+          .text = "not enough memory to combine the chunks, which the other agent's older "
                   "libsluice-agent requires"},
          now_ns);
     return ReplyOutcome::kNobodyWaits;
@@ -94,8 +94,8 @@ void Engine::collect(Call& call, std::uint64_t now_ns) {
   if (size > SLUICE_MAX_MESSAGE_BYTES) {
     return fail(call,
                 {.reason = SLUICE_TOO_LARGE,
-                 .text = "the other agent has an older libsluice-agent, which takes parts only "
-                         "joined, with at most 16 MiB"},
+                 .text = "the other agent has an older libsluice-agent, which accepts chunks only "
+                         "as one message of at most 16 MiB"},
                 now_ns);
   }
   set_timer(call, now_ns);
@@ -228,7 +228,7 @@ void Engine::hand_over_whole(Request& request) {
   const Rank turn = first.turn;
   MessagePtr whole = input.bytes <= SLUICE_MAX_MESSAGE_BYTES ? joined(input) : nullptr;
   if (!whole) {
-    constexpr std::string_view kText = "the other agent has no room for the whole message";
+    constexpr std::string_view kText = "the other agent cannot buffer the whole message";
     tally_.count(Counter::kRefusedOther);
     return send_error(request, kText, 0);
   }

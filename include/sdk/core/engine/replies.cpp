@@ -81,7 +81,7 @@ void Engine::end_collection(Call& call, std::uint64_t now_ns) {
   }
   failure.retryable = failure.reason != SLUICE_REFUSED;
   failure.text = shortened(std::to_string(failed) + " of " + std::to_string(call.replies.size()) +
-                               " members gave no whole reply:" + failure.text,
+                               " replicas sent no complete reply:" + failure.text,
                            SLUICE_MAX_ERROR_BYTES);
   fail(call, std::move(failure), now_ns);
 }
@@ -100,7 +100,7 @@ void Engine::hand_over_parts(Call& call, Reply& reply, std::uint64_t now_ns) {
             call,
             {.reason = SLUICE_TOO_LARGE,
              .delivered = SLUICE_DELIVERED,
-             .text = "the reply is too large to be received as a whole; request it in parts"},
+             .text = "the reply is too large to be received as a whole; request it as a stream"},
             now_ns);
       }
       if (!is_last) continue;

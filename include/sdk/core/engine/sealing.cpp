@@ -72,7 +72,8 @@ bool Engine::may_take(Call& call, const Peer& member) {
   if (!member.caller || !name || access_.may_serve(*member.caller, *name)) return true;
   tally_.count(Counter::kRefusedMember);
   ++call.members;
-  call.hindrance = "an agent has answered whose pass or tenant may not offer the capability";
+  call.hindrance =
+      "the agent that answered may not offer the capability; its pass or tenant does not allow it";
   return false;
 }
 
@@ -124,11 +125,14 @@ Failure Engine::denial_of(const Call& call, std::uint16_t why) const {
                             (callee.empty() ? " this agent" : callee);
   Failure failure{.reason = SLUICE_DENIED, .delivered = SLUICE_NOT_DELIVERED};
   if (why == denied_type::kClear) {
-    failure.text = "the other agent takes only sealed messages" +
-                   (callee.empty() ? callee : " for" + callee) + ", and this one came in clear" +
+    failure.text = "the other agent accepts only sealed messages (end-to-end encryption)" +
+                   (callee.empty() ? callee : " for" + callee) +
+                   ", and this message was plaintext" +
                    (options_.seal_problem.empty() ? "" : ": " + options_.seal_problem);
   } else if (why == denied_type::kPass) {
-    failure.text = begin + ": its pass allows only the capabilities of its --call, by their names";
+    failure.text =
+        begin +
+        ": its pass allows only calls to the capabilities listed with --call, addressed by name";
   } else {
     failure.text = begin + ": it is not among the callers that the other agent allows";
   }

@@ -174,7 +174,7 @@ Result<Core::Destination> Core::destination_of(std::string_view text) {
       return fail(
           ErrorCode::kInvalidArgument,
           id.error().message() +
-              "; to address a capability, put @ (any member) or * (all members) before its name");
+              "; to address a capability, put @ (any replica) or * (all replicas) before its name");
     }
     target.id = *id;
   } else {

@@ -82,7 +82,7 @@ Attachment::~Attachment() {
 // ---- Attaching: the router greets, and the program asks for the router's MAC address.
 
 void Attachment::go_on(std::uint64_t now_ns) {
-  if (reader_.is_broken()) return detach("the router has damaged the shared memory", now_ns);
+  if (reader_.is_broken()) return detach("the router has corrupted the shared memory", now_ns);
   if (std::exchange(has_lost_router_, false)) {
     return detach("the router has closed " + socket_, now_ns);
   }
@@ -138,7 +138,8 @@ void Attachment::read_greeting(std::uint64_t now_ns) {
   std::vector<UniqueFd> handed;
   const auto size = receive_with_descriptors(connection_.get(), greeting, handed);
   if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
-  if (size == 0) return detach("the router has no room for another program at " + socket_, now_ns);
+  if (size == 0)
+    return detach("the router has no free slot for another program at " + socket_, now_ns);
   if (size != sizeof greeting || handed.size() != 1 || !take(greeting, handed.front())) {
     return detach(socket_ + " does not belong to a router of a compatible version", now_ns);
   }

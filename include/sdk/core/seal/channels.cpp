@@ -81,11 +81,13 @@ void Channels::follow(std::uint64_t now_ns) {
   options.features &= ~agent_feature::kMustSeal;
   if (own != nullptr && own->seal == Seal::kRequired) options.features |= agent_feature::kMustSeal;
   options.is_readable = vouchers_.is_readable();
-  options.seal_problem = !session_.seals() ? "only agents with a pass and without payload-keys seal"
-                         : !is_on() && !lacks_voucher ? "its tenant has 'seal: off'"
-                         : !lacks_voucher             ? ""
-                         : trust.refusal().empty() ? "no router has given it a voucher that holds"
-                                                   : trust.refusal();
+  options.seal_problem =
+      !session_.seals()
+          ? "only agents with a pass and without payload-keys can seal (encrypt) calls"
+      : !is_on() && !lacks_voucher ? "its tenant has 'seal: off'"
+      : !lacks_voucher             ? ""
+      : trust.refusal().empty()    ? "no router has issued it a valid voucher (certificate)"
+                                   : trust.refusal();
 }
 
 // ---- Sending.

@@ -110,8 +110,8 @@ std::optional<Introduction> Channels::believe(std::string_view payload, const Ke
   const SealLink* link = links_.find(in.envelope.source);
   if (other && link != nullptr && !link->open.empty() && now_ns < link->heard_ns + kInUseNs &&
       link->open.back().caller->tenant != other->caller->tenant) {
-    other =
-        std::unexpected(Doubt{"an agent of another tenant has just had the other agent's name"});
+    other = std::unexpected(
+        Doubt{"the other agent's name was just in use by an agent of another tenant"});
   }
   if (other) return std::move(*other);
   (void)engine_.note_hello(in.envelope.source, offer_in(in), other.error().text);
@@ -135,8 +135,8 @@ void Channels::take_hello(const Received& in, std::uint64_t now_ns) {
   };
   const bool is_expected =
       engine_.note_hello(from, offer_in(in),
-                         "the other agent does not end the handshake; it may not know this "
-                         "agent's tenant or key, or has no control plane to ask");
+                         "the other agent did not complete the handshake; it may not know this "
+                         "agent's tenant or key, or cannot reach a control plane");
   SealLink* link = links_.find(from);
   if (link != nullptr && !link->handshakes.allow(now_ns))
     return tally.count(Counter::kDroppedHandshake);

@@ -55,18 +55,22 @@ std::expected<Vouchers::Claims, Doubt> Vouchers::check_voucher(std::string_view 
                                                                const Key& key, std::uint16_t tenant,
                                                                std::uint64_t now_s) {
   constexpr std::size_t kMostChecked = 256;
-  constexpr const char* kForged = "the other agent's voucher is not valid";
+  constexpr const char* kForged = "the other agent's voucher (certificate) is not valid";
   const auto voucher = agent::read_voucher(bytes);
   if (!voucher) return doubt(kForged);
   if (now_s >= voucher->until_s) {
-    return doubt("the other agent's voucher has ended; check its pass, its router and the clocks");
+    return doubt(
+        "the other agent's voucher (certificate) has expired; check its pass, its router and the "
+        "clocks");
   }
   const Trust* trust = trust_.find(tenant);
   if (trust == nullptr)
-    return doubt("the router has not vouched for the other agent's tenant", true);
+    return doubt("the router has not provided the keys to verify the other agent's tenant", true);
   const auto signer = std::ranges::find(trust->signers, voucher->key, &Trust::Signer::key);
   if (signer == trust->signers.end()) {
-    return doubt("the other agent's pass is of a key that this agent's router does not have", true);
+    return doubt(
+        "the other agent's pass was issued with a key that this agent's router does not have",
+        true);
   }
   const Key hash =
       Sha256State().add_bytes_of(signer->public_key).add_bytes_of(key).add(bytes).finish();
@@ -94,13 +98,13 @@ std::expected<Introduction, Doubt> Vouchers::check(std::string_view payload, con
     if (field->number == said::kChannel) terms.channel = static_cast<std::uint32_t>(field->value);
     if (field->number == said::kReadable) is_readable = field->value != 0;
   }
-  if (reader.is_damaged()) return doubt("the other agent's handshake is damaged");
+  if (reader.is_damaged()) return doubt("the other agent's handshake is malformed");
   const auto claims = check_voucher(voucher, key, envelope.tenant.get(), now_s);
   if (!claims) return std::unexpected(claims.error());
   std::string name = ((*claims)->service + '/').append(instance);
   if ((*claims)->tenant != envelope.tenant.get() || !check_agent_name(name) ||
       id_of_name(name) != envelope.source) {
-    return doubt("the other agent has shown the voucher of another service");
+    return doubt("the other agent presented the voucher (certificate) of another service");
   }
   std::string user = (*claims)->users ? agent::user_of_instance(instance) : std::string();
   const std::uint64_t its_until_s = agent::read_voucher(voucher).value_or(agent::Voucher{}).until_s;

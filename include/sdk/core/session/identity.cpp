@@ -35,7 +35,7 @@ Status set_token(Identity& identity, std::string_view value) {
     const char* end = value.data() + 2 * i + 2;
     ok = std::from_chars(end - 2, end, token[i], 16).ptr == end;
   }
-  if (!ok) return wrong("a token consists of 64 hexadecimal digits");
+  if (!ok) return wrong("a token must consist of 64 hexadecimal digits");
   identity.token = token;
   identity.pass.reset();
   return {};
@@ -104,7 +104,7 @@ std::string locate_keys(std::string& keys, const std::string& agent_file) {
     keys = beside;
   } else if (path_exists(beside) && !std::filesystem::equivalent(keys, beside, ignored)) {
     return "payload-keys: " + keys + " of the current directory is used, not " + beside.string() +
-           "; write the whole path";
+           "; specify an absolute path";
   }
   return {};
 }
@@ -146,7 +146,7 @@ Status set_identity(Identity& identity, std::string_view key, std::string_view v
     const auto [end, error] =
         std::from_chars(value.data(), value.data() + value.size(), identity.tenant);
     const bool ok = error == std::errc{} && end == value.data() + value.size();
-    return ok ? Status{} : wrong("a tenant is a number from 1 to 65535");
+    return ok ? Status{} : wrong("the tenant must be a number from 1 to 65535");
   }
   if (key == "token") return set_token(identity, value);
   if (key == "pass") return set_pass(identity, value);
@@ -159,14 +159,14 @@ Status set_identity(Identity& identity, std::string_view key, std::string_view v
     const auto [end, error] =
         std::from_chars(value.data(), value.data() + value.size(), identity.compress);
     const bool ok = error == std::errc{} && end == value.data() + value.size();
-    return ok ? Status{} : wrong("compress is a number of bytes, such as 65536");
+    return ok ? Status{} : wrong("compress must be a number of bytes, such as 65536");
   }
   if (key == "rekey-s") {
     const auto [end, error] =
         std::from_chars(value.data(), value.data() + value.size(), identity.rekey_s);
     const bool ok = error == std::errc{} && end == value.data() + value.size() &&
                     identity.rekey_s >= 1 && identity.rekey_s <= 3600;
-    return ok ? Status{} : wrong("rekey-s is a number of seconds from 1 to 3600");
+    return ok ? Status{} : wrong("rekey-s must be a number of seconds from 1 to 3600");
   }
   return wrong("unknown key '" + std::string(key) +
                "'; the known keys are name, tenant, token, pass, routers, payload-keys, "
@@ -222,13 +222,13 @@ Status read_identity(Identity& identity, const std::string& path) {
     Status ok = line.key.empty() ? wrong("expected 'key: value'")
                                  : set_identity(identity, line.key, line.value);
     if ((had_token && identity.pass) || (had_pass && identity.token)) {
-      ok = wrong("an agent has a token or a pass; remove one of them");
+      ok = wrong("an agent cannot have both a token and a pass; remove one of them");
     }
     if (!ok) return fail(Error(ok.error().code(), without_controls(ok.error().message())), place);
     const std::size_t before = std::exchange(given.try_emplace(line.key, i).first->second, i);
     if ((*lines)[before].value != line.value) {
       warn(line.key + " is given twice, and line " + std::to_string(before + 1) + " is ignored" +
-           (line.key == "routers" ? "; write all routers on one line, between commas" : ""));
+           (line.key == "routers" ? "; write all routers on one line, separated by commas" : ""));
     }
     if (line.key == "payload-keys") warn(locate_keys(identity.payload_keys, path));
     if (line.key == "routers") identity.routers_file = path;
@@ -250,7 +250,9 @@ Status check_identity(Identity& identity) {
       return fail(ok.error(), "SLUICE_REKEY_S");
   }
   if (identity.pass && identity.pass->claims.sealed && !identity.payload_keys.empty())
-    return wrong("this pass requires sealing, which takes the place of payload-keys; remove them");
+    return wrong(
+        "this pass requires sealing (end-to-end encryption), which replaces payload-keys; remove "
+        "payload-keys");
   if (identity.name.empty())
     return wrong("the agent has no name; specify its file or a name, or set SLUICE_PASS");
   if (identity.tenant == 0) return wrong("the agent has no tenant");

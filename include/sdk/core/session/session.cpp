@@ -391,7 +391,7 @@ void Session::take_busy(std::size_t router, std::uint64_t wait_ns, std::uint64_t
   const bool beats = tickets_.is_valid(router, now_ns) && tickets_.is_standby(router) == is_standby;
   if (!is_registered_ && !is_standby) {
     error_ = Error(ErrorCode::kUnavailable,
-                   "the router has more registrations than it can take; this agent's turn is in " +
+                   "the router is overloaded with registrations; this agent will retry in " +
                        std::to_string(wait_ns / kNsPerMs) + " ms",
                    ErrorSource::kRemote, true);
   }

@@ -20,13 +20,13 @@ def checked_callers(callers: Any) -> Callers:
     if callers is None:
         return None
     if not isinstance(callers, (list, tuple, set, frozenset)) or not all(isinstance(one, str) for one in callers):
-        raise TypeError("callers is a list of texts, such as ['acme/prod/web']")
+        raise TypeError("callers must be a list of strings, such as ['acme/prod/web']")
     if not 0 < len(callers) <= MOST_PATTERNS:
-        raise Error(f"a list of callers has 1 to {MOST_PATTERNS} patterns")
+        raise Error(f"a list of callers must have 1 to {MOST_PATTERNS} patterns")
     for pattern in callers:
         found = _PATTERN.fullmatch(pattern) if len(pattern) <= 255 else None
         if found is None or int(found[1] or 0) > 0xffff:
-            raise Error(f"{pattern[:300]!r} is no pattern of services, such as 'acme/prod/web' or 'acme/**@2'")
+            raise Error(f"{pattern[:300]!r} is not a service pattern, such as 'acme/prod/web' or 'acme/**@2'")
     return tuple(callers)
 
 
@@ -41,6 +41,6 @@ def turn_away(link: Any, message: Message, callers: tuple[str, ...]) -> bool:
     caller = message.caller
     if caller is not None and any(fits(one, caller, message._message.own_tenant) for one in callers):
         return False
-    who = "callers that do not seal" if caller is None else caller.service
-    link.refuse(message, f"this agent takes no such message from {who}", 403)
+    who = "unauthenticated callers" if caller is None else caller.service
+    link.refuse(message, f"this agent does not accept this message from {who}", 403)
     return True

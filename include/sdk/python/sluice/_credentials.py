@@ -38,7 +38,7 @@ class Credentials:
     def _take_urls(self, urls: list[str]) -> None:
         for url in urls:
             if url not in self.urls and re.match(r"http://(?!(localhost|127\.[\d.]+|\[::1\])[:/])", url):
-                self.warn_now(f"pass and messages travel in clear to {url.removesuffix('/connect')}; use wss://")
+                self.warn_now(f"pass and messages are sent in plaintext to {url.removesuffix('/connect')}; use wss://")
         self.urls = urls
 
     @staticmethod
@@ -82,7 +82,7 @@ class Credentials:
     def refused(self, pass_: str, error: Error) -> None:
         if pass_ == self._newest != self._accepted:
             self._try_at = time.monotonic() + (_LOOK_S if error.retryable else _AGAIN_S)
-            self._warn(f"the agent keeps its earlier pass, because the one in {self._file} is refused: {error}")
+            self._warn(f"the agent keeps its earlier pass, because the one in {self._file} is rejected: {error}")
 
     # ---- On an open connection; these need the lock.
 

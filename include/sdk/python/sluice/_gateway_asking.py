@@ -19,7 +19,7 @@ from ._options import Options, parent_cancelled
 _GRACE_S = 1  # the gateway times a call, and knows more about it; after this much more, it is silent itself
 _WANT_AGAIN_S = 10
 _SELECTORS_AT_ONCE = 10000
-_OLD = "this gateway is older than release 0.4.0, and does not carry "
+_OLD = "this gateway is older than release 0.4.0, and does not support "
 
 
 class Asking(Events):
@@ -106,7 +106,7 @@ class Asking(Events):
             if not away.retryable or now >= min(until, call.deadline or until):
                 self._give_up(call, Error(str(away), away.reason, "no", away.retryable))
         elif call.deadline is not None and now >= call.deadline + _GRACE_S:
-            self._give_up(call, Error("no answer of the gateway within the time limit", "timeout", "unknown", True))
+            self._give_up(call, Error("no answer from the gateway within the time limit", "timeout", "unknown", True))
 
     def write(self, number: int, data: Any, flags: int) -> bool | None:
         data = checked(data)
@@ -182,14 +182,14 @@ class Asking(Events):
                 connection.send(frames.encode(frames.CALL, connection.posts[-1], fields, data, True))
             else:
                 self._counters["dropped_unsent"] += 1
-                self._warn("what post() sends is dropped, because no gateway takes it at present")
+                self._warn("messages sent with post() are being dropped because no gateway is accepting them")
 
     # ---- Selectors.
 
     def want(self, adds: bool, selectors: Sequence[str], timeout: float | None) -> None:
         check_selectors(selectors)
         if any(not selector or "\n" in selector for selector in selectors):
-            raise Error("a selector is one line, such as 'order.customer=4711'")
+            raise Error("a selector must be one line, such as 'order.customer=4711'")
         if selectors:
             call = self._selector_call({"mode": "want" if adds else "unwant"}, AWAITED | REPEATABLE, timeout)
             call.selectors = tuple(selectors)

@@ -60,7 +60,7 @@ class Serving(Events):
             self._fail(call, Error("the agent is closing", "busy", "no", True))
         elif not call.number and len(self._accepted) >= self._most_waiting:
             self._counters["dropped_full"] += 1
-            self._warn("single datagrams are dropped, because the handlers do not keep up")
+            self._warn("single datagrams are dropped, because the handlers cannot keep up")
         else:
             self._counters["received_unconfirmed" if mode == "post" else "received"] += 1
             self._accepted[call.id] = call
@@ -74,7 +74,7 @@ class Serving(Events):
             if len(call.inbox) == 1:
                 self._emit(EVENT_READABLE, call)
         elif not self._add(call, data, frames.MOST_PAYLOAD):
-            self._fail(call, Error("the handler takes only whole messages of at most 16 MiB", "too large"))
+            self._fail(call, Error("the handler accepts only non-streamed messages of at most 16 MiB", "too large"))
         elif last:
             self._hand_out(call, call.flags, memoryview(call.joined))
 
@@ -123,7 +123,7 @@ class Serving(Events):
                     self._fail(call, Error("the agent has not answered", "refused", "yes"))
                 else:
                     self._end(call, frames.PART)
-                    self._fail(call, Error("the handler has ended", "cancelled"))
+                    self._fail(call, Error("the handler has already returned", "cancelled"))
 
     def _fail(self, call: Call, error: Error) -> None:
         """The end of a call to this agent. Tells the sender, if it still waits."""
@@ -154,7 +154,7 @@ class Serving(Events):
             if call.id in self._unfetched:
                 self._fail(call, Error("the agent is closing", "busy", "no", True))
             else:
-                self._fail(call, Error("the agent was closed before its handler had ended", "refused", "yes"))
+                self._fail(call, Error("the agent was closed before its handler had finished", "refused", "yes"))
                 call.error, call.is_cancelled = closed(), True
                 self._emit(EVENT_CANCELLED, call)
         self._signal()
@@ -196,6 +196,6 @@ class Serving(Events):
                 if call.fields.get("movable") and call.joined is None:
                     self._end(call, frames.FAIL, {"reason": "busy", "detail": "the agent's program is stuck",
                                                   "delivered": "no", "retryable": True, "stalled": True})
-                    self._abandon(call, Error("the request was handed back", "cancelled"))
+                    self._abandon(call, Error("the request was returned to its sender", "cancelled"))
         elif self._pings:
             self._answer_pings()

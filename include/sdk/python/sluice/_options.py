@@ -36,19 +36,19 @@ class Options(NamedTuple):
 
 def checked_priority(priority: Any) -> int | None:
     if priority is not None and not (isinstance(priority, int) and 0 <= priority <= 7):
-        raise Error("a priority is a number from 0 to 7")
+        raise Error("the priority must be a number from 0 to 7")
     return priority
 
 
 def checked_type(kind: Any) -> int:
     if not (hasattr(kind, "__index__") and 0 <= kind < 0xffff):
-        raise Error("the type of a message is a number from 0 to 65534")
+        raise Error("the type of a message must be a number from 0 to 65534")
     return int(kind)
 
 
 def checked_lifetime(lifetime: float | None) -> float | None:
     if not (lifetime or 0) >= 0:
-        raise Error("a lifetime is a number that is not negative")
+        raise Error("the lifetime must be a number that is not negative")
     return lifetime or None
 
 
@@ -60,7 +60,7 @@ def options_of(link: Any, timeout: float | None, is_request: bool, priority: int
     if work is None and priority is None and wait is None and silence is None and traceparent is None and not trace:
         return timeout, None
     if not ((wait or 0) >= 0 and (silence or 0) >= 0):
-        raise Error("wait and silence are numbers that are not negative")
+        raise Error("wait and silence must be numbers that are not negative")
     parent = None if work is None else work.message
     if work is not None and parent is not None:
         priority = parent.priority if priority is None else priority

@@ -173,7 +173,7 @@ class Handlers:
         handler = self._only or self._by_capability.get(message.capability)
         if handler is None:
             note_no_handler(message)
-            link.refuse(message, "this agent has no handler for it")
+            link.refuse(message, "this agent has no handler for this message")
             return
         callers = handler.callers or self._by_capability.get(None, handler).callers
         if callers is not None and turn_away(link, message, callers):

@@ -103,7 +103,7 @@ def _caller(name: str | None, tenant: int, user: str | None) -> dict[str, Any] |
     if name is None and user is None:
         return None
     if name is None or name.count("/") != 3 or not all(name.split("/")):
-        raise Error("a caller is a name such as 'acme/prod/web/1'")
+        raise Error("a caller must be a name such as 'acme/prod/web/1'")
     return {"name": name, "service": name.rpartition("/")[0], "tenant": tenant, "pass_id": "0" * 16, "user": user}
 
 

@@ -77,7 +77,7 @@ export class Agent {
   /** Sends a request and returns the reply. */
   async request(to: string, payload?: Payload, options: CallOptions = {}): Promise<Message> {
     if (typeof to === 'string' && to.startsWith('*')) {
-      throw new SluiceError('a request to all members gets several replies: use stream()');
+      throw new SluiceError('a request to all replicas gets several replies: use stream()');
     }
     const call = this.#asking.call({to, mode: 'request'}, payload, options);
     const data = await call.whole(MOST_JOINED);
@@ -231,7 +231,7 @@ export class Agent {
   }
 
   #away(why: SluiceError): void {
-    if (this.#asking.away?.reason !== why.reason) this.#warn(`this agent gets no messages: ${why.message}`, why);
+    if (this.#asking.away?.reason !== why.reason) this.#warn(`this agent cannot receive messages: ${why.message}`, why);
     this.#asking.away = why;
     this.#failRuns();
   }
@@ -252,7 +252,7 @@ export class Agent {
     } else if (!call) { // or it has ended
       if (frame.kind === Kind.call && !isOwn) this.#service.accept(connection, frame);
       if (frame.kind === Kind.fail && connection.posts.includes(frame.call)) {
-        this.#warn(`a gateway has dropped what post() has sent: ${errorOf(frame).message}`);
+        this.#warn(`a gateway dropped a message sent with post(): ${errorOf(frame).message}`);
       }
     } else if (frame.kind === Kind.part || frame.kind === Kind.credit) {
       call.take(frame);
@@ -260,7 +260,7 @@ export class Agent {
     } else if (isOwn && frame.kind === Kind.fail) {
       this.#asking.fail(call, errorOf(frame));
     } else if (!isOwn && (frame.kind === Kind.cancel || frame.kind === Kind.fail)) {
-      this.#service.abandon(call, 'the sender has cancelled the message, or is gone');
+      this.#service.abandon(call, 'the sender has cancelled the message, or has disconnected');
     }
   }
 }

@@ -70,19 +70,19 @@ function check(to: string, options: CallOptions & PostOptions, reporter: Reporte
   const {timeoutMs = 0, conversation = '', type = 0, priority = 0, waitMs = 0, silenceMs = 0, lifetimeMs = 0} = options;
   const key = typeof conversation === 'number' && isUpTo(Number.MAX_SAFE_INTEGER, conversation) ? '' : conversation;
   if (typeof to !== 'string' || typeof key !== 'string' || to.length + key.length > 8192) {
-    throw new SluiceError('a destination is a text, and a conversation a text or a natural number; ' +
-      'together they have at most 8192 characters');
+    throw new SluiceError('a destination must be a string, and a conversation a string or a non-negative integer; ' +
+      'together they can have at most 8192 characters');
   }
-  if (!isUpTo(65534, type)) throw new SluiceError('a type is a number from 0 to 65534');
-  if (!isUpTo(7, priority)) throw new SluiceError('a priority is a number from 0 to 7');
+  if (!isUpTo(65534, type)) throw new SluiceError('the type must be a number from 0 to 65534');
+  if (!isUpTo(7, priority)) throw new SluiceError('the priority must be a number from 0 to 7');
   if (Number.isNaN(Number(timeoutMs)) || typeof timeoutMs === 'string') {
     throw new SluiceError('timeoutMs is not a number');
   }
   if (!(waitMs >= 0 && silenceMs >= 0 && lifetimeMs >= 0)) {
-    throw new SluiceError('waitMs, silenceMs and lifetimeMs are numbers that are not negative');
+    throw new SluiceError('waitMs, silenceMs and lifetimeMs must be numbers that are not negative');
   }
   if (options.parent !== undefined && !(options.parent instanceof Input)) {
-    throw new SluiceError('a parent is the message that a handler has got');
+    throw new SluiceError('parent must be a message that a handler received');
   }
 }
 
@@ -125,7 +125,7 @@ export class Asking {
     this.reporter.count('sent');
     if (!connection || connection.backlog() >= MOST_PAYLOAD) {
       this.reporter.count('dropped_unsent');
-      return this.reporter.warn('what post() sends is dropped, because no gateway takes it at present');
+      return this.reporter.warn('messages sent with post() are being dropped because no gateway is accepting them');
     }
     const number = connection.nextNumber();
     if (connection.posts.push(number) > 100) connection.posts.shift();

@@ -31,13 +31,13 @@ export function callerOf({caller}: Fields): Caller | undefined {
 export function checkedCallers(callers: unknown): string[] | undefined {
   if (callers === undefined) return undefined;
   if (!Array.isArray(callers) || callers.length === 0 || callers.length > MOST_PATTERNS) {
-    throw new SluiceError(`callers is a list of 1 to ${MOST_PATTERNS} patterns, such as ['acme/prod/web']`);
+    throw new SluiceError(`callers must be a list of 1 to ${MOST_PATTERNS} patterns, such as ['acme/prod/web']`);
   }
   return Array.from(callers, (pattern: unknown) => {
     const found = typeof pattern === 'string' && pattern.length <= 255 ? PATTERN.exec(pattern) : null;
     if (found && Number(found[1] ?? 0) <= 0xffff) return found[0];
     throw new SluiceError(
-      `'${String(pattern).slice(0, 300)}' is no pattern of services, such as 'acme/prod/web' or 'acme/**@2'`);
+      `'${String(pattern).slice(0, 300)}' is not a service pattern, such as 'acme/prod/web' or 'acme/**@2'`);
   });
 }
 
@@ -50,6 +50,6 @@ export function refusalBy(callers: string[] | undefined, {caller}: Fields, ownTe
       services.split('/').every((wanted, at) => wanted === '*' || wanted === '**' || wanted === parts[at]);
   };
   if (!callers || callers.some(fits)) return undefined;
-  const who = caller?.service ?? 'callers that do not seal';
-  return new SluiceError(`this agent takes no such message from ${who}`, 'refused', 'yes', false, 403);
+  const who = caller?.service ?? 'unauthenticated callers';
+  return new SluiceError(`this agent does not accept this message from ${who}`, 'refused', 'yes', false, 403);
 }

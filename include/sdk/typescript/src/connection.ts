@@ -120,7 +120,7 @@ export class Connection {
   }
 
   nextNumber(): number {
-    if (this.#number === LAST_NUMBER + 1) setTimeout(() => this.end('the connection has used up its numbers'));
+    if (this.#number === LAST_NUMBER + 1) setTimeout(() => this.end('the connection has run out of call ids'));
     return this.#number += 2;
   }
 
@@ -170,7 +170,7 @@ export class Connection {
 
   #tick(): void {
     this.#timer = setTimeout(() => this.#tick(), TICK_MS);
-    if (++this.#silentTicks * TICK_MS > SILENCE_MS) this.end(`nothing has come for ${SILENCE_MS / 1000} s`);
+    if (++this.#silentTicks * TICK_MS > SILENCE_MS) this.end(`nothing was received for ${SILENCE_MS / 1000} s`);
     else this.#keepAlive();
   }
 

@@ -52,7 +52,7 @@ export class Credentials {
   refused(pass: string, why: SluiceError): void {
     if (pass !== this.#latest || !this.#accepted || !this.#hasNewPass || why.retryable) return;
     this.#refusedUntil = performance.now() + REFUSED_MS;
-    this.warn(`the agent keeps its earlier pass, because the new one is refused: ${why.message}`);
+    this.warn(`the agent keeps its earlier pass, because the new one is rejected: ${why.message}`);
   }
 
   /** Reads the file, and with `asks` calls the program's function. Throws only until a pass has been accepted. */
@@ -86,6 +86,6 @@ export class Credentials {
   #warnOfClearText({href, protocol, hostname, origin}: URL): void {
     const isSafe = protocol === 'wss:' || /^(localhost|127\.[\d.]+|\[::1\])$/.test(hostname);
     if (isSafe || this.urls.some((known) => known.href === href)) return;
-    this.warn(`pass and messages travel in clear to ${origin}; use wss://`);
+    this.warn(`pass and messages are sent in plaintext to ${origin}; use wss://`);
   }
 }

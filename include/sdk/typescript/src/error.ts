@@ -34,7 +34,7 @@ export class HandlerError extends Error {
   constructor(readonly code: number, text = '') {
     super(text);
     if (Number.isInteger(code) && code >= 0 && code <= MOST_CODE) return;
-    throw new SluiceError(`the code of a HandlerError is a number from 0 to ${MOST_CODE}`);
+    throw new SluiceError(`the code of a HandlerError must be a number from 0 to ${MOST_CODE}`);
   }
 }
 

@@ -96,10 +96,10 @@ export function decode(bytes: Uint8Array): Frame {
   for (const name in fields) {
     const value = fields[name] ??= undefined;
     if (value !== undefined && typeof value !== (TYPES.get(name) ?? typeof value)) {
-      throw new Error('a member of a frame has a wrong type');
+      throw new Error('a field of a frame has the wrong type');
     }
   }
-  if (fields.caller !== undefined && !isCaller(fields.caller)) throw new Error('a member of a caller has a wrong type');
+  if (fields.caller !== undefined && !isCaller(fields.caller)) throw new Error('a caller field has the wrong type');
   const call = (byte(4) << 24 | byte(5) << 16 | byte(6) << 8 | byte(7)) >>> 0;
   return {kind, last: (byte(1) & 1) === 1, call, fields, payload: bytes.subarray(end)};
 }

@@ -139,7 +139,7 @@ export class Gateways {
   /** The program's function may hang or fail; a pass that was accepted then goes on serving. */
   #askForPass(): Promise<SluiceError | undefined> {
     const failed = (error: unknown) => error instanceof SluiceError ? error :
-      new SluiceError(`the function for the pass has failed: ${textOf(error)}`, 'unreachable', 'no', true);
+      new SluiceError(`the function that supplies the pass has failed: ${textOf(error)}`, 'unreachable', 'no', true);
     return new Promise((resolve) => {
       const timer = setTimeout(() => resolve(this.id ? undefined : failed('no answer in time')),
         this.options.openTimeoutMs ?? 5000);

@@ -21,10 +21,11 @@ const web: Platform = {
     socket.binaryType = 'arraybuffer';
     socket.onopen = () => listener.opened();
     socket.onmessage = ({data}) => data instanceof ArrayBuffer ?
-      listener.message(new Uint8Array(data)) : listener.ended('it has sent a text');
+      listener.message(new Uint8Array(data)) : listener.ended('the gateway sent a text frame');
     // Scripts are not told why. Some runtimes send no `close` after `error`.
-    socket.onerror = () => listener.ended("no connection; it must run, be trusted, and have this page's origin");
-    socket.onclose = () => listener.ended('the connection has ended');
+    socket.onerror = () => listener.ended(
+      "no connection; the gateway must be running, have a trusted certificate, and allow this page's origin");
+    socket.onclose = () => listener.ended('the connection was closed');
     return {
       backlog: () => socket.bufferedAmount,
       send(head, payload) {
@@ -38,7 +39,9 @@ const web: Platform = {
     };
   },
   async complete(options) {
-    if (options.file !== undefined) throw new SluiceError("only Node.js reads an agent's file; give routers and pass");
+    if (options.file !== undefined) {
+      throw new SluiceError("only Node.js can read an agent's file; set the routers and pass options instead");
+    }
     return options;
   },
 };

@@ -64,7 +64,7 @@ export class Offers {
       const error = await this.#offer(connection, [...this.#held, name]);
       if (!connection.isUp || this.#hasEnded) return;
       if (!error) continue;
-      this.warn(`this agent gets no messages${name && ` for '${name}'`}: ${error.message}`, error);
+      this.warn(`this agent cannot receive messages${name && ` for '${name}'`}: ${error.message}`, error);
       clearTimeout(this.#again);
       this.#again = setTimeout(() => void this.repeat(), AGAIN_MS);
     }

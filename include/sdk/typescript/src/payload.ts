@@ -21,7 +21,7 @@ export function bytesOf(payload: Payload): Uint8Array {
   else if (payload instanceof Promise) throw new SluiceError('a promise is not a payload: await it');
   else bytes = encoder.encode(typeof payload === 'string' ? payload : JSON.stringify(payload));
   if (bytes.length <= MOST_PAYLOAD) return bytes;
-  throw new SluiceError('a message or a part can be at most 16 MiB long', 'too large');
+  throw new SluiceError('a message or a chunk can be at most 16 MiB long', 'too large');
 }
 
 /** Not all browsers can iterate over a stream. */

@@ -36,7 +36,7 @@ export class Selectors {
     const all = given.flat();
     const {timeoutMs}: SelectorOptions = typeof all.at(-1) === 'object' ? all.pop() ?? {} : {};
     const selectors = all.filter((one): one is string => typeof one === 'string' && /^[^\n]+$/.test(one));
-    if (selectors.length < all.length) throw new SluiceError("a selector is a text such as 'order.customer=4711'");
+    if (selectors.length < all.length) throw new SluiceError("a selector must be a string like 'order.customer=4711'");
     await this.asking.call({mode}, selectors.join('\n'), {timeoutMs}).whole(0);
     for (const selector of selectors) this.#wanted[mode === 'want' ? 'add' : 'delete'](selector);
   }

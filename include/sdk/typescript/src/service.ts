@@ -66,7 +66,7 @@ export class Service {
 
   async serve(capability: string, handler: Handler, options: ServeOptions): Promise<void> {
     if (typeof options !== 'object' || Array.isArray(options) || 'caller' in options) {
-      throw new SluiceError("the options of serve() are an object, such as {callers: ['acme/prod/web']}");
+      throw new SluiceError("the options of serve() must be an object, such as {callers: ['acme/prod/web']}");
     }
     const {parallel = 100, parts = false} = options;
     const callers = checkedCallers(options.callers);
@@ -108,8 +108,8 @@ export class Service {
 
   /** Ends all calls to this agent; those whose handler has not begun can go to other members. */
   giveUp(): void {
-    const ended = new SluiceError('the agent was closed before its handler had ended', 'refused', 'yes');
-    if (this.accepted.size > 0) this.reporter.warn(`messages given up at closing: ${this.accepted.size}`);
+    const ended = new SluiceError('the agent was closed before its handler had finished', 'refused', 'yes');
+    if (this.accepted.size > 0) this.reporter.warn(`messages abandoned at shutdown: ${this.accepted.size}`);
     for (const call of this.accepted) call.refuse(call.isRunning ? ended : closing());
     this.accepted.clear();
     this.#drained();
@@ -136,11 +136,11 @@ export class Service {
     } else if (mode !== 'send' && this.accepted.size >= (this.gateways.options.maxWaiting ?? 1000)) {
       // A gateway does not count cancelled handlers that go on. It has confirmed a send to its sender.
       this.reporter.count(mode === 'post' ? 'dropped_full' : 'refused_full');
-      this.reporter.warn('messages are turned away, because the handlers do not keep up');
-      call.refuse(busy('the agent has no room for more messages'));
+      this.reporter.warn('messages are being rejected because the handlers cannot keep up');
+      call.refuse(busy('the agent is busy: its message queue is full'));
     } else if (!served) {
       this.reporter.warn(`this agent has no handler for ${addressed(frame)}`);
-      call.refuse(new SluiceError('this agent has no handler for it', 'refused', 'yes'));
+      call.refuse(new SluiceError('this agent has no handler for this message', 'refused', 'yes'));
     } else {
       this.reporter.count(mode === 'post' ? 'received_unconfirmed' : 'received');
       this.accepted.add(call);
@@ -170,7 +170,9 @@ export class Service {
 
   async #join(call: Call, first: Frame, served: Served): Promise<void> {
     const data = await call.whole(MOST_PAYLOAD).catch(() => undefined);
-    if (!data) call.refuse(new SluiceError('the handler takes only whole messages of at most 16 MiB', 'too large'));
+    if (!data) {
+      call.refuse(new SluiceError('the handler accepts only non-streamed messages of at most 16 MiB', 'too large'));
+    }
     this.#place(call, first, served, data);
   }
 
@@ -180,7 +182,7 @@ export class Service {
     // The gateway keeps the places, but does not know of cancelled handlers that go on, nor of another connection.
     served.queue.set(call, () => this.#begin(call, first, served, data));
     if (!first.fields.movable) return;
-    setTimeout(() => served.queue.has(call) && call.refuse(busy('the handler has no free place')), STUCK_MS);
+    setTimeout(() => served.queue.has(call) && call.refuse(busy('the handler is at its concurrency limit')), STUCK_MS);
   }
 
   /** Makes no promise for a handler that needs none: the context makes each of them expensive. */

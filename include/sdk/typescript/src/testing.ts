@@ -53,7 +53,7 @@ export class Reply extends Message {
 function callerIn({caller: name, tenant = 1, user}: MessageOptions): Fields['caller'] {
   if (name === undefined && user === undefined) return undefined;
   const service = /^([^/]+\/[^/]+\/[^/]+)\/[^/]+$/.exec(name ?? '')?.[1];
-  if (!name || !service) throw new SluiceError("a caller is a name such as 'acme/prod/web/1'");
+  if (!name || !service) throw new SluiceError("a caller must be a name such as 'acme/prod/web/1'");
   return {name, service, tenant, pass_id: '0'.repeat(16), user};
 }
 
@@ -61,7 +61,7 @@ function callerIn({caller: name, tenant = 1, user}: MessageOptions): Fields['cal
 export function message(payload?: Payload, options: MessageOptions = {}): Input {
   const {capability, sender = NOBODY, type, priority = NORMAL_PRIORITY, timeoutMs, signal} = options;
   const parts = partsOf(payload) ?? [payload];
-  if (!(Symbol.iterator in parts)) throw new SluiceError('the parts of a message for a test come from an iterator');
+  if (!(Symbol.iterator in parts)) throw new SluiceError('the chunks of a test message must come from an iterator');
   const [first = EMPTY, ...further] = Array.from(parts, (part) => new Uint8Array(bytesOf(part)));
   const written: Message[] = [];
   const call = new Call('request', timeoutMs);

@@ -48,14 +48,16 @@ export function reader(take: (opcode: number, payload: Uint8Array) => void): (ch
     for (;;) {
       const [first = 0, short = 0] = [data[at], data[at + 1]];
       const start = at + (short < 126 ? 2 : short === 126 ? 4 : 10);
-      if ((first & 0x70) !== 0 || short > 127) throw new Error('it has sent a masked or an extended frame');
+      if ((first & 0x70) !== 0 || short > 127) throw new Error('the gateway sent a masked or an extended frame');
       if ((missing = start - data.length) > 0) break;
       const size = short < 126 ? short : short === 126 ? data.readUInt16BE(at + 2) :
         Number(data.readBigUInt64BE(at + 2));
       const [opcode, isFinal] = [first & 0x0f, first >= 0x80];
       const isControl = opcode >= Opcode.close && opcode <= Opcode.pong && isFinal && size < 126;
-      if (!isControl && opcode !== (pieces ? Opcode.more : Opcode.binary)) throw new Error('it has sent a wrong frame');
-      if (!isControl && joined + size > MOST_FRAME) throw new Error('it has sent too long a message');
+      if (!isControl && opcode !== (pieces ? Opcode.more : Opcode.binary)) {
+        throw new Error('the gateway sent an invalid frame');
+      }
+      if (!isControl && joined + size > MOST_FRAME) throw new Error('the gateway sent a message that is too long');
       if ((missing = start + size - data.length) > 0) break;
       const payload = new Uint8Array(data.buffer, data.byteOffset + start, size);
       at = start + size;
@@ -76,7 +78,7 @@ export function reader(take: (opcode: number, payload: Uint8Array) => void): (ch
 
 /** The status, and the gateway's own words. A body that is long, slow or of another kind is left out. */
 async function whyRefused(response: http.IncomingMessage): Promise<string> {
-  const status = `it has answered with status ${response.statusCode}`;
+  const status = `the server answered with status ${response.statusCode}`;
   const timer = setTimeout(() => response.destroy(), PROBLEM_MS);
   try {
     if (response.headers['content-type'] !== 'application/problem+json') return status;
@@ -111,7 +113,7 @@ export function dial(url: URL, listener: Listener, options: Options): Socket {
   const feed = reader((opcode, payload) => {
     if (opcode === Opcode.binary) listener.message(payload);
     if (opcode === Opcode.ping) write(Opcode.pong, EMPTY, payload);
-    if (opcode === Opcode.close) listener.ended('it has closed the connection');
+    if (opcode === Opcode.close) listener.ended('the gateway closed the connection');
   });
   const take = (chunk: Buffer) => {
     listener.heard();
@@ -126,9 +128,9 @@ export function dial(url: URL, listener: Listener, options: Options): Socket {
   request.on('upgrade', ({headers}, upgraded, rest) => {
     stream = upgraded.setNoDelay().setTimeout(0);
     stream.on('error', (error) => listener.ended(textOf(error)));
-    stream.on('end', () => listener.ended('the connection has ended'));
+    stream.on('end', () => listener.ended('the connection was closed'));
     if (headers['sec-websocket-accept'] !== proof || headers['sec-websocket-protocol'] !== PROTOCOL) {
-      return listener.ended('it is not a gateway of Sluice');
+      return listener.ended('the server is not a Sluice gateway');
     }
     listener.opened();
     take(rest);

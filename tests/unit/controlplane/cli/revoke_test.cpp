@@ -60,7 +60,7 @@ TEST_F(Revoke, TakesNameAndTenantFromTheFileOfAToken) {
   EXPECT_EQ(router_.run({"revoke", "--file", file, "--wait", "0.5"}).status, kDone);
   EXPECT_NE(router_.run({"revoke", "--file", file, "--tenant", "1"}).status, kDone);
   std::ofstream(file) << "pass: sluice-pass1.cut\n";
-  EXPECT_TRUE(router_.run({"revoke", "--file", file}).err.contains("cut short"));
+  EXPECT_TRUE(router_.run({"revoke", "--file", file}).err.contains("truncated"));
   EXPECT_EQ(router_.state().requests, Words{R"(Revoke tenant: 7 what: "a/b/c/1" wait_ms: 500)"});
 }
 

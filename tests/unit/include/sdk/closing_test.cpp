@@ -62,8 +62,8 @@ TEST_F(ClosingTest, AfterTheLimitWaitingRequestsGoElsewhereAndTheRestIsCounted) 
   EXPECT_EQ(failures_[0].delivered, SLUICE_DELIVERED);
   EXPECT_THAT(
       leaving.warnings,
-      testing::ElementsAre("requests returned to their senders at closing: 1; messages "
-                           "dropped at closing: 1; requests left unanswered at closing: 1"));
+      testing::ElementsAre("requests returned to their senders at shutdown: 1; messages "
+                           "dropped at shutdown: 1; requests left unanswered at shutdown: 1"));
 }
 
 TEST_F(ClosingTest, AnOlderRequesterIsToldAtOnceThatItsRequestWasNotBegun) {

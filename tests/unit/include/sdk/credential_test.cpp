@@ -114,9 +114,10 @@ TEST_F(AgentCredential, WhatContradictsThePassIsRefused) {
   const std::string pass = pass_text(1);
   const auto why = [&](const std::string& lines) { return identity_of(lines).error().message(); };
   EXPECT_THAT(why("name: acme/prod/bank/0\n" + pass), HasSubstr("for the names acme/prod/web/*"));
-  EXPECT_THAT(why("tenant: 8\n" + pass), HasSubstr("of tenant 7, not of tenant 8"));
+  EXPECT_THAT(why("tenant: 8\n" + pass), HasSubstr("to tenant 7, not to tenant 8"));
   EXPECT_THAT(why("token: " + std::string(64, 'a') + "\n" + pass), HasSubstr("remove one of them"));
-  EXPECT_THAT(why("pass: " + pass.substr(0, pass.size() - 1)), HasSubstr(":1: the pass is cut"));
+  EXPECT_THAT(why("pass: " + pass.substr(0, pass.size() - 1)),
+              HasSubstr(":1: the pass is truncated"));
   EXPECT_EQ(agent::without_passes("'" + pass + "' and " + pass),
             "'sluice-pass1.***' and sluice-pass1.***");
 }
@@ -238,7 +239,7 @@ TEST_F(AgentCredential, AFileThatCannotBeUsedChangesNothing) {
   std::remove(path_.c_str());
   run(10);
   EXPECT_EQ(used_, 1U);
-  EXPECT_THAT(warnings_, ElementsAre(HasSubstr("cut short"), HasSubstr("acme/prod/bank/*")));
+  EXPECT_THAT(warnings_, ElementsAre(HasSubstr("truncated"), HasSubstr("acme/prod/bank/*")));
 }
 
 TEST_F(AgentCredential, TheProgramIsWarnedOnceOfTheEndAndOfThePreviousKey) {
@@ -247,7 +248,7 @@ TEST_F(AgentCredential, TheProgramIsWarnedOnceOfTheEndAndOfThePreviousKey) {
   EXPECT_THAT(warnings_, IsEmpty());
   run(15);
   EXPECT_THAT(warnings_,
-              ElementsAre(HasSubstr("of acme/prod/web ends at 2023-11-14 22:15:00 UTC")));
+              ElementsAre(HasSubstr("of acme/prod/web expires at 2023-11-14 22:15:00 UTC")));
   warnings_.clear();
   is_previous_key_ = true;
   write(pass_text(2));
@@ -265,7 +266,7 @@ TEST_F(AgentCredential, AnOlderRouterIsNamedAsTheReason) {
   knows_passes_ = false;
   open(pass_text(1));
   run(1);
-  EXPECT_THAT(error(), HasSubstr("its release is too old to know passes"));
+  EXPECT_THAT(error(), HasSubstr("its release is too old to support passes"));
 }
 
 }  // namespace

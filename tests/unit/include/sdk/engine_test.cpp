@@ -232,8 +232,8 @@ TEST_F(EngineTest, AMemberThatFailsDoesNotSilenceTheOthers) {
   EXPECT_EQ(text_of(answer->message), "it is me");
   const auto failed = next(a_);
   EXPECT_EQ(failed->failure.reason, SLUICE_REFUSED);
-  EXPECT_EQ(failed->failure.text,
-            "1 of 2 members gave no whole reply:\n" + to_string(world_.id(b_)) + ": no dictionary");
+  EXPECT_EQ(failed->failure.text, "1 of 2 replicas sent no complete reply:\n" +
+                                      to_string(world_.id(b_)) + ": no dictionary");
 }
 
 TEST_F(EngineTest, PartsArriveInOrderAndJoinForWhoDidNotAskForThem) {
@@ -297,7 +297,7 @@ TEST_F(EngineTest, AnEndlessReplyFailsForWhoWantsItWhole) {
   ASSERT_TRUE(failed);
   EXPECT_EQ(failed->failure.reason, SLUICE_TOO_LARGE);
   EXPECT_EQ(failed->failure.text,
-            "the reply is too large to be received as a whole; request it in parts");
+            "the reply is too large to be received as a whole; request it as a stream");
   EXPECT_EQ(world_[a_].status().memory, 0u);
   EXPECT_EQ(next(b_)->kind, SLUICE_EVENT_CANCELLED);
 }

@@ -114,11 +114,11 @@ TEST_F(ErrorsTest, ACallerOfAllMembersLearnsWhoseReplyIsMissingOrCut) {
   any_.all = true;
   world_.reply(b_, ask(SLUICE_PART), "first", SLUICE_PART);
   EXPECT_EQ(next(a_).kind, SLUICE_EVENT_PART);
-  EXPECT_THAT(next(a_).failure.text,
-              testing::AllOf(testing::StartsWith("2 of 2 members"),
-                             testing::HasSubstr(to_string(world_.id(b_)) + ": its reply was not"),
-                             testing::HasSubstr(to_string(world_.id(full)) +
-                                                ": the other agent has no room")));
+  EXPECT_THAT(
+      next(a_).failure.text,
+      testing::AllOf(testing::StartsWith("2 of 2 replicas"),
+                     testing::HasSubstr(to_string(world_.id(b_)) + ": its reply was not"),
+                     testing::HasSubstr(to_string(world_.id(full)) + ": the other agent is busy")));
 }
 
 TEST_F(ErrorsTest, ADenialEndsOpenAndNewCallsUntilItIsLifted) {

@@ -138,7 +138,7 @@ TEST_F(LibraryHandlersTest, AHandlerDestroysItsAgentWhileAnotherThreadRuns) {
   sluice::Pending other = asker_.async_request(kServer, "work");
   has_begun.get_future().wait();
   EXPECT_THAT([&] { asker_.request(kServer, "quit"); },
-              testing::ThrowsMessage<sluice::Error>(testing::HasSubstr("program has ended")));
+              testing::ThrowsMessage<sluice::Error>(testing::HasSubstr("program exited")));
   may_go_on.set_value();
   EXPECT_NO_THROW(other.get());
   for (auto& run : runs)

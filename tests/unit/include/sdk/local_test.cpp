@@ -326,7 +326,7 @@ TEST_F(AttachmentTest, LeavesARouterThatDamagesTheMemory) {
   router.ring().written = 1'000'000;
   step();
   EXPECT_FALSE(attachment->is_up());
-  EXPECT_THAT(attachment->reason(), testing::HasSubstr("damaged"));
+  EXPECT_THAT(attachment->reason(), testing::HasSubstr("corrupted"));
 }
 
 TEST_F(AttachmentTest, RefusesAnUnsoundGreeting) {

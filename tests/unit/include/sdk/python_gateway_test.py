@@ -300,7 +300,7 @@ class AgentTest(Case):
         request = asyncio.create_task(agent.request("@a"))
         await peer.expect(CALL)
         with unittest.mock.patch.object(_connection, "_SILENCE_S", 0.5):
-            self.assertIn("nothing has come", await self.fails(request, "lost contact"))
+            self.assertIn("nothing was received", await self.fails(request, "lost contact"))
         request = asyncio.create_task(agent.request("@a"))
         peer = await self.peers.get()
         await peer.confirm(HELLO)

@@ -93,8 +93,8 @@ class AsyncTest(WithRouter, unittest.IsolatedAsyncioTestCase):
             with self.assertRaisesRegex(sluice.Error, "closed before it answered"):
                 await request
         self.assertEqual(sorted(told), [False, True])
-        self.assertIn("requests left unanswered at closing: 1", logs.output[0])
-        self.assertIn("handlers cancelled at closing", logs.output[1])
+        self.assertIn("requests left unanswered at shutdown: 1", logs.output[0])
+        self.assertIn("handlers cancelled at shutdown", logs.output[1])
 
     async def test_a_handler_may_close_its_agent(self):
         async with self.agent("asker") as asker, self.agent("server") as server:

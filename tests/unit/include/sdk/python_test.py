@@ -114,7 +114,7 @@ class AgentTest(unittest.IsolatedAsyncioTestCase):
             done = subprocess.run([sys.executable, "-Bc", program], cwd=sys.path[0], capture_output=True, text=True,
                                   env=os.environ | {"SLUICE_AGENT_HEADER": older.name}, timeout=30, check=False)
         self.assertRegex(done.stdout, r"^\[1,null,null\]\n.*unsupported operand", done.stderr)
-        self.assertIn("older than release 0.4.0, and does not know callers", done.stderr)
+        self.assertIn("older than release 0.4.0, and does not support callers", done.stderr)
 
     async def test_a_record_reaches_those_who_want_it(self):
         async with self.agent("billing") as billing, self.agent("shop") as shop:
@@ -145,7 +145,7 @@ class AgentTest(unittest.IsolatedAsyncioTestCase):
         async with self.agent("gone") as gone:
             with self.assertRaisesRegex(sluice.Error, "selector 'nothing'"):
                 await gone.want("nothing")
-            with self.assertRaisesRegex(TypeError, "selectors are texts"):
+            with self.assertRaisesRegex(TypeError, "selectors must be strings"):
                 await gone.want(["a=1"])
             await gone.want("a=1")
         async with self.agent("shop") as shop:

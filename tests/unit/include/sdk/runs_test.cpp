@@ -146,7 +146,7 @@ TEST_F(RunsTest, ARequestThatAForgottenMemberMayHaveIsNotRepeated) {
   run(11 * kNsPerSecond);
   ASSERT_EQ(failures_.size(), 1U);
   EXPECT_EQ(failures_[0].delivered, SLUICE_MAYBE_DELIVERED);
-  EXPECT_TRUE(failures_[0].text.ends_with("the chosen member of '@work' has gone"))
+  EXPECT_TRUE(failures_[0].text.ends_with("the chosen replica of '@work' has disconnected"))
       << failures_[0].text;
   EXPECT_EQ(next.begun, 0U);
 }

@@ -356,7 +356,7 @@ TEST_F(Sealing, ChannelsAreRenewedAndOutlastTheControlPlaneByHours) {
   EXPECT_EQ(web.counter("dropped_no_channel") + pay.counter("dropped_no_channel"), 0U);
   run(2 * kHourMs);
   EXPECT_EQ(pay.driver.channels().links(), 0U);
-  EXPECT_THAT(caller_of(web, "@pay", pay), HasSubstr("no router has given it a voucher"));
+  EXPECT_THAT(caller_of(web, "@pay", pay), HasSubstr("no router has issued it a valid voucher"));
   has_control_plane = true;
   run(30'000);
   EXPECT_EQ(caller_of(web, "@pay", pay), kWeb);

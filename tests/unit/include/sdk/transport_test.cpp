@@ -278,7 +278,7 @@ TEST_F(Transport, AProgramThatStoodStillDoesNotBlameTheOtherAgent) {
   const Outcome outcome = run();
   EXPECT_EQ(outcome.replies, 1u);
   ASSERT_EQ(outcome.failures.size(), 1u);
-  EXPECT_THAT(outcome.failures[0].text, HasSubstr("this program stood still for 19"));
+  EXPECT_THAT(outcome.failures[0].text, HasSubstr("this program was stalled for 19"));
 }
 
 TEST_F(Transport, TheErrorHasTheLastReportOfARouter) {

@@ -45,7 +45,7 @@ it('a broken frame and a revoked pass end the connection, and closing does not w
   next.send(Kind.fail, 0, {reason: 'denied', detail: 'revoked', retryable: false});
   await assert.rejects(revoked, {reason: 'denied', delivered: 'unknown'});
   await assert.rejects(agent.request('@a'), {reason: 'denied', delivered: 'no', retryable: false});
-  assert.equal(warnings.at(-1), 'this agent gets no messages: revoked');
+  assert.equal(warnings.at(-1), 'this agent cannot receive messages: revoked');
   await running;
   await first.accept();
   await agent.close();
@@ -108,7 +108,7 @@ it('a function renews the pass, and one that is refused does not displace the ol
   peer.send(Kind.fail, (await peer.expect(Kind.hello)).call, {reason: 'denied', detail: `no ${pass}`});
   await peer.rest();
   assert.deepEqual(warnings.sort(),
-    ['it ends', 'the agent keeps its earlier pass, because the new one is refused: no sluice-pass1.***']);
+    ['it ends', 'the agent keeps its earlier pass, because the new one is rejected: no sluice-pass1.***']);
   pass = 'sluice-pass1.worse';
   peer.socket.terminate();
   const refusing = await first.accept();
@@ -142,5 +142,5 @@ it('a capability that the next gateway refuses concerns no other', async (t) => 
   await next.confirm(Kind.hello);
   for (let i = 0; i < 2; i++) next.send(Kind.fail, (await next.expect(Kind.offer)).call, {reason: 'denied'});
   assert.deepEqual((await next.confirm()).capabilities, ['b']);
-  assert.equal(warnings.at(-1), "this agent gets no messages for 'a': denied");
+  assert.equal(warnings.at(-1), "this agent cannot receive messages for 'a': denied");
 });

@@ -57,7 +57,7 @@ it('both parsers, with messages that are cut and damaged at random', () => {
     try {
       for (let at = 0; at < stream.length;) feed(stream.subarray(at, at += 1 + random([3, 20_000][random(2)])));
     } catch (error) {
-      assert.ok(isDamaged && error.message.startsWith('it has sent'), error);
+      assert.ok(isDamaged && error.message.startsWith('the gateway sent'), error);
     }
     if (!isDamaged) assert.deepEqual(got, wanted);
 
@@ -229,7 +229,7 @@ it('cancelled calls leave the queue of a handler that hangs, and too many are tu
   assert.deepEqual([call, fields.reason, fields.delivered], [12, 'busy', 'no']);
   peer.send(Kind.cancel, 10);
   ask(14, '', {movable: true});
-  assert.equal((await peer.expect(Kind.fail)).fields.detail, 'the handler has no free place');
+  assert.equal((await peer.expect(Kind.fail)).fields.detail, 'the handler is at its concurrency limit');
 });
 
 it('each member has its own sender and type', async (t) => {
