@@ -143,7 +143,7 @@ class Listing:
                 cursor.take_page(await self._members.ask(cursor.member, call, None))
             except Failure as failure:
                 return self._drop(cursor.member, failure)
-        raise Failure(f"the list of agent {cursor.member} does not advance", "refused")
+        raise Failure(f"the paginated task list of agent {cursor.member} does not advance", "refused")
 
     def _drop(self, member: str, failure: Failure) -> None:
         """The tasks of a member that has left are gone. Without those of any other, the list would be wrong."""

@@ -90,31 +90,31 @@ def parse(arguments: list[str] | None = None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="sluice-a2a", description=DESCRIPTION, epilog=EPILOG, allow_abbrev=False,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("file", metavar="AGENT-FILE", nargs="?" if os.environ.get("SLUICE_PASS") else None,
-                        help="from 'sluice agent token' or 'sluice pass create' with --file; may be left out if the "
-                             "variables SLUICE_PASS and SLUICE_ROUTERS are set")
+                        help="credentials file from 'sluice agent token' or 'sluice pass create' with --file; "
+                             "may be omitted if the variables SLUICE_PASS and SLUICE_ROUTERS are set")
     parser.add_argument("--listen", metavar="[HOST:]PORT", type=listen_address,
-                        help="take requests of A2A clients here; HOST is 127.0.0.1 unless given")
+                        help="listen for A2A clients on this address; HOST is 127.0.0.1 unless given")
     parser.add_argument("--serve", metavar="[CAPABILITY=]URL", type=served, action="append", default=[],
-                        help="offer the capability, and pass requests for it to the A2A server at URL; URL may "
-                             "also be that of its card; without a capability: requests to the agent itself, "
+                        help="offer the capability, and forward requests for it to the A2A server at URL; URL may "
+                             "also point to its agent card; without a capability: requests to the agent itself, "
                              "which otherwise go to the first server")
     parser.add_argument("--callers", metavar="A,B", type=callers.option, action="extend",
                         help="with --serve: " + callers.HELP)
     parser.add_argument("--header", metavar="'NAME: VALUE'", type=headers.option, action="append", default=[],
-                        help="send this header to the servers of --serve, and put in variables, which ps does not "
-                             "show: 'Authorization: Bearer ${TOKEN}'")
+                        help="send this header to the servers of --serve, expanding environment variables, "
+                             "which ps does not show: 'Authorization: Bearer ${TOKEN}'")
     parser.add_argument("--pass-header", metavar="NAME", type=header_name, action="append",
                         default=list(framing.EXTENSIONS),
-                        help="pass this header of clients on to the server; both bridges need the option")
+                        help="forward this client header to the server; both bridges need the option")
     parser.add_argument("--public-url", metavar="URL", type=public_url,
-                        help="where clients reach --listen through a proxy; cards name addresses below it")
+                        help="public URL of --listen behind a proxy; agent cards use it as their base URL")
     parser.add_argument("--timeout", metavar="SECONDS", type=seconds,
-                        help="for a reply to a client; without it, a request lasts as long as the other agent works")
+                        help="timeout for a reply to a client; default: wait while the other agent is working")
     options = parser.parse_args(arguments)
     if options.listen is None and not options.serve:
-        parser.error("give --listen, --serve or both")
+        parser.error("specify --listen, --serve or both")
     if options.callers and not options.serve:
-        parser.error("--callers is for --serve")
+        parser.error("--callers requires --serve")
     options.callers = callers.checked(parser, options.callers)
     served_before = set()
     for capability, url in options.serve:

@@ -10,7 +10,7 @@ from sluice._callers import Callers, checked_callers
 
 from .headers import header_value
 
-HELP = "take only sealed calls of these services, such as acme/prod/web,acme/tools/*"
+HELP = "accept only sealed (encrypted) calls from these services, such as acme/prod/web,acme/tools/*"
 _OWN_HEADERS = ("sluicecaller", "sluicetenant", "sluiceuser")
 
 

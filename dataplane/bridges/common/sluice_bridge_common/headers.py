@@ -40,7 +40,7 @@ def option(text: str) -> tuple[str, str]:
         return os.environ[variable[1]].strip()
 
     if not (header := parsed(re.sub(r"\$\{([A-Za-z_]\w*)\}", value_of, text))):
-        raise argparse.ArgumentTypeError("it is not NAME: VALUE in one line")
+        raise argparse.ArgumentTypeError("the header must be NAME: VALUE on one line")
     if lacks_braces(text):
         log.warning("--header: $NAME is sent as it is; for a variable, write ${NAME}")
     return header

@@ -31,7 +31,7 @@ log = logging.getLogger("sluice-bridge")
 
 
 def with_words(problem: str, words: str) -> str:
-    return f"{problem}; it has said: {words}" if words else problem
+    return f"{problem}; its output was: {words}" if words else problem
 
 
 class Bridge:
@@ -83,7 +83,7 @@ class Bridge:
                 if not (self._keeps_trying or is_passing and self._served):
                     raise
                 if not isinstance(error, sluice.Error) and str(error) != self._problem:
-                    log.exception("mcp/%s meets a fault of the bridge", self._description.name)
+                    log.exception("mcp/%s hit an internal error in the bridge", self._description.name)
                 if not is_passing:
                     self._quiet_until = max(self._quiet_until, time.monotonic() + REFUSED_S)
                 self._note_end(str(error))
@@ -100,7 +100,7 @@ class Bridge:
         self._problem = problem
 
     def _note_end(self, problem: str, words: str = "") -> None:
-        self._note(problem, "stays as it was until its new entry serves" if self.has_stand_in else "is not offered",
+        self._note(problem, "keeps its old entry until the new one works" if self.has_stand_in else "is not offered",
                    words)
         self._enter("down")
 
@@ -138,7 +138,7 @@ class Bridge:
                 try:
                     if not await first_of(server.greet(probe_s, self._knows_ping), self.stopped.wait()):
                         if probe_s == START_S:
-                            raise Refused("it answers too late which version it has")
+                            raise Refused("the server reported its protocol version too late")
                         probe_s = START_S
                         continue
                 except Down as error:
@@ -204,7 +204,7 @@ class Bridge:
         trouble = "" if server.questions.are_open else server.watch.trouble
         if trouble and self.state == "serving":
             self._offer(agent, server, 1)
-            self._note(trouble, "holds calls back")
+            self._note(trouble, "is holding back calls")
             self._enter("silent")
         elif not trouble and self.state == "silent":
             self._offer(agent, server, PARALLEL)

@@ -48,7 +48,7 @@ class Entry:
 
 def shown(name: str) -> str:
     """The name of a member, unless it may be a value in the wrong place."""
-    return f'"{name}"' if re.fullmatch(r"[^=:\s]{0,32}|[A-Z0-9_]{1,64}|[A-Za-z ]{1,32}", name) else "a member"
+    return f'"{name}"' if re.fullmatch(r"[^=:\s]{0,32}|[A-Z0-9_]{1,64}|[A-Za-z ]{1,32}", name) else "a key"
 
 
 def at_home(path: str) -> str:
@@ -76,8 +76,8 @@ class EntryReader:
         url, kind = self._one_of(URL), self._one_of(TYPE)
         has_command = self._has("command")
         if has_command == self._has(url):
-            raise self._invalid("command", f'it has both "command" and "{url}"; remove one' if has_command
-                                else 'it needs either "command" or "url"')
+            raise self._invalid("command", f'the entry has both "command" and "{url}"; remove one' if has_command
+                                else 'the entry needs either "command" or "url"')
         transport = TRANSPORTS.get(re.sub("[-_ ]", "", self._text(kind)).lower()) if self._has(kind) else ""
         if transport is None:
             raise self._invalid(kind, f'"{kind}" must be stdio, http or sse')
@@ -100,7 +100,7 @@ class EntryReader:
         """A mistake here would let everybody in, so it is never only worth a warning."""
         for key in self._members:
             if key != "callers" and re.fullmatch(r"(?:allowed)?cal+ers?", bare(key)) and key[0] not in "_$/":
-                raise self._invalid(key, f'{shown(key)} is not known; is it "callers"?')
+                raise self._invalid(key, f'{shown(key)} is not known; did you mean "callers"?')
         if "callers" not in self._members:
             return None
         try:
@@ -134,7 +134,7 @@ class EntryReader:
         if re.match(variables.NAME + "=", command[0]):
             raise self._invalid("command", '"command" begins with a variable; put that into "env"')
         if command[0] in OF_SHELL or len(written) > 1 and _OPERATOR.search(_QUOTED.sub("x", self._text("command"))):
-            raise self._invalid("command", '"command" is a line for a shell; use "cwd" and "env", or write '
+            raise self._invalid("command", '"command" is a shell command line; use "cwd" and "env", or write '
                                            '"command": "sh", "args": ["-c", "LINE"]')
         if "://" in command[0]:
             raise self._invalid("command", '"command" is a URL; write "url" in its place')
@@ -154,7 +154,7 @@ class EntryReader:
         try:
             words = shlex.split(line)
         except ValueError:
-            raise self._invalid("command", 'a quote in "command" has no end') from None
+            raise self._invalid("command", 'a quote in "command" is not closed') from None
         if not words or not self._expanded("command", words[0]):
             raise self._invalid("command", '"command" is empty')
         return words
@@ -169,10 +169,10 @@ class EntryReader:
             if not re.fullmatch(headers.TOKEN, name):
                 raise self._invalid("headers", '"headers" must be like {"Name": "value"}', line)
             if not (value or "").strip().isprintable():
-                raise self._invalid("headers", f"the header {shown(name)} has a line end or an unseen character", line)
+                raise self._invalid("headers", f"the header {shown(name)} has a line break or hidden character", line)
             found += [] if value is None else [(name, value.strip())]
         if re.search("/mcp/?$", url) and any("sluice-pass" in value for _, value in found):
-            self._warn(key, "if this is the gateway of the bridge's own fleet, disable it: its tools would come again")
+            self._warn(key, "if this is the gateway of the bridge's own fleet, disable it: its tools would repeat")
         return dataclasses.replace(common, url=url, headers=tuple(found))
 
     # ---- Members. One that is null counts as missing.
@@ -183,7 +183,7 @@ class EntryReader:
     def _one_of(self, keys: tuple[str, ...]) -> str:
         given = [key for key in keys if self._has(key)]
         if any(self._members[key] != self._members[given[0]] for key in given):
-            raise self._invalid(given[1], f'it has both "{given[0]}" and "{given[1]}"; remove one')
+            raise self._invalid(given[1], f'the entry has both "{given[0]}" and "{given[1]}"; remove one')
         return given[0] if given else keys[0]
 
     def _flag(self, key: str, default: bool) -> bool:
@@ -194,7 +194,7 @@ class EntryReader:
 
     def _text(self, key: str) -> str:
         if not isinstance(value := self._members[key], str):
-            raise self._invalid(key, f'"{key}" must be a text')
+            raise self._invalid(key, f'"{key}" must be a string')
         return value
 
     def _path_in(self, key: str) -> str:
@@ -202,7 +202,7 @@ class EntryReader:
 
     def _scalar(self, key: str, value: Any) -> str:
         if not isinstance(value, str | bool):
-            raise self._invalid(key, f'the values in "{key}" must be texts')
+            raise self._invalid(key, f'the values in "{key}" must be strings')
         return str(value).lower() if isinstance(value, bool) else str(value)
 
     def _texts(self, key: str) -> list[str]:
@@ -226,7 +226,7 @@ class EntryReader:
         if re.search("[\0\ud800-\udfff]", text):
             raise self._invalid(key, f'"{key}" has a null character, or half of a surrogate pair', line)
         if headers.lacks_braces(text) and not (key in ("command", "args") and self._runs_shell()):
-            self._warn(key, f'in "{key}", $NAME stays as it is; for a variable, write ${{NAME}}', line)
+            self._warn(key, f'in "{key}", $NAME is not expanded; for a variable, write ${{NAME}}', line)
         try:
             return self._variables.expand(text, kept)
         except variables.Unknown as error:
@@ -245,7 +245,7 @@ class EntryReader:
     def _warn_of_unknown(self) -> None:
         unknown = [key for key in self._members if key not in KNOWN + FOR_CLIENTS and not key.startswith(tuple("_$/"))]
         for key in unknown[:10]:
-            meant = [f'; is it "{known}"?' for known in difflib.get_close_matches(key[:32].lower(), KNOWN, 1)]
+            meant = [f'; did you mean "{known}"?' for known in difflib.get_close_matches(key[:32].lower(), KNOWN, 1)]
             advice = ['; the bridge cannot log in, so give it a token in "headers"'] if key in LOGINS else meant
             self._warn(key, "".join([f"{shown(key)} is ignored", *advice]))
 

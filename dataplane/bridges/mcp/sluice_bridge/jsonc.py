@@ -14,10 +14,10 @@ _SPACE = re.compile(r"(?:[\s\ufeff\u200b]+|(?://|#)[^\n]*|/\*.*?\*/)*", re.S)
 _TEXT = re.compile(r'"[^"\\\n]*(?:\\.[^"\\\n]*)*"')
 _WORD = re.compile(r"(?:true|false|null|-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?)(?![\w.])")
 _WORDS = {"true": True, "false": False, "null": None}
-_HINTS = (("'", "JSON takes double quotes, not single ones"),
-          ("[\u201c\u201d\u201e\u2018\u2019]", 'JSON takes straight quotes ("), not curly ones'),
-          ("```", "remove the fence of Markdown"),
-          (r"/\*", "this comment has no end"),
+_HINTS = (("'", "JSON requires double quotes, not single ones"),
+          ("[\u201c\u201d\u201e\u2018\u2019]", 'JSON requires straight quotes ("), not curly ones'),
+          ("```", "remove the Markdown code fence"),
+          (r"/\*", "this comment is not closed"),
           (r"\Z", "the file ends too early"))
 
 
@@ -98,7 +98,7 @@ class _Reader:
 
     def _value(self, level: int) -> Any:
         if level > MOST_LEVELS:
-            raise Invalid(f"{self._path}:{self._line}: it has more than {MOST_LEVELS} levels")
+            raise Invalid(f"{self._path}:{self._line}: the JSON has more than {MOST_LEVELS} levels of nesting")
         if self._takes("{"):
             return self._object(level)
         if self._takes("["):
@@ -110,7 +110,7 @@ class _Reader:
         if self._next() == '"':
             return self._string()
         if not (word := _WORD.match(self._text, self._at)):
-            raise self._expected("a value, such as a text in double quotes")
+            raise self._expected("a value, such as a string in double quotes")
         self._at = word.end()
         return _WORDS.get(word[0], Number(word[0]))
 
@@ -135,7 +135,7 @@ class _Reader:
 
     def _string(self) -> str:
         if not (quoted := _TEXT.match(self._text, self._at)):
-            raise self._invalid("this text does not end in its line")
+            raise self._invalid("this string is not closed on its line")
         try:
             value: str = json.loads(quoted[0], strict=False)
         except json.JSONDecodeError as error:

@@ -118,7 +118,7 @@ class Channel(Link):
         """Returns whether it is the response to an open request."""
         self.heard += 1
         if message.is_response and message.get("id") is None and "error" in message.value:
-            self._note(f"an error names no request: {message.get('error', 'code')!s:.20} "
+            self._note(f"the server sent an error without a request id: {message.get('error', 'code')!s:.20} "
                        f"{message.get('error', 'message')!s:.200}")
             if len(self._open) == 1:
                 message = message.patched({"id": next(iter(self._open))})
@@ -139,7 +139,7 @@ class Channel(Link):
             self.heard += 1
             self._open[number].replies.put_nowait(Refused(f"its reply {why}"))
         else:
-            self._note(f"something that it has written {why}")
+            self._note(f"the server's output {why}")
 
     @abc.abstractmethod
     def _note(self, text: str) -> None:

@@ -55,7 +55,7 @@ log = logging.getLogger("sluice-bridge")
 def server_of(text: str) -> tuple[str, str]:
     name, equals, url = text.partition("=")
     if not is_server_name(name):
-        raise argparse.ArgumentTypeError(f"NAME has 1 to {MOST_NAME} small letters, digits and hyphens")
+        raise argparse.ArgumentTypeError(f"NAME must have 1 to {MOST_NAME} lower-case letters, digits and hyphens")
     if equals and not re.fullmatch(r"https?://[^/?#\s]+\S*", url):
         raise argparse.ArgumentTypeError(f"'{url}' is not a URL such as http://127.0.0.1:9000/mcp")
     return name, url
@@ -69,7 +69,7 @@ def names(text: str) -> list[str]:
 
 def seconds(text: str) -> int:
     if not re.fullmatch("[0-9]{1,9}", text) or int(text) < 5:
-        raise argparse.ArgumentTypeError(f"'{text}' is not a whole number of seconds from 5 on")
+        raise argparse.ArgumentTypeError(f"'{text}' is not a whole number of seconds of at least 5")
     return int(text)
 
 
@@ -83,45 +83,45 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="sluice-bridge", usage=USAGE, description=DESCRIPTION, epilog=EPILOG,
                                      allow_abbrev=False, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("file", metavar="AGENT-FILE", nargs="?",
-                        help="from 'sluice pass create' or 'sluice agent token' with --file; may be left out if the "
-                             "variables SLUICE_PASS and SLUICE_ROUTERS are set")
+                        help="credentials file from 'sluice pass create' or 'sluice agent token' with --file; "
+                             "may be omitted if the variables SLUICE_PASS and SLUICE_ROUTERS are set")
     way = parser.add_mutually_exclusive_group(required=True)
     way.add_argument("--mcp", metavar="NAME[=URL]", type=server_of, action="append",
-                     help="offer the capability mcp/NAME, for the server at URL or that of COMMAND")
+                     help="offer the capability mcp/NAME, for the server at URL or the server started by COMMAND")
     way.add_argument("--config", metavar="FILE",
-                     help="offer each server of a list as Claude, Cursor and VS Code write it, and follow its changes")
+                     help="offer each server in a Claude, Cursor or VS Code config file, and follow its changes")
     way.add_argument("--list", action="store_const", const=True,
-                     help="show the servers of all bridges: state, replicas, tools, those left out, and last error")
+                     help="show the servers of all bridges: state, replicas, tools, omitted tools, and last error")
     parser.add_argument("--tools", metavar="A,B", type=names, action="extend", help="offer only these tools")
     parser.add_argument("--callers", metavar="A,B", type=callers.option, action="extend",
                         help=callers.HELP + '; with --config: for the servers without "callers"')
     parser.add_argument("--header", metavar="'NAME: VALUE'", type=headers.option, action="append", default=[],
-                        help="send this header to the server at URL; the bridge puts in variables, which ps does not "
-                             "show: 'Authorization: Bearer ${TOKEN}'")
+                        help="send this header to the server at URL; the bridge expands environment variables, "
+                             "which ps does not show: 'Authorization: Bearer ${TOKEN}'")
     parser.add_argument("--header-file", metavar="FILE", type=file_option, action="append", default=[],
-                        help="send the headers of this file, one in each line; it is read again when it changes")
-    parser.add_argument("--check", action="store_true", help="with --config: start nothing, but name each mistake")
+                        help="send the headers in this file, one per line; the file is reloaded when it changes")
+    parser.add_argument("--check", action="store_true", help="with --config: report all errors, but start no server")
     parser.add_argument("--url", help=f"with --list: the gateway; default: SLUICE_URL, or {survey.USUAL_URL}")
     parser.add_argument("--json", action="store_true", help="with --list: print JSON")
     parser.add_argument("--silence", metavar="SECONDS", type=seconds, default=Description.silence_s,
-                        help="end a server that says nothing for so long during a call (default: %(default)s)")
+                        help="stop a server that is silent for this long during a call (default: %(default)s)")
     parser.add_argument("--ask", metavar="KINDS", type=kinds, default=Description.asks,
-                        help="what an old server may ask of callers: any of form,url,sampling, or none (default: "
-                             "form,sampling)")
+                        help="what a server of an older MCP revision may request from callers: any of "
+                             "form,url,sampling, or none (default: form,sampling)")
     end = arguments.index("--") if "--" in arguments else len(arguments)
     options = parser.parse_args(arguments[:end])
     options.command = arguments[end + 1:]
     for name, others in WAYS.items():
         for other in others:
             if getattr(options, name) is None and getattr(options, other):
-                parser.error(f"{'COMMAND' if other == 'command' else '--' + other.replace('_', '-')} is for --{name}")
+                parser.error(f"{'COMMAND' if other == 'command' else '--' + other.replace('_', '-')} requires --{name}")
     if options.callers and options.list:
-        parser.error("--callers is for --mcp and --config")
+        parser.error("--callers requires --mcp or --config")
     options.callers = callers.checked(parser, options.callers)
     if options.url and not re.fullmatch(r"(http|ws)s?://[^/?#@\s]+[^?#\s]*", options.url):
         parser.error(f"--url must be like {survey.USUAL_URL}")
     if options.file is None and not os.environ.get("SLUICE_PASS") and not (options.check or options.list):
-        parser.error("give AGENT-FILE, or set SLUICE_PASS")
+        parser.error("specify AGENT-FILE, or set SLUICE_PASS")
     if options.mcp is None:
         return options
     if len(options.mcp) > 1:

@@ -47,8 +47,8 @@ def _server_of(name: str, rows: list[tuple[Json, Json]], survey: Survey) -> Json
         state = next((state for state in STATES if state in states), "down")
     else:
         state = "degraded" if idle or any(note["tool"] is None for note in left_out) else "serving"
-    left_out += said_by_bridges("hidden_tools", "its bridge is told to hide it")
-    left_out += said_by_bridges("missing_tools", "its bridge is told to offer or hide it, but the server has none")
+    left_out += said_by_bridges("hidden_tools", "its bridge is configured to hide it")
+    left_out += said_by_bridges("missing_tools", "its bridge's tool filter names it, but the server has no such tool")
     if state == "serving" and name in survey.empty and not left_out:
         state = "empty"
     errors = [bridge["last_error"] for bridge in bridges if bridge["last_error"]]

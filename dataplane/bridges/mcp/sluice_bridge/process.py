@@ -77,8 +77,8 @@ class Process(asyncio.SubprocessProtocol):
     def process_exited(self) -> None:
         status = self._transport.get_returncode() or 0
         names = {-number: number.name for number in signal.Signals}
-        self.exited.set_result(f"it has ended with status {status}" if status >= 0 else
-                               f"it was killed by {names.get(status, f'signal {-status}')}")
+        self.exited.set_result(f"the process exited with status {status}" if status >= 0 else
+                               f"the process was killed by {names.get(status, f'signal {-status}')}")
 
     def family(self) -> dict[int, Status]:
         """Returns the server and its descendants, also those that have lost their parent since an earlier call."""
@@ -139,7 +139,7 @@ async def running(description: Description) -> AsyncIterator[Process]:
                 env={name: value for name, value in variables.items() if value is not None})
         except OSError as error:
             if description.cwd is not None and error.filename == description.cwd:
-                raise Down(f"its folder {description.cwd} cannot be entered: {error.strerror}") from error
+                raise Down(f"its working directory {description.cwd} cannot be entered: {error.strerror}") from error
             raise Down(f"{description.command[0]} cannot be started: {error.strerror}") from error
         except ValueError as error:
             raise Down(f"its command or environment is not valid: {error}") from error

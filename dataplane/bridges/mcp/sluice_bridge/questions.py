@@ -26,7 +26,7 @@ CANCELLED_S = 60  # for which a call that was given up may still ask
 HEAD_START_S, TURN_S = 0.3, 1.0  # of a call that may ask, before the next such; the longest wait for that
 MOST_QUESTIONS = 1000
 MOST_QUESTION_BYTES = 32 << 20  # of all together
-UNCLEAR = "the bridge cannot tell which of its callers is meant; try again"
+UNCLEAR = "the bridge cannot tell which of its callers this request is for; try again"
 
 
 def capabilities_for(kinds: Collection[str]) -> Json:

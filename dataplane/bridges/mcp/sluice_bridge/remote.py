@@ -63,7 +63,7 @@ def is_same_site(url: URL, other: URL) -> bool:
 def cause_of(error: BaseException) -> str:
     """The texts of aiohttp's errors have URLs, and quote what the server has sent."""
     if isinstance(error, aiohttp.ClientConnectorCertificateError):
-        return f"its certificate is refused: {getattr(error.certificate_error, 'verify_message', 'it is not valid')}"
+        return f"its certificate is rejected: {getattr(error.certificate_error, 'verify_message', 'it is not valid')}"
     if isinstance(error, aiohttp.ClientSSLError):
         return f"TLS has failed: {getattr(error.os_error, 'reason', None) or 'no handshake'}"
     if isinstance(error, aiohttp.ClientConnectorError):
@@ -78,7 +78,7 @@ def cause_of(error: BaseException) -> str:
         return "its answer is not HTTP"
     if isinstance(error, OSError) and error.errno:
         return f"the connection has failed: {os.strerror(error.errno)}"
-    return "it has closed the connection"
+    return "the server closed the connection"
 
 
 def pause_of(response: aiohttp.ClientResponse) -> float:
@@ -95,7 +95,7 @@ def pause_of(response: aiohttp.ClientResponse) -> float:
 
 def failure_of(response: aiohttp.ClientResponse) -> Down | Refused:
     """Explains an answer that has no response of MCP."""
-    said = f"it has answered {response.status} {response.reason or '':.60}".rstrip()
+    said = f"the server answered {response.status} {response.reason or '':.60}".rstrip()
     if response.status in (502, 503, 504):
         return Down(said)
     if response.status == 429:
@@ -108,7 +108,7 @@ def failure_of(response: aiohttp.ClientResponse) -> Down | Refused:
     if target := target_of(response):
         return Rejected(f"{said}, to {target.scheme}://{target.raw_host}:{target.port}; the bridge follows only 307 "
                         "and 308 within a site, so give it the final URL")
-    return Refused(f"{said}, without a response of MCP")
+    return Refused(f"{said}, without an MCP response")
 
 
 def target_of(response: aiohttp.ClientResponse) -> URL | None:

@@ -89,7 +89,7 @@ class Server:
                 if is_new():
                     return False
         except asyncio.TimeoutError as error:
-            raise Down(f"it has not answered within {START_S} s") from error
+            raise Down(f"the server did not answer within {START_S} s") from error
         finally:
             probe.cancel()
             await asyncio.gather(probe, return_exceptions=True)
@@ -128,12 +128,12 @@ class Server:
     def _refusal_of(self, request: Message) -> Message | None:
         number, method = request.get("id"), request.get("method")
         if type(number) not in (str, int) or not isinstance(method, str):
-            return error_for(number, messages.INVALID_REQUEST, "the message is not a request of JSON-RPC")
+            return error_for(number, messages.INVALID_REQUEST, "the message is not a JSON-RPC request")
         for members in (request.value, request.get("params")):  # a server may take "Name" for "name"
             if isinstance(members, dict) and len(set(map(without_case, members))) != len(members):
-                return error_for(number, messages.INVALID_REQUEST, "two members differ only in their case")
+                return error_for(number, messages.INVALID_REQUEST, "two JSON keys differ only in their case")
         if any(name != "params" and bare(name) == "params" for name in request.value):
-            return error_for(number, messages.INVALID_REQUEST, 'a member differs from "params" only in its spelling')
+            return error_for(number, messages.INVALID_REQUEST, 'a JSON key differs from "params" only in its spelling')
         if is_among(method, NOT_PASSED + (NOT_FOR_OLD if self._link.version else ())):
             return error_for(number, messages.METHOD_NOT_FOUND, "this method is not supported")
         if method == "tools/call" and not self.offers(request.get("params", "name")):
@@ -300,7 +300,7 @@ class Server:
             version, offered = reply.get("result", "protocolVersion"), reply.get("result", "capabilities")
             if not isinstance(version, str) or not version.isprintable() or not isinstance(offered, dict):
                 why = reply.get("error", "message") or "its reply is not valid"
-                raise Refused(f"it refuses to begin: {why!s:.200}")
+                raise Refused(f"the server rejected initialization: {why!s:.200}")
             self._link.version, self._announced = version, offered
             await self._link.notify(Message.of(method="notifications/initialized"))
             self._sessions += 1
@@ -333,7 +333,7 @@ async def response_of(replies: AsyncGenerator[Message, None]) -> Message:
         async for reply in replies:
             if reply.is_response:
                 return reply
-    raise Refused("it has given no response")
+    raise Refused("the server sent no response")
 
 
 def is_among(method: str, names: Collection[str]) -> bool:

@@ -53,8 +53,8 @@ def _read(path: str, may_be_pipe: bool) -> Listing:
                            '"mcpServers" of a project into a file .mcp.json in its folder, and name that')
     found = list(_servers_in(top, path, entries))
     if len(found) > MOST_SERVERS:
-        raise Invalid(f"{path}:{found[MOST_SERVERS][1]}: it has {len(found)} servers, but a bridge takes at most "
-                      f"{MOST_SERVERS}; divide the list among several bridges")
+        raise Invalid(f"{path}:{found[MOST_SERVERS][1]}: the file has {len(found)} servers, but a bridge "
+                      f"supports at most {MOST_SERVERS}; divide the list among several bridges")
     workspace, inputs = variables.workspace_of(path), _defaults_of(top.get("inputs"))
     lines: dict[str, int] = {}
     for given, line, members in found:
@@ -64,7 +64,7 @@ def _read(path: str, may_be_pipe: bool) -> Listing:
         else:
             entry = Entry(name, error=f'{path}:{line}: expected an object with "command" or "url"')
         if name in lines:
-            entries.clashes.append(f"{path}:{line}: this server and that of line {lines[name]} would both be "
+            entries.clashes.append(f"{path}:{line}: this server and the one on line {lines[name]} would both be "
                                    f"mcp/{name}; rename one")
         lines.setdefault(name, line)
         entries.append(entry)

@@ -35,12 +35,12 @@ class Sse(Channel):
             either: set[asyncio.Future[Any]] = {self._endpoint, self._reading}
             await asyncio.wait(either, timeout=ENDPOINT_S, return_when=asyncio.FIRST_COMPLETED)
         if not self._endpoint.done():
-            raise self._reading.result() if self._reading.done() else Refused("its events name no endpoint")
+            raise self._reading.result() if self._reading.done() else Refused("the server announced no endpoint")
         self._check_open()
         headers = {"Content-Type": "application/json"} | caller.headers_of(message)
         async with self._remote.request("POST", headers, message.text, self._endpoint.result()) as response:
             if response.status == 404:
-                self.give_up("it has forgotten the session")
+                self.give_up("the server no longer knows the session")
             if response.status >= 300:
                 raise failure_of(response)
 
@@ -56,7 +56,7 @@ class Sse(Channel):
 
     async def _read(self) -> Down | Refused:
         """Returns why it has ended."""
-        failure: Down | Refused = Down("it has ended its stream of events")
+        failure: Down | Refused = Down("the server closed its event stream")
         try:
             async with self._remote.request("GET", {"Accept": events.MEDIA_TYPE}) as response:
                 if response.status != 200 or response.content_type != events.MEDIA_TYPE:
@@ -80,9 +80,9 @@ class Sse(Channel):
             try:
                 endpoint = url.join(client.url_of(data.decode().strip())).with_user(None)
             except ValueError as error:
-                raise Rejected("the endpoint that it names is no URL") from error
+                raise Rejected("the endpoint that the server announced is not a URL") from error
             if not is_same_site(url, endpoint):
-                raise Rejected("the endpoint that it names is at another site")
+                raise Rejected("the endpoint that the server announced is on another site")
             self._endpoint.set_result(endpoint)
         elif name in (b"", b"message") and data:
             if message := Message.read(data, "replace"):
@@ -95,7 +95,7 @@ class Sse(Channel):
             await self._remote.flush()
         finally:
             self._reading.cancel()
-            self.give_up("the bridge has left it")
+            self.give_up("the bridge closed the connection")
             await self._remote.close()
 
 

@@ -63,13 +63,13 @@ class Stdio(Channel):
         ends: set[asyncio.Future[Any]] = {exited, self._reading}
         while not (await asyncio.wait(ends, timeout=COUNT_EVERY_S, return_when=asyncio.FIRST_COMPLETED))[0]:
             if len(self._process.family()) > MOST_PROCESSES:
-                self.give_up(f"it has started more than {MOST_PROCESSES} processes")
+                self.give_up(f"the server started more than {MOST_PROCESSES} processes")
                 return
             if self._process.input.is_closing():
                 break
         await asyncio.wait(ends | {self._logging}, timeout=LAST_OUTPUT_S)
         self.give_up(exited.result() if exited.done() else
-                     f"it has closed its {'output' if self._reading.done() else 'input'}")
+                     f"the server closed its {'output' if self._reading.done() else 'input'}")
 
     async def _read(self) -> None:
         """Of a line that is too long, only both ends are kept."""
@@ -84,7 +84,7 @@ class Stdio(Channel):
             if size > MAX_BYTES:
                 del line[EDGE_BYTES:-EDGE_BYTES]
             if size > ENDLESS_LINE_BYTES:
-                self.give_up("it writes a line without end")
+                self.give_up("the server wrote a line that is too long")
             if self.end.done() or size > MAX_BYTES:
                 await asyncio.sleep(0.01 if self.end.done() else 0)
         if size:
@@ -93,7 +93,7 @@ class Stdio(Channel):
     async def _take_line(self, line: bytes, size: int) -> None:
         self._lines += 1
         if self._lines > MOST_LINES_BEFORE_MESSAGE and not self.heard:
-            self.give_up(f"it has written {MOST_LINES_BEFORE_MESSAGE} lines, and no message of MCP")
+            self.give_up(f"the server wrote {MOST_LINES_BEFORE_MESSAGE} lines but no MCP message")
         if size > MAX_BYTES:
             self._take_unreadable(line, TOO_LARGE)
         elif not self._take_text(line.strip()):
@@ -111,7 +111,7 @@ class Stdio(Channel):
         if message is None:
             self._take_unreadable(brace + rest, why_unreadable(brace + rest))
         elif "jsonrpc" not in message.value and (words or not (message.is_response and "id" in message.value)):
-            self._note(f"it has written {len(brace + rest)} bytes that are no message")
+            self._note(f"the server wrote {len(brace + rest)} bytes that are not an MCP message")
         elif not words or all(message.value != waiting.request.value for waiting in self._open.values()):  # no echo
             return self._take(message)
         return False
@@ -131,7 +131,7 @@ class Stdio(Channel):
                 return
 
     async def close(self) -> None:
-        self.give_up("the bridge has ended it")
+        self.give_up("the bridge stopped the server")
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)

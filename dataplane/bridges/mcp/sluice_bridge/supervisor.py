@@ -137,7 +137,7 @@ class Supervisor:
         for name, running in list(self._current.items()):
             entry = self._entries.get(name, Entry(name))
             if not entry.error and entry.description != running.description:
-                log.info("mcp/%s %s", name, "has changed" if entry.description else "is no longer wanted")
+                log.info("mcp/%s %s", name, "has changed" if entry.description else "was removed or disabled")
                 self._earlier.append(self._current.pop(name))
         for entry in entries:
             self._log_news(entry, before.get(entry.name, Entry(entry.name)))
@@ -161,7 +161,7 @@ class Supervisor:
             log.error("mcp/%s %s: %s", entry.name, outcome, entry.error)
         for warning in entry.warnings:
             if warning not in before.warnings:
-                log.warning("mcp/%s may have a mistake: %s", entry.name, warning)
+                log.warning("mcp/%s may be misconfigured: %s", entry.name, warning)
 
     # ---- The servers.
 

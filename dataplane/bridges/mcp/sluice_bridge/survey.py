@@ -136,7 +136,7 @@ class _Asker:
             if error.status == 403:
                 self._warn(f"servers that are down, and all errors, are missing: the pass may not call {CAPABILITY}")
         if len(reports) < expected:
-            self._warn(f"{expected - len(reports)} of {expected} bridges have not answered: they hang, or have ended")
+            self._warn(f"{expected - len(reports)} of {expected} bridges have not answered: they hang, or have exited")
 
     async def _list(self, method: str, names: list[str]) -> Message:
         meta = {PREFIX + "protocolVersion": VERSION, PREFIX + "clientCapabilities": {}, "sluice/explain": True}
@@ -165,7 +165,7 @@ class _Asker:
             self._warn(f"the tools of {', '.join(names)} are missing: {error}")
             return
         if reply.get("result", "_meta", "sluice/leftOut") is None:
-            self._warn("the gateway has an earlier release, and does not say which tools it leaves out")
+            self._warn("the gateway runs an older release that does not report which tools it omits")
         self._found.tools += [str(tool.get("name")) for tool in items_in(reply.get("result", "tools"), dict)]
         self._found.left_out += items_in(reply.get("result", "_meta", "sluice/leftOut"), dict)
         self._found.mended += items_in(reply.get("result", "_meta", "sluice/mended"), dict)

@@ -67,12 +67,12 @@ class Variables:
             return self._places[inside]
         if asked := re.fullmatch(r"input:([-.\w]+)", inside):
             return self._look_up(re.sub("[-.]", "_", asked[1]).upper(), self._inputs.get(asked[1]),
-                                 f"the bridge cannot ask for the input {asked[1]}, and ")
+                                 f"the bridge cannot prompt for the input {asked[1]}, and ")
         if named := re.fullmatch(rf"(?:env:)?({NAME})(?::-(.*))?", inside, re.S):
             needs_default = named[2] is not None and not self._values.get(named[1])
             return self._look_up(named[1], self.expand(named[2]) if needs_default else None)
         if kind := re.match(r"(config|command|workspaceFolder):", inside):
-            raise Unknown(f"only an editor knows ${{{kind[1]}:...}}; write the value, or ${{NAME}} for a variable")
+            raise Unknown(f"only an editor can expand ${{{kind[1]}:...}}; write the value, or ${{NAME}} for a variable")
         return f"${{{inside}}}"  # of a shell, such as ${1} or ${name%.txt}
 
     def _look_up(self, name: str, default: str | None, introduction: str = "") -> str:

@@ -91,13 +91,13 @@ class Watch:
         is_silent = self._is_proven and self._unanswered >= SILENT_AFTER
         if not self.trouble:  # a call that comes later is not what keeps the server busy
             self._limit = self._work_limit if self._has_work else IDLE_LIMIT
-        self.trouble = self._unreachable or (f"it has not answered for {SILENT_AFTER} s" if is_silent else "")
+        self.trouble = self._unreachable or (f"the server has not answered for {SILENT_AFTER} s" if is_silent else "")
         if self._frozen >= SILENT_AFTER:
-            return "it hangs: a signal has stopped its process"
+            return "the server hangs: a signal has stopped its process"
         if self._unreachable and (not self._calls or self._waited >= self._work_limit):
             return self._unreachable
         if is_silent and self._unanswered >= self._limit or not self._is_proven and self._waited >= self._work_limit:
-            return f"it hangs: it has said nothing for {self._quiet} s"
+            return f"the server hangs: it has sent nothing for {self._quiet} s"
         return None
 
     def _is_due(self) -> bool:

@@ -161,7 +161,7 @@ class Web(Link):
             if not decoder.last_id:
                 raise
         if self.version is None and request.get("method") != "initialize":
-            raise Down("it has closed the connection")
+            raise Down("the server closed the connection")
         async with contextlib.aclosing(self._resumed(decoder)) as messages:
             async for message in messages:
                 yield message
@@ -185,14 +185,14 @@ class Web(Link):
                             yield message
             except Down as error:
                 if (failures := failures + 1) == MOST_FAILED_RESUMES:
-                    raise Down(f"its reply has broken off, and cannot be resumed: {error}") from error
+                    raise Down(f"its reply was interrupted and cannot be resumed: {error}") from error
 
     async def _read(self, response: aiohttp.ClientResponse, decoder: events.Decoder) -> AsyncGenerator[Message, None]:
         pace = Pace()
         try:
             async for body in client.bodies(response, decoder):
                 if decoder.name == b"endpoint":
-                    raise Refused("it has answered as a server of the transport HTTP+SSE")
+                    raise Refused("the server answered with the HTTP+SSE transport")
                 for message in messages_in(body, is_meant=response.status == 200):
                     self.heard += 1
                     yield message
@@ -215,7 +215,7 @@ class Web(Link):
             return
         self.doubts_session, self._bears_ping = is_broken and self._bears_ping, not is_broken
         if self.doubts_session:
-            raise SessionLost("it has forgotten the session", has_run=False)
+            raise SessionLost("the server no longer knows the session", has_run=False)
 
     @staticmethod
     def _check_session(response: aiohttp.ClientResponse, reply: Message | None) -> None:
@@ -223,7 +223,7 @@ class Web(Link):
             is_general = reply is None or reply.get("id") is None or reply.get("error", "code") == -32000
             is_about_session = response.status == 401 and "WWW-Authenticate" not in response.headers
             if response.status in (404, 410) or response.status == 400 and is_general or is_about_session:
-                raise SessionLost("it has forgotten the session", has_run=False)
+                raise SessionLost("the server no longer knows the session", has_run=False)
 
     def _session_headers(self) -> dict[str, str]:
         headers = {"MCP-Protocol-Version": self.version, SESSION: self._session_id}
@@ -255,7 +255,7 @@ class Web(Link):
                 with contextlib.suppress(Down, Refused, asyncio.TimeoutError):
                     await asyncio.wait_for(self._end_session(), 1)
         finally:
-            self.give_up("the bridge has left it")
+            self.give_up("the bridge closed the connection")
             await self._remote.close()
 
 

@@ -128,7 +128,7 @@ class HttpTest(McpRig):
         await self.until(lambda: "ping" in self.methods)
         self.enterContext(mock.patch.multiple(watch, METERED_ASK_EVERY=1, IDLE_LIMIT=10))
         hangs.set()
-        self.assertIn("it hangs", (await self.ask("completion/complete"))["message"])
+        self.assertIn("the server hangs", (await self.ask("completion/complete"))["message"])
         hangs.clear()
         await self.until(lambda: bridge.starts > 1 and bridge.state == "serving")
 
@@ -280,7 +280,7 @@ class HttpTest(McpRig):
 
         bridge = await self.start("--mcp", f"t=http://{await self.serve(route)}/sse", "--header", "Key: k")
         self.assertEqual((await self.ask("tools/call"))["seen"], ["0", "k"])
-        self.assertIn("has ended its stream", (await self.ask("end"))["message"])
+        self.assertIn("closed its event stream", (await self.ask("end"))["message"])
         await self.until(lambda: bridge.starts == 2 and bridge.state == "serving")
         await self.is_offered(True)
         self.assertEqual((await self.ask("tools/call"))["seen"], ["1", "k"])
@@ -328,7 +328,7 @@ class HttpTest(McpRig):
         tls.load_cert_chain(self.folder / "crt", key)
         plain, unknown = await self.serve(route), await self.serve(route, tls)
         for url, proxy, cause in ((f"http://{closed}/?", "", "no connection: Connection refused"),
-                                  (f"https://{unknown}/?", "", "certificate is refused: self.signed"),
+                                  (f"https://{unknown}/?", "", "certificate is rejected: self.signed"),
                                   (f"https://{plain}/?", "", "TLS has failed"),
                                   ("https://server.invalid/?", closed, "no connection to the proxy"),
                                   ("https://server.invalid/?", f"a:secret@{plain}", "the proxy has answered"),

@@ -118,7 +118,7 @@ class LifeTest(McpRig):
     async def test_the_end_of_a_server_fails_its_calls_and_ends_its_children(self):
         bridge = await self.start("--mcp", "t", "--silence", "6000", "--", *STDIO, "old")
         pid = None
-        for number, why in ((signal.SIGKILL, "killed by SIGKILL"), (signal.SIGSTOP, "it hangs: a signal")):
+        for number, why in ((signal.SIGKILL, "killed by SIGKILL"), (signal.SIGSTOP, "the server hangs: a signal")):
             pid = await self.process_after(pid)
             children = (await self.call("children", [False, number == signal.SIGSTOP]))["pids"]
             waiting = await self.running("wait")
@@ -128,12 +128,12 @@ class LifeTest(McpRig):
             self.assertIn(why, bridge.last_error)
         await self.process_after(pid)
         with mock.patch.object(stdio, "LAST_OUTPUT_S", 20):
-            self.assertIn("has ended with status 0", (await self.call("end"))["message"])
+            self.assertIn("exited with status 0", (await self.call("end"))["message"])
 
     async def test_a_server_that_hangs_in_a_call_is_started_again(self):
         await self.start("--mcp", "t", "--silence", "40", "--", *STDIO, "old")
         pid = await self.process_after(None)
-        self.assertIn("it hangs: it has said nothing", (await self.call("block", "/nonexistent"))["message"])
+        self.assertIn("the server hangs: it has sent nothing", (await self.call("block", "/nonexistent"))["message"])
         await self.process_after(pid)
 
     async def test_a_busy_server_is_passed_over_and_keeps_its_work(self):
@@ -188,12 +188,12 @@ class LifeTest(McpRig):
                                               MOST_LINES_BEFORE_MESSAGE=1000))
         bridge = await self.start("--mcp", "t", "--silence", "6000", "--", *STDIO, "old")
         pid = await self.process_after(None)
-        self.assertIn("a line without end", (await self.call("write", [1, "a" * 100, 1 << 30]))["message"])
+        self.assertIn("a line that is too long", (await self.call("write", [1, "a" * 100, 1 << 30]))["message"])
         await self.process_after(pid)
         children = (await self.call("children", [False, True] * 4)).get("pids", [])
         await self.until(lambda: "more than 5 processes" in bridge.last_error)
         await self.have_ended(children)
-        with self.assertRaisesRegex(Down, "lines, and no message"):
+        with self.assertRaisesRegex(Down, "lines but no MCP message"):
             await Bridge(Description("t", ("yes",)), self.agent_file("yes")).run()
 
     async def test_a_flood_fills_neither_log_nor_memory(self):
@@ -242,7 +242,8 @@ class LifeTest(McpRig):
         self.addCleanup(running.stopped.set)
         pid = await self.process_after(None)
         for members, text in (({"command": "mistyped"}, "its new entry fails: the server has failed: mistyped cannot"),
-                              (saying("no key"), "status 3; it has said: no key ***"), ({}, "it needs either")):
+                              (saying("no key"), "status 3; its output was: no key ***"),
+                              ({}, "the entry needs either")):
             save(**members)
             await fails_with(text)
         save(**good)

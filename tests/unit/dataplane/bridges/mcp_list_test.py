@@ -78,13 +78,13 @@ class ListTest(unittest.TestCase):
                 ('{\n"servers": []}', ':2: "servers" must be an object'),
                 (f'{{"a": "b"\n "{SECRET}"}}', ":2:2: .* expected a comma or }"),
                 (f'{{"a": {SECRET}}}', ":1:7: .* expected a value"),
-                (f'{{"a": "{SECRET}\n"}}', ":1:7: .* does not end"),
+                (f'{{"a": "{SECRET}\n"}}', ":1:7: .* string is not closed"),
                 ("{'a': 1}", ":1:2: .* not single"), ("{\u201ca\u201d: 1}", ":1:2: .* curly"),
                 ("```json\n{}\n```", ":1:1: .* Markdown"), ('"servers": {}', ":1:10: .* around the whole"),
-                (r'{"a": "C:\Users"}', ":1:10: .* backslash"), ("{/* a", ":1:2: .* comment has no end"),
+                (r'{"a": "C:\Users"}', ":1:10: .* backslash"), ("{/* a", ":1:2: .* comment is not closed"),
                 (CLEAN[:-2], ":.* ends too early"), (CLEAN + "}", ":.* the end of the file"), ("[,]", ":1:2: "),
                 (CLEAN.encode("latin-1"), ":6: .* UTF-8"), ("[" * 100_000, ":1: .* 64 levels"),
-                (" " * (1 << 20) + CLEAN, " has more than 1 MiB"), (many(10_000), ":1: it has 10000 servers"),
+                (" " * (1 << 20) + CLEAN, " has more than 1 MiB"), (many(10_000), ":1: the file has 10000 servers"),
                 ('{"servers": {"a": {},\n"a": {}}}', ":2: the server a is already in line 1"),
                 ('{"servers": {"a_b": {}},\n"mcpServers": {"A b": {}}}', ":1: .* line 2 would both be mcp/a-b"),
                 ('{\n"projects": {"/a": {"mcpServers": {"a": {}}}}}', ':2: the servers below "projects"'),
@@ -95,15 +95,16 @@ class ListTest(unittest.TestCase):
 
     def test_a_mistake_in_an_entry_concerns_only_that_and_shows_no_value(self):
         for members, message in (
-                ({}, '3: it needs either "command" or "url"'), ({"command": "sh", "url": "http://h"}, "4: it has both"),
-                *(({"command": line}, "4: .* for a shell") for line in (
+                ({}, '3: the entry needs either "command" or "url"'),
+                ({"command": "sh", "url": "http://h"}, "4: the entry has both"),
+                *(({"command": line}, "4: .* shell command line") for line in (
                     f"cd {SECRET} && x", "cd", "a&&b c", "x | y", "x; y", "x 2>/dev/null", "source a")),
-                ({"command": ["sh"]}, '4: "command" must be a text'),
+                ({"command": ["sh"]}, '4: "command" must be a string'),
                 ({"command": "${EMPTY}"}, '4: "command" is empty'),
                 ({"command": f"KEY={SECRET} sh"}, '4: .* into "env"'), ({"command": f"sh '{SECRET}"}, "4: a quote"),
                 ({"command": f"https://u:{SECRET}@h"}, '4: .* write "url"'),
                 ({"command": "sh", "args": SECRET}, '5: "args" must be a list'),
-                ({"command": "sh", "args": [[SECRET]]}, "5: .* must be texts"),
+                ({"command": "sh", "args": [[SECRET]]}, "5: .* must be strings"),
                 ({"command": "sh", "args": [SECRET + "\0"]}, "5: .* null"),
                 ({"command": "sh", "env": [SECRET]}, '5: "env" must be an object'),
                 ({"command": "sh", "env": {"K=" + SECRET: ""}}, '5: "env" must be like'),
@@ -115,8 +116,8 @@ class ListTest(unittest.TestCase):
                 ({"command": "sh", "type": "http"}, '5: .* needs "url"'),
                 ({"url": "x", "type": "ws"}, "5: .* stdio, http"),
                 ({"url": "h/?key=" + SECRET}, '4: "url" is not a URL'),
-                ({"url": "a", "httpUrl": "b"}, "5: it has both"),
-                ({"url": "http://h", "headers": {"A": SECRET + "\nB: c"}}, '6: the header "A" has a line end')):
+                ({"url": "a", "httpUrl": "b"}, "5: the entry has both"),
+                ({"url": "http://h", "headers": {"A": SECRET + "\nB: c"}}, '6: the header "A" has a line break')):
             entry = self.entry(**members)
             self.assertRegex(entry.error, "mcp.json:" + message)
             self.assertIsNone(entry.description)
@@ -169,7 +170,7 @@ class ListTest(unittest.TestCase):
         self.read(json.dumps({"a": {"command": "sh", "arg": [], "autoApprove": []}, "b": SERVERS["b"],
                               "c": {"command": "x", "disabled": True}}))
         self.assertEqual(self.check(), (0, 'mcp/a: by stdio\n'
-                                           'mcp/a: warning: mcp.json:1: "arg" is ignored; is it "args"?\n'
+                                           'mcp/a: warning: mcp.json:1: "arg" is ignored; did you mean "args"?\n'
                                            "mcp/b: by HTTP\nmcp/c: disabled\nmcp.json is valid\n"))
         self.read(json.dumps({"a": {"command": f"none\x1b --key {SECRET}"}, "b": {"command": "sh", "cwd": "none"}}))
         self.assertEqual(self.check(), (1, "mcp/a: error: mcp.json:1: the program none? is not installed\n"
@@ -181,8 +182,8 @@ class ListTest(unittest.TestCase):
                              '"projects": {"/a": {"mcpServers": {"a": {}}}}}')
         status, printed = self.check()
         self.assertEqual(status, 1)
-        for text in (":2: the server a is already", ":3: .* both be mcp/a", ":3: it needs", ":4: it needs",
-                     'warning: mcp.json:5: .* "projects"', "3 of 3 servers cannot"):
+        for text in (":2: the server a is already", ":3: .* both be mcp/a", ":3: the entry needs",
+                     ":4: the entry needs", 'warning: mcp.json:5: .* "projects"', "3 of 3 servers cannot"):
             self.assertRegex(printed, text)
 
     def test_a_variable_without_braces_gets_a_warning(self):
@@ -253,7 +254,7 @@ class OverviewTest(unittest.TestCase):
 a: degraded, 1 of 2 replicas, 2 tools
   tools       x, y__z
   left out    ?[2J: odd
-  left out    w: its bridge is told to hide it
+  left out    w: its bridge is configured to hide it
   bridges     h (serving), i (silent)
   last error  3 min ago on i: it?ended
 b: invalid, 0 of 2 replicas, 0 tools

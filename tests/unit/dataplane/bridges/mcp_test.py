@@ -129,7 +129,7 @@ class BridgeTest(McpRig):
 
     async def test_a_command_that_is_no_server_ends_the_bridge(self):
         for command in ("/nonexistent",), ("sh", "-c", "echo no key >&2"):
-            with self.assertRaisesRegex(Down, "cannot be started|it has said: no key"):
+            with self.assertRaisesRegex(Down, "cannot be started|its output was: no key"):
                 await life.Bridge(Description("t", command), self.agent_file("bridge")).run()
 
 
