@@ -125,8 +125,8 @@ void DeviceResets::take_out_dead_members(std::uint16_t index) {
     const char* why = member != nullptr ? member->why_dead() : nullptr;
     if (why == nullptr || port.bond->member_ids().size() == 1) continue;
     spdlog::warn(
-        "event=device_reset port={} member={} reason=\"{}\" effect=\"the bond does without it "
-        "until it is open again\"",
+        "event=device_reset port={} member={} reason=\"{}\" effect=\"the bond runs without this "
+        "member until it is reopened\"",
         port.wanted.name, quoted_value(member->device()), why);
     link::add(parts_.status.port_health[index].resets, 1);
     leaving_.push_back(port.take_out_member(position));

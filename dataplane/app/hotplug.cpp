@@ -26,8 +26,7 @@ Status load_driver(const Device& device) {
 Status plug(const Device& device) {
   if (device.is_pci() && ::rte_eal_has_pci() == 0) {
     return fail(ErrorCode::kUnsupported,
-                "the dataplane was started without a network card, and can use one only after a "
-                "restart");
+                "the dataplane was started without a NIC, and can use one only after a restart");
   }
   if (auto ok = load_driver(device); !ok) return ok;
   if (auto ok = free_socket_file(device); !ok) return ok;

@@ -115,10 +115,10 @@ Status Manager::stand_by(std::uint64_t longest_ns) {
     turn();
   parts_.apply.stand_by(false);
   stands_by_ = false;
-  if (signal_ != 0) return fail(ErrorCode::kUnavailable, "it was told to stop");
+  if (signal_ != 0) return fail(ErrorCode::kUnavailable, "the dataplane was told to stop");
   if (parts_.apply.is_programmed()) return {};
   return fail(ErrorCode::kTimeout,
-              "no control plane has programmed the new dataplane, or the new one has refused the "
+              "no control plane has programmed the new dataplane, or the new one has rejected the "
               "content rules; run: journalctl -u sluice-controlplane -u sluice-dataplane");
 }
 
@@ -190,7 +190,7 @@ void Manager::start_successor() {
   if (parts_.successor.pid() != 0) return;
   if (!parts_.ports.options().config->router.kernel) {
     return parts_.successor.give_up(
-        "a router without the kernel's network cannot replace it; start 'sluice dev' again");
+        "a router without the kernel's network cannot replace its dataplane; restart 'sluice dev'");
   }
   if (stands_by_ || resets_.is_busy()) {
     replace_again_ = true;
@@ -201,7 +201,8 @@ void Manager::start_successor() {
         "the device of port {} was reset; try again when it is open", port->wanted.name));
   }
   if (!parts_.changer.is_idle() || parts_.exclusive.are_closed())
-    return parts_.successor.give_up("it is changing its ports; try again when that is done");
+    return parts_.successor.give_up(
+        "the dataplane is changing its ports; try again when that is done");
   std::vector<config::Port> ports;  // as they are now
   std::vector<Wire> wires;
   for (std::uint16_t port = 0; port < parts_.ports.count(); ++port) {
@@ -264,7 +265,7 @@ Status Manager::reopen_devices() {
     if (ok) {
       spdlog::info("event=devices_opened_again");
     } else {
-      spdlog::error("event=device_not_opened error={} effect=\"the port is dark; trying again\"",
+      spdlog::error("event=device_not_opened error={} effect=\"the port is down; trying again\"",
                     quoted_value(ok.error().message()));
       take_down_closed_ports();
     }
@@ -331,7 +332,8 @@ void Manager::reopen_reset_devices(std::uint64_t now_ns) {
 void Manager::periodic(std::uint64_t now_ns) {
   if (!stands_by_) parts_.service.alive(now_ns);  // systemd still watches the other process
   if (parts_.successor.pid() != 0 && now_ns >= successor_until_ns_)
-    give_up_successor("the new one was not ready in time; run: journalctl -u sluice-dataplane");
+    give_up_successor(
+        "the new dataplane was not ready in time; run: journalctl -u sluice-dataplane");
   if (parts_.successor.pid() == 0 && parts_.exclusive.are_closed() &&
       now_ns >= next_reopening_ns_) {
     [[maybe_unused]] const auto opened = reopen_devices();

@@ -145,8 +145,8 @@ MemoryPlan plan_memory(const config::Config& config, const Machine& machine) {
 Status check_memory_beside_another(const config::Config& config, const MemoryPlan& plan) {
   if (plan.huge_pages || config.dataplane.huge_pages == config::HugePages::kOff) return {};
   return fail(ErrorCode::kExhausted,
-              fmt::format("there are no huge pages for two dataplanes at a time: {}; {}, or run: "
-                          "systemctl restart sluice-dataplane",
+              fmt::format("there are not enough huge pages for two dataplanes at a time: {}; {}, "
+                          "or run: systemctl restart sluice-dataplane",
                           plan.huge_shortage, plan.huge_remedy));
 }
 

@@ -70,8 +70,8 @@ bool check_iommu(const PreflightContext& context, const std::string& check,
     }
     context.fail(
         check, fmt::format("{} is not in an IOMMU group", device.address),
-        "enable the IOMMU (in the BIOS, and with intel_iommu=on iommu=pt on the kernel "
-        "command line), or bind the card to uio_pci_generic, as sluice setup --no-iommu does");
+        "enable the IOMMU (in the BIOS, and with intel_iommu=on iommu=pt on the kernel command "
+        "line), or bind the NIC to uio_pci_generic, as sluice setup --no-iommu does");
     return false;
   }
   for (const auto& member : context.machine.iommu_group_members(*device.iommu_group)) {
@@ -79,7 +79,7 @@ bool check_iommu(const PreflightContext& context, const std::string& check,
     context.fail(check,
                  fmt::format("IOMMU group {} is not viable: its device {} is bound to {}",
                              *device.iommu_group, member.address, member.driver),
-                 fmt::format("dpdk-devbind.py -b vfio-pci {} (or move the card to another slot)",
+                 fmt::format("dpdk-devbind.py -b vfio-pci {} (or move the NIC to another slot)",
                              member.address));
     return false;
   }
@@ -156,7 +156,7 @@ bool check_interface(const PreflightContext& context, const std::string& check,
   if (wanted.name.starts_with(config::kThroughKernel) &&
       !config::card_of_interface(name, context.machine).empty()) {
     context.warn(check,
-                 fmt::format("the card {} is still with its kernel driver, which is slow", name),
+                 fmt::format("the NIC {} is still bound to its kernel driver, which is slow", name),
                  "sluice setup");
   }
   return true;
@@ -202,7 +202,7 @@ bool check_privileges_of_pci(const PreflightContext& context, const std::string&
   if (!lacks_iommu(context, text) || context.machine.has_privilege(Privilege::kSysAdmin))
     return true;
   context.fail(
-      check, "CAP_SYS_ADMIN is missing, which a card without an IOMMU needs",
+      check, "CAP_SYS_ADMIN is missing, which a NIC without an IOMMU needs",
       fmt::format("run the dataplane as root; under systemd: {}", config::kInstallDropIns));
   return false;
 }
@@ -268,8 +268,8 @@ bool check_members(const PreflightContext& context, const std::string& check,
     const auto other = parse_device(text);
     if (!first || !other) continue;
     if (first->driver != other->driver) {
-      context.fail(check, fmt::format("{} and {} are not of one kind", first->text, text),
-                   "make all members cards that DPDK drives, or give all the same software driver");
+      context.fail(check, fmt::format("{} and {} are not of the same type", first->text, text),
+                   "make all members NICs that DPDK drives, or give all the same software driver");
       return false;
     }
     if (!first->is_pci()) continue;
@@ -278,10 +278,10 @@ bool check_members(const PreflightContext& context, const std::string& check,
     if (!a || !b || (a->vendor == b->vendor && a->model == b->model)) continue;
     context.warn(
         check,
-        fmt::format("{} and {} are different models; the second may refuse the queues that "
-                    "suit the first",
-                    first->name, other->name),
-        "bond cards of one model");
+        fmt::format(
+            "{} and {} are different models; the second may reject the queues that suit the first",
+            first->name, other->name),
+        "use NICs of the same model in a bond");
   }
   return true;
 }

@@ -209,8 +209,9 @@ Status Successor::start(std::span<const config::Port> ports, std::span<const Wir
   if (auto ok = check_parent(); !ok) return ok;
   if (auto ok = check_replaceable(ports); !ok) return ok;
   if (process_ && !has_ended(process_)) {  // it may still use `launch_`
-    return fail(ErrorCode::kUnavailable,
-                fmt::format("the last new process has not ended; check the disk of {}", program_));
+    return fail(ErrorCode::kUnavailable, fmt::format("the process from the previous replacement "
+                                                     "attempt has not exited; check the disk of {}",
+                                                     program_));
   }
   std::array<int, 2> ends{};
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) != 0)
@@ -250,9 +251,9 @@ SuccessionStep Successor::read() {
   Packet packet;
   std::vector<UniqueFd> unexpected;
   if (!receive(socket_.get(), packet, unexpected)) {
-    why_ = "the new process ended; run: journalctl -u sluice-dataplane";
+    why_ = "the new process exited; run: journalctl -u sluice-dataplane";
     if (needs_release_ && !has_answered_)
-      why_ += fmt::format("; if the installed program is of an earlier release, {}", kInstead);
+      why_ += fmt::format("; if the installed program is from an earlier release, {}", kInstead);
     if (const int error = launch_->error) why_ = cannot_start(program_, error);
     return SuccessionStep::kFailed;
   }

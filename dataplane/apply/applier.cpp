@@ -337,7 +337,7 @@ void Applier::State::refuse(std::uint64_t at, CommandKind kind, RefusedReason re
 RefusedReason Applier::State::refuse_old_group() {
   if (!std::exchange(too_old, true)) {
     spdlog::error(
-        "event=controlplane_too_old reason=\"this dataplane refuses the capabilities of a control "
+        "event=controlplane_too_old reason=\"this dataplane rejects the capabilities of a control "
         "plane of release 0.1.0\" effect=\"messages to capabilities are not delivered\" "
         "remedy=\"upgrade sluice-controlplane and restart it\"");
   }

@@ -73,19 +73,20 @@ std::string fault_of(const std::string& path, bool is_key, std::string& bytes) {
   const bool has_certificate = bytes.contains("CERTIFICATE-----");
   if (is_key ? has_key : has_certificate) {
     if (!is_key || !bytes.contains("ENCRYPTED")) return {};
-    return "has a passphrase, which nobody is there to type; remove it: openssl pkey -in FILE";
+    return "has a passphrase, which the gateway cannot prompt for; remove it: openssl pkey -in "
+           "FILE";
   }
   if (has_key) return "is a private key, not a certificate; swap the two files";
   if (has_certificate) return "is a certificate, not a private key; name the key's file";
   if (bytes.contains("CERTIFICATE REQUEST"))
-    return "is a request for a certificate; use the certificate that the authority has made of it";
+    return "is a certificate signing request; use the certificate that the CA issued for it";
   return fmt::format("has no {}; name the right file", is_key ? "private key" : "certificate");
 }
 
 std::string why_no_pair(const config::Gateway& settings, const std::string& chain,
                         const std::string& secret) {
   constexpr std::string_view kDamaged =
-      "gateway.{}: cannot use {}: it is damaged or cut off; copy it again";
+      "gateway.{}: cannot use {}: it is damaged or truncated; copy it again";
   const Key key(::PEM_read_bio_PrivateKey(reader_of(secret).get(), nullptr, no_passphrase, nullptr),
                 EVP_PKEY_free);
   if (!key) return fmt::format(kDamaged, "key", settings.key);
@@ -99,8 +100,7 @@ std::string why_no_pair(const config::Gateway& settings, const std::string& chai
     if (place == 1) return {};
     return fmt::format(
         "gateway.certificate: cannot use {1}: the key belongs to its certificate {0}; put that one "
-        "first, and "
-        "those of the authorities behind it",
+        "first, followed by the CA certificates",
         place, settings.certificate);
   }
   return fmt::format(
@@ -227,13 +227,13 @@ CertificateVerdict judge_certificate(SSL_CTX* tls, const config::Gateway& settin
   const std::string host = pem_files::host_of(settings.url);
   if (!settings.behind_proxy && !pem_files::is_for(certificate, host)) {
     verdict.wrong_name = about(
-        fmt::format("is for {}, not for {}; use a certificate for that, or change gateway.url",
+        fmt::format("is for {}, not for {}; use a certificate for that host, or change gateway.url",
                     pem_files::names_in(certificate), host));
   }
   for (const std::string& wrong : {verdict.wrong_dates, verdict.wrong_name})
     if (!wrong.empty()) verdict.warnings.push_back(wrong);
   if (pem_files::has_expired_authority(tls, now_s))
-    verdict.warnings.push_back(about("has an expired authority; get the present chain"));
+    verdict.warnings.push_back(about("contains an expired CA certificate; get the current chain"));
   ::ERR_clear_error();
   return verdict;
 }

@@ -30,7 +30,7 @@ bool print_pass(const agent::PassClaims& claims, std::uint64_t now_s) {
   return print_row(
       "pass", holds,
       fmt::format(
-          "{} of {} {} at {}, and allows {}; 'sluice status' says if the router refuses it",
+          "{} of {} {} at {}, and allows {}; 'sluice status' says if the router rejects it",
           agent::pass_id_text(claims.id), claims.service, holds ? "ends" : "ended",
           agent::pass_date_text(claims.expires_s),
           agent::limits_calls(claims) ? rights_text(claims.call, claims.tools) : "all calls"));
@@ -47,7 +47,7 @@ bool print_grants(const config::GatewaySignIn& settings, const TokenReader& read
                whom, rights_text(grant.call, grant.tools),
                fits ? "" : harmless(" (" + reader.finding_of(grant) + ")"));
   }
-  return !fitting.empty() || print_row("grants", false, "none fits, so the user gets 403");
+  return !fitting.empty() || print_row("grants", false, "no grant matches, so the user gets 403");
 }
 
 }  // namespace

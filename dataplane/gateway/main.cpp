@@ -39,7 +39,7 @@ constexpr std::string_view kUsage =
     "  -V, --version        print the version\n"
     "  -h, --help           print this help\n"
     "\n"
-    "SIGHUP reads configuration and certificate again. SIGTERM lets open calls end.\n";
+    "SIGHUP reloads the configuration and certificate. SIGTERM lets open calls finish.\n";
 
 struct Options {
   std::string file{config::kDefaultGatewayPath};
@@ -86,9 +86,10 @@ Result<UniqueFd> lock_pid_file(const std::string& path) {
       ::write(file.get(), text.data(), text.size()) > 0) {
     return file;
   }
-  return fail(ErrorCode::kUnavailable,
-              fmt::format("cannot lock {}: {}", path,
-                          errno == EWOULDBLOCK ? "another gateway has it" : std::strerror(errno)));
+  return fail(
+      ErrorCode::kUnavailable,
+      fmt::format("cannot lock {}: {}", path,
+                  errno == EWOULDBLOCK ? "another gateway holds the lock" : std::strerror(errno)));
 }
 
 Status become(const std::string& name) {
@@ -120,7 +121,7 @@ Result<CertificateVerdict> read_files(const std::string& file) {
       !traces.headers_file.empty() && traces.url.starts_with("http:") &&
       !config::is_loopback_url(traces.url)) {
     verdict.warnings.emplace_back(
-        "gateway.traces.url is not https, so the lines of headers-file travel in the clear");
+        "gateway.traces.url is not https, so the lines of headers-file are sent in plaintext");
   }
   if (pass->text.empty()) return verdict;
   if (std::string warning = agent::pass_warning(pass->claims, now_s); !warning.empty())

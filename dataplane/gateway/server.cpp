@@ -186,7 +186,7 @@ void Loop::run() {
   if (settings_.insecure) {
     spdlog::warn(
         "event=insecure effect=\"whoever can read the network gets passes and messages\" "
-        "remedy=\"beyond development, set certificate and key, and unset insecure\"");
+        "remedy=\"outside development, set certificate and key, and unset insecure\"");
   }
   apply_sign_in(pool_.sign_in().pass());  // only now as the gateway's user
   ::sd_notify(0, "READY=1");
@@ -256,11 +256,11 @@ void Loop::watch_attachment() {
   if (was_attached && !is_attached) detached_ns_ = clock_.now_ns();
   if (!is_lost()) return;
   const std::string why = attachment_->is_up()
-                              ? settings_.router + " is no port with 'gateway: true'"
+                              ? settings_.router + " is not a port with 'gateway: true'"
                               : attachment_->reason();
   if (why.empty() || std::exchange(told_, why) == why) return;
   spdlog::warn(
-      "event=no_router reason={} remedy=\"the router needs a port for gateways, which takes the "
+      "event=no_router reason={} remedy=\"the router needs a port for gateways, which admits the "
       "user sluice-gateway and root: sluice setup --gateway\"",
       quoted_value(why));
 }

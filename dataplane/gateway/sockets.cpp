@@ -32,7 +32,7 @@ Result<Tls> tls_for(const config::Gateway& settings) {
     if (!usual.empty()) return fail(ErrorCode::kInvalidArgument, std::move(usual));
     return fail(ErrorCode::kInvalidArgument,
                 fmt::format("gateway.{}: cannot use {}: {}", what, path,
-                            why == nullptr ? "it is not in the format PEM" : why));
+                            why == nullptr ? "the file is not in PEM format" : why));
   };
   Tls tls(::SSL_CTX_new(::TLS_server_method()), SSL_CTX_free);
   if (!tls) return wrong("certificate", settings.certificate);

@@ -456,7 +456,7 @@ Status OpenPort::set_mtu(std::uint32_t mtu) {
   if (!refused(code) || elsewhere) return {};
   const bool later = code == -EBUSY;
   return fail(later ? ErrorCode::kUnsupported : ErrorCode::kInvalidArgument,
-              fmt::format("{} does not set the MTU {}{}: {}", driver, mtu,
+              fmt::format("{} cannot set the MTU {}{}: {}", driver, mtu,
                           later ? " while the port runs" : "", ::rte_strerror(-code)),
               ErrorSource::kDataplane);
 }

@@ -60,8 +60,10 @@ void add_living_options(CLI::App& app, LivingArguments& to) {
       ->required();
   app.add_option("--in", to.device, "device connected to the router: PCI address or virtual device")
       ->required();
-  app.add_option("--address", to.address, "of the router's port, such as 10.0.1.1/24")->required();
-  app.add_option("--mac", to.mac, "of the router's port; 'sluice port show NAME' shows it")
+  app.add_option("--address", to.address, "IP address of the router's port, such as 10.0.1.1/24")
+      ->required();
+  app.add_option("--mac", to.mac,
+                 "MAC address of the router's port; 'sluice port show NAME' shows it")
       ->required();
   app.add_option("--key-file", to.key_file, "file with the tenant's token-key");
   app.add_option("--tenant", to.fleet.link.tenant, "id of the tenant")->capture_default_str();
@@ -71,18 +73,22 @@ void add_living_options(CLI::App& app, LivingArguments& to) {
   app.add_option("--hosts", to.hosts, "addresses of the subnet to use, each for up to 64000 agents")
       ->check(CLI::Range(1U, 1U << 24))
       ->capture_default_str();
-  app.add_option("--lease", to.fleet.lease_s, "seconds to ask for; default: the router's");
-  app.add_option("--capabilities", to.fleet.capabilities, "each agent offers one of so many");
+  app.add_option("--lease", to.fleet.lease_s,
+                 "lease duration to request, in seconds; default: the router's");
+  app.add_option("--capabilities", to.fleet.capabilities,
+                 "number of capabilities; each agent offers one of them");
   app.add_flag("--signed", to.fleet.signed_only, "sign every heartbeat, as older agents do");
-  app.add_flag("--at-once", to.at_once, "all register at once, instead of 500 at a time");
-  app.add_option("--messages", to.messages, "messages per second that they send to each other")
+  app.add_flag("--at-once", to.at_once, "register all agents at once, instead of 500 at a time");
+  app.add_option("--messages", to.messages,
+                 "messages per second that the agents send to each other")
       ->check(CLI::Range(0.0, 1e8));
-  app.add_option("--seconds", to.seconds, "how long they live when all have registered")
+  app.add_option("--seconds", to.seconds,
+                 "how long the agents keep running after all have registered")
       ->check(CLI::Range(0.05, 86400.0))
       ->capture_default_str();
-  app.add_flag("--orders", to.orders, "follow the lines of standard input until it ends");
+  app.add_flag("--orders", to.orders, "read commands from standard input until end of file");
   app.add_option("--core", to.core, "core for the generator")->capture_default_str();
-  app.add_flag("--huge-pages", to.huge_pages, "use huge pages; network cards need them");
+  app.add_flag("--huge-pages", to.huge_pages, "use huge pages; NICs need them");
   app.add_option("--json", to.json, "also write the result to this file, as JSON");
 }
 
@@ -244,13 +250,14 @@ Status live_by_orders(LivingAgents& agents, Wire& wire) {
     input.append(bytes.data(), static_cast<std::size_t>(got));
     for (auto end = input.find('\n'); end != std::string::npos; end = input.find('\n')) {
       if (!follow(input.substr(0, end), agents))
-        return fail(ErrorCode::kInvalidArgument, "an order cannot be followed; see the man page");
+        return fail(ErrorCode::kInvalidArgument,
+                    "invalid command on standard input; see the man page");
       input.erase(0, end + 1);
       fmt::print("{}", json_of(agents.counts()));
       std::fflush(stdout);
     }
     if (input.size() > bytes.size())
-      return fail(ErrorCode::kInvalidArgument, "an order is too long");
+      return fail(ErrorCode::kInvalidArgument, "a command on standard input is too long");
   }
 }
 
@@ -268,7 +275,7 @@ Status live_for_a_time(const LivingArguments& arguments, LivingAgents& agents, W
     } else if (counts.refused != 0 && (before == 0 || until > progress_ns + kFirstAnswerNs)) {
       std::string why = agents.last_refusal();
       std::ranges::replace_if(why, [](char c) { return c < ' ' || c > '~'; }, '?');
-      return fail(ErrorCode::kPermissionDenied, "the router refuses agents: " + why);
+      return fail(ErrorCode::kPermissionDenied, "the router rejects agents: " + why);
     } else if (until > progress_ns + kFirstAnswerNs) {
       return fail(
           ErrorCode::kTimeout,
@@ -320,7 +327,7 @@ int living(int argc, char** argv) {
   LivingArguments arguments;
   CLI::App app(
       "Registers agents at a Sluice router and keeps them alive with heartbeats, through one port. "
-      "They live on hosts of the port's subnet, for which this program answers.");
+      "The agents run on simulated hosts in the port's subnet.");
   add_living_options(app, arguments);
   CLI11_PARSE(app, argc, argv);
   const Status done = live(arguments);

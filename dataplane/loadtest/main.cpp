@@ -33,11 +33,12 @@ void add_options(CLI::App& app, Options& options) {
                  "device connected to the port on which the router receives the messages: a PCI "
                  "address or a virtual device")
       ->required();
-  app.add_option("--out", options.out, "device on which the messages return; may be that of --in")
+  app.add_option("--out", options.out,
+                 "device on which the messages return; may be the same as --in")
       ->required();
   app.add_option("--core", options.core, "core for the generator; the generator uses all of it")
       ->capture_default_str();
-  app.add_flag("--huge-pages", options.huge_pages, "use huge pages; network cards need them");
+  app.add_flag("--huge-pages", options.huge_pages, "use huge pages; NICs need them");
   app.add_option("--rate", options.method.rate,
                  "messages per second, such as 250k or 1.5M; default: search for the highest rate")
       ->transform(rate_with_unit())
@@ -80,14 +81,15 @@ void add_kit_options(CLI::App& app, Options& options) {
   app.add_option("--pktgen", options.pktgen,
                  "send with this Pktgen-DPDK, which must have Lua; measures no latency")
       ->type_name("PROGRAM");
-  app.add_option("--main-core", options.main_core,
-                 "core for Pktgen's other threads, which use all of it; default: that of --core")
+  app.add_option(
+         "--main-core", options.main_core,
+         "core for Pktgen's other threads, which use all of it; default: the same as --core")
       ->check(CLI::NonNegativeNumber.description(""));
   app.add_option("--short-seconds", options.method.short_seconds,
                  "duration of the first trials of a search; default: a fifth of --seconds")
       ->check(CLI::Range(0.01, 86400.0));
   app.add_option("--precision", options.method.width,
-                 "the search ends when its bounds differ by this share")
+                 "the search ends when its bounds differ by this fraction")
       ->check(CLI::Range(0.0001, 0.9))
       ->capture_default_str();
   app.add_option("--log", options.log,

@@ -281,7 +281,8 @@ Result<std::string> PktgenProcess::exchange(std::string_view order, double patie
                 fmt::format("Pktgen {}{}", what, complaints_in(text_of(screen_))));
   };
   const std::string line = fmt::format("{}\n", order);
-  if (::write(orders_.get(), line.data(), line.size()) < 0) return failed("takes no order");
+  if (::write(orders_.get(), line.data(), line.size()) < 0)
+    return failed("does not accept commands");
   std::string answer;
   while (!answer.ends_with('\n')) {
     pollfd readable{answers_.get(), POLLIN, 0};
@@ -290,7 +291,7 @@ Result<std::string> PktgenProcess::exchange(std::string_view order, double patie
     if (ready < 0) continue;
     std::array<char, 512> part{};
     const auto bytes = ::read(answers_.get(), part.data(), part.size());
-    if (bytes <= 0) return failed(version_.empty() ? "did not start" : "has ended");
+    if (bytes <= 0) return failed(version_.empty() ? "did not start" : "has exited");
     answer.append(part.data(), static_cast<std::size_t>(bytes));
   }
   answer.pop_back();

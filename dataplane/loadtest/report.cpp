@@ -53,7 +53,7 @@ double line_rate(const Series& series, const Method& method) {
 
 Verdict disturbed(const Outcome& trial) {
   return {Limit::kCore,
-          fmt::format("other programs had the core of {} for {:.1f} % of the time",
+          fmt::format("other programs used the core of {} for {:.1f} % of the time",
                       trial.lost_core >= trial.router_lost_core ? "the generator" : "a worker",
                       lost_cores(trial) * 100)};
 }
@@ -65,7 +65,7 @@ Verdict verdict_on_loss(const Outcome& trial, const Method& method) {
   if (in_pauses >= std::max(kQueued, static_cast<double>(lost) / 2)) return disturbed(trial);
   if (trial.missed != 0 && 2 * trial.missed >= lost) {
     return {Limit::kGenerator,
-            fmt::format("the generator's device had no room for {} frames", trial.missed)};
+            fmt::format("the generator's device had no buffer space for {} frames", trial.missed)};
   }
   return {Limit::kRouter,
           fmt::format("{} of {} messages were lost{}", lost, trial.sent,
@@ -86,13 +86,14 @@ Verdict verdict_on_rate(const Outcome& trial, const Series& series, const Method
   if (!is_held_up)
     return {Limit::kGenerator, fmt::format("the generator could send only {}", reached)};
   if (method.is_virtual) {
-    return {Limit::kRouter,
-            fmt::format("the router, which also does the work of its virtual ports, took only {}",
-                        reached)};
+    return {
+        Limit::kRouter,
+        fmt::format("the router, which also does the work of its virtual ports, accepted only {}",
+                    reached)};
   }
-  return {
-      Limit::kLink,
-      fmt::format("the generator's card took only {}; check its slot and pause frames", reached)};
+  return {Limit::kLink,
+          fmt::format("the generator's NIC accepted only {}; check its slot and pause frames",
+                      reached)};
 }
 
 // Calls visit(kind, class, result) for each kind and class with messages.
@@ -140,7 +141,7 @@ std::string disturbances(const Report& report) {
   }
   if (count == 0) return {};
   return fmt::format(
-      "Disturbed trials: {} of {}. Other programs had a core of generator or router for up to "
+      "Disturbed trials: {} of {}. Other programs used a core of the generator or router for up to "
       "{:.1f} % of the time, which lowers rates{}.",
       count, all, worst * 100,
       report.method.is_pktgen ? "" : " and raises latencies; see the rows \"undisturbed\"");
@@ -154,10 +155,11 @@ Facts counting(const Method& method) {
                            kLateShare * 100, kQuietS * 1e3, kLongestWaitS));
   facts.emplace_back(
       "latency",
-      fmt::format("of every message{}, timed by the generator's processor, so with its queues. "
-                  "\"Undisturbed\" leaves out those on the way while {} did not run",
-                  method.rate != 0 ? "" : " at 10, 50 and 90 % of the NDR",
-                  method.watches_router ? "generator or workers" : "the generator"));
+      fmt::format(
+          "of every message{}, timed by the generator's processor, so including the generator's "
+          "queues. \"Undisturbed\" leaves out messages in flight while {} did not run",
+          method.rate != 0 ? "" : " at 10, 50 and 90 % of the NDR",
+          method.watches_router ? "generator or workers" : "the generator"));
   return facts;
 }
 
@@ -169,9 +171,9 @@ Facts counting_by_pktgen() {
            "nothing has arrived for {:g} ms, or after {:g} s, and Pktgen has read its counters",
            kLateShare * 100, kPktgenLateS * 1e3, kPktgenQuietS * 1e3, kPktgenLongestWaitS)},
       {"counts",
-       "Pktgen's own, of frames; ARP and neighbour discovery are left out. It counts as "
-       "held up if half a queue of messages arrives after it was stopped, also in two short trials "
-       "at twice the rate"},
+       "Pktgen's own frame counters; ARP and neighbour discovery are left out. Pktgen counts as "
+       "slowed by back pressure if half a queue of messages arrives after it was stopped, also in "
+       "two short trials at twice the rate"},
       {"latency", "not measured, nor is order: Pktgen does not mark the messages of a capture"}};
 }
 
@@ -404,10 +406,10 @@ Facts method_of(const Method& method) {
   } else {
     facts.emplace_back(
         "search",
-        fmt::format("from {} down, with trials of {:g} s and then of {:g} s, until the bounds are "
-                    "{:g} % apart. NDR is the highest rate without loss, PDR that with little",
-                    rate_text(method.most), method.short_trial(), method.seconds,
-                    method.width * 100));
+        fmt::format(
+            "from {} down, with trials of {:g} s and then of {:g} s, until the bounds are {:g} % "
+            "apart. NDR is the highest rate without loss, PDR the highest with tolerated loss",
+            rate_text(method.most), method.short_trial(), method.seconds, method.width * 100));
     facts.emplace_back(
         "repeats", method.tries == 1
                        ? "none"
@@ -425,10 +427,10 @@ Facts method_of(const Method& method) {
   if (method.replies)
     facts.emplace_back("replies", "each message is answered, so the router carries twice the rate");
   if (method.rate != 0) return facts;
-  facts.emplace_back("RFC 2544",
-                     "differs: it wants final trials of 60 s, waits 2 s for late frames and 5 s "
-                     "before the next trial, repeats no failed one, and has its own frame sizes. "
-                     "Rates here can be higher");
+  facts.emplace_back(
+      "RFC 2544",
+      "differs: it requires final trials of 60 s, waits 2 s for late frames and 5 s before the "
+      "next trial, repeats no failed one, and has its own frame sizes. Rates here can be higher");
   facts.emplace_back("MLRsearch",
                      "differs: here one trial decides about a rate, not a sum of durations with an "
                      "exceed ratio, and the result is the offered rate, not the conditional "

@@ -89,7 +89,7 @@ check "messages cross the memif as before" reach
 
 # A program of an earlier release does not know that it must wait for the devices.
 install_script 'exec env SLUICE_PREDECESSOR=0 "$@"'
-check "one of an earlier release does not touch them" refused "is of an earlier release" ask dataplane replace
+check "one of an earlier release does not touch them" refused "is from an earlier release" ask dataplane replace
 check "messages still cross the memif" reach
 
 # The device is gone for both.

@@ -88,9 +88,9 @@ class CardHandler final : public Handler {
   }
 
   void take(const Part& part) {
-    if (part.data.size() > kMostCardBytes) return leave_out("its card has more than 1 MiB");
+    if (part.data.size() > kMostCardBytes) return leave_out("its agent card has more than 1 MiB");
     const auto reply = JsonObject::parse(part.data);
-    if (!reply || reply->members().empty()) return leave_out("its reply is no agent card");
+    if (!reply || reply->members().empty()) return leave_out("its reply is not an agent card");
     const std::string address = std::string(exchange_.url()) +
                                 (to_.starts_with('@') ? "/any/" + percent_encoded(to_.substr(1)) +
                                                             "/@" + to_string(part.from)
@@ -99,7 +99,7 @@ class CardHandler final : public Handler {
     if (!is_call_) return respond(card_at(*reply, address));
     if (!(*reply)["result"]) return respond(part.data);  // the server's error
     const auto card = (*reply)["result"].object();
-    if (!card) return leave_out("its reply is no agent card");
+    if (!card) return leave_out("its reply is not an agent card");
     respond(JsonWriter::object()
                 .fields(AllBut{*reply, {"result"}})
                 .raw("result", card_at(*card, address))
@@ -148,7 +148,8 @@ std::unique_ptr<Handler> serve_card(Exchange& exchange) {
   if (address && (has_card ? !looks : !is_card_call(request)))
     address = std::unexpected(refused(Refusal::kMethod, "use GET for an agent's card"));
   if (address && address->to.starts_with('*'))
-    address = std::unexpected(refused(Refusal::kNotFound, "cards are below /any/ and /agent/"));
+    address = std::unexpected(
+        refused(Refusal::kNotFound, "agent cards are served under /any/ and /agent/"));
   if (address) return std::make_unique<CardHandler>(exchange, *address);
   exchange.fail(address.error());
   return nullptr;

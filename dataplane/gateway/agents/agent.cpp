@@ -321,8 +321,8 @@ void Agent::take_event(agentlib::Event& event) {
   if (event.id == 0) return engine().done(*event.message, true);
   if (is_own_) drain(kClosingNs);  // or the request would come again at once
   if (is_own_ && engine().turn_back(event.id)) return;
-  if (is_own_) return give_up(event.id, "the other agent has gone");
-  reply(event.id, "the other agent only asks, by HTTP", SLUICE_REFUSE);
+  if (is_own_) return give_up(event.id, "the other agent has disconnected");
+  reply(event.id, "the other agent is an HTTP client and cannot receive requests", SLUICE_REFUSE);
 }
 
 void Agent::reply(std::uint64_t request, std::string_view part, std::uint32_t flags,

@@ -295,8 +295,8 @@ std::optional<Failure> Agent::refusal_of_call() const {
   if (!is_open() || pool_.link().is_lost()) return no_router();
   const std::uint32_t most = pool_.limits().pass_calls;
   if (account_->usage->calls < most) return std::nullopt;
-  return refused(Refusal::kPassCalls,
-                 fmt::format("one {} may have {} open calls", account_->kind(), most));
+  return refused(Refusal::kPassCalls, fmt::format("one {} may have at most {} concurrent calls",
+                                                  account_->kind(), most));
 }
 
 std::expected<std::unique_ptr<Call>, Failure> Agent::ask(const Ask& ask, OnReply on_reply) {

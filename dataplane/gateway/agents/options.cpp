@@ -48,11 +48,11 @@ bool Agent::has_only_tools() const {
 std::string Agent::denial_of(std::string_view name) const {
   if (may_reach(name) && !may_call(name))
     return fmt::format(
-        "of {}, only tools/list and tools/call of some tools are allowed, at the addresses for MCP",
+        "for {}, only tools/list and tools/call of some tools are allowed, at the MCP endpoints",
         name);
   if (account_->is_user())
     return fmt::format("this user may not call {}; see GET /capabilities", cited_text(name));
-  if (has_only_tools()) return "this pass may call only tools, at the addresses for MCP";
+  if (has_only_tools()) return "this pass may call only tools, at the MCP endpoints";
   return fmt::format("this pass may call only {}; give the name of such a capability",
                      fmt::join(account_->pass.claims.call, ", "));
 }
@@ -92,17 +92,19 @@ std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) 
   if (limits_calls() && !(to.capability && (ask.is_of_tools ? may_reach(name) : may_call(name))))
     return wrong(denial_of(name), Refusal::kDenied);
   if (ask.member && (to.all || !to.capability || ask.mode == Mode::kPost || ask.more))
-    return wrong("a certain member takes only whole messages with confirmation");
+    return wrong(
+        "a call to a specific replica must name a capability, and cannot be a broadcast, a post or "
+        "a stream");
   if (to.all && ask.mode == Mode::kSend)
-    return wrong("a message to all members cannot be confirmed: post it, or request replies");
+    return wrong("a message to all replicas cannot be acknowledged: post it, or request replies");
   if (ask.more && (to.all || ask.mode == Mode::kPost))
-    return wrong("a post, or a message to all members, cannot be sent in parts");
+    return wrong("a post, or a message to all replicas, cannot be streamed in chunks");
   if (ask.type == UINT16_MAX) return wrong("the message type can be at most 65534");
   if (ask.priority > SLUICE_HIGHEST_PRIORITY) return wrong("the priority can be at most 7");
   if (ask.lifetime_ms != 0 && ask.mode != Mode::kPost)
     return wrong("only a post has a lifetime; give other calls a timeout");
   if (to.all && ask.payload.size() > kOnePiece)
-    return wrong("a message to all members can have at most 1000 bytes", Refusal::kTooLarge);
+    return wrong("a message to all replicas can have at most 1000 bytes", Refusal::kTooLarge);
   if (ask.payload.size() > SLUICE_MAX_MESSAGE_BYTES)
     return wrong("a message can have at most 16 MiB", Refusal::kTooLarge);
   if (ask.mode == Mode::kRequest) options.flags |= SLUICE_ANSWER_WANTED;

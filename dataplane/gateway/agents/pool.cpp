@@ -46,8 +46,8 @@ Failure Account::refusal(Refusal why, std::string detail) const {
 
 std::optional<Failure> Account::end_of_pass() const {
   if (pool.clock().epoch_ns() < pass.claims.expires_s * kNsPerSecond) return std::nullopt;
-  return refusal(Refusal::kPassEnded,
-                 "the pass ended at " + agent::pass_date_text(pass.claims.expires_s));
+  return refusal(Refusal::kPassEnded, "the pass has expired: its validity ended at " +
+                                          agent::pass_date_text(pass.claims.expires_s));
 }
 
 void MemoryCharge::set(std::size_t bytes) noexcept {
@@ -72,9 +72,10 @@ std::optional<Failure> MemoryCharge::excess(std::size_t more, std::size_t percen
   const config::GatewayLimits& limits = account_->pool.limits();
   const auto share = [&](std::size_t mb) { return (mb << 20) * percent / 100; };
   if (account_->usage->memory + more > share(limits.pass_memory_mb)) {
-    return refused(Refusal::kPassMemory,
-                   fmt::format("the messages of one {} may take {} MiB of the gateway's memory",
-                               account_->kind(), limits.pass_memory_mb));
+    return refused(
+        Refusal::kPassMemory,
+        fmt::format("the messages of one {} may use at most {} MiB of the gateway's memory",
+                    account_->kind(), limits.pass_memory_mb));
   }
   if (account_->pool.counters().memory + more <= share(limits.memory_mb)) return std::nullopt;
   return refused(Refusal::kMemory, "the gateway has no memory for more messages at present");
@@ -135,7 +136,8 @@ std::expected<std::shared_ptr<Account>, Failure> AgentPool::account_of(std::stri
                                                                        const Token* token) {
   if (token != nullptr && token->user_refusal) return std::unexpected(*token->user_refusal);
   if (token != nullptr && !token->has_rights())
-    return std::unexpected(refused(Refusal::kDenied, "no grant of the gateway fits this user"));
+    return std::unexpected(
+        refused(Refusal::kDenied, "no grant in the gateway's configuration matches this user"));
   if (token != nullptr) text = sign_in_.pass().text;
   const Id key =
       token == nullptr
@@ -163,7 +165,7 @@ std::expected<std::shared_ptr<Account>, Failure> AgentPool::account_of(std::stri
 
 std::optional<Failure> AgentPool::refusal_of_binding(const Account& account) const {
   if (account.usage->bindings < limits_.pass_connections) return std::nullopt;
-  return refused(Refusal::kPassConnections, fmt::format("one {} may have {} connections",
+  return refused(Refusal::kPassConnections, fmt::format("one {} may have at most {} connections",
                                                         account.kind(), limits_.pass_connections));
 }
 
@@ -210,7 +212,8 @@ std::optional<Failure> AgentPool::renew(Binding& binding, std::string_view text,
   if (!found) return std::move(found.error());
   const Account& account = **found;
   if (account.user != binding.account_->user)
-    return refused(token ? Refusal::kBadToken : Refusal::kBadPass, "a connection keeps its user");
+    return refused(token ? Refusal::kBadToken : Refusal::kBadPass,
+                   "a connection cannot switch to another user");
   const bool is_counted = account.usage == binding.account_->usage;
   if (auto refusal = is_counted ? std::nullopt : refusal_of_binding(account)) return refusal;
   const Verdict* verdict = verdict_of(account.key);
@@ -257,7 +260,7 @@ std::optional<Failure> AgentPool::place(Binding& binding) {
     free_ports_.pop_front();
   if (agent_count_ >= limits_.agents || free_ports_.empty() ||
       free_ports_.front().from_ns > clock_.now_ns()) {
-    return refused(Refusal::kAgents, "the gateway has no room for another agent at present");
+    return refused(Refusal::kAgents, "the gateway has no capacity for another agent at the moment");
   }
   const bool is_known = account.registered != 0 || verdict != nullptr;
   if (auto refusal = is_known ? std::nullopt : count_check(account, binding.options_.from))
@@ -285,7 +288,7 @@ std::optional<Failure> AgentPool::count_request(const Account& account) {
   if (limit.allow(clock_.now_ns())) return std::nullopt;
   return refused(
       Refusal::kPassRequests,
-      fmt::format("one {} may cause 100 new agents, offers and questions to the router a second",
+      fmt::format("one {} may cause at most 100 new agents, offers and router queries per second",
                   account.kind()));
 }
 

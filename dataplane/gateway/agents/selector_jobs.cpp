@@ -50,7 +50,7 @@ class SelectorJobs::JobCall final : public Call {
     for (const Id& id : found_.unreachable) {
       failed_[id] = to_json({.reason = SLUICE_UNREACHABLE,
                              .retryable = true,
-                             .detail = "its router cannot reach this agent at present"});
+                             .detail = "the router cannot reach this agent at the moment"});
     }
     next_ = sends ? 0 : found_.agents.size();
     go_on();
@@ -72,9 +72,10 @@ class SelectorJobs::JobCall final : public Call {
   void send_to(const Id& id) {
     const std::uint64_t now_ns = agent_.account().pool.clock().now_ns();
     if (now_ns >= deadline_ns_) {
-      failed_[id] = to_json({.reason = SLUICE_TIMEOUT,
-                             .retryable = true,
-                             .detail = "the time was over before this agent's turn"});
+      failed_[id] =
+          to_json({.reason = SLUICE_TIMEOUT,
+                   .retryable = true,
+                   .detail = "the call timed out before the record could be sent to this agent"});
       return;
     }
     const std::string to = to_string(id);
@@ -143,13 +144,13 @@ std::expected<std::unique_ptr<Call>, Failure> SelectorJobs::begin(const Ask& ask
     refusal =
         refused(Refusal::kInvalid, ask.priority > SLUICE_HIGHEST_PRIORITY
                                        ? "priority must be a number from 0 to 7"
-                                       : "selectors and records must be sent whole, not in parts");
+                                       : "selectors and records must be sent whole, not in chunks");
   } else if (account_->is_user()) {
-    refusal = refused(Refusal::kDenied, "users cannot want selectors or publish records");
+    refusal = refused(Refusal::kDenied, "users cannot subscribe to selectors or publish records");
   } else if (!changes && agent_.limits_calls()) {
-    refusal =
-        refused(Refusal::kDenied,
-                "a pass that is limited by --call cannot publish records or ask whom they affect");
+    refusal = refused(
+        Refusal::kDenied,
+        "a pass that is limited by --call cannot publish records or look up their subscribers");
   }
   if (!refusal) refusal = pool.count_request(*account_);
   if (!refusal && ask.mode == Mode::kPublish) refusal = call->keep_message(ask);

@@ -248,7 +248,7 @@ Result<JsonObject> JsonObject::read(std::string_view text, bool is_checked) {
   std::ranges::transform(*members, names.begin(), &Member::name);
   std::ranges::sort(names);
   if (std::ranges::adjacent_find(names) != names.end())
-    return fail(ErrorCode::kInvalidArgument, "an object of the JSON has a member twice");
+    return fail(ErrorCode::kInvalidArgument, "a JSON object has a duplicate key");
   JsonObject object;
   object.members_ = *std::move(members);
   return object;

@@ -75,7 +75,7 @@ CallTrace Spans::follow(const std::optional<TraceContext>& of_caller) {
 
 void Spans::add(Span span) {
   if (!is_on_) return;
-  if (queued_ >= kMostWaiting) return drop(1, "the receiver does not keep up");
+  if (queued_ >= kMostWaiting) return drop(1, "the collector cannot keep up");
   span.ended_ns = clock_.epoch_ns();
   span.began_ns = span.ended_ns - (clock_.now_ns() - span.call.began_ns);
   if (batches_.empty() || batches_.back().size() == kBatch) {
@@ -116,7 +116,7 @@ void Spans::posted(const Result<std::uint64_t>& rejected) {
   const std::size_t lost = std::min<std::uint64_t>(rejected.value_or(count), count);
   is_paused_ = is_away_ = !rejected;
   exported_ += count - lost;
-  drop(lost, "the receiver has rejected them");
+  drop(lost, "the collector rejected the spans");
   pause_timer_.at(is_away_ ? clock_.now_ns() + kSpansWaitNs : kNever);
   if (!rejected && !has_told_away_ && away_lines_.allow(clock_.now_ns())) {
     has_told_away_ = true;

@@ -89,10 +89,11 @@ void Connection::release() {
 void Connection::time_is_over() {
   if (state_ == State::kClosing) return drop(std::nullopt);
   if (state_ == State::kAnswer) return write(":\n\n");
-  if (state_ == State::kBody) return refuse(Refusal::kSlowBody, "the body has paused too long");
+  if (state_ == State::kBody)
+    return refuse(Refusal::kSlowBody, "timed out waiting for the rest of the request body");
   if (state_ == State::kUpgraded)
-    return websocket_->client().close(refused(Refusal::kSlowStart, "no hello came"),
-                                      CloseCode::kPolicy);
+    return websocket_->client().close(
+        refused(Refusal::kSlowStart, "no hello frame was received in time"), CloseCode::kPolicy);
   if (is_idle_ && !output().empty()) return timer_.after(idle_ns());
   if (server_.pool.is_draining()) return drop(std::nullopt);
   drop(is_idle_ ? Refusal::kIdle : Refusal::kSlowStart);
@@ -241,9 +242,9 @@ bool Connection::read_head(std::string_view& input) {
   if (step == HttpReader::Step::kTooLong || bytes > kMostHeadBytes ||
       request_.headers.size() > kMostHeaders) {
     refuse(Refusal::kLongHeaders,
-           "a request may have 100 headers, with 16 KiB in all, a token included");
+           "a request may have at most 100 headers of 16 KiB in total, including the token");
   } else if (step == HttpReader::Step::kBad) {
-    refuse(Refusal::kBadHttp, "this is no valid request of HTTP/1.1");
+    refuse(Refusal::kBadHttp, "this is not a valid HTTP/1.1 request");
   } else if (step == HttpReader::Step::kDone) {
     judge_head();
   }
@@ -253,7 +254,8 @@ bool Connection::read_head(std::string_view& input) {
 // Refuses the request if it does not.
 bool Connection::takes_body(std::uint64_t bytes) {
   if (bytes <= std::uint64_t{limits().message_mb} << 20) return true;
-  refuse(Refusal::kTooLarge, "a body may have " + std::to_string(limits().message_mb) + " MiB");
+  refuse(Refusal::kTooLarge,
+         "a request body may have at most " + std::to_string(limits().message_mb) + " MiB");
   return false;
 }
 
@@ -261,7 +263,7 @@ bool Connection::takes_body(std::uint64_t bytes) {
 bool Connection::has_room_for_member() {
   if (stranger_ && server_.connections - server_.strangers.size() >= limits().connections) {
     keeps_alive_ = false;
-    refuse(Refusal::kConnections, "the gateway has no room for another connection");
+    refuse(Refusal::kConnections, "the gateway has reached its connection limit");
   }
   return state_ <= State::kKey;
 }

@@ -70,7 +70,9 @@ void Connection::judge_head() {
   const auto coding = request_.header("transfer-encoding");
   if (request_.count("content-length") + request_.count("transfer-encoding") > 1 ||
       (coding && (!equal_ignoring_case(*coding, "chunked") || !is_http11_))) {
-    return refuse(Refusal::kBadHttp, "a request has one length, or chunks");
+    return refuse(Refusal::kBadHttp,
+                  "a request may have either one Content-Length or, with HTTP/1.1, "
+                  "'Transfer-Encoding: chunked'");
   }
   keeps_alive_ = reader_->keeps_alive();
   if (answers_by_itself()) return;
@@ -96,10 +98,11 @@ void Connection::answer_other_path() {
   const std::string& issuer = server_.settings.sign_in.issuer;
   const std::string text =
       issuer.empty()
-          ? "this gateway takes a pass, not OAuth, and the pass is missing, has ended or is not "
-            "valid: send a good one in the header 'Authorization: Bearer PASS'"
+          ? "this gateway takes a pass, not OAuth, and the pass is missing, has expired or is not "
+            "valid: send a valid pass in the header 'Authorization: Bearer PASS'"
           : "people sign in at " + issuer +
-                "; a client finds that by /.well-known/oauth-protected-resource (MCP 2025-06-18)";
+                "; a client discovers this through /.well-known/oauth-protected-resource (MCP "
+                "2025-06-18)";
   std::string problem = to_json(refused(Refusal::kNotFound, text));
   problem.pop_back();
   problem += fmt::format(R"(,"error":"invalid_request","error_description":{}}})", json_text(text));
@@ -129,14 +132,13 @@ bool Connection::answers_by_itself() {
   } else if (is_for_metrics_ && looks && request_.path == "/metrics") {
     respond(200, "text/plain; version=0.0.4; charset=utf-8", metrics_of(server_), {});
   } else if (is_for_metrics_) {
-    refuse(Refusal::kNotFound, "here are only /metrics and /healthz");
+    refuse(Refusal::kNotFound, "this port serves only /metrics and /healthz");
   } else if (request_.count("host") != 1) {
-    refuse(Refusal::kHost, "a request must have one header Host");
+    refuse(Refusal::kHost, "a request must have exactly one Host header");
   } else if (!server_.settings.insecure && !is_host_of(url(), host)) {
-    refuse(Refusal::kHost,
-           fmt::format("the request is for the host {}, but gateway.url is {}; a proxy must "
-                       "forward the client's header Host",
-                       cited_text(host), url()));
+    refuse(Refusal::kHost, fmt::format("the request is for the host {}, but gateway.url is {}; a "
+                                       "proxy must forward the client's Host header",
+                                       cited_text(host), url()));
   } else if (has_origin_ && request_.method == "OPTIONS") {
     const std::array headers{
         Header{"Access-Control-Allow-Methods", "GET, POST, DELETE"},

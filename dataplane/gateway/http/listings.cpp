@@ -88,7 +88,7 @@ class Listings::CapabilityFetch {
     if (++lookups_ < most && list.names.size() < kEnoughCapabilities) return again_.after(0);
     if (list.names.empty())
       return end(
-          refused(Refusal::kInvalid, "too many names begin like this; use a longer pattern"));
+          refused(Refusal::kInvalid, "too many names have this prefix; use a longer pattern"));
     list.next = list.names.back().first;  // the router's may be one that the pass must not see
     end(std::nullopt);
   }
@@ -159,7 +159,8 @@ std::shared_ptr<Awaited<CapabilityList>> Listings::capabilities(const std::strin
     std::erase_if(capabilities_, [](const auto& one) { return one.second->awaited->is_ready; });
   }
   if (capabilities_.size() >= kMostCapabilityLists)
-    return refusal(Refusal::kPassCalls, "this pass waits for too many lists of capabilities");
+    return refusal(Refusal::kPassCalls,
+                   "this pass has too many pending requests to list capabilities");
   const auto fetch = std::make_shared<CapabilityFetch>(*this, key, pattern, after);
   capabilities_.emplace(key, fetch);
   return fetch->awaited;

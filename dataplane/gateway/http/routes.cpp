@@ -119,7 +119,7 @@ class PlainCall final : public Handler {
 std::unique_ptr<Handler> serve(Exchange& exchange) {
   const Request& request = exchange.request();
   if (request.method != "POST") {
-    exchange.fail(refused(Refusal::kMethod, "a call is a POST, whose body is the payload"));
+    exchange.fail(refused(Refusal::kMethod, "use POST for a call, with the payload as the body"));
     return nullptr;
   }
   if (is_to_one_agent(request.path)) {
@@ -142,17 +142,19 @@ std::expected<Address, Failure> address_of(std::string_view path, std::string_vi
   if (path.starts_with('/')) path.remove_prefix(1);
   const std::string_view kind = cut(path, '/');
   std::string name = percent_decoded(path);
-  if (name.empty()) return plain::invalid("the path names nobody, as /any/CAPABILITY does");
+  if (name.empty())
+    return plain::invalid("the path has no destination; use a path such as /any/CAPABILITY");
   if (kind == "all") return Address{.to = '*' + name};
   if (kind == "agent") {
     if (!name.starts_with('@') && !name.starts_with('*')) return Address{.to = std::move(name)};
     return plain::invalid("/agent/ needs the name or id of an agent");
   }
-  if (kind != "any") return plain::invalid("a call goes to /any/, /all/ or /agent/");
+  if (kind != "any")
+    return plain::invalid("the path of a call must begin with /any/, /all/ or /agent/");
   const std::size_t sign = name.rfind("/@");
   if (sign == std::string::npos) return Address{.to = '@' + name};
   const auto member = parse_id(std::string_view(name).substr(sign + 2));
-  if (!member) return plain::invalid("behind the @ must be the id of a member");
+  if (!member) return plain::invalid("the @ must be followed by the id of a replica");
   return Address{.to = '@' + name.substr(0, sign), .member = member};
 }
 

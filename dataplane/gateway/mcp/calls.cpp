@@ -125,7 +125,7 @@ class CallHandler final : public RequestHandler {
   std::optional<Target> find_link(const std::string& uri) {
     if (auto link = link_in(uri)) {
       if (is_chosen(link->server)) return link;
-      refuse(kInvalidParams, "this resource is of a server that was not chosen");
+      refuse(kInvalidParams, "this resource belongs to a server that was not selected");
       return std::nullopt;
     }
     if (place_.chosen.size() == 1) return Target{place_.chosen.front(), uri};
@@ -248,12 +248,12 @@ class CallHandler final : public RequestHandler {
     const auto text = given["text"].text();
     if (!to || !text) {
       if (CallRecord* record = exchange_.record()) record->end("invalid", SLUICE_NOT_DELIVERED);
-      return answer(text_result("`to` and `text` must be texts", true));
+      return answer(text_result("`to` and `text` must be strings", true));
     }
     const std::string address = to->starts_with('@') ? *to : "@" + *to;
     call({.to = address, .payload = *text, .joined = true}, [this](const Part& part) {
       const bool fits = part.data.size() <= kMostAnswerBytes;
-      answer(text_result(fits ? part.data : "The call has run; its reply is above 1 MiB.", !fits));
+      answer(text_result(fits ? part.data : "The call has run; its reply exceeds 1 MiB.", !fits));
     });
   }
 
@@ -316,7 +316,7 @@ class CallHandler final : public RequestHandler {
   }
 
   void reject_server(std::string why) {
-    call_->conclude(CallFailure::kHandlerError, "the reply is no response of MCP");
+    call_->conclude(CallFailure::kHandlerError, "the reply is not an MCP response");
     reject_reply(std::move(why));
   }
 
@@ -341,7 +341,7 @@ class CallHandler final : public RequestHandler {
       return respond(status_for(code), response_with_error(message_.id, error.raw()));
     }
     if (!(*said)["result"].is_object())
-      return reject_server("the server's reply is no response of MCP");
+      return reject_server("the server's reply is not an MCP response");
     const Json result = (*said)["result"];
     if (!is_about_server() || exchange_.caller().may_call("mcp/" + server_))
       return take_result(result);

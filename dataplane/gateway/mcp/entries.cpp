@@ -129,7 +129,7 @@ class Mender {
 
   bool keeps(std::string_view name, Json value) {
     if (has_right_form(name, value)) return true;
-    note(fmt::format("{} is malformed, and left out", name));
+    note(fmt::format("{} is malformed and was omitted", name));
     return false;
   }
 
@@ -158,10 +158,11 @@ class Mender {
     const JsonObject members = members_of(value);
     const Json dialect = members["$schema"];
     if (!is_for_old_ && (!dialect || dialect.is_text())) return std::string(value.raw());
-    const std::string_view fault =
-        members["type"].text() == "object" ? fault_in_schema(value) : "it is not that of an object";
+    const std::string_view fault = members["type"].text() == "object"
+                                       ? fault_in_schema(value)
+                                       : "it does not describe an object";
     if (fault.empty()) return schema(members, "outputSchema");
-    note(fmt::format("old clients get no outputSchema: {}", fault));
+    note(fmt::format("clients of older MCP revisions get no outputSchema: {}", fault));
     return {};
   }
 
@@ -174,7 +175,7 @@ class Mender {
       if (name == "type" || (name == "$id" && which == "outputSchema")) continue;
       if ((name == "properties" && !value.object()) || (name == "$schema" && !value.is_text()) ||
           (name == "required" && !is_array_of_texts(value))) {
-        note(fmt::format("{}.{} is malformed, and left out", which, name));
+        note(fmt::format("{}.{} is malformed and was omitted", which, name));
       } else if (name == "properties" && is_for_old_) {
         json.raw(name, as_objects(members_of(value)));
       } else {
@@ -187,7 +188,7 @@ class Mender {
   std::string as_objects(const JsonObject& properties) {
     auto json = JsonWriter::object();
     for (const auto& [name, value] : properties.members()) {
-      if (!value.is_object()) note("old clients get each property as an object");
+      if (!value.is_object()) note("clients of older MCP revisions get each property as an object");
       json.raw(name, value.is_object()        ? value.raw()
                      : value.raw() == "false" ? R"({"not":{}})"
                                               : "{}");
@@ -220,7 +221,7 @@ std::expected<JsonObject, std::string> mendable(ListKind kind, Json json) {
   if ((*entry)[key].text().value_or("").empty() || !(*entry)["name"].is_text())
     return std::unexpected(fmt::format("it has no {}", (*entry)["name"].is_text() ? key : "name"));
   if (kind == ListKind::kTools && !allows_objects((*entry)["inputSchema"]))
-    return std::unexpected("its inputSchema is not that of an object");
+    return std::unexpected("its inputSchema does not describe an object");
   return *std::move(entry);
 }
 

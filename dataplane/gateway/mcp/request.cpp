@@ -71,9 +71,9 @@ Result<JsonObject> without_twins(Result<JsonObject> object) {
   for (const JsonObject::Member& member : object->members()) {
     std::string name = lower_case(member.name);
     if (std::ranges::any_of(name, [](char c) { return (c & 0x80) != 0; }))
-      return fail(ErrorCode::kInvalidArgument, "the name of a member is not ASCII");
+      return fail(ErrorCode::kInvalidArgument, "a JSON key is not ASCII");
     if (!names.insert(std::move(name)).second)
-      return fail(ErrorCode::kInvalidArgument, "two members differ only in their case");
+      return fail(ErrorCode::kInvalidArgument, "two JSON keys differ only in their case");
   }
   return object;
 }
@@ -159,10 +159,10 @@ std::expected<Message, Rejection> read_message(const Request& request) {
   const Json id = (*body)["id"];
   if (id && (!(id.is_text() || id.is_number()) || id.raw().size() > kMostIdBytes))
     return reject(Refusal::kInvalid, {}, kInvalidRequest,
-                  "the id must be a short text or a number");
+                  "the id must be a short string or a number");
   auto method = (*body)["method"].text();
   if ((*body)["jsonrpc"].text() != "2.0" || !method)
-    return reject(Refusal::kInvalid, id, kInvalidRequest, "this is not a request of JSON-RPC 2.0");
+    return reject(Refusal::kInvalid, id, kInvalidRequest, "this is not a JSON-RPC 2.0 request");
   auto params = without_twins(object_or_none((*body)["params"]));
   if (!params)
     return reject(Refusal::kBadJson, id, kInvalidParams, "params: " + params.error().message());

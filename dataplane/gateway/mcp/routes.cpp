@@ -15,7 +15,7 @@ namespace {
 std::expected<Place, Failure> place_of(const Request& request) {
   std::string_view name = std::string_view(request.path).substr(std::string_view("/mcp").size());
   if (name.ends_with('/')) name.remove_suffix(1);
-  constexpr std::string_view kRule = "has 1 to 24 small letters, digits and hyphens";
+  constexpr std::string_view kRule = "must have 1 to 24 lower-case letters, digits and hyphens";
   if (!name.empty()) {
     if (is_server_name(name.substr(1))) return Place{std::string(name.substr(1)), {}};
     return std::unexpected(refused(Refusal::kNotFound, "a server's name " + std::string(kRule)));

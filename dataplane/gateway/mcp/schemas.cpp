@@ -154,7 +154,7 @@ class SchemaReader {
   using Pointer = std::size_t;  // the hash of a JSON pointer, which itself could be long
   static constexpr Pointer kRoot = 0;
   static constexpr int kMostSteps = 16;
-  static constexpr std::string_view kLost = "a $ref leads nowhere";
+  static constexpr std::string_view kLost = "a $ref cannot be resolved";
 
   static Pointer below(Pointer place, std::string_view step) {
     return std::hash<std::string>()(std::to_string(place).append("/").append(step));
@@ -184,7 +184,8 @@ class SchemaReader {
   }
 
   bool read_pattern(std::string_view pattern) {
-    return PatternReader(pattern).is_valid() || stop("a pattern may not be one of JavaScript");
+    return PatternReader(pattern).is_valid() ||
+           stop("a pattern may not be a valid JavaScript regular expression");
   }
 
   bool read(Json schema, Pointer place) {
@@ -228,7 +229,7 @@ class SchemaReader {
   }
 
   std::map<Pointer, std::optional<Pointer>> schemas_;  // each with where its $ref leads
-  std::string_view fault_ = "a keyword has a value that they do not take";
+  std::string_view fault_ = "a keyword has a value that these clients do not accept";
 };
 
 }  // namespace

@@ -129,13 +129,13 @@ class ServerLists::Fetch {
     const auto message = JsonObject::parse(part.data);
     if (!message) return end(unsound("its reply cannot be read: " + message.error().message()));
     if ((*message)["method"] && !part.is_last) {  // a notification
-      if (has_enough) end(unsound("it sends notifications without end"));
+      if (has_enough) end(unsound("the server sends too many notifications"));
       return;
     }
     const JsonObject error = members_of((*message)["error"]);
     if (error["code"].raw() == std::to_string(kMethodNotFound)) return end(std::nullopt);
     if (!(*message)["result"].is_object())
-      return end(unsound(error["message"].text().value_or("its reply is no response of MCP")));
+      return end(unsound(error["message"].text().value_or("its reply is not an MCP response")));
     const JsonObject result = members_of((*message)["result"]);
     if (const auto failure = add_page(result[form_of(kind_).member])) return end(failure);
     if (result["nextCursor"].text().value_or("").empty()) return end(std::nullopt);
@@ -143,7 +143,7 @@ class ServerLists::Fetch {
     if (!draft_.cursors.insert(draft_.cursor).second) return end(std::nullopt);  // a circle
     if (has_enough || draft_.cursors.size() == kMostEntries ||
         draft_.list.entries.size() == kMostEntries) {
-      leave_out({}, "the rest of its list is beyond 1000 entries, 1000 pages or 4 MiB");
+      leave_out({}, "the rest of its list exceeds the limit of 1000 entries, 1000 pages or 4 MiB");
       return end(std::nullopt);
     }
     draft_.member = part.from;  // only it knows the cursor
@@ -160,12 +160,12 @@ class ServerLists::Fetch {
       return charge();
     }
     const auto entries = page.elements();
-    if (!entries) return unsound("its reply is no list, or one of more than 10,000 entries");
+    if (!entries) return unsound("its reply is not a list, or has more than 10,000 entries");
     for (const Json json : *entries) {
       const bool fits = draft_.list.entries.size() < kMostEntries &&
                         draft_.listed_bytes + json.raw().size() <= kMostServerBytes;
       auto entry = fits ? read_entry(server_, kind_, json)
-                        : std::unexpected("it is beyond the server's 1000 entries or 1 MiB");
+                        : std::unexpected("it exceeds the server's 1000 entries or 1 MiB");
       if (fits) draft_.listed_bytes += json.raw().size();
       if (entry) {
         add(*std::move(entry));
@@ -181,7 +181,8 @@ class ServerLists::Fetch {
     if (!draft_.names.insert(entry.listed_name).second)
       return leave_out(entry.name, "an entry before it has the same name");
     if (all_bytes() - last_bytes_ + entry.memory_bytes() > most)
-      return leave_out(entry.name, fmt::format("all servers have more than {} MiB", most >> 20));
+      return leave_out(entry.name,
+                       fmt::format("the lists of all servers together exceed {} MiB", most >> 20));
     count(entry.memory_bytes());
     draft_.list.entries.push_back(std::move(entry));
   }

@@ -40,7 +40,7 @@ Result<std::string> keys_url_in(const JsonObject& metadata, const std::string& i
       std::ranges::all_of(url, is_plain)) {
     return url;
   }
-  return wrong(fmt::format("has the jwks_uri {}, which is no URL with https", cited_text(url)));
+  return wrong(fmt::format("has the jwks_uri {}, which is not an https URL", cited_text(url)));
 }
 
 Result<std::string> find_keys_url(const std::string& issuer, const Download& download) {

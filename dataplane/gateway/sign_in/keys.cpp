@@ -83,7 +83,7 @@ IssuerKey key_in(const JsonObject& given) {
   if (cjose_jwk_t* parsed = ::cjose_jwk_import(text.data(), text.size(), &error)) {
     key.parsed = std::shared_ptr<cjose_jwk_t>(parsed, ::cjose_jwk_release);
   } else {
-    key.flaw = "its numbers are no key";
+    key.flaw = "its parameters do not form a valid key";
     ::ERR_clear_error();
   }
   return key;

@@ -77,10 +77,10 @@ std::vector<std::string> doubts_about_grants(const config::GatewaySignIn& settin
                                              const agent::PassClaims& pass) {
   std::vector<std::string> doubts;
   if (settings.grants.empty())
-    doubts.emplace_back("gateway.sign-in has no grants, so all users are refused");
+    doubts.emplace_back("gateway.sign-in has no grants, so all users are rejected");
   const auto doubt = [&](const std::string& entry, std::string_view why) {
     doubts.push_back(
-        fmt::format("the grant of {} seems to give nothing: {}", cited_text(entry), why));
+        fmt::format("the grant of {} seems to have no effect: {}", cited_text(entry), why));
   };
   for (const config::Grant& grant : settings.grants) {
     for (const std::string& call : grant.call) {

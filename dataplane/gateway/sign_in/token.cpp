@@ -66,7 +66,7 @@ std::string_view name_of(Check check) noexcept {
 
 Failure token_has_ended(const Token& token) {
   return refused(Refusal::kTokenEnded,
-                 "time: the token ended at " + agent::pass_date_text(token.expires_s));
+                 "time: the token expired at " + agent::pass_date_text(token.expires_s));
 }
 
 bool Token::owns(std::string_view instance) const {
@@ -79,7 +79,7 @@ std::optional<Failure> Token::refusal(std::uint64_t now_s, std::string_view path
   if (now_s >= ends_s()) return token_has_ended(*this);
   if (only_at.empty() || std::ranges::count(only_at, without_last_slash(path)) != 0)
     return std::nullopt;
-  return failed(Check::kAudience, fmt::format("the token holds only at {}, not at {}",
+  return failed(Check::kAudience, fmt::format("the token is valid only at {}, not at {}",
                                               cited_text(only_at.front()), cited_text(path)));
 }
 
@@ -103,7 +103,8 @@ std::optional<Failure> TokenReader::check(Check which) {
       why = check_key();
       break;
     case Check::kSignature:
-      if (key_ == nullptr || !key_->has_signed(text_)) why = "it is not that of the issuer's key";
+      if (key_ == nullptr || !key_->has_signed(text_))
+        why = "the signature does not match the issuer's key";
       break;
     case Check::kUser:
       why = check_user();
@@ -121,13 +122,13 @@ std::string TokenReader::finding_of(Check which) const {
       return fmt::format("a JWT with the claims {}", fmt::join(names, ", "));
     }
     case Check::kTime:
-      return "it ends at " + agent::pass_date_text(token.expires_s);
+      return "it expires at " + agent::pass_date_text(token.expires_s);
     case Check::kIssuer:
       return shown(claims_["iss"]);
     case Check::kAudience:
       return shown(claims_["aud"]) + (token.only_at.empty() ? "" : ", and only at that path");
     case Check::kKey:
-      return header_["kid"] ? shown(header_["kid"]) : "the only one that fits";
+      return header_["kid"] ? shown(header_["kid"]) : "the only matching key";
     case Check::kSignature:
       return shown(header_["alg"]);
     case Check::kUser:
@@ -137,7 +138,7 @@ std::string TokenReader::finding_of(Check which) const {
 }
 
 std::string TokenReader::check_form() {
-  if (text_.size() > kMostTokenBytes) return "a token may have 15 KiB";
+  if (text_.size() > kMostTokenBytes) return "a token may have at most 15 KiB";
   if (std::ranges::count(text_, '.') != 2) {
     return "this is neither a pass nor a signed JWT; have the issuer make JWTs as access tokens, "
            "not opaque or encrypted ones";
@@ -146,14 +147,14 @@ std::string TokenReader::check_form() {
   auto header_text = agent::detail::from_base64url(cut(rest, '.'));
   auto claims_text = agent::detail::from_base64url(cut(rest, '.'));
   if (!header_text || !claims_text || !agent::detail::from_base64url(rest))
-    return "the token is cut short or damaged: a part is not base64url";
+    return "the token is truncated or damaged: a part is not base64url";
   auto header = JsonObject::parse(header_text_ = *std::move(header_text));
   if (!header) return "its header: " + header.error().message();
   auto claims = JsonObject::parse(claims_text_ = *std::move(claims_text));
   if (!claims) return "its claims: " + claims.error().message();
   header_ = *std::move(header);
   claims_ = *std::move(claims);
-  if (header_["crit"]) return "its header has crit, and the gateway knows no extension";
+  if (header_["crit"]) return "its header has crit, and the gateway supports no JWT extensions";
   if (claims_["cnf"]) return "it is bound to a key by the claim cnf; only bearer tokens work";
   return {};
 }
@@ -165,7 +166,7 @@ std::string TokenReader::check_time() {
   if (!begins_s) return "nbf must be a number, but is " + shown(claims_["nbf"]);
   token.expires_s = *expires_s;
   if (*begins_s <= trust_.now_s + Token::kLeewayS) return {};
-  return fmt::format("the token holds only from {}; compare the clocks of issuer and gateway",
+  return fmt::format("the token is valid only from {}; compare the clocks of issuer and gateway",
                      agent::pass_date_text(*begins_s));
 }
 
@@ -202,7 +203,7 @@ std::string TokenReader::check_key() {
   if (!is_accepted(algorithm))
     return fmt::format("alg is {}, not RS256, PS256 or ES256", shown(header_["alg"]));
   const auto id = header_["kid"].text();
-  if (header_["kid"] && !id) return "kid is no text";
+  if (header_["kid"] && !id) return "kid is not a string";
   std::size_t named = 0;
   std::size_t fitting = 0;
   const IssuerKey* found = nullptr;
@@ -213,7 +214,7 @@ std::string TokenReader::check_key() {
   }
   lacks_key_ = id ? named == 0 : fitting == 0;
   if (lacks_key_) return "the issuer has no key " + (id ? cited_text(*id) : "for " + algorithm);
-  if (!id && fitting > 1) return "the token has no kid, and several keys of the issuer fit";
+  if (!id && fitting > 1) return "the token has no kid, and several keys of the issuer match";
   const std::string name = id ? "the key " + cited_text(*id) : "the key";
   if (found == nullptr) return fmt::format("{} is not for {}", name, algorithm);
   if (!found->flaw.empty()) return fmt::format("{} cannot be used: {}", name, found->flaw);
@@ -228,7 +229,7 @@ std::string TokenReader::check_user() {
   token.client = client ? *client : claims_["azp"].text().value_or("");
   token.user = claim(settings.user_claim).text().value_or("");
   if (token.user.empty() || token.user.contains('\0')) {
-    return fmt::format("{} must be a text, but is {}", settings.user_claim,
+    return fmt::format("{} must be a string, but is {}", settings.user_claim,
                        shown(claim(settings.user_claim)));
   }
   const std::size_t room =

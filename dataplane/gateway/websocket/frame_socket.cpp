@@ -5,12 +5,12 @@
 namespace sluice::gateway {
 
 std::optional<Failure> FrameSocket::check(const Request& request, bool is_plain) {
-  if (request.method != "GET") return refused(Refusal::kMethod, "/connect takes GET");
+  if (request.method != "GET") return refused(Refusal::kMethod, "/connect requires GET");
   if (!request.lists("upgrade", "websocket") || !request.lists("connection", "upgrade") ||
       !is_plain) {
     return refused(Refusal::kInvalid,
-                   "/connect is a WebSocket, but no upgrade has come; a proxy must speak HTTP/1.1 "
-                   "and forward the headers Upgrade and Connection");
+                   "/connect is a WebSocket endpoint, but the request has no upgrade; a proxy must "
+                   "speak HTTP/1.1 and forward the headers Upgrade and Connection");
   }
   if (request.lists("sec-websocket-protocol", kSubprotocol)) return std::nullopt;
   return refused(Refusal::kInvalid, "/connect is a WebSocket with the subprotocol sluice.1");

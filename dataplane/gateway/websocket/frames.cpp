@@ -136,14 +136,14 @@ void FrameClient::abandon(std::uint32_t call, Failure refusal) {
 
 bool FrameClient::takes_number(std::uint32_t call) {
   if (call % 2 == 1 && call > std::exchange(last_odd_, call)) return true;
-  violate("a client's numbers are odd, and rise");
+  violate("a client's call ids must be odd and increasing");
   return false;
 }
 
 void FrameClient::take(std::string_view piece, bool is_text, bool ends_message) {
   if (is_closed_) return;
   heard_ns_ = pool_.clock().now_ns();
-  if (is_text) return violate("frames are binary messages");
+  if (is_text) return violate("frames must be binary messages");
   std::string whole;
   if (!ends_message || !message_.empty()) {
     collect(piece);
@@ -154,7 +154,7 @@ void FrameClient::take(std::string_view piece, bool is_text, bool ends_message) 
     if (const auto refusal = std::exchange(no_memory_, std::nullopt)) return skip(whole, *refusal);
   }
   const auto frame = read_frame(piece);
-  if (!frame) return violate("this message is no frame of sluice.1");
+  if (!frame) return violate("this message is not a sluice.1 frame");
   if (frame->payload.size() > std::size_t{pool_.limits().message_mb} << 20)
     return close(refused(Refusal::kTooLarge, "the payload is too long"), CloseCode::kTooLarge);
   take_frame(*frame);
@@ -166,7 +166,7 @@ void FrameClient::take_frame(const ClientFrame& frame) {
   if (kind == Kind::kAlive) return take_signal(frame);
   const bool is_renewal = kind == Kind::kHello && is_ready_ && is_revised_;
   if (kind == Kind::kHello ? (binding_ || hello_) && !is_renewal : !is_ready_)
-    return violate("a connection begins with one hello, and waits for its answer");
+    return violate("a client must begin with one hello frame and wait for the answer");
   if (kind == Kind::kHello || kind == Kind::kOffer || kind == Kind::kCall) {
     if (!takes_number(frame.call)) return;
     if (is_renewal) return take_renewal(frame);
@@ -207,7 +207,7 @@ void FrameClient::take_credit(const ClientFrame& frame) {
 bool FrameClient::charge(Flow& flow, const ClientFrame& frame) {
   const std::int64_t cost = cost_of(frame.payload, frame.is_last);
   if (cost != 0 && flow.theirs <= 0) {
-    violate("a part came without credit");
+    violate("a chunk was sent without flow-control credit");
     return false;
   }
   flow.theirs -= cost;

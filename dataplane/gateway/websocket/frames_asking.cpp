@@ -73,13 +73,13 @@ void note(CallRecord& record, Mode mode, const std::expected<Part, Failure>& par
 std::optional<Failure> FrameClient::follow_parent(const ClientFrame& frame, Ask& ask) const {
   const auto number = number_up_to(frame.json["parent"], last_even_);
   if (!number || *number % 2 != 0)
-    return refused(Refusal::kInvalid, "a parent is the number of a call to this client");
+    return refused(Refusal::kInvalid, "parent must be the id of a call to this client");
   if (*number == 0) return std::nullopt;
   const auto parent = served_.find(static_cast<std::uint32_t>(*number));
   if (parent == served_.end()) {
     if (ask.mode != Mode::kRequest) return std::nullopt;
     return Failure{.reason = SLUICE_CANCELLED,
-                   .detail = "nobody waits for the request whose handler makes this call"};
+                   .detail = "the parent request of this call is no longer active"};
   }
   if (!frame.json["priority"].is_number()) ask.priority = parent->second.priority;
   if (!ask.context) ask.context = parent->second.context;
@@ -108,8 +108,9 @@ void FrameClient::take_call(const ClientFrame& frame) {
   std::string to;
   auto ask = ask_in(frame, to);
   if (!ask) {
-    return refuse(number, refused(Refusal::kInvalid,
-                                  "a call needs to, and valid values for its mode and options"));
+    return refuse(
+        number, refused(Refusal::kInvalid,
+                        "a call needs the field 'to', and valid values for its mode and options"));
   }
   if (const auto failure = follow_parent(frame, *ask)) return refuse(number, *failure);
   const CallTrace trace = pool_.spans().follow(ask->context);
@@ -134,7 +135,7 @@ void FrameClient::take_call(const ClientFrame& frame) {
 }
 
 void FrameClient::take_upload(Asked& asked, const ClientFrame& frame) {
-  if (asked.is_whole) return violate("a part came after the last one");
+  if (asked.is_whole) return violate("a chunk was sent after the final chunk");
   if (!charge(asked, frame)) return;
   asked.is_whole = frame.is_last;
   const std::size_t held = unsent_bytes_ + frame.payload.size();

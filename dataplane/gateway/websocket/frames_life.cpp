@@ -34,9 +34,9 @@ FrameClient::~FrameClient() {
   while (!asked_.empty())
     forget(asked_.begin()->first);
   for (auto& [call, served] : served_)
-    give_up(served, true, "the other agent's connection ended before it had answered");
+    give_up(served, true, "the other agent's connection closed before it answered");
   for (const agentlib::MessagePtr& message : held_)
-    give_up(served_of(*message), false, "the other agent has gone");
+    give_up(served_of(*message), false, "the other agent has disconnected");
   if (has_moved_ && offers_.empty()) binding_->agent().await_successor();
 }
 
@@ -50,8 +50,8 @@ void FrameClient::take_hello(const ClientFrame& frame) {
   const auto parallel = number_up_to(frame.json["parallel"], UINT32_MAX);
   if (!pass) return on_end(refused(Refusal::kNoPass, "the hello has no pass"));
   if (!instance || !parallel)
-    return on_end(
-        refused(Refusal::kInvalid, "in a hello, instance is a text and parallel a number"));
+    return on_end(refused(Refusal::kInvalid,
+                          "in a hello frame, instance must be a string and parallel a number"));
   parallel_ = *parallel == 0 ? kUsualParallel : static_cast<std::uint32_t>(*parallel);
   is_revised_ = frame.json["revision"].number().value_or(0) >= kRevision;
   hello_ = std::make_unique<Hello>(Hello{*pass, *instance});
@@ -144,7 +144,8 @@ void FrameClient::admit() {
 }
 
 void FrameClient::take_renewal(const ClientFrame& frame) {
-  if (renewal_ != 0) return violate("a client renews its pass one hello at a time");
+  if (renewal_ != 0)
+    return violate("wait for the answer to the previous hello before renewing the pass again");
   const auto pass = frame.json["pass"].text();
   if (!pass) return refuse(frame.call, refused(Refusal::kNoPass, "the hello has no pass"));
   renewal_ = frame.call;
@@ -217,7 +218,7 @@ void FrameClient::keep_alive() {
   const std::uint64_t now = pool_.clock().now_ns();
   if (is_closed_) return;
   if (now >= heard_ns_ + kSilentNs)
-    return close(refused(Refusal::kSilent, "no frame came for 30 s"), CloseCode::kPolicy);
+    return close(refused(Refusal::kSilent, "no frame was received for 30 s"), CloseCode::kPolicy);
   if (now >= sent_ns_ + kAliveNs) send(Kind::kAlive, 0);
   alive_timer_.at(std::min(sent_ns_ + kAliveNs, heard_ns_ + kSilentNs));
 }

@@ -33,7 +33,7 @@ Status FrameClient::read_callers(Json value, Offer& wanted) const {
   if (!value || value.is_null()) return {};
   const auto wrong = [] {
     return fail(ErrorCode::kInvalidArgument,
-                "callers has a list of texts for capabilities of the offer, or for \"\"");
+                "callers must have a list of strings for capabilities of the offer, or for \"\"");
   };
   const auto lists = value.object();
   if (!lists) return wrong();
@@ -56,7 +56,7 @@ void FrameClient::take_offer(const ClientFrame& frame) {
   };
   const auto names = frame.json["capabilities"].elements();
   if (!names || names->size() > kMostOffered)
-    return wrong(Refusal::kInvalid, "an offer has a list of at most 32 capabilities");
+    return wrong(Refusal::kInvalid, "an offer must have a list of at most 32 capabilities");
   if (binding_->token() != nullptr && !names->empty())
     return deny_offer(frame.call, names->front().text().value_or(""),
                       "users cannot offer capabilities");

@@ -84,10 +84,11 @@ void FrameClient::deliver(agentlib::Message& message) {
   if (agent.engine().drop_if_late(message, now)) return;
   Served served = served_of(message);
   if (last_even_ == UINT32_MAX - 1)
-    close(refused(Refusal::kClosing, "all numbers of calls are used"), CloseCode::kGoingAway);
+    close(refused(Refusal::kClosing, "the connection has run out of call ids"),
+          CloseCode::kGoingAway);
   if (is_closed_) {
     agent.drain(kOwnDrainNs);  // or the request would come again at once
-    return give_up(served, false, "the other agent has gone");
+    return give_up(served, false, "the other agent has disconnected");
   }
   const bool is_post = (message.flags & SLUICE_UNCONFIRMED) != 0;
   auto json = JsonWriter::object();

@@ -56,7 +56,7 @@ std::expected<TenantOutput, Fault> compile_leniently(const TenantInput& input, s
     } else if (!rule.pattern.empty() && rule.bytes < input.head_bytes && expression_at_end(rule)) {
       changed.push_back(
           {input.positions[i], std::string(link::kDoubtful) +
-                                   "its $ or \\b does not hold where its `bytes` end (" +
+                                   "its $ or \\b does not match where its `bytes` end (" +
                                    fault.what + ")"});
     }
   }
@@ -65,7 +65,8 @@ std::expected<TenantOutput, Fault> compile_leniently(const TenantInput& input, s
   if (!before) return output;
   if (auto dear = fault.is_cost ? compile_tenant(input, UINT32_MAX) : output) {
     doubts.push_back(
-        {fault.rule, std::string(link::kDoubtful) + "it is in use above the limit: " + fault.what});
+        {fault.rule, std::string(link::kDoubtful) +
+                         "the rule is in use although it exceeds the limit: " + fault.what});
     return dear;
   }
   doubts.insert(doubts.end(), changed.begin(), changed.end());

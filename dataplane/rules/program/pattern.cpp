@@ -193,18 +193,17 @@ Result<hs_expr_info_t> info_of(const Regex& expression) {
 Status check_text(std::string_view pattern) {
   if (const std::size_t at = escapes_of(pattern).high_byte; at != kNowhere) {
     return doubtful(place_of(pattern, at) +
-                    "beside characters beyond ASCII, this is no byte but a character; write it as "
-                    "\\x{..}, or write all characters as bytes");
+                    "in a pattern with non-ASCII characters, this is a character, not a byte; "
+                    "write it as \\x{..}, or write all characters as bytes");
   }
   const auto tokens = tokens_of(pattern);
   for (std::size_t i = 0; i < tokens.size(); ++i) {
     if (tokens[i].text != "\\b" && tokens[i].text != "\\B") continue;
     if (is_ascii_word(token_before(tokens, i))) continue;
     if (i + 1 < tokens.size() && is_ascii_word(tokens[i + 1].text)) continue;
-    return doubtful(
-        place_of(pattern, tokens[i].at) +
-        "\\b and \\B know only the letters of ASCII; write (?:^|[^...]) before a word and "
-        "(?:[^...]|$) after it, with the letters of its language in the brackets");
+    return doubtful(place_of(pattern, tokens[i].at) +
+                    "\\b and \\B recognise only ASCII letters; write (?:^|[^...]) before a word "
+                    "and (?:[^...]|$) after it, with the letters of its language in the brackets");
   }
   return {};
 }

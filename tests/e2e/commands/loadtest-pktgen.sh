@@ -42,7 +42,7 @@ check "or says at the top that it does not" grep -qE 'Warning: as few as [0-9,]+
 DEVICES='' check "missing devices are named" refused 'DEVICES must name two' search
 STAND_IN=plain check "so is a Pktgen without Lua" refused 'not a Pktgen-DPDK with Lua' search
 STAND_IN=panics check "and its reason not to start" refused 'did not start; it said: !PANIC!: Cannot set MTU$' search
-STAND_IN=ends check "and its end" refused 'Pktgen has ended' search
+STAND_IN=ends check "and its end" refused 'Pktgen has exited' search
 demo_without_router() (
   sluice-dataplane() { echo "no memory"; }
   export -f sluice-dataplane

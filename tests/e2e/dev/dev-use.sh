@@ -76,7 +76,7 @@ LIST
 is "SLUICE_CONFIG alone is enough to ask" \
   "$("${as_user[@]}" "SLUICE_CONFIG=$SLUICE_CONFIG" sluice ask @dev/echo --data hi)" hi
 check "a report has the router's logs" says 'event=link_ready' s report -
-check "the dataplane is not replaced" says "start 'sluice dev' again" s dataplane replace
+check "the dataplane is not replaced" says "restart 'sluice dev'" s dataplane replace
 check "setup leaves this router alone" says 'unset the variable' s setup --local
 
 start trace "${shell[@]}" sluice trace --count 1 --timeout 60

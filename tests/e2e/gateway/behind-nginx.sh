@@ -66,7 +66,7 @@ for front in "$url" http://127.0.0.1:8000; do
   collect cut 60
   is "curl notices a reply that breaks off, at $front" "$exit_status" 18
 done
-says_no_upgrade() { { "$@" || true; } 2>&1 | grep 'status 400: .*no upgrade has come; a proxy must'; }
+says_no_upgrade() { { "$@" || true; } 2>&1 | grep 'status 400: .*has no upgrade; a proxy must'; }
 check "without the upgrade, Node.js names the cause" wait_for 60 says_no_upgrade "${agent[@]}" ws://127.0.0.1:8000
 check "and so does Python" wait_for 60 says_no_upgrade /usr/bin/python3 -B -c 'import os, sluice.sync
 sluice.sync.Agent(routers="ws://127.0.0.1:8000", pass_=os.environ["PASS"], open_timeout_ms=500).__enter__()'

@@ -117,7 +117,7 @@ async function throughWebSocket() {
   let asked = 0;
   // On a busy machine, the first token may end before it is used or renewed.
   const patiently = (work) => work().catch(async (error) => {
-    assert.match(error.message, /the token ended/);
+    assert.match(error.message, /the token expired/);
     await pause(200);
     return patiently(work);
   });

@@ -30,7 +30,7 @@ says() {
 
 check "an address without a subnet is refused" says "--address: expected" --living 5 --address 10.78.1.1
 check "so are more agents than places" says "at most 64000" --living 1M --hosts 2 --address 10.78.1.1/24
-check "a wrong key is named" says "the router refuses agents: .*token" --living 5 --address 10.78.1.1/24 \
+check "a wrong key is named" says "the router rejects agents: .*token" --living 5 --address 10.78.1.1/24 \
   --key-file "$work/two.key"
 check "agents register" live --living "$agents" --hosts 1 --address 10.78.1.1/24 --key-file "$work/one.key" \
   --seconds 0.05

@@ -88,13 +88,13 @@ const std::vector<Row>& rows() {
          use_bond(m, c, "net_af_packet0,iface=eth7");
          m.write("/sys/class/net/eth7/ifindex", "7\n");
        },
-       "port p0", Level::kFail, "are not of one kind", "make all members cards"},
+       "port p0", Level::kFail, "are not of the same type", "make all members NICs"},
       {"members of two models",
        [](M m, C c) {
          use_bond(m, c, "0000:04:00.0");
          m.pci("0000:04:00.0", "vfio-pci", "8");
        },
-       "port p0", Level::kWarn, "are different models", "one model"},
+       "port p0", Level::kWarn, "are different models", "the same model"},
       {"core offline", [](M, C c) { c.dataplane.workers = {4}; }, "cores", Level::kFail,
        "core 4 is offline", "echo 1 > /sys/devices/system/cpu/cpu4/online"},
       {"core not allowed", [](M m, C) { m.grant("2-3"); }, "cores", Level::kFail,

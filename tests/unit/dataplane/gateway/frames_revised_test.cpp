@@ -257,7 +257,7 @@ TEST_F(GatewayRevised, ARefusedPassDoesNotDisplaceTheOld) {
   wait(90);
   EXPECT_FALSE(server_->closed);
   wait(6);
-  EXPECT_THAT(server_->got.back().json, HasSubstr("the pass ended at"));
+  EXPECT_THAT(server_->got.back().json, HasSubstr("the pass has expired: its validity ended at"));
 }
 
 TEST_F(GatewayRevised, SelectorsAreCheckedAndCountAsMemory) {

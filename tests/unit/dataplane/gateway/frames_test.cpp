@@ -130,7 +130,7 @@ TEST_F(GatewayPair, FailuresAndCancellingReachTheOtherSide) {
   server_.reset();
   world_.settle();
   EXPECT_THAT(asker_->next().json,
-              HasSubstr(R"("lost contact","detail":"the other agent's connection ended)"));
+              HasSubstr(R"("lost contact","detail":"the other agent's connection closed)"));
 }
 
 TEST_F(GatewayPair, ABusyClientGivesTheRequestBack) {
@@ -186,7 +186,7 @@ TEST_F(GatewayPair, AMessageInPartsArrivesInOrderAndNeedsCredit) {
   for (int i = 0; i < 2000 && !asker_->closed; ++i)
     asker_->say(kPart, 5, {}, "x", false);
   EXPECT_EQ(asker_->closed, CloseCode::kProtocol);
-  EXPECT_THAT(asker_->got.back().json, HasSubstr("without credit"));
+  EXPECT_THAT(asker_->got.back().json, HasSubstr("without flow-control credit"));
 }
 
 TEST_F(GatewayPair, RepliesOfAClientThatHasGoneStillArrive) {
@@ -297,7 +297,7 @@ TEST_F(GatewayPair, CallsAndMemoryOfAPassAreLimited) {
   world_.limits.pass_memory_mb = 1;
   const std::uint32_t call = ask(3).call;
   ask(5);
-  EXPECT_THAT(asker_->next().json, HasSubstr("1 open calls"));
+  EXPECT_THAT(asker_->next().json, HasSubstr("1 concurrent calls"));
   server_->say(kPart, call);
   asker_->next();
   asker_->say(kCall, 7, R"({"to":"@web/a"})", std::string(2 << 20, 'x'));
@@ -425,7 +425,7 @@ TEST(GatewayPasses, EndWithTheirTimeAndNeedARouter) {
   EXPECT_EQ(world.refused(Refusal::kNoRouter), 1U);
   EXPECT_FALSE(brief.closed);
   world.pass(200);
-  EXPECT_THAT(brief.got.back().json, HasSubstr("the pass ended at"));
+  EXPECT_THAT(brief.got.back().json, HasSubstr("the pass has expired: its validity ended at"));
 }
 
 TEST(GatewayPasses, APortRestsAfterItsAgent) {

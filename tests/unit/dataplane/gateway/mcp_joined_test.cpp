@@ -149,11 +149,10 @@ TEST_F(GatewayJoined, AnOperatorLearnsWhatIsMissingAndWhy) {
   const std::string response =
       ask(old_request("/mcp", "tools/list", R"({"_meta":{"sluice/explain":true}})"));
   EXPECT_TRUE(response.contains("a__998"));
-  EXPECT_EQ(
-      at(response, {"result", "_meta", "sluice/leftOut"}),
-      R"([{"server":"a","tool":"mended","why":"an entry before it has the same name"},)"
-      R"({"server":"a","tool":"999","why":"it is beyond the server's 1000 entries or 1 MiB"},)"
-      R"({"server":"hung","why":"no tools within 2 s"}])");
+  EXPECT_EQ(at(response, {"result", "_meta", "sluice/leftOut"}),
+            R"([{"server":"a","tool":"mended","why":"an entry before it has the same name"},)"
+            R"({"server":"a","tool":"999","why":"it exceeds the server's 1000 entries or 1 MiB"},)"
+            R"({"server":"hung","why":"no tools within 2 s"}])");
   EXPECT_EQ(at(response, {"result", "_meta", "sluice/mended"}),
             R"([{"server":"a","tool":"mended","why":"inputSchema gets the type object"}])");
 }

@@ -29,8 +29,8 @@ using Cause = std::pair<std::string_view, std::function<void(Server&)>>;
 
 // With the words for each. The pass must last 2 s.
 std::vector<Cause> causes_of_an_end() {
-  return {{"the other agent's connection ended", [](Server& server) { server.agent.reset(); }},
-          {"the pass ended", [](Server& server) { server.pass(2500); }},
+  return {{"the other agent's connection closed", [](Server& server) { server.agent.reset(); }},
+          {"the pass has expired", [](Server& server) { server.pass(2500); }},
           {"the gateway has stopped", [](Server& server) { server.drain(), server.give_up(); }}};
 }
 
@@ -148,14 +148,14 @@ TEST(GatewayProxy, ARefusalNamesItsCause) {
   for (const auto& [request, words] : std::vector<std::pair<std::string, std::string>>{
            {bare("GET /mcp", "Host: pool:81\r\n"), "'pool:81', but gateway.url is http://gw"},
            {bare("GET /mcp", "Host: gw\r\nOrigin: http://x\r\n"), "'http://x' is not in gateway"},
-           {bare("GET /connect"), "no upgrade has come; a proxy must"},
+           {bare("GET /connect"), "has no upgrade; a proxy must"},
            {bare("GET /in/mcp"), "there is no path '/in/mcp'"},
            {bare("GET /" + pass_of(1)), "***'"},
            {bare("POST /register"), oauth},
            {bare("GET /.well-known/oauth-protected-resource/mcp"), oauth},
            {bare("POST /mcp"), R"(WWW-Authenticate: Bearer error_description="send a pass)"},
            {head_of("POST /mcp", {}, pass_of(1, {}, 1)),
-            R"(Bearer error="invalid_token", error_description="the pass ended at)"}}) {
+            R"(Bearer error="invalid_token", error_description="the pass has expired: its)"}}) {
     const Peer& peer = client_of(server, request);
     EXPECT_THAT(peer.received, HasSubstr(words));
     EXPECT_EQ(Transcript(peer.received).fault, "");

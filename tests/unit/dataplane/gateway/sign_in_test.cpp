@@ -202,7 +202,7 @@ TEST(SignIn, EachUserIsAnAgentWithLimits) {
     client.say(kOffer, 3, R"({"capabilities":["web/b"]})");
     client.say(kCall, 5, R"({"mode":"want"})", "a=1");
     EXPECT_THAT(client.next().json, HasSubstr("users cannot offer"));
-    EXPECT_THAT(client.next().json, HasSubstr("users cannot want"));
+    EXPECT_THAT(client.next().json, HasSubstr("users cannot subscribe"));
     return JsonObject::parse(json).value()["name"].text().value_or("?");
   };
   EXPECT_THAT(name_for("root.gw-1"),
@@ -264,7 +264,7 @@ TEST(SignIn, AWebSocketRenewsItsTokenOrEnds) {
   const Got slow = gateway.agent->next();
   wait(45);
   client.say(kCall, 11, R"({"to":"@web/a"})", "late");
-  EXPECT_THAT(client.next().json, HasSubstr("the token ended"));
+  EXPECT_THAT(client.next().json, HasSubstr("the token expired"));
   EXPECT_FALSE(client.closed);
   gateway.answer(kPart, slow.call, {}, "done");
   gateway.settle();

@@ -43,8 +43,8 @@ TEST(Tokens, FailAtTheFirstCheckThatDoesNotHold) {
   const std::vector<std::pair<std::string, std::string>> rows = {
       {at("exp", -25), "user ann"},
       {at("nbf", 25), "user ann"},
-      {at("exp", -31), "token_ended time: the token ended at 2027-01-15"},
-      {at("nbf", 40), "bad_token time: the token holds only from"},
+      {at("exp", -31), "token_ended time: the token expired at 2027-01-15"},
+      {at("nbf", 40), "bad_token time: the token is valid only from"},
       {token_with(R"({"exp":null})"), "bad_token time: exp must be a number, but is missing"},
       {token_with(R"({"exp":"1900000000"})"), "bad_token time: exp must be a number"},
       {token_with(R"({"exp":1.9e9})"), "user ann"},
@@ -53,8 +53,8 @@ TEST(Tokens, FailAtTheFirstCheckThatDoesNotHold) {
       {good, "user ann"},
       {"2YotnFZFEjr1zCsicMWpAA", "bad_token form: this is neither a pass nor a signed JWT; have"},
       {good + ".a.b", "bad_token form: this is neither"},
-      {good + "=", "bad_token form: the token is cut short"},
-      {std::string(1 << 20, 'a') + good, "bad_token form: a token may have 15 KiB"},
+      {good + "=", "bad_token form: the token is truncated"},
+      {std::string(1 << 20, 'a') + good, "bad_token form: a token may have at most 15 KiB"},
       {headed("[]"), "bad_token form: its header"},
       {headed(R"({"alg":"none","alg":"ES256"})"), "bad_token form: its header"},
       {usual_key().sign("{}", R"({"sub":"a","sub":"b"})"), "bad_token form: its claims"},
@@ -68,7 +68,8 @@ TEST(Tokens, FailAtTheFirstCheckThatDoesNotHold) {
        "bad_token audience: aud is 'desk', not 'http://gw'"},
       {token_with(R"({"aud":"http://gw.example"})"), "bad_token audience"},
       {token_with(R"({"aud":"http://gw/mcpx"})"), "bad_token audience"},
-      {token_with(R"({"aud":"http://gw/mcp/a"})"), "bad_token audience: the token holds only at"},
+      {token_with(R"({"aud":"http://gw/mcp/a"})"),
+       "bad_token audience: the token is valid only at"},
       {token_with(R"({"aud":["x",7,"http://gw/mcp/a","http://gw/"]})"), "user ann"},
       {token_with(R"({"aud":"http://gw/mcp/"})"), "user ann"},
       {token_with(R"({"aud":"api://fleet"})"), "user ann"},
@@ -76,14 +77,14 @@ TEST(Tokens, FailAtTheFirstCheckThatDoesNotHold) {
        "bad_token key: alg is 'none'"},
       {headed(R"({"alg":"HS256","kid":"1"})"), "bad_token key: alg is 'HS256'"},
       {headed(R"({"alg":"RS256","kid":"1"})"), "bad_token key: the key '1' is not for RS256"},
-      {headed(R"({"alg":"ES256","kid":1})"), "bad_token key: kid is no text"},
+      {headed(R"({"alg":"ES256","kid":1})"), "bad_token key: kid is not a string"},
       {headed(R"({"alg":"ES256"})"), "user ann"},
       {unsigned_part, "bad_token signature"},
       {unsigned_part + to_base64url(std::string(64, '\0')), "bad_token signature"},
       {other.substr(0, other.rfind('.')) + good.substr(good.rfind('.')), "bad_token signature"},
-      {token_with(R"({"sub":null})"), "bad_token user: sub must be a text, but is missing"},
-      {token_with(R"({"sub":7})"), "bad_token user: sub must be a text"},
-      {token_with(R"({"sub":"ann\u0000"})"), "bad_token user: sub must be a text"},
+      {token_with(R"({"sub":null})"), "bad_token user: sub must be a string, but is missing"},
+      {token_with(R"({"sub":7})"), "bad_token user: sub must be a string"},
+      {token_with(R"({"sub":"ann\u0000"})"), "bad_token user: sub must be a string"},
       {token_with(fmt::format(R"({{"sub":"{}"}})", std::string(224, 'a'))), "user aaa"},
       {token_with(fmt::format(R"({{"sub":"{}"}})", std::string(75, '@'))),
        "bad_token user: sub is too long"},
@@ -122,7 +123,7 @@ TEST(Tokens, NeedAKeyThatFits) {
   EXPECT_THAT(with(weak, "PS256", "any"), StartsWith("bad_token signature"));
   EXPECT_THAT(with(rsa, "PS256", "rs"), HasSubstr("is not for PS256"));
   EXPECT_THAT(with(weak, "RS256", "weak"), HasSubstr("it has 1024 bits"));
-  EXPECT_THAT(with(usual_key(), "ES256", "off"), HasSubstr("its numbers are no key"));
+  EXPECT_THAT(with(usual_key(), "ES256", "off"), HasSubstr("do not form a valid key"));
   EXPECT_THAT(verdict(server, rsa.sign(R"({"alg":"RS256"})", claims_with())), HasSubstr("several"));
   EXPECT_EQ(with(rsa, "RS256", "enc"), "waits");
 
@@ -252,7 +253,7 @@ TEST(IssuerKeys, AreFoundInTheOrderOfMcp) {
               HasSubstr("names the issuer 'https://id', not 'https://id/'"));
   for (const char* url : {"http://k/", "http://127.0.0.1/", "file:///k", ""}) {
     metadata = fmt::format(R"({{"issuer":"https://id","jwks_uri":"{}"}})", url);
-    EXPECT_THAT(outcome("https://id"), HasSubstr("no URL with https")) << url;
+    EXPECT_THAT(outcome("https://id"), HasSubstr("not an https URL")) << url;
   }
 }
 
@@ -272,8 +273,8 @@ TEST(SignInSettings, AreChecked) {
   EXPECT_THAT(error("pass-file: p"), HasSubstr("issuer: is missing"));
   EXPECT_THAT(error("issuer: 'https://id'"), HasSubstr("pass-file: is missing"));
   for (const auto& [keys, wanted] : {std::pair{"scopes: ['a\"b']", "one word"},
-                                     {"grants: [{claim: a, call: [b]}]", "both claim and has"},
-                                     {"grants: [{claim: a, has: b}]", "gives nothing"},
+                                     {"grants: [{claim: a, call: [b]}]", "both 'claim' and 'has'"},
+                                     {"grants: [{claim: a, has: b}]", "grants nothing"},
                                      {"grants: [{tools: ['a/*b']}]", "only at the end"},
                                      {"grants: [{call: ['a or b']}]", "grants[0].call"}}) {
     EXPECT_THAT(error(fmt::format("issuer: 'https://id', pass-file: p, {}", keys)),

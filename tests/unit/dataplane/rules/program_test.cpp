@@ -66,7 +66,8 @@ TEST(RulesProgram, RefusesWhatWouldMeanSomethingElse) {
                               {.pattern = "bar\\B"},
                               {.pattern = "\\b\\d{16}\\b", .bytes = 32}});
   const std::vector<std::string> expected = {
-      "at character 7: \\b and \\B know only the letters of ASCII", "at character 2: beside",
+      "at character 7: \\b and \\B recognise only ASCII letters",
+      "at character 2: in a pattern with non-ASCII",
       "it never matches, because a match has at least 80 bytes", "its last \\b or \\B"};
   ASSERT_EQ(outcome.faults.size(), expected.size());
   for (std::size_t i = 0; i < expected.size(); ++i) {
