@@ -24,7 +24,7 @@ const Program kProgram{
         "Runs in the foreground until SIGTERM or SIGINT; SIGHUP reopens the log file and reloads\n"
         "the configuration. Must run in the network namespace of the dataplane, and needs\n"
         "CAP_NET_ADMIN to change addresses. With CAP_NET_RAW, it learns from the ICMP\n"
-        "errors of hosts that an agent has ended.\n"
+        "errors of hosts that an agent has exited.\n"
         "Exit status: 0 stopped normally, or the check passed; 1 refused to start, or failed;\n"
         "2 wrong usage.\n"};
 

@@ -164,9 +164,9 @@ void ControlPlane::Impl::reload_from_signal() {
 Status ControlPlane::Impl::can_restart() {
   if (std::getenv("NOTIFY_SOCKET") != nullptr) return {};
   return fail(ErrorCode::kUnavailable,
-              "systemd has not started this router, so nothing would start it again after "
-              "--restart; nothing was changed. Leave out --restart, then stop and start "
-              "sluice-dataplane and sluice-controlplane, or 'sluice dev', yourself",
+              "systemd has not started this router, so nothing would restart it after --restart; "
+              "nothing was changed. Omit --restart, then stop and start sluice-dataplane and "
+              "sluice-controlplane, or 'sluice dev', yourself",
               ErrorSource::kLocal);
 }
 

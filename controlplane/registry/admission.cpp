@@ -48,9 +48,9 @@ Status Admission::check_name(std::uint16_t tenant, std::string_view name) const 
   }
   if (const auto own = names_.find(tenant); own != names_.end()) {
     if (covers(own->second, name)) return {};
-    return fail(
-        ErrorCode::kPermissionDenied,
-        fmt::format("'{}' is none of the names of tenant {} (tenants[].names)", name, tenant));
+    return fail(ErrorCode::kPermissionDenied,
+                fmt::format("'{}' is not among the names allowed for tenant {} (tenants[].names)",
+                            name, tenant));
   }
   for (const auto first : {name.substr(0, name.find('/')), std::string_view("*")}) {
     const auto taken = taken_.find(first);
@@ -86,8 +86,8 @@ Status Admission::check_limits(const AgentSpec& spec, const AgentTable& agents,
   if (spec.peer != kNoIndex) return {};
   const auto kept_for_others = [&](std::string_view key) {
     return fail(ErrorCode::kExhausted,
-                fmt::format("tenant {} has its share of {}; the rest is kept for other tenants "
-                            "(limits.reserved-percent)",
+                fmt::format("tenant {} has used up its share of {}; the rest is reserved for other "
+                            "tenants (limits.reserved-percent)",
                             spec.tenant, key));
   };
   const bool is_member = held != nullptr && held->capabilities != Capabilities::kNoSet;

@@ -186,7 +186,7 @@ Result<bool> Directory::set_capability(std::uint32_t slot, const std::string& na
   if (names.size() > kMaxCapabilitiesPerAgent) {
     return fail(ErrorCode::kExhausted, "agent " + to_string(agent.id) + " has " +
                                            std::to_string(kMaxCapabilitiesPerAgent) +
-                                           " capabilities and can have no more");
+                                           " capabilities and has reached the limit");
   }
   const bool changed = set_capabilities(slot, names);
   if (changed && !agent.is_configured()) record_changed(agent.id, agent.tenant);

@@ -244,8 +244,8 @@ Status Revocations::merge(const RevocationKey& key, Revocation record, std::uint
   if (known == records_.end() && tenants_[key.tenant].records >= kMostRecords) {
     ++over_limit_;
     return fail(ErrorCode::kExhausted,
-                fmt::format("it has no room for more than {} revocations of tenant {}",
-                            kMostRecords, key.tenant));
+                fmt::format("it cannot store more than {} revocations of tenant {}", kMostRecords,
+                            key.tenant));
   }
   set(key, std::move(record));
   return {};

@@ -55,7 +55,7 @@ std::optional<std::string> RevokedLeases::veto(const Credential& credential, con
     return fmt::format("the tokens of {} have been revoked; use a new pass, or another name", what);
   if (is_revoked_pass(credential))
     return fmt::format("pass {} of {} has been revoked", what, credential.service);
-  return fmt::format("the passes that {} had have been revoked; use a new one", what);
+  return fmt::format("the previous passes of {} have been revoked; use a new one", what);
 }
 
 // Also tells the record when its pass ends.

@@ -180,7 +180,7 @@ void Membership::Impl::on_key_order(const MemberEvent& event) {
   if (!KeyOrderFilter::in_time(*order, now)) {
     const auto apart = now > order->given_ns ? now - order->given_ns : order->given_ns - now;
     return ignored(fmt::format(
-        "the order's timestamp is {} s {}; the clocks of routers may differ by at most {} s",
+        "the key command's timestamp is {} s {}; the clocks of routers may differ by at most {} s",
         apart / kNsPerSecond, now > order->given_ns ? "in the past" : "in the future",
         KeyOrderFilter::kOldest / kNsPerSecond));
   }

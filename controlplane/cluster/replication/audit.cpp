@@ -63,13 +63,13 @@ std::string text_of(const TenantDifference& tenant) {
           tenant.number, tenant.here);
     case Kind::kOtherTokens:
       return fmt::format(
-          "tenant {} ({}) accepts tokens at only one of the two routers; set tenants[].tokens "
-          "alike on all routers",
+          "tenant {} ({}) accepts tokens at only one of the two routers; set tenants[].tokens to "
+          "the same value on all routers",
           tenant.number, tenant.here);
     case Kind::kOtherSeal:
       return fmt::format(
-          "tenant {} ({}) has {} on that router and {} on this one; set both alike on all routers "
-          "before the next step",
+          "tenant {} ({}) has {} on that router and {} on this one; set the same value on all "
+          "routers before the next step",
           tenant.number, tenant.here, text_of(tenant.sealing_there), text_of(tenant.sealing_here));
     case Kind::kOtherTenant:
       break;
@@ -141,7 +141,7 @@ std::string text_of(const Namesake& two) {
   }
   if (two.known.is_unspecified()) {
     return fmt::format(
-        "{0}: this router is away, and its copy at {1} is ignored. Stop the copy, or give it "
+        "{0}: this router is down, and its copy at {1} is ignored. Stop the copy, or give it "
         "another router.name; or, if it is to take over: sluice node force-leave {0}",
         two.name, to_string(two.other));
   }
@@ -152,7 +152,7 @@ std::string text_of(const Namesake& two) {
         two.name, to_string(two.known));
   }
   return fmt::format(
-      "{}: two routers have this name; the one at {} counts, and the one at {} is ignored. Stop "
+      "{}: two routers have this name; the one at {} is used, and the one at {} is ignored. Stop "
       "the copy, or give it another router.name",
       two.name, to_string(two.known), to_string(two.other));
 }
@@ -176,7 +176,7 @@ Audit::Audit(const FleetStatus& fleet) {
     check_revocations(status, fleet.revocations);
     if (status.lacks_passes && fleet.has_passes) {
       add(FindingKind::kTenants, status,
-          "its release is too old to know passes, so agents with one cannot register there; "
+          "its release is too old to support passes, so agents with a pass cannot register there; "
           "upgrade it");
     }
   }
@@ -201,7 +201,7 @@ void Audit::check(const FleetRouterStatus& status) {
   }
   if (status.missing > 0) {
     add(FindingKind::kNoRoom, status,
-        fmt::format("there is no room for {} of its agents", status.missing));
+        fmt::format("this router has no capacity for {} of its agents", status.missing));
   }
   if (status.behind > 0 && status.behind_ns > kBehindNs) {
     add(FindingKind::kBehind, status,
@@ -221,8 +221,8 @@ void Audit::check_revocations(const FleetRouterStatus& status, std::uint64_t in_
   if (in_force == 0 || !status.connected) return;
   if (status.ignores_revocations) {
     add(FindingKind::kRevocations, status,
-        "its release knows no revocations, so revoked tokens still work there, and through it in "
-        "the whole cluster; upgrade that router, or change the tenant's key");
+        "its release does not support revocations, so revoked tokens still work there, and through "
+        "it in the whole cluster; upgrade that router, or change the tenant's key");
   } else if (!status.revocations_error.empty()) {
     add(FindingKind::kRevocations, status,
         "it cannot confirm the revocations: " + status.revocations_error);
@@ -235,7 +235,8 @@ void Audit::check_tenants(const FleetRouterStatus& status) {
       notes_.push_back(status.router.name + ": " + text_of(tenant));
     } else if (tenant.kind == TenantDifference::Kind::kOtherSeal && status.lacks_seal) {
       const std::string text = fmt::format(
-          "its release is too old to seal, and tenant {} ({}) has {} on this router; upgrade it",
+          "its release is too old to seal (encrypt) calls, and tenant {} ({}) has {} on this "
+          "router; upgrade it",
           tenant.number, tenant.here, text_of(tenant.sealing_here));
       // Until sealing is required, its agents call and are called in clear.
       if (tenant.sealing_here.seal == Seal::kRequired) {
@@ -258,7 +259,7 @@ void Audit::check_settings(const FleetRouterStatus& status, const Settings* own)
   const std::string& name = status.router.name;
   if (status.hides_settings) {
     notes_.push_back(
-        fmt::format("{}: it runs an older version than this router ({}), which does not tell its "
+        fmt::format("{}: it runs an older version than this router ({}), which does not report its "
                     "rules and policies, so they are not compared; upgrade it",
                     name, own->release()));
   }

@@ -60,7 +60,7 @@ bool Replication::awaits_revocations(std::uint64_t now_ns) {
   if (std::exchange(awaits_revocations_, waits) && !waits && !revocations_.is_informed()) {
     spdlog::warn(
         "event=revocations_unchecked effect=\"no other router has answered; until one does, a "
-        "credential that was revoked while this router was away works here\" remedy=\"see `sluice "
+        "credential that was revoked while this router was down works here\" remedy=\"see `sluice "
         "cluster check`\"");
   }
   return waits;
@@ -74,7 +74,7 @@ Confirmation Replication::confirmation_of(const Peer& peer, std::uint64_t versio
     return {name, "it does not exchange agents; set cluster.sync-port on that router", false};
   if (!peer.connected) return {name, "no connection to " + to_string(peer.router.streams), true};
   if (replica_.peer(peer.number).greeted && !knows_revocations(peer.number))
-    return {name, "its release knows no revocations; upgrade it", false};
+    return {name, "its release does not support revocations; upgrade it", false};
   const std::string error = revocations_.error_of(peer.number);
   return {name, error.empty() ? "it has not answered yet" : error, true};
 }

@@ -74,10 +74,9 @@ Result<std::uint32_t> CapabilityGroups::lease(const Expression& expression, std:
     if (any_size_.settle(id, tenant)) return AddressBook::kLeaseSeconds;
     [[maybe_unused]] const auto removed = book_.remove(id, tenant, AddressOrigin::kAgent);
   }
-  return fail(ErrorCode::kExhausted,
-              "tenant " + std::to_string(tenant) +
-                  " has its share of the router's groups; the rest is kept for other tenants "
-                  "(limits.reserved-percent)");
+  return fail(ErrorCode::kExhausted, "tenant " + std::to_string(tenant) +
+                                         " has used up its share of the router's groups; the rest "
+                                         "is reserved for other tenants (limits.reserved-percent)");
 }
 
 void CapabilityGroups::configure(const std::vector<std::pair<Expression, AddressUse>>& uses) {

@@ -63,12 +63,12 @@ std::string_view to_string(Candidacy candidacy) noexcept {
       "its host is not responding",
       "there is no path to it",
       "no program receives messages at its endpoint, so it is skipped for a while",
-      "its heartbeat is overdue, so it is skipped while others can take its turns",
+      "its heartbeat is overdue, so it is skipped while other replicas are available",
       "it is being drained",
       "it is the sender",
       "the tenant may not address it",
       "it does not offer the capabilities that the address requires",
-      "it is chosen only if no member of the sender's own tenant can be"};
+      "it is chosen only if no member of the sender's own tenant is available"};
   return kNames[static_cast<std::size_t>(candidacy)];
 }
 

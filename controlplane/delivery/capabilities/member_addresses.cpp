@@ -340,10 +340,9 @@ void MemberGroups::crowd_out(std::uint32_t number, AddressGroup& group) {
   if (std::exchange(group.crowded, true)) return;
   programmer_.tell_problem(
       {ErrorCode::kExhausted,
-       fmt::format(
-           "'{}' waits for room: tenant {} has its share of the groups, and the rest is kept "
-           "for other tenants (limits.reserved-percent)",
-           address.text, group.payers.front())});
+       fmt::format("'{}' is waiting for table space: tenant {} has used up its share of the "
+                   "groups, and the rest is reserved for other tenants (limits.reserved-percent)",
+                   address.text, group.payers.front())});
 }
 
 void MemberGroups::retry_crowded() {

@@ -41,7 +41,7 @@ std::string pass_title(const agent::PassClaims& claims) {
 
 // Returns why the pass works only at a gateway; empty if it works everywhere.
 std::string_view why_only_gateways(const agent::PassClaims& claims, const Tenants& tenants) {
-  if (claims.users) return "is for people who sign in, which they can do only at a gateway";
+  if (claims.users) return "is for signed-in users and works only at a gateway";
   if (!claims.tools.empty()) return "limits its tools, which only a gateway can enforce";
   if (claims.call.empty() || calls_only_sealed(tenants, tenants.at(claims.tenant))) return {};
   return "limits whom it may call, which only a gateway can enforce, unless its tenant and all "
@@ -193,9 +193,9 @@ std::expected<const CredentialCheck::CheckedPass*, Denied> CredentialCheck::find
   auto claims = agent::read_claims(parts.claims);
   if (!claims) return std::unexpected(deny(Denial::kPassDamaged, claims.error().message()));
   if (claims->tenant != tenant) {
-    return std::unexpected(
-        deny(Denial::kPassTenant,
-             fmt::format("the pass is of tenant {}, not of tenant {}", claims->tenant, tenant)));
+    return std::unexpected(deny(
+        Denial::kPassTenant,
+        fmt::format("the pass belongs to tenant {}, not to tenant {}", claims->tenant, tenant)));
   }
   if (claims->key != 0 && !keys.accepts(claims->key)) {
     return std::unexpected(deny(
@@ -235,10 +235,10 @@ std::expected<Proof, Denied> CredentialCheck::verify_pass(const Envelope& envelo
     return refuse(Denial::kPassUnsupported, "has a claim that this router's release does not know");
   }
   if (realtime_ns >= claims.expires_s * kNsPerSecond) {
-    return refuse(Denial::kPassEnded, "ended at " + agent::pass_date_text(claims.expires_s));
+    return refuse(Denial::kPassEnded, "expired at " + agent::pass_date_text(claims.expires_s));
   }
   if (realtime_ns + agent::kTimestampWindowNs < claims.issued_s * kNsPerSecond) {
-    return refuse(Denial::kPassEarly, "is from the future, " +
+    return refuse(Denial::kPassEarly, "has an issue date in the future, " +
                                           agent::pass_date_text(claims.issued_s) +
                                           "; check the clocks of the routers");
   }
@@ -318,7 +318,7 @@ std::optional<Denied> CredentialCheck::check_seals(const Proof& proof, bool seal
   return deny(
       Denial::kSealNeeded,
       fmt::format(
-          "{} requires sealed calls, {}",
+          "{} requires sealed calls (encryption), {}",
           is_required ? fmt::format("tenant {}", tenant) : pass_title(*proof.claims),
           has_pass ? "and this agent cannot seal; give it the library of release 0.4.0 or later, "
                      "and no payload-keys"
@@ -351,8 +351,8 @@ std::optional<Denied> CredentialCheck::check_rights(const Proof& proof, const Id
   if (holds(agent, proof.credential) || (make_room_ && make_room_(proof.credential)))
     return std::nullopt;
   return deny(Denial::kPassInstances,
-              fmt::format("{} allows {} {} at a router, and this one has as many; a killed one "
-                          "counts until its lease ends",
+              fmt::format("{} allows {} {} at a router, and that limit is reached; a killed one "
+                          "counts until its lease expires",
                           pass_title(claims), claims.instances,
                           claims.instances == 1 ? "instance" : "instances"));
 }
@@ -368,11 +368,12 @@ std::optional<Denied> CredentialCheck::check_selector(const Proof& proof,
                                                       std::string_view selector) {
   if (proof.claims == nullptr || agent::may_want(*proof.claims, selector)) return std::nullopt;
   const auto wants = proof.claims->want.value_or(std::vector<std::string>());
-  return deny(Denial::kPassOffer,
-              fmt::format("{} does not allow this selector of '{}'; {}", pass_title(*proof.claims),
-                          selector.substr(0, selector.find('=')),
-                          wants.empty() ? "that needs a pass made with --want"
-                                        : fmt::format("it may want {}", fmt::join(wants, ", "))));
+  return deny(
+      Denial::kPassOffer,
+      fmt::format("{} does not allow this selector of '{}'; {}", pass_title(*proof.claims),
+                  selector.substr(0, selector.find('=')),
+                  wants.empty() ? "that needs a pass made with --want"
+                                : fmt::format("it may subscribe to {}", fmt::join(wants, ", "))));
 }
 
 std::optional<Denied> CredentialCheck::check_resolve(const Proof& proof, const Id& agent) {

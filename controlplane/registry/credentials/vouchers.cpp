@@ -24,7 +24,8 @@ std::string hash_of(const std::string& key) {
 }
 
 std::unexpected<Error> cannot_sign() {
-  return fail(ErrorCode::kUnavailable, "this router's libcrypto cannot make vouchers");
+  return fail(ErrorCode::kUnavailable,
+              "this router's libcrypto cannot create vouchers (certificates)");
 }
 
 bool allows(const TenantInfo& tenant, std::uint16_t other) {
@@ -48,7 +49,7 @@ Result<std::string> Vouchers::answer(const Proof& proof, const SignedParts& requ
                                      std::uint32_t tenant, std::uint64_t now_s) {
   if (proof.claims == nullptr) {
     return fail(ErrorCode::kPermissionDenied,
-                "only an agent with a pass can seal its calls; see 'sluice pass create'");
+                "only an agent with a pass can seal (encrypt) its calls; see 'sluice pass create'");
   }
   const std::uint16_t own_number = proof.claims->tenant;
   const TenantInfo& own = tenants_.at(own_number);

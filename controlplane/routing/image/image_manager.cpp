@@ -338,7 +338,7 @@ void ImageManager::on_refused(const link::ObjectRefused& refused) {
   if (!replayed && !fresh) return;
   answer_by_ns_ = 0;
   ++info_.refused;
-  const std::string why = fmt::format("the dataplane refused the base segment: {} (offset {})",
+  const std::string why = fmt::format("the dataplane rejected the base segment: {} (offset {})",
                                       link::info(refused.reason).text, refused.offset);
   log(fmt::format("event=base_refused reason={} offset={}", link::info(refused.reason).label,
                   refused.offset),

@@ -65,7 +65,7 @@ std::unexpected<Error> refusal(const link::Welcome& welcome) {
                                     welcome.other_pid));
     case link::WelcomeResult::kBadHello:
       return peer_error(ErrorCode::kUnsupported,
-                        "the dataplane refused this control plane's Hello message as invalid");
+                        "the dataplane rejected this control plane's Hello message as invalid");
     case link::WelcomeResult::kNoMemory:
       return peer_error(ErrorCode::kExhausted,
                         "the dataplane does not have enough memory for a connection");

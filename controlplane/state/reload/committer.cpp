@@ -199,14 +199,14 @@ Result<config::Trial> Committer::confirm() {
   const auto trial = history.trial();
   if (!trial) {
     return fail(ErrorCode::kNotFound,
-                "no revision is waiting for confirmation; one whose time was over has been undone, "
-                "and `sluice config history` shows it",
+                "no revision is waiting for confirmation; any revision that timed out has been "
+                "rolled back, and `sluice config history` shows it",
                 ErrorSource::kConfig);
   }
   if (trial->left_ns <= 0) {  // the router may already run the earlier revision
     return fail(ErrorCode::kNotFound,
-                fmt::format("the time to confirm revision {0} is over, and it is being undone; "
-                            "afterwards, `sluice config rollback {0}` brings it back",
+                fmt::format("the time to confirm revision {0} has expired, and it is being rolled "
+                            "back; afterwards, `sluice config rollback {0}` brings it back",
                             trial->revision),
                 ErrorSource::kConfig);
   }

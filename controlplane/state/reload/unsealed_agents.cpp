@@ -23,12 +23,12 @@ std::vector<std::string> notes_on_lowering(const config::Config& before,
     if (earlier.seal == Seal::kRequired) {
       notes.push_back(
           fmt::format("without 'seal: required', agents of tenant {} whose pass has --call are "
-                      "refused, except at a gateway",
+                      "rejected, except at a gateway",
                       earlier.id));
     }
     if (tenant->seal == Seal::kOff) {
       notes.push_back(
-          fmt::format("with 'seal: off', agents of tenant {} refuse the calls of others if they "
+          fmt::format("with 'seal: off', agents of tenant {} reject the calls of others if they "
                       "limit their callers, or their pass was made under 'required'",
                       earlier.id));
     }
@@ -60,15 +60,15 @@ std::vector<std::string> unsealed_agents(const Registry& registry, const config:
 
   for (const auto& [tenant, statics] : added) {
     if (const std::uint64_t count = statics + registry.leases.count(tenant, Seals::kNo)) {
-      notes.push_back(fmt::format(
-          "'seal: required' cuts off {} of tenant {} that cannot seal; see: sluice agent list "
-          "--tenant {} --cannot-seal",
-          counted(count, "agent"), tenant, tenant));
+      notes.push_back(
+          fmt::format("'seal: required' cuts off {} of tenant {} that cannot seal (encrypt); see: "
+                      "sluice agent list --tenant {} --cannot-seal",
+                      counted(count, "agent"), tenant, tenant));
     }
     if (const std::uint64_t count = registry.leases.count(tenant, Seals::kUnknown)) {
       notes.push_back(fmt::format(
-          "'seal: required' may cut off {} of tenant {} that the control plane has not asked since "
-          "its start; with 'seal: offered' it asks them",
+          "'seal: required' may cut off {} of tenant {} whose support for encryption is unknown "
+          "since the control plane started; with 'seal: offered' the control plane finds out",
           counted(count, "agent"), tenant));
     }
   }

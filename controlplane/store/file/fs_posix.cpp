@@ -241,7 +241,7 @@ class PosixLock final : public FileLock {
     return fail(
         ErrorCode::kUnavailable,
         fmt::format(
-            "{} was {} while the store was open; writes are refused until the directory is back",
+            "{} was {} while the store was open; writes are rejected until the directory is back",
             path_, any ? "replaced by another directory" : "moved away or removed"),
         ErrorSource::kStore, true);
   }

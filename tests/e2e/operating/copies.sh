@@ -29,7 +29,7 @@ finds() { refused "$2" ask_of "$1" cluster check; }
 
 start_copy twin 8 192.0.2.8
 check "another router says which of the two counts" \
-  wait_for 20 finds r 's: two routers have this name; the one at 192.0.2.2 counts, and the one at 192.0.2.8 is ignored'
+  wait_for 20 finds r 's: two routers have this name; the one at 192.0.2.2 is used, and the one at 192.0.2.8 is ignored'
 check "the original names the copy" wait_for 20 finds s "another router, at 192.0.2.8, has this router's name"
 check "the copy names the original" wait_for 20 finds twin "another router, at 192.0.2.2, has this router's name"
 check "its connections are refused" wait_for 20 logged r-cp 'sync_refused.*knows the router with this name at 192.0.2.2'

@@ -40,7 +40,7 @@ check "a wrong offer is refused" refused "does not allow 'payments/charge'; it m
   as_client "$sluice" answer payments/charge
 check "a wrong weight" refused 'its highest weight is 2' listens --capability weight:1000
 check "a selector that the pass allows" listens --want city=Bern
-check "and another" refused "selector of 'zone'; it may want city" listens --want zone=1
+check "and another" refused "selector of 'zone'; it may subscribe to city" listens --want zone=1
 create_shop() {
   ask pass create acme/prod/shop --tenant 1 --router 10.77.2.1 --file "$work/shop.agent" "$@" >"$work/out"
 }
@@ -82,7 +82,7 @@ kill9 r-cp
 start_controlplane r
 check "leases keep their pass over a restart" gets 3 ".passes[] | select(.id == \"$renewed\") | .agents" pass list
 check "a lease ends with its pass" wait_for 20 logged r-cp 'event=leases_ended reason=pass_ended agents=1 '
-check "and the pass is refused from then on" refused 'of acme/prod/brief ended at' \
+check "and the pass is refused from then on" refused 'of acme/prod/brief expired at' \
   in_host h2 "$sluice" answer brief --file "$work/brief.agent"
 
 # A pass that was issued long ago, made as agent.proto describes it.
@@ -99,8 +99,8 @@ secret = hmac.digest(bytes.fromhex("00112233445566778899aabbccddeeff"), b"sluice
 print(f"pass: sluice-pass1.{digits(claims)}.{digits(secret)}\nrouters: 10.77.2.1")
 PY
 start_in h2 old "$sluice" answer old --file "$work/old.agent"
-check "a program is warned before its pass ends" wait_for 20 logged old 'warning: pass 3132333435363738 .* ends at'
-check "so is the operator" says 'pass 3132333435363738 of acme/prod/old ends at' \
+check "a program is warned before its pass ends" wait_for 20 logged old 'warning: pass 3132333435363738 .* expires at'
+check "so is the operator" says 'pass 3132333435363738 of acme/prod/old expires at' \
   ask --config "$work/r.yaml" doctor --timeout 10
 is "and the monitoring" "$(metric sluice_registry_ending_pass_agents)" 1
 

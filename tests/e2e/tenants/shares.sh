@@ -62,7 +62,7 @@ check "but no other one" first_is secret ''
 
 # ---- Names, and the number of agents.
 check "another tenant cannot take a name" is_refused 'belongs to another tenant' bank 2 r
-check "a tenant keeps to its names" is_refused 'none of the names of tenant 1' bob 1 r
+check "a tenant keeps to its names" is_refused 'not among the names allowed for tenant 1' bob 1 r
 member tim 2 s translate/de-fr
 check "a tenant has only so many agents at a router" is_refused 'tenants\[\]\.agents' tea 2 s
 member bank 1 s pay

@@ -94,7 +94,7 @@ TEST_F(ExchangeTest, AnOlderRouterIsNamedAndNotWaitedFor) {
   ASSERT_TRUE(run_until([&] { return status().ignores_revocations; }));
   const auto routers = exchange_->confirmations(registry_.revocations.version());
   ASSERT_EQ(routers.size(), 1U);
-  EXPECT_EQ(routers[0].obstacle, "its release knows no revocations; upgrade it");
+  EXPECT_EQ(routers[0].obstacle, "its release does not support revocations; upgrade it");
   EXPECT_FALSE(routers[0].may_follow);
 }
 

@@ -176,7 +176,7 @@ Status check(const Found& found) {
       return bad("received an invalid Found message: a capability or its tenant is not valid");
   }
   if (const std::string& next = found.names().next(); !next.empty() && !check_capability_name(next))
-    return bad("received an invalid Found message: its names go on after one that is not valid");
+    return bad("received an invalid Found message: its names continue after one that is not valid");
   return {};
 }
 

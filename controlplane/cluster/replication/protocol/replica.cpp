@@ -192,7 +192,7 @@ bool Replica::send(std::uint32_t number, const Frame& frame) {
   const bool is_old = peer.greeted && peer.newest < kOffersProtocol;
   if (!peer.open || (is_old && frame.body_case() > Frame::kGiven)) return false;
   if (peer.urgent_bytes > kMostUrgentBytes) {
-    peer.error = "the router does not read the answers to its questions";
+    peer.error = "the router does not read the answers to its queries";
     close(number);
     return false;
   }

@@ -189,7 +189,8 @@ void Mesh::accepted(Result<Established> result, const Endpoint& from) {
   const auto lane = make_lane(id, std::move(*result));
   if (options_.dialer_of) {
     if (applicants_.size() >= settings_.handshakes)
-      turn_away(std::shared_ptr(applicants_.front().lane), "too many connections say nothing");
+      turn_away(std::shared_ptr(applicants_.front().lane),
+                "too many connections have not identified themselves");
     applicants_.push_back({lane, monotonic_ns()});
   } else {
     ++counters_.accepted;
@@ -316,7 +317,7 @@ void Mesh::check_later() {
 void Mesh::check() {
   const std::uint64_t now_ns = monotonic_ns();
   while (!applicants_.empty() && now_ns - applicants_.front().since_ns > settings_.handshake_ns)
-    turn_away(std::shared_ptr(applicants_.front().lane), "it has not said who it is");
+    turn_away(std::shared_ptr(applicants_.front().lane), "the peer did not identify itself");
   std::map<std::string, bool> keys;
   for (auto& [id, peer] : peers_) {
     if (!peer.lane) continue;

@@ -212,7 +212,7 @@ TEST_F(Passes, LimitTheirInstances) {
 
 TEST_F(Passes, AreRefusedWithTheirReason) {
   EXPECT_EQ(use(pass()), "OK");  // from now on the router remembers it
-  expect_refusal(pass(), {.tenant = 2}, Denial::kPassTenant, "of tenant 1, not of tenant 2");
+  expect_refusal(pass(), {.tenant = 2}, Denial::kPassTenant, "to tenant 1, not to tenant 2");
   expect_refusal(pass(kNewKey), {}, Denial::kKeyRemoved, "which tenant 1 does not have");
   expect_refusal(pass_with(ProtobufWriter().bytes(6, "translate/*").take()), {},
                  Denial::kPassUnsupported, "only a gateway can enforce");
@@ -227,11 +227,11 @@ TEST_F(Passes, AreRefusedWithTheirReason) {
   EXPECT_TRUE(last_.knows_passes());
 
   claims_.issued_s = now_s() + 60;
-  expect_refusal(pass(), {}, Denial::kPassEarly, "is from the future");
+  expect_refusal(pass(), {}, Denial::kPassEarly, "issue date in the future");
   now_ns_ += 31 * kNsPerSecond;
   EXPECT_EQ(use(pass()), "OK");
   now_ns_ += 1000 * kNsPerSecond;
-  expect_refusal(pass(), {}, Denial::kPassEnded, "ended at 2023-11-14 23:53:20 UTC");
+  expect_refusal(pass(), {}, Denial::kPassEnded, "expired at 2023-11-14 23:53:20 UTC");
 }
 
 TEST_F(Passes, DoNotSurviveAChangeOfAnyBitOrACut) {

@@ -36,7 +36,7 @@ TEST_F(AuditTest, AnOlderRouterIsAProblemOnceSomethingIsRevoked) {
   router_.ignores_revocations = true;
   EXPECT_EQ(finding(), "");
   fleet_.revocations = 1;
-  expect("revocations b: its release knows no revocations");
+  expect("revocations b: its release does not support revocations");
   router_.ignores_revocations = false;
   EXPECT_EQ(finding(), "");
   router_.revocations_error = "disk full";
@@ -55,7 +55,7 @@ TEST_F(AuditTest, ARouterWithoutPassesMattersOnceTheyAreUsed) {
   router_.lacks_passes = true;
   EXPECT_EQ(finding(), "");
   fleet_.has_passes = true;
-  expect("tenants b: its release is too old to know passes");
+  expect("tenants b: its release is too old to support passes");
 }
 
 TEST_F(AuditTest, ARouterThatCannotSealMattersOnceThatIsRequired) {
@@ -67,7 +67,9 @@ TEST_F(AuditTest, ARouterThatCannotSealMattersOnceThatIsRequired) {
   router_.lacks_seal = true;
   EXPECT_EQ(finding(), "");
   router_.tenants[0].sealing_here.seal = Seal::kRequired;
-  expect("tenants b: its release is too old to seal, and tenant 1 (one) has 'seal: required'");
+  expect(
+      "tenants b: its release is too old to seal (encrypt) calls, and tenant 1 (one) has 'seal: "
+      "required'");
 }
 
 TEST_F(AuditTest, ARouterThatIsDown) {
@@ -132,7 +134,7 @@ TEST_F(AuditTest, AgentsThatAreMissing) {
   expect("incomplete b: it has not sent all its agents yet");
   router_.complete = true;
   router_.missing = 7;
-  expect("no_room b: there is no room for 7 of its agents");
+  expect("no_room b: this router has no capacity for 7 of its agents");
 }
 
 TEST_F(AuditTest, ARouterThatReadsSlowly) {
