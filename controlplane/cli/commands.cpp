@@ -7,6 +7,7 @@
 #include "controlplane/cli/setup_options.hpp"
 #include "controlplane/cli/shell/command.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/store_options.hpp"
 #include "controlplane/cli/watch_options.hpp"
 
 namespace sluice::cli {
@@ -62,6 +63,8 @@ constexpr Parameter kDeadLetter[] = {
     {"NUMBER", Kind::kNumber, "number of the message, as 'sluice dead list' shows it"}};
 constexpr Parameter kDeadLetters[] = {
     {"NUMBER", Kind::kNumber, "numbers of messages, as 'sluice dead list' shows them", true, true}};
+constexpr Parameter kHelpWords[] = {
+    {"COMMAND", Kind::kCommand, "a command, such as 'agent' or 'agent list'", true, true}};
 constexpr Parameter kShell[] = {{"SHELL", Kind::kShell, "bash"}};
 constexpr Parameter kLine[] = {{"LINE", Kind::kAnyText, "the command line up to the cursor"}};
 
@@ -225,28 +228,6 @@ constexpr Option kTraceOptions[] = {
     {"count", "N", Form::kValue, Kind::kCount, "stop after this many messages, at most 10000", "1"},
     {"timeout", "SECONDS", Form::kValue, Kind::kDuration, "stop after this time", "60"}};
 
-constexpr Option kVerifyOptions[] = {{"directory", "DIRECTORY", Form::kValue, Kind::kFile,
-                                      "check the store in this directory without the control "
-                                      "plane, and list all damage; the store must not be in use"}};
-constexpr Option kSalvageOptions[] = {
-    {"directory", "DIRECTORY", Form::kValue, Kind::kFile,
-     "directory of the damaged store; default: store.directory in the configuration"}};
-constexpr Option kMigrateOptions[] = {
-    {"lanes", "N", Form::kValue, Kind::kCount,
-     "number of lanes, 1 to 64; each lane is compacted independently"},
-    {"format", "N", Form::kValue, Kind::kCount,
-     "version of the segment files, 1 to 3; 3 is the fastest"}};
-constexpr Option kUsageOptions[] = {
-    {"tenant", "N", Form::kValue, Kind::kTenant, "only this tenant"}};
-constexpr Option kExportOptions[] = {
-    {"tenant", "N", Form::kRequired, Kind::kTenant, "tenant whose data will be exported"},
-    {"output", "FILE", Form::kValue, Kind::kFile,
-     "output file, created only when the export is complete; default: standard output"}};
-constexpr Option kDeleteOptions[] = {
-    {"tenant", "N", Form::kRequired, Kind::kTenant, "tenant whose agents and data will be deleted"},
-    {"yes", "", Form::kFlag, Kind::kText,
-     "confirm the permanent deletion; without this option, the command deletes nothing, prints "
-     "what it would delete, and fails"}};
 constexpr Option kOfTenant{"tenant", "N", Form::kValue, Kind::kTenant,
                            "only messages of this tenant"};
 constexpr Option kOfReason{"reason", "REASON", Form::kValue, Kind::kDeadReason,
@@ -268,29 +249,6 @@ constexpr Option kDeadReplayOptions[] = {
     {"to", "AGENT", Form::kValue, Kind::kAgent,
      "older name of --redirect; unlike in 'dead list', it does not choose messages"}};
 constexpr Option kDeadDeleteOptions[] = {kAllLetters, kOfTenant, kOfReason};
-constexpr Option kEstimateOptions[] = {
-    {"agents", "N", Form::kRequired, Kind::kCount, "number of agents"},
-    {"capabilities", "N", Form::kValue, Kind::kNumber, "number of different capabilities", "0"},
-    {"per-agent", "N", Form::kValue, Kind::kNumber, "number of capabilities that each agent offers",
-     "1"},
-    {"lanes", "N", Form::kValue, Kind::kCount, "value of store.lanes", "4"},
-    {"no-base", "", Form::kFlag, Kind::kText, "plan without a route image (store.base is off)"},
-    {"hosts", "N", Form::kValue, Kind::kCount,
-     "number of hosts on which the agents run; default: one host per agent, up to the maximum that "
-     "a router supports"},
-    {"mbufs", "N", Form::kValue, Kind::kCount,
-     "value of dataplane.mbufs; the command fails if this is too low for the dataplane to start",
-     "32768"},
-    {"ports", "N", Form::kValue, Kind::kCount,
-     "the router's number of ports; used to check --mbufs", "1"},
-    {"workers", "N", Form::kValue, Kind::kCount,
-     "the router's number of workers; used to check --mbufs", "1"},
-    {"memory", "BYTES", Form::kValue, Kind::kBytes,
-     "memory available to the router; the command fails if the fleet needs more"},
-    {"caches", "", Form::kFlag, Kind::kText, "show the sizes of the workers' caches"},
-    {"measured", "CACHE:LOOKUPS:HITS:ENTRIES", Form::kRepeated, Kind::kText,
-     "measured lookups, hits and entries of a cache (positive, negative or capability), to "
-     "estimate the cache's hits with this fleet; implies --caches"}};
 
 constexpr Option kRuleTestOptions[] = {
     {"pcap", "CAPTURE", Form::kRequired, Kind::kFile,
@@ -306,6 +264,8 @@ constexpr Option kAffectedOptions[] = {
      "JSON object; use /dev/stdin to read it from a pipe"},
     {"tenant", "N", Form::kValue, Kind::kTenant, "only agents that this tenant may address"},
     {"limit", "N", Form::kValue, Kind::kCount, "show at most this many agents"}};
+constexpr Option kHelpOptions[] = {
+    {"all", "", Form::kFlag, Kind::kText, "list every command and subcommand"}};
 
 constexpr std::span<const Parameter> kNoParameters;
 constexpr std::span<const Option> kNoOptions;
@@ -577,6 +537,8 @@ constexpr Command kCommands[] = {
      kNoParameters, kLoadPcapOptions, loadtest_pcap},
     {"completion", "", "print the completion script for a shell", kShell, kNoOptions, completion},
     {"version", "", "print the version", kNoParameters, kNoOptions, version},
+    {"help", "", "show an overview of the commands, or the help for one command", kHelpWords,
+     kHelpOptions, show_help},
     {"complete", "", "print the words that may come next on a command line", kLine, kNoOptions,
      complete, true},
     {"man", "", "print the manual page in roff", kNoParameters, kNoOptions, man, true},

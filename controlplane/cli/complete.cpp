@@ -209,8 +209,15 @@ const Parameter* next_parameter(const Place& place) {
   const auto parameters = place.command->parameters;
   const std::size_t at = place.arguments.size();
   if (at < parameters.size()) return &parameters[at];
-  return !parameters.empty() && parameters.back().kind == Kind::kConfigValue ? &parameters.back()
-                                                                             : nullptr;
+  if (parameters.empty()) return nullptr;
+  const Kind last = parameters.back().kind;
+  return last == Kind::kConfigValue || last == Kind::kCommand ? &parameters.back() : nullptr;
+}
+
+Candidates command_words(const std::vector<std::string>& before) {
+  if (before.size() > 1) return {};
+  const auto next = before.empty() ? nouns() : verbs(before.front());
+  return {next.begin(), next.end()};
 }
 
 Candidates candidates(const Place& place, Client& client, const std::string& file,
@@ -226,21 +233,14 @@ Candidates candidates(const Place& place, Client& client, const std::string& fil
     return found;
   }
   if (word.starts_with('-')) return option_names(place.command);
-  Candidates found;
-  if (place.noun.empty()) {
-    for (const auto noun : nouns())
-      found.emplace_back(noun);
-  } else if (place.command == nullptr) {
-    for (const auto verb : verbs(place.noun))
-      found.emplace_back(verb);
-  } else if (const Parameter* const parameter = next_parameter(place)) {
-    const Kind kind = parameter->kind;
-    const bool config = kind == Kind::kConfigKey || kind == Kind::kConfigValue;
-    return config ? config_words(place, file, kind, word) : values_of(kind, client, word);
-  } else {
-    return option_names(place.command);
-  }
-  return found;
+  if (place.noun.empty()) return command_words({});
+  if (place.command == nullptr) return command_words({place.noun});
+  const Parameter* const parameter = next_parameter(place);
+  if (parameter == nullptr) return option_names(place.command);
+  const Kind kind = parameter->kind;
+  if (kind == Kind::kCommand) return command_words(place.arguments);
+  const bool config = kind == Kind::kConfigKey || kind == Kind::kConfigValue;
+  return config ? config_words(place, file, kind, word) : values_of(kind, client, word);
 }
 
 }  // namespace

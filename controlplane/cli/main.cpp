@@ -21,6 +21,9 @@ int main(int argc, char** argv) {
   };
   environment.err = [](std::string_view text) { std::fwrite(text.data(), 1, text.size(), stderr); };
   environment.terminal = ::isatty(STDOUT_FILENO) == 1;
+  // When help is piped into a pager, standard error is still the terminal.
+  environment.columns = sluice::cli::terminal_columns(
+      std::getenv("COLUMNS"), environment.terminal ? STDOUT_FILENO : STDERR_FILENO);
   if (const char* file = std::getenv("SLUICE_CONFIG"); file != nullptr && *file != '\0') {
     environment.default_config = file;
     // If the file is gone, commands must not reach the machine's own router instead.

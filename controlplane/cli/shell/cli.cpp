@@ -41,7 +41,7 @@ Result<std::string> socket_of(const Invocation& args, const Environment& environ
   if (run_dir != config::Router().run_dir && ::access(socket.c_str(), F_OK) == 0) return socket;
   const bool reads_it = args.noun == "doctor" || args.noun == "setup" || args.noun == "report" ||
                         args.noun == "restore";
-  if (!asked || reads_it) return environment.default_socket;
+  if (!asked || reads_it || args.noun == "help") return environment.default_socket;
   // `sluice config` also writes files that are not valid yet, for which no control plane can run.
   if (args.noun == "config") return path + "/api.sock";
   return fail(ErrorCode::kNotFound, config.error().message(), ErrorSource::kConfig);
@@ -60,14 +60,9 @@ void add_development_agent(Invocation& args, const Environment& environment) {
   if (::access(file.c_str(), R_OK) == 0) args.values["file"] = {file};
 }
 
-std::string help_for(const Invocation& args) {
-  if (args.command != nullptr) return help_of(*args.command);
-  return args.noun.empty() ? help_overview() : help_of_noun(args.noun);
-}
-
 Outcome perform(const Invocation& args, const Environment& environment, Output& output) {
   if (args.help) {
-    output.print(help_for(args));
+    output.print(help_for(args, environment.columns));
     return kDone;
   }
   const auto socket = socket_of(args, environment);
@@ -108,7 +103,7 @@ int cannot_write(const Environment& environment, int error) {
 
 int run(std::span<const std::string> words, const Environment& environment) {
   if (words.empty()) {
-    environment.err(help_overview());
+    environment.err(help_for({}, environment.columns));
     return kWrongUsage;
   }
   auto args = parse(words);

@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "config/config.hpp"
+#include "controlplane/cli/shell/wrap.hpp"
 
 namespace sluice::cli {
 
@@ -18,6 +19,7 @@ struct Environment {
   std::function<int(std::string_view)> out;
   std::function<void(std::string_view)> err;  // standard error
   bool terminal = false;                      // standard output is a terminal: colours, progress
+  std::size_t columns = kDefaultColumns;      // width at which help wraps
   std::function<void(std::chrono::nanoseconds)> sleep;
   // Lets the user change a file in an editor; returns its exit status.
   std::function<int(const std::string& file)> edit;

@@ -48,6 +48,7 @@ enum class Kind : std::uint8_t {
   kKeyStep,      // list, add, use, remove
   kDeadReason,   // why a kept message was not delivered
   kShell,        // "bash"
+  kCommand,      // a noun, or a verb of the noun before it
   kConfigKey,    // of the configuration: "ports.agents.mtu"
   kConfigValue,  // of the key before it; any text, even empty
 };
@@ -93,6 +94,15 @@ struct Command {
   bool hidden = false;
 };
 
+// A noun's line in the top-level help.
+struct Topic {
+  std::string_view group;
+  std::string_view noun;
+  std::string_view summary;
+};
+
+// The rows of a group are adjacent.
+std::span<const Topic> topics() noexcept;
 // The table, in the order of the help.
 std::span<const Command> commands() noexcept;
 // Every command accepts these options, before or after its name; an option of the command itself

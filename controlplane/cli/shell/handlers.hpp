@@ -153,9 +153,10 @@ Outcome loadtest_pcap(Context& c);
 // loadtest_run.cpp
 Outcome loadtest_run(Context& c);
 Outcome loadtest_clean(Context& c);
-// complete.cpp, man.cpp
+// complete.cpp, help.cpp, man.cpp
 Outcome completion(Context& c);
 Outcome complete(Context& c);
+Outcome show_help(Context& c);
 Outcome man(Context& c);
 
 }  // namespace sluice::cli

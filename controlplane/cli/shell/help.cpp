@@ -6,38 +6,79 @@
 #include <iterator>
 #include <vector>
 
-#include "controlplane/cli/shell/parse.hpp"
+#include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/shell/wrap.hpp"
 
 namespace sluice::cli {
 namespace {
 
-using Lines = std::vector<std::pair<std::string, std::string_view>>;
+std::string usage_line(std::string_view form, std::size_t columns) {
+  return wrap_text(fmt::format("sluice {}", form), columns, "usage: ");
+}
 
-std::string columns(const Lines& lines) {
-  std::size_t widest = 0;
-  for (const auto& [left, right] : lines)
-    widest = std::max(widest, left.size());
-  std::string text;
-  for (const auto& [left, right] : lines)
-    text += fmt::format("  {:{}}  {}\n", left, widest, right);
+std::string help_section(std::string_view title, const std::vector<Definition>& list,
+                         std::size_t columns) {
+  return list.empty() ? "" : fmt::format("\n{}:\n{}", title, wrap_definitions(list, columns));
+}
+
+std::string options_text(std::string_view title, std::span<const Option> options,
+                         std::size_t columns) {
+  std::vector<Definition> list;
+  for (const auto& option : options)
+    list.push_back({heading_of(option), std::string(option.help)});
+  return help_section(title, list, columns);
+}
+
+std::string commands_section(std::string_view noun, std::size_t columns) {
+  std::vector<Definition> list;
+  for (const auto& command : commands()) {
+    const bool wanted = !command.hidden && (noun.empty() || command.noun == noun);
+    if (wanted) list.push_back({name_of(command), std::string(command.help)});
+  }
+  return help_section("Commands", list, columns);
+}
+
+// Group names stand in the left margin, where they cost no lines, unless the terminal is narrow.
+std::string help_overview(std::size_t columns) {
+  std::string text = usage_line("COMMAND [arguments] [options]", columns) + '\n';
+  const bool narrow = columns < kDefaultColumns;
+  std::string_view group;
+  for (const auto& topic : topics()) {
+    const std::string title = topic.group == group ? "" : fmt::format("{}:", topic.group);
+    group = topic.group;
+    if (narrow && !title.empty()) text += title + '\n';
+    const std::string margin = narrow ? "" : fmt::format("{:9}", title);
+    text += wrap_text(topic.summary, columns, fmt::format("{}  {:10}  ", margin, topic.noun));
+  }
   return text;
 }
 
-std::string options_text(std::string_view title, std::span<const Option> options) {
-  if (options.empty()) return {};
-  Lines lines;
-  for (const auto& option : options)
-    lines.emplace_back(heading_of(option), option.help);
-  return fmt::format("\n{}:\n{}", title, columns(lines));
+std::string help_of_all(std::size_t columns) {
+  return usage_line("COMMAND [arguments] [options]", columns) + commands_section({}, columns) +
+         options_text("Options of all commands", global_options(), columns) + '\n' +
+         wrap_text("Run 'sluice help COMMAND' for details.", columns);
 }
 
-std::string listed(std::string_view noun) {
-  Lines lines;
-  for (const auto& command : commands()) {
-    const bool wanted = !command.hidden && (noun.empty() || command.noun == noun);
-    if (wanted) lines.emplace_back(name_of(command), command.help);
-  }
-  return columns(lines);
+std::string help_of_noun(std::string_view noun, std::size_t columns) {
+  return usage_line(fmt::format("{} COMMAND [arguments] [options]", noun), columns) +
+         commands_section(noun, columns) + '\n' +
+         wrap_text(fmt::format("Run 'sluice help {} COMMAND' for details.", noun), columns);
+}
+
+std::string help_of(const Command& command, std::size_t columns) {
+  std::vector<Definition> parameters;
+  for (const auto& p : command.parameters)
+    parameters.push_back({std::string(p.name), std::string(p.help)});
+  // Omits global options for which the command has its own option with the same name.
+  std::vector<Option> others;
+  std::ranges::copy_if(global_options(), std::back_inserter(others), [&](const Option& option) {
+    return std::ranges::find(command.options, option.name, &Option::name) == command.options.end();
+  });
+  return usage_line(synopsis(command), columns) + '\n' + wrap_text(command.help, columns) +
+         help_section("Arguments", parameters, columns) +
+         options_text("Options", command.options, columns) +
+         options_text("Options of all commands", others, columns);
 }
 
 }  // namespace
@@ -60,30 +101,21 @@ std::string synopsis(const Command& command) {
   return command.options.empty() ? text : text + " [options]";
 }
 
-std::string help_overview() {
-  return "usage: sluice COMMAND [arguments] [options]\n\nCommands:\n" + listed({}) +
-         options_text("Options of all commands", global_options()) +
-         "\nRun 'sluice COMMAND --help' for details.\n";
+std::string help_for(const Invocation& args, std::size_t columns) {
+  if (args.command != nullptr) return help_of(*args.command, columns);
+  return args.noun.empty() ? help_overview(columns) : help_of_noun(args.noun, columns);
 }
 
-std::string help_of_noun(std::string_view noun) {
-  return fmt::format("usage: sluice {} COMMAND [arguments] [options]\n\nCommands:\n{}", noun,
-                     listed(noun));
-}
-
-std::string help_of(const Command& command) {
-  std::string text = fmt::format("usage: sluice {}\n\n{}\n", synopsis(command), command.help);
-  Lines lines;
-  for (const auto& p : command.parameters)
-    lines.emplace_back(std::string(p.name), p.help);
-  if (!lines.empty()) text += "\nArguments:\n" + columns(lines);
-  // Omits global options for which the command has its own option with the same name.
-  std::vector<Option> others;
-  std::ranges::copy_if(global_options(), std::back_inserter(others), [&](const Option& option) {
-    return std::ranges::find(command.options, option.name, &Option::name) == command.options.end();
-  });
-  return text + options_text("Options", command.options) +
-         options_text("Options of all commands", others);
+Outcome show_help(Context& c) {
+  std::vector<std::string> line = {"--help", "--"};
+  std::ranges::copy(c.args.all("COMMAND"), std::back_inserter(line));
+  const auto args = parse(line);
+  if (!args) {
+    return wrong_usage(fmt::format("{}\nsee '{}'", args.error().message, args.error().help));
+  }
+  const std::size_t columns = c.environment.columns;
+  c.print(c.args.has("all") && args->noun.empty() ? help_of_all(columns) : help_for(*args, columns));
+  return kDone;
 }
 
 }  // namespace sluice::cli

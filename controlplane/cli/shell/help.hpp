@@ -4,13 +4,12 @@
 
 #include <string>
 
-#include "controlplane/cli/shell/command.hpp"
+#include "controlplane/cli/shell/parse.hpp"
 
 namespace sluice::cli {
 
-std::string help_overview();
-std::string help_of_noun(std::string_view noun);
-std::string help_of(const Command& command);
+// Returns the help for the command of `args`, else for its noun, else the top-level help.
+std::string help_for(const Invocation& args, std::size_t columns);
 // Returns the usage of a command, such as "agent add AGENT ENDPOINT [options]".
 std::string synopsis(const Command& command);
 // Returns the heading of an option, such as "--count N (default 5)".

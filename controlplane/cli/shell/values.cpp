@@ -260,6 +260,7 @@ Status check_value(Kind kind, std::string_view text) {
     case Kind::kFile:
     case Kind::kConfigKey:
     case Kind::kConfigValue:
+    case Kind::kCommand:
       break;
   }
   return {};

@@ -491,6 +491,8 @@ TEST(CommandTable, EveryCommandHasATest) {
       "cluster init", "cluster join", "config show", "trace", "ping", "send", "listen", "ask",
       "completion", "complete", "man", "store restore", "store estimate", "store export",
       "store salvage", "rule list", "rule check", "rule test",
+      // help_test.cpp
+      "help",
       // doctor_test.cpp and tests/integration/cli/commands.sh
       "doctor",
       // setup/ and tests/e2e/rack/setup.sh

@@ -25,6 +25,15 @@ TEST_F(Complete, Words) {
   EXPECT_EQ(at(""), "");
 }
 
+TEST_F(Complete, CommandsAfterHelp) {
+  EXPECT_EQ(at("sluice he"), "help\n");
+  EXPECT_EQ(at("sluice help comp"), "completion\n");
+  EXPECT_EQ(at("sluice help port "), "list\nshow\n");
+  EXPECT_EQ(at("sluice help port show "), "");
+  EXPECT_EQ(at("sluice help status "), "");
+  EXPECT_EQ(at("sluice help --a"), "--all\n");
+}
+
 TEST_F(Complete, Options) {
   EXPECT_EQ(at("sluice trace --co"), "--count\n--config\n");
   EXPECT_EQ(at("sluice --js"), "--json\n");
@@ -60,7 +69,7 @@ TEST_F(Complete, TheShellInterpretsNoName) {
 }
 
 TEST(Help, NamesEveryCommandAndOption) {
-  const auto overview = run_words({"--help"});
+  const auto overview = run_words({"help", "--all"});
   EXPECT_EQ(overview.status, kDone);
   const auto page = run_words({"man"}).out;
   for (const auto& command : commands()) {
