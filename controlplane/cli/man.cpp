@@ -32,13 +32,13 @@ sluice \- inspect and control a Sluice router; ping, send and listen as an agent
 .SH DESCRIPTION
 The commands ping, send and listen act as an agent and exchange UDP messages with a router.
 The commands config check with a file, store restore, store salvage, store verify with a directory,
-store estimate, completion and version work on this machine alone.
+store estimate, completion, help and version work without a running router.
 Without a file, config check checks the file that the control plane uses and compares it with the
 configuration in effect. If no control plane is running, it checks the file that the control plane
 would read.
 All other commands talk to the router's control plane on its unix socket.
 .PP
-Options may stand before or after a command and its arguments.
+Options may appear before or after a command and its arguments.
 Counts and rates may end in k, M or G. Times may end in ms, s, m or h; a time without a unit is in
 seconds.
 If a name is unknown, similar names are suggested.
@@ -52,7 +52,7 @@ change; new keys may be added.
 Ids are text. Keys that end in _ns hold times in nanoseconds.
 .SH DAMAGED STORES
 The control plane does not open a store whose log or manifest is damaged. If there is a backup, use
-store restore. Otherwise store verify \-\-directory names every damaged place, and store salvage
+store restore. Otherwise store verify \-\-directory lists all damage, and store salvage
 copies the rest to a new store and reports what is lost. Move the old directory away and the new one
 to its place, then start the control plane. Agents that are missing register again. If the disk
 itself cannot be read, first copy the directory with a tool that continues after errors, such as
@@ -61,7 +61,7 @@ ddrescue.
 When a tenant is removed from the configuration, its agents are no longer served, but stay in the
 store: store status and store usage show them, store export and store delete take the tenant's
 number. The agents come back when the configuration has the tenant again, under the same number and
-name. Registered agents come back with the rest of their leases; those whose leases have ended do
+name. Registered agents return with their remaining lease time; those whose leases have expired do
 not come back. Until then no tenant with another name can use the number; store delete frees it.
 .SH EXPORTS
 store export writes one JSON object per line. The first is
@@ -72,13 +72,13 @@ Each line between them is an item, with "table" and "kind":
 last_request_ns and moves; "departed" for an agent that left within the last minute, with id,
 last_request_ns and until_ns; "bytes" with key_hex, value_hex and error for data that is unknown or
 damaged.
-Agents of the configuration are not in the store, and therefore not in an export.
+Agents defined in the configuration are not in the store, and therefore not in an export.
 store import reads an export, but leaves out leases and dead letters.
 .SH ESTIMATES
 store estimate prints a block of configuration. Copy its lines into the sections of the same names,
 then check the file with config check. A comment beside each number says what it consists of,
 margins included. The more agents register, the longer their leases must be for the router to
-answer all renewals. The number of packet buffers is that of \-\-mbufs, for an MTU of at most 2018;
+answer all renewals. The number of packet buffers comes from \-\-mbufs, for an MTU of at most 2018;
 with \-\-ports and \-\-workers the command says when they are too few for the queues. The lines that
 begin with # are settings for sysctl. Without these huge pages, route images are loaded only
 while 64 MiB of memory stay free beside them. When the kernel's neighbour table is full, the kernel
@@ -107,6 +107,10 @@ sluice send acme/prod/translate/7 \-\-name acme/test/sender/1 \-\-tenant 1 \e
 sluice trace \-\-destination acme/prod/translate/7
 sluice store estimate \-\-agents 10M \-\-capabilities 1000 \-\-hosts 5000 \-\-memory 24G
 .fi
+.SH ENVIRONMENT
+.TP
+.B COLUMNS
+the width at which help wraps; default: the terminal's width, or 80
 .SH FILES
 .TP
 .I /etc/sluice/sluice.yaml
