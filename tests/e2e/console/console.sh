@@ -42,7 +42,7 @@ check "the first page draws who calls it" shows .calls 'e2e/test/shop → mcp/fi
 check "it is among the MCP servers" shows '[aria-label="MCP servers"] tr' files
 in_page 'document.querySelector(".calls .service").focus()' >/dev/null
 press '\n'
-check "the keyboard reaches its page, with members" shows '[aria-label=Members] tr' "$(agent files)" 'at s' '100 %'
+check "the keyboard reaches its page, with members" shows '[aria-label=Replicas] tr' "$(agent files)" 'at s' '100 %'
 check "and callers" shows '[aria-label=Callers] tr' e2e/test/shop
 
 # ---- The views.
@@ -72,7 +72,7 @@ is "with one field" "$(in_page 'return [...document.querySelectorAll(".field")].
 press '/work and'
 check "half an expression is explained" shows .failed 'a name is missing at the end'
 press ' not beta'
-check "and the whole one" shows .reading 'not beta' '2 of 2 members'
+check "and the whole one" shows .reading 'not beta' '2 of 2 replicas'
 view 'capabilities?address=work'
 check "members have shares and loads" shows tr "$(agent busy)" '50 %20'
 stop bob
@@ -140,8 +140,8 @@ began=$(now_ms)
 is_missed() { not call --wait 0.1 && gets true 'any(.problems[]; .name == "service_missing")' status; }
 wait_for 30 is_missed
 on_first_page "a missing service" mcp/files e2e/test/shop 'sluice service show mcp/files'
-check "the map says so in words" shows '.calls .service.fail' mcp/files 'no member'
-check "its drops are a part of that finding" shows .finding mcp/files 'Drops that go with it'
+check "the map says so in words" shows '.calls .service.fail' mcp/files 'no replica'
+check "its drops are a part of that finding" shows .finding mcp/files 'Drops related to this'
 
 options ann 10.77.1.1
 began=$(now_ms)
@@ -195,7 +195,7 @@ is "the browser has logged no error" "$(browser_errors)" ''
 is "and asked no other host" "$(hosts_asked)" 127.0.0.1:9465
 kill -STOP "${pid_of[console]}"
 began=$(now_ms)
-on_first_page "a tunnel that hangs" 'the way to it is cut'
+on_first_page "a tunnel that hangs" 'has stopped or is unreachable'
 check "old figures are not called live for long" test $(($(now_ms) - began)) -lt 14000
 kill -CONT "${pid_of[console]}"
 shows .verdict 'Router r' >/dev/null

@@ -41,13 +41,13 @@ function search(page) {
     found.retitle(`${counted(list.length, 'agent')}${more || after ? ' on this page' : ''}`);
     if (list.length > 0) {
       const isPart = more || after;
-      const hint = isPart && h('p.hint', 'Pages go by id, so a name can be on any of them. Search to find one.');
+      const hint = isPart && h('p.hint', 'Pages are ordered by id. Use the search to find a name.');
       return [hint, agentTable(list, tenants, page.live.status.answer), isPart && h('p.pages',
         after && h('a', {href: link('agents', {...page.values, after: ''})}, 'First page'),
         more && h('a', {href: link('agents', {...page.values, after: list.at(-1).id})}, `Next ${PAGE}`))];
     }
     return text || page.values.tenant ?
-      empty('No agent of this router matches', 'A whole name or an id is also looked for at the other routers.') :
+      empty('No agent of this router matches', 'Enter a full name or an id to search the other routers too.') :
       empty('This router has no agents yet', 'They appear here when they register.');
   }
 
@@ -86,7 +86,7 @@ function agentFacts(agent, status) {
 function details(page) {
   const name = page.values.agent;
   const about = panel('Agent');
-  const route = panel('Its route at this router');
+  const route = panel('Route at this router');
   return {
     content: [head(name, h('a', {href: link('agents')}, 'All agents')),
       h('div.grid.data', about.element, route.element)],

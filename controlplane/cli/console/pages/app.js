@@ -47,7 +47,7 @@ function locked() {
   });
   return {content: h('div.locked', head('This console is locked',
     remembered('secret') ? 'The secret is wrong, or the console has restarted with a new one. ' : '',
-    prose('Open the link that `sluice console` has printed. For the unit: `sudo sluice console --link`')), form)};
+    prose('Open the link that `sluice console` has printed. With systemd: `sudo sluice console --link`')), form)};
 }
 
 const unknown = () => ({content: empty('There is no such view', h('a', {href: link('')}, 'Services'))});

@@ -44,7 +44,7 @@ const firstFitting = (texts, width, font) =>
 function summaries(row) {
   const {word} = healthOf(row);
   const [calls, share] = [rate(row.calls_per_second), failedShare(row.recent)];
-  if (row.health === 'idle') return [[word, row.members > 0 && counted(row.members, 'member')], [word]];
+  if (row.health === 'idle') return [[word, row.members > 0 && counted(row.members, 'replica')], [word]];
   if (row.health === 'missing') return [[word, calls], [word]];
   if (inTrouble(row)) return [[word, `${percent(share)} of ${calls}`], [word, percent(share)], [word]];
   const failed = share >= 0.01 && `${percent(share)} fail`;
@@ -68,7 +68,7 @@ function service(row, y, width, focus) {
 }
 
 function heading({programs, rows, tenant}, width, withTenant) {
-  const name = programs[0] ?? (rows[0].health === 'missing' || rows[0].members === 0 ? 'nobody serves' : 'any program');
+  const name = programs[0] ?? (rows[0].health === 'missing' || rows[0].members === 0 ? 'not served' : 'any program');
   const more = programs.length > 1 ? ` +${programs.length - 1}` : '';
   const last = name.slice(name.lastIndexOf('/') + 1);
   const suffix = withTenant ? ` · ${tenant}` : '';
@@ -148,8 +148,8 @@ function layoutOf({cards, edges}, width) {
 function leftOut({shown, callersLeft}, rows, isPart) {
   const all = `${isPart ? 'more than ' : ''}${counted(rows.length, 'service')}`;
   return [
-    (shown.size < rows.length || isPart) && `${shown.size} of ${all} are drawn: those in trouble, then busy ones.`,
-    callersLeft > 0 && 'The page of a service has all its callers.',
+    (shown.size < rows.length || isPart) && `${shown.size} of ${all} are drawn: unhealthy first, then the busiest.`,
+    callersLeft > 0 && 'The page of a service lists all its callers.',
   ].filter(Boolean).join(' ');
 }
 

@@ -10,9 +10,9 @@ const HEALTH = new Map([
   ['idle', {tone: 'quiet', sign: 'idle', word: 'idle'}],
   ['degraded', {tone: 'warn', sign: 'warn', word: 'degraded'}],
   ['failing', {tone: 'fail', sign: 'fail', word: 'failing'}],
-  ['missing', {tone: 'fail', sign: 'missing', word: 'no member'}],
+  ['missing', {tone: 'fail', sign: 'missing', word: 'no replica'}],
 ]);
-const KINDS = new Map([['name', 'called by name'], ['id', 'all calls by id'], ['other', 'all that found no row']]);
+const KINDS = new Map([['name', 'called by name'], ['id', 'all calls by id'], ['other', 'table overflow']]);
 
 export const LISTED = 500;  // rows that a page asks for
 // Between two questions. Each goes to all routers, so a slow one is asked seldom.

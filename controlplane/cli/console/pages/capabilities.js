@@ -7,15 +7,15 @@ import {agentLink, bar, empty, facts, field, head, panel, prose, state, table, t
 
 const LISTED = 200;
 const POLICIES = {
-  turn: 'They take turns.',
-  hash: 'The same routing key gets the same member.',
-  least: 'The less busy of two members gets a message.',
-  range: 'Each serves a part of the routing keys.',
+  turn: 'They are chosen round robin.',
+  hash: 'The same routing key gets the same replica.',
+  least: 'The less busy of two replicas gets a message.',
+  range: 'Each replica serves a range of routing keys.',
 };
 
 function addressTable({capabilities: list, more}, page) {
   if (list.length === 0) {
-    return empty(page.values.prefix ? 'None begins like this' : 'No agent of this router offers a capability');
+    return empty(page.values.prefix ? 'No capability has this prefix' : 'No agent of this router offers a capability');
   }
   return [table(['Address', '>Here', '>Elsewhere'], list.map(({address, agents, reachable, elsewhere}) => [
     h('a.name', {href: link('capabilities', {address, prefix: page.values.prefix}),
@@ -30,7 +30,7 @@ const memberName = ({name, id, agents}) => (agents === 0 ? agentLink(name, id) :
 function memberTable({candidates, slots}) {
   const largest = Math.max(...candidates.map((member) => member.share), 1e-9);
   const busiest = Math.max(...candidates.map((member) => member.load ?? 0), 10);
-  return table(['Member', 'Share', 'Load', 'State?'], candidates.map((member) => [
+  return table(['Replica', 'Share', 'Load', 'State?'], candidates.map((member) => [
     [memberName(member), member.state !== 'usable' && h('small.narrow', state('warn', member.state))],
     slots > 0 ? bar(percent(member.share), member.share / largest, 'Share', 'flow') : '–',
     member.load === null ? '–' : bar(member.load, member.load / busiest, 'Load', 'second'),
@@ -44,9 +44,9 @@ function explanation(answer, tenants, asked) {
   const about = asked?.answer;
   return [
     h('p.reading', 'Messages of tenant ', h('b', tenant), ' to ', h('code', address), members === 0 ? ' reach nobody.' :
-      [' reach ', h('b', `${number(usable)} of ${counted(members, 'member')}`), `. ${POLICIES[policy] ?? ''}`]),
+      [' reach ', h('b', `${number(usable)} of ${counted(members, 'replica')}`), `. ${POLICIES[policy] ?? ''}`]),
     members > 0 && slots === 0 &&
-      h('p.hint', 'Nobody uses this address yet, so there are no shares, and other routers have not been asked.'),
+      h('p.hint', 'Nobody uses this address yet, so there are no shares, and other routers have not been queried.'),
     asked?.error && h('p.hint', prose(sentence(asked.error.message))),
     about && facts({
       the_agent: about.why, the_key_goes_to: about.chosen && h('span', memberName(about.chosen)),
@@ -69,7 +69,7 @@ export function capabilities(page) {
   const prefix = h('div.fields', field(page, 'prefix', 'Beginning with'));
   const list = panel('Addresses', {fixed: prefix});
   const members = panel('Who gets a message', {kind: '.two-thirds', fixed: h('div.fields',
-    field(page, 'why', 'Why, or why not, this agent?', {placeholder: 'name or id'}),
+    field(page, 'why', 'Explain the choice for an agent', {placeholder: 'name or id'}),
     field(page, 'key', 'Who gets this routing key?', {placeholder: 'number', inputmode: 'numeric'}))});
 
   // The view opens with the list; every other field appears when it is of use.

@@ -107,7 +107,7 @@ export const callsChart = (seconds) => chart('Calls per second', seconds, {}, (s
   {label: 'all', colour: 'flow', value: (sample) => sample.calls_per_second, filled: true},
 ].filter(Boolean));
 
-export const timesChart = (seconds) => chart('Time that calls take', seconds, {unit: TIMES}, (samples) =>
+export const timesChart = (seconds) => chart('Call latency', seconds, {unit: TIMES}, (samples) =>
   (samples.some((sample) => sample.taken) ? [
     {label: 'p50', colour: 'flow', value: (sample) => sample.taken?.p50_ns ?? null, filled: true},
     {label: 'p99', colour: 'second', value: (sample) => sample.taken?.p99_ns ?? null, filled: false},

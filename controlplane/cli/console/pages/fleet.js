@@ -90,7 +90,7 @@ export function fleet(page) {
       } else if (router) {
         const one = others.find(({name}) => name === router);
         chosen.show(replies, () => (one ? facts({state: state(one.tone, one.condition), ...one.all}) :
-          empty('This router knows no such router', 'It may have left the cluster.')));
+          empty('Unknown router', 'It may have left the cluster.')));
       }
     },
   };

@@ -45,7 +45,7 @@ export function revisions(page) {
         ask('config/history', {revision, changes: 1}), ask('config/history', {revision})]);
       if (!wanted()) return;
       made.retitle(`What revision ${revision} changed`);
-      made.show(own, changeTable('No setting'));
+      made.show(own, changeTable('No setting changed'));
       back.retitle(`What a rollback to ${revision} would change`);
       back.show(toIt, changeTable('Nothing: the file has these settings'));
     },

@@ -34,8 +34,8 @@ function judge({answer, error}, rates) {
   if (error?.code === 'no console') {
     return {tone: 'fail', verdict: 'The console is not answering', findings: grouped([{
       severity: 'fail', check: 'console',
-      message: 'It has ended, or the way to it is cut. The router may well be working.',
-      remedy: 'start `sluice console` again, or the tunnel to it',
+      message: 'The console has stopped or is unreachable. The router may still be working.',
+      remedy: 'restart `sluice console`, or the tunnel to it',
     }])};
   }
   if (error) {
@@ -68,9 +68,9 @@ export async function nextLive(before) {
     return {status, rates, samples, latest, problems: 1, ...judge(status, rates)};
   } catch (error) {  // otherwise the last verdict would stay, and be called live
     return {
-      status: {error}, rates, samples, problems: 1, tone: 'fail', verdict: 'This page does not understand the console',
+      status: {error}, rates, samples, problems: 1, tone: 'fail', verdict: 'This page cannot read the response',
       findings: grouped([{
-        severity: 'fail', check: 'console', message: 'One of them may be of an earlier release.',
+        severity: 'fail', check: 'console', message: 'The page and the console may be from different releases.',
         remedy: 'restart the console, and reload this page',
       }]),
     };

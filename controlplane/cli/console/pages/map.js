@@ -17,7 +17,7 @@ function conditionOf(router, node, status) {
   if (node?.state === 'left') return ['quiet', 'has left'];
   // Without its own ports, this router cannot tell whether another one has failed.
   if (!status?.dataplane && (!router.up || router.silent)) return ['warn', 'not known'];
-  if (!router.up) return ['fail', router.down_ns >= 1e9 ? `gone for ${duration(router.down_ns)}` : 'gone'];
+  if (!router.up) return ['fail', router.down_ns >= 1e9 ? `down for ${duration(router.down_ns)}` : 'down'];
   if (router.silent) return ['fail', 'not responding'];
   if (!router.connected) return ['warn', 'not connected'];
   if (router.obstacle) return ['warn', 'not reachable'];
@@ -75,7 +75,7 @@ function atMost(most, stops, what) {
   return [...sorted.slice(0, most - 1), {
     name: counted(rest.length, `more ${what}`), href: link('fleet'), tone: rest[0].tone, aside: '',
     weight: Math.max(...rest.map((stop) => stop.weight)),
-    condition: troubled ? `${troubled} in trouble` : 'none in trouble',
+    condition: troubled ? `${troubled} unhealthy` : 'none unhealthy',
   }];
 }
 

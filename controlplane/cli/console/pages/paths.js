@@ -38,7 +38,7 @@ function outcome(hops) {
   const {drop, router, verdict} = hops.at(-1);
   if (drop) return ['Dropped at ', h('b', router), `: ${drop.text}.`];
   if (verdict === 'hold') {
-    return ['Held at ', h('b', router), ' to wait for its destination. No record says that it went on.'];
+    return ['Held at ', h('b', router), ' to wait for its destination. No record shows it was forwarded.'];
   }
   return ['It passed ', h('b', counted(new Set(hops.map((one) => one.router)).size, 'router')), '.'];
 }
@@ -58,7 +58,7 @@ export function paths(page) {
   const recent = panel('Traced messages at this router', {kind: '.wide'});
   let found = '';  // finding a path asks all routers, so it is done once
   return {
-    content: [head('Paths', 'Which way a message took, and what each router did with it.'),
+    content: [head('Paths', 'The path that a message took, and what each router did with it.'),
       h('div.fields', {role: 'search'}, field(page, 'source', 'Sender', {placeholder: 'name or id'}),
         field(page, 'sequence', 'Sequence number', {inputmode: 'numeric'})),
       h('div.grid.data', path.element, recent.element)],

@@ -26,7 +26,7 @@ function header(name, row) {
       h('a.back', {href: link('')}, 'All services')),
     row?.problem && h(`p.finding.brief.${tone}`, h('span', prose(sentence(row.problem.replace(/^is /, 'it is ')))),
       row.health === 'missing' && row.kind === 'capability' &&
-        h('a', {href: link('capabilities', {address: row.name, tenant: row.tenant})}, 'Why no member?')),
+        h('a', {href: link('capabilities', {address: row.name, tenant: row.tenant})}, 'Why no replica?')),
   ];
 }
 
@@ -34,10 +34,10 @@ function tiles({service: row, coverage}) {
   const {recent} = row;
   const times = (label, both) => tile(`${label}, p50`, timeOf(both, 'p50_ns'), `p99 ${timeOf(both, 'p99_ns')}`);
   return [
-    tile('Calls', scaled(row.calls_per_second), `per second · ${number(row.total.calls)} in all`),
+    tile('Calls', scaled(row.calls_per_second), `per second · ${number(row.total.calls)} in total`),
     tile('Failed', recent.calls > 0 ? percent(failedShare(recent)) : '–',
       `${number(recent.failed)} in the last ${coverage.window_s} s`, {tone: toneOfShare(failedShare(recent))}),
-    times('Time taken', recent.taken), times('Time waited', recent.waited),
+    times('Latency', recent.taken), times('Queue time', recent.waited),
   ];
 }
 
@@ -52,12 +52,12 @@ function memberState({id, router, failing, calls}, row) {
 }
 
 function memberTable({service: row, members}) {
-  if (members.length === 0) return empty(row.members === 0 ? 'It has no member' : 'No recent call has reached one');
+  if (members.length === 0) return empty(row.members === 0 ? 'No replicas' : 'No recent call has reached a replica');
   const largest = Math.max(...members.map((member) => member.share), 1e-9);
   const present = members.filter(({id, router}) => id && router).length;
   // Equal shares would swap their places all the time.
   const sorted = members.toSorted((a, b) => b.failing - a.failing || !a.id - !b.id || a.name.localeCompare(b.name));
-  return [table(['Member', 'State?', 'Share', '>Failed'], sorted.map((member) => [
+  return [table(['Replica', 'State?', 'Share', '>Failed'], sorted.map((member) => [
     [member.id ? agentLink(member.name, member.id) : 'all others',
       member.reporting === false && h('small', 'does not report its own calls'),
       h('div.narrow', memberState(member, row))],
@@ -76,12 +76,12 @@ function callerTable({service: {callers, recent}}) {
     `${counted(recent.sends, 'is a send', 'are sends')} and ${counted(recent.posts, 'is a post', 'are posts')}.`)];
 }
 
-const toolTable = ({tools}) => table(['Tool', '>Calls', '>Failed', '>p50?', '>p99', '>In all?'], tools.map((tool) =>
+const toolTable = ({tools}) => table(['Tool', '>Calls', '>Failed', '>p50?', '>p99', '>Total?'], tools.map((tool) =>
   [h('b.name', tool.name), ...figureCells(tool), number(tool.total.calls)]));
 
 function reasonTable({service: {recent, total}, coverage}) {
   const lately = new Map(recent.failures.map(({reason, calls}) => [reason, calls]));
-  return table(['Reason', `>Last ${coverage.window_s} s`, '>In all'], total.failures.map(({reason, calls}) =>
+  return table(['Reason', `>Last ${coverage.window_s} s`, '>Total'], total.failures.map(({reason, calls}) =>
     [words(reason), number(lately.get(reason) ?? 0), number(calls)]));
 }
 
@@ -108,9 +108,9 @@ export function service(page) {
   const top = h('div.top', header(name));
   const figures = h('div.tiles');
   const [map, calls, times] = [callMap(), callsChart(SPANS_S.at(-1)), timesChart(SPANS_S.at(-1))];
-  const picture = panel('Who calls it, and whom it calls', {kind: '.wide', fixed: map.element});
-  const [rates, taken] = [panel('Calls', {fixed: calls.element}), panel('Time taken', {fixed: times.element})];
-  const [members, callers] = [panel('Members'), panel('Callers')];
+  const picture = panel('Callers and dependencies', {kind: '.wide', fixed: map.element});
+  const [rates, taken] = [panel('Calls', {fixed: calls.element}), panel('Latency', {fixed: times.element})];
+  const [members, callers] = [panel('Replicas'), panel('Callers')];
   const tools = panel('Tools', {kind: '.wide'});
   const errors = panel('Last errors', {kind: '.two-thirds'});
   const reasons = panel('Failures by reason', {kind: '.third'});
@@ -121,7 +121,7 @@ export function service(page) {
     const quietly = {answer};  // the command stands once, below the map
     rates.show(quietly, () => calls.show(series(answer)));
     taken.show(quietly, () => times.show(series(answer), empty(NO_CALLS)));
-    members.retitle(answer.service.members === null ? 'Members' : counted(answer.service.members, 'member'));
+    members.retitle(answer.service.members === null ? 'Replicas' : counted(answer.service.members, 'replica'));
     members.show(quietly, memberTable);
     callers.show(quietly, callerTable);
     tools.element.hidden = answer.tools.length === 0;

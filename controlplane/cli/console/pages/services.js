@@ -25,8 +25,8 @@ function tiles({services: rows, more, coverage: {window_s: seconds}}) {
   const idle = rows.filter((row) => row.health === 'idle').length;
   return [
     tile('Services', `${number(rows.length)}${more ? '+' : ''}`,
-      troubled.length > 0 ? `${number(troubled.length)} in trouble` : idle > 0 ? `${number(idle)} idle` :
-        'none in trouble', {noteTone: troubled.length > 0 && healthOf(troubled[0]).tone}),
+      troubled.length > 0 ? `${number(troubled.length)} unhealthy` : idle > 0 ? `${number(idle)} idle` :
+        'none unhealthy', {noteTone: troubled.length > 0 && healthOf(troubled[0]).tone}),
     tile('Calls', scaled(sum(rows.map((row) => row.calls_per_second))),
       more ? `per second, to these ${number(rows.length)}` : 'per second'),
     tile('Failed', all.calls > 0 ? percent(failedShare(all)) : '–', `${number(all.failed)} in the last ${seconds} s`,
@@ -48,7 +48,7 @@ function serviceTable(rows, isPart, page) {
   const withTenant = new Set(rows.map((row) => row.tenant)).size > 1;
   const remark = (row) => [withTenant && `tenant ${row.tenant_name || row.tenant}`, kindOf(row)].filter(Boolean);
   return [
-    table(['Service', 'Health?', 'Called by?', '>Members?', '>Calls', '>Failed', '>p50?', '>p99'], shown.map((row) => [
+    table(['Service', 'Health?', 'Called by?', '>Replicas?', '>Calls', '>Failed', '>p50?', '>p99'], shown.map((row) => [
       [serviceLink(row), remark(row).length > 0 && h('small', remark(row).join(' · ')), h('div.narrow', health(row))],
       health(row), callersOf(row), row.members === null ? '–' : number(row.members), ...figureCells(row),
     ])),
@@ -83,7 +83,7 @@ export function services(page) {
   const list = panel('Services', {kind: '.wide'});
   list.element.addEventListener('click', ({target}) => target.dataset.rows && page.set({rows: target.dataset.rows}));
   const [mcp, doors, ending, lacking] =
-    ['MCP servers', 'Gateways', 'Passes that end soon', 'What is not counted'].map((title) => panel(title));
+    ['MCP servers', 'Gateways', 'Passes that expire soon', 'What is not counted'].map((title) => panel(title));
   let last = null;
 
   function showServices(reply, begun) {

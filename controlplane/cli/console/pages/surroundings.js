@@ -15,7 +15,7 @@ const andMore = (all, isPart) => (all.length > SHOWN || isPart) &&
 
 export function mcpServers({services, more}) {
   const servers = services.filter(({name, kind}) => kind === 'capability' && /^mcp\/[^_ *][^ *]*$/.test(name));
-  if (servers.length === 0) return empty('None is offered', prose('`sluice-bridge --mcp NAME -- COMMAND` offers one.'));
+  if (servers.length === 0) return empty('No MCP servers', prose('`sluice-bridge --mcp NAME -- COMMAND` adds one.'));
   const headings = ['Server', 'Health', '>Replicas?', '>Tools called?', '>Calls', '>Failed'];
   return [
     table(headings, servers.slice(0, SHOWN).map((row) => [
@@ -28,13 +28,13 @@ export function mcpServers({services, more}) {
 
 function endOf(endS, nowNs) {
   const left = endS * 1e9 - nowNs;
-  return left > 0 ? `ends in ${duration(left)}` : `ended ${duration(-left)} ago`;
+  return left > 0 ? `expires in ${duration(left)}` : `expired ${duration(-left)} ago`;
 }
 
 export function gateways(status) {
   if (!status.dataplane) return empty('Not known without a dataplane');
   if (status.gateways.length === 0) {
-    return empty('This router has none', prose('`sluice setup --gateway` adds one, for HTTP, WebSocket and MCP.'));
+    return empty('No gateway', prose('`sluice setup --gateway` adds one, for HTTP, WebSocket and MCP.'));
   }
   return status.gateways.map((gateway) => {
     const {port, limits, certificate_ends_s: ends} = gateway;
@@ -45,12 +45,12 @@ export function gateways(status) {
         ends > 0 && h('small', {title: time(ends * 1e9)}, `its certificate ${endOf(ends, status.now_ns)}`)),
       limits.map(({key, used, limit}) =>
         gauge(LIMITS.get(key) ?? key, `${amount(used)} of ${amount(limit)}`, limit > 0 ? used / limit : 0)),
-      limits.length === 0 && tone === 'good' && h('p.hint', 'Its figures need the setting gateway.metrics-listen.'));
+      limits.length === 0 && tone === 'good' && h('p.hint', 'Statistics need the setting gateway.metrics-listen.'));
   });
 }
 
 export function passes({passes: all, more}, nowNs) {
-  if (all.length === 0) return empty('None', 'of those that agents use at this router');
+  if (all.length === 0) return empty('None', 'among the passes in use at this router');
   return [table(['Service', 'Pass?', '>Agents', 'Time'], all.slice(0, SHOWN).map((pass) => [
     h('a.name', {href: link('agents', {search: `${pass.service}/`, tenant: pass.tenant})}, pass.service),
     h('code', pass.id), number(pass.agents),
@@ -73,12 +73,13 @@ export function gaps(about) {
     about.old_routers.length > 0 && ['note', `An earlier release on ${named(about.old_routers)}`,
       'The calls of the agents there are not counted.'],
     about.not_reporting > 0 && ['note', counted(about.not_reporting, 'agent does not report', 'agents do not report'),
-      ['Calls to them are counted, but not their own. That needs the library of 0.4.0 or later.',
+      ['Calls to them are counted, but not the calls they make. That needs SDK 0.4.0 or later.',
         h('span.chips', quiet)]],
-    about.calls_without_row > 0 && ['note', `${counted(about.calls_without_row, 'call')} found no row`,
+    about.calls_without_row > 0 && ['note', `${counted(about.calls_without_row, 'call')} not itemised`,
       'A table was full, so they are counted under (other).'],
-    about.reports_refused > 0 && ['note', counted(about.reports_refused, 'report was refused', 'reports were refused'),
-      'They could not be read.'],
+    about.reports_refused > 0 && ['note',
+      counted(about.reports_refused, 'report was rejected', 'reports were rejected'),
+      'The reports were malformed.'],
   ].filter(Boolean);
 }
 

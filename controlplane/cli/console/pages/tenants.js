@@ -6,7 +6,7 @@ import {amount, bytes, counted, number, sentence, words} from './format.js';
 import {empty, field, gauge, head, panel, state, table} from './parts.js';
 
 const SHOWN = 60;
-const LABELS = {'dead-letters': 'Undelivered messages', 'dead-letters-mb': 'Their size'};
+const LABELS = {'dead-letters': 'Undelivered messages', 'dead-letters-mb': 'Undelivered data'};
 
 const fullest = (tenant) => Math.max(tenant.rate > 0 ? tenant.messages_per_second / tenant.rate : 0,
   ...tenant.quotas.map(({used, limit}) => (limit > 0 ? used / limit : 0)));

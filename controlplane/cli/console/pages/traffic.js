@@ -69,7 +69,7 @@ export function traffic(page) {
       const series = {samples: live.samples, latest: live.latest, now: live.rates.answer?.now_ms};
       rates.show(live.rates, () => datagrams.show(series));
       ports.show(live.rates, portTable);
-      if (live.rates.answer) drops.show(series, empty('Nothing dropped', 'in this time'));
+      if (live.rates.answer) drops.show(series, empty('Nothing dropped', 'in this period'));
     },
     async refresh(wanted) {
       const [counts, kept] = await Promise.all([ask('drops'), ask('dead/list', {limit: 20})]);

@@ -29,7 +29,7 @@ function finding(one) {
     h('span.badge', icon(severity), h('span.unseen', SEVERITIES[severity])),
     h('div.what', h('h2', titleOf(one)),
       messages.map((message) => h('p', prose(message))),
-      effects.length > 0 && h('p.hint', h('a', {href: link('traffic')}, 'Drops'), ' that go with it: ',
+      effects.length > 0 && h('p.hint', h('a', {href: link('traffic')}, 'Drops'), ' related to this: ',
         effects.map((effect) => words(effect.slice(6))).join(', '))),
     text && h('div.remedy', h('h3', 'What to do'), h('p', remedy(text))));
 }
@@ -42,12 +42,12 @@ function findings(all) {
   const shown = all.filter((one) => !further.includes(one));
   return h('ul.findings', shown.filter((one) => !isNote(one)).map(finding),
     further.length > 0 && h('li.finding.warn', h('span.badge', icon('warn')), h('div.what',
-      h('p', 'Also in trouble: ', further.map((one, i) => [i > 0 && ', ', toService(one)])))),
+      h('p', 'Also unhealthy: ', further.map((one, i) => [i > 0 && ', ', toService(one)])))),
     shown.filter(isNote).map(finding));
 }
 
 export const waiting = () =>
-  h('header.verdict.quiet', h('span.badge', icon('wait')), h('h1', 'Asking the router…'));
+  h('header.verdict.quiet', h('span.badge', icon('wait')), h('h1', 'Querying the router…'));
 
 export function verdict(live, anyKnown) {
   const status = live.status.answer;
@@ -55,7 +55,7 @@ export function verdict(live, anyKnown) {
     `Router ${status.router_name}`,
     `up ${duration(status.control_plane.uptime_ns)}`,
     `release ${status.control_plane.version.split(' ')[0]}`,
-  ].join(' · ') : anyKnown && 'What follows is the last that was known.';
+  ].join(' · ') : anyKnown && 'The last known state is shown below.';
   return [
     h(`header.verdict.${live.tone}`, h('span.badge', icon(live.tone)),
       h('div', h('h1', live.verdict), h('p', summary)), live.status.command && command(live.status.command)),
