@@ -8,23 +8,22 @@ namespace sluice::cli {
 
 inline constexpr Parameter kNewBackupFile[] = {
     {"FILE", Kind::kFile,
-     "new file for the backup; only its owner can read it, for it has keys. Or a pipe; - for "
-     "standard output"}};
+     "backup file to create, a pipe, or - for standard output; the file contains keys, so only its "
+     "owner can read it"}};
 inline constexpr Option kBackupOptions[] = {
     {"replace", "", Form::kFlag, Kind::kText,
      "replace a file of this name, once the new backup is complete"}};
 inline constexpr Parameter kBackupFile[] = {
-    {"FILE", Kind::kFile,
-     "file that 'sluice backup' has written, or a pipe; - for standard input"}};
+    {"FILE", Kind::kFile, "backup file from 'sluice backup', a pipe, or - for standard input"}};
 inline constexpr Option kRestoreRouterOptions[] = {
     {"replace", "", Form::kFlag, Kind::kText,
-     "replace files that differ, and the store; each is kept as NAME.old-1, or with the next free "
-     "number"},
+     "replace the store and any files that differ; each original is kept as NAME.old-1, or with "
+     "the next free number"},
     {"dry-run", "", Form::kFlag, Kind::kText,
      "check the backup and its configuration, and show where its files would go; change nothing"},
     {"token-file", "FILE", Form::kValue, Kind::kFile,
-     "take the cluster's keys from this join token, because they were changed after the backup; - "
-     "for standard input"}};
+     "use the cluster's keys from this join token, if they were rotated after the backup; - for "
+     "standard input"}};
 
 inline constexpr Parameter kBackupFolder[] = {
     {"DIRECTORY", Kind::kFile,
@@ -39,19 +38,19 @@ inline constexpr Option kRestoreOptions[] = {
      "number"}};
 
 inline constexpr Parameter kExportFile[] = {
-    {"FILE", Kind::kFile, "file that 'sluice store export' has written; - for standard input"}};
+    {"FILE", Kind::kFile, "export file from 'sluice store export'; - for standard input"}};
 inline constexpr Option kImportTenantOptions[] = {
-    {"tenant", "N", Form::kRequired, Kind::kTenant, "tenant of this router that gets the data"},
+    {"tenant", "N", Form::kRequired, Kind::kTenant,
+     "tenant of this router to import the data into"},
     {"from-tenant", "N", Form::kValue, Kind::kTenant,
-     "tenant whose export it is; default: the same number"}};
+     "tenant that the data was exported from; default: the same as --tenant"}};
 
 inline constexpr Option kJoinTokenOptions[] = {
     {"tenants", "", Form::kFlag, Kind::kText,
-     "add all tenants with their keys, which 'sluice cluster join' then takes over; pass such a "
-     "token through a pipe, and do not keep it"}};
-inline constexpr Option kReplaceTenants{
-    "replace-tenants", "", Form::kFlag, Kind::kText,
-    "let the token's tenants replace those of this router that have the same number or name, but "
-    "other keys"};
+     "include all tenants and their keys, for 'sluice cluster join' to import; send such a token "
+     "through a pipe, and do not store it"}};
+inline constexpr Option kReplaceTenants{"replace-tenants", "", Form::kFlag, Kind::kText,
+                                        "replace local tenants with the token's tenants if they "
+                                        "have the same number or name but different keys"};
 
 }  // namespace sluice::cli

@@ -29,7 +29,7 @@ constexpr Parameter kDestination[] = {
 constexpr Parameter kNewPeer[] = {
     {"PEER", Kind::kText, "name for the peer"},
     {"ADDRESS", Kind::kEndpoint, "address that messages for the peer's agents are sent to"}};
-constexpr Parameter kNode[] = {{"NODE", Kind::kNode, "name of the member"}};
+constexpr Parameter kNode[] = {{"NODE", Kind::kNode, "name of the cluster node"}};
 constexpr Parameter kKeyStep[] = {
     {"ACTION", Kind::kKeyStep,
      "list, add, use or remove; to replace a key, add and use the new one, then remove the old "
@@ -87,7 +87,8 @@ constexpr Option kListOptions[] = {
     {"search", "TEXT", Form::kValue, Kind::kText,
      "only agents whose names contain this text, in upper or lower case"},
     {"peer", "PEER", Form::kValue, Kind::kPeer, "only agents of this peer"},
-    {"cannot-seal", "", Form::kFlag, Kind::kText, "only agents that cannot seal their calls"},
+    {"cannot-seal", "", Form::kFlag, Kind::kText,
+     "only agents that do not support end-to-end encryption"},
     {"after", "ID", Form::kValue, Kind::kId, "continue a list that ended with this id"},
     {"limit", "N", Form::kValue, Kind::kCount, "show at most this many agents"}};
 constexpr Option kTokenOptions[] = {
@@ -104,34 +105,36 @@ constexpr Parameter kAskParameters[] = {
      "name or id of an agent, or @ followed by a capability for any agent that offers it"}};
 constexpr Option kAskOptions[] = {
     {"file", "FILE", Form::kValue, Kind::kFile,
-     "agent to act as: the file that 'sluice agent token' or 'sluice pass create' wrote for it; "
-     "default: the variables SLUICE_PASS and SLUICE_ROUTERS"},
+     "credentials file of the agent to act as, from 'sluice agent token' or 'sluice pass create'; "
+     "default: the environment variables SLUICE_PASS and SLUICE_ROUTERS"},
     {"data", "TEXT", Form::kValue, Kind::kAnyText,
-     "the request; @FILE: the content of a file; default: standard input"},
+     "request payload, or @FILE to read it from a file; default: standard input"},
     {"timeout", "SECONDS", Form::kValue, Kind::kDuration,
      "give up after this time; default: wait as long as the other agent is working on the "
      "request"},
     {"priority", "N", Form::kValue, Kind::kClass,
-     "0 to 7; a member takes the higher of its waiting requests first", "3"},
+     "0 to 7; a replica serves queued requests with a higher priority first", "3"},
     {"wait", "SECONDS", Form::kValue, Kind::kDuration,
-     "how long to wait for an agent or a first member that is not there", "2"},
+     "how long to wait for the agent, or the first replica of the capability, to register", "2"},
     {"traceparent", "TEXT", Form::kValue, Kind::kAnyText,
-     "trace context for the other agent, as in W3C's header; one that is not valid is left out"},
+     "W3C traceparent value to send with the request; an invalid value is ignored"},
     {"trace", "", Form::kFlag, Kind::kText,
-     "let the routers record the first datagrams; 'sluice trace --recent' lists them"}};
+     "trace the first datagrams of the request; 'sluice trace --recent' lists them"}};
 constexpr Parameter kRevoked[] = {
     {"WHAT", Kind::kText,
      "id of a pass; or name or id of an agent, a service, or a pattern such as 'acme/*/web/*', "
-     "whose tokens and present passes stop working",
+     "whose tokens and existing passes stop working",
      true, true}};
 constexpr Option kRevokeOptions[] = {
     {"tenant", "N", Form::kValue, Kind::kTenant, "tenant of the passes and agents"},
     {"file", "FILE", Form::kValue, Kind::kFile, "revoke the pass or token in this agent's file"},
-    {"undo", "", Form::kFlag, Kind::kText, "let what was revoked work again"},
-    {"wait", "SECONDS", Form::kValue, Kind::kDuration, "for the other routers to confirm", "3"}};
+    {"undo", "", Form::kFlag, Kind::kText,
+     "undo the revocation, so that the credentials work again"},
+    {"wait", "SECONDS", Form::kValue, Kind::kDuration,
+     "how long to wait for the other routers to confirm", "3"}};
 constexpr Option kRevokedOptions[] = {
-    {"tenant", "N", Form::kValue, Kind::kTenant, "only those of this tenant"},
-    {"all", "", Form::kFlag, Kind::kText, "also those that were undone"}};
+    {"tenant", "N", Form::kValue, Kind::kTenant, "only revocations of this tenant"},
+    {"all", "", Form::kFlag, Kind::kText, "include revocations that were undone"}};
 constexpr Option kDrainOptions[] = {
     {"stop", "", Form::kFlag, Kind::kText, "stop draining the agent"}};
 constexpr Option kForTenant{"tenant",
@@ -146,16 +149,16 @@ constexpr Option kCapabilityListOptions[] = {
     {"limit", "N", Form::kValue, Kind::kCount, "show at most this many addresses"}};
 constexpr Option kExplainOptions[] = {
     {"tenant", "N", Form::kValue, Kind::kTenant,
-     "tenant of the sender; default: that of --source, or the only tenant"},
+     "tenant of the sender; default: the tenant of --source, or the only tenant"},
     {"source", "AGENT", Form::kValue, Kind::kAgent,
      "the sender, which never gets its own messages"},
     {"key", "NUMBER", Form::kValue, Kind::kNumber,
-     "routing key of the message; with policy hash or range, it determines the member"},
+     "routing key of the message; with policy hash or range, it determines the replica"},
     {"why", "AGENT", Form::kValue, Kind::kAgent, "explain why this agent can or cannot be chosen"}};
 constexpr Option kMembersOptions[] = {
     {"tenant", "N", Form::kValue, Kind::kTenant, "tenant of the senders; default: the only tenant"},
     {"limit", "N", Form::kValue, Kind::kCount,
-     "show at most this many members, those with the largest shares; up to 10000", "100"}};
+     "show at most this many replicas, largest traffic share first; up to 10000", "100"}};
 constexpr Option kLimitsOptions[] = {
     {"over", "SECONDS", Form::kValue, Kind::kDuration, "measure the rates over this time", "1"}};
 constexpr Option kConsoleOptions[] = {
@@ -164,26 +167,28 @@ constexpr Option kConsoleOptions[] = {
      "another address under which browsers reach the console, through a proxy or a tunnel, such as "
      "https://sluice.example.com; may be given several times"},
     {"secret-file", "FILE", Form::kValue, Kind::kFile,
-     "file with the secret, created if it is missing; default: a new secret for each start"},
+     "file that contains the console's access secret, created if it is missing; default: a new "
+     "secret for each start"},
     {"link", "", Form::kFlag, Kind::kText,
-     "only print the link of a console that has --secret-file; default: of the unit "
-     "sluice-console"}};
+     "only print the sign-in link of a console that uses --secret-file; default: the link of the "
+     "systemd unit sluice-console"}};
 constexpr Option kCapabilityAddOptions[] = {
     kForTenant,
     {"policy", "POLICY", Form::kValue, Kind::kPolicy,
-     "turn: one member after another; hash: the same member for the same routing key; least: the "
-     "less busy of two members; range: each member serves part of the range of routing keys",
+     "load-balancing policy; turn: round robin; hash: the same replica for the same routing key; "
+     "least: the less busy of two replicas; range: each replica serves a range of routing keys",
      "turn"},
     {"prefer", "PLACE", Form::kValue, Kind::kPreference,
-     "local: prefer members at this router; zone: prefer them, then members in the router's zone",
+     "local: prefer replicas at this router; zone: prefer local replicas, then replicas in the "
+     "router's zone",
      "any"},
     {"drain", "SECONDS", Form::kValue, Kind::kDuration,
      "how long an agent that is being drained continues to get messages with its routing keys",
      "30"}};
 constexpr Option kCapabilityDeleteOptions[] = {kForTenant};
 constexpr Option kToRouters{"port", "PORT", Form::kValue, Kind::kPort,
-                            "port that leads to the other routers; needed only if no port is "
-                            "marked for them and the command cannot determine the right one"};
+                            "port that leads to the other routers; needed only if no port has "
+                            "'routers: true' and the command cannot determine the right one"};
 constexpr Option kJoinTokenFile{
     "token-file", "FILE", Form::kValue, Kind::kFile,
     "file that contains the join token, or - for standard input; other users of this machine may "
@@ -200,8 +205,8 @@ constexpr Option kInitOptions[] = {
 constexpr Option kJoinOptions[] = {kJoinTokenFile, kToRouters, kReplaceTenants};
 constexpr Option kKeysOptions[] = {
     {"others-done", "", Form::kFlag, Kind::kText,
-     "continue although this command cannot change the keys of some members (serf agents, offline "
-     "routers); change those keys by other means first"}};
+     "continue although this command cannot change the keys of some cluster nodes (serf agents, "
+     "offline routers); change those keys by other means first"}};
 constexpr Option kEventsOptions[] = {
     {"all", "", Form::kFlag, Kind::kText, "start with the earlier events that are still stored"},
     {"count", "N", Form::kValue, Kind::kCount, "stop after this many events"},
@@ -245,9 +250,9 @@ constexpr Option kDeadReplayOptions[] = {
     kOfTenant,
     kOfReason,
     {"redirect", "AGENT", Form::kValue, Kind::kAgent,
-     "send them to this agent instead, given as name or id"},
+     "send the messages to this agent instead, given as name or id"},
     {"to", "AGENT", Form::kValue, Kind::kAgent,
-     "older name of --redirect; unlike in 'dead list', it does not choose messages"}};
+     "older name of --redirect; unlike in 'dead list', it does not filter messages"}};
 constexpr Option kDeadDeleteOptions[] = {kAllLetters, kOfTenant, kOfReason};
 
 constexpr Option kRuleTestOptions[] = {
@@ -272,12 +277,13 @@ constexpr std::span<const Option> kNoOptions;
 
 constexpr Command kCommands[] = {
     {"setup", "",
-     "make this machine a router: choose cards, cores and memory, write the configuration, and "
-     "start it, also at each boot; without options, ask, or use the configuration that exists",
+     "set up this machine as a router: choose NICs, cores and memory, write the configuration, and "
+     "start the router now and at every boot; without options, use the existing configuration or "
+     "prompt for the settings",
      kNoParameters, kSetupOptions, set_up},
     {"dev", "",
-     "run a router with gateway and console for development, without privileges: until Ctrl-C, or "
-     "around one command, as in 'sluice dev -- pytest'",
+     "run an unprivileged development router with gateway and console, until Ctrl-C or for the "
+     "duration of one command, as in 'sluice dev -- pytest'",
      kDevParameters, kDevOptions, run_for_development},
     {"status", "",
      "show problems and the state of the router: processes, link, tables, ports, workers",
@@ -287,18 +293,20 @@ constexpr Command kCommands[] = {
      "problem; the exit status is 1 if a problem stops or impairs the router",
      kNoParameters, kNoOptions, doctor},
     {"console", "",
-     "show the router and its cluster in a browser: problems, map, rates, agents; changes nothing",
+     "serve a read-only web console for the router and its cluster: problems, topology, rates and "
+     "agents",
      kNoParameters, kConsoleOptions, console},
     {"report", "",
-     "write cards, drivers, counters, logs and the configuration to one file without secrets, to "
-     "send with a question; the router need not run",
+     "write a diagnostic report for support, with NICs, drivers, counters, logs and the "
+     "configuration, but no secrets; also works while the router is stopped",
      kReportFile, kNoOptions, write_report},
     {"backup", "",
-     "save all that a new machine needs to be this router in one file: store, configuration, the "
-     "files that it names, the cluster's keys; the router may run",
+     "back up the router to one file: the store, the configuration, the files that it refers to, "
+     "and the cluster's keys; also works while the router is running",
      kNewBackupFile, kBackupOptions, back_up_router},
     {"restore", "",
-     "put the files of 'sluice backup' on this machine; 'sluice setup' then starts the router",
+     "restore a file from 'sluice backup' on this machine; then run 'sluice setup' to start the "
+     "router",
      kBackupFile, kRestoreRouterOptions, restore_router},
     {"dataplane", "replace",
      "replace the running dataplane with the installed one; ports other than AF_PACKET and TAP "
@@ -314,15 +322,14 @@ constexpr Command kCommands[] = {
      "show the agent with this name or id, or all agents that offer a capability", kTarget,
      kNoOptions, agent_resolve},
     {"agent", "drain",
-     "give an agent no new conversations, so that it can be stopped; messages to its own name "
-     "still reach it",
+     "take an agent out of load balancing, so that it can be stopped: it gets no new affinity "
+     "keys, but messages to its own name still reach it",
      kAgent, kDrainOptions, agent_drain},
     {"agent", "token", "print the token that an agent authenticates with", kAgent, kTokenOptions,
      agent_token},
-    {"pass", "create",
-     "make a pass: one credential for all instances of a service, with an end date", kPassService,
-     kPassCreateOptions, pass_create},
-    {"pass", "show", "show what a pass allows and when it ends; needs no router", kPassFile,
+    {"pass", "create", "create a pass: an expiring credential shared by all instances of a service",
+     kPassService, kPassCreateOptions, pass_create},
+    {"pass", "show", "show what a pass allows and when it expires; needs no router", kPassFile,
      kNoOptions, pass_show},
     {"pass", "list", "list the passes with which agents are registered at this router",
      kNoParameters, kPassListOptions, pass_list},
@@ -330,11 +337,11 @@ constexpr Command kCommands[] = {
      kNoParameters, kGatewayOptions, gateway_show},
     {"gateway", "set", "set keys in the configuration of sluice-gateway", kGatewayValues,
      kGatewayOptions, gateway_set},
-    {"gateway", "unset", "give keys of the gateway their defaults again", kGatewayNames,
+    {"gateway", "unset", "reset settings of sluice-gateway to their defaults", kGatewayNames,
      kGatewayOptions, gateway_unset},
-    {"service", "list", "list the services of all routers with their calls, failures and times",
+    {"service", "list", "list the services of all routers with their calls, failures and latencies",
      kNoParameters, kServiceListOptions, service_list},
-    {"service", "show", "show one service with its callers, members, MCP tools and last errors",
+    {"service", "show", "show one service with its callers, replicas, MCP tools and latest errors",
      kCalledService, kServiceShowOptions, service_show},
     {"capability", "list",
      "list the capability names, patterns and expressions to which messages can be addressed",
@@ -346,11 +353,12 @@ constexpr Command kCommands[] = {
     {"capability", "explain",
      "explain which agents get messages to an address, which do not, and why", kAddress,
      kExplainOptions, capability_explain},
-    {"capability", "members", "list the members of an address with their shares and loads",
-     kAddress, kMembersOptions, capability_members},
+    {"capability", "members",
+     "list the replicas behind an address, with their traffic shares and loads", kAddress,
+     kMembersOptions, capability_members},
     {"capability", "add",
-     "set how members are chosen for an address, or make an expression usable as an address; the "
-     "setting remains until it is deleted",
+     "set the load-balancing policy for an address, or make an expression usable as an address; "
+     "the setting remains until it is deleted",
      kAddress, kCapabilityAddOptions, capability_add},
     {"capability", "delete", "undo 'capability add'", kAddress, kCapabilityDeleteOptions,
      capability_delete},
@@ -370,29 +378,30 @@ constexpr Command kCommands[] = {
      "list the routers that were configured or added as peers; 'sluice node list' lists the "
      "cluster",
      kNoParameters, kNoOptions, peer_list},
-    {"revoke", "", "withdraw passes or tokens at all routers, and end their leases", kRevoked,
+    {"revoke", "",
+     "revoke passes or tokens on all routers, and deregister the agents that use them", kRevoked,
      kRevokeOptions, revoke_credentials},
-    {"revoked", "", "list the revocations, and the routers that lack some", kNoParameters,
-     kRevokedOptions, list_revoked},
+    {"revoked", "", "list the revocations, and the routers that have not received all of them",
+     kNoParameters, kRevokedOptions, list_revoked},
     {"tenant", "list", "list the tenants, their limits and the tenants that they may address",
      kNoParameters, kNoOptions, tenant_list},
     {"tenant", "limits", "show how much of its limits each tenant uses", kNoParameters,
      kLimitsOptions, tenant_limits},
-    {"node", "list", "list the members of the cluster", kNoParameters, kNoOptions, node_list},
-    {"node", "show", "show everything known about one member", kNode, kNoOptions, node_show},
+    {"node", "list", "list the nodes of the cluster", kNoParameters, kNoOptions, node_list},
+    {"node", "show", "show everything known about one cluster node", kNode, kNoOptions, node_show},
     {"node", "leave",
      "move this router's agents to other routers, then leave the cluster until the control plane "
      "is restarted",
      kNoParameters, kLeaveOptions, node_leave},
     {"node", "force-leave",
-     "mark a failed member as having left the cluster; use this if the member will not return, or "
-     "to let a clone take its name",
+     "mark a failed node as having left the cluster; use this if the node will not return, or to "
+     "let a clone take its name",
      kNode, kNoOptions, node_force_leave},
     {"cluster", "init",
      "make this router the first one of a new cluster, and print the command with which other "
      "routers join it",
      kNoParameters, kInitOptions, cluster_init},
-    {"cluster", "join", "let this router join a cluster, without a restart", kJoinToken,
+    {"cluster", "join", "join this router to a cluster, without a restart", kJoinToken,
      kJoinOptions, cluster_join},
     {"cluster", "join-token",
      "print the join token that another router needs to join; keep it secret", kNoParameters,
@@ -429,7 +438,8 @@ constexpr Command kCommands[] = {
     {"store", "export",
      "export all data that the store has for a tenant, as JSON, one object per line", kNoParameters,
      kExportOptions, store_export},
-    {"store", "import", "add the static agents, selectors, addresses and revocations of an export",
+    {"store", "import",
+     "import the static agents, selectors, addresses and revocations from an export file",
      kExportFile, kImportTenantOptions, store_import},
     {"store", "delete", "permanently delete all agents and all stored data of a tenant",
      kNoParameters, kDeleteOptions, store_delete},
@@ -446,8 +456,8 @@ constexpr Command kCommands[] = {
      "affected",
      kFile, kRuleTestOptions, rule_test},
     {"selector", "add",
-     "add selectors to an agent, so that it gets the records with these values; the selectors are "
-     "deleted together with the agent",
+     "subscribe an agent to records with these field values (selectors); the selectors are deleted "
+     "together with the agent",
      kNewSelectors, kNoOptions, selector_add},
     {"selector", "delete", "delete selectors that were added with a command", kOldSelectors,
      kClearOptions, selector_delete},
@@ -455,21 +465,21 @@ constexpr Command kCommands[] = {
      kSelectorsOptions, selector_list},
     {"selector", "import", "add the selectors in a file; importing the same file again is harmless",
      kSelectorFile, kNoOptions, selector_import},
-    {"selector", "affected", "list the agents that a record concerns", kNoParameters,
+    {"selector", "affected", "list the agents whose selectors match a record", kNoParameters,
      kAffectedOptions, selector_affected},
-    {"selector", "publish", "send a message to each agent that a record concerns", kNoParameters,
-     kPublishOptions, selector_publish},
+    {"selector", "publish", "send a message to each agent whose selectors match a record",
+     kNoParameters, kPublishOptions, selector_publish},
     {"stats", "", "show the counters of ports and workers, or rates with --watch", kNoParameters,
      kStatsOptions, stats},
     {"drops", "", "show how many messages were dropped, and why", kNoParameters, kDropsOptions,
      drops},
-    {"dead", "list", "list the undelivered messages that the router keeps, the oldest first",
+    {"dead", "list", "list the stored dead letters (undelivered messages), oldest first",
      kNoParameters, kDeadListOptions, dead_list},
     {"dead", "show", "show one undelivered message with its payload", kDeadLetter, kNoOptions,
      dead_show},
     {"dead", "replay",
-     "send undelivered messages again, as their senders; those that cannot be delivered now are "
-     "kept, and the exit status is 1",
+     "resend undelivered messages on behalf of their senders; messages that still cannot be "
+     "delivered are kept, and the exit status is 1",
      kDeadLetters, kDeadReplayOptions, dead_replay},
     {"dead", "delete", "delete undelivered messages", kDeadLetters, kDeadDeleteOptions,
      dead_delete},
@@ -482,47 +492,48 @@ constexpr Command kCommands[] = {
      config_check},
     {"config", "reload", "load the changed configuration file and apply it", kNoParameters,
      kNoOptions, config_reload},
-    {"config", "set", "set the value of a key in the candidate; 'config commit' applies it",
-     kSetKey, kNoOptions, config_set},
-    {"config", "add", "add a port, tenant, agent or other item to the candidate", kAddItem,
-     kNoOptions, config_add},
-    {"config", "delete", "delete a key or an item from the candidate", kDeleteKey, kNoOptions,
-     config_delete},
-    {"config", "edit", "change the candidate in your editor ($EDITOR)", kNoParameters, kNoOptions,
-     config_edit},
-    {"config", "diff", "show what the candidate changes, and which changes need a restart",
+    {"config", "set",
+     "set the value of a key in the candidate configuration; 'config commit' applies it", kSetKey,
+     kNoOptions, config_set},
+    {"config", "add", "add a port, tenant, agent or other item to the candidate configuration",
+     kAddItem, kNoOptions, config_add},
+    {"config", "delete", "delete a key or an item from the candidate configuration", kDeleteKey,
+     kNoOptions, config_delete},
+    {"config", "edit", "open the candidate configuration in your editor ($EDITOR)", kNoParameters,
+     kNoOptions, config_edit},
+    {"config", "diff", "show the uncommitted changes, and which of them need a restart",
      kNoParameters, kNoOptions, config_diff},
     {"config", "merge",
-     "apply the candidate's changes to a configuration file that was edited in the meantime",
+     "apply the uncommitted changes to a configuration file that was edited in the meantime",
      kNoParameters, kMergeOptions, config_merge},
-    {"config", "discard", "delete the candidate", kNoParameters, kNoOptions, config_discard},
-    {"config", "commit", "put the candidate into effect", kNoParameters, kCommitOptions,
+    {"config", "discard", "discard the candidate configuration with all uncommitted changes",
+     kNoParameters, kNoOptions, config_discard},
+    {"config", "commit", "apply the candidate configuration", kNoParameters, kCommitOptions,
      config_commit},
     {"config", "confirm", "keep a configuration that was committed with --confirm", kNoParameters,
      kNoOptions, config_confirm},
-    {"config", "rollback", "put an earlier revision into effect again", kRevision, kRollbackOptions,
-     config_rollback},
+    {"config", "rollback", "roll back to an earlier revision of the configuration", kRevision,
+     kRollbackOptions, config_rollback},
     {"config", "history", "list the revisions of the configuration", kRevisionOrAll,
      kHistoryOptions, config_history},
     {"config", "apply", "replace the whole configuration with a file, for scripts", kNewFile,
      kApplyOptions, config_apply},
     {"config", "help",
-     "explain keys: meaning, allowed values, default, and whether a change needs a restart",
+     "explain configuration keys: meaning, allowed values, default, and whether a change needs a "
+     "restart",
      kKeyOrAll, kNoOptions, config_help},
     {"ask", "", "send a request to an agent and print its reply", kAskParameters, kAskOptions, ask},
-    {"answer", "", "act as an agent that replies to each request, to try a router",
+    {"answer", "", "act as an agent that replies to each request, to test a router",
      kAnswerParameters, kAnswerOptions, answer_requests},
     {"ping", "", "measure round trips to an agent through a router", kDestination, kPingOptions,
      ping},
     {"send", "", "send messages through a router at an exact rate", kDestination, kSendOptions,
      send},
-    {"listen", "",
-     "receive messages, answer requests with their own data, and report loss, reordering and "
-     "latency",
+    {"listen", "", "receive messages, echo requests, and report loss, reordering and latency",
      kNoParameters, kListenOptions, listen},
     {"loadtest", "run",
-     "find the highest rates and the latency of this router, and write a page; adds agents for the "
-     "time of the test",
+     "measure this router's maximum throughput and latency, and write an HTML report; adds "
+     "temporary agents for the test",
      kNoParameters, kLoadRunOptions, loadtest_run},
     {"loadtest", "clean", "delete the agents of a 'loadtest run' that was killed", kNoParameters,
      kNoOptions, loadtest_clean},

@@ -33,7 +33,8 @@ inline constexpr Parameter kRevisionOrAll[] = {
 
 inline constexpr Option kCheckOptions[] = {
     {"seal", "MODE", Form::kValue, Kind::kSeal,
-     "also show what would stop working if all tenants had this seal: offered or required"}};
+     "also show what would stop working if all tenants used this end-to-end encryption mode: "
+     "offered or required"}};
 
 inline constexpr Option kConfirm{
     "confirm", "TIME", Form::kValue, Kind::kDuration,
@@ -50,15 +51,15 @@ inline constexpr Option kCommitOptions[] = {
     kRestart,
     {"all", "", Form::kFlag, Kind::kText, "also commit the changes of other users"}};
 inline constexpr Option kApplyOptions[] = {kConfirm, kComment, kRestart};
-inline constexpr Option kRollbackOptions[] = {
-    kConfirm,
-    kComment,
-    kRestart,
-    {"keys", "", Form::kFlag, Kind::kText,
-     "also if earlier keys of tenants then work again; needed with api.secrets-need-root"}};
+inline constexpr Option kRollbackOptions[] = {kConfirm,
+                                              kComment,
+                                              kRestart,
+                                              {"keys", "", Form::kFlag, Kind::kText,
+                                               "roll back even if that makes old tenant keys valid "
+                                               "again; needed with api.secrets-need-root"}};
 inline constexpr Option kHistoryOptions[] = {
     {"changes", "", Form::kFlag, Kind::kText,
-     "with REVISION: show instead what this revision has changed in the one before it"}};
+     "with REVISION: show how this revision differs from the previous one instead"}};
 inline constexpr Option kMergeOptions[] = {{"overwrite", "", Form::kFlag, Kind::kText,
                                             "if the file and the candidate have changed a key to "
                                             "different values, use the candidate's value"}};

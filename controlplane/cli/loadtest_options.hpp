@@ -43,15 +43,15 @@ inline constexpr Option kLoadType{
     "TYPE",
     Form::kValue,
     Kind::kText,
-    "data, echo, or library: data as the agents' library sends it, with 56 bytes more",
+    "message type: data, echo, or library (data as the SDK sends it, which is 56 bytes longer)",
     "data"};
 inline constexpr Option kLoadPick{
     "pick",
     "ORDER",
     Form::kValue,
     Kind::kText,
-    "how the receivers are chosen: uniform: at random; turn: one after the other; zipf:SKEW: a "
-    "few of them much more often, as in real traffic",
+    "how the receivers are chosen: uniform: at random; turn: round robin; zipf:SKEW: a few of them "
+    "much more often, as in real traffic",
     "uniform"};
 inline constexpr Option kLoadFleetOptions[] = {
     kLoadAgents, kLoadHosts, kLoadSenders, kLoadSenderHosts, kLoadCapabilities, kLoadFamily,
@@ -67,10 +67,10 @@ inline constexpr Option kLoadPcapOptions[] = {
     {"count", "N", Form::kValue, Kind::kCount, "number of messages", "4096"},
     {"size", "SIZES", Form::kValue, Kind::kText,
      "size of the frames in bytes, without VLAN tag and frame check sequence; several sizes with "
-     "their shares: 106:7,570:4,1500:1; default: the smallest, 106 for IPv4 and 126 for IPv6"},
+     "their weights: 106:7,570:4,1500:1; default: the smallest, 106 for IPv4 and 126 for IPv6"},
     kLoadType,
     {"checksums", "", Form::kFlag, Kind::kText,
-     "give IPv4 UDP checksums; IPv6 and --type library always have them"},
+     "add UDP checksums to IPv4 frames; IPv6 and --type library always have them"},
     {"address", "ADDRESS", Form::kRepeated, Kind::kText,
      "address of the --from port to which the messages of that family are sent; default: the one "
      "in "
@@ -79,8 +79,8 @@ inline constexpr Option kLoadPcapOptions[] = {
      "share of frames that are ARP requests and heartbeats instead of messages to agents", "0"},
     kLoadPick,
     {"fault", "FAULT", Form::kRepeated, Kind::kText,
-     "fault of additional messages, which are as many as the correct ones; one of foreign-mac, "
-     "version, checksum, hop-limit, source, tenant or unknown; may be given several times"},
+     "for each valid message, add an invalid one with this fault; one of foreign-mac, version, "
+     "checksum, hop-limit, source, tenant or unknown; may be given several times"},
     {"class", "0-7", Form::kValue, Kind::kClass, "traffic class, 7 is the highest", "3"},
     {"seed", "NUMBER", Form::kValue, Kind::kNumber, "seed of the random numbers", "1"},
     kLoadFrom,
@@ -89,29 +89,34 @@ inline constexpr Option kLoadPcapOptions[] = {
     kLoadMac};
 inline constexpr Option kLoadRunOptions[] = {
     {"page", "FILE", Form::kValue, Kind::kFile,
-     "write the page to this file; default: loadtest-DATE-TIME.html"},
-    {"title", "TEXT", Form::kValue, Kind::kText, "heading of the result"},
+     "write the HTML report to this file; default: loadtest-DATE-TIME.html"},
+    {"title", "TEXT", Form::kValue, Kind::kText, "title of the report"},
     {"in", "DEVICE", Form::kValue, Kind::kText,
      "the generator's device that is cabled to the --from port: a PCI address or a virtual device; "
      "not needed for vhost and TAP ports"},
-    {"out", "DEVICE", Form::kValue, Kind::kText, "the same for the --to port"},
+    {"out", "DEVICE", Form::kValue, Kind::kText,
+     "the generator's device that is cabled to the --to port"},
     {"core", "N", Form::kValue, Kind::kNumber,
      "core for the generator; default: the last one without a worker"},
     {"pktgen", "PROGRAM", Form::kValue, Kind::kFile,
-     "send with this Pktgen-DPDK, which must have Lua; measures no latency"},
+     "generate traffic with this Pktgen-DPDK executable, which must be built with Lua; latency is "
+     "not measured"},
     {"files", "DIRECTORY", Form::kValue, Kind::kFile,
      "for a generator on another machine: write what it needs to this directory, print its "
      "command, and keep the agents until Ctrl-C"},
     {"sizes", "BYTES,...", Form::kValue, Kind::kText,
-     "sizes of the frames, each with a test of its own; default: the smallest, 512 and 1400"},
+     "frame sizes, each tested separately; default: the smallest, 512 and 1400"},
     {"size", "SIZES", Form::kValue, Kind::kText,
-     "instead, one test with a mixture of sizes and their shares: 106:7,570:4,1500:1"},
+     "run one test with a weighted mix of frame sizes (IMIX) instead, such as 106:7,570:4,1500:1"},
     {"seconds", "SECONDS", Form::kValue, Kind::kDuration, "duration of a trial", "1"},
     {"tries", "N", Form::kValue, Kind::kCount,
-     "how often a trial runs if it fails while other programs use a core", "3"},
-    {"loss", "PERCENT", Form::kValue, Kind::kText, "loss that is tolerated at the PDR", "0.5"},
+     "maximum number of attempts for a trial that fails while other programs are using a core",
+     "3"},
+    {"loss", "PERCENT", Form::kValue, Kind::kText,
+     "packet loss that is tolerated at the partial drop rate (PDR)", "0.5"},
     {"most", "PER-SECOND", Form::kValue, Kind::kCount, "rate at which the search begins", "20M"},
-    {"rate", "PER-SECOND", Form::kValue, Kind::kCount, "one trial at this rate, without a search"},
+    {"rate", "PER-SECOND", Form::kValue, Kind::kCount,
+     "run one trial at this rate, without a search"},
     {"replies", "", Form::kFlag, Kind::kText, "answer each message, and measure round trips"},
     kLoadAgents,
     kLoadHosts,

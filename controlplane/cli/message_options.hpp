@@ -8,27 +8,27 @@ namespace sluice::cli {
 
 inline constexpr Option kOwnFile{
     "file", "FILE", Form::kValue, Kind::kFile,
-    "agent to act as: the file that 'sluice agent token' or 'sluice pass create' wrote for it; "
-    "other options take precedence over its lines"};
+    "credentials file of the agent to act as, from 'sluice agent token' or 'sluice pass create'; "
+    "other options override its settings"};
 inline constexpr Option kRouter{
     "router", "ADDRESS", Form::kRepeated, Kind::kAnyRouter,
     "address or host name of a router (default UDP port: 7600), or the path of a local port; if "
-    "given several "
-    "times, the next router takes over when one fails; default: those of --file, or the variable "
-    "SLUICE_ROUTERS"};
+    "given several times, the next router takes over when one fails; default: the routers in "
+    "--file, or the environment variable SLUICE_ROUTERS"};
 inline constexpr Option kName{"name", "NAME", Form::kValue, Kind::kAgentName,
                               "name of the agent to act as"};
 inline constexpr Option kOwnId{"id", "ID", Form::kValue, Kind::kId,
                                "id of the agent to act as, if it has no name"};
-inline constexpr Option kOwnTenant{"tenant", "N", Form::kValue, Kind::kTenant,
-                                   "tenant of the agent; default: that of --file or of the pass"};
+inline constexpr Option kOwnTenant{
+    "tenant", "N", Form::kValue, Kind::kTenant,
+    "tenant of the agent; default: the tenant in --file or in the pass"};
 inline constexpr Option kToken{
     "token", "HEX", Form::kValue, Kind::kToken,
     "token of the agent; other users of this machine may see it, so prefer --token-file"};
 inline constexpr Option kTokenFile{
     "token-file", "FILE", Form::kValue, Kind::kFile,
     "file that contains the agent's token or pass, as printed by 'sluice agent token' or 'sluice "
-    "pass create'; default: the pass in the variable SLUICE_PASS"};
+    "pass create'; default: the pass in the environment variable SLUICE_PASS"};
 inline constexpr Option kLocal{"local", "ADDRESS", Form::kValue, Kind::kText,
                                "bind to this address, with or without UDP port"};
 inline constexpr Option kOffer{"offer", "NAME", Form::kRepeated, Kind::kCapability,
@@ -38,9 +38,9 @@ inline constexpr Option kRegister{"register", "", Form::kFlag, Kind::kText,
 inline constexpr Option kNoRegister{"no-register", "", Form::kFlag, Kind::kText,
                                     "do not register; the agent is already defined on the router"};
 inline constexpr Option kCapability{"capability", "", Form::kFlag, Kind::kText,
-                                    "the destination is a capability; send to one of its members"};
+                                    "the destination is a capability; send to one of its replicas"};
 inline constexpr Option kAllMembers{"all-members", "", Form::kFlag, Kind::kText,
-                                    "the destination is a capability; send to all of its members"};
+                                    "the destination is a capability; send to all of its replicas"};
 
 inline constexpr Option kPingOptions[] = {
     kOwnFile,
@@ -88,7 +88,7 @@ inline constexpr Option kSendOptions[] = {
      "limit",
      "0"},
     {"key", "NUMBER", Form::kValue, Kind::kNumber,
-     "routing key: with policy hash or range, it determines which member of a capability gets the "
+     "routing key: with policy hash or range, it determines which replica of a capability gets the "
      "message; default: derived from the sender's id"},
     {"tag", "NUMBER", Form::kValue, Kind::kNumber, "the application's message type", "0"},
     {"trace", "", Form::kFlag, Kind::kText,
@@ -125,13 +125,13 @@ inline constexpr Option kListenOptions[] = {
     {"capability", "NAME", Form::kRepeated, Kind::kCapability,
      "capability to register; may be given several times"},
     {"want", "SELECTOR", Form::kRepeated, Kind::kText,
-     "selector to register, such as order.customer=4711; may be given several times"},
+     "selector to subscribe to, such as order.customer=4711; may be given several times"},
     kRegister,
     kNoRegister,
     {"count", "N", Form::kValue, Kind::kCount, "stop after this many messages"},
     {"timeout", "SECONDS", Form::kValue, Kind::kDuration, "stop after this time"},
     {"no-answer", "", Form::kFlag, Kind::kText,
-     "neither confirm nor answer the messages of the library; count their datagrams"},
+     "do not acknowledge or answer messages from SDK agents; only count their datagrams"},
     {"show", "", Form::kFlag, Kind::kText, "print each message"}};
 
 }  // namespace sluice::cli

@@ -6,53 +6,57 @@
 
 namespace sluice::cli {
 
-inline constexpr Parameter kPassService[] = {
-    {"SERVICE", Kind::kText,
-     "organisation/namespace/service: the pass is for all agents whose names begin like this"}};
+inline constexpr Parameter kPassService[] = {{"SERVICE", Kind::kText,
+                                              "organisation/namespace/service: the pass is valid "
+                                              "for all agents whose names begin with this prefix"}};
 inline constexpr Option kPassCreateOptions[] = {
     {"tenant", "N", Form::kRequired, Kind::kTenant, "tenant of the service"},
-    {"days", "N", Form::kValue, Kind::kCount, "the pass ends after this many days", "90"},
+    {"days", "N", Form::kValue, Kind::kCount, "the pass expires after this many days", "90"},
     {"lasts", "SECONDS", Form::kValue, Kind::kDuration,
-     "instead of --days: the pass ends after this time, such as 8h"},
+     "instead of --days: the pass expires after this time, such as 8h"},
     {"offer", "PATTERN", Form::kRepeated, Kind::kText,
-     "capability that it may offer, or a pattern such as 'web/**'; 'shard' allows all shards; may "
-     "be given several times; default: none"},
+     "capability that the service may offer, or a pattern such as 'web/**'; 'shard' allows all "
+     "shards; may be given several times; default: none"},
     {"call", "PATTERN", Form::kRepeated, Kind::kText,
-     "capability that it may call, or a pattern; such a pass works only at a gateway, unless the "
-     "tenant requires sealing; may be given several times; default: all that the tenant may"},
+     "capability that the service may call, or a pattern; such a pass works only through a "
+     "gateway, unless the tenant requires end-to-end encryption; may be given several times; "
+     "default: everything that the tenant may call"},
     {"tool", "SERVER/TOOL", Form::kRepeated, Kind::kText,
-     "tool of an MCP server that it may call, which may end in '*'; such a pass calls nothing else "
-     "but what --call names, and works only at a gateway; may be given several times"},
+     "MCP tool that the service may call; a trailing '*' is a wildcard; such a pass allows only "
+     "these tools and the capabilities in --call, and works only through a gateway; may be given "
+     "several times"},
     {"users", "", Form::kFlag, Kind::kText,
-     "the pass is for a gateway at which people sign in: each of them becomes an instance"},
+     "create the pass for a gateway with user sign-in; each user becomes an instance of the "
+     "service"},
     {"want", "PATTERN", Form::kRepeated, Kind::kText,
-     "selector that it may name, a field with any value, or fields such as 'order.*' or '*'; may "
-     "be "
-     "given several times; default: none"},
-    {"weight", "N", Form::kValue, Kind::kCount, "highest weight that an instance may have", "1"},
+     "what the service may subscribe to: a selector, a field with any value, or a field pattern "
+     "such as 'order.*' or '*'; may be given several times; default: none"},
+    {"weight", "N", Form::kValue, Kind::kCount, "maximum load-balancing weight of an instance",
+     "1"},
     {"instances", "N", Form::kValue, Kind::kCount,
-     "most instances at one router; default: 1000, and with --users 10000"},
+     "maximum number of instances per router; default: 1000, or 10000 with --users"},
     {"file", "FILE", Form::kValue, Kind::kFile,
-     "write the pass and the routers to this file, which all instances read; running ones take "
-     "the new pass within seconds"},
+     "write the pass and the routers to this file, which all instances read; running instances "
+     "load the new pass within seconds"},
     {"router", "ADDRESS", Form::kRepeated, Kind::kText,
      "with --file: address or host name of a router, the path of a local port, or the "
      "URL of a gateway; may be given several times, the preferred one first; default: as in the "
      "file"}};
-inline constexpr Parameter kPassFile[] = {
-    {"FILE", Kind::kFile,
-     "an agent's file, or a file with only the pass; default: the variable SLUICE_PASS", true}};
+inline constexpr Parameter kPassFile[] = {{"FILE", Kind::kFile,
+                                           "an agent's credentials file, or a file with only the "
+                                           "pass; default: the environment variable SLUICE_PASS",
+                                           true}};
 inline constexpr Option kPassListOptions[] = {
     {"tenant", "N", Form::kValue, Kind::kTenant, "only passes of this tenant"},
-    {"ending", "", Form::kFlag, Kind::kText, "only passes whose end is near"}};
+    {"ending", "", Form::kFlag, Kind::kText, "only passes that expire soon"}};
 
 inline constexpr Parameter kGatewayValues[] = {
     {"KEY=VALUE", Kind::kText,
-     "such as listen=0.0.0.0:443; commas separate the items of a list; 'sluice gateway show' lists "
-     "the keys",
+     "setting to change, such as listen=0.0.0.0:443; commas separate the items of a list; 'sluice "
+     "gateway show' lists the keys",
      false, true}};
 inline constexpr Parameter kGatewayNames[] = {
-    {"KEY", Kind::kText, "such as limits.agents", false, true}};
+    {"KEY", Kind::kText, "setting to reset, such as limits.agents", false, true}};
 inline constexpr Option kGatewayOptions[] = {
     {"file", "FILE", Form::kValue, Kind::kFile,
      "the gateway's configuration; default: gateway.yaml beside the file that SLUICE_CONFIG names, "

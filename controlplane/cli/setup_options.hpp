@@ -7,43 +7,45 @@
 namespace sluice::cli {
 
 inline constexpr Option kSetupOptions[] = {
-    {"list", "", Form::kFlag, Kind::kText, "only list the cards, with speed, link and NUMA node"},
-    {"port", "NAME=CARD,ADDRESS", Form::kRepeated, Kind::kText,
+    {"list", "", Form::kFlag, Kind::kText, "only list the NICs, with speed, link and NUMA node"},
+    {"port", "NAME=NIC,ADDRESS", Form::kRepeated, Kind::kText,
      "a port, such as agents=eth1,10.0.0.1/24; eth1+eth2 is a bond; more addresses and keys such "
      "as "
      "vlan=100, mtu=9000 or bond=active-backup may follow after commas; may be given several "
      "times"},
     {"local", "", Form::kFlag, Kind::kText,
-     "use no card, only the port for programs on this host, which every new router gets"},
+     "use no NIC, only the port for programs on this host, which every new router gets"},
     {"gateway", "", Form::kFlag, Kind::kText,
      "also start sluice-gateway, for HTTP, WebSocket and MCP, on loopback; adds its port, and "
-     "writes a pass for it"},
+     "writes a pass (credential) for clients"},
     {"default-route", "ADDRESS", Form::kRepeated, Kind::kText,
      "gateway for hosts outside the ports' subnets; may be given several times"},
     {"tenant", "NAME", Form::kValue, Kind::kText, "name of the first tenant; default: main"},
     {"workers", "CORES", Form::kValue, Kind::kText,
-     "cores that forward, such as 2-5; default: on the cards' NUMA node, by their speed"},
-    {"force", "CARD", Form::kRepeated, Kind::kText,
-     "take this card although it is in use, even if it has the default route or your own "
-     "connection; with the name of a port: remove or change it although ssh runs through it; may "
-     "be "
-     "given several times"},
+     "cores for the forwarding workers, such as 2-5; default: cores on the NICs' NUMA node, as "
+     "many as the link speeds need"},
+    {"force", "NIC", Form::kRepeated, Kind::kText,
+     "take over this NIC although it is in use, even if it carries the default route or your own "
+     "connection; with the name of a port: remove or change the port although ssh runs through it; "
+     "may be given several times"},
     {"kernel-driver", "", Form::kFlag, Kind::kText,
-     "leave the cards with their kernel driver; works with every card, but is slow"},
+     "leave the NICs with their kernel driver; works with every NIC, but is slow"},
     {"no-iommu", "", Form::kFlag, Kind::kText,
-     "take cards on a machine without an IOMMU; they can then write to all memory"},
+     "bind NICs to DPDK on a machine without an IOMMU; the NICs can then write to all memory"},
     {"boot-loader", "", Form::kFlag, Kind::kText,
-     "also change the kernel's command line in GRUB: switch the IOMMU on, and keep other programs "
-     "off the workers' cores"},
+     "also change the kernel's command line in GRUB: enable the IOMMU, and isolate the workers' "
+     "cores"},
     {"replace", "", Form::kFlag, Kind::kText,
-     "replace the ports and cores of the configuration that exists, and restart the router"},
-    {"dry-run", "", Form::kFlag, Kind::kText, "show every change, and make none"},
+     "replace the ports and cores of the existing configuration, and restart the router"},
+    {"dry-run", "", Form::kFlag, Kind::kText, "show the changes without making them"},
     {"undo", "", Form::kFlag, Kind::kText,
-     "stop the router, and give cards and huge pages back; configuration, keys and data stay"},
+     "stop the router, return the NICs to the kernel and free the huge pages; configuration, keys "
+     "and data are kept"},
     {"drop-ins", "", Form::kFlag, Kind::kText,
      "only give the dataplane's systemd unit the privileges that this configuration needs"},
     {"at-boot", "", Form::kFlag, Kind::kText,
-     "only take the same cards and huge pages again; sluice-machine.service runs this"}};
+     "only bind the same NICs and reserve the huge pages again; sluice-machine.service runs this "
+     "at boot"}};
 
 inline constexpr Parameter kDevParameters[] = {
     {"COMMAND", Kind::kAnyText,
@@ -52,21 +54,23 @@ inline constexpr Parameter kDevParameters[] = {
      true, true}};
 inline constexpr Option kDevOptions[] = {
     {"dir", "DIR", Form::kValue, Kind::kFile,
-     "folder for configuration, key, data and logs; default: ~/.local/state/sluice/dev, and with "
-     "COMMAND a temporary one"},
+     "directory for configuration, key, data and logs; default: ~/.local/state/sluice/dev, and "
+     "with COMMAND a temporary one"},
     {"listen", "ADDRESS", Form::kValue, Kind::kText,
-     "where the gateway listens; port 0 is a free one; beyond loopback it takes plain HTTP; "
-     "default: 127.0.0.1:7680, and with COMMAND a free port"},
+     "listen address of the gateway; port 0 picks a free port; HTTP is unencrypted, even on "
+     "addresses other than loopback; default: 127.0.0.1:7680, and with COMMAND a free port"},
     {"mcp", "FILE", Form::kValue, Kind::kFile,
-     "offer the MCP servers of this list, as Claude, Cursor and VS Code write it, and follow its "
-     "changes"},
+     "serve the MCP servers in this file (in the format of Claude, Cursor or VS Code), and reload "
+     "the file when it changes"},
     {"seal", "MODE", Form::kValue, Kind::kSeal,
-     "set the first tenant's seal: off, offered or required; default: as it is, and for a new "
-     "router offered"},
+     "set the first tenant's end-to-end encryption mode: off, offered or required; default: "
+     "unchanged, or offered for a new router"},
     {"share", "DIR", Form::kValue, Kind::kFile,
-     "put the router's socket and a readable dev.agent there, for other users and containers"},
+     "put the router's socket and a readable credentials file, dev.agent, in this directory, for "
+     "other users and containers"},
     {"env", "", Form::kFlag, Kind::kText,
-     "start nothing; wait for the router in DIR, and print the variables that lead to it"}};
+     "do not start a router; wait for the router in DIR, and print the environment variables for "
+     "connecting to it"}};
 
 inline constexpr Parameter kReportFile[] = {
     {"FILE", Kind::kFile, "file to write; -: standard output; default: sluice-report-TIME.txt",
@@ -74,11 +78,11 @@ inline constexpr Parameter kReportFile[] = {
 
 inline constexpr Parameter kAnswerParameters[] = {
     {"CAPABILITY", Kind::kCapability,
-     "capability to offer; requests to the agent's name count, too"}};
+     "capability to serve; requests to the agent's name are answered too"}};
 inline constexpr Option kAnswerOptions[] = {
     {"file", "FILE", Form::kValue, Kind::kFile,
-     "agent to act as: the file that 'sluice setup', 'sluice agent token' or 'sluice pass create' "
-     "wrote for it; default: the variables SLUICE_PASS and SLUICE_ROUTERS"},
+     "credentials file of the agent to act as, from 'sluice setup', 'sluice agent token' or "
+     "'sluice pass create'; default: the environment variables SLUICE_PASS and SLUICE_ROUTERS"},
     {"data", "TEXT", Form::kValue, Kind::kAnyText, "the reply; default: the request itself"},
     {"count", "N", Form::kValue, Kind::kCount,
      "stop after this many requests; default: continue until Ctrl-C"}};

@@ -6,15 +6,16 @@
 
 namespace sluice::cli {
 
-inline constexpr Option kVerifyOptions[] = {{"directory", "DIRECTORY", Form::kValue, Kind::kFile,
-                                      "check the store in this directory without the control "
-                                      "plane, and list all damage; the store must not be in use"}};
+inline constexpr Option kVerifyOptions[] = {
+    {"directory", "DIRECTORY", Form::kValue, Kind::kFile,
+     "check the store in this directory without the control "
+     "plane, and list all damage; the store must not be in use"}};
 inline constexpr Option kSalvageOptions[] = {
     {"directory", "DIRECTORY", Form::kValue, Kind::kFile,
      "directory of the damaged store; default: store.directory in the configuration"}};
 inline constexpr Option kMigrateOptions[] = {
     {"lanes", "N", Form::kValue, Kind::kCount,
-     "number of lanes, 1 to 64; each lane is compacted independently"},
+     "number of lanes (shards), 1 to 64; each lane is compacted independently"},
     {"format", "N", Form::kValue, Kind::kCount,
      "version of the segment files, 1 to 3; 3 is the fastest"}};
 inline constexpr Option kUsageOptions[] = {

@@ -18,7 +18,7 @@ inline constexpr Option kSamples{"samples", "N", Form::kValue, Kind::kCount,
 inline constexpr Parameter kCalledService[] = {
     {"SERVICE", Kind::kService, "a capability, or another name from 'service list'"}};
 inline constexpr Option kOfCallers{"tenant", "N", Form::kValue, Kind::kTenant,
-                                   "only the calls of this tenant's agents"};
+                                   "only calls made by this tenant's agents"};
 inline constexpr Option kServiceListOptions[] = {
     kOfCallers,
     {"prefix", "TEXT", Form::kValue, Kind::kText, "only services whose names begin with this text"},

@@ -102,7 +102,7 @@ token_at() { ask_of "$1" agent token "$(agent any)" --tenant research; }
 ask_of c config add tenants.other token-key=ffeeddccbbaa99887766554433221100 >"$work/out"
 ask_of c config commit >"$work/out"
 cp "$work/c.yaml" "$work/c.before"
-check "another tenant with the same number is not replaced unasked" refused 'With --replace-tenants' take_tenants c
+check "another tenant with the same number is not replaced unasked" refused 'Add --replace-tenants' take_tenants c
 check "and stays as it is" cmp "$work/c.before" "$work/c.yaml"
 take_tenants b >"$work/out" &
 wait_for 20 token_at b

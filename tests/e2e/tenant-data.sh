@@ -112,9 +112,10 @@ metrics: {listen: "127.0.0.1:9465"}
 YAML
 start_router s
 import() { get_of s "$1" store import - --tenant 2 < <(cat "$work/two.jsonl"); }
-check "an export that was cut off is refused" refused 'nothing was imported.*cut off' \
+check "an export that was cut off is refused" refused 'nothing was imported.*truncated' \
   ask_of s store import <(head -n -1 "$work/two.jsonl") --tenant 2
-check "so is another tenant's" refused 'is of tenant 2, not 1' ask_of s store import "$work/two.jsonl" --tenant 1
+check "so is another tenant's" \
+  refused 'was exported from tenant 2, not 1' ask_of s store import "$work/two.jsonl" --tenant 1
 check "and an unknown tenant" refused 'no tenant 7' ask_of s store import "$work/two.jsonl" --tenant 7 --from-tenant 2
 is "neither has added anything" "$(get_of s .registry.agents status)" 0
 for time in first second; do

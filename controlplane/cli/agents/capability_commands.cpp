@@ -146,11 +146,12 @@ std::string render_drained(const api::DrainAgentReply& r, const Paint&) {
   if (!r.changed()) {
     return fmt::format("{} {} being drained\n", name, r.draining() ? "is already" : "is not");
   }
-  return r.draining() ? fmt::format(
-                            "{} gets no new conversations; messages to its own name still "
-                            "reach it\n",
-                            name)
-                      : fmt::format("{} gets new conversations again\n", name);
+  return r.draining()
+             ? fmt::format(
+                   "{} is draining and gets no new affinity keys; messages to its own name still "
+                   "reach it\n",
+                   name)
+             : fmt::format("{} is no longer draining, and gets new affinity keys again\n", name);
 }
 
 }  // namespace

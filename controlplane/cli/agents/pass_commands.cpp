@@ -101,7 +101,7 @@ Result<agent::Pass> pass_to_show(const Context& c) {
   if (!c.args.has("FILE")) {
     const char* text = std::getenv(agent::kPassVariable);
     if (text == nullptr)
-      return wrong_usage("specify the file that has the pass, or set SLUICE_PASS");
+      return wrong_usage("specify the file that contains the pass, or set SLUICE_PASS");
     return agent::parse_pass(trimmed(text));
   }
   const std::string path = c.args.text("FILE");
@@ -117,7 +117,7 @@ Result<agent::Pass> pass_to_show(const Context& c) {
 std::string end_text(std::uint64_t expires_s, bool is_ending, const Paint& paint) {
   const std::uint64_t now_s = realtime_ns() / kNsPerSecond;
   const std::string date = agent::pass_date_text(static_cast<std::uint32_t>(expires_s));
-  if (now_s >= expires_s) return paint.bad(date + ", has ended");
+  if (now_s >= expires_s) return paint.bad(date + ", has expired");
   const std::string text = date + ", in " + duration_text((expires_s - now_s) * kNsPerSecond);
   return is_ending ? paint.warn(text) : text;
 }
@@ -158,27 +158,30 @@ std::string claims_text(const agent::PassClaims& claims, const Paint& paint) {
     fields.add(
         "may call",
         fmt::format("{}{}", fmt::join(claims.call, " "),
-                    claims.sealed ? "" : ", and only at a gateway unless sealing is required"));
+                    claims.sealed
+                        ? ""
+                        : ", and only through a gateway unless end-to-end encryption is required"));
   }
   if (!claims.tools.empty()) {
-    fields.add("tools",
-               printable(fmt::format("{}, and only at a gateway", fmt::join(claims.tools, " "))));
+    fields.add("tools", printable(fmt::format("{}, and only through a gateway",
+                                              fmt::join(claims.tools, " "))));
   }
-  if (claims.users) fields.add("users", "its instances are people who sign in at a gateway");
-  if (claims.sealed) fields.add("sealed", "its agents neither make nor take calls in clear");
-  if (claims.has_unknown) fields.add("more", paint.warn("has claims of a later release"));
+  if (claims.users) fields.add("users", "its instances are users who sign in at a gateway");
+  if (claims.sealed) fields.add("sealed", "its agents neither make nor accept plaintext calls");
+  if (claims.has_unknown)
+    fields.add("more", paint.warn("contains claims that only a newer release understands"));
   return fields.text(paint);
 }
 
 std::string render_list(const api::ListPassesReply& reply, const Paint& paint) {
-  if (reply.passes().empty()) return "no agent is registered here with such a pass\n";
+  if (reply.passes().empty()) return "no agent is registered at this router with a matching pass\n";
   Table table({"ID", ">TENANT", "SERVICE", ">AGENTS", "KEY", "ENDS"});
   for (const auto& pass : reply.passes()) {
     table.row({printable(pass.id()), std::to_string(pass.tenant()), printable(pass.service()),
                with_commas(pass.agents()), printable(pass.key()),
                end_text(pass.expires_s(), pass.ending(), paint)});
   }
-  return table.text(paint) + (reply.more() ? "there are more, which end later\n" : "");
+  return table.text(paint) + (reply.more() ? "there are more passes, which expire later\n" : "");
 }
 
 }  // namespace
@@ -193,17 +196,20 @@ Outcome pass_create(Context& c) {
   const auto reply = c.client.call(*request);
   if (!reply) return std::unexpected(reply.error());
   auto pass = agent::parse_pass(reply->pass());
-  if (!pass) return fail(ErrorCode::kCorrupt, "the router's answer: " + pass.error().message());
+  if (!pass)
+    return fail(ErrorCode::kCorrupt, "invalid response from the router: " + pass.error().message());
   if (pass->claims.tools != c.args.all("tool") || pass->claims.users != c.args.has("users")) {
     return fail(ErrorCode::kUnsupported,
-                "the router's release knows neither --tool nor --users; upgrade it");
+                "the router's release supports neither --tool nor --users; upgrade it");
   }
   config::drop_no_call(pass->claims);
   if (pass->claims.call != c.args.all("call")) {
-    return fail(ErrorCode::kUnsupported, "the router's release does not know --call; upgrade it");
+    return fail(ErrorCode::kUnsupported,
+                "the router's release does not support --call; upgrade it");
   }
   if (c.args.has("want") && !pass->claims.want) {
-    return fail(ErrorCode::kUnsupported, "the router's release does not know --want; upgrade it");
+    return fail(ErrorCode::kUnsupported,
+                "the router's release does not support --want; upgrade it");
   }
   if (to_file) {
     const std::string text = fmt::format("pass: {}\n{}", reply->pass(), *lines);

@@ -40,7 +40,7 @@ Result<std::string> read_credential(const std::string& path, api::RevokeRequest&
   std::string name = agentlib::value_of(*lines, "name");
   if (!set_identity(identity, "tenant", agentlib::value_of(*lines, "tenant")) ||
       !parse_agent(name)) {
-    return wrong_usage(path + " has neither a pass nor the name and tenant of an agent");
+    return wrong_usage(path + " contains neither a pass nor the name and tenant of an agent");
   }
   request.set_tenant(identity.tenant);
   return name;
@@ -72,11 +72,13 @@ std::string render(const api::RevokeReply& r, const Paint& paint) {
     text += fmt::format("ended {} at this router\n", counted(r.leases_ended(), "lease"));
     if (r.leases_ended() == 0)
       text +=
-          "if an agent here still uses it, check tenant and spelling with `sluice agent show`\n";
+          "if an agent here still uses the credential, check tenant and spelling with `sluice "
+          "agent show`\n";
   }
   for (const std::string& agent : r.static_agents()) {
-    text += fmt::format("{}: {} is a static agent and needs no credential; delete it, too\n",
-                        paint.warn("warning"), printable(agent));
+    text += fmt::format(
+        "{}: {} is a static agent and needs no credential; delete the agent to block it\n",
+        paint.warn("warning"), printable(agent));
   }
   if (!r.error().empty())
     text +=
@@ -86,7 +88,8 @@ std::string render(const api::RevokeReply& r, const Paint& paint) {
   text += unconfirmed_text(r.unconfirmed(), paint);
   if (!r.unconfirmed().empty())
     text +=
-        "the change is kept, and passed on when possible; 'sluice revoked' shows who lacks it\n";
+        "the change is saved and will be replicated when possible; 'sluice revoked' shows which "
+        "routers do not have it yet\n";
   return text;
 }
 
@@ -98,7 +101,7 @@ void warn_of_clock(Context& c, const api::RevokeReply& reply) {
     if (record.undone() || record.kind() == "pass" || record.time_ns() <= latest_ns) continue;
     c.environment.err(fmt::format(
         "warning: this machine's clock seems to be behind: the router knows a pass or revocation "
-        "of {}. Passes that were issued later still work; set the clock, and revoke again\n",
+        "dated {}. Passes that were issued later still work; set the clock, and revoke again\n",
         time_text(record.time_ns())));
     return;
   }
@@ -125,7 +128,7 @@ Outcome revoke_credentials(Context& c) {
     if (!what) return std::unexpected(what.error());
     all.push_back(std::move(*what));
     if (c.args.has("tenant") && c.args.number("tenant") != request.tenant())
-      return wrong_usage(fmt::format("the file is of tenant {}", request.tenant()));
+      return wrong_usage(fmt::format("the file belongs to tenant {}", request.tenant()));
   } else if (c.args.has("tenant")) {
     request.set_tenant(static_cast<std::uint32_t>(c.args.number("tenant")));
   } else {
@@ -146,7 +149,8 @@ Outcome revoke_credentials(Context& c) {
     request.set_wait_ms(end == all.size() ? static_cast<std::uint32_t>(wait.count()) : 0);
     auto reply = c.client.call(request);
     if (!reply && first == 0) return std::unexpected(reply.error());
-    if (!reply) return fail(reply.error(), fmt::format("only the first {} are done", first));
+    if (!reply)
+      return fail(reply.error(), fmt::format("only the first {} entries were processed", first));
     reply->set_leases_ended(reply->leases_ended() + total.leases_ended());
     total.clear_error();
     total.clear_confirmed();

@@ -68,7 +68,7 @@ class Import {
          "such a value matches only the same text in a record, not a number");
     note(SelectorFile::kOddTruth, "value is true or false with capitals",
          "values are true or false with capitals",
-         "such a value matches only the same text in a record; write true and false");
+         "such a value matches only the same text in a record; write true and false in lower case");
     note(SelectorFile::kMoreCells, "row has more cells than the header",
          "rows have more cells than the header", "a value with a separator needs quotes");
     note(SelectorFile::kOddControl, "selector has a control character",

@@ -89,7 +89,7 @@ std::string what_is_left_out(const api::CallCoverage& coverage, const Paint& pai
                     fmt::join(coverage.silent_routers(), ", ")));
   }
   if (!coverage.old_routers().empty()) {
-    add(fmt::format("calls are missing from routers of an earlier release: {}",
+    add(fmt::format("calls are missing from routers that run an earlier release: {}",
                     fmt::join(coverage.old_routers(), ", ")));
   }
   if (coverage.not_reporting() != 0) {
@@ -100,9 +100,10 @@ std::string what_is_left_out(const api::CallCoverage& coverage, const Paint& pai
                     services.empty() ? "" : ", of ", fmt::join(services, ", ")));
   }
   if (coverage.calls_without_row() != 0)
-    add(fmt::format("found no room in a table: {}", counted(coverage.calls_without_row(), "call")));
+    add(fmt::format("counted under (other) because a statistics table was full: {}",
+                    counted(coverage.calls_without_row(), "call")));
   if (coverage.reports_refused() != 0)
-    add(fmt::format("were broken: {}", counted(coverage.reports_refused(), "report")));
+    add(fmt::format("rejected as malformed: {}", counted(coverage.reports_refused(), "report")));
   return text;
 }
 
@@ -124,7 +125,7 @@ std::string render_list(const api::ListServicesReply& reply, const Paint& paint)
   }
   if (troubled > kProblemsSpelledOut)
     problems += fmt::format("and {} more\n", troubled - kProblemsSpelledOut);
-  return (table.empty() ? "found no service that has members or calls\n" : table.text(paint)) +
+  return (table.empty() ? "found no service that has replicas or calls\n" : table.text(paint)) +
          problems +
          (reply.more() ? "there are more services; raise --limit, or use --prefix\n" : "") +
          what_is_left_out(reply.coverage(), paint);
@@ -231,7 +232,7 @@ Outcome ask(Context& c, Request request, std::string (*render)(const Reply&, con
 Outcome service_list(Context& c) {
   constexpr std::uint64_t kMostServices = 1000;
   if (c.args.number("limit") > kMostServices)
-    return wrong_usage("--limit: at most 1000; --prefix and --tenant choose among more services");
+    return wrong_usage("--limit: at most 1000; use --prefix or --tenant to narrow the list");
   api::ListServicesRequest request;
   request.set_prefix(c.args.text("prefix"));
   request.set_limit(static_cast<std::uint32_t>(c.args.number("limit")));

@@ -101,8 +101,8 @@ Outcome cluster_join_token(Context& c) {
   if (request.tenants() &&
       config::parse_join_token(reply->token()).value_or(config::JoinToken()).tenants.empty()) {
     return fail(ErrorCode::kUnsupported,
-                "the control plane is too old to hand out tenants; restart it, or ask at another "
-                "router");
+                "the control plane is too old to export tenants; restart it, or run this command "
+                "on another router");
   }
   c.print(c.json ? JsonWriter().value(*reply).take() : reply->token() + "\n");
   return kDone;

@@ -147,8 +147,8 @@ Result<std::optional<std::size_t>> port_to_mark(const Context& c, const config::
   for (const config::Port& one : ports)
     options += fmt::format("{}--port {}", options.empty() ? "" : " or ", one.name);
   return wrong_usage(
-      fmt::format("no port of this router is marked for other routers yet; specify the port that "
-                  "leads to them: {}",
+      fmt::format("no port of this router is marked for other routers ('routers: true') yet; "
+                  "specify the port that leads to them: {}",
                   options));
 }
 
@@ -190,7 +190,7 @@ Status take_up(Context& c, RouterFiles& files, std::string_view command) {
                 "command later");
   }
   return fail(Error(reply.error()),
-              "nothing was changed, because the control plane refuses the new configuration");
+              "nothing was changed, because the control plane rejects the new configuration");
 }
 
 constexpr std::string_view kStart =
@@ -253,9 +253,10 @@ Outcome tell_first(Context& c, const ThisRouter& router, const RouterFiles& file
           ? "This router is already in a cluster. To add another router, run this command on it:"
           : "This router is now in a cluster. On each of the other routers, run:",
       token,
-      "The token contains the cluster's keys: keep it secret. Other users of a machine see command "
-      "lines;\nwhere there are any, run `sluice cluster join --token-file -`, paste the token and "
-      "press Ctrl-D."));
+      "The token contains the cluster's keys: keep it secret. Other users of a machine can see "
+      "command lines;\n"
+      "on a shared machine, run `sluice cluster join --token-file -`, paste the token and press "
+      "Ctrl-D."));
   return kDone;
 }
 
@@ -294,12 +295,13 @@ Error in_other_cluster(const ThisRouter& router, const RouterFiles& files) {
 Status check_tenants_option(const Context& c, const std::string& tenants) {
   if (tenants.empty() && c.args.has("replace-tenants")) {
     return wrong_usage(
-        "this token has no tenants; make one with 'sluice cluster join-token --tenants'");
+        "this token has no tenants; create one that includes them with 'sluice cluster join-token "
+        "--tenants'");
   }
   if (!tenants.empty() && !c.args.has("token-file")) {
     c.environment.err(
-        "warning: this token has the keys of all tenants, and other users can see command lines; "
-        "use --token-file -\n");
+        "warning: this token contains the keys of all tenants, and other users can see command "
+        "lines; use --token-file -\n");
   }
   return {};
 }

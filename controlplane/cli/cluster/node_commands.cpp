@@ -82,7 +82,7 @@ std::string render_evacuation(const api::EvacuateReply& r, const Paint& paint) {
   if (r.moved() > 0) text += counted(r.moved(), "agent") + " went to other routers\n";
   if (r.staying() == 0) return text;
   text += paint.warn(counted(r.staying(), "agent has", "agents have") +
-                     " no second router; the other routers no longer reach") +
+                     " no standby router; the other routers no longer reach") +
           (r.staying() == 1 ? " it:\n" : " them:\n");
   for (const auto& name : r.names())
     text += "  " + printable(name) + "\n";
@@ -97,7 +97,7 @@ Result<api::EvacuateReply> evacuate(Context& c, std::chrono::nanoseconds within,
   api::EvacuateRequest request;
   request.set_within_ns(static_cast<std::uint64_t>(within.count()));
   c.client.set_timeout(within + timeout);
-  ProgressLine progress(c, "waiting for agents to go to other routers");
+  ProgressLine progress(c, "waiting for agents to move to other routers");
   api::EvacuateReply last;
   const auto done = c.client.call(request, [&](const api::EvacuateReply& reply) {
     last = reply;

@@ -69,7 +69,7 @@ std::string render_tenants(const api::ListTenantsReply& r, const Paint& paint) {
     return t.seal() != "off" && t.cannot_seal() != 0;
   };
   if (std::ranges::any_of(r.tenants(), has_unsealed))
-    keys += "to see the agents that cannot seal: sluice agent list --cannot-seal\n";
+    keys += "to see the agents that do not support encryption: sluice agent list --cannot-seal\n";
   return table.text(paint) + (keys.empty() ? "" : "\n") + keys;
 }
 

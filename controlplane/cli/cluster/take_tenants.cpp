@@ -54,7 +54,7 @@ Result<std::vector<config::Tenant>> tenants_in_token(const std::string& text) {
   std::erase_if(checked.diagnostics,
                 [](const config::Diagnostic& wrong) { return !wrong.key.starts_with("tenants"); });
   auto valid = config::as_result(std::move(checked));
-  if (!valid) return fail(valid.error(), "this release cannot use the tenants of the token");
+  if (!valid) return fail(valid.error(), "this release cannot use the tenants in the join token");
   return std::move(valid->tenants);
 }
 
@@ -69,7 +69,7 @@ Result<std::vector<std::string>> take_tenants(RouterFiles& files, const std::str
   if (!given || !document) return std::unexpected(given ? document.error() : given.error());
   const config::Node* const items = given->find("tenants");
   if (items == nullptr || items->children.size() != theirs->size())
-    return fail(ErrorCode::kCorrupt, "the tenants of the token cannot be read");
+    return fail(ErrorCode::kCorrupt, "the tenants in the join token cannot be read");
   const auto own = config::check(files.path()).config.tenants;  // with the keys in their files
   std::vector<std::string> lines;
   std::vector<std::size_t> added;
@@ -83,12 +83,13 @@ Result<std::vector<std::string>> take_tenants(RouterFiles& files, const std::str
     for (const config::Tenant& other : own) {
       if (other.id != tenant.id && other.name != tenant.name) continue;
       if (!replace) {
-        return fail(ErrorCode::kAlreadyExists,
-                    fmt::format("this router's tenant {} ({}) is not the cluster's tenant {} ({}): "
-                                "number, name or keys differ. With --replace-tenants the cluster's "
-                                "takes its place, and credentials of the old key no longer work; "
-                                "`sluice setup` then renews those that it has made",
-                                other.id, other.name, tenant.id, tenant.name));
+        return fail(
+            ErrorCode::kAlreadyExists,
+            fmt::format("this router's tenant {} ({}) is not the cluster's tenant {} ({}): number, "
+                        "name or keys differ. Add --replace-tenants to use the cluster's tenant "
+                        "instead. Credentials issued with the old key then stop working; `sluice "
+                        "setup` renews the credentials that it created",
+                        other.id, other.name, tenant.id, tenant.name));
       }
       if (other.id == tenant.id && other.name == tenant.name) {
         lines.back() = fmt::format("replaced the keys of tenant {} ({})", tenant.id, tenant.name);

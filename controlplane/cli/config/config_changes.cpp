@@ -71,8 +71,9 @@ std::vector<std::string> notices_of(const api::ConfigStateReply& state) {
   std::vector<std::string> notices;
   const bool is_overdue = state.unconfirmed() != 0 && state.confirm_by_ns() <= realtime_ns();
   if (is_overdue) {
-    notices.push_back(fmt::format("the time to confirm revision {} is over; {} is being restored",
-                                  state.unconfirmed(), state.back_to()));
+    notices.push_back(
+        fmt::format("the time to confirm revision {} has expired; {} is being restored",
+                    state.unconfirmed(), state.back_to()));
   } else if (!error_in_file(state).empty()) {
     notices.push_back(state.file() +
                       " has changed since the router loaded it, and is not valid; `sluice config "
@@ -119,9 +120,10 @@ std::vector<std::string> edited_named_files(Client& client) {
     const auto changed_ns = static_cast<std::uint64_t>(about.st_ctim.tv_sec) * kNsPerSecond +
                             static_cast<std::uint64_t>(about.st_ctim.tv_nsec);
     if (changed_ns <= status->control_plane().config_loaded_ns()) continue;
-    notices.push_back(path +
-                      " has changed since the router loaded it; `sluice config reload` applies it, "
-                      "and `sluice config commit --confirm 10m` tries it");
+    notices.push_back(
+        path +
+        " has changed since the router loaded it; `sluice config reload` applies it, and `sluice "
+        "config commit --confirm 10m` applies it with automatic rollback");
   }
   return notices;
 }

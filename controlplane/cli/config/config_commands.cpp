@@ -129,7 +129,8 @@ Result<api::CheckConfigReply> check_running(Context& c) {
   request.set_seal(c.args.text("seal"));
   Result<api::CheckConfigReply> reply = c.client.call(request);
   if (reply && reply->seal() != request.seal())
-    return fail(ErrorCode::kUnsupported, "the router's release cannot seal; upgrade it");
+    return fail(ErrorCode::kUnsupported,
+                "the router's release does not support end-to-end encryption; upgrade it");
   if (!reply || !reply->ok()) return reply;
   const auto found = obstacles_in(c, reply->file());
   fill(found, *reply->mutable_diagnostics());

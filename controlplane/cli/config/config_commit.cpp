@@ -161,7 +161,7 @@ Outcome commit_candidate(Context& c, const ThisRouter& router, const std::string
     const auto wanted = config::read_candidate(history, name);
     if (!wanted) return std::unexpected(wanted.error());
     if (auto ok = check_next_start(c, *wanted); !ok)
-      return fail(ok.error(), "nothing was changed, and the router runs on");
+      return fail(ok.error(), "nothing was changed, and the router is still running");
     api::CommitConfigRequest request;
     request.set_candidate(name);
     return let_commit(c, std::move(request));
@@ -270,10 +270,9 @@ Outcome config_confirm(Context& c) {
     if (!lock) return std::unexpected(lock.error());
     const auto trial = history.trial();
     if (!trial) {
-      return fail(
-          ErrorCode::kNotFound,
-          "no revision is waiting for confirmation; one whose time was over has been undone, "
-          "and `sluice config history` shows it");
+      return fail(ErrorCode::kNotFound,
+                  "no revision is waiting for confirmation; if a deadline has passed, that "
+                  "revision was rolled back, and `sluice config history` shows it");
     }
     if (auto ok = history.end_trial(); !ok) return std::unexpected(ok.error());
     revision = trial->revision;

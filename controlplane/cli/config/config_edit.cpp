@@ -257,7 +257,7 @@ Outcome config_diff(Context& c) {
   }
   c.print(changes.empty() ? "the candidate has no changes\n" : text_of(changes, c.paint));
   for (const auto& error : wrong)
-    c.print(c.paint.bad("before a commit: ") + error + "\n");
+    c.print(c.paint.bad("fix before a commit: ") + error + "\n");
   if (const auto ok = check_edited(*history, history->text().value_or("")); outdated && !ok) {
     c.print(c.paint.bad(ok.error().message()) + "\n");
   } else if (outdated) {
@@ -296,7 +296,7 @@ Outcome config_merge(Context& c) {
   const auto lock = history->lock();
   if (!lock) return std::unexpected(lock.error());
   const auto candidate = config::read_candidate(*history);
-  if (!candidate) return fail(ErrorCode::kNotFound, "there is no candidate");
+  if (!candidate) return fail(ErrorCode::kNotFound, "there is no candidate configuration");
   const auto text = history->text();
   if (!text) return std::unexpected(text.error());
   if (auto ok = check_edited(*history, *text); !ok) return std::unexpected(ok.error());
@@ -331,17 +331,19 @@ Outcome config_edit(Context& c) {
   tell_others(c, *candidate, author_name());
   const std::string copy = temporary_copy(candidate->text);
   if (copy.empty()) return fail(ErrorCode::kUnavailable, "cannot create a file in /tmp");
-  const auto keep = [&](Error error) { return fail(std::move(error), "your text is in " + copy); };
+  const auto keep = [&](Error error) {
+    return fail(std::move(error), "your edits are saved in " + copy);
+  };
   if (const int status = c.environment.edit(copy); status != 0)
-    return keep({ErrorCode::kUnavailable, fmt::format("the editor ended with status {}", status)});
+    return keep({ErrorCode::kUnavailable, fmt::format("the editor exited with status {}", status)});
   auto text = config::read_file(copy, config::kMaxFileBytes);
   if (!text) return keep(text.error());
   const auto lock = history->lock();
   if (!lock) return keep(lock.error());
   const auto now = candidate_of(*history);
   if (!now || now->text != candidate->text) {
-    return keep(
-        {ErrorCode::kAlreadyExists, "another user has changed the candidate in the meantime"});
+    return keep({ErrorCode::kAlreadyExists,
+                 "another user has changed the candidate configuration in the meantime"});
   }
   candidate->stem = *text;
   if (auto ok = save(*history, *candidate, std::move(*text)); !ok) return keep(ok.error());

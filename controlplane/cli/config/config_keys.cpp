@@ -82,8 +82,9 @@ struct Search {
     const auto meant = config::nearest_key(word, known);
     const std::string where = found.path.empty() ? "" : " in " + config::text_of_path(found.path);
     return no_such(fmt::format("there is no key '{}'{}; {}", word, where,
-                               meant.empty() ? fmt::format("there are {}", fmt::join(known, ", "))
-                                             : fmt::format("did you mean '{}'?", meant)));
+                               meant.empty()
+                                   ? fmt::format("valid keys are {}", fmt::join(known, ", "))
+                                   : fmt::format("did you mean '{}'?", meant)));
   }
 
   // A name may contain dots, so the longest one that matches is taken.

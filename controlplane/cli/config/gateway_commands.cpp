@@ -76,17 +76,17 @@ Outcome change(Context& c, const config::GatewayChanges& changes) {
     c.print("nothing to change\n");
   } else if (config::lacks_kernel(beside(path, "sluice.yaml"))) {
     c.print(
-        fmt::format("changed {}\nThis change needs a new start of: sluice dev\n", printable(path)));
+        fmt::format("changed {}\nRestart `sluice dev` to apply this change\n", printable(path)));
   } else {
-    c.print(fmt::format("changed {}\nThis change needs: systemctl {} sluice-gateway\n",
+    c.print(fmt::format("changed {}\nTo apply this change, run: systemctl {} sluice-gateway\n",
                         printable(path), is_live ? "reload" : "restart"));
-    if (is_live) c.print("If an earlier change still waits for a restart, restart instead.\n");
+    if (is_live) c.print("If an earlier change is still waiting for a restart, restart instead.\n");
     const std::string pid_file =
         std::filesystem::path(after->router).parent_path().replace_filename("gateway.pid");
     if (exists(pid_file)) {
-      c.print(fmt::format("If it runs without its unit: kill {}$(cat {}){}\n",
+      c.print(fmt::format("If the gateway runs without systemd: kill {}$(cat {}){}\n",
                           is_live ? "-HUP " : "", printable(pid_file),
-                          is_live ? "" : ", and after its end: sluice setup"));
+                          is_live ? "" : ", and after it has exited: sluice setup"));
     }
   }
   return kDone;

@@ -75,9 +75,9 @@ Result<std::string> find_pages() {
   const fs::path installed = programs.parent_path() / "share/sluice/console";
   for (const fs::path& folder : {programs / "console-pages", installed})
     if (fs::exists(folder / "index.html", error)) return folder.string();
-  return fail(
-      ErrorCode::kNotFound,
-      fmt::format("the pages are missing from {}; install the package sluice", installed.string()));
+  return fail(ErrorCode::kNotFound,
+              fmt::format("the console's web pages are missing from {}; install the package sluice",
+                          installed.string()));
 }
 
 // --socket may also name the read-only socket itself.
@@ -118,7 +118,7 @@ Outcome serve(Context& c, SiteOptions options, std::uint16_t port) {
     if (!ok.error().retryable()) return std::unexpected(ok.error());
     const bool is_older = socket != c.client.socket() && check_socket(c.client.socket());
     c.environment.err(fmt::format(
-        "warning: {}\n", is_older ? "the control plane has no read-only socket; if it is of an "
+        "warning: {}\n", is_older ? "the control plane has no read-only socket; if it runs an "
                                     "earlier release, restart it, otherwise see its log"
                                   : printable(ok.error().message())));
   }
@@ -135,7 +135,8 @@ Outcome serve(Context& c, SiteOptions options, std::uint16_t port) {
   sampler.sample_after({});
   print_link(c, (*server)->port(), secret);
   ::sd_notify(0, "READY=1");
-  if (c.environment.terminal) c.environment.err("open this link in a browser; Ctrl-C ends\n");
+  if (c.environment.terminal)
+    c.environment.err("open this link in a browser; Ctrl-C stops the console\n");
   // A little later than an open page would ask.
   constexpr std::chrono::milliseconds kWithoutPage{1200};
   constexpr timespec kPause{.tv_sec = 0, .tv_nsec = 300'000'000};

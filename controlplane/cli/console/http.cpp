@@ -82,11 +82,11 @@ Result<std::unique_ptr<HttpServer>> HttpServer::create(std::uint16_t port, Answe
   server->context_ = ::mg_start(&callbacks, server.get(), options.data());
   mg_server_port own{};
   if (server->context_ == nullptr || ::mg_get_server_ports(server->context_, 1, &own) != 1) {
-    return fail(ErrorCode::kUnavailable,
-                fmt::format("cannot listen on {}; if the unit sluice-console has this port, 'sudo "
-                            "sluice console --link' prints its link; otherwise choose another "
-                            "--port",
-                            at));
+    return fail(
+        ErrorCode::kUnavailable,
+        fmt::format("cannot listen on {}; if the unit sluice-console is using this port, 'sudo "
+                    "sluice console --link' prints its link; otherwise choose another --port",
+                    at));
   }
   server->port_ = static_cast<std::uint16_t>(own.port);
   return server;

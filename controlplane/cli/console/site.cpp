@@ -119,15 +119,16 @@ Response Site::route(const Request& request, std::uint16_t port) const {
            (own == without_port(host) && (host.ends_with(":80") || host.ends_with(":443")));
   };
   if (std::ranges::none_of(origins, has_host) && std::ranges::none_of(options_.origins, has_name)) {
-    return refuse(403, fmt::format("the header Host says '{}', which is not an address of the "
-                                   "console; for a proxy, or a tunnel with another port, start it "
-                                   "with that address as --url",
-                                   without_controls(host.substr(0, 256))));
+    return refuse(
+        403,
+        fmt::format("the HTTP header Host says '{}', which is not an address of the console; for a "
+                    "proxy, or a tunnel with another port, start it with that address as --url",
+                    without_controls(host.substr(0, 256))));
   }
   if (request.origin && std::ranges::find(origins, *request.origin) == origins.end())
-    return refuse(403, "the console answers no other site");
+    return refuse(403, "the console rejects cross-origin requests");
   if (request.method != "GET" && request.method != "HEAD") {
-    Response response = refuse(405, "the console changes nothing");
+    Response response = refuse(405, "the console is read-only");
     response.headers.emplace_back("Allow", "GET, HEAD");
     return response;
   }

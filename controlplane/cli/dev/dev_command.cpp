@@ -85,7 +85,7 @@ Outcome print_variables(Context& c) {
   for (State state{}; (state = state_of(*folder)) != State::kReady; c.environment.sleep(10ms)) {
     if (state == State::kStarting || std::chrono::steady_clock::now() < until) continue;
     return fail(ErrorCode::kUnavailable,
-                fmt::format("no router runs in {}; start one with: sluice dev{}", *folder,
+                fmt::format("no router is running in {}; start one with: sluice dev{}", *folder,
                             c.args.has("dir") ? " --dir " + for_shell(*folder) : ""));
   }
   const auto text = config::read_file(*folder + kVariablesFile, config::kMaxFileBytes);
@@ -121,14 +121,15 @@ Result<std::optional<ReservedPort>> reserve_gateway(const Context& c) {
   }
   if (const auto ok = check_installed("sluice-gateway", "sluice-gateway"); !ok) {
     if (c.args.has("listen") || c.args.has("mcp")) return std::unexpected(ok.error());
-    c.environment.err(fmt::format("warning: no HTTP and no MCP: {}\n", ok.error().message()));
+    c.environment.err(
+        fmt::format("warning: HTTP and MCP are unavailable: {}\n", ok.error().message()));
     return std::nullopt;
   }
   auto reserved = reserve(*wanted);
   if (reserved) return std::move(*reserved);
   return fail(ErrorCode::kUnavailable,
-              fmt::format("cannot listen at {}: {}; name another address with --listen, or a free "
-                          "port with --listen 0",
+              fmt::format("cannot listen at {}: {}; specify another address with --listen, or a "
+                          "free port with --listen 0",
                           to_string(*wanted), reserved.error().message()));
 }
 
@@ -153,13 +154,16 @@ std::string welcome(const Context& c, const Folder& folder, const Variables& var
   fields.add("files and logs", printable(folder.path()));
   if (!url.empty()) fields.add("gateway", fmt::format("{0}, and MCP at {0}/mcp", url));
   if (c.args.has("mcp")) fields.add("MCP servers", printable(servers.summary));
-  fields.add("console", c.environment.terminal ? value_of("SLUICE_CONSOLE")
-                                               : "its link is the variable SLUICE_CONSOLE");
+  fields.add("console", c.environment.terminal
+                            ? value_of("SLUICE_CONSOLE")
+                            : "its link is in the environment variable SLUICE_CONSOLE");
   std::string text = fmt::format(
-      "{}\n\n{}\nIn another shell, get the pass and the addresses, and try it:\n"
+      "{}\n\n"
+      "{}\n"
+      "In another shell, load the credentials and addresses, and try it:\n"
       "  eval \"$(sluice dev --env{})\"\n"
       "  sluice ask @{} --data hello\n",
-      c.paint.strong("The router is ready. Ctrl-C or SIGTERM ends it."), fields.text(c.paint),
+      c.paint.strong("The router is ready. Ctrl-C or SIGTERM stops it."), fields.text(c.paint),
       c.args.has("dir") ? " --dir " + printable(for_shell(folder.path())) : "", kEcho);
   if (c.args.has("mcp")) text += "  sluice-bridge --list\n";
   if (url.empty()) return text;
@@ -228,7 +232,7 @@ Outcome run_router(Context& c, const std::string& program, bool& was_interrupted
   if (auto ok = keep_variables(folder, *variables); !ok) return std::unexpected(ok.error());
   if (addresses.gateway && !config::is_loopback(addresses.gateway->address)) {
     c.environment.err(fmt::format(
-        "warning: the gateway takes plain HTTP at {}; use it only on a network that you trust\n",
+        "warning: the gateway accepts plain HTTP at {}; use it only on a network that you trust\n",
         to_string(*addresses.gateway)));
   }
   folder.set_ready(true);
@@ -264,7 +268,8 @@ Outcome run(Context& c, const std::string& program) {
 
 Outcome run_for_development(Context& c) {
   if (c.args.has("config") || c.args.has("socket"))
-    return wrong_usage("this command keeps its configuration in a folder; name that with --dir");
+    return wrong_usage(
+        "this command keeps its configuration in a directory; specify the directory with --dir");
   if (c.args.has("env")) return dev::print_variables(c);
   for (const char* program : {"sluice-dataplane", "sluice-controlplane", "sluice-rules"})
     if (auto ok = dev::check_installed(program, "sluice"); !ok) return std::unexpected(ok.error());
@@ -278,10 +283,11 @@ Outcome run_for_development(Context& c) {
   const std::string program = dev::find_command(name);
   if (!program.empty()) return dev::run(c, program);
   if (name == "start" || name == "stop" || name == "up" || name == "down")
-    return wrong_usage("'sluice dev' alone starts the router, and Ctrl-C or SIGTERM ends it");
+    return wrong_usage("'sluice dev' alone starts the router, and Ctrl-C or SIGTERM stops it");
   c.environment.err(fmt::format("sluice: there is no program '{}'; {}\n", printable(name),
-                                name.contains(' ') ? "for a line of shell, write: -- sh -c 'LINE'"
-                                                   : "install it, or give its path"));
+                                name.contains(' ')
+                                    ? "to run a shell command, write: -- sh -c 'LINE'"
+                                    : "install it, or give its path"));
   return dev::kNoSuchCommand;
 }
 

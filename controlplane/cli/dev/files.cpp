@@ -19,7 +19,7 @@ namespace {
 
 constexpr std::string_view kFirstRouter =
     R"(# Written by `sluice dev`, which sets run-dir and state-dir at each start, and workers if
-# their cores are gone. Change all else with `sluice config` or an editor; see sluice.yaml(5).
+# their cores are gone. Change the rest with `sluice config` or an editor; see sluice.yaml(5).
 router:
   name: dev
   kernel: false
@@ -44,8 +44,8 @@ metrics:
 )";
 
 constexpr std::string_view kFirstGateway =
-    R"(# Written by `sluice dev`, which sets listen, insecure and router at each start. Change all
-# else with `sluice gateway set` or an editor; see sluice-gateway(8).
+    R"(# Written by `sluice dev`, which sets listen, insecure and router at each start. Change the
+# rest with `sluice gateway set` or an editor; see sluice-gateway(8).
 gateway:
   metrics-listen: off
 )";
@@ -113,12 +113,12 @@ Result<config::Config> configure_router(const Folder& folder, const std::string&
   if (!before) return wrong_file(before.error().message(), file);
   if (before->router.kernel) {
     return unfit(
-        fmt::format("{} is that of a full router, because it lacks 'router.kernel: "
-                    "false'; name another folder with --dir",
+        fmt::format("{} configures a full router, not a development router, because it lacks "
+                    "'router.kernel: false'; specify another directory with --dir",
                     file));
   }
   if (before->tenants.empty() || setup::local_port_of(*before) == nullptr)
-    return wrong_file("the router needs a tenant, and a port for programs", file);
+    return wrong_file("the router needs a tenant, and a local port ('device: local')", file);
   const auto next = fitted(*text, *before, folder, seal);
   if (!next) return wrong_file(next.error().message(), file);
   // The file must not keep a seal that its rules or agents contradict.

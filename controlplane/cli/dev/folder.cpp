@@ -59,7 +59,7 @@ std::unexpected<Error> unusable(std::string_view option, const std::string& path
   constexpr std::size_t kShown = 200;
   const std::string shown = path.size() <= kShown ? path : path.substr(0, kShown) + "...";
   return fail(ErrorCode::kUnavailable,
-              fmt::format("cannot use the folder {}: {}; name another one with --{}", shown,
+              fmt::format("cannot use the directory {}: {}; specify another one with --{}", shown,
                           std::strerror(error), option));
 }
 
@@ -103,7 +103,8 @@ Result<std::string> usual_folder() {
     return state + "/sluice/dev";
   if (const auto home = variable("HOME"); home.starts_with('/'))
     return home + "/.local/state/sluice/dev";
-  return fail(ErrorCode::kNotFound, "HOME is not set; name a folder for the router with --dir");
+  return fail(ErrorCode::kNotFound,
+              "HOME is not set; specify a directory for the router with --dir");
 }
 
 State state_of(const std::string& folder) {
@@ -151,8 +152,8 @@ Result<std::string> Folder::make_temporary() {
     if (take_lock(mark, kRuns) && ::write(mark.get(), "\n", 1) == 1) return path;
   }
   return fail(ErrorCode::kUnavailable,
-              "cannot make a temporary folder; set TMPDIR to a writable folder with a short name, "
-              "or name one with --dir");
+              "cannot create a temporary directory; set TMPDIR to a writable directory with a "
+              "short name, or specify one with --dir");
 }
 
 Status Folder::take(const std::string& path) {
@@ -163,8 +164,9 @@ Status Folder::take(const std::string& path) {
   for (const char* name : {"dev.env", "dev.agent", "dev.run", "dataplane.log", "controlplane.log",
                            "gateway.log", "console.log", "echo.log"}) {
     if (!has(name) || has(kLockFile + 1)) continue;
-    return fail(ErrorCode::kAlreadyExists,
-                fmt::format("{} would be overwritten; name another folder with --dir", file(name)));
+    return fail(
+        ErrorCode::kAlreadyExists,
+        fmt::format("{} would be overwritten; specify another directory with --dir", file(name)));
   }
   lock_ = open_lock(path + kLockFile, O_RDWR | O_CREAT);
   if (!lock_) return unusable("dir", path, errno);
@@ -173,8 +175,8 @@ Status Folder::take(const std::string& path) {
     // The one before may be about to end.
     if (tries == kTries || (tries > kTries / 10 && is_locked(lock_, kIsReady))) {
       return fail(ErrorCode::kAlreadyExists,
-                  fmt::format("a router already runs in {}; use it with 'sluice dev --env', or "
-                              "name another folder with --dir",
+                  fmt::format("a router is already running in {}; use it with 'sluice dev --env', "
+                              "or specify another directory with --dir",
                               path));
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
@@ -203,8 +205,8 @@ Status Folder::take_share(const std::string& share) {
   if (!path) return std::unexpected(path.error());
   if (!suits_sockets(*path)) {
     return fail(ErrorCode::kUnavailable,
-                fmt::format("{} cannot hold sockets; give --share a path of at most {} letters, "
-                            "digits and /._-",
+                fmt::format("{} cannot be used for unix sockets; give --share a path of at most {} "
+                            "letters, digits and /._-",
                             *path, kLongestSocketFolder));
   }
   const UniqueFd& lock = other_locks_.emplace_back(open_lock(*path + kLockFile, O_RDWR | O_CREAT));

@@ -111,7 +111,7 @@ Status Processes::start(Daemon daemon) {
       ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (!log) {
     return fail(ErrorCode::kUnavailable,
-                fmt::format("cannot write {}: {}; name another folder with --dir", path,
+                fmt::format("cannot write {}: {}; specify another directory with --dir", path,
                             std::strerror(errno)));
   }
   // Under systemd they would speak for the unit. The others are those of another router.
@@ -156,7 +156,7 @@ Error Processes::failure_of(const Child& child, const std::string& what) const {
   std::error_code error;
   if (std::filesystem::space(folder_.path(), error).available < kLittleBytes) {
     return {ErrorCode::kExhausted, fmt::format("the {} {}, and the disk of {} is full; free some "
-                                               "space, or name another folder with --dir",
+                                               "space, or specify another directory with --dir",
                                                child.daemon.name, what, folder_.path())};
   }
   const std::string log = config::Machine().read(log_of(child.daemon.name));
@@ -171,7 +171,7 @@ Status Processes::wait_until(std::string_view what, const std::function<bool()>&
     if (Clock::now() >= deadline) {
       const auto late = std::ranges::find_if(
           children_, [&](const Child& child) { return child.daemon.name == what; });
-      failure_ = failure_of(*late, "does not get ready");
+      failure_ = failure_of(*late, "did not become ready");
     }
     wait(kLookAgain);
   }
@@ -215,8 +215,8 @@ void Processes::reap() {
     // A service manager sends its signal to all processes.
     if (!child->daemon.is_needed || failure_ || stop_signal_ != 0) continue;
     failure_ = failure_of(*child, WIFEXITED(status)
-                                      ? fmt::format("has ended with status {}", WEXITSTATUS(status))
-                                      : fmt::format("was ended by signal {}", WTERMSIG(status)));
+                                      ? fmt::format("exited with status {}", WEXITSTATUS(status))
+                                      : fmt::format("was killed by signal {}", WTERMSIG(status)));
   }
 }
 

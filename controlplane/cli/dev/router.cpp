@@ -60,7 +60,7 @@ class Starter {
     request.add_want("*");
     request.set_weight(agent::kMaxPassWeight);
     const auto reply = client_.call(request);
-    if (!reply) return fail(reply.error(), "cannot make the pass for agents");
+    if (!reply) return fail(reply.error(), "cannot create the pass (credential) for agents");
     pass_ = reply->pass();
     const std::string text = fmt::format("pass: {}\nrouters: {}\n", pass_, socket_);
     const Status ok = config::replace_private_file(folder_.file(kAgentFile), text);
@@ -74,7 +74,7 @@ class Starter {
       return {};
     }
     return fail(ErrorCode::kUnavailable,
-                fmt::format("cannot write {}; name another folder with --share", shared));
+                fmt::format("cannot write {}; specify another directory with --share", shared));
   }
 
   Status start_gateway() {

@@ -87,7 +87,7 @@ Result<Words> make_captures(const Context& c, const LoadPlan& plan, const Tested
         std::ranges::max(mixture->sizes, {}, &LoadMixture::Size::bytes).bytes;
     if (largest > most) {
       return wrong_usage(fmt::format(
-          "frames of {} bytes do not fit the MTU of the ports; they can have {}", largest, most));
+          "frames of {} bytes do not fit the MTU of the ports; the maximum is {}", largest, most));
     }
     // More messages reach more agents, but must fit the generator's memory.
     const std::uint64_t fit = (std::size_t{64} << 20) / std::max<std::size_t>(largest, 256);
@@ -104,8 +104,8 @@ Result<Words> make_captures(const Context& c, const LoadPlan& plan, const Tested
     warnings.push_back(fmt::format("as few as {} of the {} get messages, because {}",
                                    with_commas(reached), counted(plan.agents, "agent"),
                                    c.args.text("pick").starts_with("zipf")
-                                       ? "--pick favours some"
-                                       : "a capture has at most 64 MiB"));
+                                       ? "--pick favours some of them"
+                                       : "a capture is limited to 64 MiB"));
   }
   return captures;
 }

@@ -93,7 +93,7 @@ Result<std::vector<IpAddress>> router_addresses(const Context& c, const LoadPlan
     const auto same = std::ranges::find(routers, address->family(), &IpAddress::family);
     if (same == routers.end())
       return wrong_usage(
-          fmt::format("--address: no sender has the family of {}; see --family", text));
+          fmt::format("--address: no sender has the address family of {}; see --family", text));
     *same = *address;
   }
   return routers;
@@ -115,7 +115,7 @@ Result<LoadMixture> load_mixture(const Context& c, const LoadPlan& plan) {
                                   : std::vector<Size>{{.bytes = 0, .share = 1}};
   if (!sizes) {
     return wrong_usage(fmt::format(
-        "--{2}: must be frame sizes from {0} to {1} bytes, with or without shares: {0}:7,1500:1",
+        "--{2}: must be frame sizes from {0} to {1} bytes, with or without weights: {0}:7,1500:1",
         least, loadtest::kMaxFrameBytes, c.args.has("sizes") ? "sizes" : "size"));
   }
   auto faults = parse_faults(c);

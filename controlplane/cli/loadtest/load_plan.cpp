@@ -170,7 +170,8 @@ Result<loadtest::Places> places_of(const Context& c, const PortFacts& port,
   if (!subnets) return std::unexpected(subnets.error());
   const std::uint64_t ways = subnets->size();
   if (side.count < ways)
-    return wrong_usage(fmt::format("--{}: both families need at least 2", side.count_option));
+    return wrong_usage(
+        fmt::format("--{}: must be at least 2 to use both IPv4 and IPv6", side.count_option));
   const std::uint64_t room = std::ranges::min(*subnets, {}, &loadtest::Hosts::count).count() * ways;
   const bool given = c.args.has(side.hosts_option);
   const std::uint64_t hosts =

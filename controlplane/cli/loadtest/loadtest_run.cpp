@@ -110,10 +110,10 @@ Status add_agents(Context& c, const LoadPlan& plan) {
     if (request.more() && request.agents_size() < kAtOnce) continue;
     if (auto ok = Interruption::check(); !ok) return ok;
     const auto reply = c.client.call(request);
-    if (!reply) return fail(reply.error(), "adding the agents of the test");
+    if (!reply) return fail(reply.error(), "adding the test agents");
     if (!reply->refused().empty()) {
       return fail(ErrorCode::kExhausted,
-                  "the router refuses agents of the test: " + reply->refused(0).reason());
+                  "the router rejected the test agents: " + reply->refused(0).reason());
     }
     request.Clear();
   }
@@ -192,7 +192,8 @@ Words warnings_of(const Context& c, const Tested& router, std::uint64_t core) {
   Words warnings;
   if (router.tenant.rate() != 0) {
     warnings.push_back(
-        fmt::format("tenant {} has a rate limit, which the test will find; --tenant names another",
+        fmt::format("tenant {} has a rate limit, which will cap the result; choose another tenant "
+                    "with --tenant",
                     printable(router.tenant.name())));
   }
   if (!c.args.has("files") && has_worker(core, router)) {
@@ -251,7 +252,7 @@ Result<Words> command_here(const Context& c, const Tested& router, std::uint64_t
 Result<std::string> in_memory(std::string_view content, std::vector<UniqueFd>& files) {
   const UniqueFd& file = files.emplace_back(::memfd_create("loadtest", 0));
   if (const int error = file ? write_all(file.get(), content) : errno; error != 0)
-    return fail(ErrorCode::kExhausted, fmt::format("no memory: {}", std::strerror(error)));
+    return fail(ErrorCode::kExhausted, fmt::format("out of memory: {}", std::strerror(error)));
   return fmt::format("/proc/self/fd/{}", file.get());
 }
 
@@ -270,7 +271,7 @@ Status run_program(const Context& c, Words words) {
   }
   if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return {};
   if (auto ok = Interruption::check(); !ok) return ok;
-  return fail(ErrorCode::kUnavailable, "the generator has failed");
+  return fail(ErrorCode::kUnavailable, "the traffic generator has failed");
 }
 
 Status generate_here(const Context& c, Words words, const std::vector<Input>& inputs) {
@@ -320,10 +321,12 @@ Status generate_elsewhere(const Context& c, const std::vector<Input>& inputs) {
   const std::string command =
       fmt::format("{} --in DEVICE --out DEVICE --huge-pages --core N --page loadtest.html",
                   fmt::join(words, " "));
-  c.print(c.json ? JsonWriter().begin_object().member("command", command).end_object().take()
-                 : fmt::format("Copy {} to the generator's machine, and run in it:\n  {}\nThen "
-                               "press Ctrl-C here, which deletes the agents of the test.\n",
-                               printable(folder.string()), printable(command)));
+  c.print(c.json
+              ? JsonWriter().begin_object().member("command", command).end_object().take()
+              : fmt::format("Copy {} to the generator's machine, and run this in that directory:\n"
+                            "  {}\n"
+                            "Then press Ctrl-C here, which deletes the test agents.\n",
+                            printable(folder.string()), printable(command)));
   while (Interruption::check())
     c.environment.sleep(kPause);
   return {};
@@ -359,7 +362,7 @@ Outcome run(Context& c) {
   const auto deleted = delete_agents(c);
   if (!deleted) {
     if (!done) c.environment.err(fmt::format("sluice: {}\n", printable(done.error().message())));
-    return fail(deleted.error(), "the agents of the test are left; run 'sluice loadtest clean'");
+    return fail(deleted.error(), "the test agents were not deleted; run 'sluice loadtest clean'");
   }
   c.environment.err(fmt::format("deleted {} of the test\n", counted(*deleted, "agent")));
   return done ? Outcome(kDone) : std::unexpected(done.error());

@@ -77,8 +77,8 @@ Outcome dataplane_replace(Context& c) {
   const auto pid = static_cast<pid_t>(before->dataplane().pid());
   if (!can_be_replaced(pid)) {
     return fail(ErrorCode::kUnsupported,
-                fmt::format("the running dataplane (pid {}) is of an earlier release or in another "
-                            "container; run: systemctl restart sluice-dataplane",
+                fmt::format("the running dataplane (pid {}) is from an earlier release or runs in "
+                            "another container; run: systemctl restart sluice-dataplane",
                             pid));
   }
   const auto config = config::load(before->control_plane().config_file(), config::Files::kSkip);

@@ -89,10 +89,10 @@ Findings check_plain_http(const std::string& file) {
   const auto gateway = config::load_gateway(file);
   if (!gateway || !gateway->insecure || !gateway->certificate.empty()) return {};
   return {{Severity::kHarms, "gateway",
-           fmt::format("takes plain HTTP at {}, so whoever can read that network gets passes and "
-                       "messages",
+           fmt::format("accepts plain HTTP at {}, so anyone who can capture traffic on that "
+                       "network can read credentials and messages",
                        to_string(gateway->listen)),
-           "beyond development: sluice gateway set insecure=false certificate=FILE key=FILE"}};
+           "in production: sluice gateway set insecure=false certificate=FILE key=FILE"}};
 }
 
 Findings examine(const Context& c) {

@@ -83,7 +83,7 @@ void check_governor(const config::Dataplane& dataplane, const Host& host, Findin
   };
   add(Severity::kHarms, slowest, "run at their lowest clock speed");
   if (dataplane.idle == config::IdlePolicy::kPoll) {
-    add(Severity::kNote, varying, "change their clock speed, so delays vary");
+    add(Severity::kNote, varying, "change their clock speed, so latency varies");
   }
 }
 
@@ -133,9 +133,9 @@ void check_width(const std::string& check, const std::string& folder, const Host
   const auto most = number(host.read(folder + "max_link_width")).value_or(0);
   if (now == 0 || most > kMostLanes || now >= most) return;
   to.push_back({Severity::kNote, check,
-                fmt::format("the card uses {} of its {} PCIe lanes, which may limit its throughput",
+                fmt::format("the NIC uses {} of its {} PCIe lanes, which may limit its throughput",
                             now, most),
-                fmt::format("install the card in a slot with {} lanes", most)});
+                fmt::format("install the NIC in a slot with {} lanes", most)});
 }
 
 void check_node(const std::string& check, const config::Port& port, const std::string& folder,
@@ -146,7 +146,7 @@ void check_node(const std::string& check, const config::Port& port, const std::s
   const auto is_near = [&](std::uint32_t core) { return has_core(cores, core); };
   if (cores.empty() || std::ranges::any_of(port.workers, is_near)) return;
   to.push_back({Severity::kHarms, check,
-                fmt::format("the card is on NUMA node {}, but none of its workers is", *node),
+                fmt::format("the NIC is on NUMA node {}, but none of its workers is", *node),
                 fmt::format("choose dataplane.workers from the cores {}, then: systemctl restart "
                             "sluice-dataplane",
                             cores)});
@@ -268,10 +268,11 @@ Findings check_unit(const config::Config& config, const std::string& file,
 
 Findings check_access(const config::Config& config) {
   if (config.api.group.empty() || config.api.secrets_need_root) return {};
-  return {{Severity::kNote, "secrets",
-           fmt::format("members of the group {} get the tokens, keys and payloads of all tenants",
-                       config.api.group),
-           "sluice config set api.secrets-need-root true; sluice config commit"}};
+  return {
+      {Severity::kNote, "secrets",
+       fmt::format("members of the group {} can read the tokens, keys and payloads of all tenants",
+                   config.api.group),
+       "sluice config set api.secrets-need-root true; sluice config commit"}};
 }
 
 // The packages enable the services before there is a configuration. So only the lock file, which

@@ -50,8 +50,7 @@ void advise_for_development(Findings& findings) {
     const auto restart =
         std::min({remedy.find("systemctl"), remedy.find("sluice-dataplane &"),
                   remedy.find("sluice-controlplane &"), remedy.find("sluice dataplane replace")});
-    if (restart != std::string::npos)
-      remedy.replace(restart, remedy.size(), "start sluice dev anew");
+    if (restart != std::string::npos) remedy.replace(restart, remedy.size(), "restart sluice dev");
   }
 }
 
@@ -107,7 +106,7 @@ Findings unguarded_tenants(const config::Config& config) {
   if (config.limits.reserved_percent == 0) {
     found.push_back(
         {Severity::kNote, "tenants",
-         "one tenant can fill the table of groups, and delay the requests of all others",
+         "one tenant can fill the table of capability groups, and delay the requests of all others",
          "sluice config set limits.reserved-percent 25"});
   }
   return found;

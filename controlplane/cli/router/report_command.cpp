@@ -92,7 +92,7 @@ class Reporter {
   std::string output_of(const Words& words) {
     const auto output = system_.run(words, std::chrono::seconds(10));
     if (!output) return output.error().message();
-    return output->text + (output->status ? "" : "(it did not end in time)");
+    return output->text + (output->status ? "" : "(timed out)");
   }
 
   void add_program(const Words& words) {
@@ -256,9 +256,9 @@ Outcome write_report(Context& c) {
     c.print(JsonWriter().begin_object().member("file", path).end_object().take());
   } else {
     c.print(
-        fmt::format("wrote {} ({})\nIt has no keys, tokens or messages, but it has addresses and "
-                    "names. Read it "
-                    "before you send it.\n",
+        fmt::format("wrote {} ({})\n"
+                    "It contains no keys, tokens or messages, but it contains addresses and names. "
+                    "Read it before you send it.\n",
                     printable(path), bytes_text(text.size())));
   }
   return kDone;

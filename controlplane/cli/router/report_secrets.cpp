@@ -60,7 +60,8 @@ std::string configuration_to_send(const std::string& file) {
   if (::access(file.c_str(), R_OK) != 0) return "it does not exist, or cannot be read\n";
   auto checked = config::check(file, config::Files::kSkip);
   if (!checked.ok()) {
-    std::string text = "it is not valid; `sluice config check` explains these places:\n";
+    std::string text =
+        "it is not valid; `sluice config check` explains the errors at these positions:\n";
     for (const auto& wrong : checked.diagnostics)
       text += fmt::format("line {}, column {}: {}\n", wrong.line, wrong.column, wrong.key);
     return text;

@@ -57,8 +57,8 @@ void add_dataplane(Fields& fields, const api::DataplaneStatus& d, const Paint& p
   fields.add("routes", fmt::format("{}, {}", used(t.routes(), t.routes_capacity()),
                                    bytes_text(t.route_table_bytes())));
   if (d.lookups() == "library") {
-    fields.add("", paint.warn("look-ups have fallen back to DPDK's own, which are slower: this "
-                              "version of DPDK has an unknown table layout"));
+    fields.add("", paint.warn("look-ups have fallen back to DPDK's generic implementation, which "
+                              "is slower: this version of DPDK has an unknown table layout"));
   }
   fields.add("adjacencies", used(t.adjacencies(), t.adjacencies_capacity()));
   fields.add("groups", used(t.groups(), t.groups_capacity()));
@@ -111,7 +111,7 @@ void add_store(Fields& fields, const api::StoreStatus& s, const Paint& paint) {
                                     duration_text(s.failing_ns()), printable(s.error())));
     const std::string waiting =
         counted(s.waiting(), "change is", "changes are") + " not stored yet; ";
-    fields.add("", (s.waiting() == 0 ? "" : waiting) + "new agents are refused");
+    fields.add("", (s.waiting() == 0 ? "" : waiting) + "new agents are rejected");
     return;
   }
   fields.add("store",

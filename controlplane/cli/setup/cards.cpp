@@ -175,7 +175,7 @@ std::string state_of(const Card& card) {
 }
 
 std::string cards_text(const Cards& cards, const Paint& paint) {
-  if (cards.empty()) return "this machine has no network card\n";
+  if (cards.empty()) return "this machine has no NIC\n";
   Table table({"CARD", "PCI ADDRESS", "DRIVER", ">SPEED", "LINK", ">NODE", "STATE"});
   const Card* off = nullptr;
   for (const Card& card : cards) {
@@ -189,8 +189,9 @@ std::string cards_text(const Cards& cards, const Paint& paint) {
   }
   if (off == nullptr) return table.text(paint);
   return table.text(paint) +
-         fmt::format("off: a card shows its link once it is switched on: ip link set {} up\n",
-                     printable(off->name));
+         fmt::format(
+             "off: a NIC reports its link state only when the interface is up: ip link set {} up\n",
+             printable(off->name));
 }
 
 }  // namespace sluice::cli::setup

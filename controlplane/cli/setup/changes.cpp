@@ -163,7 +163,7 @@ std::vector<Change> returns(System& system, const Taken& before, const Taken& af
   }
   if (before.no_iommu && !after.no_iommu) {
     changes.push_back(
-        {"let vfio demand an IOMMU again", {}, [&system] { return demand_iommu(system); }, {}});
+        {"make vfio require an IOMMU again", {}, [&system] { return demand_iommu(system); }, {}});
   }
   for (const TakenPages& pages : before.pages) {
     if (std::ranges::find(after.pages, pages) != after.pages.end()) continue;
@@ -184,10 +184,11 @@ std::vector<Change> link_returns(System& system, const Taken& before, const Take
         !takes_advertised_route(system, "default") || !system.machine().has_interface(link)) {
       continue;
     }
-    changes.push_back({fmt::format("let {} take default routes from advertisements again", link),
-                       {},
-                       [&system, link] { return allow_advertised_route(system, link); },
-                       [&system, link] { return refuse_advertised_route(system, link); }});
+    changes.push_back(
+        {fmt::format("let {} accept default routes from IPv6 router advertisements again", link),
+         {},
+         [&system, link] { return allow_advertised_route(system, link); },
+         [&system, link] { return refuse_advertised_route(system, link); }});
   }
   return changes;
 }

@@ -20,7 +20,7 @@ using Values = std::vector<Value>;
 
 constexpr std::string_view kHeading =
     "# Written by `sluice setup`. Change it with `sluice config` or with an editor; see\n"
-    "# sluice.yaml(5). After a change of cards or memory, run `sluice setup` again.\n";
+    "# sluice.yaml(5). After a change of NICs or memory, run `sluice setup` again.\n";
 
 template <class T>
 Value scalar(const std::string& key, const T& value) {
@@ -43,7 +43,7 @@ Value map(std::string key, Values keys) {
 Result<config::Config> checked(const std::string& text, const std::string& file) {
   auto result = config::check_text(text, file);
   if (result.ok()) return std::move(result.config);
-  std::string message = "these options give no valid configuration:";
+  std::string message = "these options result in an invalid configuration:";
   for (const auto& wrong : result.diagnostics)
     message += fmt::format("\n{}: {}", wrong.key, wrong.message);
   return fail(ErrorCode::kInvalidArgument, std::move(message));
@@ -207,10 +207,11 @@ Result<std::string> text_for(const System& system, const Cards& cards, const Wis
   const auto wanted = checked(*fresh, wishes.file);
   if (!wanted) return std::unexpected(wanted.error());
   if (fulfils(*old, *wanted, wishes)) return *before;
-  return fail(ErrorCode::kAlreadyExists,
-              fmt::format("{} already describes another router. To replace its ports and cores, "
-                          "and keep all else, add --replace. To use it as it is, run: sluice setup",
-                          wishes.file));
+  return fail(
+      ErrorCode::kAlreadyExists,
+      fmt::format("{} already describes another router. To replace its ports and cores, and keep "
+                  "all other settings, add --replace. To use it as it is, run: sluice setup",
+                  wishes.file));
 }
 
 }  // namespace
@@ -244,7 +245,7 @@ Result<Configuration> configure(const System& system, const Cards& cards, const 
   if (!config && !result.is_changed()) {
     return fail(ErrorCode::kInvalidArgument,
                 config.error().message() +
-                    "\ncorrect the file, or begin anew with: sluice setup --replace --port ...",
+                    "\ncorrect the file, or start over with: sluice setup --replace --port ...",
                 ErrorSource::kConfig);
   }
   if (!config) return std::unexpected(config.error());

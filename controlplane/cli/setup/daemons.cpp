@@ -115,7 +115,7 @@ Status Daemons::wait_until_ready(const std::vector<pid_t>& spawned) {
     if (ready || waited == limit) return ready;
     if (auto ok = system_.check_interrupt(); !ok) return ok;
     if (std::ranges::any_of(spawned, [&](pid_t pid) { return system_.has_ended(pid); }))
-      return fail(ErrorCode::kUnavailable, "a daemon has ended");
+      return fail(ErrorCode::kUnavailable, "a daemon has exited");
   }
 }
 
@@ -182,7 +182,7 @@ Status Daemons::start_gateway() {
     if (system_.line(words[4]) == std::to_string(*pid)) return {};
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
-  return fail(ErrorCode::kUnavailable, "the gateway does not start; its log ends with:\n" +
+  return fail(ErrorCode::kUnavailable, "the gateway failed to start; its log ends with:\n" +
                                            last_lines(system_.machine().read(log), 4));
 }
 

@@ -67,13 +67,13 @@ Status take_card(System& system, const config::TakenCard& card, bool no_iommu) {
   const auto device = system.machine().pci_device(card.address);
   if (!device || !is_same_card(card, describe(system, *device))) {
     return fail(ErrorCode::kNotFound,
-                fmt::format("the card {} is no longer at {}; see `sluice setup --list`, name the "
-                            "right card in the configuration, and run: sluice setup",
+                fmt::format("the NIC {} is no longer at {}; see `sluice setup --list`, name the "
+                            "right NIC in the configuration, and run: sluice setup",
                             card.label(), card.address));
   }
   if (!device->iommu_group && !no_iommu) {
     return fail(ErrorCode::kUnavailable,
-                fmt::format("{} is not behind an IOMMU; see the ways out with: sluice setup",
+                fmt::format("{} is not behind an IOMMU; to see the alternatives, run: sluice setup",
                             card.label()));
   }
   const auto driver = prepare_driver(system, device->iommu_group.has_value());
@@ -81,7 +81,8 @@ Status take_card(System& system, const config::TakenCard& card, bool no_iommu) {
   if (auto ok = rebind(system, card.address, *driver); !ok) return ok;
   if (is_bound(system, card)) return {};  // a probe succeeds even if the driver refuses
   return fail(ErrorCode::kUnavailable,
-              fmt::format("{} does not accept {}; dmesg has the reason", *driver, card.label()));
+              fmt::format("the driver {} failed to bind {}; see dmesg for the reason", *driver,
+                          card.label()));
 }
 
 Status give_card_back(System& system, const config::TakenCard& card) {
@@ -94,9 +95,9 @@ Status give_card_back(System& system, const config::TakenCard& card) {
   }
   if (auto ok = rebind(system, card.address, {}); !ok) return ok;
   if (card.driver.empty() || driver_at(system, card.address) == card.driver) return {};
-  return fail(
-      ErrorCode::kUnavailable,
-      fmt::format("{} does not accept {} again; dmesg has the reason", card.driver, card.label()));
+  return fail(ErrorCode::kUnavailable,
+              fmt::format("the driver {} failed to rebind {}; see dmesg for the reason",
+                          card.driver, card.label()));
 }
 
 Status demand_iommu(System& system) {

@@ -87,22 +87,23 @@ class NeedsFinder {
     const std::string name(parsed ? parsed->name : config::interface_name_of(device));
     if (auto ok = add_link(name); !ok) return ok;
     const auto why = config::why_unusable(config::resolve_device(name, system_.machine()), mtu);
-    return why.empty() ? Status() : refuse(name + " works only through the kernel: " + why);
+    return why.empty() ? Status() : refuse(name + " works only with its kernel driver: " + why);
   }
 
   // The dataplane never starts on such an interface while the kernel has it.
   static Status check_lifeline(const Card& card) {
     if (!card.is_lifeline || card.is_taken) return {};
-    return refuse(fmt::format(
-        "{} {}, and would stay with its kernel driver, where the router does not use such an "
-        "interface; choose another one, or move route and sessions away first",
-        card.name, card.uses.front()));
+    return refuse(
+        fmt::format("{} {}, and would stay with its kernel driver. The router cannot share such an "
+                    "interface with the kernel; choose another one, or move the route and sessions "
+                    "off this interface first",
+                    card.name, card.uses.front()));
   }
 
   Status add_link(const std::string& name) {
     if (!system_.machine().has_interface(name) && find_card(cards_, name) == nullptr) {
       return fail(ErrorCode::kNotFound,
-                  fmt::format("this machine has no card {}; see: sluice setup --list", name));
+                  fmt::format("this machine has no NIC {}; see: sluice setup --list", name));
     }
     if (const Card* card = find_card(cards_, name)) {
       if (auto ok = check_lifeline(*card); !ok) return ok;
@@ -126,12 +127,12 @@ class NeedsFinder {
     const bool stays_as_it_is = card.is_taken && (has_left_kernel || !card.needs_vfio());
     if (!card.uses.empty() && !stays_as_it_is && !is_forced(card)) {
       return refuse(fmt::format(
-          "{0} {1}. {2} To take it anyway, name it again: --force {0}", card.name,
+          "{0} {1}. {2} To use it anyway, add: --force {0}", card.name,
           fmt::join(card.uses, ", and "),
           card.is_lifeline
-              ? "Without it, this machine can be reached only at the router's addresses, and from "
-                "other networks only with --default-route."
-              : "That would end."));
+              ? "Once the router owns this NIC, this machine can be reached only at the router's "
+                "addresses, and from other networks only with --default-route."
+              : "The host would lose this use of the NIC."));
     }
     needs_.has_cards = true;
     if (card.pci && card.needs_vfio()) add_to_record(*card.pci);
@@ -170,14 +171,14 @@ class NeedsFinder {
         continue;
       }
       return refuse(fmt::format(
-          "{} is in IOMMU group {} with {}, and only a whole group can leave the kernel. {}Move "
-          "the card to another slot, or use it slowly with --kernel-driver",
+          "{} is in IOMMU group {} with {}, and only a whole group can be bound to vfio-pci. "
+          "{}Move the NIC to another slot, or use --kernel-driver, which is slow",
           card.name, *group,
           fellow == nullptr ? fmt::format("{} ({})", other.address, other.driver)
                             : fmt::format("{} ({})", fellow->name, state_of(*fellow)),
           fellow == nullptr
               ? ""
-              : fmt::format("To take both, add --force {}. Otherwise: ", fellow->name)));
+              : fmt::format("To bind both, add --force {}. Otherwise: ", fellow->name)));
     }
     return {};
   }
@@ -193,13 +194,14 @@ class NeedsFinder {
       return {};
     }
     return refuse(fmt::format(
-        "{} is not behind an IOMMU, which keeps a card out of the memory of other programs. {}\n"
-        "  --kernel-driver  leave the card with its kernel driver, which is slow\n"
-        "  --no-iommu       do without, as is usual in a cloud's virtual machines",
+        "{} is not behind an IOMMU, which protects other programs' memory from the NIC's DMA. {}\n"
+        "  --kernel-driver  leave the NIC with its kernel driver, which is slow\n"
+        "  --no-iommu       run without an IOMMU, as is usual in a cloud's virtual machines",
         card.name,
-        is_asked_for ? "The kernel has found none: switch on VT-d or AMD-Vi in the firmware, or add"
-                     : "Add one of\n  --boot-loader    switch it on for the next boot; the "
-                       "firmware must have VT-d or AMD-Vi on"));
+        is_asked_for ? "The kernel found no IOMMU: enable VT-d or AMD-Vi in the firmware, or add"
+                     : "Add one of\n"
+                       "  --boot-loader    enable the IOMMU for the next boot; the firmware must "
+                       "have VT-d or AMD-Vi enabled"));
   }
 
   const System& system_;
@@ -231,8 +233,8 @@ Status check_sessions(const System& system, const config::Config& running,
         std::ranges::any_of(next.ports, is_same) && next.router.gateways == running.router.gateways;
     if (stays || has(forced, port.name)) continue;
     return refuse(fmt::format(
-        "{0} ssh session runs through the router's port {1}, and this machine may then be out of "
-        "reach. Log in another way, or to go on anyway, add: --force {1}",
+        "{0} ssh session runs through the router's port {1}, and this machine may become "
+        "unreachable. Log in another way, or to continue anyway, add: --force {1}",
         is_callers ? "your" : "an", port.name));
   }
   return {};

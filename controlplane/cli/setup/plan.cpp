@@ -88,7 +88,7 @@ class Planner {
     plan_.starts_after_reboot = needs->waits_for_iommu;
     for (const auto& member : needs->missing_members)
       plan_.notes.push_back(
-          fmt::format("The card {} is missing; its bond does without it.", member));
+          fmt::format("The NIC {} is missing; its bond runs without it.", member));
     if (needs->has_cards && next_.config.dataplane.huge_pages != config::HugePages::kOff)
       after_.pages = choose_pages(system_, next_.config, before_, running_ != 0);
     if (is_ours || after_.empty()) return {};
@@ -143,11 +143,10 @@ class Planner {
     if (can_isolate(system_, workers))
       words += fmt::format(" isolcpus={0} nohz_full={0} rcu_nocbs={0}", config::to_string(workers));
     if (!system_.machine().exists("/usr/sbin/update-grub")) {
-      return fail(
-          ErrorCode::kUnsupported,
-          "--boot-loader knows only GRUB, and update-grub is not installed; add this to the "
-          "kernel's command line yourself, and reboot: " +
-              words);
+      return fail(ErrorCode::kUnsupported,
+                  "--boot-loader supports only GRUB, and update-grub is not installed; add this to "
+                  "the kernel's command line yourself, and reboot: " +
+                      words);
     }
     const auto text = fmt::format("GRUB_CMDLINE_LINUX=\"$GRUB_CMDLINE_LINUX {}\"\n", words);
     if (text_of_file(system_, kGrubFile) != text) add(grub_change(system_, text));
@@ -197,14 +196,15 @@ class Planner {
       if (!system.machine().has_interface(link)) continue;
       if (takes_advertised_route(system, link) &&
           system.machine().writable(advertised_route_switch(link))) {
-        add({fmt::format("let {} take no default route from IPv6 router advertisements", link),
+        add({fmt::format("stop {} from accepting a default route from IPv6 router advertisements",
+                         link),
              {},
              [&system, link] { return refuse_advertised_route(system, link); },
              [&system, link] { return allow_advertised_route(system, link); }});
       }
       const auto flags = system.line("/sys/class/net/" + link + "/flags");
       if ((std::strtoul(flags.c_str(), nullptr, 16) & 1) != 0) continue;  // IFF_UP
-      add({"switch on " + link, {}, [&system, link] { return system.switch_on(link); }, {}});
+      add({"bring up " + link, {}, [&system, link] { return system.switch_on(link); }, {}});
     }
   }
 
@@ -302,7 +302,7 @@ class Planner {
     const bool gets_pass =
         !first_agents(config, wishes_.file).empty() && (!old || is_outdated(pass));
     if (gets_pass) {
-      add(secret_change(system_, pass, "a pass that may call all in the first tenant",
+      add(secret_change(system_, pass, "a pass that may call every service in the first tenant",
                         [&system = system_, config, path = wishes_.file] {
                           return first_pass(system, config, path);
                         }));
@@ -330,7 +330,7 @@ class Planner {
     const std::string& file = wishes_.file;
     if (std::ranges::none_of(next_.config.tenants, is_within) || !system_.all_can_read(file))
       return;
-    add({fmt::format("hide {}, which has keys, from the gateway and other users", file),
+    add({fmt::format("hide {}, which contains keys, from the gateway and other users", file),
          {},
          [&system = system_, file] { return system.hide_file(file); },
          {}});
@@ -359,8 +359,8 @@ Result<Plan> plan_undo(System& system, const std::string& file, const Words& for
   Plan plan;
   if (!taken->empty() && taken->config_file != file) {
     plan.notes.push_back(
-        fmt::format("The router of {0} keeps what it has. To undo that, too: "
-                    "sluice setup --undo --config {0}",
+        fmt::format("The router of {0} keeps its NICs and huge pages. To undo that, too: sluice "
+                    "setup --undo --config {0}",
                     taken->config_file));
     *taken = {};
   }
@@ -399,7 +399,7 @@ Result<Plan> plan_undo(System& system, const std::string& file, const Words& for
   // An orderly stop removes the footprint. This comes last, because it needs a valid file.
   if (daemons->running() < 2 &&
       system.machine().exists(plan.config.router.run_dir + "/dataplane.footprint")) {
-    plan.changes.push_back({"remove what the dataplane has left",
+    plan.changes.push_back({"remove what the dataplane has left behind",
                             {},
                             [&system, file] {
                               return system.must_run(
@@ -412,11 +412,12 @@ Result<Plan> plan_undo(System& system, const std::string& file, const Words& for
     change.take_back = nullptr;
   if (!taken->cards.empty()) {
     plan.notes.emplace_back(
-        "A card comes back without its addresses, unless a network manager sets them.");
+        "A NIC returns to the kernel without its addresses, unless a network manager sets them.");
   }
   if (is_configured && !plan.changes.empty()) {
     plan.notes.push_back(fmt::format(
-        "{}, the keys and the router's data stay; `sluice setup` starts it again.", file));
+        "{}, the keys and the router's data are kept; `sluice setup` starts the router again.",
+        file));
   }
   return plan;
 }
@@ -430,7 +431,7 @@ Result<Plan> plan_drop_ins(System& system, const std::string& file, const Taken&
   plan.changes = drop_in_changes(
       system, config::needed_drop_ins(config, file, taken.no_iommu, system.machine()), false);
   if (!plan.changes.empty())
-    plan.notes.emplace_back("This holds after: systemctl restart sluice-dataplane");
+    plan.notes.emplace_back("To apply this change, run: systemctl restart sluice-dataplane");
   std::ranges::move(store_mount_changes(system, config.store.directory),
                     std::back_inserter(plan.changes));
   return plan;
@@ -455,9 +456,9 @@ Status carry_out(System& system, const Plan& plan, const std::function<void(cons
       const Change& change = plan.changes[i];
       any = any || change.take_back;
       if (const auto ok = change.take_back ? change.take_back() : Status(); !ok)
-        remains += fmt::format("\ncould not take back '{}': {}", change.what, ok.error().message());
+        remains += fmt::format("\ncould not roll back '{}': {}", change.what, ok.error().message());
     }
-    if (remains.empty() && any) remains = "\nthe changes above were taken back";
+    if (remains.empty() && any) remains = "\nthe changes above were rolled back";
     return fail(ErrorCode::kUnavailable, made.error().message() + remains);
   }
   return {};

@@ -56,12 +56,12 @@ class Interview {
     if (text == kNoAnswer) return {};
     for (const auto& name : split(text, '+')) {
       const Card* card = find_card(cards_, name);
-      if (card == nullptr) return fmt::format("There is no card '{}'", name);
+      if (card == nullptr) return fmt::format("There is no NIC '{}'", name);
       if (has(chosen_, card->name)) return name + " already has a port";
       if (card->uses.empty() || has(wishes_.forced, card->name)) continue;
       const auto again = ask_(printable(
-          fmt::format("{} {}. To take it anyway, type its name again: ", name, state_of(*card))));
-      if (!again || trimmed(*again) != name) return name + " is left alone";
+          fmt::format("{} {}. To use it anyway, type its name again: ", name, state_of(*card))));
+      if (!again || trimmed(*again) != name) return name + " was skipped";
       wishes_.forced.push_back(card->name);
     }
     return {};
@@ -80,8 +80,8 @@ class Interview {
   bool ask_port() {
     const bool first = wishes_.ports.empty();
     const auto cards =
-        answer(first ? "Card for a port (A+B: a bond; none: only for programs on this host)"
-                     : "Card for another port",
+        answer(first ? "NIC for a port (A+B: a bond; none: only for programs on this host)"
+                     : "NIC for another port",
                first ? usual_card() : std::string(kNoAnswer),
                [this](const std::string& text) { return object_to_cards(text); });
     if (cards == kNoAnswer) return false;
@@ -95,23 +95,25 @@ class Interview {
                              [](const std::string& text) {
                                return must(config::kPortName.ok(text), config::kPortName.allowed);
                              });
-    answer("The router's address there, such as 10.0.0.1/24", "", [&](const std::string& text) {
-      auto port = parse_port(fmt::format("{}={},{}", name, cards, text));
-      const bool is_valid = port && std::ranges::all_of(port->addresses, [](const auto& address) {
-                              return parse_ip(split(address, '/')[0]).has_value();
-                            });
-      if (is_valid) wishes_.ports.push_back(std::move(*port));
-      return must(is_valid, "an address with the length of its prefix");
-    });
+    answer("The router's address on this port, such as 10.0.0.1/24", "",
+           [&](const std::string& text) {
+             auto port = parse_port(fmt::format("{}={},{}", name, cards, text));
+             const bool is_valid =
+                 port && std::ranges::all_of(port->addresses, [](const auto& address) {
+                   return parse_ip(split(address, '/')[0]).has_value();
+                 });
+             if (is_valid) wishes_.ports.push_back(std::move(*port));
+             return must(is_valid, "an address with a prefix length");
+           });
     return !ended_;
   }
 
   void ask_way() {
     const auto way = answer(
-        "This machine has no IOMMU that is switched on.\n"
-        "  1  leave the cards with their kernel driver: works at once, but is slow\n"
-        "  2  switch the IOMMU on in the boot loader: the router starts after a reboot\n"
-        "  3  do without: fast, but the cards can write to all memory\n"
+        "This machine has no enabled IOMMU.\n"
+        "  1  leave the NICs with their kernel driver: works at once, but is slow\n"
+        "  2  enable the IOMMU in the boot loader: the router starts after a reboot\n"
+        "  3  run without an IOMMU: fast, but the NICs can write to all memory\n"
         "Your choice",
         "1", [](const std::string& text) { return must(has({"1", "2", "3"}, text), "1, 2 or 3"); });
     wishes_.kernel_driver = way == "1";

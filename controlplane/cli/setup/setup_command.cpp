@@ -113,15 +113,15 @@ Result<bool> complete_wishes(const Context& c, const Cards& cards, bool is_confi
   const auto usable = [](const Card& card) { return card.is_free() || card.is_taken; };
   const auto card = std::ranges::find_if(cards, usable);
   if (card == cards.end() && !is_configured) {
-    if (!c.json) c.print("No card is free, so the router gets a port for programs on this host.\n");
+    if (!c.json) c.print("No NIC is free, so the router gets a port for programs on this host.\n");
     wishes.local = true;
     return false;
   }
   if (c.json || !c.environment.terminal || ::isatty(STDIN_FILENO) != 1) {
-    return wrong_usage(fmt::format(
-        "choose a card, as in --port agents={},10.0.0.1/24, or only a port for programs on this "
-        "host with --local",
-        card == cards.end() ? "eth1" : card->name));
+    return wrong_usage(
+        fmt::format("choose a NIC, as in --port agents={},10.0.0.1/24, or only a port for programs "
+                    "on this host with --local",
+                    card == cards.end() ? "eth1" : card->name));
   }
   const auto ok = ask_wishes(cards, [&](const auto& text) { return ask_user(c, text); }, wishes);
   return ok ? Result<bool>(true) : std::unexpected(ok.error());
@@ -234,7 +234,7 @@ Outcome run(Context& c, System& system) {
   const bool only_looks = c.args.has("list") || c.args.has("dry-run");
   if (!only_looks && ::geteuid() != 0) {
     return fail(ErrorCode::kPermissionDenied,
-                "only root can set up a router; use sudo, or only look with --list or --dry-run");
+                "only root can set up a router; use sudo, or preview with --list or --dry-run");
   }
   // systemd runs --at-boot while another setup waits for the start of the router.
   const auto turn = only_looks || c.args.has("at-boot") ? UniqueFd() : take_turn();
@@ -278,14 +278,15 @@ Outcome set_up(Context& c) {
   const bool starts = !c.args.has("list") && !c.args.has("undo") && !c.args.has("at-boot") &&
                       !c.args.has("dry-run") && !c.args.has("drop-ins");
   if (starts && ::access(config::path_of_program("sluice-dataplane").c_str(), X_OK) != 0) {
-    return fail(ErrorCode::kNotFound,
-                "this machine has only the command; a router also needs the package sluice");
+    return fail(
+        ErrorCode::kNotFound,
+        "this machine has only the command-line client; a router also needs the package sluice");
   }
   if (!c.args.has("config") && !c.args.has("list") &&
       config::lacks_kernel(c.environment.default_config)) {
-    return fail(
-        ErrorCode::kUnsupported,
-        "SLUICE_CONFIG names the router of 'sluice dev'; for a full one, unset the variable");
+    return fail(ErrorCode::kUnsupported,
+                "SLUICE_CONFIG points to the router of 'sluice dev'; to set up a production "
+                "router, unset the variable");
   }
   setup::ThisSystem system;
   return setup::run(c, system);

@@ -20,10 +20,9 @@ Status System::must_run(const Words& words, std::chrono::seconds limit) {
   const auto output = run(words, limit);
   if (!output) return std::unexpected(output.error());
   if (output->status == 0) return {};
-  return fail(
-      ErrorCode::kUnavailable,
-      fmt::format("'{}' {}: {}", fmt::join(words, " "),
-                  output->status ? "failed" : "did not end in time", last_lines(output->text, 5)));
+  return fail(ErrorCode::kUnavailable,
+              fmt::format("'{}' {}: {}", fmt::join(words, " "),
+                          output->status ? "failed" : "timed out", last_lines(output->text, 5)));
 }
 
 Status System::write_file(const std::string& path, const std::string& text, mode_t mode) const {

@@ -133,7 +133,7 @@ Status ThisSystem::switch_on(const std::string& interface) {
     if (ask_interface(interface, SIOCSIFFLAGS, request)) return {};
   }
   const int error = errno;
-  return cannot("switch on " + interface, error);
+  return cannot("bring up " + interface, error);
 }
 
 Result<config::CheckOutput> ThisSystem::run(const Words& words, std::chrono::seconds limit) {
@@ -173,7 +173,7 @@ Status ThisSystem::end(pid_t daemon) {
   }
   pollfd ended{process.get(), POLLIN, 0};
   if (::kill(daemon, SIGTERM) == 0 && ::poll(&ended, 1, kEndsWithinMs) > 0) return {};
-  return fail(ErrorCode::kTimeout, fmt::format("the router's process {} does not end", daemon));
+  return fail(ErrorCode::kTimeout, fmt::format("the router's process {} did not exit", daemon));
 }
 
 void ThisSystem::hold_interrupts(bool hold) {

@@ -20,7 +20,7 @@ std::string add_part(const std::string& part, PortWish& port) {
   if (equals != std::string::npos && std::ranges::find(kPortKeys, key) != kPortKeys.end()) {
     port.keys.emplace_back(key, part.substr(equals + 1));
   } else if (parse_ip(part)) {
-    return fmt::format("the address needs the length of its prefix, such as {}/{}", part,
+    return fmt::format("the address needs a prefix length, such as {}/{}", part,
                        part.contains(':') ? 64 : 24);
   } else if (equals == std::string::npos && part.contains('/')) {
     port.addresses.push_back(part);
@@ -42,9 +42,9 @@ Result<PortWish> parse_port(std::string_view text) {
   const Words parts = split(text, ',');
   const Words sides = split(parts[0], '=');
   if (sides.size() != 2 || sides[0].empty())
-    return wrong("must be NAME=CARD,ADDRESS, such as agents=eth1,10.0.0.1/24");
+    return wrong("must be NAME=NIC,ADDRESS, such as agents=eth1,10.0.0.1/24");
   PortWish port{.name = sides[0], .devices = split(sides[1], '+')};
-  if (has(port.devices, "")) return wrong("a card is missing");
+  if (has(port.devices, "")) return wrong("a NIC is missing");
   for (std::size_t i = 1; i < parts.size(); ++i) {
     if (const auto why = add_part(parts[i], port); !why.empty()) return wrong(why);
   }

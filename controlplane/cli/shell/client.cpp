@@ -94,7 +94,7 @@ Error error_of(const grpc::Status& status, const std::string& socket,
         "command",
         socket);
   } else if (text.empty()) {
-    text = "the control plane refused the request without giving a reason";
+    text = "the control plane rejected the request without giving a reason";
   }
   return {code, text, ErrorSource::kRemote, code == ErrorCode::kUnavailable};
 }

@@ -10,7 +10,7 @@ constexpr Option kGlobal[] = {
      "/run/sluice/api.sock"},
     {"config", "FILE", Form::kValue, Kind::kFile,
      "configuration file that provides the path of the socket and other defaults; default: the "
-     "variable SLUICE_CONFIG, or /etc/sluice/sluice.yaml"},
+     "environment variable SLUICE_CONFIG, or /etc/sluice/sluice.yaml"},
     {"json", "", Form::kFlag, Kind::kText, "print JSON instead of text"},
     {"timeout", "SECONDS", Form::kValue, Kind::kDuration, "how long to wait for an answer", "10"},
     {"no-color", "", Form::kFlag, Kind::kText, "print without colours"},

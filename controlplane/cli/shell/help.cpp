@@ -114,7 +114,8 @@ Outcome show_help(Context& c) {
     return wrong_usage(fmt::format("{}\nsee '{}'", args.error().message, args.error().help));
   }
   const std::size_t columns = c.environment.columns;
-  c.print(c.args.has("all") && args->noun.empty() ? help_of_all(columns) : help_for(*args, columns));
+  c.print(c.args.has("all") && args->noun.empty() ? help_of_all(columns)
+                                                  : help_for(*args, columns));
   return kDone;
 }
 

@@ -39,7 +39,8 @@ Result<Report> report_of(Context& c, const Request& request, const Doing& doing,
   if (!going) return std::unexpected(going.error());
   if (!done) return std::unexpected(done.error());
   if (!report) {
-    return fail(ErrorCode::kUnavailable, "the control plane ended the request without a report",
+    return fail(ErrorCode::kUnavailable,
+                "the control plane closed the request without sending a result",
                 ErrorSource::kRemote);
   }
   return *report;

@@ -225,18 +225,18 @@ Status check_replaceable(const fs::path& path) {
   if (got < 0) return config::file_error("cannot read", path.c_str());
   if (got == 0 || begins_like_backup({head.data(), static_cast<std::size_t>(got)})) return {};
   return fail(ErrorCode::kAlreadyExists,
-              path.string() + " exists and is not a backup, so it is kept; name a new file");
+              path.string() + " exists and is not a backup, so it is kept; specify a new file");
 }
 
 Status check_place(const Context& c, const fs::path& path) {
   std::error_code error;
   const auto there = fs::symlink_status(path, error);
   if (fs::exists(there) && !fs::is_regular_file(there))
-    return wrong_usage(path.string() + " exists and is not a regular file; name a new file");
+    return wrong_usage(path.string() + " exists and is not a regular file; specify a new file");
   if (auto ok = fs::exists(there) ? check_replaceable(path) : Status(); !ok) return ok;
   if (fs::exists(there) && !c.args.has("replace")) {
     return fail(ErrorCode::kAlreadyExists,
-                path.string() + " exists; name a new file, or add --replace");
+                path.string() + " exists; specify a new file, or add --replace");
   }
   if (fs::is_directory(path.parent_path(), error)) return {};
   return fail(ErrorCode::kNotFound,
@@ -251,8 +251,8 @@ Status check_no_store_is_replaced(const fs::path& path, const std::string& direc
   const auto old = BackupFile::open(path, [](std::uint64_t, std::uint64_t) {});
   if (old && std::ranges::count(old->list().files, Role::kStore, &SavedFile::role) == 0) return {};
   return fail(ErrorCode::kAlreadyExists,
-              fmt::format("{} has no store, and {} {} one, so it is kept; mount the store's disk, "
-                          "or name a new file",
+              fmt::format("{} has no store, and {} {} one, so that backup is not replaced; mount "
+                          "the store's disk, or specify a new file",
                           directory, path.string(), old ? "has" : "may have"));
 }
 
@@ -269,7 +269,8 @@ std::string saved_text(const Context& c, const std::string& path, const BackupLi
     return json.list("warnings", warnings).end_object().take();
   }
   return fmt::format(
-      "{}: router {}, {}\nIt has the configuration with its history, {} that it names, {}{}{}.\n"
+      "{}: router {}, {}\n"
+      "It contains the configuration with its history, {} that it refers to, {}{}{}.\n"
       "Keep it as secret as the router's keys, and on another machine.\n",
       printable(path), printable(list.router), bytes_text(bytes),
       counted(count(Role::kNamed), "file"), counted(count(Role::kDropIn), "drop-in"),

@@ -199,7 +199,7 @@ Result<std::uint64_t> check_whole(int file, const std::string& path, std::uint64
   const auto tail = part_of(file, path, end, size - end);
   if (!tail) return std::unexpected(tail.error());
   if (end < kBlock || !tail->starts_with(kHashName))
-    return refused(path, "is cut off, or its end is damaged; copy the backup again");
+    return refused(path, "is truncated, or its end is damaged; copy the backup again");
   Sha256State hash;
   std::uint64_t done = 0;
   const auto read = read_part(file, path, 0, end, [&](std::string_view piece) {
@@ -290,8 +290,8 @@ Result<BackupFile> BackupFile::open(const std::string& given, const BytesDone& p
   if (::fstat(file.get(), &about) != 0) return config::file_error("cannot open", path);
   if (S_ISDIR(about.st_mode)) {
     return refused(path,
-                   "is a directory, not a file of `sluice backup`; a directory of `sluice store "
-                   "backup` is restored by `sluice store restore`");
+                   "is a directory, not a file from `sluice backup`; a directory from `sluice "
+                   "store backup` is restored by `sluice store restore`");
   }
   const auto size = static_cast<std::uint64_t>(about.st_size);
   const auto bytes = check_whole(file.get(), path, size, progress);

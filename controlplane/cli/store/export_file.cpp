@@ -84,7 +84,7 @@ Status ExportFile::read_lines(const Take& take) const {
     const auto line = parse_export_line(number, text);
     if (!line && number == 1) return refused(kNoExport);
     if (!line)
-      return refused(fmt::format("is cut off or damaged in line {}; export it again", number));
+      return refused(fmt::format("is truncated or damaged in line {}; export it again", number));
     if (auto ok = take(*line); !ok) return ok;
   }
   return {};
@@ -100,21 +100,22 @@ Status ExportFile::read(const Take& take) const {
       if (line.text("version") != "1")
         return refused("was written by a later release of Sluice; install that release");
       if (line.text("tenant") == std::to_string(tenant_)) return {};
-      return refused(
-          fmt::format("is of tenant {0}, not {1}; if that is intended, add --from-tenant {0}",
-                      without_controls(line.text("tenant")), tenant_));
+      return refused(fmt::format(
+          "was exported from tenant {0}, not {1}; if that is intended, add --from-tenant {0}",
+          without_controls(line.text("tenant")), tenant_));
     }
-    if (has_ended) return refused(fmt::format("goes on after its end, in line {}", line.number));
+    if (has_ended)
+      return refused(fmt::format("has data after its end marker, in line {}", line.number));
     has_ended = line.text("end") == "true";
     if (!has_ended) {
       ++items;
       return take(line);
     }
     if (line.text("items") == std::to_string(items)) return {};
-    return refused(fmt::format("has {} items, but its last line names another number", items));
+    return refused(fmt::format("has {} items, but its last line gives a different count", items));
   });
   if (!read || has_ended) return read;
-  return refused(has_begun ? "is cut off; export it again" : "is empty; export it again");
+  return refused(has_begun ? "is truncated; export it again" : "is empty; export it again");
 }
 
 }  // namespace sluice::cli

@@ -56,15 +56,15 @@ void load_drop_ins(Restored& done) {
 void add_warnings(Restored& done) {
   const auto checked = config::check(done.file);
   for (const auto& wrong : checked.diagnostics | std::views::take(config::kMaxInError))
-    done.warnings.push_back("correct this before the start: " + to_string(wrong));
+    done.warnings.push_back("correct this before you start the router: " + to_string(wrong));
   if (!done.config.cluster.bind && !done.has_later_revocations) {
     done.warnings.emplace_back(
         "without a cluster, revocations made after the backup are lost; repeat them");
   }
   if (is_original_alive(done.config.cluster)) {
     done.warnings.emplace_back(
-        "the original seems to be running still, at the address that this router would take. Stop "
-        "it first, or give this one another router.name and other addresses");
+        "the original router seems to be still running, at the address that this router would use. "
+        "Stop it first, or give this one another router.name and other addresses");
   }
 }
 
@@ -89,7 +89,7 @@ void print_text(Context& c, const BackupList& list, const Restored& done) {
     text += fmt::format("{}: {}\n", c.paint.warn("warning"), printable(warning));
   const auto option = done.file == config::kDefaultPath ? "" : " --config " + printable(done.file);
   const std::string_view but = done.warnings.empty() ? "" : ", but see the warnings";
-  c.print(text + (is_dry ? fmt::format("The backup is whole{}. Nothing was changed.\n", but)
+  c.print(text + (is_dry ? fmt::format("The backup is intact{}. Nothing was changed.\n", but)
                          : fmt::format("Start the router with: sluice setup{}\n", option)));
 }
 
@@ -114,13 +114,13 @@ Result<RestoreWishes> wishes_of(const Context& c) {
   if (c.args.has("config")) wishes.file = std::filesystem::absolute(c.args.text("config"), error);
   if (!c.args.has("token-file")) return wishes;
   if (c.args.text("token-file") == "-" && c.args.text("FILE") == "-")
-    return wrong_usage("only the backup or the token can come from standard input");
+    return wrong_usage("the backup and the token cannot both come from standard input");
   const auto text = read_join_token(c.args.text("token-file"));
   auto token = text ? config::parse_join_token(*text) : std::unexpected(text.error());
   if (!token) return std::unexpected(token.error());
   if (token->keys.empty()) return wrong_usage("--token-file: the token has no keys");
   if (!token->tenants.empty())
-    c.environment.err("warning: only 'sluice cluster join' takes the tenants of a token\n");
+    c.environment.err("warning: only 'sluice cluster join' imports the tenants in a join token\n");
   wishes.keys = std::move(token->keys);
   return wishes;
 }

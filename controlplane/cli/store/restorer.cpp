@@ -168,7 +168,7 @@ class Restorer {
         history.record(unnamed_text_, {.time_ns = realtime_ns(),
                                        .by = kernel_user(),
                                        .how = "restore",
-                                       .comment = "router.name is that of the old host",
+                                       .comment = "router.name is the name of the old host",
                                        .text = {}});
   }
 
@@ -176,7 +176,7 @@ class Restorer {
     if (wishes_.keys.empty()) return {};
     const auto keys = std::ranges::find(done_.places, Role::kKeys, &Place::role);
     if (keys == done_.places.end())
-      return fail(ErrorCode::kNotFound, "the router of the backup is in no cluster with keys");
+      return fail(ErrorCode::kNotFound, "the backup contains no cluster keys to replace");
     keys->files.front().content = keys_text(wishes_.keys);
     return {};
   }
@@ -266,14 +266,14 @@ class Restorer {
     if (paths.empty() || wishes_.replace) return {};
     return fail(
         ErrorCode::kAlreadyExists,
-        fmt::format("{}; --replace keeps these under other names, and puts those of the backup in "
-                    "their place:{}",
-                    is_other_router()
-                        ? fmt::format("the backup is of the router {}, but this machine has the "
-                                      "router {}",
-                                      list().router, present_.value_or(done_.config).router.name)
-                        : "this machine already has files of a router",
-                    paths));
+        fmt::format(
+            "{}; --replace renames these files, and restores the backup's files in their place:{}",
+            is_other_router()
+                ? fmt::format("the backup is of the router {}, but this machine has the "
+                              "router {}",
+                              list().router, present_.value_or(done_.config).router.name)
+                : "this machine already has files of a router",
+            paths));
   }
 
   // If the owner cannot be set, the file belongs to the user of the command, without a group.
@@ -285,10 +285,10 @@ class Restorer {
     if (!is_given || !group) mode &= ~mode_t{070};
     if ((!is_given || !user || !group) && !like.path.empty() &&
         lost_owners_.insert(like.user + ":" + like.group).second) {
-      done_.warnings.push_back(fmt::format(
-          "files of {}:{}, such as {}, could not get that owner; if it is missing here, create it "
-          "and give them to it",
-          like.user, like.group, like.path));
+      done_.warnings.push_back(
+          fmt::format("cannot restore the owner {}:{} of some files, such as {}; if the user or "
+                      "group is missing on this machine, create it and chown the files",
+                      like.user, like.group, like.path));
     }
     if (::chmod(path.c_str(), mode) == 0) return {};
     return config::file_error("cannot set the mode of", path);
@@ -349,7 +349,7 @@ class Restorer {
       if (kept) {
         done_.notes.push_back(fmt::format("later revocations kept: {}", *kept));
       } else {
-        done_.warnings.push_back("the revocations of the present store could not be read: " +
+        done_.warnings.push_back("the revocations of the existing store could not be read: " +
                                  kept.error().message());
       }
     }

@@ -103,18 +103,18 @@ std::vector<Setting> settings_for(const Plan& plan) {
            : "one per agent, up to the maximum; give --hosts if agents share hosts"},
       {"dataplane", "groups", sizes.groups, "one per capability, plus a reserve of 1/16"},
       {"limits", "punts-per-second", sizes.punts_per_second,
-       "the default for so many agents: registrations and other requests"},
+       "the default for this many agents: registrations and other requests"},
       {"limits", "heartbeats-per-second", sizes.heartbeats_per_second,
-       "the default for so many agents: short heartbeats"},
+       "the default for this many agents: short heartbeats"},
       {"leases", "min-s", sizes.lease_s,
-       "the heartbeats of shorter leases would take too much of the control plane"},
+       "shorter leases would load the control plane with too many heartbeats"},
       {"leases", "default-s", sizes.default_lease_s,
        "the default, or min-s if that is longer; a dead agent is noticed after this and grace-s"},
       {"leases", "max-s", std::max(kLeaseMost, sizes.lease_s),
        "the default, or min-s if that is longer"},
       {"store", "lanes", std::uint64_t{plan.fleet.lanes}, "as given (--lanes), or the default"},
       {"store", "agents", sizes.agents,
-       "agents, plus 1/16 for agents that have left but whose leases have not ended"},
+       "agents, plus 1/16 for agents that have left but whose leases have not expired"},
       {"store", "base", plan.fleet.base, plan.fleet.base ? "the default" : "as given (--no-base)"},
   };
   if (plan.fleet.base) {
@@ -226,8 +226,8 @@ std::string render_caches(const Plan& plan, const Paint& paint) {
                with_commas(cache.entries),
                cache.expected_ratio ? fmt::format("{:.1f} %", 100 * *cache.expected_ratio) : "-"});
   }
-  return "\ncaches of each worker: routes (positive), ids without a route (negative), next members "
-         "of capabilities:\n\n" +
+  return "\ncaches of each worker: routes (positive), ids without a route (negative), next "
+         "replicas of capabilities:\n\n" +
          table.text(paint);
 }
 

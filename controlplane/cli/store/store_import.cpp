@@ -55,13 +55,13 @@ class TenantImport {
       c_.print(json.list("problems", problems_).end_object().take());
       return refused_ == 0 ? kDone : kFailed;
     }
-    c_.print(fmt::format("tenant {} has from the export: {}, {}, {}, {}\n", tenant_,
+    c_.print(fmt::format("imported into tenant {}: {}, {}, {}, {}\n", tenant_,
                          counted(agents_, "agent"), counted(selectors_, "selector"),
                          counted(addresses_, "address", "addresses"),
                          counted(revocations_, "revocation")));
     if (leases_ != 0)
-      c_.print(
-          fmt::format("left out: {} with a lease, to register here\n", counted(leases_, "agent")));
+      c_.print(fmt::format("left out: {} with a lease, which must register again at this router\n",
+                           counted(leases_, "agent")));
     if (dead_letters_ != 0)
       c_.print(fmt::format("left out: {}\n", counted(dead_letters_, "dead letter")));
     for (const std::string& problem : problems_)
@@ -172,7 +172,9 @@ class TenantImport {
     owner_ = id;
     owner_status_ = {};
     if (!agent) {
-      owner_status_ = fail(agent.error(), "repeat the import when the selector's agent is here");
+      owner_status_ =
+          fail(agent.error(),
+               "repeat the import when the selector's agent is registered at this router");
     } else if (agent->tenant() != tenant_) {
       owner_status_ = fail(ErrorCode::kAlreadyExists,
                            fmt::format("the selector's agent {} belongs to tenant {} here",
@@ -209,7 +211,9 @@ class TenantImport {
     if (!reply->error().empty()) return fail(ErrorCode::kUnavailable, reply->error());
     // An earlier release ignores the records, revokes the names anew, and lists them.
     if (!reply->revocations().empty())
-      refuse("this control plane is too old: it has revoked all as of now; see `sluice revoked`");
+      refuse(
+          "this control plane is too old to keep the times of imported revocations, so they also "
+          "cover credentials issued until now; see `sluice revoked`");
     revocations_ += lines_.size();
     return {};
   }

@@ -216,7 +216,7 @@ Outcome store_restore(Context& c) {
   if (std::error_code error; std::filesystem::is_regular_file(c.args.text("BACKUP"), error)) {
     return fail(ErrorCode::kNotFound,
                 c.args.text("BACKUP") +
-                    " is a file, not a directory of `sluice store backup`; a file of `sluice "
+                    " is a file, not a directory from `sluice store backup`; a file from `sluice "
                     "backup` is restored by `sluice restore`");
   }
   const auto directory = folder_of_store(c);

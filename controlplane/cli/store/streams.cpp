@@ -37,7 +37,7 @@ Result<UniqueFd> keep_in_memory(UniqueFd from, const std::string& name,
   auto input = InputFile::of(std::move(from), name, memory_bytes / 2 >> 20 << 20);
   if (!input) return std::unexpected(input.error());
   UniqueFd copy(::memfd_create("sluice-input", MFD_CLOEXEC));
-  if (!copy) return config::file_error("cannot keep", name);
+  if (!copy) return config::file_error("cannot buffer", name);
   std::string bytes;
   for (bool more = true, is_first = true; more;) {
     const auto read = input->append_to(bytes);
@@ -45,14 +45,14 @@ Result<UniqueFd> keep_in_memory(UniqueFd from, const std::string& name,
     more = *read;
     if (more && is_first && bytes.size() < kBeginningBytes) continue;
     if (std::exchange(is_first, false) && !may_be_right(bytes)) more = false;
-    if (write_all(copy.get(), bytes) != 0) return config::file_error("cannot keep", name);
+    if (write_all(copy.get(), bytes) != 0) return config::file_error("cannot buffer", name);
     bytes.clear();
   }
   return copy;
 }
 
 std::unexpected<Error> reader_left(const std::string& name) {
-  return fail(ErrorCode::kUnavailable, "the reader of " + name + " has ended too early");
+  return fail(ErrorCode::kUnavailable, "the reader of " + name + " closed the pipe too early");
 }
 
 }  // namespace
@@ -69,7 +69,8 @@ Result<UniqueFd> open_seekable(const std::string& path, bool (*may_be_right)(std
   if (!file || ::fstat(file.get(), &about) != 0) return config::file_error("cannot open", name);
   if (S_ISREG(about.st_mode) || S_ISDIR(about.st_mode)) return file;
   if (::isatty(file.get()) == 1)
-    return fail(ErrorCode::kInvalidArgument, name + " is a terminal; name a file, or use a pipe");
+    return fail(ErrorCode::kInvalidArgument,
+                name + " is a terminal; specify a file, or use a pipe");
   return streams::keep_in_memory(std::move(file), name, may_be_right);
 }
 
@@ -88,7 +89,8 @@ Result<OutputStream> OutputStream::open(const std::string& path) {
   struct stat about{};
   if (!file || ::fstat(file.get(), &about) != 0) return config::file_error("cannot open", name);
   if (::isatty(file.get()) == 1)
-    return fail(ErrorCode::kInvalidArgument, name + " is a terminal; name a file, or use a pipe");
+    return fail(ErrorCode::kInvalidArgument,
+                name + " is a terminal; specify a file, or use a pipe");
   // A shell makes files that all can read. Some file systems have no modes, so this may fail.
   if (S_ISREG(about.st_mode)) ::fchmod(file.get(), about.st_mode & S_IRWXU);
   std::signal(SIGPIPE, SIG_IGN);

@@ -49,7 +49,9 @@ Result<std::unique_ptr<sluice_message, FreeMessage>> request(const Context& c, s
                                                              std::string_view data) {
   const std::string to = c.args.text("DESTINATION");
   if (to.starts_with('*')) {
-    return wrong_usage("a request to all members gets several replies: put @ before a capability");
+    return wrong_usage(
+        "this command cannot send a request to all replicas: put @ before a capability to call one "
+        "replica");
   }
   sluice_call call{};
   call.size = sizeof call;

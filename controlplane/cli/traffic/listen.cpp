@@ -256,8 +256,7 @@ Outcome listen(Context& c) {
   if (!me) return std::unexpected(me.error());
   if (c.args.has("capability") && !c.args.has("no-answer")) {
     c.environment.err(
-        "warning: requests to these capabilities get their own data as the reply; --no-answer "
-        "prevents that\n");
+        "warning: requests to these capabilities are echoed back; --no-answer prevents that\n");
   }
   StopSignal stop;
   // Signals to scripts that the senders can be started.

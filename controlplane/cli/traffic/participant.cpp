@@ -199,7 +199,7 @@ Result<agent::Affected> Participant::affected(const std::vector<Id>& selectors,
   for (;;) {
     const std::uint64_t began_ns = monotonic_ns();
     auto found = outcome_of(session_.selectors().search(selectors, deadline_ns, began_ns),
-                            "looking for the agents that a record concerns");
+                            "looking for the agents whose selectors match a record");
     const std::uint64_t now_ns = monotonic_ns();
     if (found || !found.error().retryable() || now_ns >= deadline_ns ||
         now_ns - began_ns < agentlib::Selectors::kPatienceNs) {
@@ -400,7 +400,7 @@ void Participant::keep_up(std::uint64_t now_ns) {
 
 void Participant::follow_sealed() {
   const std::uint64_t dropped = driver_.engine().tally()[agentlib::Counter::kDroppedPost];
-  if (dropped != dropped_posts_) sealed_.last_error = "a member has not taken it";
+  if (dropped != dropped_posts_) sealed_.last_error = "a subscriber did not accept the message";
   sealed_.failed += dropped - std::exchange(dropped_posts_, dropped);
   while (const auto event = driver_.engine().take_event()) {
     if (event->kind != SLUICE_EVENT_DELIVERED && event->kind != SLUICE_EVENT_FAILED) continue;

@@ -50,9 +50,9 @@ Result<agent::Affected> publish(const Context& c, Participant& me, const Record&
     if (auto ok = me.receive(std::chrono::milliseconds(1)); !ok) return std::unexpected(ok.error());
   if (sealed.open + sealed.failed == 0) return found;
   return fail(ErrorCode::kUnavailable,
-              fmt::format("{} of {} sealed messages were not confirmed: {}",
+              fmt::format("{} of {} encrypted messages were not acknowledged: {}",
                           sealed.open + sealed.failed, messages.size(),
-                          sealed.failed == 0 ? "the time is up" : printable(sealed.last_error)),
+                          sealed.failed == 0 ? "timed out" : printable(sealed.last_error)),
               ErrorSource::kRemote, true);
 }
 

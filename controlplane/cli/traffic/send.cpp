@@ -242,7 +242,7 @@ Outcome send(Context& c) {
   if (!me) return std::unexpected(me.error());
   if (c.args.has("trace") && (*me)->must_seal()) {
     return fail(ErrorCode::kUnsupported,
-                "--trace follows a single datagram, and this agent must seal its messages; run "
+                "--trace follows a single datagram, and this agent must encrypt its messages; run "
                 "'sluice trace' on a router instead");
   }
   if (auto ok = (*me)->prepare(*to); !ok) return std::unexpected(ok.error());

@@ -178,8 +178,8 @@ Result<OwnAgent> own_agent(const Context& c, bool sends_data) {
   if (!options) return std::unexpected(options.error());
   if (identity->routers.empty()) {
     return wrong_usage(
-        "specify a router: --router ADDRESS, the line 'routers' in --file, or the variable "
-        "SLUICE_ROUTERS");
+        "specify a router: --router ADDRESS, the line 'routers' in --file, or the environment "
+        "variable SLUICE_ROUTERS");
   }
   if (!options->token && !(options->id && options->name.empty())) {
     const auto ok = agent::apply_pass(options->pass, options->name, options->tenant);
@@ -211,8 +211,8 @@ Result<OwnAgent> own_agent(const Context& c, bool sends_data) {
 Status check_agent_is_given(const Context& c) {
   if (c.args.has("file") || std::getenv(agent::kPassVariable) != nullptr) return {};
   return wrong_usage(
-      "specify the agent to act as: --file FILE, or the variable SLUICE_PASS; for 'sluice dev', "
-      "run: eval \"$(sluice dev --env)\"");
+      "specify the agent to act as: --file FILE, or the environment variable SLUICE_PASS; for "
+      "'sluice dev', run: eval \"$(sluice dev --env)\"");
 }
 
 UniqueFd wait_for_turn(const Context& c) {

@@ -34,7 +34,7 @@ is "and messages come back" "$(result '.latencies[0].received > 0')" true
 # ---- Other ends.
 check "a generator that fails is named" refused 'cannot run on core 1000' run --core 1000
 check "and leaves no agents" agents 1
-check "so do agents that the router refuses" refused 'refuses agents of the test' run --tenant 9
+check "so do agents that the router refuses" refused 'rejected the test agents' run --tenant 9
 check "frames must fit the ports" grep -q 'do not fit the MTU' <<<"$(run --sizes 106,2000 2>&1)"
 
 generates() { grep -qs '(sluice-loadtest) [RSD]' /proc/[0-9]*/stat; }

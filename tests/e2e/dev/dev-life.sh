@@ -86,7 +86,7 @@ is "and obeys SIGTERM there" "$exit_status" 0
 
 is "a daemon that ends takes the command with it" \
   "$(status_of dev -- sh -c 'kill -9 $(pgrep -P $PPID sluice-control); exec sleep 1000')" 1
-check "and its log is shown" grep -Pzq 'controlplane was ended by signal 9.*\n.*event=' "$work/said"
+check "and its log is shown" grep -Pzq 'controlplane was killed by signal 9.*\n.*event=' "$work/said"
 check "nothing is left of that" nothing_is_left
 
 for name in "$(printf 'long%.0s' {1..60})" "it's a, b: #c?"; do
@@ -105,7 +105,7 @@ refuses() {
 }
 start dev "${as_user[@]}" sluice dev --dir kept
 dev --dir kept --env --timeout 60 >/dev/null
-refuses "a used folder" 1 'already runs.*--dir' dev --dir kept -- true
+refuses "a used folder" 1 'already running.*--dir' dev --dir kept -- true
 refuses "a used port" 1 '7680.*in use.*--listen' dev
 check "the router that has them is unharmed" "${as_user[@]}" sluice ask @dev/echo --data hi --file kept/dev.agent
 stop dev

@@ -135,7 +135,7 @@ is "another host gets a reply, under any name" "$(status_for -H 'Host: sluice' h
 is "not from a foreign page" "$(status_for -H 'Origin: http://a.example' http://10.9.0.1:8080/any/dev/echo)" 403
 is "and not without the pass" "$(SLUICE_PASS='' status_for http://10.9.0.1:8080/any/dev/echo)" 401
 check "the command warns of plain HTTP" logged dev '^warning: .*plain HTTP'
-check "and so does doctor" says 'WARN  gateway: takes plain HTTP' s doctor
+check "and so does doctor" says 'WARN  gateway: accepts plain HTTP' s doctor
 is "another user asks through the shared folder" "$(setpriv --reuid 4711 --regid 4711 --clear-groups env -i \
   "$prefix/bin/sluice" ask @dev/echo --data hi --file /run/shared/dev.agent)" hi
 check "which only one router can have" says 'another router shares' s dev --share /run/shared -- true

@@ -30,7 +30,7 @@ check "one command saves the running router" save "$backup"
 is "only its owner can read the file" "$(stat -c %a "$backup")" 600
 is "tar can" "$(tar -xOf "$backup" keys/cluster.keys)" "$(cat $disk/state/cluster.keys)"
 check "nothing else is left" not compgen -G "$disk/state/sluice-backup-*"
-check "an earlier backup is not overwritten" refused 'exists; name a new file' save "$backup"
+check "an earlier backup is not overwritten" refused 'exists; specify a new file' save "$backup"
 check "--replace overwrites no other file" refused 'is not a backup' save "$file" --replace
 : >"$work/again"
 check "but an empty one" save "$work/again" --replace
@@ -47,7 +47,7 @@ save "$work/pipe" >"$work/out" &
 check "and from a named pipe" restore "$work/pipe" --dry-run
 check "whose writer succeeds" wait $!
 into() { save - | "$@"; return "${PIPESTATUS[0]}"; }
-check "a reader that ends early fails the backup" refused 'has ended too early' into dd bs=1 count=9 of=/dev/null
+check "a reader that ends early fails the backup" refused 'closed the pipe too early' into dd bs=1 count=9 of=/dev/null
 check "and no copy of the store stays" not compgen -G "$disk/state/sluice-backup-*"
 exec 9<>"$work/pipe"
 "$sluice" --config $file backup "$work/pipe" &
@@ -55,7 +55,7 @@ wait_for 20 read -r -t 0 -u 9
 kill -KILL $!
 check "nor after a kill" wait_for 20 not compgen -G "$disk/state/sluice-backup-*"
 exec 9<&-
-check "a stream that was cut off is refused" refused 'is cut off' restore - --dry-run < <(head -c -3000 "$backup")
+check "a stream that was cut off is refused" refused 'is truncated' restore - --dry-run < <(head -c -3000 "$backup")
 mv $disk/fleet "$work/fleet"
 echo 'no agent' >$disk/fleet
 check "a backup warns of a broken file" grep 'does not start.*fleet' <<<"$(save "$work/broken" 2>&1)"
@@ -65,20 +65,21 @@ check "and warns of them" grep 'does not start.*fleet' <<<"$(restore "$work/brok
 check "nothing is restored under a running control plane" refused 'control plane is running' restore "$backup" --replace
 in_host at-s unshare --mount bash -c 'mount -t tmpfs tmpfs "$0" && exec "$@"' $disk "$sluice" restore "$backup" \
   >"$work/beside" 2>&1
-check "a restore beside the original warns of it" grep 'the original seems to be running still' "$work/beside"
+check "a restore beside the original warns of it" grep 'the original router seems to be still running' "$work/beside"
 
 # ---- The disk is lost, and an agent is revoked meanwhile.
 kill9 r-cp
 check "a router that is stopped can be saved, too" save "$work/stopped.backup"
 mv $disk/state/store "$work/store"
 rm $disk/state/store.expected
-check "a backup without a store replaces none with one" refused 'has one, so it is kept' save "$backup" --replace
+check "a backup without a store replaces none with one" \
+  refused 'has one, so that backup is not replaced' save "$backup" --replace
 stop r-dp
 find $disk -mindepth 1 -delete
 ask_of s revoke --tenant one "$(agent eve)" --wait 0 >"$work/out" 2>&1 || true
 is_empty() { [ -z "$(ls -A "$disk")" ]; }
 head -c -3000 "$backup" >"$work/cut"
-check "a backup that was cut off is refused" refused 'is cut off' restore "$work/cut"
+check "a backup that was cut off is refused" refused 'is truncated' restore "$work/cut"
 sed 's/token-key-file/token-key-fi1e/' "$backup" >"$work/changed"
 check "so is one that was changed" refused 'is damaged: its checksum' restore "$work/changed"
 tar -cf "$work/other.tar" -C "$work" r.yaml

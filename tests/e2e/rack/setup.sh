@@ -33,7 +33,7 @@ kill -INT "${pid_of[setup]}"
 mv /var/log/sluice-dataplane.log /var/log/unread
 exec 5<>/var/log/unread
 collect setup 60
-check "Ctrl-C takes the changes back" logged setup 'were taken back'
+check "Ctrl-C takes the changes back" logged setup 'were rolled back'
 check "so that there is no configuration" not test -e /etc/sluice/sluice.yaml
 check "and no router" not ask status
 check "without a free card, setup starts a local router" says 0 'a first request was answered' setup
@@ -57,7 +57,8 @@ check "one with the default route is refused" says 1 'eth2 carries the default r
   setup --replace --port agents=eth2,10.0.0.1/24
 check "other ports need --replace" says 1 'add --replace' setup --port agents=eth1,10.0.0.1/24
 veth - sl-agents h1 in-the-way
-check "a router that cannot start is taken back" says 1 'were taken back' setup --replace --port agents=eth1,10.0.0.1/24
+check "a router that cannot start is taken back" \
+  says 1 'were rolled back' setup --replace --port agents=eth1,10.0.0.1/24
 ip link delete sl-agents
 check "and the old one runs again" gets local '[.ports[].name] | join(" ")' port list
 check "setup replaces the ports" says 0 'a first request was answered' setup --replace --port agents=eth1,10.0.0.1/24

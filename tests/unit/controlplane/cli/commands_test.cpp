@@ -490,9 +490,7 @@ TEST(CommandTable, EveryCommandHasATest) {
   std::vector<std::string> tested = {
       "cluster init", "cluster join", "config show", "trace", "ping", "send", "listen", "ask",
       "completion", "complete", "man", "store restore", "store estimate", "store export",
-      "store salvage", "rule list", "rule check", "rule test",
-      // help_test.cpp
-      "help",
+      "store salvage", "rule list", "rule check", "rule test", "help",
       // doctor_test.cpp and tests/integration/cli/commands.sh
       "doctor",
       // setup/ and tests/e2e/rack/setup.sh

@@ -104,9 +104,9 @@ TEST_F(DoctorHost, CardsInSlotsWithFewerLanesAndOnOtherNodes) {
   const auto found = check_cards(config_, host());
   ASSERT_EQ(found.size(), 2u);
   EXPECT_EQ(found[0].severity, Severity::kNote);
-  EXPECT_EQ(found[0].remedy, "install the card in a slot with 8 lanes");
+  EXPECT_EQ(found[0].remedy, "install the NIC in a slot with 8 lanes");
   EXPECT_EQ(found[1].severity, Severity::kHarms);
-  EXPECT_EQ(found[1].message, "the card is on NUMA node 1, but none of its workers is");
+  EXPECT_EQ(found[1].message, "the NIC is on NUMA node 1, but none of its workers is");
   // A virtual card, and a worker on its node.
   put(card + "max_link_width", "255");
   put("/sys/devices/system/node/node1/cpulist", "3,8-15");

@@ -79,8 +79,11 @@ TEST(HelpCommand, SuggestsSimilarCommands) {
 }
 
 TEST(HelpWrapping, EveryPageFitsAndLosesNothing) {
-  std::vector<std::vector<std::string>> pages = {{"help"}, {"help", "--all"}, {"config", "help"},
-      {"config", "help", "ports"}, {"config", "help", "ports.mtu"}};
+  std::vector<std::vector<std::string>> pages = {{"help"},
+                                                 {"help", "--all"},
+                                                 {"config", "help"},
+                                                 {"config", "help", "ports"},
+                                                 {"config", "help", "ports.mtu"}};
   for (const auto noun : nouns()) {
     pages.push_back({"help", std::string(noun)});
     for (const auto verb : verbs(noun))

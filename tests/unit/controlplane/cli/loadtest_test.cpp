@@ -143,7 +143,8 @@ TEST_F(LoadFiles, BadOptionsAreNamed) {
       {"agents --family 6", "--family: must be ipv4, ipv6, both"},
       {"agents --family ipv6 --to four", "port four has no IPv6 address"},
       {"agents --family both --from six", "port six has no IPv4 address"},
-      {"agents --family both --senders 1", "--senders: both families need at least 2"},
+      {"agents --family both --senders 1",
+       "--senders: must be at least 2 to use both IPv4 and IPv6"},
       {"agents --sender-hosts 253", "--sender-hosts: the subnet has room for 252 hosts"},
       {"agents --senders 60000 --sender-hosts 1", "1 hosts have room for 56024 senders"},
       {"agents --agents 64001 --hosts 1", "1 hosts have room for 64000 agents"},
@@ -153,7 +154,7 @@ TEST_F(LoadFiles, BadOptionsAreNamed) {
       {"pcap --other 101", "--other: must be a percentage"},
       {"pcap --address 10.2.0.1", "'10.2.0.1' is not an address of the port"},
       {"pcap --address router", "'router' is not an address of the port"},
-      {"pcap --address fd00:1::1", "no sender has the family of fd00:1::1"},
+      {"pcap --address fd00:1::1", "no sender has the address family of fd00:1::1"},
   };
   for (const auto& [line, error] : rows) {
     const Ran ran = run(line);

@@ -66,7 +66,7 @@ TEST_F(StoreCommands, AStreamWithoutReportFails) {
   router_.state().backup.pop_back();
   const auto ran = router_.run({"store", "backup", "/b"});
   EXPECT_EQ(ran.status, kFailed);
-  EXPECT_EQ(ran.err, "sluice: the control plane ended the request without a report\n");
+  EXPECT_EQ(ran.err, "sluice: the control plane closed the request without sending a result\n");
   router_.state().error = {grpc::ALREADY_EXISTS, "backup to /b: it is not empty"};
   EXPECT_EQ(router_.run({"store", "backup", "/b"}).err, "sluice: backup to /b: it is not empty\n");
 }

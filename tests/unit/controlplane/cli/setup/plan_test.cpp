@@ -110,7 +110,7 @@ TEST_F(SetupPlan, AFailureOfAnyActionLeavesTheMachineAsItWas) {
     system_.actions.clear();
     const auto error = set_up(wishes);
     if (error.empty()) break;
-    ASSERT_THAT(error, HasSubstr("were taken back")) << system_.actions[system_.fails_at];
+    ASSERT_THAT(error, HasSubstr("were rolled back")) << system_.actions[system_.fails_at];
     ASSERT_EQ(system_.state(), before) << system_.actions[system_.fails_at];
   }
   EXPECT_GE(system_.fails_at, 12);
@@ -124,7 +124,7 @@ TEST_F(SetupPlan, CtrlCDuringAnyActionLeavesTheMachineAsItWas) {
     system_.interrupted_at = at;
     const auto error = set_up(one_port_);
     if (error.empty()) break;
-    ASSERT_EQ(error, "interrupted\nthe changes above were taken back") << at;
+    ASSERT_EQ(error, "interrupted\nthe changes above were rolled back") << at;
     ASSERT_EQ(system_.state(), before) << at;
     ASSERT_FALSE(system_.is_running()) << at;
   }
@@ -223,7 +223,7 @@ TEST_F(SetupPlan, AMemberOnANodeWithoutWorkersGetsHugePagesThere) {
 }
 
 TEST_F(SetupPlan, ABondStartsWithoutAMissingCardAndGetsItWithoutAStop) {
-  EXPECT_THAT(set_up(wish({"up=eth1+eth9,10.0.0.1/24"})), HasSubstr("has no card eth9"));
+  EXPECT_THAT(set_up(wish({"up=eth1+eth9,10.0.0.1/24"})), HasSubstr("has no NIC eth9"));
   ASSERT_EQ(set_up(wish({"up=eth1+eth2,10.0.0.1/24"})), "");
   system_.reboot();
   const auto path = [&](const char* file) { return system_.machine().path(file); };

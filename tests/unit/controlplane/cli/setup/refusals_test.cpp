@@ -39,7 +39,7 @@ eth3          0000:04:00.0  ixgbe        25 Gbit/s  off      0  free, but withou
 eth4          0000:05:00.0  ixgbe        10 Gbit/s  up       0  is a member of bond0
 0000:07:00.0  0000:07:00.0  ixgbe                -  -        0  is not in this network namespace
 bond0         -             -            25 Gbit/s  up       -  only through the kernel
-off: a card shows its link once it is switched on: ip link set eth3 up
+off: a NIC reports its link state only when the interface is up: ip link set eth3 up
 )");
 }
 
@@ -131,8 +131,8 @@ TEST_F(SetupRefusals, MistakesInTheOptionsChangeNothing) {
   system_.add({.name = "", .driver = "nvme"});
   system_.add_interface("br0");
   const std::pair<Words, const char*> rows[] = {
-      {{"a=eth9,10.0.0.1/24"}, "has no card eth9"},
-      {{"a=0000:02:00.0,10.0.0.1/24"}, "has no card 0000:02:00.0"},
+      {{"a=eth9,10.0.0.1/24"}, "has no NIC eth9"},
+      {{"a=0000:02:00.0,10.0.0.1/24"}, "has no NIC 0000:02:00.0"},
       {{"a=eth1,10.0.0.1/24", "b=01:00.0,10.0.1.1/24"}, "eth1 is named twice"},
       {{"a=eth1,10.0.0.1/33"}, "ports[0].addresses"},
       {{"a=eth1,10.0.0.1/24,vlan=5000"}, "ports[0].vlan"},
@@ -206,7 +206,7 @@ TEST_F(SetupRefusals, TheBootLoaderSwitchesTheIommuOnForTheNextBoot) {
   system_.put("/proc/cmdline", "intel_iommu=on iommu=pt");
   EXPECT_FALSE(take_all(system_, taken()));
   EXPECT_EQ(system_.driver(1), "ixgbe") << "a card that vfio would refuse stays with its driver";
-  EXPECT_THAT(set_up(wish({})), HasSubstr("switch on VT-d"));
+  EXPECT_THAT(set_up(wish({})), HasSubstr("enable VT-d"));
   system_.join("0000:01:00.0", "3");
   EXPECT_TRUE(take_all(system_, taken()));
   EXPECT_EQ(system_.driver(1), "vfio-pci");
@@ -221,7 +221,7 @@ TEST_F(SetupRefusals, TheKernelCanKeepACardThatIsNoLifeline) {
   EXPECT_THAT(set_up(wishes_), HasSubstr("choose another one"));
   system_.erase("/proc/net/route");
   system_.put("/sys/class/net/eth1/flags", "0x1002");
-  EXPECT_THAT(changes(wishes_), Contains("switch on eth1"));
+  EXPECT_THAT(changes(wishes_), Contains("bring up eth1"));
   ASSERT_EQ(set_up(wishes_), "");
   EXPECT_EQ(written().ports[0].device, "net_af_packet0,iface=eth1");
   EXPECT_THAT(changes(wish({})), IsEmpty());

@@ -25,8 +25,8 @@ TEST(SetupOptions, APortHasCardsAddressesAndKeys) {
   EXPECT_THAT(parse_port("a=net_vhost0,iface=/run/x,10.0.0.1/24")->devices,
               ElementsAre("net_vhost0,iface=/run/x"));
   const std::pair<const char*, const char*> rows[] = {
-      {"eth1,10.0.0.1/24", "must be NAME=CARD,ADDRESS"},
-      {"a=eth1+,10.0.0.1/24", "a card is missing"},
+      {"eth1,10.0.0.1/24", "must be NAME=NIC,ADDRESS"},
+      {"a=eth1+,10.0.0.1/24", "a NIC is missing"},
       {"a=eth1", "address is missing"},
       {"a=eth1,10.0.0.1", "such as 10.0.0.1/24"},
       {"a=eth1,10.0.0.1/24,vlna=7", "'vlna=7' is neither"}};
@@ -88,7 +88,7 @@ TEST_F(SetupPrompts, ACardInUseIsAskedForTwiceAndAMissingIommuOnce) {
   ASSERT_TRUE(answer({"eth7", "eth0", "y", "eth0", "eth0", "up", "10.0.0.1/24", "eth0", "", "3",
                       "10.0.0.254", "lab"}))
       << asked_;
-  EXPECT_THAT(asked_, AllOf(HasSubstr("no card 'eth7'"), HasSubstr("eth0 is left alone"),
+  EXPECT_THAT(asked_, AllOf(HasSubstr("no NIC 'eth7'"), HasSubstr("eth0 was skipped"),
                             HasSubstr("eth0 already has a port")));
   EXPECT_THAT(wishes_.forced, ElementsAre("eth0"));
   EXPECT_THAT(wishes_.default_next_hops, ElementsAre("10.0.0.254"));
