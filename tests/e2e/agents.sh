@@ -3,6 +3,7 @@
 # that tell the truth, and a member that dies.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/router.sh"
+needs root
 echo_agent=$build/tests/unit/include/sdk/echo-agent
 
 write_router r <<<"$two_ports"

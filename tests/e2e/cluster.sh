@@ -31,6 +31,7 @@ side_by_side() {
 start_cluster() {
   local name number=0 keys=${2:-role: trunk}
   local sections=${3-$short_times}
+  needs tun
   read -ra routers <<<"$1"
   host switch
   switch link add trunks type bridge

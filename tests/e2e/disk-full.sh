@@ -3,6 +3,7 @@
 # when there is space again. A control plane can start in the meantime.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/router.sh"
+needs tun
 
 mkdir "$work/small"
 mount -t tmpfs -o size=256k tmpfs "$work/small"

@@ -2,6 +2,7 @@
 # Tests the harness of the scenarios: isolation, links, processes, waiting, and the report of failures.
 # shellcheck source=tests/support/netns.sh
 . "$(dirname "$0")/../support/netns.sh"
+needs tun
 
 # Files of the inner scenarios. Not under /run, because they have their own /run.
 inner_build=$build/meson-logs/e2e/harness-inner
@@ -93,6 +94,20 @@ inner empty <<'TEXT'
 finish
 TEXT
 is "a scenario without a check fails" "$inner_status" 1
+
+without_tun=$'mount -t tmpfs tmpfs /dev/net\nneeds tun'
+outcome() { echo "$inner_status $(tail -n 1 "$work/$1.out")"; }
+SLUICE_MAY_SKIP=1 inner skipped <<<"$without_tun"
+is "a scenario that lacks something may be skipped" "$(outcome skipped)" "0 1..0 # SKIP needs access to /dev/net/tun"
+SLUICE_MAY_SKIP='' inner lacking <<<"$without_tun"
+is "but only on request" "$(outcome lacking)" "1 Bail out! needs access to /dev/net/tun"
+SLUICE_MAY_SKIP=1 inner late <<<"check wrong false; $without_tun"
+is "and not after a check" "$inner_status" 1
+inner rooted <<<'needs root'
+is "a user namespace is not real root" "$(SLUICE_MAY_SKIP=1 unshare --map-root-user bash "$work/rooted.sh")" \
+  "1..0 # SKIP needs real root"
+check "a container without namespaces is named" grep '^1..0 # SKIP needs namespaces: unshare' \
+  <(SLUICE_MAY_SKIP=1 setpriv --bounding-set -sys_admin --inh-caps -all bash "$work/rooted.sh")
 
 inner killed <<'TEXT' &
 start left sleep 876543

@@ -5,6 +5,7 @@
 # orderly stop, and a start after kill -9. The dataplane has only the capabilities and system calls of its unit.
 # shellcheck source=tests/e2e/router.sh disable=SC2317,SC2016  # functions are called by name; the guest expands
 . "$(dirname "$0")/router.sh"
+needs root tun
 # shellcheck source=tests/support/guest_router.sh
 . "$source_root/tests/support/guest_router.sh"
 

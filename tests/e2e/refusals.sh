@@ -3,6 +3,7 @@
 # processes. (tests/integration/dataplane/refusals.sh tests the reasons on the machine one by one.)
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/router.sh"
+needs tun
 
 changed() { sed "$1" "$work/r.yaml" >"$work/changed.yaml"; }
 

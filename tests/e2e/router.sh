@@ -66,6 +66,7 @@ has_started() { [ "$(times_started "$1")" -gt "$2" ] || ! alive "$1"; }
 
 start_dataplane() {
   local before
+  needs tun
   before=$(times_started "$1-dp")
   start_in "${place_of[$1]:--}" "$1-dp" "$dataplane" --config "$work/$1.yaml"
   wait_for 20 has_started "$1-dp" "${before:-0}"

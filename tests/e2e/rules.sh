@@ -3,6 +3,7 @@
 # while messages flow. A program that hangs while it compiles the rules does not touch forwarding.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/router.sh"
+needs root
 
 # The dataplane starts the sluice-rules beside it: this one, which hangs, fails or waits while a file in $work exists.
 mkdir "$work/bin"

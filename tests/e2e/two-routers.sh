@@ -4,6 +4,7 @@
 # peers can be added and deleted by command; a killed router works again after its restart.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/router.sh"
+needs root
 
 # Router r runs in this namespace, router s on its own host. Agents: host h1 at r, host h2 at s. The trunk is a veth
 # pair, whose rings hold all messages of a check.

@@ -7,7 +7,7 @@
 
 controlplane=$(program sluice-controlplane)
 sluice=$(program sluice)
-command -v serf >/dev/null || { echo '1..0 # SKIP the Debian package serf is not installed'; finished=yes; exit 0; }
+command -v serf >/dev/null || cannot_run 'needs the Debian package serf'
 
 ip link add east type bridge
 ip link set east up

@@ -2,8 +2,8 @@
 # Sourced first by every end-to-end scenario. The scenario is started again inside mount, network, process and UTS
 # namespaces of its own: /run is empty and private, the only interface is lo, the host can be renamed, and when the
 # scenario ends, however it ends, the kernel ends every process in it and drops every interface and namespace it made.
-# So names can be plain ("h1", "router"), scenarios cannot disturb one another, and nothing leaks. Needs root; no NIC,
-# no huge pages.
+# So names can be plain ("h1", "router"), scenarios cannot disturb one another, and nothing leaks. Needs no NIC and no
+# huge pages. Without root, it uses a user namespace.
 #
 #   . "$(dirname "$0")/../support/netns.sh"
 #   host h1                                   # a network namespace with lo up
@@ -15,14 +15,34 @@
 #   is "the router ended cleanly" "$exit_status" 0
 #   finish
 #
+#   SLUICE_MAY_SKIP=1   skip a scenario that this machine cannot run; otherwise that is a failure
+#
 # Output is TAP. A command that fails outside check ends the scenario at once, with its place. On failure the
 # end of every log is shown, and all of $work is kept under the build directory (meson-logs/e2e/<scenario>).
 
 set -Eeuo pipefail
 
+# cannot_run REASON: ends a scenario for which the machine lacks something. TAP allows a skip only before all checks.
+cannot_run() {
+  trap - EXIT
+  if [ "${SLUICE_MAY_SKIP:-}" = 1 ] && [ "${checks:-0}" -eq 0 ]; then
+    echo "1..0 # SKIP $1"
+    exit 0
+  fi
+  echo "Bail out! $1"
+  exit 1
+}
+
 if [ "${SLUICE_SCENARIO:-}" != "$0" ] || [ "$$" -ne 1 ]; then
-  [ "$(id -u)" -eq 0 ] || { echo "Bail out! end-to-end scenarios need root"; exit 1; }
-  SLUICE_SCENARIO=$0 exec unshare --mount --net --pid --uts --fork --kill-child --mount-proc -- bash "$0" "$@"
+  isolated=(unshare --mount --net --pid --uts --fork --kill-child --mount-proc)
+  if [ "$EUID" -ne 0 ]; then
+    isolated+=(--user --map-root-user)
+    PATH+=:/usr/sbin:/sbin
+  fi
+  # Some machines grant the namespaces, but no privileges in them.
+  obstacle=$("${isolated[@]}" -- sh -c 'mount -t sysfs sysfs /sys && ip link set dev lo up' 2>&1) ||
+    cannot_run "needs namespaces: ${obstacle%%$'\n'*}"
+  SLUICE_SCENARIO=$0 exec "${isolated[@]}" -- bash "$0" "$@"
 fi
 unset SLUICE_SCENARIO
 
@@ -76,6 +96,22 @@ trap leave EXIT
 trap 'failed_at="at ${BASH_SOURCE[0]##*/}:$LINENO: $BASH_COMMAND"' ERR
 # The first process of a namespace ignores signals that it does not handle.
 trap 'failed_at="by a signal"; exit 1' INT TERM
+
+# needs tun|root...: call it before the first check. Real root is needed to act as another user, as tcpdump does, and
+# for what the kernel does not grant to a user namespace.
+needs() {
+  local what users
+  for what in "$@"; do
+    case $what in
+      tun) { [ -c /dev/net/tun ] && true <>/dev/net/tun; } 2>/dev/null || cannot_run "needs access to /dev/net/tun" ;;
+      root)
+        read -r _ _ users </proc/self/uid_map
+        [ "$users" -gt 1 ] || cannot_run "needs real root"
+        ;;
+      *) bail "needs: unknown requirement $what" ;;
+    esac
+  done
+}
 
 # program NAME: the path of a program in the build directory.
 program() {

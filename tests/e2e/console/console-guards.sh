@@ -4,6 +4,7 @@
 # user, with a file for the secret.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../router.sh"
+needs root
 # shellcheck source=tests/e2e/console/browser.sh
 . "$(dirname "$0")/browser.sh"
 

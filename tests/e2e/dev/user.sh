@@ -7,6 +7,7 @@
 
 # shellcheck source=tests/support/netns.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../../support/netns.sh"
+needs root
 
 prefix=/run/usr
 home=/run/home

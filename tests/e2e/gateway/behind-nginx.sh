@@ -6,6 +6,7 @@ modules=$("$(dirname "$0")/../../../scripts/npm-modules" "$(dirname "$0")/../../
 sdk=$("$(dirname "$0")/../../../scripts/npm-modules" --sdk) || exit 1
 # shellcheck source=tests/e2e/gateway/bridges.sh
 . "$(dirname "$0")/bridges.sh"
+needs root
 mkdir "$work/node_modules"
 ln -s "$modules"/* "$sdk/sluice-agent" "$work/node_modules"
 server=$(script_with_modules "$modules" ../../interop/a2a/server.mjs)

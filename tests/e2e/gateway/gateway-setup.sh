@@ -3,6 +3,7 @@
 # configuration by command; and scripts/quickstart --gateway.
 # shellcheck source=tests/e2e/gateway/gateway.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/gateway.sh"
+needs root tun
 
 # The usual paths, but only this scenario sees what it writes to them.
 for folder in etc var/lib var/log; do

@@ -3,6 +3,7 @@
 # library hands to the kernel joined, and after a kill. The interface's XDP program goes with the port.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../router.sh"
+needs root
 mount -t bpf bpf /sys/fs/bpf
 for n in 1 2; do
   host "h$n"

@@ -3,6 +3,7 @@
 # meanwhile; and the next one removes nothing that others own or use.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../router.sh"
+needs root
 mkdir /run/sockets
 for n in 1 2; do veth - "eth$n" - "far$n"; done
 vhost='net_vhost0,iface=/run/sockets/vhost'

@@ -4,6 +4,7 @@
 # without a member, and takes that when it comes.
 # shellcheck source=tests/e2e/rack/switch.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/switch.sh"
+needs root
 
 start_switch
 for n in 1 2 3; do cable "$n"; done

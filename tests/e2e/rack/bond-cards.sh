@@ -3,6 +3,7 @@
 # and takes the other when that comes. Then a cable is pulled and returns. LONG=1 also limits the pause to 1 s.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../router.sh"
+needs root tun
 # shellcheck source=tests/support/guest_router.sh
 . "$source_root/tests/support/guest_router.sh"
 

@@ -3,6 +3,7 @@
 # other a virtual function with a VLAN. The guest's kernel has that card, and resets the function as a host would.
 # shellcheck source=tests/e2e/router.sh disable=SC2317,SC2016  # functions are called by name; the guest expands
 . "$(dirname "$0")/../router.sh"
+needs root tun
 # shellcheck source=tests/support/guest_router.sh
 . "$source_root/tests/support/guest_router.sh"
 

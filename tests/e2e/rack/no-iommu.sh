@@ -3,6 +3,7 @@
 # with the drop-in that `sluice setup` chooses there it forwards.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../router.sh"
+needs root tun
 # shellcheck source=tests/support/guest_router.sh
 . "$source_root/tests/support/guest_router.sh"
 

@@ -3,6 +3,7 @@
 # Linux name; what config check says about devices; the report; and --undo.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../router.sh"
+needs root tun
 
 # The usual paths, but only this scenario sees what it writes to them.
 for folder in etc var/lib var/log; do

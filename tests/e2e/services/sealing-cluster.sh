@@ -3,6 +3,7 @@
 # a capture has no payload. One router's voucher holds at another.
 # shellcheck source=tests/e2e/cluster.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../cluster.sh"
+needs root
 # shellcheck source=tests/e2e/services/calls.sh
 . "$(dirname "$0")/calls.sh"
 sealing=(/usr/bin/python3 "$source_root/tests/e2e/services/sealing.py")

@@ -4,6 +4,7 @@
 # load runs for 20 s in each state.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../router.sh"
+needs root
 # shellcheck source=tests/e2e/services/calls.sh
 . "$(dirname "$0")/calls.sh"
 service=(/usr/bin/python3 "$source_root/tests/e2e/services/service.py")

@@ -3,6 +3,7 @@
 # api.secrets-need-root keeps secrets from api.group, also by way of a rollback.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../router.sh"
+needs root tun
 
 touch /run/sluice-command
 mount --bind "$sluice" /run/sluice-command

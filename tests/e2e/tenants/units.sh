@@ -3,6 +3,7 @@
 # that needs more gets it from `sluice setup --drop-ins`, as an upgrade of the package runs it.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../router.sh"
+needs root tun
 # shellcheck source=tests/support/systemd.sh
 . "$source_root/tests/support/systemd.sh"
 

@@ -5,6 +5,7 @@
 # shellcheck disable=SC2016,SC2317
 # shellcheck source=tests/support/netns.sh
 . "$(dirname "$0")/../../support/netns.sh"
+needs root tun
 
 sluice=$(program sluice)
 core=$(taskset -cp $$ | sed 's/.*[ ,-]//')

@@ -3,6 +3,7 @@
 # af_packet, the router's kernel also answers through the port.
 # shellcheck source=tests/support/netns.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../../support/netns.sh"
+needs tun
 
 dataplane=$(program sluice-dataplane)
 run_with() {

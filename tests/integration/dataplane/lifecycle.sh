@@ -4,6 +4,7 @@
 # dataplane hardly uses the CPU.
 # shellcheck source=tests/support/netns.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../../support/netns.sh"
+needs tun
 
 run_dir=/run/sluice
 dataplane=$(program sluice-dataplane)

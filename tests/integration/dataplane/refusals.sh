@@ -3,6 +3,7 @@
 # A mistake on the command line gives status 2. Each case is a small change to a configuration that works.
 # shellcheck source=tests/support/netns.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../../support/netns.sh"
+needs root tun
 
 dataplane=$(program sluice-dataplane)
 

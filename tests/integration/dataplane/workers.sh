@@ -3,12 +3,9 @@
 # a queue for each worker. The kernel must answer through both ports, whichever worker gets a frame.
 # shellcheck source=tests/support/netns.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../../support/netns.sh"
+needs tun
 
-if [ "$(nproc)" -lt 2 ]; then
-  echo "1..0 # SKIP needs two cores"
-  finished=yes
-  exit 0
-fi
+[ "$(nproc)" -ge 2 ] || cannot_run "needs two cores"
 cat >"$work/router.yaml" <<YAML
 router: {name: r1, run-dir: /run/sluice}
 dataplane:
