@@ -15,9 +15,13 @@ switch() { ip -n switch "$@"; }
 routers=()
 dataplane_lines=()  # of each router's configuration, for write_router
 dead_after_ms=      # empty: the default
+cluster_keys=       # further keys of the section cluster, each after a comma
 more_ports=         # lines for further ports of each router
 short_times='leases: {default-s: 5, min-s: 1, grace-s: 1, restart-grace-s: 2}
 store: {base-delta-max: 1, base-interval-s: 0}'
+# With these, no lease expires while a check waits.
+# shellcheck disable=SC2034  # for scenarios
+long_leases=${short_times/default-s: 5/default-s: 600}
 
 # side_by_side: call it before start_cluster, unless the scenario runs alone. Routers then bear a busy machine, and
 # idle workers look at their AF_PACKET ports less often, which saves each about a twentieth of a core.
@@ -54,7 +58,7 @@ ports:
 $(port "$number")
 $more_ports
   - {name: core, device: "net_af_packet0,iface=core-$name", $keys, addresses: [192.0.2.$number/24]}
-cluster: {bind: 0.0.0.0, join: [192.0.2.1], profile: local${dead_after_ms:+, dead-after-ms: $dead_after_ms}}
+cluster: {bind: 0.0.0.0, join: [192.0.2.1], profile: local${dead_after_ms:+, dead-after-ms: $dead_after_ms}$cluster_keys}
 $sections
 $tenants
 YAML
@@ -74,6 +78,16 @@ YAML
 agrees() {
   ask_of "$1" cluster check &&
     [ "$(get_of "$1" '[.routers[] | select(.complete)] | length' cluster check)" = $((${#routers[@]} - 1)) ]
+}
+
+# wait_crossed: as wait_handled, for all hosts and all running routers. The second round is for notices.
+wait_crossed() {
+  local n
+  for n in "${!routers[@]}" "${!routers[@]}"; do
+    alive "${routers[n++]}-dp" || continue
+    wait_handled "${host_of[$n]:-h$n}" "10.77.$n.1"
+    wait_handled "${place_of[${routers[0]}]:--}" "192.0.2.$n"
+  done
 }
 
 # ---- Agents at any of the routers.

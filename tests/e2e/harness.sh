@@ -8,12 +8,13 @@ needs tun
 inner_build=$build/meson-logs/e2e/harness-inner
 rm -rf "$inner_build"
 mkdir -p "$inner_build"
+ln -s "$build"/{controlplane,dataplane} "$inner_build"
 
 # inner NAME: runs the text on stdin as a separate scenario; output in $work/NAME.out, status in $inner_status.
 inner_status=
 inner() {
   {
-    printf '. "%s/tests/support/netns.sh"\n' "$source_root"
+    printf '. "%s/tests/%s"\n' "$source_root" "${library:-support/netns.sh}"
     cat
   } >"$work/$1.sh"
   inner_status=0
@@ -49,9 +50,19 @@ is "killed by SIGKILL" "$exit_status" 137
 
 (sleep 0.3; touch "$work/there") &
 check "wait_for succeeds when the condition becomes true" wait_for 5 test -e "$work/there"
+# lint: allow limit: it is the subject
 check "wait_for fails after the time limit" not wait_for 1 false
+(sleep 0.3; echo new >"$work/there") &
+becomes "becomes waits for a value" new cat "$work/there"
+check "the output of a failed command does not count" not prints '' false
+check "before_expiry waits, too" before_expiry test -e "$work/there"
+start sleeper sleep 1000
+began_ms=$(now_ms)
+SLUICE_PAUSE=1 kill9 sleeper
+check "the pause mode delays a kill" test $(($(now_ms) - began_ms)) -ge 1500
 start stubborn bash -c 'trap "" TERM; echo up; while :; do sleep 0.05; done'
 wait_for 5 logged stubborn up
+# lint: allow limit: it is the subject
 check "a process that ignores SIGTERM is reported and killed" not stop stubborn TERM 1
 check "it is not running any more" not pgrep -f 'trap "" TERM'
 
@@ -73,6 +84,10 @@ is "a failed check fails the scenario" "$inner_status" 1
 check "the output names the check" grep -qx 'not ok 1 - wrong' "$work/bad.out"
 check "logs are shown" grep -q '^#   some words' "$work/bad.out"
 check "logs are kept" grep -qx 'some words' "$inner_build/meson-logs/e2e/bad/router.log"
+
+inner other <<<'patience_s=1; becomes "value" new echo old; finish'
+is "a value that never comes fails the scenario" "$inner_status" 1
+check "the output has the last value" grep -q "got 'old', wanted 'new'" "$work/other.out"
 
 inner early <<'TEXT'
 check "fine" true
@@ -118,6 +133,24 @@ wait_for 10 test -e "$inner_build/up"
 unsharer=$(pgrep -f "unshare .*killed.sh" | head -n 1)
 kill -KILL "$unsharer"
 check "a scenario killed from outside leaves no process" wait_for 5 not pgrep -f 'sleep 876543'
+
+library=e2e/cluster.sh inner stream <<'TEXT'
+side_by_side
+start_cluster 'r s' 'role: trunk' "$long_leases"
+listen_at h2 bob 10.77.2.1 s
+wait_for agrees r
+wait_for ask route lookup "$(agent bob)"
+start_stream h1 ann 10.77.1.1 bob --rate 200
+stop_stream h1 ann 10.77.1.1
+wait_crossed
+stop bob
+is "all arrive" "$(report bob ".received == $sent and .received >= 50")" true
+start_stream h1 ann 10.77.1.1 ann --rate 200
+kill9 ann
+stop_stream h1 ann 10.77.1.1
+TEXT
+check "a stream flows until it is stopped, and is counted" grep -x 'ok 1 - all arrive' "$work/stream.out"
+check "one that has ended early is noticed" grep '^Bail out! .*ended before it was stopped' "$work/stream.out"
 
 rm -rf "$inner_build"
 finish

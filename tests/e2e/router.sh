@@ -157,7 +157,7 @@ start_signer() {
 # wait_gone SHORT: a command may end before the router has its last request. This waits until the agent is unregistered,
 # also in the store.
 wait_gone() {
-  wait_for 10 gets 0 "[.agents[]? | select(.name == \"$(agent "$1")\")] | length" agent list &&
+  before_expiry gets 0 "[.agents[]? | select(.name == \"$(agent "$1")\")] | length" agent list &&
     wait_for 10 gets 0 .store.waiting status
 }
 
@@ -198,13 +198,34 @@ send_as() {
 }
 # collect NAME [SECONDS]: waits for the end of a process and sets $exit_status.
 collect() {
-  wait_for "${2:-10}" not alive "$1"
+  wait_for "${2:-$patience_s}" not alive "$1"
   exit_status=0
   wait "${pid_of[$1]}" 2>/dev/null || exit_status=$?
   unset "pid_of[$1]"
 }
 # report NAME JQ-FILTER: applies the filter to the JSON output of the process.
 report() { query "$2" "$work/$1.json"; }
+
+# A stream flows until it is stopped, so it outlasts whatever the script does meanwhile.
+endless=(--count 1000000000)
+# start_stream HOST SHORT ROUTER-ADDRESS TO [OPTION...]: returns when router r forwards messages.
+start_stream() {
+  start_send "$@" "${endless[@]}"
+  wait_flowing
+}
+# wait_flowing [MESSAGES [COUNTER [ROUTER]]]: waits until the router has forwarded so many more.
+wait_flowing() {
+  local sum="[.ports[].counters.${2:-forwarded}] | add" before
+  before=$(get_of "${3:-r}" "$sum" stats)
+  wait_for prints true get_of "${3:-r}" "$sum >= $((before + ${1:-50}))" stats
+}
+# stop_stream HOST SHORT ROUTER-ADDRESS: returns when the router has handled its last message. Sets $sent.
+stop_stream() {
+  alive "$2" || bail "the stream of $2 has ended before it was stopped"
+  stop "$2"
+  wait_handled "$1" "$3"
+  sent=$(report "$2" .sent)
+}
 
 # ping_as HOST SHORT ROUTER-ADDRESS TO [OPTION...]: TO is an agent's short name or router/NAME.
 ping_as() {
@@ -254,7 +275,7 @@ no_leak() {
   [ "$now" -ge $(($1 - ${2:-64})) ]
 }
 # refused TEXT COMMAND...: succeeds if the command exits with status 1 and its output contains TEXT (an extended regular
-# expression). A program, but not a function, is limited to 20 seconds.
+# expression). A program, but not a function, is limited to 60 seconds.
 refused() {
   local text=$1 status=0
   shift

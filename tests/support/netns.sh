@@ -16,6 +16,7 @@
 #   finish
 #
 #   SLUICE_MAY_SKIP=1   skip a scenario that this machine cannot run; otherwise that is a failure
+#   SLUICE_PAUSE=1      pause for 1.5 s before each stop and kill9, to expose a script that races with its processes
 #
 # Output is TAP. A command that fails outside check ends the scenario at once, with its place. On failure the
 # end of every log is shown, and all of $work is kept under the build directory (meson-logs/e2e/<scenario>).
@@ -52,6 +53,9 @@ scenario=$(basename "$0" .sh)
 # All that the scenario writes; files that a process logs to are $work/<name>.log.
 work=/run/scenario
 
+# The one limit for all that must succeed. It costs time only when a scenario fails.
+patience_s=60
+
 declare -A pid_of=()
 checks=0
 failures=0
@@ -64,6 +68,7 @@ mount -t tmpfs -o size=1g,mode=755 tmpfs /run
 # The file system view of interfaces must be this namespace's.
 mount -t sysfs sysfs /sys
 mkdir -p "$work" /run/netns
+mkfifo /run/.silence
 ip link set dev lo up
 
 note() { printf '%s\n' "$*" | sed 's/^/# /'; }
@@ -198,8 +203,9 @@ alive() { [ -n "${pid_of[$1]:-}" ] && kill -0 "${pid_of[$1]}" 2>/dev/null; }
 # stop NAME [SIGNAL] [SECONDS]: ends it and leaves its status in $exit_status. Fails when it does not end in time;
 # it is killed then.
 stop() {
-  local name=$1 signal=${2:-TERM} seconds=${3:-10} pid=${pid_of[$1]:-} in_time=yes
+  local name=$1 signal=${2:-TERM} seconds=${3:-$patience_s} pid=${pid_of[$1]:-} in_time=yes
   [ -n "$pid" ] || bail "stop: no process $name"
+  [ "${SLUICE_PAUSE:-}" != 1 ] || rest_ms 1500
   kill "-$signal" "$pid" 2>/dev/null || true
   if ! poll "$seconds" not alive "$name"; then
     in_time=no
@@ -223,10 +229,19 @@ now_ms() { echo $((${EPOCHREALTIME/[.,]/} / 1000)); }
 
 # ---- Waiting: always for a condition.
 
-# poll SECONDS COMMAND...: tries until it succeeds; fails after SECONDS. A try counts for two at most: while the whole
-# machine stands still (suspended, or frozen for a measurement) what is waited for cannot come about. The pause between
-# tries is 10 to 250 ms: short after a cheap try and at the beginning, so that waiting leaves the processors to others.
+# rest_ms MILLISECONDS: as sleep, without the cost of a process.
+rest_ms() {
+  local seconds
+  printf -v seconds '%d.%03d' $(($1 / 1000)) $(($1 % 1000))
+  read -r -t "$seconds" _ <>/run/.silence || true
+}
+
+# poll [SECONDS] COMMAND...: tries until it succeeds; fails after $patience_s. Give SECONDS only if the limit is the
+# subject of the check. A try counts for two seconds at most: while the whole machine stands still (suspended, or frozen
+# for a measurement) what is waited for cannot come about. The pause between tries is 10 to 500 ms: short after a cheap
+# try and at the beginning, so that waiting leaves the processors to others.
 poll() {
+  [[ $1 == [0-9]* ]] || set -- "$patience_s" "$@"
   local limit_ms=$(($1 * 1000)) waited_ms=0 pause_ms=0 before_us took_ms
   shift
   before_us=${EPOCHREALTIME/[.,]/}
@@ -237,20 +252,33 @@ poll() {
     [ "$waited_ms" -lt "$limit_ms" ] || return 1
     pause_ms=$((10 + 4 * (took_ms > pause_ms ? took_ms - pause_ms : 0)))
     pause_ms=$((pause_ms < 50 + waited_ms / 8 ? pause_ms : 50 + waited_ms / 8))
-    pause_ms=$((pause_ms < 250 ? pause_ms : 250))
+    pause_ms=$((pause_ms < 500 ? pause_ms : 500))
     pause_ms=$((pause_ms < limit_ms - waited_ms ? pause_ms : limit_ms - waited_ms))
-    sleep "${pause_ms}e-3"
+    rest_ms "$pause_ms"
   done
 }
 
-# wait_for SECONDS COMMAND...: as poll, and says what it waited for when it fails.
+# wait_for [SECONDS] COMMAND...: as poll, and says what it waited for when it fails.
 wait_for() {
+  [[ $1 == [0-9]* ]] || set -- "$patience_s" "$@"
   local seconds=$1
   shift
   if poll "$seconds" "$@"; then return 0; fi
   note "waited $seconds s in vain for: $*"
   tail -n 5 "$work/.poll" | sed 's/^/#   /'
   return 1
+}
+
+# before_expiry COMMAND...: as wait_for, for a condition that the expiry of a lease would also make true.
+# lint: allow limit: a default lease has at least 20 s and its grace period left
+before_expiry() { wait_for 20 "$@"; }
+
+# prints WANTED COMMAND...: succeeds if the command does, with this output.
+prints() {
+  local printed
+  printed=$("${@:2}") || return
+  echo "got '$printed', wanted '$1'"
+  [ "$printed" = "$1" ]
 }
 
 # ---- Verdicts.
@@ -280,7 +308,7 @@ check() {
   fi
 }
 
-# is TEXT GOT WANTED
+# is TEXT GOT WANTED: for a result, and for state that must be so at once or must not have changed.
 is() {
   if [ "$2" = "$3" ]; then
     verdict yes "$1"
@@ -290,6 +318,9 @@ is() {
     note "wanted: $3"
   fi
 }
+
+# becomes TEXT WANTED COMMAND...: passes as soon as the command prints this; for state that follows an event.
+becomes() { check "$1" wait_for prints "${@:2}"; }
 
 # The last line of every scenario. What was started and never stopped must still run: a crash nobody looked for is a
 # failure.
