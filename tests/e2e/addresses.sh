@@ -14,7 +14,7 @@ metrics: {listen: "10.77.1.1:9464"}
 cluster: {bind: 10.77.1.1, encryption: false}
 YAML
 start_router r 1 2
-# The server waits 5 s for a silent client.
+# lint: allow limit: the server waits 5 s for a silent client
 has_metrics() { curl -sf -m 4 http://10.77.1.1:9464/metrics >"$work/metrics"; }
 check "metrics can have the address of a port" wait_for 5 has_metrics
 listens() { ss -Hln "$1" src 10.77.1.1:7946 | grep -q 7946; }
@@ -25,7 +25,7 @@ listen_as h2 carol 10.77.2.1
 addresses() { get '[.ports[] | select(.name == "p2") | .addresses[]] | join(" ")' port list; }
 has() { [[ " $(addresses) " == *" $1 "* ]]; }
 has_not() { ! has "$1"; }
-hears() { ping_as h1 alice 10.77.1.1 "$1" --count "${2:-3}" --timeout "${3:-10}" >"$work/out" 2>&1; }
+hears() { ping_as h1 alice 10.77.1.1 "$1" --count "${2:-3}" --timeout "${3:-60}" >"$work/out" 2>&1; }
 hears_again() { poll 10 hears "$1" 3 2; }
 
 exec {silent}<>/dev/tcp/10.77.1.1/9464

@@ -67,6 +67,7 @@ configure set hold.time-ms 8
 check "without systemd, --restart is refused" not configure commit --restart
 configure discard
 ask --json agent list | { sleep 1 && cat >"$work/out"; }
+# lint: allow limit: the time of the stop is the subject
 check "a reader that was slow does not hold up the stop" stop r-cp TERM 8
 stop r-dp
 # shellcheck disable=SC2016  # for the inner shell

@@ -82,6 +82,7 @@ sends() { [ "$(counted forwarded)" -gt $((forwarded + 1000)) ]; }
 wait_for 10 sends
 before=$(date +%s%N)
 kill9 r-dp
+# lint: allow limit: the closed socket must tell it, not a timeout
 check "the control plane notices at once" poll 1 gets disconnected .link.state status
 noticed=$((($(date +%s%N) - before) / 1000000))
 check "status shows that it is not connected" \

@@ -63,7 +63,7 @@ is "all members got each group message, and one member each of the others" \
   "$(jq -s 'map(.received) | add' "$work/bob.json" "$work/carol.json")" 300
 check "both members got some of the others" jq -se 'all(.received > 100)' "$work/bob.json" "$work/carol.json"
 is "copies are counted" "$(counted 'replicated')" 100
-check "unregistered agents are not listed any more" wait_for 10 gets 0 '.agents | length' agent list
+check "unregistered agents are not listed any more" before_expiry gets 0 '.agents | length' agent list
 
 # The kernel may not support VLANs, so a program on host h3 sends and receives the tagged frames itself.
 ask agent add "$(agent tagged)" 10.77.3.2:7700 --tenant 1 >"$work/out"

@@ -32,9 +32,11 @@ busy_gets() {
 
 # With equal loads each gets half. The busier one is chosen only if it is both candidates: for a quarter.
 start_in h1 bob "$programs/agent-burst" "$work/bob.agent" "$(agent busy)" 20 100
+# lint: allow limit: more samples could pass by chance
 check "a program for which 20 requests wait gets fewer new ones" wait_for 20 busy_gets -le 20
 stop bob
 in_host h1 "$sluice" ask "$(agent busy)" --file "$work/alice.agent" --timeout 20 --data clear >/dev/null
+# lint: allow limit: more samples could pass by chance
 check "it gets its half again when they have ended" wait_for 30 busy_gets -ge 29
 check "every message is accounted for" wait_for 5 accounted
 finish

@@ -27,6 +27,7 @@ wait_for 10 refuses sue 'leaving the cluster'
 kill9 mia
 listen_at h2 mia 10.77.2.1 s
 check "new agents are refused with the reason" refuses eve 'leaving the cluster'
+# lint: allow limit: the command has 10 s
 collect left 15
 is "the command ends" "$exit_status" 0
 jq -r '"\(.moved) \(.staying) \(.names | join(" "))"' "$work/left.log" >"$work/out" || true

@@ -38,7 +38,7 @@ check "a message of 4 MB comes back from there" comes_back - alice "$(agent remo
 # ---- Either side is killed.
 for _ in 1 2 3 4 5 6 7 8; do request - alice @echo again >/dev/null; done
 check "programs that have gone leave their place" answers - alice @echo "9th"
-check "programs that have gone are no longer registered" wait_for 5 gets "$(agent echo) $(agent remote)" \
+check "programs that have gone are no longer registered" before_expiry gets "$(agent echo) $(agent remote)" \
   '[.agents[].name] | sort | join(" ")' agent list
 kill9 echo
 request - alice @echo waiting >"$work/waiting" &

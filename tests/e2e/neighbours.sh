@@ -46,6 +46,7 @@ ip -n h2 link set dev wire2 down
 ip -n h2 link set dev wire2 address 02:77:00:00:99:02
 configure_link h2 wire2 fd77:2::2/64
 in_host h2 ping -q -c 1 -w 10 10.77.2.1 >"$work/out"
+# lint: allow limit: before the kernel probes the old address
 check "the router learns the new link address from the host's traffic" wait_for 5 mac_is 10.77.2.2 02:77:00:00:99:02
 check "the new link address is logged once" once r-cp 'event=neighbor_mac_changed.*to=02:77:00:00:99:02.*10.77.2.2'
 tell bob 10
@@ -87,7 +88,7 @@ began_ms=$(now_ms)
 listen_as h2 dave 10.77.2.1
 kill9 dave
 forgotten() { ! ask agent show "$(agent dave)"; }
-check "a killed agent is removed" wait_for 10 forgotten
+check "a killed agent is removed" before_expiry forgotten
 took=$(($(now_ms) - began_ms))
 set_lease 3
 note "forgotten $took ms after its start; lease 2 s, grace 1 s"
@@ -108,7 +109,7 @@ forwarded=$(counted forwarded)
 tell erin 5
 is "right after the restart messages are still sent to the killed agent" "$(($(counted forwarded) - forwarded))" 5
 check "the killed agent is removed because it does not renew" \
-  wait_for 13 logged r-cp "event=lease_expired.*$(agent erin)"
+  before_expiry logged r-cp "event=lease_expired.*$(agent erin)"
 check "the running agent is not removed" wait_for 5 reach_is frank up
 wait_s=10 tell erin 5
 is "the sender to the removed agent gets notices again" "$told" "sent 5, unknown destination=5"

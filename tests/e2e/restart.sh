@@ -162,6 +162,7 @@ kill9 dave
 stop r-dp
 : >"$work/r-cp.log"
 start r-cp "$controlplane" --config "$work/r.yaml"
+# lint: allow limit: three times the grace period
 check "no lease ends while there is no dataplane" not poll 6 logged r-cp event=lease_expired
 start_dataplane r
 check "a dead agent's lease ends after it has come" wait_for 30 logged r-cp event=lease_expired

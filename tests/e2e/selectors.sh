@@ -45,6 +45,7 @@ is_patient() { # for longer than the library's own 10 s
   local began_ms
   began_ms=$(now_ms)
   options dora 10.77.1.1:7999
+  # lint: allow limit: it is the subject
   ! in_host h1 "$sluice" selector publish "${given[@]}" --no-register --record "$work/order.json" --timeout 11 &&
     [ $(($(now_ms) - began_ms)) -ge 11000 ]
 }

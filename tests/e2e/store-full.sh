@@ -76,6 +76,7 @@ works() { ! failing; }
 # Make enough space for the waiting changes, but not for a deletion.
 for _ in {1..40}; do
   truncate -s -4096 "$work/disk/filler"
+  # lint: allow limit: the loop frees more space if this was not enough
   if poll 1 works; then break; fi
 done
 wanted='deleted only 0 agents .*; 400 more agents were deleted but .*; 0 agents are left; .*: .*([Ss]pace|full)'

@@ -200,6 +200,7 @@ fault_keys() {
   on r1 cluster keys add >/dev/null
   second=$(fingerprints r1 'true' | grep -v "$first")
   new=$(keys_of r1 | grep -vF "$old")
+  # lint: allow limit: gossip may miss a router, which then gets the order
   poll 5 key_known r2 "$second" 3 || ordered add "$second" key_known r2 "$second" 3
   serf_key install "$new" "${serfs[@]}"
   wait_for 20 in_keyrings "$new"

@@ -60,6 +60,7 @@ stop x TERM 25
 first=$(fingerprints r1 .primary_here)
 on r1 cluster keys add >"$work/add.log"
 second=$(fingerprints r1 'true' | grep -v "$first")
+# lint: allow limit: gossip may miss a router, which then gets the order
 poll 5 key_known r2 "$second" 3 || ordered add "$second" key_known r2 "$second" 3
 check "a new key reaches all routers" key_known r2 "$second" 3
 new=$(keys_of r1 | grep -v "$old")

@@ -70,12 +70,14 @@ check "after the partition the cluster is complete again" wait_for 60 all_alive 
 kill9 r2
 check "the killed router is dead for the others" wait_for 40 agreed dead r2 r1 s1
 on r1 node force-leave r2 >/dev/null
+# lint: allow limit: before the routers forget the dead member
 check "a forced leave reaches serf" wait_for 10 agreed left r2 r1 s1
 start_router r2
 check "the router is seen alive again" wait_for 40 all_alive r1 r2 s1
 kill9 r2
 check "it is dead once more" wait_for 40 agreed dead r2 r1 s1
 on_serf s1 force-leave r2 >/dev/null
+# lint: allow limit: before the routers forget the dead member
 check "a forced leave at a serf agent reaches the routers" wait_for 10 agreed left r2 r1 s1
 
 check "no name conflicts for serf" not grep -qi conflict "$work/s1.log" "$work/s2.log"

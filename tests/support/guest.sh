@@ -104,6 +104,7 @@ start_guest() {
     : >"$work/guest-shell.out"
     start guest-shell /usr/bin/python3 "$guest_tool" relay "$work/guest.sock" "$work/guest-shell.in" \
       "$work/guest-shell.out"
+    # lint: allow limit: a machine that hangs is started again
     if wait_for 60 logged guest-console 'guest: up' && wait_for 20 guest true 5; then return 0; fi
     note "attempt $attempt: the virtual machine gave no shell within 60 s"
     stop guest KILL || true

@@ -63,7 +63,7 @@ print(subprocess.run(sys.argv[1:], stdout=writer, timeout=60).returncode)' "$slu
 for command in 'ping @echo' 'send @echo' listen 'ask @echo --data hi'; do
   read -ra arguments <<<"$command"
   is "a closed pipe ends $command" "$(without_reader "${arguments[@]}")" -13
-  check "and its agent has left" wait_for 5 gets false "any(.agents[]; .name == \"$(agent near)\")" agent list
+  check "and its agent has left" before_expiry gets false "any(.agents[]; .name == \"$(agent near)\")" agent list
 done
 stop fleet
 

@@ -52,6 +52,7 @@ check "nor a generator" not generates
 begin --seconds 0.5 --rate 1k --sizes "$(seq -s , 200 215)" --page "$work/part.html"
 wait_for 20 logged test 'has the results so far'
 kill9 test
+# lint: allow limit: before the generator has finished by itself
 check "the generator ends with a killed command" wait_for 3 not generates
 check "and the page has the finished sizes" grep -q 'ended early.*Frames of 200 bytes' "$work/part.html"
 

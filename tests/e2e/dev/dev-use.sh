@@ -90,7 +90,7 @@ has_members() { [ "$(s --json agent resolve work | query '.members | length')" =
 wait_for 30 has_members 2
 kill9 victim
 is_noticed() { s send @work --count 4 --wait-notices 0 && says ' 1 usable' s capability members work; }
-check "the router notices a killed program at its next message" wait_for 10 is_noticed
+check "the router notices a killed program at its next message" before_expiry is_noticed
 
 commit() { s config add "$@" && s config commit; }
 rule=(rules.no-secrets tenant=1 literal=secret action=drop)

@@ -63,10 +63,10 @@ both_ways() {
   start late bash -c '"$0" ask "$1" "$2" <<<late' "$work/peer" "$work/c.agent" "@$name/hang"
   wait_for 30 logged "$name" 'begun late'
   kill -TERM "${pid_of[$name]}"
-  check "after SIGTERM it leaves its capabilities" wait_for 30 not ask agent resolve "$name/echo"
+  check "after SIGTERM it leaves its capabilities" before_expiry not ask agent resolve "$name/echo"
   stop "$name" USR2 30
   is "and ends with its last handler" "$exit_status" 0
   collect late 30
   check "whose reply arrives" logged late released
-  check "its agent is gone" wait_for 30 gets 0 "[.agents[] | select(.name | contains(\"/$name/\"))] | length" agent list
+  check "its agent is gone" before_expiry gets 0 "[.agents[] | select(.name | contains(\"/$name/\"))] | length" agent list
 }

@@ -66,6 +66,7 @@ start hanging curl -sS -H "Authorization: Bearer $pass" -d x "$url/any/s/hang"
 wait_for 20 logged s 'call [0-9]+ hang'
 call=$(grep -ao 'call [0-9]* hang' "$work/s.log" | cut -d' ' -f2)
 kill9 hanging
+# lint: allow limit: before a timeout ends the call
 check "closing the connection cancels the call" wait_for 20 logged s "cancel $call "
 for path in '/any/echo?mode=ask' '/any/echo?timeout=-1' '/any/echo?type=65535' /any/a%0ab /agent/echo /any/ \
   '/all/echo?mode=send'; do

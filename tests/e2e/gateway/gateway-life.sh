@@ -115,15 +115,18 @@ start_gateway h 8444 plain 'limits: {drain-s: 1}'
 pass=$(make_pass last)
 hang drained "$pass"
 url=${url_of[h]} hang cut "$pass"
-stop h
+# lint: allow limit: less than the default time for draining
+stop h TERM 10
 is "a gateway ends when its time for draining is over" "$exit_status" 0
 collect cut 20
 check "and says that the call may have run" grep -qzE '"delivered":"unknown".* 503' "$work/cut.log"
 kill -TERM "${pid_of[g]}"
 wait_for 20 logged g 'event=draining'
 check "while it drains, /healthz fails" not is_healthy g
+# lint: allow limit: before the time for draining is over
 check "its port is closed, so that a proxy takes another gateway" wait_for 20 gets_status 000 "$pass"
 has_left() { ! ask --json agent resolve s/hang | jq -e '.members | length > 0'; }
+# lint: allow limit: before the time for draining is over
 check "its agents leave their capabilities" wait_for 20 has_left
 check "and the open call goes on" alive drained
 kill9 drained
@@ -131,7 +134,7 @@ collect s 30
 check "a WebSocket without calls is closed with 1001" logged s '^closed 1001'
 collect g 30
 is "then the gateway ends" "$exit_status" 0
-# Sooner than a lease and its grace could end.
+# lint: allow limit: sooner than a lease and its grace could end
 check "and leaves no agent" wait_for 5 gets 0 '[.agents[].name | select(test("/(s|web|new)/"))] | length' agent list
 check "no sanitizer has reported anything" not grep -aE 'Sanitizer|runtime error' "$work"/{g,h}.log
 finish

@@ -25,6 +25,7 @@ note "after $(cat "$work/seconds") s"
 check "without a long wait" jq -e '. < 10' "$work/seconds"
 # The log takes 20 such lines a minute, and other servers may have been late at first.
 is_in_log() { logged g 'event=left_out address="@mcp/s50"' || { tools /mcp && false; }; }
+# lint: allow limit: longer than that minute
 check "the log names the server that hangs" wait_for 80 is_in_log
 name=s7__who_am_i__$(printf 's7__who am i?' | sha256sum | cut -c 1-8)
 check "a name is made to fit" grep -q "\"$name\"" "$work/list"

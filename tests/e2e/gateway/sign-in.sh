@@ -65,6 +65,7 @@ set_up reload
 check "the gateway gets the issuer's keys" logged g 'event=issuer_keys .* keys=1'
 
 start clients "${people[@]}" clients
+# lint: allow limit: eight clients wait for their tokens to expire
 collect clients 90
 is "two clients at three addresses, mcp-remote and a WebSocket sign in, call and renew" \
   "$(grep -c ^renewed clients.log)" 8

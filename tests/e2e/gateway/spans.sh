@@ -74,6 +74,7 @@ is "while one hangs, calls go on" "$(echoes 520)" 520
 wait_for 20 logged receiver '^post /hang'
 echo "  sign-in: {issuer: 'http://127.0.0.1:4318', pass-file: people.pass}" >>g.yaml
 reload
+# lint: allow limit: before the hanging post times out
 check "and an issuer is asked at once" wait_for 5 logged g 'event=issuer_away .*status 501'
 sed -i /sign-in/d g.yaml
 echo 'Authorization Bearer another-secret' >headers
@@ -86,6 +87,7 @@ check "a reload brings another receiver" wait_for 20 has_spans exported 512
 check "which ends the problem" wait_for 30 is_problem false
 post_to hang
 echoes 3 >/dev/null
+# lint: allow limit: before the hanging post times out
 stop g TERM 8
 is "one that hangs does not keep the gateway from stopping" "$exit_status" 0
 check "which says what it has lost" logged g 'event=spans_dropped count=[0-9]+ '

@@ -82,6 +82,7 @@ check "the trial ends nevertheless" wait_for 30 logged r-cp 'config_not_confirme
 check "with the earlier configuration" not gets 7000000 '.tenants[0].rate' config show
 check "and status says what is left to do" wait_for 20 gets trial_overdue '.problems[].name' status
 umount r.yaml.history
+# lint: allow limit: the router waits between its attempts
 check "the file follows when it can be written" wait_for 90 test ! -e r.yaml.history/unconfirmed
 check "all is as before again" wait_for 10 is_as_before
 

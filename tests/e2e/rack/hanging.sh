@@ -46,6 +46,7 @@ late=("${given[@]}")
 
 has() { gets true "any(.problems[]; .name == \"$1\")" status; }
 forwards_beyond() { [ "$(counted forwarded)" -gt "$1" ]; }
+# lint: allow limit: messages must not wait for what hangs
 flows() { wait_for 10 forwards_beyond $(($(counted forwarded) + rate / 2)); }
 # endure CABLE STATES PROBLEM: the checks while something hangs. The cable is that of the active member.
 endure() {

@@ -77,6 +77,7 @@ mac=02:77:00:00:02:02
 card down
 card vf 0 mac $mac
 card up
+# lint: allow limit: the emulated card is reset twice
 check "the function is opened again, and once more to confirm its new address" \
   wait_for 90 port_is p2 '"\(.resets >= 2) \(.link_up) \(.mac)"' "true true $mac"
 keep_log() { guest 'cat /run/dp.log; dmesg | tail -n 20' >"$work/r-dp.log"; }

@@ -62,6 +62,7 @@ check "a router that cannot start is taken back" says 1 'were taken back' setup 
 ip link delete sl-agents
 check "and the old one runs again" gets local '[.ports[].name] | join(" ")' port list
 check "setup replaces the ports" says 0 'a first request was answered' setup --replace --port agents=eth1,10.0.0.1/24
+# lint: allow limit: one try of a poll
 answers() { [ "$(in_host h1 "$sluice" ask @echo --file "$first/behind-agents.agent" --timeout 5 --data x)" = x ]; }
 check "a host behind the port gets an answer" wait_for 20 answers
 ip route delete default

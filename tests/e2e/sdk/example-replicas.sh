@@ -17,6 +17,7 @@ answers() { grep -oP 'done: \K.*' | sort; }
 proverbs=$(grep -oP '^    "\K.*(?=",$)' include/sdk/examples/replicas/writer.py)
 
 for way in gateway library; do
+  # lint: allow limit: the whole example has many steps
   wait_for 150 not alive "$way"
   stop "$way"
   is "$way: the example succeeds" "$exit_status" 0

@@ -29,7 +29,7 @@ standbys() { [ "$(ask_of b agent list --origin standby | grep -c e2e/)" = "$1" ]
 check "all have a standby at router b" wait_for 5 standbys "${#kinds[@]}"
 kill9 a-dp 2>/dev/null
 kill9 a-cp 2>/dev/null
-check "all move there" wait_for 5 standbys 0
+check "all move there" before_expiry standbys 0
 posted_again() { [ "$(wc -l <"$work/posts")" -gt "$1" ]; }
 check "single datagrams arrive again" wait_for 5 posted_again "$(($(wc -l <"$work/posts") + 20))"
 

@@ -72,6 +72,7 @@ request=$!
 wait_for 20 logged worker working
 sleep 0.3
 forget
+# lint: allow limit: the idle echo comes after 5 s
 check "an agent at work is back before its idle echo" wait_for 3 has_moved worker "$before"
 check "its request is answered" wait "$request"
 
@@ -92,6 +93,7 @@ before=$(endpoint container)
 sed -i 's/{name: p1, /{name: p1, source-guard: false, /' "$work/r.yaml"
 ask config reload >"$work/out"
 forget
+# lint: allow limit: the first idle echo must find it
 check "without source guard, an idle agent finds the loss, too" wait_for 7 has_moved container "$before"
 
 # ---- Both routers have the address of the first one in cluster.join.

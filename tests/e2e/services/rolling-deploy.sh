@@ -28,7 +28,7 @@ deploy() {
   is "$language: every replica has answered" "$(outcome asker .replicas)" $((replacements + 3))
   is "$language: each ends with status 0, and has dropped nothing" $unclean 0
   for ((n = replacements + 1; n <= replacements + 3; ++n)); do stop "$language$n"; done
-  check "$language: the last ones unregister" wait_for 10 gets 0 '.agents | length' agent list
+  check "$language: the last ones unregister" before_expiry gets 0 '.agents | length' agent list
 }
 
 deploy python "${service[@]}" replica

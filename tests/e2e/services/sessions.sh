@@ -33,10 +33,12 @@ check "an agent whose clock is 25 s ahead answers" wait_for 15 answers timed
 kill9 timed
 set_clock 0
 start_shifted
+# lint: allow limit: long before the clock has caught up by 25 s
 check "its next program, with the right clock, answers at once" wait_for 8 answers timed
 set_clock 3600
 check "with a clock that is an hour ahead, it loses its lease" wait_for 15 not knows timed
 set_clock 0
+# lint: allow limit: the agent must not back off for longer
 check "it is back soon after the clock is right" wait_for 4 knows timed
 check "and it answers" wait_for 15 answers timed
 kill9 timed

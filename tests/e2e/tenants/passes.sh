@@ -59,7 +59,7 @@ gives_way() {
   as_client "$sluice" selector publish --record <(echo '{"city": "Bern"}') --text x --timeout 0.2 || true
   in_host h2 "$sluice" listen --file "$work/shop.agent" --timeout 0.1
 }
-check "an instance whose host reports it gone gives way" wait_for 20 gives_way
+check "an instance whose host reports it gone gives way" before_expiry gives_way
 check "a wrong name" says 'the pass is for the names acme/prod/client/\*' listens --name acme/prod/bank/1
 check "one instance too many" refused 'allows 3 instances' in_host h2 "$sluice" answer echo --file "$web"
 for reason in pass_offer pass_weight pass_instances; do check "$reason is counted" [ "$(denied $reason)" -ge 1 ]; done
