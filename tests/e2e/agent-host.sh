@@ -28,7 +28,7 @@ endpoint_is() { gets "$1" '.endpoint | split(":")[0]' agent show "$(agent bob)";
 check "the agent is known at its address" endpoint_is 10.77.2.2
 ip -n h2 address del 10.77.2.2/24 dev wire2
 ip -n h2 address add 10.77.2.3/24 dev wire2
-check "it registers again from the new address" wait_for 8 endpoint_is 10.77.2.3
+check "it registers again from the new address" wait_for endpoint_is 10.77.2.3
 send_as h1 alice 10.77.1.1 bob --count 10 --rate 100
 collect bob
 is "it gets its messages there" "$(report bob .received)" 10

@@ -6,19 +6,19 @@
 programs=$build/tests/unit/include/sdk
 host_of=([1]=agents [2]=agents [3]=far)
 start_cluster 'a b c' 'role: trunk' 'leases: {default-s: 9, min-s: 1, grace-s: 1, restart-grace-s: 2}'
-for name in a b c; do check "router $name finds the others" wait_for 20 agrees "$name"; done
+for name in a b c; do check "router $name finds the others" wait_for agrees "$name"; done
 
 ask_of c agent token "$(agent echo)" --tenant 1 --router 10.77.3.1 --file "$work/echo.agent"
 ask_of a agent token "$(agent ann)" --tenant 1 --router 10.77.1.1 --router 10.77.2.1 --file "$work/ann.agent"
 start_in far echo "$programs/echo-agent" "$work/echo.agent"
 knows() { ask_of "$1" agent show "$(agent "$2")" >"$work/out" 2>&1; }
-check "router a knows the program at router c" wait_for 10 knows a echo
+check "router a knows the program at router c" wait_for knows a echo
 start_in agents ann bash -c "exec '$programs/agent-burst' '$work/ann.agent' '$(agent echo)' 1000 5 >'$work/ann.json'"
-check "it has a standby at router b" wait_for 5 knows b ann
+check "it has a standby at router b" wait_for knows b ann
 sleep 1
 kill9 a-dp
 kill9 a-cp
-collect ann 40
+collect ann
 note "$(cat "$work/ann.json")"
 is "no request is lost" "$(report ann .failed)" 0
 check "replies arrive again within two seconds" [ "$(report ann .longest_ms)" -le 2000 ]

@@ -21,9 +21,9 @@ is "a file with a new token keeps its owner, and others cannot read it" "$(stat 
   'nobody 640'
 start_in h2 echo "$echo_agent" "$work/echo.agent"
 members() { gets "$1" '.members | length' agent resolve echo; }
-check "the program offers its capability" wait_for 10 members 1
+check "the program offers its capability" wait_for members 1
 
-request() { in_host h1 "$sluice" ask "$1" --file "$work/alice.agent" --timeout 20 --data "$2"; }
+request() { in_host h1 "$sluice" ask "$1" --file "$work/alice.agent" --timeout 60 --data "$2"; }
 is "any agent with the capability answers" "$(request @echo hello)" hello
 printf '\377\001' >"$work/bytes"
 binary() { in_host h1 "$sluice" --json ask @echo --file "$work/alice.agent" --data "@$work/bytes"; }
@@ -55,8 +55,8 @@ agent_file patient 10.77.1.1
 start_in h1 patient "$sluice" ask "$(agent second)" --file "$work/patient.agent" --data late --wait 100 --priority 6
 check "so is a capability without members" refused "not delivered" request @nobody x
 start_in h2 second "$echo_agent" "$work/second.agent"
-check "a second member offers it" wait_for 10 members 2
-collect patient 60
+check "a second member offers it" wait_for members 2
+collect patient
 is "with --wait, a request waits for an agent that starts later" "$(<"$work/patient.log")" late
 kill9 echo
 all_answered() { for ((i = 0; i < 4; ++i)); do [ "$(request @echo "$i")" = "$i" ] || return 1; done; }

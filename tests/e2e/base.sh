@@ -17,9 +17,9 @@ store: {agents: 1000000, base-delta-max: 1000, base-interval-s: 0}
 YAML
 start_router r 1 2
 in_use() { gets "$1" '.base.entries' status; }
-check "a base segment is built and used" wait_for 20 in_use "$agents"
+check "a base segment is built and used" wait_for in_use "$agents"
 few() { [ "$(get .dataplane.tables.routes status)" -lt 100 ]; }
-check "the dataplane's table is nearly empty" wait_for 10 few
+check "the dataplane's table is nearly empty" wait_for few
 is "no route differs" "$(get '.base.uncovered + .base.deleted' status)" 0
 route_of() { get .kind route lookup "base/test/agent/$1"; }
 
@@ -30,15 +30,15 @@ listen_static() {
   given[1]=base/test/agent/$1
   ask agent token "base/test/agent/$1" --tenant 1 >"$work/agent$1.token"
   run_as h2 "agent$1" listen "${given[@]}" --no-register --local "10.77.2.2:$((7000 + $1 % 50000))" \
-    --count 100 --timeout 20
-  wait_for 10 logged "agent$1" listening
+    --count 100 --timeout 60
+  wait_for logged "agent$1" listening
 }
 # reached N: 100 messages to the N-th agent arrive.
 reached() {
   listen_static "$1"
   options alice 10.77.1.1
   in_host h1 "$sluice" send "base/test/agent/$1" "${given[@]}" --count 100 --rate 5000 >"$work/out"
-  collect "agent$1" 25
+  collect "agent$1"
   echo "received $(report "agent$1" .received)"
   [ "$(report "agent$1" .received)" = 100 ]
 }
@@ -52,7 +52,7 @@ is "ten deleted routes and a new one differ" "$(get '"\(.base.uncovered) \(.base
 gone() {
   options alice 10.77.1.1
   in_host h1 "$sluice" --json send "base/test/agent/$1" "${given[@]}" --count 5 --notify --lifetime 0.1 \
-    --wait-notices 10 >"$work/sent.json"
+    --wait-notices 60 >"$work/sent.json"
   jq -r '.notices | add' "$work/sent.json"
   [ "$(jq -r '.notices | add' "$work/sent.json")" = 5 ]
 }
@@ -98,9 +98,9 @@ file=$(echo /run/r/state/base/*.segment)
 printf 'xxxx' | dd of="$file" bs=1 seek=$((4096 * 5 + 77)) conv=notrunc 2>"$work/out"
 start_controlplane r
 check "a damaged base segment is not used" logged r-cp 'event=base_unusable error=.*segment.*remedy='
-check "another one is built" wait_for 20 in_use "$((agents - 14))"
+check "another one is built" wait_for in_use "$((agents - 14))"
 check "messages reach an agent again" reached 21
 two_files() { [ "$(find /run/r/state/base -type f | wc -l)" = 2 ]; }
-check "only the files of the new one are left" wait_for 10 two_files
-check "every message is accounted for" wait_for 5 accounted
+check "only the files of the new one are left" wait_for two_files
+check "every message is accounted for" wait_for accounted
 finish

@@ -19,17 +19,17 @@ for name in echo other alice bob; do
 done
 start_in h1 echo "$build/tests/unit/include/sdk/echo-agent" "$work/echo.agent"
 start_in h1 other "$sluice" answer other --file "$work/other.agent" --data steered
-for capability in echo other; do wait_for 10 gets 1 '.members | length' agent resolve $capability; done
+for capability in echo other; do wait_for gets 1 '.members | length' agent resolve $capability; done
 
 head -c 3000000 /dev/urandom | base64 -w0 >"$work/large"
 # In frames of 1500 bytes, it would take 6000 pieces.
 takes_few_frames() {
   local before
   before=$(counted forwarded)
-  in_host h1 "$sluice" ask @echo --file "$work/bob.agent" --timeout 20 --data "@$work/large" | cmp - "$work/large" &&
+  in_host h1 "$sluice" ask @echo --file "$work/bob.agent" --timeout 60 --data "@$work/large" | cmp - "$work/large" &&
     [ $(($(counted forwarded) - before)) -lt 3000 ]
 }
-check "4 MB go there and back in jumbo frames" wait_for 60 takes_few_frames
+check "4 MB go there and back in jumbo frames" wait_for takes_few_frames
 
 # It prints how many of each thousand replies were steered.
 start_in h1 alice env PYTHONPATH="$source_root/include/sdk/python" \
@@ -45,13 +45,13 @@ has_more_than() { [ "$(thousands)" -gt "$1" ]; }
 takes_few_datagrams() {
   local first before messages
   before=$(counted forwarded) first=$(thousands)
-  wait_for 30 has_more_than $((first + 5))
+  wait_for has_more_than $((first + 5))
   messages=$((1000 * ($(thousands) - first - 1)))
   [ $(($(counted forwarded) - before)) -lt $((7 * messages / 2)) ]
 }
-check "most calls need no offer" wait_for 60 takes_few_datagrams
+check "most calls need no offer" wait_for takes_few_datagrams
 echo "rules: [{name: orders, tenant: 1, literal: order, action: steer, address: other}]" >>"$work/r.yaml"
 ask config reload >"$work/out"
-check "a new rule steers every request" wait_for 60 logged alice 'steered 1000'
+check "a new rule steers every request" wait_for logged alice 'steered 1000'
 stop alice || true
 finish

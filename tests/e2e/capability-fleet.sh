@@ -42,7 +42,7 @@ received_are() {
 member_at max r work/any
 member_at sue s work/any
 for short in tea tim tom; do member_at "$short" t work/any; done
-check "router r knows how many members the others have" wait_for 20 weights_are r work/any "max=1 s=1 t=3"
+check "router r knows how many members the others have" wait_for weights_are r work/any "max=1 s=1 t=3"
 start_asking ann work/any --capability --count 500 --rate 2000
 start_asking amy work/any --all-members --count 50 --rate 200
 collect ann
@@ -64,7 +64,7 @@ listen_at h1 max 10.77.1.1 r --want city=Bern
 listen_at h2 sue 10.77.2.1 s --want city=Bern
 limited() { get_of r '"\(.agents | length) \(.more)"' selector affected --record "$work/record.json" --limit "$1"; }
 finds_both() { [ "$(limited 5)" = "2 false" ]; }
-check "a router finds the agents of both" wait_for 5 finds_both
+check "a router finds the agents of both" wait_for finds_both
 is "a limit that its own agents reach does not hide the others" "$(limited 1)" "1 true"
 is "a limit that is just enough hides none" "$(limited 2)" "2 false"
 stop max
@@ -83,11 +83,11 @@ fits_at tea t paint/ink gpu
 fits_at tim t paint/ink
 expression=$(get_of r .address.id capability add 'paint/* and gpu' --tenant 1)
 elsewhere_are() { [ "$(get_of r .address.elsewhere capability show 'paint/* and gpu')" = "$1" ]; }
-check "router r knows who fits an expression elsewhere" wait_for 5 elsewhere_are 2
+check "router r knows who fits an expression elsewhere" wait_for elsewhere_are 2
 start_asking ann "$expression" --capability --count 100 --rate 2000
 collect ann
 stop sue
-check "it hears when one of them is gone" wait_for 5 elsewhere_are 1
+check "it hears when one of them is gone" wait_for elsewhere_are 1
 start_asking ann "$expression" --capability --count 20 --rate 2000
 collect ann
 received_are "only those that fit get messages" tea=70 tim=0
@@ -97,13 +97,13 @@ member_at max r work/all
 member_at zoe t work/all
 member_at sue s work/any
 member_at tim t work/any
-check "all members are known" wait_for 5 weights_are r work/all "max=1 t=1"
-check "also those of the other capability" wait_for 5 weights_are r work/any "s=1 t=1"
+check "all members are known" wait_for weights_are r work/all "max=1 t=1"
+check "also those of the other capability" wait_for weights_are r work/any "s=1 t=1"
 forwarded=$(counted forwarded)
 flows() { [ "$(counted forwarded)" -gt $((forwarded + 10)) ]; }
 start_asking amy work/all --all-members --count 1000 --rate 400
 start_asking ann work/any --capability --count 300 --rate 400
-wait_for 5 flows
+wait_for flows
 kill9 r-cp
 stop sue
 collect ann
@@ -114,13 +114,13 @@ is "the router that had none left has counted them" \
   "$(get_of s '[.ports[].drops[] | select(.reason == "empty_group") | .count] | add' drops)" "$refused"
 collect amy
 received_are "members get all messages while a control plane restarts" max=1000 zoe=1000
-check "a member that left meanwhile is not in the group" wait_for 10 weights_are r work/any "t=1"
+check "a member that left meanwhile is not in the group" wait_for weights_are r work/any "t=1"
 
 # ---- A router is killed.
 kill9 t-cp
 kill9 t-dp
 member_at sue s work/any
-check "a killed router leaves the group" wait_for 20 weights_are r work/any "s=1"
+check "a killed router leaves the group" wait_for weights_are r work/any "s=1"
 start_asking ann work/any --capability --count 100
 collect ann
 is "the sender gets no notices again" "$(report ann '.notices | length')" 0

@@ -46,9 +46,9 @@ next=$(chosen next)
 send_to amy chat --count 50 --rate 5000 --key "$key"
 ask agent drain "$first" >"$work/out"
 moved() { [ "$(chosen chosen)" = "$next" ]; }
-check "the next agent has the key when the first one is drained" wait_for 5 moved
+check "the next agent has the key when the first one is drained" wait_for moved
 send_to amy chat --count 30 --rate 5000 --key "$key"
-wait_for 5 accounted
+wait_for accounted
 for each in gus max tea; do stop "$each"; done
 expected() { # SHORT: messages to the expression, and those with the routing key
   local wanted=0
@@ -74,12 +74,12 @@ left_out() { ask capability explain solo --tenant 1 | grep -q 'no program receiv
 # The control plane tries kim again after 1 s, and after twice the time at each further failure. So it is stopped
 # while kim is left out. If the machine was too slow to be sure of that, the next failure leaves more time.
 for ((out_ms = 1000; ; out_ms *= 2)); do
-  wait_for 40 not left_out
+  wait_for not left_out
   from_port 7701
   wait_applied
   began_ms=$(now_ms)
   run_as h1 trickle send solo --capability "${given[@]}" --count 10000 --rate 100
-  check "the one that ended is left out" wait_for 10 left_out
+  check "the one that ended is left out" wait_for left_out
   stop trickle
   from_port 7702
   wait_applied

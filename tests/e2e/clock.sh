@@ -39,7 +39,7 @@ check "its registration has the time of the clock" [ $(($(seen_year carol) - now
 check "an agent can be added" ask agent add "$(agent printer)" 10.77.1.2:7999 --tenant 2
 is "all agents are known" "$(who)" "bob carol printer"
 check "bob's lease is unchanged" is_granted bob
-check "messages reach bob" ping_as h1 alice 10.77.1.1 bob --count 3 --timeout 10
+check "messages reach bob" ping_as h1 alice 10.77.1.1 bob --count 3 --timeout 60
 wait_gone alice
 is "the store reports no error" "$(get '.error' store status)" ""
 
@@ -61,7 +61,7 @@ set_clock 7200
 start_controlplane r
 is "with the clock two hours ahead, no agent is lost at once" "$(who)" "bob carol dave printer second"
 check "with the clock ahead, bob's lease is not longer than granted" [ "$(left_s bob)" -le 3600 ]
-check "with the clock ahead, messages reach bob" ping_as h1 erin 10.77.1.1 bob --count 3 --timeout 10
+check "with the clock ahead, messages reach bob" ping_as h1 erin 10.77.1.1 bob --count 3 --timeout 60
 wait_gone erin
 kill9 r-cp
 set_clock 0

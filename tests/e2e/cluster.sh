@@ -6,7 +6,7 @@
 #   . "$(dirname "$0")/cluster.sh"
 #   side_by_side
 #   start_cluster 'r s t'
-#   check "the routers find each other" wait_for 20 agrees r
+#   check "the routers find each other" wait_for agrees r
 
 # shellcheck source=tests/e2e/router.sh
 . "$(dirname "${BASH_SOURCE[0]}")/router.sh"
@@ -67,7 +67,7 @@ YAML
   number=0
   for name in "${routers[@]}"; do
     number=$((number + 1))
-    wait_for 20 has_started "$name-dp" 0
+    wait_for has_started "$name-dp" 0
     plug "$number" "$name"
     start_in "${place_of[$name]:--}" "$name-cp" "$controlplane" --config "$work/$name.yaml"
   done
@@ -98,12 +98,12 @@ listen_at() { # HOST SHORT ROUTER-ADDRESS ROUTER [OPTION...]
   : >"$work/$short.log"
   options "$short" "$address" 1 "$router"
   run_as "$where" "$short" listen "${given[@]}" "$@"
-  wait_for 10 logged "$short" listening
+  wait_for logged "$short" listening
 }
 send_at() { # HOST SHORT ROUTER-ADDRESS ROUTER TO [OPTION...]
   local where=$1 short=$2 address=$3 router=$4 to=$5
   shift 5
   options "$short" "$address" 1 "$router"
   run_as "$where" "$short" send "$(agent "$to")" "${given[@]}" "$@"
-  collect "$short" 60
+  collect "$short"
 }

@@ -64,7 +64,7 @@ check "a missing file is refused" refused "$work/r.yaml"
 check "the router still works" is_ready r
 
 # ---- Tenants.
-is "messages to another tenant are refused" "$(wait_s=10 notices ann eve 3)" "tenant denied=3"
+is "messages to another tenant are refused" "$(wait_s=60 notices ann eve 3)" "tenant denied=3"
 config "$one, allow: [2]}
 $two}" "$static"
 is "reload applies the changed tenants" "$(changes)" tenants
@@ -80,9 +80,9 @@ options sue 10.77.1.1
 forwarded=$(counted forwarded) read_before=$(datagrams_read) began_ms=$(now_ms)
 run_as h1 sue send "$(agent bob)" "${given[@]}" --no-register --local 10.77.1.2:7701 \
   --count 100 --rate 0 --wait-notices 60
-wait_for 10 all_counted
+wait_for all_counted
 took_ms=$(($(now_ms) - began_ms)) limited=$(dropped rate_limited)
-wait_for 10 has_read $((read_before + limited))
+wait_for has_read $((read_before + limited))
 stop sue
 note "100 messages within $took_ms ms, 10 per second allowed, 10 at once: $limited refused"
 is "the rate of the tenant is limited" "$(report sue '.notices | tostring')" "{\"rate limited\":$limited}"
@@ -92,25 +92,25 @@ $two}" "$static"
 changes >"$work/out"
 is "without the limit all messages are delivered" "$(notices ann bob 100 0)" ""
 is "without the permission messages to the other tenant are refused" \
-  "$(wait_s=10 notices ann eve 3)" "tenant denied=3"
+  "$(wait_s=60 notices ann eve 3)" "tenant denied=3"
 
 # ---- Agents and peers.
 more="$static
   - {name: $(agent new), tenant: 1, endpoint: \"10.77.2.2:7710\", capabilities: [do/things]}
 peers:
   - {name: far, address: 10.77.2.2, agents: [{name: $(agent zoe), tenant: 1}]}"
-is "an agent that is not configured is unknown" "$(wait_s=10 notices ann new 3)" "unknown destination=3"
+is "an agent that is not configured is unknown" "$(wait_s=60 notices ann new 3)" "unknown destination=3"
 config "$one}
 $two}" "$more"
 is "reload applies the changed agents and peers" "$(changes)" "agents peers"
-wait_for 5 reach_is new up
+wait_for reach_is new up
 is "messages reach the new agent" "$(notices ann new 3)" ""
 is "messages reach the peer's agent" "$(notices ann zoe 3)" ""
 is "the new capability has a member" "$(get '.members | length' agent resolve do/things)" 1
 config "$one}
 $two}" "$static"
 is "reload removes agents and peers" "$(changes)" "agents peers"
-is "the removed agent is unknown" "$(wait_s=10 notices ann new 3)" "unknown destination=3"
+is "the removed agent is unknown" "$(wait_s=60 notices ann new 3)" "unknown destination=3"
 is "the removed peer is not listed" "$(get '.peers | length' peer list)" 0
 
 # ---- Limits and hold.
@@ -155,5 +155,5 @@ check "config check warns before most agents are removed" \
 ask config reload >"$work/out"
 check "a reload without most agents says so" grep -q 'most agents were removed: 3 agents before, 0 now' "$work/out"
 check "the log says so, too" logged r-cp 'event=most_agents_removed agents="3 agents before, 0 now"'
-check "every message is accounted for" wait_for 5 accounted
+check "every message is accounted for" wait_for accounted
 finish

@@ -21,7 +21,7 @@ check "another one has to wait" not configure commit
 kill9 r-cp
 start_controlplane r
 is "a new control plane still uses it" "$(rate)" 5
-wait_for 5 has_rate 0
+wait_for has_rate 0
 took=$((($(date +%s%N) - began) / 1000000))
 note "back after $took ms"
 check "it comes back on time" test "$took" -ge 1900 -a "$took" -le 3000

@@ -32,7 +32,7 @@ YAML
 built=$dataplane installed=$work/installed/sluice-dataplane
 install -D "$built" "$installed"
 start systemd "$source_root/tests/e2e/service_manager.py" "$work/notify"
-wait_for 5 logged systemd listening
+wait_for logged systemd listening
 start_dataplane s
 dataplane=$installed
 NOTIFY_SOCKET=$work/notify start_dataplane r
@@ -46,14 +46,14 @@ drivers() { get '[.dataplane.ports[].driver] | join(" ")' status; }
 both_up() { gets 'true true true' '[.dataplane.ports[].link_up | tostring] | join(" ")' status; }
 # Ten messages cross the memif.
 reach() {
-  wait_for 10 both_up
-  wait_for 10 gets up '.peers[0].reachability' peer list
+  wait_for both_up
+  wait_for gets up '.peers[0].reachability' peer list
   : >"$work/bob.log"
   options bob 10.77.2.1 1 s
-  run_as h2 bob listen "${given[@]}" --no-register --local 10.77.2.2:7700 --count 10 --timeout 15
-  wait_for 5 logged bob listening
+  run_as h2 bob listen "${given[@]}" --no-register --local 10.77.2.2:7700 --count 10 --timeout 60
+  wait_for logged bob listening
   send_as h1 alice 10.77.1.1 bob --count 10 --rate 1000
-  collect bob 20
+  collect bob
   [ "$(report bob .received)" = 10 ]
 }
 # install_script LINE: the installed program becomes a shell script, which gets the program as its first argument.
@@ -71,7 +71,7 @@ check "the dataplane is replaced" ask dataplane replace
 second=$(pid)
 check "by another process" [ "$first" != "$second" ]
 is "which uses the same devices" "$(drivers)" "$all_drivers"
-check "all links are up" wait_for 5 both_up
+check "all links are up" wait_for both_up
 check "messages cross the memif again" reach
 is "the port has the same MAC address" "$(cat /sys/class/net/sl-core/address)" "$mac"
 check "the new one can be replaced, too" ask dataplane replace
@@ -84,7 +84,7 @@ check "one that cannot open a device does not replace the old one" \
   refused "the running dataplane continues: .*port core .*role=server must be started first" ask dataplane replace
 is "the old one goes on" "$(pid)" "$third"
 is "with its devices" "$(drivers)" "$all_drivers"
-check "all its links are up again" wait_for 5 both_up
+check "all its links are up again" wait_for both_up
 check "messages cross the memif as before" reach
 
 # A program of an earlier release does not know that it must wait for the devices.
@@ -96,17 +96,17 @@ check "messages still cross the memif" reach
 install_script 'mv /run/trunk /run/away; exec "$@"'
 check "if the old one cannot open a device again, the command says so" \
   refused "port core .* cannot open the device either, and tries again" ask dataplane replace
-check "that port has no link meanwhile" wait_for 10 gets false '.dataplane.ports[2].link_up' status
+check "that port has no link meanwhile" wait_for gets false '.dataplane.ports[2].link_up' status
 mv /run/away /run/trunk
-check "it opens the device when that is possible" wait_for 10 both_up
+check "it opens the device when that is possible" wait_for both_up
 check "and forwards" reach
 is "it is the same one" "$(pid)" "$third"
 
 install "$built" "$installed.new"
 mv "$installed.new" "$installed"
 check "later it can be replaced" ask dataplane replace
-check "with all messages accounted for" poll 5 accounted
+check "with all messages accounted for" poll accounted
 pid_of[r-dp]=$(pid)
 stop r-dp
-wait_for 5 logged r-dp event=stopped
+wait_for logged r-dp event=stopped
 finish

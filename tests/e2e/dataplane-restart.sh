@@ -13,10 +13,10 @@ waits_are_normal() { ! grep -q 1 /sys/kernel/rcu_expedited; }
 start_dataplane r
 first=$(mac)
 is "the host interface has the port's MAC address" "$(cat /sys/class/net/sl-p1/address)" "$first"
-check "the kernel's waits are as before once it runs" wait_for 5 waits_are_normal
+check "the kernel's waits are as before once it runs" wait_for waits_are_normal
 stop r-dp
 is "it ends in order" "$exit_status" 0
-check "the kernel's waits are as before once it has ended" wait_for 5 waits_are_normal
+check "the kernel's waits are as before once it has ended" wait_for waits_are_normal
 check "its host interface is gone" not test -e /sys/class/net/sl-p1
 check "its socket is gone" not test -e /run/r/dataplane.sock
 check "DPDK's directory is gone" not test -e /var/run/dpdk

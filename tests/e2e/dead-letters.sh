@@ -15,7 +15,7 @@ check "nothing is kept at first" listed 0
 
 # ---- The agent is away. The first messages are held, the others are dropped at once.
 send_as h1 alice 10.77.1.1 bob --count 40 --rate 0 --text order
-check "the undelivered messages are kept" wait_for 5 listed 40
+check "the undelivered messages are kept" wait_for listed 40
 is "with the reasons" "$(get '[.letters[].reason] | unique | join(" ")' dead list)" "hold_expired hold_full"
 is "they are found by their destination" "$(get '.letters | length' dead list --to "$(agent bob)")" 40
 shown=$(get '.letters[0].number' dead list)
@@ -28,12 +28,12 @@ start_controlplane r
 is "the messages survive a kill of the control plane" "$(get '.letters | length' dead list)" 40
 
 # ---- The agent comes back.
-listen_as h2 bob 10.77.2.1 --count 40 --timeout 20
-wait_for 5 reach_is bob up
+listen_as h2 bob 10.77.2.1 --count 40 --timeout 60
+wait_for reach_is bob up
 check "the messages are sent again" grep -qx 'sent 40 messages again' <(ask dead replay --all)
-collect bob 25
+collect bob
 is "every message has arrived" "$(report bob .received)" 40
 is "once and in order" "$(report bob '"\(.duplicates) \(.reordered) \(.lost)"')" "0 0 0"
 check "none is kept any more" listed 0
-check "every message is accounted for" wait_for 5 accounted
+check "every message is accounted for" wait_for accounted
 finish

@@ -14,7 +14,7 @@ log: {file: $log}
 YAML
 # Not started with start_dataplane, which waits for a line in the process's own log.
 start r-dp "$dataplane" --config "$work/r.yaml"
-wait_for 20 grep -q 'process=dataplane event=started' "$log"
+wait_for grep -q 'process=dataplane event=started' "$log"
 plug 1
 plug 2
 start_controlplane r
@@ -32,7 +32,7 @@ for i in {1..40}; do
 done
 check "lines are lost and counted" lines_lost
 check "status reports lost log lines" bash -c "'$sluice' --socket /run/r/api.sock status | grep -q 'log lines lost'"
-listen_as h2 bob 10.77.2.1 --count 1000 --timeout 20
+listen_as h2 bob 10.77.2.1 --count 1000 --timeout 60
 send_as h1 alice 10.77.1.1 bob --count 1000 --rate 5000
 collect bob
 is "messages are delivered" "$(report bob .received)" 1000
@@ -44,12 +44,12 @@ check "the dataplane is still running" alive r-dp
 
 rm "$work/small/filler"
 for i in {1..5}; do send_as h1 "carol$i" 10.77.1.1 nobody --count 1 --lifetime 0.001; done
-check "logging continues when there is space again" wait_for 5 grep -q 'name=e2e/test/carol5/1' "$log"
+check "logging continues when there is space again" wait_for grep -q 'name=e2e/test/carol5/1' "$log"
 check "the control plane logs the number of lost lines" \
   grep -q 'process=controlplane event=log_lines_lost lines=' "$log"
 kill9 r-cp
 start_controlplane r
 check "the dataplane logs the number of lost lines" \
-  wait_for 5 grep -q 'process=dataplane event=log_lines_lost lines=' "$log"
-check "every message is accounted for" wait_for 5 accounted
+  wait_for grep -q 'process=dataplane event=log_lines_lost lines=' "$log"
+check "every message is accounted for" wait_for accounted
 finish

@@ -20,15 +20,15 @@ raw6=$(get .id agent show "$(agent raw6)")
 listen_as h2 bob 10.77.2.1
 options eve 10.77.2.1 2
 run_as h2 eve listen "${given[@]}"
-wait_for 10 logged eve listening
+wait_for logged eve listening
 bob=$(get .id agent show "$(agent bob)")
 eve=$(get .id agent show "$(agent eve)")
 # Make the router learn the host as a neighbour over IPv4 and IPv6.
-in_host h1 ping -q -c 1 -w 10 10.77.1.1 >"$work/out"
-in_host h1 ping -q -c 1 -w 10 fd77:1::1 >"$work/out"
-wait_for 5 reach_is raw up
-wait_for 5 reach_is raw6 up
-wait_for 5 reach_is bob up
+in_host h1 ping -q -c 1 -w 60 10.77.1.1 >"$work/out"
+in_host h1 ping -q -c 1 -w 60 fd77:1::1 >"$work/out"
+wait_for reach_is raw up
+wait_for reach_is raw6 up
+wait_for reach_is bob up
 wait_applied
 mac=$(cat /sys/class/net/sl-p1/address)
 buffers=$(mbufs_free)
@@ -75,7 +75,7 @@ expect_with() {
   [ "$notice" != none ] || wait=(--wait 0.05)
   before=$(counters)
   "$how" --case "$case" "${wait[@]}" "$@"
-  check "${how#throw} $case: $wanted" wait_for 10 moved "$wanted" "$before"
+  check "${how#throw} $case: $wanted" wait_for moved "$wanted" "$before"
   if [ "$notice" = none ]; then
     is "${how#throw} $case: no notice" "$told" "notices none"
   else
@@ -148,26 +148,26 @@ is "the excess messages are counted as hold_full" "$(dropped hold_full)" 2
 # The agent cannot be reached: first because its neighbour is down, then because there is no route.
 ip -n h2 link set dev wire2 down
 ip neighbour replace 10.77.2.2 dev sl-p2 nud failed
-wait_for 10 reach_is bob down
+wait_for reach_is bob down
 wait_applied
 count=3
 expect good "adjacency_down=$n" unreachable
 ip -n h2 link set dev wire2 up
-in_host h2 ping -q -c 1 -w 10 10.77.2.1 >"$work/out"
-wait_for 10 reach_is bob up
+in_host h2 ping -q -c 1 -w 60 10.77.2.1 >"$work/out"
+wait_for reach_is bob up
 wait_applied
 expect good "forwarded=$n" none
 
 ask agent add "$(agent nowhere)" 192.0.2.99:7601 --tenant 1 >"$work/out"
-wait_for 5 reach_is nowhere no_route
+wait_for reach_is nowhere no_route
 wait_applied
 expect good "unreachable=$n" unreachable --destination "$(get .id agent show "$(agent nowhere)")"
 
-check "every message is accounted for" wait_for 5 accounted
+check "every message is accounted for" wait_for accounted
 note "$(all_drops)"
 ask drops >"$work/out"
 check "it says what came instead of a message" grep -qE '^bad_version on port p1: the last such message' "$work/out"
-check "no buffer is lost" wait_for 5 no_leak "$buffers"
+check "no buffer is lost" wait_for no_leak "$buffers"
 is "no message is held any more" "$(get .dataplane.tables.held status)" 0
 stop bob
 is "all valid messages arrived" "$(report bob .received)" $((7 * n))

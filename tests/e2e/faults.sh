@@ -17,7 +17,7 @@ plug 2
 
 # ---- No control plane: with addresses set by hand the kernel's traffic is forwarded, but messages are not.
 configure_link - sl-p1 10.77.1.1/24
-check "without a control plane the kernel's traffic is forwarded" in_host h1 ping -q -c 2 -i 0.1 -W 2 10.77.1.1
+check "without a control plane the kernel's traffic is forwarded" in_host h1 ping -q -c 2 -i 0.1 -W 60 10.77.1.1
 check "the dataplane logs that it has no control plane" logged r-dp 'event=no_control_plane'
 in_host h1 /usr/bin/python3 "$wire_tool" bad wire1 --case good --count 5 --wait 0 \
   --router-mac "$(cat /sys/class/net/sl-p1/address)" --from 10.77.1.2:9000 --to 10.77.1.1:7600 \
@@ -34,7 +34,7 @@ listen_as h1 carol 10.77.1.1
 bob_id=$(get .id agent show "$(agent bob)")
 start_send h1 alice 10.77.1.1 bob --count 10000000 --rate "$rate" --notify
 start_send h2 dave 10.77.2.1 carol --count 10000000 --rate "$rate" --notify
-wait_for 10 gets true ".ports | all(.counters.forwarded > $rate)" stats
+wait_for gets true ".ports | all(.counters.forwarded > $rate)" stats
 begin=$(date +%s%N)
 slowest=0
 back_early=0
@@ -45,9 +45,9 @@ for ((i = 0; i < kills; i++)); do
   start r-cp "$controlplane" --config "$work/r.yaml"
   case $((i % 4)) in
     0) ;;
-    1) poll 5 test -S /run/r/api.sock || true ;;
+    1) poll test -S /run/r/api.sock || true ;;
     2 | 3)
-      poll 5 is_ready r || true
+      poll is_ready r || true
       took=$((($(date +%s%N) - back) / 1000000))
       [ "$took" -le "$slowest" ] || slowest=$took
       ;;
@@ -57,12 +57,12 @@ done
 wait_ready r
 note "$kills kills in $((($(date +%s%N) - begin) / 1000000)) ms, $back_early of them before it was ready"
 note "ready again after $slowest ms at most"
-check "the agents and their leases are still known" wait_for 20 gets 4 .registry.agents status
+check "the agents and their leases are still known" wait_for gets 4 .registry.agents status
 stop alice
 stop dave
 sent_to_bob=$(report alice .sent)
 sent_to_carol=$(report dave .sent)
-wait_for 5 accounted
+wait_for accounted
 stop bob
 stop carol
 is "$kills kills under load: messages to bob lost" "$((sent_to_bob - $(report bob .received)))" 0
@@ -71,7 +71,7 @@ is "no notice was sent" "$(report alice '.notices | length')$(report dave '.noti
 is "nothing else was dropped" "$(all_drops)" "no_route_table=5"
 lost=$((sent_to_bob - $(report bob .received) + sent_to_carol - $(report carol .received)))
 note "$((sent_to_bob + sent_to_carol)) messages sent, $lost lost"
-check "no buffer is lost" wait_for 5 no_leak "$buffers"
+check "no buffer is lost" wait_for no_leak "$buffers"
 
 # ---- The dataplane is killed under load.
 listen_as h2 bob 10.77.2.1
@@ -79,7 +79,7 @@ listen_as h1 carol 10.77.1.1
 forwarded=$(counted forwarded)
 start_send h1 alice 10.77.1.1 bob --count 10000000 --rate "$rate"
 sends() { [ "$(counted forwarded)" -gt $((forwarded + 1000)) ]; }
-wait_for 10 sends
+wait_for sends
 before=$(date +%s%N)
 kill9 r-dp
 # lint: allow limit: the closed socket must tell it, not a timeout
@@ -95,18 +95,18 @@ plug 2
 wait_ready r
 ready=$((($(date +%s%N) - before) / 1000000))
 forwards() { [ "$(counted forwarded)" -gt 100 ]; }
-check "messages are forwarded again without intervention" wait_for 10 forwards
+check "messages are forwarded again without intervention" wait_for forwards
 flow=$((($(date +%s%N) - before) / 1000000))
 note "dataplane killed: noticed after $noticed ms, programmed again after $ready ms, messages flow after $flow ms"
 check "the agent answers a ping" ping_as h1 erin 10.77.1.1 carol --count 5
 is "bob still has the same id" "$(get .id agent show "$(agent bob)")" "$bob_id"
 enough() { [ "$(counted forwarded)" -gt 700 ]; }
-wait_for 10 enough
+wait_for enough
 stop alice
 note "sender: $(report alice .sent) sent, $(report alice .errors) errors while the router was away"
 stop bob
 check "bob receives messages again" test "$(report bob .received)" -gt 500
 stop carol
-wait_for 5 accounted
+wait_for accounted
 is "every message since the restart is accounted for" "$(unaccounted_of r)" 0
 finish

@@ -6,7 +6,7 @@
 . "$(dirname "$0")/cluster.sh"
 
 start_cluster 'r s t'
-for name in r s t; do check "router $name finds the others" wait_for 20 agrees "$name"; done
+for name in r s t; do check "router $name finds the others" wait_for agrees "$name"; done
 
 # ---- An agent registers at one router; all others deliver to it at once.
 listen_at h3 tom 10.77.3.1 t
@@ -23,7 +23,7 @@ listen_at h1 mia 10.77.1.1 r
 kill9 mia
 listen_at h3 mia 10.77.3.1 t
 gave_up() { [ "$(get_of "$1" .router agent show "$(agent mia)")" = t ]; }
-check "the router that the agent left gives it up" wait_for 5 gave_up r
+check "the router that the agent left gives it up" wait_for gave_up r
 send_at h1 ann 10.77.1.1 r mia --count 50 --wait-notices 0.2
 send_at h2 bob 10.77.2.1 s mia --count 50 --wait-notices 0.2
 stop mia
@@ -37,14 +37,14 @@ stop r-cp
 start_controlplane r
 kill9 t-cp
 start_controlplane t
-collect ann 60
-check "the routers agree again" wait_for 20 agrees r
+collect ann
+check "the routers agree again" wait_for agrees r
 stop tom
 is "no message is lost while control planes restart" "$(report tom '"\(.received) \(.lost)"')" "3000 0"
 
 # ---- An agent leaves while this router's control plane is away, whose last route image has its route.
 listen_at h3 tom 10.77.3.1 t
-wait_for 10 agrees r
+wait_for agrees r
 stop r-cp
 stop tom
 start_controlplane r
@@ -52,7 +52,7 @@ is_unknown() {
   send_at h1 ann 10.77.1.1 r tom --count 1 --wait-notices 0.8
   [ "$(report ann '.notices["unknown destination"]')" = 1 ]
 }
-check "an agent that left meanwhile is unknown" wait_for 30 is_unknown
+check "an agent that left meanwhile is unknown" wait_for is_unknown
 
 # ---- A router is killed and comes back.
 listen_at h3 tom 10.77.3.1 t
@@ -63,7 +63,7 @@ refused_now() {
   send_at h1 ann 10.77.1.1 r tom --count 1 --wait-notices 0.3
   [ "$(report ann '.notices | length')" -gt 0 ]
 }
-check "messages to the agents of a killed router are refused" wait_for 60 refused_now
+check "messages to the agents of a killed router are refused" wait_for refused_now
 check "the report names the router" refused "^ *t: .*(no connection|is not responding)" ask cluster check
 start_dataplane t
 plug 3 t
@@ -72,5 +72,5 @@ reaches() {
   send_at h1 ann 10.77.1.1 r tom --count 1 --wait-notices 0.3
   [ "$(report ann '.notices | length')" = 0 ]
 }
-check "they are delivered when it is back" wait_for 60 reaches
+check "they are delivered when it is back" wait_for reaches
 finish

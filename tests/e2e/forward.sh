@@ -16,9 +16,9 @@ start_router r 1 2 3
 is "the link is ready" "$(get .link.state status)" ready
 buffers=$(mbufs_free)
 
-check "the kernel of the router answers a ping over IPv4" in_host h1 ping -q -c 3 -i 0.1 -W 10 10.77.1.1
-check "the kernel of the router answers a ping over IPv6" in_host h2 ping -q -c 3 -i 0.1 -W 10 fd77:2::1
-check "the kernel answers a ping from an explicit source address" in_host h1 ping -q -c 1 -W 10 -I 10.77.1.2 10.77.1.1
+check "the kernel of the router answers a ping over IPv4" in_host h1 ping -q -c 3 -i 0.1 -W 60 10.77.1.1
+check "the kernel of the router answers a ping over IPv6" in_host h2 ping -q -c 3 -i 0.1 -W 60 fd77:2::1
+check "the kernel answers a ping from an explicit source address" in_host h1 ping -q -c 1 -W 60 -I 10.77.1.2 10.77.1.1
 
 # forward TEXT FROM-HOST FROM-ADDRESS TO-HOST TO-ADDRESS
 number=0
@@ -26,7 +26,7 @@ forward() {
   local from to
   number=$((number + 1))
   from=from$number to=to$number
-  listen_as "$4" "$to" "$5" --count 500 --timeout 20
+  listen_as "$4" "$to" "$5" --count 500 --timeout 60
   send_as "$2" "$from" "$3" "$to" --count 500 --rate 5000 --size $((number * 200)) --wait-notices 0.01
   is "$1: sent" "$(report "$from" .sent)" 500
   collect "$to"
@@ -47,12 +47,12 @@ listen_as h2 bob 10.77.2.1 --capability translate/en/fr
 listen_as h1 carol 10.77.1.1 --capability translate/en/fr
 is "both agents are registered" "$(get '[.agents[].name] | sort | join(" ")' agent list)" "$(agent bob) $(agent carol)"
 is "their capability has both as members" "$(get '.members | length' agent resolve translate/en/fr)" 2
-check "ping to an agent" ping_as h1 alice 10.77.1.1 bob --count 10 --timeout 10
-check "ping to an agent over IPv6" ping_as h1 alice '[fd77:1::1]' bob --count 10 --timeout 10
-check "ping to the router itself" ping_as h2 alice 10.77.2.1 router/r --count 10 --timeout 10
+check "ping to an agent" ping_as h1 alice 10.77.1.1 bob --count 10 --timeout 60
+check "ping to an agent over IPv6" ping_as h1 alice '[fd77:1::1]' bob --count 10 --timeout 60
+check "ping to the router itself" ping_as h2 alice 10.77.2.1 router/r --count 10 --timeout 60
 options alice 10.77.1.1
 check "ping to a member of a capability" \
-  in_host h1 "$sluice" ping translate/en/fr --capability "${given[@]}" --interval 0.02 --count 10 --timeout 10
+  in_host h1 "$sluice" ping translate/en/fr --capability "${given[@]}" --interval 0.02 --count 10 --timeout 60
 options dave 10.77.1.1
 in_host h1 "$sluice" --json send translate/en/fr --all-members "${given[@]}" --count 100 --rate 2000 >"$work/all.json"
 in_host h1 "$sluice" --json send translate/en/fr --capability "${given[@]}" --count 100 --rate 2000 >"$work/one.json"
@@ -68,13 +68,13 @@ check "unregistered agents are not listed any more" before_expiry gets 0 '.agent
 # The kernel may not support VLANs, so a program on host h3 sends and receives the tagged frames itself.
 ask agent add "$(agent tagged)" 10.77.3.2:7700 --tenant 1 >"$work/out"
 ip neighbour replace 10.77.3.2 lladdr 02:77:00:00:00:03 dev sl-p3 nud permanent
-wait_for 5 reach_is tagged up
-listen_as h1 erin 10.77.1.1 --count 10 --timeout 20
+wait_for reach_is tagged up
+listen_as h1 erin 10.77.1.1 --count 10 --timeout 60
 mac=$(cat /sys/class/net/sl-p3/address)
 start_in h3 tagged /usr/bin/python3 "$wire_tool" talk wire3 --vlan 7 --router-mac "$mac" \
   --from 10.77.3.2:7700 --to 10.77.3.1:7600 --source "$(get .id agent show "$(agent tagged)")" \
   --destination "$(get .id agent show "$(agent erin)")" --count 10 --wait 20
-wait_for 5 logged tagged ready
+wait_for logged tagged ready
 send_as h1 frank 10.77.1.1 tagged --count 10 --rate 100
 collect tagged
 got=$(tail -n 1 "$work/tagged.log")
@@ -82,10 +82,10 @@ is "tagged frames arrive at a host of a port with a VLAN" "$got" "got 10 message
 collect erin
 is "messages in its tagged frames are delivered" "$(report erin .received)" 10
 
-check "every message is accounted for" wait_for 5 accounted
+check "every message is accounted for" wait_for accounted
 for what in messages forwarded replicated answered punted; do note "$what $(counted "$what")"; done
 is "nothing was dropped" "$(all_drops)" ""
-check "no buffer is lost" wait_for 5 no_leak "$buffers"
+check "no buffer is lost" wait_for no_leak "$buffers"
 
 stop r-cp
 is "the control plane stops cleanly" "$exit_status" 0

@@ -20,13 +20,13 @@ heard() {
   shift 3
   : >"$work/heard.log"
   options "many$to" 10.77.1.1
-  run_as h1 heard listen "${given[@]}" --no-register --local "10.77.1.2:$((1024 + to % 60000))" --count 10 --timeout 15
-  wait_for 10 logged heard listening
+  run_as h1 heard listen "${given[@]}" --no-register --local "10.77.1.2:$((1024 + to % 60000))" --count 10 --timeout 60
+  wait_for logged heard listening
   options "many$from" 10.77.1.1
   wait_applied
   in_host h1 "$sluice" send "$what" "${given[@]}" --no-register --local "10.77.1.2:$((1024 + from % 60000))" \
     --count 10 --rate 1000 "$@" >"$work/out"
-  collect heard 20
+  collect heard
   report heard .received
 }
 in_table() { gets "$1" .dataplane route count; }
@@ -64,7 +64,7 @@ peers:
   - {name: r, address: 192.0.2.1}
 YAML
 start_pair r s
-wait_for 10 gets up '.peers[0].reachability' peer list
+wait_for gets up '.peers[0].reachability' peer list
 # Keeps the neighbour known while router s is stopped, and prevents frames of the kernel, which would be sent before
 # messages.
 ip neighbour replace 192.0.2.2 lladdr "$(in_host place cat /sys/class/net/sl-core/address)" dev sl-core nud permanent
@@ -73,7 +73,7 @@ sysctl -q -w net.ipv6.conf.sl-core.disable_ipv6=1
 # ---- The egress queue is full.
 options bob 10.77.2.1 1 s
 run_as h2 bob listen "${given[@]}" --no-register --local 10.77.2.2:7700
-wait_for 10 logged bob listening
+wait_for logged bob listening
 send_as h1 ann 10.77.1.1 bob --count 100 --rate 1000
 wait_handled h1 10.77.1.1
 wait_handled - 192.0.2.2
@@ -83,7 +83,7 @@ kill -STOP "${pid_of[s-dp]}"
 send_as h1 ann 10.77.1.1 bob --count $((count - 10)) --rate 4000 --class 2 --wait-notices 0.01
 wait_handled h1 10.77.1.1
 # This sender ends when it has a notice for each message.
-send_as h1 amy 10.77.1.1 bob --count 10 --class 2 --wait-notices 10
+send_as h1 amy 10.77.1.1 bob --count 10 --class 2 --wait-notices 60
 wait_handled h1 10.77.1.1
 full=$(dropped egress_full)
 note "$full of $count did not fit into the ring and the queue"
@@ -103,13 +103,13 @@ is "they replace messages of the lower class" "$(dropped egress_full)" $((full +
 kill -CONT "${pid_of[s-dp]}"
 sent=$((100 + count - full))
 arrived() { [ "$(get_of s '.ports[0].counters.egress_frames' stats --port p2)" -ge "$sent" ]; }
-check "all queued messages arrive when router s reads again" wait_for 10 arrived
+check "all queued messages arrive when router s reads again" wait_for arrived
 send_as h1 ann 10.77.1.1 bob --count 100 --rate 1000 --wait-notices 0.3
 wait_handled h1 10.77.1.1
 is "further messages are accepted" "$(report ann '.notices | length')" 0
 is "no more messages were dropped" "$(all_drops)" "egress_full=$((full + 50))"
-check "every message is accounted for" wait_for 5 accounted
-check "no buffer is lost" wait_for 5 no_leak "$buffers" 2048
+check "every message is accounted for" wait_for accounted
+check "no buffer is lost" wait_for no_leak "$buffers" 2048
 wait_handled - 192.0.2.2
 stop bob
 is "bob received every message that was not dropped" "$(report bob .received)" $((sent + 100))
@@ -119,15 +119,15 @@ before=$(get .dataplane route count)
 agents_of 0 90000 >"$agents"
 kill -STOP "${pid_of[r-dp]}"
 # A reload that changes no port needs no answer from the dataplane.
-wait_for 20 logged r-cp event=dataplane_stalled
+wait_for logged r-cp event=dataplane_stalled
 ask config reload >"$work/out" 2>&1 &
 reloading=$!
 waiting() { [ "$(get .link.commands_waiting status)" -gt 10000 ]; }
-check "commands wait in the control plane while the ring is full" wait_for 20 waiting
+check "commands wait in the control plane while the ring is full" wait_for waiting
 check "the control plane still answers" gets 90001 .registry.agents status
 kill -CONT "${pid_of[r-dp]}"
 wait "$reloading" || true
-check "all commands take effect when the dataplane continues" wait_for 20 in_table $((before + 90000))
+check "all commands take effect when the dataplane continues" wait_for in_table $((before + 90000))
 is "no command was refused" "$(get .link.commands_refused status)" 0
 is "no command is waiting any more" "$(get .link.commands_waiting status)" 0
 is "messages of the first agent reach the last one" "$(heard 0 89999 "$(agent many89999)")" 10
@@ -136,16 +136,16 @@ is "messages of the first agent reach the last one" "$(heard 0 89999 "$(agent ma
 agents_of 0 90000 can/do >"$agents"
 began_ms=$(now_ms)
 ask config reload >"$work/out"
-check "the dataplane logs that the table is full" wait_for 20 logged r-dp 'event=table_full'
-check "the control plane logs it with the remedy" wait_for 5 logged r-cp 'event=table_full .*raise dataplane.routes'
+check "the dataplane logs that the table is full" wait_for logged r-dp 'event=table_full'
+check "the control plane logs it with the remedy" wait_for logged r-cp 'event=table_full .*raise dataplane.routes'
 refused() { [ "$(get .dataplane.tables.commands_refused status)" -gt 0 ]; }
-check "refused commands are counted" wait_for 5 refused
+check "refused commands are counted" wait_for refused
 lines=$(grep -c 'event=table_full' "$work/r-dp.log")
 check "the dataplane logs a refusal only once in 10 s" test "$lines" -le $((2 + ($(now_ms) - began_ms) / 10000))
 : >"$work/bob.log"
 options bob 10.77.2.1 1 s
-run_as h2 bob listen "${given[@]}" --no-register --local 10.77.2.2:7700 --count 100 --timeout 20
-wait_for 10 logged bob listening
+run_as h2 bob listen "${given[@]}" --no-register --local 10.77.2.2:7700 --count 100 --timeout 60
+wait_for logged bob listening
 # The sender must be in the table; a new agent would not be.
 options many0 10.77.1.1
 in_host h1 "$sluice" send "$(agent bob)" "${given[@]}" --no-register --local 10.77.1.2:1024 --count 100 --rate 1000 \
@@ -156,10 +156,10 @@ is "messages of agents in the table are forwarded" "$(report bob .received)" 100
 agents_of 60000 30000 can/do >"$agents"
 ask config reload >"$work/out"
 whole() { gets true '.dataplane == .programmed' route count; }
-check "when there is room, refused routes are added automatically" wait_for 30 whole
+check "when there is room, refused routes are added automatically" wait_for whole
 get . route count | tr -d '\n' | sed 's/^/# /'
 echo
 is "messages reach the last agent by its name" "$(heard 60000 89998 "$(agent many89998)")" 10
 is "messages reach it by its capability, which was refused before" "$(heard 60000 89998 can/do89998 --capability)" 10
-check "every message is accounted for" wait_for 5 accounted
+check "every message is accounted for" wait_for accounted
 finish

@@ -29,27 +29,27 @@ host h2
 veth h1 a h2 b
 configure_link h1 a 10.9.0.1/24 fd00:9::1/64
 configure_link h2 b 10.9.0.2/24 fd00:9::2/64
-check "hosts reach each other over IPv4" in_host h1 ping -c1 -W2 10.9.0.2
-check "hosts reach each other over IPv6" in_host h1 ping -6 -c1 -W2 fd00:9::2
+check "hosts reach each other over IPv4" in_host h1 ping -c1 -W60 10.9.0.2
+check "hosts reach each other over IPv6" in_host h1 ping -6 -c1 -W60 fd00:9::2
 ip tuntap add dev spare mode tap
 give_link spare h2 10.10.0.1/24
-check "an interface can be given to a host" in_host h2 ping -c1 -W2 10.10.0.1
+check "an interface can be given to a host" in_host h2 ping -c1 -W60 10.10.0.1
 check "the interface has left this namespace" not test -e /sys/class/net/spare
 
 start sleeper bash -c 'trap "exit 7" TERM; echo up; while :; do sleep 0.05; done'
-wait_for 5 logged sleeper '^up$'
+wait_for logged sleeper '^up$'
 check "a started process is alive" alive sleeper
 stop sleeper
 is "its exit status is known" "$exit_status" 7
 check "and it is not alive afterwards" not alive sleeper
 start_in h1 sleeper sleep 1000
-wait_for 5 pgrep -f '^sleep 1000$'
+wait_for pgrep -f '^sleep 1000$'
 is "a process can be started on a host" "$(ip netns pids h1)" "${pid_of[sleeper]}"
 kill9 sleeper
 is "killed by SIGKILL" "$exit_status" 137
 
 (sleep 0.3; touch "$work/there") &
-check "wait_for succeeds when the condition becomes true" wait_for 5 test -e "$work/there"
+check "wait_for succeeds when the condition becomes true" wait_for test -e "$work/there"
 # lint: allow limit: it is the subject
 check "wait_for fails after the time limit" not wait_for 1 false
 (sleep 0.3; echo new >"$work/there") &
@@ -61,7 +61,7 @@ began_ms=$(now_ms)
 SLUICE_PAUSE=1 kill9 sleeper
 check "the pause mode delays a kill" test $(($(now_ms) - began_ms)) -ge 1500
 start stubborn bash -c 'trap "" TERM; echo up; while :; do sleep 0.05; done'
-wait_for 5 logged stubborn up
+wait_for logged stubborn up
 # lint: allow limit: it is the subject
 check "a process that ignores SIGTERM is reported and killed" not stop stubborn TERM 1
 check "it is not running any more" not pgrep -f 'trap "" TERM'
@@ -99,7 +99,7 @@ check "the output shows its position" grep -qE '^Bail out! .*early.sh:3: ls /now
 
 inner crash <<'TEXT'
 start router false
-wait_for 5 not alive router
+wait_for not alive router
 check "fine" true
 finish
 TEXT
@@ -127,12 +127,12 @@ check "a container without namespaces is named" grep '^1..0 # SKIP needs namespa
 inner killed <<'TEXT' &
 start left sleep 876543
 touch "$build/up"
-wait_for 60 false
+wait_for false
 TEXT
-wait_for 10 test -e "$inner_build/up"
+wait_for test -e "$inner_build/up"
 unsharer=$(pgrep -f "unshare .*killed.sh" | head -n 1)
 kill -KILL "$unsharer"
-check "a scenario killed from outside leaves no process" wait_for 5 not pgrep -f 'sleep 876543'
+check "a scenario killed from outside leaves no process" wait_for not pgrep -f 'sleep 876543'
 
 library=e2e/cluster.sh inner stream <<'TEXT'
 side_by_side

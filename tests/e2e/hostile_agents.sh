@@ -5,7 +5,7 @@
 
 write_router r <<<"$two_ports"
 start_router r 1 2
-check "the router answers" ping_as h1 pinger 10.77.1.1 router/r --count 2 --timeout 10
+check "the router answers" ping_as h1 pinger 10.77.1.1 router/r --count 2 --timeout 60
 router=$(get .router_id status)
 
 # ---- The router's own id is registered, added, and used as the name of a capability.
@@ -15,10 +15,10 @@ collect evil
 check "the router's id cannot be registered" logged evil "belongs to a router"
 check "an agent with the router's id cannot be added" not ask agent add "$router" 10.77.1.2:9999 --tenant 1
 listen_as h1 evil 10.77.1.1 --capability router/r
-check "the router still answers" ping_as h2 pinger 10.77.2.1 router/r --count 2 --timeout 10
+check "the router still answers" ping_as h2 pinger 10.77.2.1 router/r --count 2 --timeout 60
 stop evil
 is "no other agent received the pings" "$(report evil .received)" 0
-check "the router still answers when that agent has left" ping_as h2 pinger 10.77.2.1 router/r --count 2 --timeout 10
+check "the router still answers when that agent has left" ping_as h2 pinger 10.77.2.1 router/r --count 2 --timeout 60
 
 # ---- Addresses that no agent or peer can have.
 # refused WHY COMMAND...: succeeds if the command fails and its output contains WHY.
@@ -39,7 +39,7 @@ ask agent delete "$(agent far)" >"$work/out"
 
 # ---- A capability with the name of an absent agent.
 listen_as h1 eve 10.77.1.1 --capability "$(agent carl)"
-send_as h2 alice 10.77.2.1 carl --count 5 --wait-notices 10
+send_as h2 alice 10.77.2.1 carl --count 5 --wait-notices 60
 is "messages for an absent agent are undeliverable" \
   "$(report alice '.notices | tostring')" '{"unknown destination":5}'
 options alice 10.77.2.1
@@ -48,5 +48,5 @@ wait_handled h2 10.77.2.1
 stop eve
 is "an agent with that capability gets only messages for the capability" "$(report eve .received)" 2
 
-check "every message is accounted for" wait_for 5 accounted
+check "every message is accounted for" wait_for accounted
 finish

@@ -80,17 +80,17 @@ check "a member of another cluster is refused" refused 'is a member of another c
 
 # ---- A message from the first to the third.
 options tom 10.77.1.1 1 c
-run_as hc tom listen "${given[@]}" --count 10 --timeout 20
-wait_for 10 logged tom listening
+run_as hc tom listen "${given[@]}" --count 10 --timeout 60
+wait_for logged tom listening
 options ann 10.77.1.1 1 a
 knows() { [ "$(get_of a .kind route lookup "$(agent tom)")" = adjacency ]; }
-check "the first router knows the agent of the third" wait_for 10 knows
+check "the first router knows the agent of the third" wait_for knows
 run_as ha ann send "$(agent tom)" "${given[@]}" --count 10 --wait-notices 0.2
-collect ann 20
-collect tom 20
+collect ann
+collect tom
 is "messages reach it" "$(report tom .received)" 10
 no_obstacle() { get_of a '.cluster | "\(.routers) \(.connected) \(.obstacles)"' status | grep -xF '2 2 []'; }
-check "the first router reports no obstacle" wait_for 10 no_obstacle
+check "the first router reports no obstacle" wait_for no_obstacle
 
 # ---- Tenants come with the token, but only if that was asked for.
 (umask 077 && head -c 16 /dev/urandom | od -An -tx1 | tr -d ' ' >"$work/secret.key")
@@ -105,7 +105,7 @@ cp "$work/c.yaml" "$work/c.before"
 check "another tenant with the same number is not replaced unasked" refused 'With --replace-tenants' take_tenants c
 check "and stays as it is" cmp "$work/c.before" "$work/c.yaml"
 take_tenants b >"$work/out" &
-wait_for 20 token_at b
+wait_for token_at b
 check "with that option it is" says 'added tenant 2 .research., in place of 2 .other.' take_tenants c --replace-tenants
 wait $!
 is "all routers make the same tokens" "$(token_at b) $(token_at c)" "$(token_at a) $(token_at a)"
@@ -126,5 +126,5 @@ is "a new key comes in the same way, and the router's own limits stay" \
 ask_of b config add rules.own tenant=1 literal=abcdef action=count >"$work/out"
 ask_of b config commit >"$work/out"
 joins_with_note() { ask_of b cluster join "$token" >"$work/out" && grep "content rule 'own'" "$work/out"; }
-check "rules that differ do not fail a join" wait_for 20 joins_with_note
+check "rules that differ do not fail a join" wait_for joins_with_note
 finish

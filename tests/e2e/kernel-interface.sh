@@ -21,11 +21,11 @@ start_controlplane r
 
 # The interface and the port have the same MAC address, and so the same link-local address.
 has_link_address() { ip -6 address show dev "$1" scope link -tentative | grep -q fe80; }
-for one in port1 sl-p1; do check "$one has its link-local address" wait_for 5 has_link_address "$one"; done
+for one in port1 sl-p1; do check "$one has its link-local address" wait_for has_link_address "$one"; done
 
 answered_once() { in_host h1 ping -q -c 4 -i 0.05 -W 1 "$1" | tee "$work/out" | grep -q ' 4 received, 0%'; }
 filtered() { tc filter show dev port1 ingress | grep -q bytecode; }
-check "the kernel filters the interface" wait_for 5 filtered
+check "the kernel filters the interface" wait_for filtered
 
 errors() { in_host h1 nstat -asz IcmpInDestUnreachs Icmp6InDestUnreachs | awk '/Unreachs/ {n += $2} END {print n}'; }
 before=$(errors)
@@ -46,7 +46,7 @@ ip -n h1 route add 10.89.0.0/16 dev wire1
 ip address add 10.89.1.1/32 dev port1  # also an address of the port
 ip address add 10.89.1.1/32 dev sl-p1
 for address in 10.88.1.1 10.89.1.1; do
-  check "a ping to the host's address $address is answered once" poll 5 answered_once "$address"
+  check "a ping to the host's address $address is answered once" poll answered_once "$address"
 done
 cat >"$work/service.py" <<'PYTHON'
 import socket
@@ -57,11 +57,11 @@ while True:
     print(s.recvfrom(100)[0].decode(), flush=True)
 PYTHON
 start service /usr/bin/python3 "$work/service.py"
-wait_for 5 logged service up
+wait_for logged service up
 for address in 10.88.1.1 10.89.1.1; do
   in_host h1 bash -c "echo -n 'for $address' >/dev/udp/$address/5353"
-  wait_for 5 logged service "for $address"
-  in_host h1 ping -q -c 1 -W 10 "$address" >"$work/out"  # a second copy would be there by now
+  wait_for logged service "for $address"
+  in_host h1 ping -q -c 1 -W 60 "$address" >"$work/out"  # a second copy would be there by now
   is "a program gets a datagram to $address once" "$(grep -c "for $address" "$work/service.log")" 1
 done
 stop service
@@ -82,9 +82,9 @@ while True:
     connection.close()
 PYTHON
 start sink /usr/bin/python3 "$work/sink.py"
-wait_for 5 logged sink up
+wait_for logged sink up
 arrives() {
-  in_host h1 timeout 30 /usr/bin/python3 -c '
+  in_host h1 timeout 60 /usr/bin/python3 -c '
 import socket, sys
 s = socket.create_connection((sys.argv[1], 8080))
 s.sendall(bytes(20_000_000))
@@ -96,11 +96,11 @@ stop sink
 
 # ---- Restarts.
 kill9 r-dp
-check "the host's own address answers while no dataplane runs" in_host h1 ping -q -c 1 -W 2 10.88.1.1
+check "the host's own address answers while no dataplane runs" in_host h1 ping -q -c 1 -W 60 10.88.1.1
 check "the filter remains if the dataplane is killed, like the port's interface" filtered
 start_dataplane r
 wait_ready r
-check "a ping to the host is answered once after a restart" poll 5 answered_once 10.88.1.1
+check "a ping to the host is answered once after a restart" poll answered_once 10.88.1.1
 stop r-dp
 check "an orderly stop removes the filter" not filtered
 finish

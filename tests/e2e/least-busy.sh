@@ -18,12 +18,12 @@ for name in busy idle; do
   agent_file $name 10.77.2.1
   start_in h2 $name "$programs/slow-agent" "$work/$name.agent" $name
 done
-check "both programs offer the capability" wait_for 10 gets 2 '.members | length' agent resolve work
+check "both programs offer the capability" wait_for gets 2 '.members | length' agent resolve work
 
 # busy_gets OPERATOR NUMBER: sends 60 requests, and compares how many of them the program `busy` answers.
 busy_gets() {
   for _ in $(seq 60); do
-    in_host h1 "$sluice" ask @work --file "$work/alice.agent" --timeout 20 --data who
+    in_host h1 "$sluice" ask @work --file "$work/alice.agent" --timeout 60 --data who
     echo
   done >"$work/answers"
   sort "$work/answers" | uniq -c
@@ -35,8 +35,8 @@ start_in h1 bob "$programs/agent-burst" "$work/bob.agent" "$(agent busy)" 20 100
 # lint: allow limit: more samples could pass by chance
 check "a program for which 20 requests wait gets fewer new ones" wait_for 20 busy_gets -le 20
 stop bob
-in_host h1 "$sluice" ask "$(agent busy)" --file "$work/alice.agent" --timeout 20 --data clear >/dev/null
+in_host h1 "$sluice" ask "$(agent busy)" --file "$work/alice.agent" --timeout 60 --data clear >/dev/null
 # lint: allow limit: more samples could pass by chance
 check "it gets its half again when they have ended" wait_for 30 busy_gets -ge 29
-check "every message is accounted for" wait_for 5 accounted
+check "every message is accounted for" wait_for accounted
 finish

@@ -51,5 +51,5 @@ is "the share is that of the counters" \
 check "the table shows it" grep -qE '^in .* [0-9.]+ %$' <(ask stats)
 is "look-ups read the table directly" "$(get .dataplane.lookups status)" direct
 
-check "every message is accounted for" wait_for 5 accounted
+check "every message is accounted for" wait_for accounted
 finish

@@ -48,5 +48,5 @@ is "a third of the messages has no fault" "$(result '.received * 3 / .sent | rou
 check "the drop reasons are those that the command named" test "$(dropped hop_limit)" -gt 500 -a \
   "$(dropped source_denied)" -gt 500
 
-check "every message is accounted for" wait_for 5 accounted
+check "every message is accounted for" wait_for accounted
 finish

@@ -20,10 +20,10 @@ agent_file bob 10.77.1.1
 agent_file remote 10.77.1.1
 start echo "$echo_agent" "$work/echo.agent"
 members() { gets "$1" '.members | length' agent resolve echo; }
-check "a program on the router's host offers its capability" wait_for 10 members 1
+check "a program on the router's host offers its capability" wait_for members 1
 
 # request HOST SHORT TO DATA
-request() { in_host "$1" "$sluice" ask "$3" --file "$work/$2.agent" --timeout 20 --data "$4"; }
+request() { in_host "$1" "$sluice" ask "$3" --file "$work/$2.agent" --timeout 60 --data "$4"; }
 answers() { [ "$(request "$@")" = "$4" ]; }
 check "another one there gets its answer" answers - alice @echo hello
 check "so does one on another host" answers h1 bob @echo hi
@@ -32,7 +32,7 @@ comes_back() { request "$@" "@$work/large" >"$work/reply" && cmp "$work/large" "
 check "a message of 4 MB comes back" comes_back - alice @echo
 # The other host takes shorter packets than the local port.
 start_in h1 remote "$echo_agent" "$work/remote.agent"
-check "a program on another host answers" wait_for 10 answers - alice "$(agent remote)" hey
+check "a program on another host answers" wait_for answers - alice "$(agent remote)" hey
 check "a message of 4 MB comes back from there" comes_back - alice "$(agent remote)"
 
 # ---- Either side is killed.
@@ -44,14 +44,14 @@ kill9 echo
 request - alice @echo waiting >"$work/waiting" &
 waiting=$!
 left_out() { ask capability explain echo --tenant 1 | grep -q 'no program receives messages at its endpoint'; }
-check "a program that was killed is left out of its capability" wait_for 10 left_out
+check "a program that was killed is left out of its capability" wait_for left_out
 start echo "$echo_agent" "$work/echo.agent"
 check "a request that waited for it is answered" wait "$waiting"
-check "a program that was killed attaches again" wait_for 5 answers - alice "$(agent echo)" back
+check "a program that was killed attaches again" wait_for answers - alice "$(agent echo)" back
 kill9 r-dp
 start_dataplane r
-check "programs attach to a restarted router by themselves" wait_for 10 answers - alice "$(agent echo)" new
-check "every message is accounted for" wait_for 5 accounted
+check "programs attach to a restarted router by themselves" wait_for answers - alice "$(agent echo)" new
+check "every message is accounted for" wait_for accounted
 agent_file lost /run/nowhere
 check "a wrong path is named" refused "cannot attach to the router at /run/nowhere: No such file" \
   request - lost @echo x

@@ -23,8 +23,8 @@ hang_up() { kill -HUP "${pid_of[r-dp]}" "${pid_of[r-cp]}"; }
 # says PROCESS TEXT [FILE]
 says() { grep -qE "process=$1 $2" "${3:-$log}"; }
 both_say() { # TEXT WHAT [FILE]
-  check "the dataplane $2" wait_for 5 says dataplane "$1" "${3:-$log}"
-  check "the control plane $2" wait_for 5 says controlplane "$1" "${3:-$log}"
+  check "the dataplane $2" wait_for says dataplane "$1" "${3:-$log}"
+  check "the control plane $2" wait_for says controlplane "$1" "${3:-$log}"
 }
 
 write_configuration 1
@@ -39,7 +39,7 @@ for ((i = 2; i <= 20; i++)); do
   write_configuration "$i"
   hang_up
 done
-check "after many SIGHUPs the last configuration is in effect" wait_for 10 gets 20 '.agents | length' agent list
+check "after many SIGHUPs the last configuration is in effect" wait_for gets 20 '.agents | length' agent list
 
 # ---- The directory is read-only: both processes keep the open file and log the error there.
 # The file is moved afterwards, by another path: a process that still handles an earlier signal would create it again.
@@ -64,7 +64,7 @@ is "the truncated file starts with a complete line" "$(head -c 5 "$log")" time=
 # ---- `systemctl reload` of the control plane.
 mv "$log" "$log.4"
 ask config reload >"$work/out"
-check "config reload reopens the log file, too" wait_for 5 says controlplane event=log_reopened
+check "config reload reopens the log file, too" wait_for says controlplane event=log_reopened
 
 # ---- While they start. The signal arrives while a process waits for a reader of its log file, here a pipe; the process
 # handles it afterwards.
@@ -73,7 +73,7 @@ start_held() { # NAME PROGRAM
   mv "$log" "$log.$1"
   mkfifo "$log"
   start "$1" "$2" --config "$work/r.yaml"
-  wait_for 10 held "$1"
+  wait_for held "$1"
   kill -HUP "${pid_of[$1]}"
   mv "$log" "$work/$1.pipe"
   cat "$work/$1.pipe" >"$work/$1.first" & # ends when the process opens the new file
@@ -82,8 +82,8 @@ rm "$work/r-dp.log"
 stop r-cp
 stop r-dp
 start_held r-dp "$dataplane"
-check "SIGHUP does not end a starting dataplane" wait_for 20 says dataplane event=log_reopened
+check "SIGHUP does not end a starting dataplane" wait_for says dataplane event=log_reopened
 start_held r-cp "$controlplane"
-check "nor a starting control plane" wait_for 20 says controlplane event=log_reopened
-check "the control plane then reads its configuration again" wait_for 10 says controlplane event=config_reloaded
+check "nor a starting control plane" wait_for says controlplane event=log_reopened
+check "the control plane then reads its configuration again" wait_for says controlplane event=config_reloaded
 finish

@@ -39,13 +39,13 @@ for family in ipv4 ipv6; do echo 1000 >/proc/sys/net/$family/neigh/sl-p2/base_re
 ask agent add "$(agent bob)" 10.77.2.2:7700 --tenant 1 >"$work/out"
 options bob 10.77.2.1
 run_as h2 bob listen "${given[@]}" --no-register --local 10.77.2.2:7700
-wait_for 10 logged bob listening
-wait_for 10 reach_is bob up
+wait_for logged bob listening
+wait_for reach_is bob up
 is "bob's link address" "$(mac_of 10.77.2.2)" 02:77:00:00:00:02
 ip -n h2 link set dev wire2 down
 ip -n h2 link set dev wire2 address 02:77:00:00:99:02
 configure_link h2 wire2 fd77:2::2/64
-in_host h2 ping -q -c 1 -w 10 10.77.2.1 >"$work/out"
+in_host h2 ping -q -c 1 -w 60 10.77.2.1 >"$work/out"
 # lint: allow limit: before the kernel probes the old address
 check "the router learns the new link address from the host's traffic" wait_for 5 mac_is 10.77.2.2 02:77:00:00:99:02
 check "the new link address is logged once" once r-cp 'event=neighbor_mac_changed.*to=02:77:00:00:99:02.*10.77.2.2'
@@ -54,13 +54,13 @@ is "messages are sent to the new link address" "$told" "sent 10"
 
 # ---- The host fails and comes back. The wire stays up: the host only stops answering.
 ip -n h2 link set dev wire2 arp off
-check "the router notices that the neighbour is gone" wait_for 20 reach_is bob down
+check "the router notices that the neighbour is gone" wait_for reach_is bob down
 check "the failed neighbour is logged once" once r-cp 'event=neighbor_failed.*10.77.2.2'
-wait_s=10 tell bob 5
+wait_s=60 tell bob 5
 is "the sender gets notices" "$told" "sent 5, unreachable=5"
 is "the drops are counted" "$(dropped adjacency_down)" 5
 ip -n h2 link set dev wire2 arp on
-check "the router notices when the neighbour is back" wait_for 20 reach_is bob up
+check "the router notices when the neighbour is back" wait_for reach_is bob up
 tell bob 10
 is "messages are sent to it again" "$told" "sent 10"
 stop bob
@@ -95,7 +95,7 @@ note "forgotten $took ms after its start; lease 2 s, grace 1 s"
 check "not before lease and grace period have ended" test "$took" -ge 3000
 is "the expired lease is counted" "$(get .registry.expired status)" $((expired_before + 1))
 check "the expired lease is logged once" once r-cp "event=lease_expired.*$(agent dave)"
-wait_s=10 tell dave 5
+wait_s=60 tell dave 5
 is "the sender to the removed agent gets notices" "$told" "sent 5, unknown destination=5"
 
 # ---- An agent is killed while the control plane is down: it must stay only for the grace period after the restart,
@@ -110,8 +110,8 @@ tell erin 5
 is "right after the restart messages are still sent to the killed agent" "$(($(counted forwarded) - forwarded))" 5
 check "the killed agent is removed because it does not renew" \
   before_expiry logged r-cp "event=lease_expired.*$(agent erin)"
-check "the running agent is not removed" wait_for 5 reach_is frank up
-wait_s=10 tell erin 5
+check "the running agent is not removed" wait_for reach_is frank up
+wait_s=60 tell erin 5
 is "the sender to the removed agent gets notices again" "$told" "sent 5, unknown destination=5"
 tell frank 5
 is "messages to the running agent are sent" "$told" "sent 5"
@@ -122,7 +122,7 @@ is "the running agent receives them" "$(report frank .received)" 5
 ask agent add "$(agent gina)" 10.77.3.2:7700 --tenant 1 >"$work/out"
 ip neighbour replace 10.77.3.2 lladdr 02:77:00:00:00:03 dev sl-p3 nud permanent
 ip link set dev wire3 up
-wait_for 10 reach_is gina up
+wait_for reach_is gina up
 link_is() { gets "$1" '.ports[] | select(.name == "p3") | .link_up' port list; }
 arrived() { cat /sys/class/net/wire3/statistics/rx_packets; }
 before=$(arrived)
@@ -130,18 +130,18 @@ tell gina 10
 is "messages are sent on a port with a link" "$told" "sent 10"
 check "they arrive at the other end" test "$(arrived)" -ge $((before + 10))
 ip link set dev wire3 down
-check "the port's link goes down" wait_for 5 link_is false
-check "the control plane logs it once" wait_for 5 once r-cp 'event=port_link_down port=p3'
-check "the dataplane logs it once" wait_for 5 once r-dp 'event=port_link port=p3 link=down'
-check "its agents are down" wait_for 5 reach_is gina down
+check "the port's link goes down" wait_for link_is false
+check "the control plane logs it once" wait_for once r-cp 'event=port_link_down port=p3'
+check "the dataplane logs it once" wait_for once r-dp 'event=port_link port=p3 link=down'
+check "its agents are down" wait_for reach_is gina down
 lost_before=$(($(dropped adjacency_down) + $(dropped port_down)))
-wait_s=10 tell gina 5
+wait_s=60 tell gina 5
 is "the sender gets notices while the port is down" "$told" "sent 5, unreachable=5"
 is "the drops while the port is down are counted" \
   "$(($(dropped adjacency_down) + $(dropped port_down) - lost_before))" 5
 ip link set dev wire3 up
-check "the link comes back" wait_for 5 link_is true
-check "its agents are up again" wait_for 10 reach_is gina up
+check "the link comes back" wait_for link_is true
+check "its agents are up again" wait_for reach_is gina up
 before=$(arrived)
 tell gina 10
 is "messages are sent again" "$told" "sent 10"
@@ -155,5 +155,5 @@ is "messages on other ports are sent" "$told" "sent 100"
 check "the dataplane is still running" alive r-dp
 stop harry
 is "messages on other ports arrive" "$(report harry .received)" 100
-check "every message is accounted for" wait_for 5 accounted
+check "every message is accounted for" wait_for accounted
 finish

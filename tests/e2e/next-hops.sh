@@ -10,7 +10,7 @@ $two_ports
 metrics: {listen: "[::]:9464"}
 YAML
 start_router r 1 2
-check "metrics on [::] answer over IPv4, too" curl -sf -m 10 -o "$work/metrics" http://127.0.0.1:9464/metrics
+check "metrics on [::] answer over IPv4, too" curl -sf -m 60 -o "$work/metrics" http://127.0.0.1:9464/metrics
 
 # The network 10.99.0.0/24 with the agent lies behind both hosts.
 host far
@@ -30,7 +30,7 @@ ip -n h1 route add 10.77.2.0/24 via 10.77.1.1
 ask agent add "$(agent fay)" 10.99.0.5:7700 --tenant 1 >"$work/out"
 options fay 10.77.2.1
 run_as far fay listen "${given[@]}" --no-register --local 10.99.0.5:7700
-wait_for 10 logged fay listening
+wait_for logged fay listening
 
 via() { get '.adjacencies[] | select(.destination == "10.99.0.5") | .next_hop' adjacency list; }
 via_is() { [[ " $2 " == *" $(via) "* ]] && reach_is fay up; }
@@ -39,7 +39,7 @@ sent=0
 reaches() {
   local what=$1
   shift
-  check "$what: the router follows" wait_for 10 via_is - "$*"
+  check "$what: the router follows" wait_for via_is - "$*"
   send_as h1 alice 10.77.1.1 fay --count 5 --rate 500 --wait-notices 0.1
   wait_handled h1 10.77.1.1
   sent=$((sent + 5))
@@ -62,5 +62,5 @@ reaches "the changed next hop object" 10.77.2.2
 
 stop fay
 is "all messages arrived" "$(report fay .received)" "$sent"
-check "every message is accounted for" wait_for 5 accounted
+check "every message is accounted for" wait_for accounted
 finish

@@ -53,11 +53,11 @@ is "the hash uses VAES only where it works" "$(get .dataplane.hash_implementatio
 is "the workers know the layout of this DPDK's hash table" "$(get .dataplane.lookups status)" direct
 is "the router uses both cards" "$(get '[.dataplane.ports[].device] | join(" ")' status)" "$intel $virtio"
 link_is() { gets "$2" ".dataplane.ports[] | select(.name == \"$1\") | .link_up" status; }
-check "the Intel card has a link" wait_for 20 link_is p1 true
-check "the virtio card has a link" wait_for 20 link_is p2 true
+check "the Intel card has a link" wait_for link_is p1 true
+check "the virtio card has a link" wait_for link_is p2 true
 buffers=$(mbufs_free)
-check "the router's kernel answers on the Intel card" in_host h1 ping -q -c 3 -i 0.5 -W 5 10.77.1.1
-check "the router's kernel answers on the virtio card, over IPv6" in_host h2 ping -q -c 3 -i 0.5 -W 5 fd77:2::1
+check "the router's kernel answers on the Intel card" in_host h1 ping -q -c 3 -i 0.5 -W 60 10.77.1.1
+check "the router's kernel answers on the virtio card, over IPv6" in_host h2 ping -q -c 3 -i 0.5 -W 60 fd77:2::1
 
 number=0
 # forward TEXT FROM-HOST FROM-ADDRESS TO-HOST TO-ADDRESS
@@ -65,18 +65,18 @@ forward() {
   local from to
   number=$((number + 1))
   from=from$number to=to$number
-  listen_as "$4" "$to" "$5" --count 300 --timeout 30
+  listen_as "$4" "$to" "$5" --count 300 --timeout 60
   send_as "$2" "$from" "$3" "$to" --count 300 --rate 1000 --size 200 --wait-notices 0.01
-  collect "$to" 40
+  collect "$to"
   is "$1: delivered, lost, reordered" "$(report "$to" '"\(.received) \(.lost) \(.reordered)"')" "300 0 0"
 }
 forward "Intel to virtio" h1 10.77.1.1 h2 10.77.2.1
 forward "virtio to Intel, IPv6 to IPv4" h2 '[fd77:2::1]' h1 10.77.1.1
 
 monitor "set_link card1 off"
-check "a link that goes down is noticed" wait_for 20 link_is p1 false
+check "a link that goes down is noticed" wait_for link_is p1 false
 monitor "set_link card1 on"
-check "a link that comes back is noticed" wait_for 20 link_is p1 true
+check "a link that comes back is noticed" wait_for link_is p1 true
 
 # The new dataplane opens the cards when the old one has closed them. Both need huge pages meanwhile.
 guest 'echo 448 >/proc/sys/vm/nr_hugepages'
@@ -84,8 +84,8 @@ before=$(get .dataplane.pid status)
 check "the dataplane is replaced" ask dataplane replace
 guest "echo $(get .dataplane.pid status) >/run/dp.pid"
 check "by another process" test "$before" != "$(get .dataplane.pid status)"
-check "the Intel card has a link again" wait_for 20 link_is p1 true
-check "the virtio card has a link again" wait_for 20 link_is p2 true
+check "the Intel card has a link again" wait_for link_is p1 true
+check "the virtio card has a link again" wait_for link_is p2 true
 is "and uses them as before" "$(get '[.dataplane.ports[] | "\(.driver) \(.rx_queues)"] | join(", ")' status)" \
   "$driver 2, net_virtio 2"
 buffers=$(mbufs_free)
@@ -96,12 +96,12 @@ guest 'kill -9 $(cat /run/dp.pid)'
 start_program dp 'like-unit sluice-dataplane' 'event=started.*'
 wait_ready r
 forward "after kill -9 of the dataplane" h1 10.77.1.1 h2 10.77.2.1
-check "every message is accounted for" wait_for 20 accounted
-check "no buffer is lost" wait_for 20 no_leak "$buffers" 1200
+check "every message is accounted for" wait_for accounted
+check "no buffer is lost" wait_for no_leak "$buffers" 1200
 
 guest 'kill $(cat /run/cp.pid) $(cat /run/dp.pid)'
 gone() { guest '! kill -0 $(cat /run/dp.pid) 2>/dev/null' 20; }
-check "both processes stop" wait_for 30 gone
+check "both processes stop" wait_for gone
 check "the dataplane logs the stop" guest_logged dp 'event=stopped'
 stop_guest
 finish

@@ -12,7 +12,7 @@ ports() { get '[.ports[].name] | join(" ")' port list; }
 # ---- Traffic on two ports, all the time.
 rate=3000
 count=$((rate * 8))
-listen_as h2 bob 10.77.2.1 --count $count --timeout 30
+listen_as h2 bob 10.77.2.1 --count $count --timeout 60
 start_send h1 alice 10.77.1.1 bob --count $count --rate $rate
 
 # ---- Another port.
@@ -21,7 +21,7 @@ check "a port is added while the router runs" configure commit
 check "and takes effect at once" grep -qF 'ports: no restart needed' "$work/said"
 is "it is listed" "$(ports)" "p1 p2 p3"
 plug 3
-listen_as h3 carol 10.77.3.1 --count 1000 --timeout 20
+listen_as h3 carol 10.77.3.1 --count 1000 --timeout 60
 send_as h2 dave 10.77.2.1 carol --count 1000 --rate 5000
 collect carol
 is "messages reach agents behind it" "$(report carol .received)" 1000
@@ -34,7 +34,7 @@ configure set ports.p3.addresses '[10.77.3.1/24, 10.78.3.1/24]'
 check "a port is changed while it runs" configure commit
 is "the new MTU is in effect" "$(get '.ports[] | select(.name == "p3") | .mtu' port list)" 1400
 is "the host interface has it, too" "$(cat /sys/class/net/sl-p3/mtu)" 1400
-check "the host interface has the new address" wait_for 5 grep -qF '10.78.3.1/24' <(ip address show dev sl-p3)
+check "the host interface has the new address" wait_for grep -qF '10.78.3.1/24' <(ip address show dev sl-p3)
 
 listen_as h3 frank 10.77.3.1 --timeout 60
 configure set ports.p3.addresses '[10.77.3.9/24, 10.78.3.1/24]'
@@ -67,10 +67,10 @@ check "a rollback brings it back" configure rollback
 is "it is there again" "$(ports)" "p1 p2 p3"
 configure rollback
 
-collect alice 20
-collect bob 20
+collect alice
+collect bob
 is "the other ports have lost nothing" "$(report bob .received)" $count
-wait_for 5 accounted
+wait_for accounted
 is "every message is accounted for" "$(unaccounted_of r)" 0
 
 # ---- The dataplane is down while a port is added; a key that waits for its next start holds up no other.

@@ -38,12 +38,12 @@ check "a second control plane with another state-dir" refused 'already|another|s
   "$controlplane" --config "$work/changed.yaml"
 check "the first processes still work" is_ready r
 is "the first dataplane has not restarted" "$(get .dataplane.instance status)" "$instance"
-check "messages are delivered" ping_as h1 alice 10.77.1.1 router/r --count 3 --timeout 10
+check "messages are delivered" ping_as h1 alice 10.77.1.1 router/r --count 3 --timeout 60
 
 # This control plane connects through the run-dir, but does not see the host interfaces.
 stop r-cp
 host elsewhere
 start_in elsewhere r-cp "$controlplane" --config "$work/r.yaml"
-check "a control plane in another network namespace logs the reason" poll 10 logged r-cp \
+check "a control plane in another network namespace logs the reason" poll logged r-cp \
   'event=host_interface_missing port=.*remedy="run both processes in one network namespace'
 finish

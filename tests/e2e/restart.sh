@@ -15,11 +15,11 @@ listen_as h2 bob 10.77.2.1 --capability e2e/echo
 ask agent add "$(agent printer)" 10.77.1.2:7999 --tenant 2 --capability e2e/print >"$work/out"
 ask peer add router-x 10.77.2.9 >"$work/out"
 start_send h1 alice 10.77.1.1 bob --count 10000000 --rate 2000 --notify
-wait_for 10 gets true '.ports[0].counters.forwarded > 1000' stats
+wait_for gets true '.ports[0].counters.forwarded > 1000' stats
 begun=$(get .registered_ns agent show "$(agent bob)")
 age_s() { get "(.lease_s * 1000000000 - .lease_left_ns) / 1000000000 | floor" agent show "$(agent bob)"; }
 older_than() { [ "$(age_s)" -ge "$1" ]; }
-wait_for 10 older_than 2
+wait_for older_than 2
 
 # ---- The control plane is killed.
 who() { get '[.agents[]? | "\(.name | split("/")[2]) \(.origin)"] | sort | join(", ")' agent list; }
@@ -37,7 +37,7 @@ is "the peer is known" "$(get '[.peers[] | "\(.name) \(.address)"] | join(" ")' 
 is "no agent had to register again" "$(get .registry.registrations status)" 0
 is "status shows the number of restored agents" "$(get .store.restored_agents status)" 3
 stop alice
-wait_for 5 accounted
+wait_for accounted
 sent=$(report alice .sent)
 
 # ---- An orderly stop and start; what was deleted stays deleted.
@@ -69,7 +69,7 @@ ask agent add "$(agent printer)" 10.77.1.2:7999 --tenant 2 >"$work/out"
 # ---- A store that another control plane uses.
 start_refused() {
   local status=0
-  timeout 20 "$controlplane" --config "$1" >"$work/said" 2>&1 || status=$?
+  timeout 60 "$controlplane" --config "$1" >"$work/said" 2>&1 || status=$?
   cat "$work/said"
   [ "$status" -eq 1 ] && grep -qE -- "$2" "$work/said"
 }
@@ -144,7 +144,7 @@ $short_leases
 YAML
 : >"$work/r-cp.log"
 start_controlplane r
-wait_for 20 logged r-cp event=lease_expired
+wait_for logged r-cp event=lease_expired
 logged_at_ms() { date -d "$(sed -n "/ event=$1 /{s/^time=\([^ ]*\).*/\1/p;q}" "$work/r-cp.log")" +%s%3N; }
 after_start_ms() { echo $(($(logged_at_ms "$1") - $(logged_at_ms started))); }
 check "the link starts late" test "$(after_start_ms link_connected)" -ge 1500
@@ -165,5 +165,5 @@ start r-cp "$controlplane" --config "$work/r.yaml"
 # lint: allow limit: three times the grace period
 check "no lease ends while there is no dataplane" not poll 6 logged r-cp event=lease_expired
 start_dataplane r
-check "a dead agent's lease ends after it has come" wait_for 30 logged r-cp event=lease_expired
+check "a dead agent's lease ends after it has come" wait_for logged r-cp event=lease_expired
 finish

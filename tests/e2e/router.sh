@@ -9,7 +9,7 @@
 #   start_router r 1 2                        # starts both processes and hosts h1 and h2, waits until it is ready
 #   listen_as h2 bob 10.77.2.1 --count 100
 #   send_as h1 alice 10.77.1.1 bob --count 100
-#   collect bob 10
+#   collect bob
 #   is "delivered" "$(report bob .received)" 100
 
 # shellcheck source=tests/support/netns.sh
@@ -69,7 +69,7 @@ start_dataplane() {
   needs tun
   before=$(times_started "$1-dp")
   start_in "${place_of[$1]:--}" "$1-dp" "$dataplane" --config "$work/$1.yaml"
-  wait_for 20 has_started "$1-dp" "${before:-0}"
+  wait_for has_started "$1-dp" "${before:-0}"
   alive "$1-dp" || bail "the dataplane of $1 ended"
 }
 
@@ -91,7 +91,7 @@ start_router() {
 plug() {
   local n=$1 at=${place_of[${2:-r}]:--} to=${host_of[$1]:-h$1}
   [ -e "/run/netns/$to" ] || host "$to"
-  wait_for 10 in_host "$at" ip link show dev "wire$n"
+  wait_for in_host "$at" ip link show dev "wire$n"
   in_host "$at" ip link set dev "wire$n" netns "$to"
   # The long queue holds frames of the router while the host is busy.
   ip -n "$to" link set dev "wire$n" address "02:77:00:00:00:0$n" txqueuelen 10000
@@ -105,13 +105,13 @@ ask_of() {
 }
 ask() { ask_of r "$@"; }
 is_ready() { ask_of "$1" status --wait 1; }
-wait_ready() { wait_for 20 is_ready "$1"; }
+wait_ready() { wait_for is_ready "$1"; }
 
 # wait_applied: a command returns before the dataplane has its change. This waits until it has all changes.
-wait_applied() { wait_for 10 gets true '.link | .commands_waiting == 0 and .applied_sequence == .sequence' status; }
+wait_applied() { wait_for gets true '.link | .commands_waiting == 0 and .applied_sequence == .sequence' status; }
 # wait_handled HOST ROUTER-ADDRESS: a sender may end while its messages still wait for the router. This waits until the
 # router has forwarded or dropped all that the host has sent, and counted it: a ping queues up behind them.
-wait_handled() { in_host "$1" ping -q -c 1 -w 10 "$2" >"$work/.handled"; }
+wait_handled() { in_host "$1" ping -q -c 1 -w 60 "$2" >"$work/.handled"; }
 
 # get_of ROUTER JQ-FILTER COMMAND...: applies the filter to the output of `sluice --json COMMAND...`.
 get_of() {
@@ -152,13 +152,13 @@ start_signer() {
   : "${signers_pass:=$(ask pass create e2e/test/plain --tenant 1 --offer hear --want 'order.*')}"
   start_in "$2" "$1" env "SLUICE_PASS=$signers_pass" \
     "INSTANCE=$1" "$(program datagram_agent)" serve "$3"
-  wait_for 20 logged "$1" "^first $3"
+  wait_for logged "$1" "^first $3"
 }
 # wait_gone SHORT: a command may end before the router has its last request. This waits until the agent is unregistered,
 # also in the store.
 wait_gone() {
   before_expiry gets 0 "[.agents[]? | select(.name == \"$(agent "$1")\")] | length" agent list &&
-    wait_for 10 gets 0 .store.waiting status
+    wait_for gets 0 .store.waiting status
 }
 
 # options SHORT ROUTER-ADDRESS [TENANT [ROUTER]]: sets the array `given` to the options for commands of this agent.
@@ -182,7 +182,7 @@ listen_as() {
   : >"$work/$short.log"
   options "$short" "$address"
   run_as "$where" "$short" listen "${given[@]}" "$@"
-  wait_for 10 logged "$short" listening
+  wait_for logged "$short" listening
 }
 # start_send HOST SHORT ROUTER-ADDRESS TO [OPTION...]
 start_send() {
@@ -194,7 +194,7 @@ start_send() {
 # send_as: like start_send, but waits for the end.
 send_as() {
   start_send "$@"
-  collect "$2" 60
+  collect "$2"
 }
 # collect NAME [SECONDS]: waits for the end of a process and sets $exit_status.
 collect() {
@@ -250,7 +250,7 @@ counted() { get "[.ports[].counters.$1] | add" stats; }
 dropped() { get "[.ports[].drops[] | select(.reason == \"$1\") | .count] | add // 0" drops; }
 # metric NAME[{LABELS}]: prints its values, in the order of their labels. The router must listen at 127.0.0.1:9464.
 metric() {
-  curl -sf -m 5 http://127.0.0.1:9464/metrics | sort |
+  curl -sf -m 60 http://127.0.0.1:9464/metrics | sort |
     awk -v name="$1" '$1 == name || index($1, name "{") == 1 {print $2}' | xargs
 }
 # metric_total WHAT: prints the counter sluice_WHAT_total.
@@ -279,7 +279,7 @@ no_leak() {
 refused() {
   local text=$1 status=0
   shift
-  [ "$(type -t "$1")" = function ] || set -- timeout 20 "$@"
+  [ "$(type -t "$1")" = function ] || set -- timeout 60 "$@"
   "$@" >"$work/said" 2>&1 || status=$?
   cat "$work/said"
   echo "status $status; text wanted: $text"

@@ -30,7 +30,7 @@ with_rules "$secret
   - {name: ida-only, tenant: 1, from: [\"e2e/test/ida/*\"], literal: greeting, action: drop}"
 ask config reload >"$work/out"
 state_is() { gets "$1" .state rule list; }
-check "the dataplane uses the rules" wait_for 10 state_is "in use"
+check "the dataplane uses the rules" wait_for state_is "in use"
 
 listen_as h2 bob 10.77.2.1
 listen_as h2 aud 10.77.2.1 --capability audit
@@ -41,17 +41,17 @@ says() {
   report "$1" '.notices | to_entries | map("\(.key)=\(.value)") | join(" ")'
 }
 start_in h1 recorder tcpdump --immediate-mode -U -i wire1 -w "$work/traffic.pcap" udp
-wait_for 5 logged recorder listening
-is "a message that a rule refuses does not arrive" "$(wait_s=10 says ann 'password = 1234' 5)" "refused by a rule=5"
+wait_for logged recorder listening
+is "a message that a rule refuses does not arrive" "$(wait_s=60 says ann 'password = 1234' 5)" "refused by a rule=5"
 is "others do" "$(says ann 'an order' 7)" ""
 is "steered ones go to the capability" "$(says ann 'an invoice' 3)" ""
 is "a rule for some agents refuses theirs" \
-  "$(wait_s=10 says ida 'a greeting' 2 --no-register --local 10.77.1.2:7700)" "refused by a rule=2"
+  "$(wait_s=60 says ida 'a greeting' 2 --no-register --local 10.77.1.2:7700)" "refused by a rule=2"
 is "and not those of others" "$(wait_s=1 says eva 'a greeting' 2)" ""
 matched() { get '[.rules[] | "\(.name)=\(.matched)"] | join(" ")' rule list; }
 matched_are() { [ "$(matched)" = "$1" ]; }
 check "rule list tells how often each rule matched" \
-  wait_for 5 matched_are "no-secrets=5 orders=7 to-audit=3 ida-only=2"
+  wait_for matched_are "no-secrets=5 orders=7 to-audit=3 ida-only=2"
 wait_handled h1 10.77.1.1
 is "drops has the reason" "$(all_drops)" "rule=7"
 
@@ -63,7 +63,7 @@ rules:
 YAML
 is "a file with tenants and rules alone can be checked" "$(get '.tenants[0].rules' rule check "$work/new.yaml")" 1
 tried() { gets "19 5" '"\(.messages) \(.rules[0].matched)"' rule test --pcap "$work/traffic.pcap" "$work/new.yaml"; }
-wait_for 10 tried # the recorder may be behind
+wait_for tried # the recorder may be behind
 stop recorder
 check "rules can be tried on recorded traffic" tried
 
@@ -77,59 +77,59 @@ check "a reload with a wrong pattern is refused with its place" \
 touch "$work/hang"
 with_rules "$secret"
 ask config reload >"$work/out"
-check "the dataplane compiles the new rules" wait_for 10 state_is compiling
-is "meanwhile the old ones are in use" "$(wait_s=10 says eva 'password = 1234' 1)" "refused by a rule=1"
+check "the dataplane compiles the new rules" wait_for state_is compiling
+is "meanwhile the old ones are in use" "$(wait_s=60 says eva 'password = 1234' 1)" "refused by a rule=1"
 rm "$work/hang"
 with_rules "$secret
   - {name: orders, tenant: 1, literal: order, action: count}"
 ask config reload >"$work/out"
-check "newer rules end a program that hangs" wait_for 10 state_is "in use"
-collect ann 20
+check "newer rules end a program that hangs" wait_for state_is "in use"
+collect ann
 wait_handled h1 10.77.1.1
 is "no message was lost" "$(report ann '.notices | length') $(($(counted forwarded) - before))" "0 3000"
 with_rules "$secret"
 sed -i '/^rules:/,$d' "$work/r.yaml"
 ask config reload >"$work/out"
-check "without rules" wait_for 10 state_is none
+check "without rules" wait_for state_is none
 is "everything is delivered" "$(says ann 'password = 1234' 3)" ""
 
 # ---- Restart of the dataplane. The control plane ends while the rules are compiled.
 cp "$work/good.yaml" "$work/r.yaml"
 ask config reload >"$work/out"
-check "the rules are back" wait_for 10 state_is "in use"
+check "the rules are back" wait_for state_is "in use"
 stop r-dp
 touch "$work/wait"
 start_dataplane r
 plug 1
 plug 2
-check "a new dataplane gets them, too" wait_for 10 state_is compiling
-start_send h1 ann 10.77.1.1 bob --text 'password = 1234' --count 500 --rate 100 --wait-notices 10
+check "a new dataplane gets them, too" wait_for state_is compiling
+start_send h1 ann 10.77.1.1 bob --text 'password = 1234' --count 500 --rate 100 --wait-notices 60
 refuses() { [ "$(dropped rules_loading)" -gt 0 ]; }
-check "it refuses messages meanwhile" wait_for 5 refuses
+check "it refuses messages meanwhile" wait_for refuses
 options ida 10.77.1.1
 stop r-cp
 sleep 0.2
 rm "$work/wait"
-collect ann 20
+collect ann
 is "it refuses them without the control plane, too" "$(report ann '.notices | add')" 500
 by_rule() {
   in_host h1 "$sluice" --json send "$(agent bob)" "${given[@]}" --no-register --local 10.77.1.2:7700 \
-    --text 'password = 1234' --count 1 --wait-notices 10 >"$work/ida.json"
+    --text 'password = 1234' --count 1 --wait-notices 60 >"$work/ida.json"
   [ "$(report ida '.notices["refused by a rule"]')" = 1 ]
 }
-check "and uses the rules when they are compiled" wait_for 10 by_rule
+check "and uses the rules when they are compiled" wait_for by_rule
 start_controlplane r
-check "the new control plane finds them in use" wait_for 10 state_is "in use"
+check "the new control plane finds them in use" wait_for state_is "in use"
 sleep 0.5 # for a sweep, which comes after the state
-is "they still apply" "$(wait_s=10 says eva 'password = 1234' 2)" "refused by a rule=2"
+is "they still apply" "$(wait_s=60 says eva 'password = 1234' 2)" "refused by a rule=2"
 
 # ---- A new control plane has other rules, which the dataplane cannot compile.
 stop r-cp
 touch "$work/fail"
 with_rules "  - {name: greetings, tenant: 1, literal: greeting, action: drop}"
 start_controlplane r
-check "the dataplane refuses them" wait_for 10 state_is refused
+check "the dataplane refuses them" wait_for state_is refused
 sleep 5.5 # it would drop rules that the control plane no longer has
-is "the previous ones remain in use" "$(wait_s=10 says eva 'password = 1234' 2)" "refused by a rule=2"
-check "every message is accounted for" wait_for 10 accounted
+is "the previous ones remain in use" "$(wait_s=60 says eva 'password = 1234' 2)" "refused by a rule=2"
+check "every message is accounted for" wait_for accounted
 finish

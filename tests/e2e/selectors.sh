@@ -26,7 +26,7 @@ affected() {
 is "agents that have registered fitting selectors" "$(affected)" "bob carol"
 for name in printer foreign; do ask selector add "$(agent $name)" order.items.sku=B-7 >"$work/out"; done
 unreachable() { [ "$(affected)" = "bob carol printer (unreachable)" ]; }
-check "an agent without a host is marked; one of another tenant is not shown" wait_for 10 unreachable
+check "an agent without a host is marked; one of another tenant is not shown" wait_for unreachable
 is "the other tenant has its own" "$(affected 2)" foreign
 echo '{"order": {"customer": "04711", "city": "zürich"}}' >"$work/other.json"
 is "text stays text, and case counts" "$(affected 1 "$work/other.json")" ""
@@ -56,9 +56,9 @@ printf '\xef\xbb\xbfagent;field;value\r\n' >"$work/import.csv"
 seq 0 $((imported - 1)) | sed "s|^|$(agent printer);import.number;|" >>"$work/import.csv"
 start_in - import "$sluice" --socket /run/r/api.sock --json selector import "$work/import.csv"
 some() { [ "$(get '.selectors | length' selector list "$(agent printer)" --limit 5000)" -ge 4001 ]; }
-wait_for 10 some
+wait_for some
 kill9 r-cp
-collect import 10
+collect import
 start_controlplane r
 is "what was there survives the kill" "$(affected)" "bob carol printer (unreachable)"
 ask --json selector import "$work/import.csv" >"$work/again"

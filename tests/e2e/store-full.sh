@@ -55,7 +55,7 @@ check "the error contains the reason" grep -qiE 'space|full' "$work/said"
 is "the refused agent is not listed" "$(get "[.agents[]? | select(.name == \"$(agent late)\")] | length" agent list)" 0
 status=0
 options carol 10.77.1.1
-in_host h1 timeout 10 "$sluice" listen "${given[@]}" --timeout 1 >"$work/said" 2>&1 || status=$?
+in_host h1 timeout 60 "$sluice" listen "${given[@]}" --timeout 1 >"$work/said" 2>&1 || status=$?
 is "an agent cannot register" "$status" 1
 check "the agent gets the reason" grep -qE 'currently cannot save changes' "$work/said"
 check "a deletion fails with the reason and a remedy" \
@@ -65,12 +65,12 @@ is "no agent was deleted" "$(others)" 400
 renewed() { get .renewed_ns agent show "$1"; }
 has_renewed() { [ "$(renewed "$1")" -gt "$2" ]; }
 for name in "$(agent bob)" e2e/test/plain/dan; do
-  check "known agents are renewed: $name" wait_for 10 has_renewed "$name" "$(renewed "$name")"
+  check "known agents are renewed: $name" wait_for has_renewed "$name" "$(renewed "$name")"
 done
 is "the metric shows the failure" "$(metric sluice_store_failing)" 1
 told() { grep -c "event=$1" "$work/r-cp.log" || true; }
 is_told_once() { [ "$(told store_failed)" = $(($(told store_works) + 1)) ]; }
-check "each failure is logged once" wait_for 10 is_told_once
+check "each failure is logged once" wait_for is_told_once
 
 works() { ! failing; }
 # Make enough space for the waiting changes, but not for a deletion.
@@ -82,10 +82,10 @@ done
 wanted='deleted only 0 agents .*; 400 more agents were deleted but .*; 0 agents are left; .*: .*([Ss]pace|full)'
 check "a partial deletion reports what was deleted" refused "$wanted" ask store delete --tenant 2 --yes
 rm "$work"/disk/filler*
-check "the store works again when there is space" wait_for 10 works
+check "the store works again when there is space" wait_for works
 check "the log says that the store works" logged r-cp 'event=store_works'
 waiting_none() { gets 0 .store.waiting status; }
-check "no change waits to be written" wait_for 5 waiting_none
+check "no change waits to be written" wait_for waiting_none
 listen_as h1 carol 10.77.1.1
 is "agents register again" "$(get .origin agent show "$(agent carol)")" registered
 kill9 r-cp

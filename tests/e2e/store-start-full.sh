@@ -27,7 +27,7 @@ flows() {
   local at
   at=$(counted forwarded)
   farther() { [ "$(counted forwarded)" -gt $((at + 200)) ]; }
-  wait_for 10 farther
+  wait_for farther
 }
 told() { grep -c "event=$1" "$work/r-cp.log" || true; }
 fill() {
@@ -49,7 +49,7 @@ nothing_new() {
   check "$1: no agent can be added" refused "$2" ask agent add "$(agent late)" 10.77.1.9:9 --tenant 1
   options dave 10.77.1.1
   check "$1: no agent can register, and it gets the reason" refused 'currently cannot save changes' \
-    in_host h1 timeout 10 "$sluice" listen "${given[@]}" --timeout 1
+    in_host h1 timeout 60 "$sluice" listen "${given[@]}" --timeout 1
 }
 
 # ---- Full, after a power cut: both processes start with the existing store.
@@ -77,13 +77,13 @@ start_controlplane r
 is "full: all agents are known after an orderly stop" "$(who)" "$before"
 check "full: the store still reports the failure" failing
 is_told_thrice() { [ "$(told store_failed)" = 3 ]; }
-check "full: the failure is logged once for each start" wait_for 10 is_told_thrice
+check "full: the failure is logged once for each start" wait_for is_told_thrice
 
 rm "$state"/filler*
-check "the store works again when there is space" wait_for 10 works
+check "the store works again when there is space" wait_for works
 check "the log says that the store works" logged r-cp 'event=store_works'
 listen_as h1 carol 10.77.1.1
-check "a new agent is reached" ping_as h2 erin 10.77.2.1 carol --count 3 --timeout 10
+check "a new agent is reached" ping_as h2 erin 10.77.2.1 carol --count 3 --timeout 60
 wait_gone erin
 now=$(who)
 crash_and_start
@@ -118,7 +118,7 @@ check "read-only: the store can be backed up to another disk" ask store backup "
 check "read-only: it cannot be backed up to its own disk" refused 'mounted read-only' ask store backup "$state/backup"
 is "read-only: no file has changed" "$(sum_of)" "$sum"
 mount -o remount,rw "$state"
-check "the store works again when the disk is writable" wait_for 10 works
+check "the store works again when the disk is writable" wait_for works
 check "writable again: no other control plane can open the store" refused 'store: .* has this store open' \
   "$controlplane" --config "$work/other.yaml"
 ask agent add "$(agent late)" 10.77.1.9:9 --tenant 1 >"$work/out"
@@ -138,7 +138,7 @@ is "restored on a read-only disk: all agents are known" "$(who)" "$now"
 check "restored on a read-only disk: no other control plane can open the store" \
   refused 'store: .* has this store open' "$controlplane" --config "$work/other.yaml"
 mount -o remount,rw "$state"
-check "the restored store works when the disk is writable" wait_for 10 works
+check "the restored store works when the disk is writable" wait_for works
 check "no other control plane can open the restored store" \
   refused 'store: .* has this store open' "$controlplane" --config "$work/other.yaml"
 

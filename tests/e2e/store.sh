@@ -57,21 +57,21 @@ store=/run/r/state/store
 failing() { get .error store status | grep -q "$1"; }
 works() { [ -z "$(get .error store status)" ]; }
 mv "$store" "$store.moved"
-check "a directory that was moved away is noticed" wait_for 10 failing 'moved away'
-check "the router's status shows it" wait_for 10 bash -c \
+check "a directory that was moved away is noticed" wait_for failing 'moved away'
+check "the router's status shows it" wait_for bash -c \
   "'$sluice' --socket /run/r/api.sock status | grep -qE 'store +failing for .*moved away'"
 check "the log shows it with the remedy" logged r-cp 'event=store_failed .*moved away.*move the directory back'
 check "new agents are refused" refused 'currently cannot save changes' add after8 7108
 cp -r "$store.moved" "$store"
 sum_of() { find "$store" -type f -exec sha256sum {} + | sort -k 2; }
 sum=$(sum_of)
-check "a directory in its place is recognised as another one" wait_for 10 failing 'replaced by another directory'
+check "a directory in its place is recognised as another one" wait_for failing 'replaced by another directory'
 check "the other directory is not verified" refused 'replaced by another directory' ask store verify
 check "new agents are still refused" refused 'currently cannot save changes' add after8 7108
 is "the other directory is not changed" "$(sum_of)" "$sum"
 rm -r "$store"
 mv "$store.moved" "$store"
-check "the store works again when its directory is back" wait_for 10 works
+check "the store works again when its directory is back" wait_for works
 is "all agents are known" "$(agents)" $((before + 6))
 
 # ---- Restore.

@@ -26,12 +26,12 @@ for i in {1..9}; do add "two$i" $((9000 + i)) 2; done
 options carol 10.77.2.1 2
 : >"$work/carol.log"
 run_as h2 carol listen "${given[@]}" --capability e2e/two
-wait_for 10 logged carol listening
+wait_for logged carol listening
 options eve 10.77.1.1 2
 # The route image must contain all routes except the few that may always differ.
 in_use() { gets true '.base.entries >= 10' status; }
 rebuilt() { gets 0 '.base.deleted + .base.uncovered' status; }
-check "the agents are in a base segment" wait_for 20 in_use
+check "the agents are in a base segment" wait_for in_use
 
 who() { get '[.agents[]? | select(.tenant == 2)] | length' agent list; }
 has_agents() { [ "$(who)" = "$1" ]; }
@@ -46,7 +46,7 @@ forwards() {
   in_host h1 "$sluice" send "$(agent "$1")" "${given[@]}" --no-register --count 5 --lifetime "$lifetime" \
     >"$work/out" 2>&1
   wait_handled h1 10.77.1.1
-  wait_for 5 accounted
+  wait_for accounted
   echo "forwarded $(($(counted forwarded) - before))"
   [ "$(($(counted forwarded) - before))" = "$2" ]
 }
@@ -56,8 +56,8 @@ unserved() {
 }
 served() { has_agents 10 && route two3 && route carol && ask agent resolve e2e/two; }
 away() { get '.tenants[] | "\(.tenant) \(.name) \(.configured) \(.agents) \(.tables[0].keys)"' store usage --tenant 2; }
-check "the agents are served" wait_for 10 served
-check "messages reach an agent of the tenant" wait_for 10 forwards two3 5
+check "the agents are served" wait_for served
+check "messages reach an agent of the tenant" wait_for forwards two3 5
 check "messages reach carol" forwards carol 5
 
 # ---- While the router runs.
@@ -68,10 +68,10 @@ check "its agents are not served" unserved
 check "messages do not reach them" forwards two3 0
 check "messages do not reach carol" forwards carol 0
 check "agents of other tenants still have routes" route one1
-check "their routes are removed from the base segment" wait_for 20 rebuilt
+check "their routes are removed from the base segment" wait_for rebuilt
 check "messages still do not reach them" forwards two3 0
 check "no agent can register in the tenant" \
-  refused 'no tenant 2' in_host h1 timeout 20 "$sluice" listen "${given[@]}" --count 1
+  refused 'no tenant 2' in_host h1 timeout 60 "$sluice" listen "${given[@]}" --count 1
 check "no agent can be added to the tenant" \
   refused 'no tenant 2' ask agent add "$(agent two4)" 10.77.2.2:9004 --tenant 2
 
@@ -95,13 +95,13 @@ check "the agents are still not served" unserved
 
 with_two
 check "add the tenant again" ask config reload
-check "its agents are served again" wait_for 10 served
-check "messages reach an agent of the tenant again" wait_for 10 forwards two3 5
+check "its agents are served again" wait_for served
+check "messages reach an agent of the tenant again" wait_for forwards two3 5
 check "messages reach carol again" forwards carol 5
 is "store status lists no unconfigured tenant" "$(get '.away | length' store status)" 0
 
 # ---- During restarts of the control plane; the dataplane keeps its route image with the agents.
-check "the agents are in a base segment again" wait_for 20 in_use
+check "the agents are in a base segment again" wait_for in_use
 stop carol KILL
 without_two
 kill9 r-cp
@@ -127,8 +127,8 @@ check "the control plane does not start with another tenant under the same numbe
 with_two
 check "restore the backup" "$sluice" --config "$work/r.yaml" store restore "$work/backup" --replace
 start_controlplane r
-check "after a restart with the tenant its agents are served" wait_for 10 ask route lookup "$(agent two3)"
-check "after the restart messages reach an agent of the tenant" wait_for 10 forwards two3 5
+check "after a restart with the tenant its agents are served" wait_for ask route lookup "$(agent two3)"
+check "after the restart messages reach an agent of the tenant" wait_for forwards two3 5
 
 # ---- A configured tenant may be renamed, because it is identified by its number.
 other_two

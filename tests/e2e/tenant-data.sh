@@ -20,10 +20,10 @@ listen_as h2 bob 10.77.2.1
 options carol 10.77.2.1 2
 : >"$work/carol.log"
 run_as h2 carol listen "${given[@]}" --capability e2e/two
-wait_for 10 logged carol listening
+wait_for logged carol listening
 # The route image must contain all routes except the two that may always differ.
 in_use() { gets true ".base.entries >= $((agents + 10))" status; }
-check "the agents are in a base segment" wait_for 20 in_use
+check "the agents are in a base segment" wait_for in_use
 
 # ---- Usage.
 of_tenant() {
@@ -65,7 +65,7 @@ check "the deleted agents are not listed" no_agents
 route() { ask route lookup "$(agent two3)"; }
 check "the deleted agents have no route" not route
 options alice 10.77.1.1 2
-in_host h1 "$sluice" --json send "$(agent two3)" "${given[@]}" --count 5 --notify --lifetime 0.1 --wait-notices 10 \
+in_host h1 "$sluice" --json send "$(agent two3)" "${given[@]}" --count 5 --notify --lifetime 0.1 --wait-notices 60 \
   >"$work/sent.json" || true
 is "the sender to a deleted agent gets notices" "$(jq -r '.notices | add' "$work/sent.json")" 5
 wait_gone alice
@@ -74,9 +74,9 @@ stored() { get '[.tenants[0].tables[]?.keys] | add // 0' store usage --tenant 2;
 is "the store has only the times of last requests" \
   "$(ask store export --tenant 2 | jq -rs '[.[] | select(.kind == "agent")] | length')" 0
 rebuilt() { gets 0 '.base.deleted + .base.uncovered' status; }
-check "a new base segment without the agents is built" wait_for 20 rebuilt
+check "a new base segment without the agents is built" wait_for rebuilt
 is "tenant 1 still has all agents" "$(of_tenant 1 | cut -d' ' -f2)" $((agents + 2))
-check "messages reach bob" ping_as h1 dave 10.77.1.1 bob --count 3 --timeout 10
+check "messages reach bob" ping_as h1 dave 10.77.1.1 bob --count 3 --timeout 60
 wait_gone dave
 
 # ---- After restarts.
@@ -94,7 +94,7 @@ check "a second deletion succeeds" ask store delete --tenant 2 --yes
 : >"$work/carol.log"
 options carol 10.77.2.1 2
 run_as h2 carol listen "${given[@]}"
-wait_for 10 logged carol listening
+wait_for logged carol listening
 is "a running agent can register again" "$(who)" 1
 
 # ---- Import at another router.

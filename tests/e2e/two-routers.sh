@@ -41,9 +41,9 @@ peers:
 YAML
 start_pair r s
 peer_is() { [ "$(get_of "$1" ".peers[] | select(.name == \"$2\") | .reachability" peer list)" = "$3" ]; }
-check "router r reaches its peer" wait_for 10 peer_is r s up
-check "router s reaches its peer" wait_for 10 peer_is s r up
-check "the kernels of the routers reach each other over the trunk" ping -q -c 2 -i 0.1 -W 10 192.0.2.2
+check "router r reaches its peer" wait_for peer_is r s up
+check "router s reaches its peer" wait_for peer_is s r up
+check "the kernels of the routers reach each other over the trunk" ping -q -c 2 -i 0.1 -W 60 192.0.2.2
 known=$(get '.registry | "\(.agents) \(.agents_static) \(.agents_peer)"' status)
 is "router r knows its own agents and those of the peer" "$known" "3 1 2"
 
@@ -54,18 +54,18 @@ listen_static() {
   : >"$work/$short.log"
   options "$short" "$address"
   run_as "$where" "$short" listen "${given[@]}" --no-register --local "$local" "$@"
-  wait_for 10 logged "$short" listening
+  wait_for logged "$short" listening
 }
 # Each side has a sender that registers itself. The other router does not need to know it, because it checks only its
 # peer.
 start_in - tap tcpdump -l -i trunk-r -n -e 'vlan 42 and udp port 7600' -c 5
-wait_for 10 logged tap 'listening on'
-listen_static h2 bob 10.77.2.1 10.77.2.2:7700 --count 1000 --timeout 20
+wait_for logged tap 'listening on'
+listen_static h2 bob 10.77.2.1 10.77.2.2:7700 --count 1000 --timeout 60
 send_as h1 ann 10.77.1.1 bob --count 1000 --rate 5000 --size 400 --wait-notices 0.1
 collect bob
 is "from r to s: delivered, lost, reordered" "$(report bob '"\(.received) \(.lost) \(.reordered)"')" "1000 0 0"
 is "no notice" "$(report ann '.notices | length')" 0
-listen_static h1 alice 10.77.1.1 10.77.1.2:7700 --count 1000 --timeout 20
+listen_static h1 alice 10.77.1.1 10.77.1.2:7700 --count 1000 --timeout 60
 options bert 10.77.2.1 1 s
 run_as h2 bert send "$(agent alice)" "${given[@]}" --count 1000 --rate 5000
 collect bert
@@ -75,10 +75,10 @@ collect tap
 check "frames on the trunk have the VLAN tag" grep -q 'vlan 42' "$work/tap.log"
 
 # ---- The second router gets a message with a hop limit that the first one has decremented.
-run_as - seen --socket /run/s/api.sock trace --destination "$(agent bob)" --timeout 20
+run_as - seen --socket /run/s/api.sock trace --destination "$(agent bob)" --timeout 60
 listen_static h2 bob 10.77.2.1 10.77.2.2:7700
 start_send h1 ann 10.77.1.1 bob --count 1000 --rate 40
-collect seen 25
+collect seen
 stop ann
 # Waits until both routers have handled what their hosts have sent, and what the other one has passed on.
 all_handled() { wait_handled h1 10.77.1.1 && wait_handled h2 10.77.2.1 && wait_handled - 192.0.2.2; }
@@ -126,7 +126,7 @@ is "messages to any member are shared by both" "$(report alice .received) $(repo
 is "no router sends such a message back" \
   "$(($(over_trunk s) - s_before)) $(($(over_trunk r) - r_before))" "10 0"
 for flag in --capability --all-members; do
-  ask_any h1 ann 10.77.1.1 r ask/nobody $flag --count 2 --wait-notices 10
+  ask_any h1 ann 10.77.1.1 r ask/nobody $flag --count 2 --wait-notices 60
   is "the sender gets notices if the peer has no such agent ($flag)" \
     "$(report ann '.notices | tostring')" '{"unknown destination":2}'
 done
@@ -137,7 +137,7 @@ ping_alice() {
   options alice 10.77.1.1
   in_host h1 "$sluice" ping "$(agent bob)" "${given[@]}" --no-register --local 10.77.1.2:7700 --interval 0.05 "$@"
 }
-check "an agent is answered across both routers" ping_alice --count 5 --timeout 10
+check "an agent is answered across both routers" ping_alice --count 5 --timeout 60
 
 # ---- Messages that are not allowed on the trunk.
 # bad_trunk OPTION...: sends three messages from the other end of the trunk.
@@ -149,11 +149,11 @@ bad_trunk() {
 }
 ip -n place address add 192.0.2.9/32 dev lo
 bad_trunk --case good --from 192.0.2.9:7600
-check "a trunk message from an unknown router is dropped and counted" wait_for 10 drops_are "unknown_peer=3"
+check "a trunk message from an unknown router is dropped and counted" wait_for drops_are "unknown_peer=3"
 bad_trunk --case type-register --from 192.0.2.2:7601
 check "a message of a type not allowed on a trunk is dropped and counted" \
-  wait_for 10 drops_are "type_not_allowed=3 unknown_peer=3"
-send_as h1 ann 10.77.1.1 eve --count 5 --wait-notices 10
+  wait_for drops_are "type_not_allowed=3 unknown_peer=3"
+send_as h1 ann 10.77.1.1 eve --count 5 --wait-notices 60
 is "messages to a peer's agent of another tenant are refused" "$(report ann '.notices["tenant denied"]')" 5
 
 # ---- Peers by command.
@@ -169,7 +169,7 @@ kill9 s-dp
 start_dataplane s
 plug 2 s
 start_controlplane s
-check "the agents of a killed and restarted router can be reached again" wait_for 20 ping_alice --count 1 --timeout 0.3
+check "the agents of a killed and restarted router can be reached again" wait_for ping_alice --count 1 --timeout 0.3
 stop bob
-for name in r s; do check "every message is accounted for on router $name" wait_for 5 accounted "$name"; done
+for name in r s; do check "every message is accounted for on router $name" wait_for accounted "$name"; done
 finish

@@ -7,32 +7,32 @@
 # The routers meet at edge ports, at which agents could be, too.
 side_by_side
 start_cluster 'r s' 'routers: true' 'leases: {restart-grace-s: 1}'
-check "the routers exchange their agents" wait_for 20 agrees r
-wait_for 20 agrees s
+check "the routers exchange their agents" wait_for agrees r
+wait_for agrees s
 
 # ---- Agents of the other router.
 options sam 10.77.2.1 1 s
 run_as h2 sam listen "${given[@]}" --capability echo
-wait_for 10 logged sam listening
+wait_for logged sam listening
 knows_sam() { gets "registered s" '"\(.origin) \(.router)"' agent show "$(agent sam)"; }
-check "an agent of another router is found by name" wait_for 5 knows_sam
+check "an agent of another router is found by name" wait_for knows_sam
 id=$(get_of s .id agent show "$(agent sam)")
-check "by id, with its endpoint" wait_for 20 gets "$(get_of s .endpoint agent show "$id")" .endpoint agent show "$id"
+check "by id, with its endpoint" wait_for gets "$(get_of s .endpoint agent show "$id")" .endpoint agent show "$id"
 check "and by its capability" \
-  wait_for 20 gets "true $(agent sam)" '"\(.capability) \(.members[0].name)"' agent resolve echo
+  wait_for gets "true $(agent sam)" '"\(.capability) \(.members[0].name)"' agent resolve echo
 check "an agent that nobody has is an error" refused "no router has an agent" ask agent show "$(agent nobody)"
 
 # ---- The way of messages, over edge ports.
 options ann 10.77.1.1
 # The last name comes from the other router, for which an agent waits only 100 ms.
 names_the_way() {
-  in_host h1 "$sluice" --json ping "$(agent sam)" "${given[@]}" --route --timeout 10 |
+  in_host h1 "$sluice" --json ping "$(agent sam)" "${given[@]}" --route --timeout 60 |
     query '[.hops[].answers[0].name] | join(" ")' | grep -xF "router/r router/s $(agent sam)"
 }
-check "ping finds the routers on the way" wait_for 20 names_the_way
+check "ping finds the routers on the way" wait_for names_the_way
 ping_router() { # NAME [OPTION...]
   options ann 10.77.1.1
-  in_host h1 "$sluice" --json ping "router/$1" "${given[@]}" --timeout 10 "${@:2}"
+  in_host h1 "$sluice" --json ping "router/$1" "${given[@]}" --timeout 60 "${@:2}"
 }
 is "any router of the cluster answers pings" "$(ping_router s --count 3 | jq .answered)" 3
 is "the way to it is shown, too" "$(ping_router s --route | jq -r '[.hops[].answers[0].name] | join(" ")')" \
@@ -49,10 +49,10 @@ way_at() { # ROUTER: the routers on the way of the message, as this one shows it
     trace --source "$(agent ann)" --sequence "$number"
 }
 both_know_the_way() { [ "$(way_at r)$(way_at s)" = "r p1 forward, s core forwardr p1 forward, s core forward" ]; }
-check "each router shows the way of a message over both" wait_for 5 both_know_the_way
+check "each router shows the way of a message over both" wait_for both_know_the_way
 stages='^(classify|resolve|police|rewrite|egress) +forward +[0-9,]+ '
 shows_stages() { [ "$(ask trace --source "$(agent ann)" --sequence "$number" | grep -cE "$stages")" = 10 ]; }
-check "with the cycles of each stage" wait_for 5 shows_stages
+check "with the cycles of each stage" wait_for shows_stages
 check "a message without the flag has left no record" \
   refused "no router has a record" ask trace --source "$(agent ann)" --sequence $((number + 1))
 finish

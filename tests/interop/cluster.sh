@@ -46,7 +46,7 @@ once_more() {
   shift 2
   before=$(times_logged "$name" "$pattern")
   "$@"
-  wait_for 20 logged_more "$name" "$pattern" "$before"
+  wait_for logged_more "$name" "$pattern" "$before"
 }
 times_logged() { grep -cE -- "$2" "$work/$1.log" 2>/dev/null || true; }
 logged_more() { [ "$(times_logged "$1" "$2")" -gt "${3:-0}" ]; }

@@ -27,7 +27,7 @@ ordered() {
   for router in r2 r1 r3; do
     ! on "$router" cluster keys "$step" "$fingerprint" --others-done >/dev/null || break
   done
-  poll 20 "$@"
+  poll "$@"
 }
 # serf_key STEP KEY SERF...: runs "serf keys" on each agent. serf reports an error, because the routers do not answer
 # its query, but changes the key anyway.

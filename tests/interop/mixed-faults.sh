@@ -52,14 +52,14 @@ begin() {
 }
 take_leave() {
   case $1 in
-    r*) stop "$1" TERM 30 ;;
+    r*) stop "$1" TERM ;;
     s*)
       on_serf "$1" leave >/dev/null
       stop "$1"
       ;;
     g*)
       tell "$1" leave
-      wait_for 20 not alive "$1"
+      wait_for not alive "$1"
       stop "$1"
       ;;
   esac
@@ -203,14 +203,14 @@ fault_keys() {
   # lint: allow limit: gossip may miss a router, which then gets the order
   poll 5 key_known r2 "$second" 3 || ordered add "$second" key_known r2 "$second" 3
   serf_key install "$new" "${serfs[@]}"
-  wait_for 20 in_keyrings "$new"
+  wait_for in_keyrings "$new"
   once_more g1 '^add-key <nil>' tell g1 add-key "$new"
   ordered use "$second" key_used r3 "$second" 3
   serf_key use "$new" "${serfs[@]}"
   once_more g1 '^use-key <nil>' tell g1 use-key "$new"
   ordered remove "$first" key_gone "$first" "${routers[@]}"
   serf_key remove "$old" "${serfs[@]}"
-  wait_for 20 not in_keyrings "$old"
+  wait_for not in_keyrings "$old"
   once_more g1 '^remove-key <nil>' tell g1 remove-key "$old"
   settled "the key was changed ($second)" "$returns_within"
 }

@@ -40,21 +40,21 @@ start_router r2
 start_router r3
 printf '["%s"]\n' "$old" >"$work/keyring.json"
 start_serf s1 11 -join=10.66.0.1 -keyring-file="$work/keyring.json"
-check "routers and a serf agent share an encrypted cluster" wait_for 20 all_alive r1 r2 r3 s1
+check "routers and a serf agent share an encrypted cluster" wait_for all_alive r1 r2 r3 s1
 
 # One stranger has no key, and another has a different one.
 mkdir -p "$work/x/state"
 write_router x 20 'encryption: false, join: [10.66.0.1]'
 start_router x
-check "a router without a key cannot join" wait_for 20 logged x event=cluster_join_failed
-stop x TERM 25
+check "a router without a key cannot join" wait_for logged x event=cluster_join_failed
+stop x
 "$sluice" cluster init --keys-file "$work/x/state/cluster.keys" >/dev/null
 write_router x 20 'join: [10.66.0.1]'
 : >"$work/x.log"
 start_router x
-check "a router with another key cannot join" wait_for 20 logged x event=cluster_join_failed
+check "a router with another key cannot join" wait_for logged x event=cluster_join_failed
 is "the members do not know it" "$(state_at r1 x)" ""
-stop x TERM 25
+stop x
 
 # The key is changed: routers by our command, the serf agent by its own.
 first=$(fingerprints r1 .primary_here)
@@ -66,16 +66,16 @@ check "a new key reaches all routers" key_known r2 "$second" 3
 new=$(keys_of r1 | grep -v "$old")
 check "it is not used while a member may lack it" not on r1 cluster keys use "$second"
 serf_key install "$new" s1
-check "serf accepts the new key" wait_for 20 grep -qF "$new" "$work/keyring.json"
+check "serf accepts the new key" wait_for grep -qF "$new" "$work/keyring.json"
 check "all routers use the new key" ordered use "$second" key_used r3 "$second" 3
 check "the key in use cannot be removed" not on r1 cluster keys remove "$second" --others-done
 serf_key use "$new" s1
 check "the old key is removed from all routers" ordered remove "$first" key_gone "$first" r1 r2 r3
 is "the old key is removed from the files" "$(keys_of r2)" "$new"
-check "all members see each other" wait_for 20 all_alive r1 r2 r3 s1
+check "all members see each other" wait_for all_alive r1 r2 r3 s1
 check "no member was lost during the change" \
   not grep -h event=cluster_failed "$work"/r1.log "$work"/r2.log "$work"/r3.log
 kill9 r3
 start_router r3
-check "a router that was killed comes back with the new key" wait_for 20 all_alive r1 r2 r3 s1
+check "a router that was killed comes back with the new key" wait_for all_alive r1 r2 r3 s1
 finish

@@ -100,7 +100,7 @@ start_guest() {
       -serial "file:$work/guest-console.log" -chardev "socket,id=shell,path=$work/guest.sock,server=on,wait=off" \
       -device virtio-serial-pci,addr=1e -device virtconsole,chardev=shell \
       "$@"
-    wait_for 10 test -S "$work/guest.sock"
+    wait_for test -S "$work/guest.sock"
     : >"$work/guest-shell.out"
     start guest-shell /usr/bin/python3 "$guest_tool" relay "$work/guest.sock" "$work/guest-shell.in" \
       "$work/guest-shell.out"
@@ -117,7 +117,7 @@ start_guest() {
 guest() { /usr/bin/python3 "$guest_tool" run "$work/guest-shell.in" "$work/guest-shell.out" "$1" "${2:-60}"; }
 stop_guest() {
   guest 'poweroff -f' 2 || true
-  wait_for 20 not alive guest
+  wait_for not alive guest
   collect guest
   collect guest-shell
 }

@@ -18,7 +18,7 @@ guest_logged() { guest "grep -qE '$2' /run/$1.log" 20; }
 # start_program SHORT PROGRAM LINE-OF-LOG
 start_program() {
   guest "setsid $2 --config /etc/r.yaml >>/run/$1.log 2>&1 & echo \$! >/run/$1.pid" >"$work/$1.start"
-  wait_for 60 guest_logged "$1" "$3" && return
+  wait_for guest_logged "$1" "$3" && return
   note "$(guest "tail -n 40 /run/$1.log")"
   return 1
 }

@@ -8,7 +8,7 @@
 #   . "$(dirname "$0")/../support/netns.sh"
 #   host h1                                   # a network namespace with lo up
 #   start router "$(program sluice-dataplane)" --config "$work/router.yaml"
-#   wait_for 10 logged router 'ready'         # polls a command until it succeeds
+#   wait_for logged router 'ready'         # polls a command until it succeeds
 #   give_link tap0 h1 10.0.0.2/24
 #   check "h1 reaches the router" in_host h1 ping -c1 -W2 10.0.0.1
 #   stop router
@@ -166,7 +166,7 @@ configure_link() {
 give_link() {
   local interface=$1 where=$2
   shift 2
-  wait_for 10 test -e "/sys/class/net/$interface"
+  wait_for test -e "/sys/class/net/$interface"
   ip link set dev "$interface" netns "$where"
   configure_link "$where" "$interface" "$@"
 }
@@ -298,7 +298,7 @@ verdict() {
 check() {
   local text=$1
   shift
-  [ "$1" != logged ] || set -- poll 10 "$@" # a thread writes the log, a moment after the event
+  [ "$1" != logged ] || set -- poll "$@" # a thread writes the log, a moment after the event
   if "$@" >"$work/.check" 2>&1; then
     verdict yes "$text"
   else

@@ -59,7 +59,7 @@ start_systemd() {
     export SYSTEMD_GENERATOR_PATH=/run/no-generators SYSTEMD_ENVIRONMENT_GENERATOR_PATH=/run/no-generators
     exec setpriv --bounding-set -sys_module,-sys_time,-sys_boot /lib/systemd/systemd --system --unit=basic.target \
       --log-target=console' "$unit_folder" "$work/systemd.log"
-  wait_for 30 in_systemd systemctl is-active basic.target
+  wait_for in_systemd systemctl is-active basic.target
 }
 
 in_systemd() {
@@ -69,5 +69,5 @@ in_systemd() {
 
 stop_systemd() {
   stop systemd KILL
-  wait_for 20 find "$systemd_group" -depth -type d -exec rmdir {} +
+  wait_for find "$systemd_group" -depth -type d -exec rmdir {} +
 }

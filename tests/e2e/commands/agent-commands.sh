@@ -25,15 +25,15 @@ as() { in_host "$1" "$sluice" "${@:3}" --file "$work/$2.agent"; }
 listen() {
   : >"$work/$2.log"
   run_as "$1" "$2" listen --file "$work/$2.agent" "${@:3}"
-  wait_for 10 logged "$2" listening
+  wait_for logged "$2" listening
 }
 
 # ---- A token and a local port.
 listen - ear --count 13
-check "ping over the cable" wait_for 10 as h1 far ping "$(agent ear)" --count 1
-check "ping over the local port" as - near ping "$(agent ear)" --count 2 --interval 0.01 --timeout 10
-check "--router goes before the file" as - far ping "$(agent ear)" --count 1 --timeout 10 --router $socket
-check "a missing local port gives way" as - near ping "$(agent ear)" --count 1 --timeout 10 --router /run/r/none \
+check "ping over the cable" wait_for as h1 far ping "$(agent ear)" --count 1
+check "ping over the local port" as - near ping "$(agent ear)" --count 2 --interval 0.01 --timeout 60
+check "--router goes before the file" as - far ping "$(agent ear)" --count 1 --timeout 60 --router $socket
+check "a missing local port gives way" as - near ping "$(agent ear)" --count 1 --timeout 60 --router /run/r/none \
   --router $socket
 check "send" as - near send "$(agent ear)" --count 10
 check "a payload must fit the port" grep -q 'a payload can have 1408' \
@@ -48,7 +48,7 @@ is "and counts each message once" "$(report ear '"\(.received) \(.answered) \(.l
 
 # ---- A pass.
 listen h1 fleet --capability echo
-check "a second instance pings a capability" as h1 fleet ping @echo --count 1 --timeout 10
+check "a second instance pings a capability" as h1 fleet ping @echo --count 1 --timeout 60
 is "a capability is asked" "$(as - near ask @echo --data hi)" hi
 check "the variables are enough" in_host h1 env SLUICE_ROUTERS=10.77.1.1 \
   "SLUICE_PASS=$(grep -o 'sluice-[^ ]*$' "$work/fleet.agent")" "$sluice" send @echo
@@ -82,9 +82,9 @@ check "send does not send in the clear" refused 'cannot be encrypted' as - seale
 agent_file late $socket
 # Source guard lets them pass only while their sender is there.
 run_as - near send "$(agent late)" --count 5 --wait-notices 60 --file "$work/near.agent"
-wait_for 10 gets 5 .dataplane.tables.held status
-listen - late --count 5 --timeout 10
-collect late 20
+wait_for gets 5 .dataplane.tables.held status
+listen - late --count 5 --timeout 60
+collect late
 is "held messages arrive" "$(report late .received)" 5
 stop near
 listen - late --no-answer
@@ -95,10 +95,10 @@ is_old() { gets "$1" '[.problems[] | select(.remedy == "sluice dataplane replace
 check "the dataplane is the installed one" is_old 0 status
 cp --remove-destination "$(program sluice-dataplane)" "$dataplane"
 check "status says that the old dataplane runs" is_old 1 status
-check "so does doctor" grep -q 'dataplane: the old one still runs' <<<"$(ask doctor --timeout 10)"
+check "so does doctor" grep -q 'dataplane: the old one still runs' <<<"$(ask doctor --timeout 60)"
 stop r-dp
 start_dataplane r
 wait_ready r
 check "until it has ended" is_old 0 status
-check "listen attaches to the new one" wait_for 20 as - sealer ask "$(agent sealed)" --data again --timeout 1
+check "listen attaches to the new one" wait_for as - sealer ask "$(agent sealed)" --data again --timeout 1
 finish

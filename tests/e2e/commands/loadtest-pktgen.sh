@@ -21,7 +21,7 @@ search() { "$kit" search "$work/messages.pcap" "$@"; }
 is "Pktgen is found where it builds itself" "$("$kit" which) $(PKTGEN=$PKTGEN/Builddir "$kit" which)" \
   "$stand_in $stand_in"
 STAND_IN=slow start slow search --title Mine
-collect slow 60
+collect slow
 is "a search with a slow Pktgen ends well" "$exit_status" 0
 check "it shows its trials to people" logged slow '^200 bytes, 400.00 M/s for 0.05 s: failed: '
 check "and does not blame the router" logged slow '^The limit was .*, not the router'
@@ -52,9 +52,9 @@ check "the demo ends with the log of a router that does not start" refused '^no 
 runs() { grep -qsa "^lua5.4.$stand_in" /proc/[0-9]*/cmdline; }
 for signal in TERM KILL; do
   STAND_IN=slow start "$signal" "$kit" search "$work/messages.pcap" --rate 1k --seconds 600
-  wait_for 20 logged "$signal" 'waiting for the first messages'
+  wait_for logged "$signal" 'waiting for the first messages'
   check "Pktgen runs" runs
   stop "$signal" "$signal" 2>/dev/null
-  check "and ends with a search that gets SIG$signal" wait_for 10 not runs
+  check "and ends with a search that gets SIG$signal" wait_for not runs
 done
 finish

@@ -41,7 +41,7 @@ generates() { grep -qs '(sluice-loadtest) [RSD]' /proc/[0-9]*/stat; }
 begin() {
   : >"$work/test.log"
   start test "$sluice" --socket /run/r/api.sock loadtest run --agents 300 "$@"
-  wait_for 20 logged test '^added 301 agents'
+  wait_for logged test '^added 301 agents'
 }
 begin --seconds 60 --rate 1k --page "$work/never.html"
 check "a second test is refused" refused 'is testing this router' run
@@ -50,14 +50,14 @@ is "Ctrl-C is a failure" "$exit_status" 1
 check "and leaves no agents" agents 1
 check "nor a generator" not generates
 begin --seconds 0.5 --rate 1k --sizes "$(seq -s , 200 215)" --page "$work/part.html"
-wait_for 20 logged test 'has the results so far'
+wait_for logged test 'has the results so far'
 kill9 test
 # lint: allow limit: before the generator has finished by itself
 check "the generator ends with a killed command" wait_for 3 not generates
 check "and the page has the finished sizes" grep -q 'ended early.*Frames of 200 bytes' "$work/part.html"
 
 begin --files "$work/kit" --title "Tom's"
-check "another machine gets a command" wait_for 10 logged test 'sluice-loadtest 1.pcap 2.pcap 3.pcap --about about.txt'
+check "another machine gets a command" wait_for logged test 'sluice-loadtest 1.pcap 2.pcap 3.pcap --about about.txt'
 check "with the title in quotes" grep -qF "'--title=Tom'\\''s'" "$work/test.log"
 check "and its files" test -s "$work/kit/3.pcap"
 kill9 test

@@ -21,7 +21,7 @@ start_console() {
   shift
   : >"$work/console.log"
   start_in desk console "${console_program[@]}" --socket "/run/$router/api.sock" console "$@"
-  wait_for 30 logged console '^http'
+  wait_for logged console '^http'
   link=$(grep '^http' "$work/console.log")
 }
 
@@ -42,7 +42,7 @@ start_browser() {
   chromium=$(command -v chromium) || bail "chromium is not on PATH; run scripts/install-deps test"
   mkdir -p /run/browser
   start_in desk driver env HOME=/run/browser TMPDIR=/run/browser chromedriver --port=9515
-  wait_for 30 logged driver 'started successfully'
+  wait_for logged driver 'started successfully'
   session=/$(drive POST '' "$(jq -nc --arg binary "$chromium" '{capabilities: {alwaysMatch: {
     "goog:chromeOptions": {binary: $binary, args: $ARGS.positional}, timeouts: {script: 90000},
     "goog:loggingPrefs": {browser: "ALL", performance: "ALL"}}}}' --args -- "${options[@]}")" | jq -r .sessionId)
@@ -76,7 +76,7 @@ shows() {
 
 # shows_afar SELECTOR TEXT...: for a view that asks the other routers only once. They have 100 ms for their answer, so
 # this opens the view anew until they have been in time.
-shows_afar() { wait_for 60 shows_or_reopens "$@"; }
+shows_afar() { wait_for shows_or_reopens "$@"; }
 shows_or_reopens() { patience_ms=10000 shows "$@" || { in_page 'dispatchEvent(new Event("hashchange"))' && false; }; }
 
 # press KEYS: on the keyboard, one character after the other; \t is Tab and \n is Enter.

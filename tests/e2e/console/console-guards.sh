@@ -32,7 +32,7 @@ answered() {
   local call
   awk '/^service / {service = $2} /^ +rpc / {sub(/\(.*/, "", $2); print service "/" $2}' \
     "$source_root"/controlplane/api/proto/*.proto | LC_ALL=C sort | while read -r call; do
-    curl --silent --max-time 20 --http2-prior-knowledge --unix-socket /run/r/api-read.sock --output /dev/null \
+    curl --silent --max-time 60 --http2-prior-knowledge --unix-socket /run/r/api-read.sock --output /dev/null \
       --dump-header "$work/headers" --header 'content-type: application/grpc' --header 'te: trailers' \
       --data-binary "@$work/empty" "http://localhost/sluice.api.$call" || true
     grep -q '^grpc-status: 7' "$work/headers" || echo "$call"
@@ -51,7 +51,7 @@ is "nothing has changed" "$(get .registry.agents status)" 0
 # ---- It shows no payloads and no keys.
 listen_as h2 bob 10.77.2.1
 send_as h1 alice 10.77.1.1 bob --trace --text confidential
-wait_for 10 gets 1 '.messages | length' trace --recent
+wait_for gets 1 '.messages | length' trace --recent
 path=(--json trace --source "$(agent alice)" --sequence "$(get '.messages[0].sequence' trace --recent)")
 payload=$(printf confidential | od -An -tx1 | tr -d ' \n')
 check "an administrator sees the payload of a traced message" grep -q "$payload" <(ask "${path[@]}")

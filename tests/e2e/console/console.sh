@@ -20,7 +20,7 @@ for name in busy idle bob shop; do agent_file $name; done
 agent_file files 10.77.2.1
 start_console r
 start_browser
-wait_for 30 agrees r
+wait_for agrees r
 
 # ---- Locked, then open.
 view ''
@@ -35,8 +35,8 @@ check "the map has the ports and the routers" shows .map p1 core 'This routerr' 
 # ---- A service at another router.
 start_in h2 files "$sluice" answer mcp/files --file "$work/files.agent"
 call() { in_host h1 "$sluice" ask @mcp/files --file "$work/shop.agent" --data x "$@"; }
-wait_for 20 call
-wait_for 20 gets e2e/test/files '.services[] | select(.recent.calls > 0).served_by[]' service list
+wait_for call
+wait_for gets e2e/test/files '.services[] | select(.recent.calls > 0).served_by[]' service list
 view ''
 check "the first page draws who calls it" shows .calls 'e2e/test/shop → mcp/files' 'e2e/test/files'
 check "it is among the MCP servers" shows '[aria-label="MCP servers"] tr' files
@@ -47,9 +47,9 @@ check "and callers" shows '[aria-label=Callers] tr' e2e/test/shop
 
 # ---- The views.
 for name in busy idle; do start_in h1 $name "$programs/slow-agent" "$work/$name.agent" $name; done
-wait_for 20 gets 2 '.usable' capability members work --tenant 1
+wait_for gets 2 '.usable' capability members work --tenant 1
 start_in h1 bob "$programs/agent-burst" "$work/bob.agent" "$(agent busy)" 20 100
-check "the command lists shares and loads" wait_for 20 gets 'busy 0.5 20, idle 0.5 0' \
+check "the command lists shares and loads" wait_for gets 'busy 0.5 20, idle 0.5 0' \
   '.candidates | map("\(.name | split("/")[2]) \(.share) \(.load)") | sort | join(", ")' \
   capability members work --tenant 1
 listen_at h2 sue 10.77.2.1 s
@@ -79,7 +79,7 @@ stop bob
 
 has_trace() { [ "$(get_of "$1" '.messages | length' trace --recent)" -gt 0 ]; }
 send_at h1 ann 10.77.1.1 r sue --trace --text hello
-for name in r s; do wait_for 20 has_trace $name; done
+for name in r s; do wait_for has_trace $name; done
 view paths
 check "the traced message is offered" shows tr "#$(get '.messages[0].sequence' trace --recent)" forward
 in_page 'document.querySelector("td a").click()' >/dev/null
@@ -89,7 +89,7 @@ options ann 10.77.1.1
 run_as h1 ann send "$(agent sue)" "${given[@]}" --count 100000 --rate 200
 view tenants
 check "tenants stand against their limits" shows .tenant one 'of 1,000' '0 of 10,000'
-check "the rate of a tenant is measured" wait_for 20 gets true \
+check "the rate of a tenant is measured" wait_for gets true \
   '.tenants[0].messages_per_second | . > 100 and . < 400' tenant limits
 view traffic
 check "rates are drawn" in_page 'return new Promise((resolve) => setInterval(() => {
@@ -138,7 +138,7 @@ on_first_page() {
 stop files
 began=$(now_ms)
 is_missed() { not call --wait 0.1 && gets true 'any(.problems[]; .name == "service_missing")' status; }
-wait_for 30 is_missed
+wait_for is_missed
 on_first_page "a missing service" mcp/files e2e/test/shop 'sluice service show mcp/files'
 check "the map says so in words" shows '.calls .service.fail' mcp/files 'no member'
 check "its drops are a part of that finding" shows .finding mcp/files 'Drops that go with it'
@@ -147,7 +147,7 @@ options ann 10.77.1.1
 began=$(now_ms)
 run_as h1 ann send "$(agent sue)" "${given[@]}" --text "$markup"
 on_first_page "a drop" 'refused by a content rule: 1 message dropped' 'sluice rule list'
-collect ann 20
+collect ann
 check "the command has the same remedy" grep -q 'about rule: `sluice rule list`' <(ask drops)
 
 began=$(now_ms)

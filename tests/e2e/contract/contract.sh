@@ -50,7 +50,7 @@ limits='limits: {unknown-passes-per-address: 500}'
 write_gateway g 8443 plain "$limits" 'insecure: true' # a Line has another port in the header Host
 write_gateway leaving 8444 plain "$limits"
 start_in h1 g "$gateway" --config "$work/g.yaml"
-wait_for 20 in_host h1 curl -fsS -m 2 "${url_of[g]}/healthz"
+wait_for in_host h1 curl -fsS -m 2 "${url_of[g]}/healthz"
 
 ulimit -n "$(ulimit -Hn)"
 export PYTHONPATH=$source_root/include/sdk/python:$here/ways PYTHONDONTWRITEBYTECODE=1 SLUICE_AGENT_LIBRARY=$library

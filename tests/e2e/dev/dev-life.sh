@@ -29,7 +29,7 @@ for n in 1 2 3 4; do
     until [ -e up1 ] && [ -e up2 ] && [ -e up3 ] && [ -e up4 ]; do sleep 0.2; done
     for _ in 1 2 3 4; do curl -fsS -H "Authorization: Bearer $SLUICE_PASS" -d "" "$SLUICE_URL/any/who"; done' "$n"
 done
-for n in 1 2 3 4; do wait_for 90 not alive "dev$n" && stop "dev$n"; done
+for n in 1 2 3 4; do wait_for not alive "dev$n" && stop "dev$n"; done
 is "four at once do not meet" "$(head -qc 4 "$work"/dev[1-4].log)" 1111222233334444
 
 for row in 'INT 130' 'TERM 143' 'HUP 129' 'KILL 137'; do
@@ -39,10 +39,10 @@ for row in 'INT 130' 'TERM 143' 'HUP 129' 'KILL 137'; do
   stop dev "$signal"
   [ "$signal" = KILL ] || is "SIG$signal ends it with status 0" "$exit_status" 0
   start dev "${as_user[@]}" sluice dev -- sh -c 'echo "$0"; exec sleep 1000' "$signal"
-  wait_for 60 logged dev "^$signal\$"
+  wait_for logged dev "^$signal\$"
   stop dev "$signal"
   is "SIG$signal ends its command" "$exit_status" "$status"
-  check "and no process is left" wait_for 10 nothing_runs
+  check "and no process is left" wait_for nothing_runs
 done
 check "the next start works" dev --dir kept -- true
 check "and one with a temporary folder" dev -- true
@@ -81,7 +81,7 @@ check "without standard output, no file gets its text" not test -s kept/dev.lock
 start dev unshare --pid --fork --mount-proc "${as_user[@]}" sluice dev --dir kept
 check "it runs as process 1" dev --dir kept --env --timeout 60
 kill -TERM "$(pgrep -P "${pid_of[dev]}")"
-wait_for 20 not alive dev && stop dev
+wait_for not alive dev && stop dev
 is "and obeys SIGTERM there" "$exit_status" 0
 
 is "a daemon that ends takes the command with it" \

@@ -32,7 +32,7 @@ folder=$home/.local/state/sluice/dev
 is "the folder is the usual one, and private" "$(stat -c '%n %a' "${SLUICE_CONFIG%/*}")" "$folder 700"
 is "the gateway has the usual address" "$SLUICE_URL" http://127.0.0.1:7680
 check "it takes at most 200 MB" jq -en "$(memory_mb) <= 200"
-wait_for 10 logged dev curl
+wait_for logged dev curl
 is "the commands that it prints work" \
   "$("${as_user[@]}" sh -ec "$(sed -n 's/^  //p' "$work/dev.log")" 2>/dev/null)" hellohello
 check "no log has the pass or the console's secret" \
@@ -81,13 +81,13 @@ check "setup leaves this router alone" says 'unset the variable' s setup --local
 
 start trace "${shell[@]}" sluice trace --count 1 --timeout 60
 is_traced() { s ask @dev/echo --data traced && logged trace '^classify'; }
-check "a message is traced" wait_for 30 is_traced
+check "a message is traced" wait_for is_traced
 stop trace
 
 start victim "${shell[@]}" sluice answer work --data victim
 start survivor "${shell[@]}" sluice answer work --data survivor
 has_members() { [ "$(s --json agent resolve work | query '.members | length')" = "$1" ]; }
-wait_for 30 has_members 2
+wait_for has_members 2
 kill9 victim
 is_noticed() { s send @work --count 4 --wait-notices 0 && says ' 1 usable' s capability members work; }
 check "the router notices a killed program at its next message" before_expiry is_noticed
@@ -98,7 +98,7 @@ check "a pattern cannot read sealed calls" says 'set tenants.dev.seal-readable t
 s config discard >/dev/null
 s config set tenants.dev.seal-readable true >/dev/null
 check "a content rule is added" commit "${rule[@]}"
-check "and refuses a request" wait_for 30 says 'refused by a rule' s ask @dev/echo --data secret
+check "and refuses a request" wait_for says 'refused by a rule' s ask @dev/echo --data secret
 check "a port is added" commit ports.more device=local_more addresses=169.254.3.1/24 descriptors=256
 is "and carries requests" \
   "$("${shell[@]}" "SLUICE_ROUTERS=${SLUICE_ROUTERS%/*}/more" sluice ask @dev/echo --data hi)" hi
@@ -112,8 +112,8 @@ mv "$folder" "$home/moved"
 check "and do not turn to another router if its folder is gone" says 'SLUICE_CONFIG' s status
 mv "$home/moved" "$folder"
 start dev "${as_user[@]}" sluice dev
-check "after a new start the old variables reach the agent that ran on" wait_for 60 says survivor s ask @work --data hi
-check "the rule has stayed" wait_for 30 says 'refused by a rule' s ask @dev/echo --data secret
+check "after a new start the old variables reach the agent that ran on" wait_for says survivor s ask @work --data hi
+check "the rule has stayed" wait_for says 'refused by a rule' s ask @dev/echo --data secret
 check "and so has the gateway's limit" says '^limits.agents +50 ' s gateway show
 status_for() { curl -s -o /dev/null -w '%{http_code}' -H "Authorization: Bearer $SLUICE_PASS" -d hi "$@"; }
 s dev --env >/dev/null

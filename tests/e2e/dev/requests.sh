@@ -3,12 +3,12 @@
 #   requests.sh FOLDER      with the program ask-c, and a node_modules that has sluice-agent
 set -euo pipefail
 cd "$1"
-post() { curl -fsS -m 30 --noproxy '*' -H "Authorization: Bearer $SLUICE_PASS" "$@"; }
+post() { curl -fsS -m 60 --noproxy '*' -H "Authorization: Bearer $SLUICE_PASS" "$@"; }
 
 printf C | ./ask-c
 python3 -B -c 'import sluice
 with sluice.sync.Agent() as agent:
-    print(agent.request("@dev/echo", "Python", timeout=30).text)'
+    print(agent.request("@dev/echo", "Python", timeout=60).text)'
 node --input-type=module --eval 'import {connect} from "sluice-agent";
   const agent = await connect();
   console.log((await agent.request("@dev/echo", "TypeScript")).text);

@@ -12,11 +12,11 @@ start_dev 8443 tls
 pass_file poet --offer poet
 extension=https://example.org/rhyme/v1  # the servers demand it
 for name in a b c; do
-  wait_for 60 logged "server-$name" '^http'
+  wait_for logged "server-$name" '^http'
   start "$name" "${bridge[@]}" "$work/poet.agent" --serve "poet=$(grep '^http' "$work/server-$name.log")" \
     --header "A2A-Extensions: $extension" --header "X-A2A-Extensions: $extension"
 done
-wait_for 60 gets 3 '.members | length' agent resolve poet
+wait_for gets 3 '.members | length' agent resolve poet
 
 PASS=$(make_pass client --call poet)
 export PASS
@@ -33,8 +33,8 @@ pass_file bard --offer bard
 pass_file asker
 start bard "${bridge[@]}" "$work/bard.agent" --serve "bard=$direct"
 start asker "${bridge[@]}" "$work/asker.agent" --listen 127.0.0.1:8080
-wait_for 60 gets 1 '.members | length' agent resolve bard
-wait_for 60 logged asker listening
+wait_for gets 1 '.members | length' agent resolve bard
+wait_for logged asker listening
 check "the answers differ only as the manual says" env PASS="$(make_pass other --call bard)" timeout 120 "${node[@]}" \
   "$(script_with_modules "$modules" a2a_compare.mjs)" "$direct/" "${url_of[g]}/any/bard/" http://127.0.0.1:8080/any/bard/
 finish

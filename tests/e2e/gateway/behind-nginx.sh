@@ -28,14 +28,14 @@ start_gateway h 8081 plain 'behind-proxy: true' "url: $url"
   echo 'server { listen 127.0.0.1:8000; location / { proxy_pass http://127.0.0.1:8080; } } }'
 } >"$work/nginx.conf"
 start nginx /usr/sbin/nginx -e stderr -p "$work" -c "$work/nginx.conf"
-wait_for 60 curl -fsS "$url/healthz"
+wait_for curl -fsS "$url/healthz"
 
 PASS=$(make_pass client)
 export PASS
 pass_file tools --offer '**'
 start_bridge() {
   local server=server-${1#*-}
-  wait_for 60 logged "$server" '^http'
+  wait_for logged "$server" '^http'
   case $1 in
     a2a-*) start "$1" "${bridge[@]}" "$work/tools.agent" --serve "poet=$(grep '^http' "$work/$server.log")" ;;
     mcp-*) start "$1" "${bridge[@]}" "$work/tools.agent" --mcp demo -- \
@@ -48,51 +48,51 @@ for name in {mcp,a2a}-{a,b}; do start_bridge "$name"; done
 agent=("${node[@]}" "$(script_with_modules "$modules" proxied_agent.mjs)")
 agent_pass=$(make_pass web --offer 'web/*')
 start agent env PASS="$agent_pass" "${agent[@]}" "wss://127.0.0.1"
-wait_for 60 logged agent '^serving'
+wait_for logged agent '^serving'
 
 post() { curl -fsSN -m 60 -H "Authorization: Bearer $PASS" "$@"; }
 head -c 3000000 /dev/urandom >"$work/long"
 post --data-binary "@$work/long" -o "$work/echoed" "$url/any/web/echo"
 check "a long message reaches an agent at the WebSocket, and comes back" cmp "$work/long" "$work/echoed"
 start events post -H 'Accept: text/event-stream' -d 'first part' "$url/any/web/hold"
-check "an event arrives while its stream is open" wait_for 60 logged events '^data: first part'
+check "an event arrives while its stream is open" wait_for logged events '^data: first part'
 post -d x "$url/any/web/release" >/dev/null
-collect events 60
+collect events
 check "and a failure is its last one" logged events '^data: .*"detail":"released"'
 for front in "$url" http://127.0.0.1:8000; do
   : >"$work/cut.log"
   start cut post -d 'first part' "$front/any/web/hold"
-  wait_for 60 logged cut 'first part'
+  wait_for logged cut 'first part'
   post -d x "$url/any/web/release" >/dev/null
-  collect cut 60
+  collect cut
   is "curl notices a reply that breaks off, at $front" "$exit_status" 18
 done
 says_no_upgrade() { { "$@" || true; } 2>&1 | grep 'status 400: .*no upgrade has come; a proxy must'; }
-check "without the upgrade, Node.js names the cause" wait_for 60 says_no_upgrade "${agent[@]}" ws://127.0.0.1:8000
-check "and so does Python" wait_for 60 says_no_upgrade /usr/bin/python3 -B -c 'import os, sluice.sync
+check "without the upgrade, Node.js names the cause" wait_for says_no_upgrade "${agent[@]}" ws://127.0.0.1:8000
+check "and so does Python" wait_for says_no_upgrade /usr/bin/python3 -B -c 'import os, sluice.sync
 sluice.sync.Agent(routers="ws://127.0.0.1:8000", pass_=os.environ["PASS"], open_timeout_ms=500).__enter__()'
 
 # ---- Restarts.
-wait_for 90 has_all_bridges
+wait_for has_all_bridges
 start load "${node[@]}" "$(script_with_modules "$modules" proxied_load.mjs)" "$url"
 rounds() { grep -c '^round' "$work/load.log" || true; }
 has_rounds() { [ "$(rounds)" -ge "$1" ] || ! alive load; }
-goes_on() { wait_for 120 has_rounds $(($(rounds) + 3)); }
+goes_on() { wait_for has_rounds $(($(rounds) + 3)); }
 for name in {mcp,a2a}-a {mcp,a2a}-b; do
   goes_on
-  stop "$name" TERM 40
+  stop "$name"
   is "bridge $name ends in order" "$exit_status" 0
   start_bridge "$name"
-  wait_for 90 has_all_bridges
+  wait_for has_all_bridges
 done
 for name in g h; do
   goes_on
-  stop $name TERM 60
+  stop $name
   is "gateway $name ends in order" "$exit_status" 0
   run_gateway $name
 done
 goes_on
-stop load TERM 90
+stop load
 note "$(tail -n 1 "$work/load.log")"
 is "no call has failed meanwhile" "$exit_status" 0
 check "no sanitizer has reported anything" not grep -aE 'Sanitizer|runtime error' "$work"/{g,h}.log

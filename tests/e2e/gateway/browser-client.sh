@@ -15,7 +15,7 @@ ln -s "$sdk" "$work/site/node_modules"
 echo '<!doctype html><meta charset="utf-8"><link rel="icon" href="data:,">
 <script type="module" src="clients_page.js"></script>' >"$work/site/index.html"
 start_in desk site /usr/bin/python3 -u -m http.server --bind 127.0.0.1 --directory "$work/site" 8000
-wait_for 30 logged site Serving
+wait_for logged site Serving
 
 key=$(openssl pkey -in "$work/gateway.key" -pubout -outform der | openssl dgst -sha256 -binary | base64)
 start_browser "--ignore-certificate-errors-spki-list=$key"

@@ -25,13 +25,13 @@ application = web.Application()
 application.router.add_post("/rpc", seen)
 web.run_app(application, host="127.0.0.1", port=9000)'
 start a2a "${bridge[@]}" "$work/tools.agent" --serve poet=http://127.0.0.1:9000/rpc --callers e2e/test/support
-wait_for 60 logged mcp 'ready: 2 of 2'
-wait_for 60 gets 1 '.members | length' agent resolve poet
-wait_for 60 curl -s http://127.0.0.1:9000/
+wait_for logged mcp 'ready: 2 of 2'
+wait_for gets 1 '.members | length' agent resolve poet
+wait_for curl -s http://127.0.0.1:9000/
 
 # rpc SERVICE PATH METHOD [PARAMS]
 rpc() {
-  curl -sS -m 30 -H "Authorization: Bearer ${pass_of[$1]}" -H 'Content-Type: application/json' \
+  curl -sS -m 60 -H "Authorization: Bearer ${pass_of[$1]}" -H 'Content-Type: application/json' \
     -H 'Sluice-Caller: forged' -H 'Accept: application/json' \
     -d "{\"jsonrpc\": \"2.0\", \"id\": 1, \"method\": \"$3\", \"params\": {${4:-}}}" "${url_of[g]}$2"
 }
@@ -51,7 +51,7 @@ is "which does not see the tools" \
   "$(rpc support /mcp tools/list | jq -c '[.result.tools[].name | select(contains("__"))]')" \
   '["desk__end","desk__tell"]'
 list e2e/test/payroll
-check "a changed list of callers is followed" wait_for 30 is_refused support /mcp/desk tell
+check "a changed list of callers is followed" wait_for is_refused support /mcp/desk tell
 
 is "an A2A server is told of its caller" \
   "$(rpc support /any/poet SendMessage | jq -r '.result | .["Sluice-Caller"][:20] + " " + .["Sluice-Tenant"]')" \

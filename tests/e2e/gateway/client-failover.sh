@@ -11,8 +11,8 @@ client_file node g1 g2
 client_file python g1 g2
 start node "${node_agent[@]}" serve "$work/node.agent"
 start python "${python_agent[@]}" serve "$work/python.agent"
-wait_for 60 logged node serving
-wait_for 60 logged python serving
+wait_for logged node serving
+wait_for logged python serving
 
 answers() { [ "$(printf hello | peer_asks "@$1/echo" 200)" = hello ]; }
 members() { for name in node python; do get '.members[].id' agent resolve "$name/echo"; done; }
@@ -21,17 +21,17 @@ before=$(members)
 check "both are at the first gateway" has_agents g1 2
 # shellcheck disable=SC2016  # for the inner shell
 start open bash -c '"$0" ask "$1" @node/hang <<<open' "$work/peer" "$work/c.agent"
-wait_for 30 logged node 'begun open'
+wait_for logged node 'begun open'
 
 began=$(date +%s%3N)
 kill9 g1
 for name in node python; do
-  check "$name answers again" wait_for 30 answers "$name"
+  check "$name answers again" wait_for answers "$name"
   note "$name has answered $(($(date +%s%3N) - began)) ms after the gateway was killed"
 done
 check "through the second gateway" has_agents g2 2
 is "with the same ids, and no dead member is left" "$(members)" "$before"
-check "the handler that was running is cancelled" wait_for 30 logged node cancelled
-collect open 30
+check "the handler that was running is cancelled" wait_for logged node cancelled
+collect open
 is "and its caller gets an error" "$exit_status" 1
 finish

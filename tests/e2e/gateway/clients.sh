@@ -27,7 +27,7 @@ start_peer() {
   compile "$clients/clients_peer.c" "$work/peer"
   pass_file c --offer 'c/*'
   start c "$work/peer" serve "$work/c.agent"
-  wait_for 30 logged c serving
+  wait_for logged c serving
 }
 
 # peer_asks TO [TIMEOUT-MS] <PAYLOAD: prints the reply; the number of its parts or the error is in $work/said.
@@ -45,12 +45,12 @@ both_ways() {
   local name=$1
   shift
   check "$name asks C: whole, 16 MiB, in parts, in streams" "$@" ask "$work/$name.agent"
-  check "the stream that it has left is cancelled" wait_for 30 logged c cancelled
-  check "what it has sent has arrived" wait_for 30 logged c "got sent by $name"
-  check "and what it has posted" wait_for 30 logged c "got posted by $name"
+  check "the stream that it has left is cancelled" wait_for logged c cancelled
+  check "what it has sent has arrived" wait_for logged c "got sent by $name"
+  check "and what it has posted" wait_for logged c "got posted by $name"
 
   start "$name" "$@" serve "$work/$name.agent"
-  wait_for 60 logged "$name" serving
+  wait_for logged "$name" serving
   head -c 8000000 /dev/urandom >"$work/large"
   is "C asks $name: 8 MB come back" "$(peer_asks "@$name/echo" <"$work/large" | sha256sum)" \
     "$(sha256sum <"$work/large")"
@@ -61,12 +61,12 @@ both_ways() {
 
   # shellcheck disable=SC2016  # for the inner shell
   start late bash -c '"$0" ask "$1" "$2" <<<late' "$work/peer" "$work/c.agent" "@$name/hang"
-  wait_for 30 logged "$name" 'begun late'
+  wait_for logged "$name" 'begun late'
   kill -TERM "${pid_of[$name]}"
   check "after SIGTERM it leaves its capabilities" before_expiry not ask agent resolve "$name/echo"
-  stop "$name" USR2 30
+  stop "$name" USR2
   is "and ends with its last handler" "$exit_status" 0
-  collect late 30
+  collect late
   check "whose reply arrives" logged late released
   check "its agent is gone" before_expiry gets 0 "[.agents[] | select(.name | contains(\"/$name/\"))] | length" agent list
 }

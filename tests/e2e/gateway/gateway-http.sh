@@ -47,7 +47,7 @@ is "but only if it offers that" "$(problem "/any/echo/@$member" x)" '502 unreach
 is "send says when it is delivered" "$(status '/any/s/who?mode=send' x)" 204
 is "post answers at once" "$(status '/any/s/who?mode=post' x) $(status '/any/s/*?mode=post' x)" '202 202'
 has_posts() { [ "$(grep -c "'mode': 'post'" "$work/s.log")" = 2 ]; }
-check "and its messages arrive" wait_for 20 has_posts
+check "and its messages arrive" wait_for has_posts
 
 is "parts are chunks" "$(post /any/s/words 'a b c') $(header transfer-encoding)" 'abc chunked'
 is "a long reply waits for a slow reader" "$(post /any/s/long x --limit-rate 20M | wc -c)" $((400 * 65536))
@@ -63,7 +63,7 @@ is "as a problem" "$(header content-type)" application/problem+json
 is "a call has its timeout" "$(problem '/any/s/hang?timeout=0.3' x | cut -d' ' -f1,2)" '504 timeout'
 : >"$work/s.log"
 start hanging curl -sS -H "Authorization: Bearer $pass" -d x "$url/any/s/hang"
-wait_for 20 logged s 'call [0-9]+ hang'
+wait_for logged s 'call [0-9]+ hang'
 call=$(grep -ao 'call [0-9]* hang' "$work/s.log" | cut -d' ' -f2)
 kill9 hanging
 # lint: allow limit: before a timeout ends the call
@@ -92,18 +92,18 @@ make_pass narrow --call 's/*' --router 169.254.2.1 --file "$work/narrow.agent" >
 check "and from another host, also at the address of the gateway's port" refused 'only a gateway can enforce' \
   in_host h1 "$sluice" ask @echo --file "$work/narrow.agent" --data x
 check "no pass is in the log" not logged g 'sluice-pass1\.[A-Za-z0-9]'
-collect all 60
+collect all
 is "all members answer with an event each" "$(sed 's/^id: .\{36\}$/ID/' "$work/all.log" | xargs)" 'ID data: hi'
 is_quiet() {
   [ "$(gateway_metric g sluice_gateway_open_calls) $(gateway_metric g sluice_gateway_memory_bytes)" = '0 0' ]
 }
-check "nothing is left of the calls" wait_for 20 is_quiet
+check "nothing is left of the calls" wait_for is_quiet
 check "the metrics are valid" promtool check metrics < <(curl -fsS "${metrics_of[g]}")
 # A sanitizer looks for leaks only at an orderly end.
 check "the agent at the WebSocket still runs" alive s
 check "and so does the gateway" alive g
-stop g TERM 60
+stop g
 is "the gateway ends in order" "$exit_status" 0
-collect s 30
+collect s
 check "no sanitizer has reported anything" not grep -aE 'Sanitizer|runtime error' "$work/g.log"
 finish

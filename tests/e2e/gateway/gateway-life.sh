@@ -20,7 +20,7 @@ hang() {
   local before
   before=$(calls)
   start "$1" curl -sS -w ' %{http_code}' -H "Authorization: Bearer $2" -d x "$url/any/s/hang"
-  wait_for 20 has_more_calls "$before"
+  wait_for has_more_calls "$before"
 }
 
 pass_file gone
@@ -29,15 +29,15 @@ hang revoked "$gone"
 serve_at g t
 ask revoke --file "$work/gone.agent" >/dev/null
 ask revoke --tenant 1 e2e/test/t >/dev/null
-collect revoked 30
+collect revoked
 check "a revoked pass ends its open call" logged revoked '^ 401$'
 check "and is refused from then on" gets_status 401 "$gone"
 check "with the router's reason" grep -q revoked "$work/body"
-collect t 30
+collect t
 check "its WebSocket is told why, and closed" grep -qzE 'fail 0 .*revoked.*closed 1008' "$work/t.log"
 brief=$(make_pass brief --lasts 1s)
 has_ended() { gets_status 401 "$brief" && grep -q 'ended at' "$work/body"; }
-check "a pass ends with its time" wait_for 20 has_ended
+check "a pass ends with its time" wait_for has_ended
 
 # ---- SIGHUP.
 serial() { openssl s_client -connect 127.0.0.1:8443 </dev/null 2>/dev/null | openssl x509 -noout -serial; }
@@ -46,7 +46,7 @@ old=$(serial)
 echo broken >"$work/gateway.key"
 check "--check names a key that cannot be used" refused 'gateway.key: cannot use' "$gateway" -c "$work/g.yaml" --check
 kill -HUP "${pid_of[g]}"
-wait_for 20 logged g 'event=reload_failed'
+wait_for logged g 'event=reload_failed'
 is "SIGHUP then keeps the old certificate" "$(serial)" "$old"
 make_certificate
 (
@@ -85,15 +85,15 @@ FILES
 for fault in 'expired.crt:expired at' 'foreign.crt:is for'; do
   install_pair "${fault%:*}" good.key
   kill -HUP "${pid_of[g]}"
-  wait_for 20 logged g "event=reload_failed.* ${fault#*:}"
+  wait_for logged g "event=reload_failed.* ${fault#*:}"
   is "SIGHUP does not take ${fault%:*}" "$(serial)" "$old"
 done
 install_pair good.crt good.key
 kill -HUP "${pid_of[g]}"
-wait_for 20 logged g 'event=reloaded'
+wait_for logged g 'event=reloaded'
 is "and takes a good one" "$(serial)" "$(openssl x509 -noout -serial -in "$work/gateway.crt")"
 status_with "$pass" /any/s/who release >/dev/null
-collect held 20
+collect held
 check "an open call goes on" logged held '^released 200'
 
 # ---- The router is away.
@@ -102,13 +102,13 @@ kill9 r-cp
 check "without the control plane, a known pass works" gets_status 200 "$pass"
 check "and a new one is told to come back" gets_status 503 "$new"
 start_controlplane r
-check "which works" wait_for 20 gets_status 200 "$new"
+check "which works" wait_for gets_status 200 "$new"
 kill9 r-dp
-check "without the dataplane, /healthz fails" wait_for 20 not is_healthy g
+check "without the dataplane, /healthz fails" wait_for not is_healthy g
 start_dataplane r
-wait_for 30 is_healthy g
+wait_for is_healthy g
 serves() { [ "$(status_with "$pass" '/any/s/who?timeout=1')" = 200 ]; }
-check "afterwards its agents ask and serve again" wait_for 30 serves
+check "afterwards its agents ask and serve again" wait_for serves
 
 # ---- SIGTERM.
 start_gateway h 8444 plain 'limits: {drain-s: 1}'
@@ -118,10 +118,10 @@ url=${url_of[h]} hang cut "$pass"
 # lint: allow limit: less than the default time for draining
 stop h TERM 10
 is "a gateway ends when its time for draining is over" "$exit_status" 0
-collect cut 20
+collect cut
 check "and says that the call may have run" grep -qzE '"delivered":"unknown".* 503' "$work/cut.log"
 kill -TERM "${pid_of[g]}"
-wait_for 20 logged g 'event=draining'
+wait_for logged g 'event=draining'
 check "while it drains, /healthz fails" not is_healthy g
 # lint: allow limit: before the time for draining is over
 check "its port is closed, so that a proxy takes another gateway" wait_for 20 gets_status 000 "$pass"
@@ -130,9 +130,9 @@ has_left() { ! ask --json agent resolve s/hang | jq -e '.members | length > 0'; 
 check "its agents leave their capabilities" wait_for 20 has_left
 check "and the open call goes on" alive drained
 kill9 drained
-collect s 30
+collect s
 check "a WebSocket without calls is closed with 1001" logged s '^closed 1001'
-collect g 30
+collect g
 is "then the gateway ends" "$exit_status" 0
 # lint: allow limit: sooner than a lease and its grace could end
 check "and leaves no agent" wait_for 5 gets 0 '[.agents[].name | select(test("/(s|web|new)/"))] | length' agent list

@@ -12,9 +12,9 @@ pass=$(make_pass web)
 other=$(make_pass other)
 asks() { [ "$(curl -sS -m 60 -H "Authorization: Bearer $2" -d hello "${url_of[$1]}/any/echo")" = hello ]; }
 # From now on the gateways know both passes.
-wait_for 20 asks g "$pass"
-wait_for 20 asks g "$other"
-wait_for 20 asks slow "$pass"
+wait_for asks g "$pass"
+wait_for asks g "$other"
+wait_for asks slow "$pass"
 
 # Prints the refusals since $work/before was written, as "reason=count". A connection that stayed open could be
 # counted as idle.
@@ -48,13 +48,13 @@ limit() {
   cp "$work/$name.usual" "$work/$name.yaml"
   [ $# = 0 ] || "$sluice" gateway set --file "$work/$name.yaml" "${@/#/limits.}" >/dev/null
   kill -HUP "${pid_of[$name]}"
-  wait_for 20 has_reloaded "$name" "$before"
+  wait_for has_reloaded "$name" "$before"
 }
 # try GATEWAY REFUSALS CASE [ARGUMENT]
 try() {
   begin_counting "$1"
   check "$3 is refused" "${raw_client[@]}" "${url_of[$1]}" "$pass" "${@:3}"
-  check "and counted as $2" wait_for 20 counts "$1" "$2"
+  check "and counted as $2" wait_for counts "$1" "$2"
   check "another client notices nothing" asks g "$other"
 }
 
@@ -75,13 +75,13 @@ try g '(bad_pass=[0-9]+ )?unknown_passes=1' unknown_passes
 # Without TLS, because a connection of Python's cannot be read and written at once.
 start_gateway plain 8445 plain
 start flood "${raw_client[@]}" "${url_of[plain]}" "$pass" floods
-wait_for 20 logged flood flooding
+wait_for logged flood flooding
 check "a client that sends requests without end keeps no other out" asks plain "$other"
 kill9 flood
 
 # The second gateway has no other client.
 alone() {
-  wait_for 20 has_only slow 1
+  wait_for has_only slow 1
   limit slow "$@"
 }
 alone pass-calls=3
@@ -106,20 +106,20 @@ for name in says_nothing slow_headers no_hello slow_body idle reads_nothing; do
   start "$name" "${raw_client[@]}" "${url_of[slow]}" "$pass" "$name"
 done
 for name in says_nothing slow_headers no_hello slow_body idle; do
-  collect "$name" 60
+  collect "$name"
   is "$name is closed" "$exit_status" 0
 done
-check "each is counted once" wait_for 30 counts slow 'slow_start=4 slow_body=1 slow_reader=1 idle=1'
+check "each is counted once" wait_for counts slow 'slow_start=4 slow_body=1 slow_reader=1 idle=1'
 kill9 reads_nothing
 is_empty() { [ "$(gateway_metric slow sluice_gateway_memory_bytes)" = 0 ]; }
-check "and their memory is free" wait_for 20 is_empty
+check "and their memory is free" wait_for is_empty
 # A sanitizer looks for leaks only at an orderly end.
 check "the agent at the WebSocket still runs" alive s
 for name in g slow plain; do
   check "gateway $name still runs" alive "$name"
-  stop "$name" TERM 60
+  stop "$name"
   is "and ends in order" "$exit_status" 0
 done
-collect s 30
+collect s
 check "no sanitizer has reported anything" not grep -aE 'Sanitizer|runtime error' "$work"/{g,slow,plain}.log
 finish

@@ -26,13 +26,13 @@ printed_curl_works() { [ "$(bash -c "$(grep '^  curl' "$work/said") -sS")" = hel
 answer() {
   : >"$work/echo.log"
   start echo "$sluice" answer echo --file /etc/sluice/first/echo.agent
-  wait_for 20 logged echo answering
+  wait_for logged echo answering
 }
 
 check "a dry run shows the port" says 'gateway: true' setup --gateway --dry-run
 check "setup starts a router with a gateway" says '^start the gateway' setup --gateway
 answer
-check "the curl that it prints works" wait_for 20 printed_curl_works
+check "the curl that it prints works" wait_for printed_curl_works
 pid=$(cat /run/sluice/gateway.pid)
 is "the gateway runs as its user" "$(stat -c %u "/proc/$pid")" 60999
 is "its pass is for root alone" "$(stat -c %a /etc/sluice/first/gateway.pass)" 600
@@ -42,7 +42,7 @@ check "a second run changes nothing" says '^nothing to change' setup --gateway
 cp "$gateway" /run/gateway-copy
 ask gateway set --file /run/other.yaml listen=127.0.0.1:7681 metrics-listen=off >/dev/null
 start stranger /run/gateway-copy --config /run/other.yaml --user nobody
-check "another user cannot attach" wait_for 20 logged sluice-dataplane 'is neither sluice-gateway nor root'
+check "another user cannot attach" wait_for logged sluice-dataplane 'is neither sluice-gateway nor root'
 check "and that gateway is not healthy" not curl -fsS http://127.0.0.1:7681/healthz
 stop stranger
 
@@ -60,7 +60,7 @@ ask setup >/dev/null
 pid=$(get .dataplane.pid status)
 check "a running router gets a gateway" says '^start the gateway' setup --gateway
 answer
-check "which works" wait_for 20 printed_curl_works
+check "which works" wait_for printed_curl_works
 is "without a restart" "$(get .dataplane.pid status)" "$pid"
 stop echo
 ask setup --undo >/dev/null

@@ -70,7 +70,7 @@ is_healthy() { in_host "$(gateway_place "$1")" curl -fsS -m 2 "${url_of[$1]}/hea
 # run_gateway NAME: starts it on the host of its router, also again, and waits until it is attached.
 run_gateway() {
   start_in "$(gateway_place "$1")" "$1" "$gateway" --config "$work/$1.yaml"
-  wait_for 20 is_healthy "$1"
+  wait_for is_healthy "$1"
 }
 
 # start_gateway NAME PORT tls|plain [LINE OF gateway]...
@@ -100,7 +100,7 @@ pass_file() { make_pass "$@" --router /run/r/local/local --file "$work/$1.agent"
 
 # gateway_metric NAME SERIES: prints the value, such as that of 'sluice_gateway_agents'.
 gateway_metric() {
-  in_host "$(gateway_place "$1")" curl -fsS -m 5 "${metrics_of[$1]}" | awk -v series="$2" '$1 == series { print $2 }'
+  in_host "$(gateway_place "$1")" curl -fsS -m 60 "${metrics_of[$1]}" | awk -v series="$2" '$1 == series { print $2 }'
 }
 # refusals NAME REASON
 refusals() { gateway_metric "$1" "sluice_gateway_refused_total{reason=\"$2\"}"; }
@@ -109,11 +109,11 @@ raw_client=(/usr/bin/python3 -B "$source_root/tests/e2e/gateway/raw_client.py")
 # serve_at GATEWAY NAME: starts the agent of raw_client.py, which offers NAME/words and others, as process NAME.
 serve_at() {
   start "$2" "${raw_client[@]}" "${url_of[$1]}" "$(make_pass "$2" --offer "$2/*")" serve "$2"
-  wait_for 20 logged "$2" '^serving'
+  wait_for logged "$2" '^serving'
 }
 # start_echo: an agent with the library that offers "echo", as process echo.
 start_echo() {
   pass_file echo --offer echo
   start echo "$sluice" answer echo --file "$work/echo.agent"
-  wait_for 20 logged echo answering
+  wait_for logged echo answering
 }

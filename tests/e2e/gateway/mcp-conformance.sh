@@ -12,10 +12,10 @@ suite=$("$here/../../../scripts/npm-modules" "$here/conformance")/.bin/conforman
 start_dev 8080 plain 'url: http://127.0.0.1:7001' 'origins: ["http://127.0.0.1:7001"]'
 start server env PASS="$(make_pass client)" "$new_node" "$(script_with_modules "$modules" conformance/server.mjs)" \
   7000 7001 8080
-wait_for 30 logged server listening
+wait_for logged server listening
 pass_file tools --offer mcp/test
 start bridge "${bridge[@]}" "$work/tools.agent" --mcp test=http://127.0.0.1:7000/mcp
-wait_for 30 gets 1 '.members | length' agent resolve mcp/test
+wait_for gets 1 '.members | length' agent resolve mcp/test
 
 # run NAME URL: writes the scenarios without a failed check to $work/NAME.passed.
 run() {

@@ -18,10 +18,10 @@ compare() {
   local name=$1
   shift
   start "$name" "${bridge[@]}" "$work/tools.agent" --mcp "$name" -- "${node[@]}" "$@"
-  wait_for 60 gets 1 '.members | length' agent resolve "mcp/$name"
+  wait_for gets 1 '.members | length' agent resolve "mcp/$name"
   check "$name gives the same answers" "${node[@]}" "$comparison" "${url_of[g]}" "$name" "${node[@]}" "$@"
   note "$(tail -n 1 "$work/.check")"
-  stop "$name" TERM 40
+  stop "$name"
 }
 compare everything "$modules/@modelcontextprotocol/server-everything/dist/index.js" stdio
 compare filesystem "$modules/@modelcontextprotocol/server-filesystem/dist/index.js" "$FILES"

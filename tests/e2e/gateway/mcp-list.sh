@@ -33,7 +33,7 @@ start dev "$sluice" dev --dir "$work" --listen 8080 --mcp $list
 eval "$("$sluice" dev --dir "$work" --env --timeout 60)"
 
 call() { # SERVER
-  curl -fsS -m 20 -H "Authorization: Bearer $SLUICE_PASS" "$SLUICE_URL/mcp" -d '{"jsonrpc": "2.0", "id": 1,
+  curl -fsS -m 60 -H "Authorization: Bearer $SLUICE_PASS" "$SLUICE_URL/mcp" -d '{"jsonrpc": "2.0", "id": 1,
     "method": "tools/call", "params": {"name": "'"$1"'__shout", "arguments": {"text": "hi"}}}' | grep HI
 }
 # lists SERVER JQ-CONDITION
@@ -41,51 +41,51 @@ lists() { "${bridge[@]}" --list --json | tee "$work/listed" | jq -e ".servers[] 
 starts() { [ "$(uniq inner/starts | xargs)" = "$1" ]; }
 grep_list() { "${bridge[@]}" --list | tee "$work/listed" | grep -- "$1"; }
 
-check "a server answers, although others fail" wait_for 60 call steady
+check "a server answers, although others fail" wait_for call steady
 check "the status names no UDP port" grep 'messages only on local ports' <("$sluice" status)
 check "it has its folder and its variables" starts one
-check "sluice dev names the others" wait_for 20 logged dev 'warning: mcp/wrong .*mcp.json:5: .*UNSET is not set'
-check "a hidden tool is listed as left out" wait_for 60 lists few '.tools == [] and .left_out[0].tool == "shout"'
-check "so is a mistyped one" wait_for 60 lists few 'any(.left_out[]; .tool == "typo")'
+check "sluice dev names the others" wait_for logged dev 'warning: mcp/wrong .*mcp.json:5: .*UNSET is not set'
+check "a hidden tool is listed as left out" wait_for lists few '.tools == [] and .left_out[0].tool == "shout"'
+check "so is a mistyped one" wait_for lists few 'any(.left_out[]; .tool == "typo")'
 check "the first cannot be called" not call few
-check "a server that ends is listed with its error" wait_for 60 lists ends '.state == "down" and .last_error.text != ""'
+check "a server that ends is listed with its error" wait_for lists ends '.state == "down" and .last_error.text != ""'
 has_all() {
   lists steady '.tools == ["steady__shout"]' &&
     [ "$(jq -r '.servers[] | select(.name != "ends") | .state' "$work/listed" | xargs)" = "$1" ]
 }
-check "the others have their states and tools" wait_for 60 has_all 'serving disabled serving invalid'
-check "the log has what the server has said" wait_for 20 logged bridge 'no \*\*\*'
+check "the others have their states and tools" wait_for has_all 'serving disabled serving invalid'
+check "the log has what the server has said" wait_for logged bridge 'no \*\*\*'
 check "but nothing has its password" not grep hunter2 "$work"/{bridge.log,dev.log,listed}
 check "the reports are no capability for clients" \
   not grep _bridges <(curl -fsS -H "Authorization: Bearer $SLUICE_PASS" "$SLUICE_URL/capabilities")
 
 start far env SLUICE_ROUTERS=ws://127.0.0.1:8080 "${bridge[@]}" --mcp steady=http://127.0.0.1:9/mcp
 check "a replica that is down on another bridge is listed" \
-  wait_for 60 lists steady '[.state, .serving, .replicas] == ["degraded", 1, 2] and .last_error != null'
-check "also as text" wait_for 60 grep_list '^steady: degraded, 1 of 2 replicas, 1 tool'
+  wait_for lists steady '[.state, .serving, .replicas] == ["degraded", 1, 2] and .last_error != null'
+check "also as text" wait_for grep_list '^steady: degraded, 1 of 2 replicas, 1 tool'
 stop far
 
 before=$(wc -l <inner/starts)
 save '"ends": {"command": "${EXAMPLE}"}' '"new": {"command": "${EXAMPLE}"}' '"mute": {"command": "sleep 1000"}' \
   '"void": {"command": "sh", "args": ["-c", "sed -u s/tools/none/ | ${EXAMPLE} | sed -u s/tools/none/"]}'
-check "a new server is offered, beside one that never answers" wait_for 60 call new
-check "and so is a corrected one" wait_for 60 call ends
-check "sluice dev tells of the change" wait_for 20 logged dev 'sluice-bridge: serving mcp/new'
-check "a server that has nothing is listed as empty" wait_for 60 lists void '.state == "empty"'
-check "and sluice dev says so" wait_for 20 logged dev 'mcp/void is empty'
-check "a removed one goes" wait_for 60 not ask agent resolve mcp/few
+check "a new server is offered, beside one that never answers" wait_for call new
+check "and so is a corrected one" wait_for call ends
+check "sluice dev tells of the change" wait_for logged dev 'sluice-bridge: serving mcp/new'
+check "a server that has nothing is listed as empty" wait_for lists void '.state == "empty"'
+check "and sluice dev says so" wait_for logged dev 'mcp/void is empty'
+check "a removed one goes" wait_for not ask agent resolve mcp/few
 cp $list good
 echo '{"servers": ' >$list
-check "an invalid file is reported" wait_for 60 grep_list 'keeps its earlier list: .*mcp.json:2:1'
-check "also by sluice dev" wait_for 20 logged dev 'the servers stay as they are'
+check "an invalid file is reported" wait_for grep_list 'keeps its earlier list: .*mcp.json:2:1'
+check "also by sluice dev" wait_for logged dev 'the servers stay as they are'
 check "which leaves out what servers print" not logged dev 'mcp/ends: '
 check "and the servers stay" call new
 is "the unchanged one was never started again" "$(wc -l <inner/starts)" "$before"
 mv good $list
 echo WORD=two >.env
-check "until its variables change" wait_for 60 starts 'one two'
-check "and then it answers" wait_for 60 call steady
+check "until its variables change" wait_for starts 'one two'
+check "and then it answers" wait_for call steady
 
 stop dev
-check "no server outlives sluice dev" wait_for 30 not pgrep -f 'example-mcp-server|sleep 1000'
+check "no server outlives sluice dev" wait_for not pgrep -f 'example-mcp-server|sleep 1000'
 finish

@@ -28,20 +28,20 @@ has_got() { [ "$(grep -c -- "$2" "$work/$1.input")" -ge "$3" ]; }
 is_calling() { logged clients '^calling' || ! alive clients; }
 
 start_replica old
-wait_for 60 agrees r
-check "the gateway lists the server of the other router" wait_for 60 listed
+wait_for agrees r
+check "the gateway lists the server of the other router" wait_for listed
 start clients env PASS="$pass" "${node[@]}" "$(script_with_modules "$modules" mcp_clients.mjs)" "${url_of[g]}"
-wait_for 90 is_calling
+wait_for is_calling
 alive clients || bail "the clients have failed"
 start_replica new
 is "three clients list, call, get progress and cancel at both paths" "$(grep -c '^checked' "$work/clients.log")" 6
-check "each cancellation reaches the server" wait_for 20 has_got old notifications/cancelled 6
+check "each cancellation reaches the server" wait_for has_got old notifications/cancelled 6
 
-wait_for 60 has_got new tools/call 3
-stop old TERM 40
+wait_for has_got new tools/call 3
+stop old
 is "the old replica ends with status 0" "$exit_status" 0
-wait_for 30 has_got new tools/call $(($(grep -c tools/call "$work/new.input") + 12))
-stop clients TERM 30
+wait_for has_got new tools/call $(($(grep -c tools/call "$work/new.input") + 12))
+stop clients
 note "$(tail -n 1 "$work/clients.log")"
 is "no call has failed meanwhile" "$exit_status" 0
 finish

@@ -10,12 +10,12 @@ both_ways node "${node_agent[@]}"
 
 make_pass orders --want 'order.*' --router "${url_of[g]/https/wss}" --file "$work/orders.agent" >/dev/null
 start orders "${node_agent[@]}" records "$work/orders.agent"
-check "a client wants the selectors that its pass allows" wait_for 60 logged orders wanting
-check "and gets what another one publishes" wait_for 30 logged orders 'got published'
+check "a client wants the selectors that its pass allows" wait_for logged orders wanting
+check "and gets what another one publishes" wait_for logged orders 'got published'
 publishes() { curl -sS -H "Authorization: Bearer $1" -d '{"order":{"customer":4711}}' "${url_of[g]}/publish"; }
 is "HTTP publishes, too" "$(publishes "$(make_pass shop)" | jq -r '.agents[]')" \
   "$(sed -n 's/^wanting as //p' "$work/orders.log")"
-check "the record itself" wait_for 30 logged orders 'got {"order"'
+check "the record itself" wait_for logged orders 'got {"order"'
 is "but not with a pass for certain capabilities" "$(publishes "$(make_pass shop --call a)" | jq -r .reason)" denied
 
 # shellcheck disable=SC2016  # JavaScript

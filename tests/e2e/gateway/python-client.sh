@@ -15,7 +15,7 @@ client_file python g
 both_ways python "${python_agent[@]}"
 
 start proxy "${python_agent[@]}" proxy 8443
-wait_for 30 logged proxy listening
+wait_for logged proxy listening
 asks() { env "$@" /usr/bin/python3 -m sluice "$work/python.agent" @c/echo hello; }
 is "it leaves the proxy alone for a host in NO_PROXY" \
   "$(asks HTTPS_PROXY=http://127.0.0.1:3128 NO_PROXY=127.0.0.1) $(grep -c CONNECT "$work/proxy.log")" 'hello 0'

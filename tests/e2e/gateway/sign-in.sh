@@ -22,13 +22,13 @@ servers=(/usr/bin/python3 -B "$here/sign_in_servers.py")
 block() { sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/{/^\`\`\`\$/q;/^\`\`\`/!p}" "$source_root/config/manual/oauth.md"; }
 reloads() { grep -c 'event=reload' g.log || true; }
 has_reloaded() { [ "$(reloads)" -gt "$1" ]; }
-reload() { set -- "$(reloads)" && kill -HUP "${pid_of[g]}" && wait_for 20 has_reloaded "$1"; }
-start_issuer() { start issuer "${node[@]}" issuer.mjs && wait_for 60 curl -fsS http://127.0.0.1:9000/jwks; }
+reload() { set -- "$(reloads)" && kill -HUP "${pid_of[g]}" && wait_for has_reloaded "$1"; }
+start_issuer() { start issuer "${node[@]}" issuer.mjs && wait_for curl -fsS http://127.0.0.1:9000/jwks; }
 token_of() { "${people[@]}" tokens "$1" | jq -r ".${2:-access_token}"; }
 # call BEARER [TOOL]: prints the status; the response is in the file "answer".
 call() {
   printf 'Authorization: Bearer %s\n' "$1" >header
-  curl -sS -m 20 -o answer -w '%{http_code}' -H @header "$url/mcp/desk" \
+  curl -sS -m 60 -o answer -w '%{http_code}' -H @header "$url/mcp/desk" \
     -d '{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"'"${2:-whoami}"'"}}'
 }
 answers() { [ "$(call "$2")" = "$1" ]; }
@@ -52,7 +52,7 @@ make_pass tools --offer 'mcp/*' --router /run/s/local/local --file tools.agent >
 start demo "${bridge[@]}" tools.agent --mcp demo -- "${node[@]}" \
   "$modules/@modelcontextprotocol/server-everything/dist/index.js" stdio
 start desk "${bridge[@]}" tools.agent --mcp desk -- "${servers[@]}" desk
-wait_for 60 offered
+wait_for offered
 
 # ---- One block of settings, one pass, one reload.
 block yaml | tail -n +2 >>g.yaml
@@ -70,7 +70,7 @@ collect clients 90
 is "two clients at three addresses, mcp-remote and a WebSocket sign in, call and renew" \
   "$(grep -c ^renewed clients.log)" 8
 check "two users have different tools, and nothing leads round a grant" timeout 60 "${people[@]}" rights
-check "each of the seven attempts is in the record" wait_for 10 has_lines 7 'user=bob .* result=denied delivered=no'
+check "each of the seven attempts is in the record" wait_for has_lines 7 'user=bob .* result=denied delivered=no'
 check "as is the call that was allowed" has_lines 1 'user=ann .* to=mcp/desk .* tool=wipe.all member=\S+ result=ok'
 check "users are agents" gets true 'any(.agents[].name; startswith("acme/prod/people/ann.gw-"))' agent list
 
@@ -87,16 +87,16 @@ check "and --check-token says why" tells "^audience +FAILS aud is '.*', not '$ur
 call "$ann$(head -c 1000000 /dev/zero | tr '\0' a)" >/dev/null 2>&1 || true
 is "so is a token of 1 MB" "$(refusals g long_headers)" 1
 call "$(token_of $'a"b\nevent=call user=ann')" >/dev/null
-check "a user's name stays text" wait_for 10 has_lines 1 'user="a\\"b\\nevent=call user=ann" client=.* result=denied'
+check "a user's name stays text" wait_for has_lines 1 'user="a\\"b\\nevent=call user=ann" client=.* result=denied'
 is "the client for Python takes a token" "$(SLUICE_PASS=$ann /usr/bin/python3 -B -c "import sluice.sync
 with sluice.sync.Agent(routers='ws://127.0.0.1:7680') as agent: print(agent.name.split('.')[0])")" acme/prod/people/ann
 
 # ---- The pass of the users.
 ask revoke --file people.pass >/dev/null
-check "without a good pass, users get 503" wait_for 30 answers 503 "$ann"
-check "which is a problem" wait_for 30 gets true 'any(.problems[]; .name == "users_pass_refused")' status
+check "without a good pass, users get 503" wait_for answers 503 "$ann"
+check "which is a problem" wait_for gets true 'any(.problems[]; .name == "users_pass_refused")' status
 set_up ''
-check "a new one needs no reload" wait_for 30 answers 200 "$ann"
+check "a new one needs no reload" wait_for answers 200 "$ann"
 
 # ---- The issuer.
 kill9 issuer 2>/dev/null
@@ -108,7 +108,7 @@ check "1000 tokens of unknown keys do not disturb 1000 calls" env TOKEN="$ann" t
 check "they cause one request in 10 s at most" test "$(gateway_metric g sluice_gateway_issuer_fetches_total)" \
   -le $((fetches + 1 + (SECONDS - began) / 10))
 is "each is counted once" "$(refusals g bad_token)" $((refused + 1000))
-check "1000 calls have 1000 lines" wait_for 10 has_lines 1000 'user=ann .* tool=count .* result=ok'
+check "1000 calls have 1000 lines" wait_for has_lines 1000 'user=ann .* tool=count .* result=ok'
 check "the log has no argument, token or pass" not grep -E 'private|eyJ|sluice-pass' g.log
 
 unknown=$(printf '{"alg":"RS256","kid":"x"}' | base64 | tr -d =).${ann#*.}
@@ -117,13 +117,13 @@ reload
 is "while the issuer hangs, known keys and passes work, and other keys get 503" \
   "$(call "$ann") $(call "$pass") $(call "$unknown") $(refusals g no_issuer)" '200 200 503 1'
 kill9 issuer 2>/dev/null
-check "an issuer that is away is a problem" wait_for 30 gets true 'any(.problems[]; .name == "issuer_away")' status
+check "an issuer that is away is a problem" wait_for gets true 'any(.problems[]; .name == "issuer_away")' status
 is "known keys and passes still work" "$(call "$ann") $(call "$pass")" '200 200'
 
 make_certificate
 unset SSL_CERT_FILE CURL_CA_BUNDLE
 start flood "${servers[@]}" flood gateway.crt gateway.key
-wait_for 30 logged flood listening
+wait_for logged flood listening
 sed -i 's|issuer: .*|issuer: https://127.0.0.1:9001|' g.yaml
 check "an issuer needs a certificate of a known authority" tells '^keys +FAILS .*certificate' </dev/null
 echo '    ca-file: gateway.crt' >>g.yaml

@@ -14,9 +14,9 @@ context=00-$(hex with-a-known-id.)-$(hex otherone)-01
 metric() { gateway_metric g "sluice_gateway_$1"; }
 has_spans() { [ "$(metric "spans_$1_total")" -ge "$2" ]; }
 has_reloaded() { [ "$(grep -c 'event=reload' g.log)" -gt "$1" ]; }
-reload() { set -- "$(grep -c 'event=reload' g.log)" && kill -HUP "${pid_of[g]}" && wait_for 20 has_reloaded "$1"; }
+reload() { set -- "$(grep -c 'event=reload' g.log)" && kill -HUP "${pid_of[g]}" && wait_for has_reloaded "$1"; }
 post_to() { sed -i "s|:4318/.*|:4318/$1|" g.yaml && reload; }
-post() { curl -sS -m 20 -H "Authorization: Bearer $pass" "$@"; }
+post() { curl -sS -m 60 -H "Authorization: Bearer $pass" "$@"; }
 # echoes COUNT: makes so many sampled calls, and prints how many have been answered.
 echoes() { post -H "traceparent: $context" -d $'hello\n' "$url/any/echo?n=[1-$1]" | grep -c hello; }
 # tool SERVER NAME
@@ -37,13 +37,13 @@ pass=$(make_pass client)
 pass_file tools --offer 'mcp/*'
 start desk "${bridge[@]}" tools.agent --mcp desk -- /usr/bin/python3 -B "$here/sign_in_servers.py" desk
 start_echo
-wait_for 60 gets 1 '.members | length' agent resolve mcp/desk
-wait_for 30 logged receiver listening
+wait_for gets 1 '.members | length' agent resolve mcp/desk
+wait_for logged receiver listening
 
 is "calls with a context are answered" "$(echoes 600)" 600
-check "their spans are exported" wait_for 20 has_spans exported 512
+check "their spans are exported" wait_for has_spans exported 512
 post -d hello -H 'traceparent: 00-no-context-01' "$url/any/echo?trace=1" >/dev/null
-check "a call can ask for the routers' records" wait_for 10 has_records
+check "a call can ask for the routers' records" wait_for has_records
 seen=$(tool desk whoami | query '.result.content[0].text | fromjson | .traceparent')
 is "an MCP server is in the caller's trace" "${seen:0:35}" "${context:0:35}"
 stop g
@@ -54,24 +54,24 @@ is "among it the span that the server has as its parent" \
 posts=$(received 'post /')
 is "all posts have the header of the file, and one connection" "$(received 'Authorization: Bearer a-secret') \
 $(received application/x-protobuf) $(grep '^post /' receiver.log | sort -u | wc -l)" "$posts $posts 1"
-check "its agent has reported the tool and its caller" wait_for 10 gets 'whoami 1 e2e/test/client' \
+check "its agent has reported the tool and its caller" wait_for gets 'whoami 1 e2e/test/client' \
   '"\(.tools[0].name) \(.service.total.calls) \(.service.callers[0].name)"' service show mcp/desk
 
 run_gateway g
 post_to refuse
 echoes 512 >/dev/null
-check "a receiver that refuses loses its spans" wait_for 20 has_spans dropped 512
+check "a receiver that refuses loses its spans" wait_for has_spans dropped 512
 check "it is logged" logged g 'event=span_receiver_away .*status 401'
-check "and is a problem" wait_for 30 is_problem true
+check "and is a problem" wait_for is_problem true
 post_to flood
 echoes 512 >/dev/null
-check "so does one that answers with 1 GB" wait_for 20 has_spans dropped 1024
+check "so does one that answers with 1 GB" wait_for has_spans dropped 1024
 check "it is cut off" logged g 'event=span_receiver_away .*more than 64 KiB'
 
 make_pass people --users --call echo >people.pass
 post_to hang
 is "while one hangs, calls go on" "$(echoes 520)" 520
-wait_for 20 logged receiver '^post /hang'
+wait_for logged receiver '^post /hang'
 echo "  sign-in: {issuer: 'http://127.0.0.1:4318', pass-file: people.pass}" >>g.yaml
 reload
 # lint: allow limit: before the hanging post times out
@@ -83,8 +83,8 @@ check "a bad file of headers is refused" logged g 'event=reload_failed .*headers
 : >headers
 post_to take
 echoes 512 >/dev/null
-check "a reload brings another receiver" wait_for 20 has_spans exported 512
-check "which ends the problem" wait_for 30 is_problem false
+check "a reload brings another receiver" wait_for has_spans exported 512
+check "which ends the problem" wait_for is_problem false
 post_to hang
 echoes 3 >/dev/null
 # lint: allow limit: before the hanging post times out

@@ -42,7 +42,7 @@ kill -KILL "${pid_of[r-cp]}"
 wait "${pid_of[r-cp]}" 2>/dev/null || true
 start_controlplane r
 check "the router has them after a crash" gets "$agents" .registry.agents status
-check "and no route was removed meanwhile" wait_for 20 logged r-dp 'event=sweep_done epoch=2 removed=0'
+check "and no route was removed meanwhile" wait_for logged r-dp 'event=sweep_done epoch=2 removed=0'
 
 mkfifo "$work/orders"
 live --living 50 --tenant 2 --hosts 2 --address fd78:1::1/64 --key-file "$work/two.key" --lease 5 --orders \
@@ -53,9 +53,9 @@ reports() {
   echo report >&7
   [ "$(grep '^{' "$work/out" | tail -n 1 | jq "$1")" = true ]
 }
-check "others register over IPv6" wait_for 30 reports '.registered == 50'
+check "others register over IPv6" wait_for reports '.registered == 50'
 echo 'send 100' >&7
-check "they send short heartbeats and messages" wait_for 30 reports '.renewed > 0 and .messages_received > 0'
+check "they send short heartbeats and messages" wait_for reports '.renewed > 0 and .messages_received > 0'
 exec 7>&-
 wait "$living" && status=0 || status=$?
 is "the generator ends with its input" "$status" 0

@@ -18,7 +18,7 @@ ${1:-}
 YAML
 }
 names='[.agents[].name | split("/")[2]] | sort | join(" ")'
-beat() { wait_for 30 total_reaches heartbeat_accepted $(($(metric_total heartbeat_accepted) + $1)); }
+beat() { wait_for total_reaches heartbeat_accepted $(($(metric_total heartbeat_accepted) + $1)); }
 start_agent() { # HOST SHORT ROUTER
   ask agent token "$(agent "$2")" --tenant 1 --router "$3" --file "$work/$2.agent" >"$work/out"
   start_in "$1" "$2" "$sluice" answer echo --file "$work/$2.agent"
@@ -29,13 +29,13 @@ start_router r 1 2
 start_agent h1 four 10.77.1.1
 start_agent h1 six fd77:1::1
 start_agent - near /run/r/local/local
-wait_for 20 gets 3 '.members | length' agent resolve echo
+wait_for gets 3 '.members | length' agent resolve echo
 signed=$(metric_total request_accepted)
 check "the agents send short heartbeats" beat 9
 check "and hardly any other" not total_reaches request_accepted $((signed + 3))
 
 ask agent delete "$(agent six)" >"$work/out"
-check "an agent that the router has forgotten registers again" wait_for 20 gets 'four near six' "$names" agent list
+check "an agent that the router has forgotten registers again" wait_for gets 'four near six' "$names" agent list
 
 answered=$(counted answered)
 kill9 r-cp
@@ -54,7 +54,7 @@ check "tickets outlast a reload" not total_reaches request_accepted $((signed + 
 lease=4
 configure
 ask config reload >"$work/out"
-check "a new lease reaches the agents" wait_for 20 gets 4 .lease_s agent show "$(agent four)"
+check "a new lease reaches the agents" wait_for gets 4 .lease_s agent show "$(agent four)"
 
 # ---- Overload.
 configure 'limits: {heartbeats-per-second: 1}'
@@ -62,11 +62,11 @@ ask config reload >"$work/out"
 renewed() { total_reaches lease_renewals $(($(metric_total heartbeat_accepted) + $1)); }
 signed=$(($(metric_total lease_renewals) - $(metric_total heartbeat_accepted)))
 start_agent h2 open 10.77.2.1
-check "without source guard, renewals are signed" wait_for 20 renewed $((signed + 6))
+check "without source guard, renewals are signed" wait_for renewed $((signed + 6))
 kill9 open
-check "a dead agent is noticed during overload" wait_for 30 gets 'four near six' "$names" agent list
+check "a dead agent is noticed during overload" wait_for gets 'four near six' "$names" agent list
 check "heartbeats were dropped meanwhile" [ "$(dropped punt_limited)" -gt 0 ]
 is "no other lease has ended" "$(metric_total lease_expirations)" 1
-check "the status tells of the overload" wait_for 20 gets true 'any(.problems[]; .check == "overload")' status
-check "every message is accounted for" wait_for 20 accounted
+check "the status tells of the overload" wait_for gets true 'any(.problems[]; .check == "overload")' status
+check "every message is accounted for" wait_for accounted
 finish

@@ -5,7 +5,7 @@
 
 side_by_side
 start_cluster 'r s' 'role: trunk' 'leases: {restart-grace-s: 1}'
-wait_for 20 agrees r
+wait_for agrees r
 # All of r's files are on one disk, and its name is that of its host.
 disk=/run/r
 file=$disk/etc/sluice.yaml
@@ -16,7 +16,7 @@ mkdir -m 700 $disk/etc/keys # and so the key in it is private, whatever its own 
 echo "$(agent listed) 1 10.77.1.2:9000" >$disk/fleet
 sed -e 's/name: r, //; s/name: one, token-key: [0-9a-f]*/name: one, token-key-file: keys\/one.key/' \
   -e 's/join: \[192.0.2.1\], //' -e "\$a agents-file: $disk/fleet" "$work/r.yaml" >$file
-wait_for 10 grep -q 192.0.2.2 $disk/state/cluster.state
+wait_for grep -q 192.0.2.2 $disk/state/cluster.state
 kill9 r-cp
 start r-cp unshare --uts bash -c 'hostname r && exec "$@"' - "$controlplane" --config $file
 wait_ready r
@@ -51,9 +51,9 @@ check "a reader that ends early fails the backup" refused 'has ended too early' 
 check "and no copy of the store stays" not compgen -G "$disk/state/sluice-backup-*"
 exec 9<>"$work/pipe"
 "$sluice" --config $file backup "$work/pipe" &
-wait_for 20 read -r -t 0 -u 9
+wait_for read -r -t 0 -u 9
 kill -KILL $!
-check "nor after a kill" wait_for 20 not compgen -G "$disk/state/sluice-backup-*"
+check "nor after a kill" wait_for not compgen -G "$disk/state/sluice-backup-*"
 exec 9<&-
 check "a stream that was cut off is refused" refused 'is cut off' restore - --dry-run < <(head -c -3000 "$backup")
 mv $disk/fleet "$work/fleet"
@@ -98,17 +98,17 @@ is "secrets are private" \
 start r-dp "$dataplane" --config $file
 plug 1
 start r-cp "$controlplane" --config $file
-for name in r s; do check "$name finds nothing wrong in the cluster" wait_for 30 agrees "$name"; done
+for name in r s; do check "$name finds nothing wrong in the cluster" wait_for agrees "$name"; done
 is "the router has its name" "$(get .router_name status)" r
 is "its agents" \
   "$(get '[.agents[].name] | sort | join(" ")' agent list)" "$(agent added) $(agent listed)"
 check "its history" grep 'before the backup' <(ask config history)
 is "with the restore, which has set the name" "$(get '.revisions[0].how' config history)" restore
-check "and the later revocation" wait_for 10 gets 1 '.revocations | length' revoked
+check "and the later revocation" wait_for gets 1 '.revocations | length' revoked
 
 # ---- Over a router that is there.
 has_stored() { [ "$(get_of s '.unconfirmed | length' revoked)" = 0 ]; }
-wait_for 20 has_stored
+wait_for has_stored
 kill9 r-cp
 echo '# changed' >>$disk/fleet
 check "nothing is overwritten unasked" refused "^ *$disk/fleet" restore "$work/stopped.backup"

@@ -35,7 +35,7 @@ doctor_finds() {
   { ask --json doctor || true; } | query "del(.problems[] | select(.name == \"calls_in_clear\")) | $names"
 }
 start console "$sluice" --socket /run/r/api.sock console --port 8099
-wait_for 20 logged console '^http'
+wait_for logged console '^http'
 secret=$(sed -n 's,^http.*[#=],,p' "$work/console.log")
 in_console() { curl -fsS -H "Sluice-Secret: $secret" http://127.0.0.1:8099/api/status | query ".answer | $names"; }
 all_say() {
@@ -44,9 +44,9 @@ all_say() {
 # expect WHAT NAME...: exactly these, in the order of the alphabet.
 expect() {
   local began=$SECONDS
-  check "$1" wait_for 40 gets "${*:2}" "$names" status
+  check "$1" wait_for gets "${*:2}" "$names" status
   note "after $((SECONDS - began)) s"
-  check "doctor, the console and the metric agree" wait_for 20 all_say "${*:2}"
+  check "doctor, the console and the metric agree" wait_for all_say "${*:2}"
 }
 
 expect "a port for gateways needs one" gateway_down

@@ -44,7 +44,7 @@ echo "$(agent tool) 1 10.77.1.2:9001" >>fleet
 check "a tool's reload is refused" refused 'has not been confirmed yet.*fleet is not in effect' ask config reload
 kill -HUP "${pid_of[r-cp]}"
 refusals() { [ "$(grep -c event=reload_refused r-cp.log)" = 2 ]; }
-check "also by a signal" wait_for 10 refusals
+check "also by a signal" wait_for refusals
 check "a rollback ends the trial" ask config rollback
 check "all is as before" is_as_before
 in_file() { get '.revisions[] | select(.in_file) | .how' config history; }
@@ -78,13 +78,13 @@ echo 'rules: [{name: old, tenant: 1, literal: abcdef, action: count}]' >fixed/ru
 ask config set tenants.one.rate 7M >"$work/out"
 ask config commit --confirm 5s >"$work/out"
 mount --bind -o ro r.yaml.history r.yaml.history
-check "the trial ends nevertheless" wait_for 30 logged r-cp 'config_not_confirmed.*file_restored=false'
+check "the trial ends nevertheless" wait_for logged r-cp 'config_not_confirmed.*file_restored=false'
 check "with the earlier configuration" not gets 7000000 '.tenants[0].rate' config show
-check "and status says what is left to do" wait_for 20 gets trial_overdue '.problems[].name' status
+check "and status says what is left to do" wait_for gets trial_overdue '.problems[].name' status
 umount r.yaml.history
 # lint: allow limit: the router waits between its attempts
 check "the file follows when it can be written" wait_for 90 test ! -e r.yaml.history/unconfirmed
-check "all is as before again" wait_for 10 is_as_before
+check "all is as before again" wait_for is_as_before
 
 # ---- A pattern that earlier releases accepted blocks nothing.
 cat >fixed/rules.yaml <<'EOF'
@@ -107,9 +107,9 @@ is "the change before stays" "$(get '.tenants[0].rate' config show)" 3000000
 echo 'rules: []' >fixed/rules.yaml
 ask config commit --confirm 1s >"$work/out"
 is_taken_back() { in_file | grep 'was not confirmed'; }
-check "the history shows that such a trial has run out" wait_for 10 is_taken_back
+check "the history shows that such a trial has run out" wait_for is_taken_back
 settled() { [ ! -e r.yaml.history/unconfirmed ] && gets kept '.rules[0].name' rule list; }
-check "and the confirmed rules are back" wait_for 10 settled
+check "and the confirmed rules are back" wait_for settled
 echo 'rules: []' >fixed/rules.yaml
 
 # ---- The last rule and the last agent are taken out.

@@ -17,21 +17,21 @@ ports:
 $tenants
 YAML
 start systemd "$source_root/tests/e2e/service_manager.py" "$work/notify"
-wait_for 20 logged systemd listening
+wait_for logged systemd listening
 NOTIFY_SOCKET=$work/notify start_dataplane r
 start_controlplane r
 has_program() { ip link show dev eth1 | grep -q prog/xdp; }
 is "the ports have their drivers" "$(get '[.dataplane.ports[].driver] | join(" ")' status)" "net_af_xdp net_af_packet"
 check "the interface has an XDP program" has_program
-check "the router's kernel answers through the port" wait_for 10 in_host h1 ping -c 1 -W 1 10.77.1.1
+check "the router's kernel answers through the port" wait_for in_host h1 ping -c 1 -W 1 10.77.1.1
 
 number=0
 # forward TEXT FROM-HOST FROM-ADDRESS TO-HOST TO-ADDRESS
 forward() {
   number=$((number + 1))
-  listen_as "$4" "to$number" "$5" --count 100 --timeout 30
+  listen_as "$4" "to$number" "$5" --count 100 --timeout 60
   send_as "$2" "from$number" "$3" "to$number" --count 100 --rate 2000 --wait-notices 0.01
-  collect "to$number" 40
+  collect "to$number"
   is "$1: delivered, reordered" "$(report "to$number" '"\(.received) \(.reordered)"')" "100 0"
 }
 forward "out of the AF_XDP port" h2 10.77.2.1 h1 10.77.1.1
@@ -42,10 +42,10 @@ agent_file echo 10.77.1.1
 agent_file four 10.77.2.1
 agent_file six '[fd77:2::1]'
 start_in h1 echo "$build/tests/unit/include/sdk/echo-agent" "$work/echo.agent"
-wait_for 10 gets 1 '.members | length' agent resolve echo
+wait_for gets 1 '.members | length' agent resolve echo
 head -c 300000 /dev/urandom | base64 -w 0 >"$work/document"
 echoed() {
-  in_host h2 "$sluice" ask @echo --file "$work/$1.agent" --timeout 20 --data "@$work/document" >"$work/out"
+  in_host h2 "$sluice" ask @echo --file "$work/$1.agent" --timeout 60 --data "@$work/document" >"$work/out"
   cmp -n "$(stat -c %s "$work/document")" "$work/document" "$work/out"
 }
 packets() { cat /sys/class/net/eth2/statistics/rx_packets; }

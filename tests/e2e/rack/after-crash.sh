@@ -25,7 +25,7 @@ index_of() { cat "/sys/class/net/$1/ifindex"; }
 filtered() { tc filter show dev "$1" ingress | grep -q bytecode; }
 crash() { kill9 r-cp && kill9 r-dp; }
 start_router r
-wait_for 20 filtered eth2
+wait_for filtered eth2
 all=$(interfaces) index=$(index_of sl-stays)
 
 crash
@@ -41,7 +41,7 @@ start holder /usr/bin/python3 -c 'import fcntl, os, signal, struct
 fcntl.ioctl(os.open("/dev/net/tun", os.O_RDWR), 0x400454CA, struct.pack("16sH22x", b"sl-taken", 0x1002))
 print("attached", flush=True)
 signal.pause()'
-wait_for 20 logged holder attached
+wait_for logged holder attached
 write_router r 'mbufs: 32768' <<YAML
 ports:
   - {name: stays, device: "net_af_packet0,iface=eth1", addresses: [10.77.1.1/24]}
@@ -54,9 +54,9 @@ is "interfaces of ports that are gone go, but not one that is in use or that som
   "$(interfaces)" "sl-moves sl-remade sl-renamed sl-stays sl-taken"
 is "a port that has not changed keeps its interface" "$(index_of sl-stays)" "$index"
 addresses_are() { [ "$(ip -j -4 address show dev "$1" | jq -r '[.[].addr_info[].local] | join(" ")')" = "$2" ]; }
-check "one that has changed has only its new address" wait_for 10 addresses_are sl-moves 10.77.2.1
+check "one that has changed has only its new address" wait_for addresses_are sl-moves 10.77.2.1
 check "the filter of a port that is gone goes" not filtered eth2
-check "that of a port that stays is there" wait_for 20 filtered eth1
+check "that of a port that stays is there" wait_for filtered eth1
 is "and so do their sockets" "$(find /run/sockets /run/r/local -type s)" /run/sockets/vhost
 stop holder
 

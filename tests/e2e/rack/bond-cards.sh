@@ -46,20 +46,20 @@ has_answered() { [ "$(answered)" -ge "$1" ]; }
 lost_during() {
   : >"$work/ping.log"
   start ping ping -i 0.05 10.77.1.1
-  wait_for 30 has_answered 5
+  wait_for has_answered 5
   "$@"
-  wait_for 30 has_answered $(($(answered) + 40))
+  wait_for has_answered $(($(answered) + 40))
   stop ping INT
   lost=$(grep -oP 'bytes from .*icmp_seq=\K\d+' "$work/ping.log" | sort -nu | awk '{n++} END {print $1 - n}')
 }
-give_second() { guest "echo $second >/sys/bus/pci/drivers_probe" && wait_for 60 member_is "$second" standby; }
-pull_first() { set_cable 1 off && wait_for 20 member_is "$second" active; }
-return_first() { set_cable 1 on && wait_for 20 member_is "$first" standby; }
+give_second() { guest "echo $second >/sys/bus/pci/drivers_probe" && wait_for member_is "$second" standby; }
+pull_first() { set_cable 1 off && wait_for member_is "$second" active; }
+return_first() { set_cable 1 on && wait_for member_is "$first" standby; }
 
 guest "echo $second >/sys/bus/pci/devices/$second/driver/unbind"
 check "the dataplane starts without the second card" start_program dp sluice-dataplane event=started
 guest 'ip address add 10.77.1.1/24 dev sl-up'
-check "the bond works" wait_for 30 ping -q -c 1 -W 2 10.77.1.1
+check "the bond works" wait_for ping -q -c 1 -W 2 10.77.1.1
 lost_during give_second
 is "the second card joins without a loss" "$lost" 0
 lost_during pull_first

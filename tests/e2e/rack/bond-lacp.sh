@@ -27,12 +27,12 @@ ports:
 $tenants
 YAML
 start systemd "$source_root/tests/e2e/service_manager.py" "$work/notify"
-wait_for 5 logged systemd listening
+wait_for logged systemd listening
 NOTIFY_SOCKET=$work/notify start_router r
 is_whole() { states_are up 'active active' && switch_uses 2; }
 mac() { get '.ports[0].mac' port show up; }
 
-check "both ends use both members" wait_for 20 is_whole
+check "both ends use both members" wait_for is_whole
 partner=$(ovs-appctl lacp/show lag | awk '$1 == "sys_id:" {print $2}')
 is "each member names its partner" "$(members up partner.system)" "$partner $partner"
 check "so does the text" grep -qE "iface=m2.* active .* $partner, key" <(ask port show up)
@@ -40,8 +40,8 @@ is "the bond has the address of its first member" "$(mac)" "$(cat /sys/class/net
 is "and the speed of both" "$(get '.ports[0].speed_mbps' port show up)" 20000
 is "the switch is asked for the fast rate" "$(ovs-appctl lacp/show lag | grep -c 'partner state:.* timeout')" 2
 pinged_once() { in_host h2 ping -c 2 -i 0.05 -W 2 "$1" | tee /dev/stderr | grep -q ' 2 received, 0%'; }
-check "the kernel answers over IPv4" wait_for 10 pinged_once 10.77.2.1
-check "and over IPv6" wait_for 10 pinged_once fd77:2::1
+check "the kernel answers over IPv4" wait_for pinged_once 10.77.2.1
+check "and over IPv6" wait_for pinged_once fd77:2::1
 
 sleep "$idle_s" # longer than the partner waits for an LACP frame
 is "no member fails in $idle_s s without traffic" "$(members up failures)" "0 0"
@@ -53,14 +53,14 @@ start_flows() {
   count=$(($1 * rate)) before=$(counted forwarded)
   for i in "${flows[@]}"; do listen_as h2 "bob$i" 10.77.2.1 --local "10.77.2.2:770$i"; done
   for i in "${flows[@]}"; do start_send h2 "alice$i" 10.77.2.1 "bob$i" --count "$count" --rate "$rate"; done
-  wait_for 10 forwards_beyond $((before + 100))
+  wait_for forwards_beyond $((before + 100))
 }
 forwards_beyond() { [ "$(counted forwarded)" -gt "$1" ]; }
 # Sets $pause_ms to the longest time for which a flow has lost its messages.
 end_flows() {
   local i ms
   pause_ms=0
-  for i in "${flows[@]}"; do collect "alice$i" 30; done
+  for i in "${flows[@]}"; do collect "alice$i"; done
   ping_as h2 alice0 10.77.2.1 router/r --count 3 >"$work/out" # queues up behind the last messages
   for i in "${flows[@]}"; do
     stop "bob$i" INT
@@ -74,7 +74,7 @@ end_flows
 is "no message is lost, repeated or out of order" \
   "$(jq -s 'map(.lost + .duplicates + .reordered) | add' "$work"/bob?.json)" 0
 check "both members send their share" \
-  wait_for 5 gets true "[.ports[0].bond.members[].sent_frames] | min >= $((2 * count))" port show up
+  wait_for gets true "[.ports[0].bond.members[].sent_frames] | min >= $((2 * count))" port show up
 
 for cut in "${cuts[@]}"; do
   kind=${cut%:*} n=${cut#*:}
@@ -84,30 +84,30 @@ for cut in "${cuts[@]}"; do
   end_flows
   note "$kind $n is cut: the longest pause is $pause_ms ms"
   check "$kind $n is cut: messages flow again in time" test "$pause_ms" -le "$longest_ms"
-  check "the member is $state" wait_for 5 gets "$state" ".ports[0].bond.members[$((n - 1))].state" port show up
+  check "the member is $state" wait_for gets "$state" ".ports[0].bond.members[$((n - 1))].state" port show up
   "set_$kind" "$n" up
-  check "it returns" wait_for 20 is_whole
+  check "it returns" wait_for is_whole
 done
 is "only the member that was cut has failed each time" "$(members up failures)" \
   "$((${#cuts[@]} / 2)) $((${#cuts[@]} / 2))"
 check "the port has never lost its link" not logged r-dp 'event=port_link port=up link=down'
-check "every message is accounted for" wait_for 5 accounted
+check "every message is accounted for" wait_for accounted
 
 first_mac=$(mac)
 start_flows 3
 check "the dataplane is replaced" ask dataplane replace
 end_flows
 note "replacement: the longest pause is $pause_ms ms"
-check "the new one uses both members" wait_for 20 is_whole
+check "the new one uses both members" wait_for is_whole
 collect r-dp
 
 pid_of[r-dp]=$(get .dataplane.pid status)
 kill9 r-dp
 start_dataplane r
 wait_ready r
-check "after a crash, both members return" wait_for 20 is_whole
+check "after a crash, both members return" wait_for is_whole
 is "with the same address" "$(mac)" "$first_mac"
-check "it answers" wait_for 10 ping_as h2 alice0 10.77.2.1 router/r --count 3
+check "it answers" wait_for ping_as h2 alice0 10.77.2.1 router/r --count 3
 stop r-dp
 is "it stops cleanly" "$exit_status" 0
 check "no error is logged" not logged r-dp 'level=error'

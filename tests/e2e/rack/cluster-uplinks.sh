@@ -33,12 +33,12 @@ YAML
 start_member r 1 1 2
 start_member s 2 3 4
 check "the routers exchange their agents" all_reached "${fleet[@]}"
-check "and find nothing wrong" wait_for 20 ask cluster check
-check "the links share the flows" wait_for 20 share_is 40 60 "${fleet[@]}"
+check "and find nothing wrong" wait_for ask cluster check
+check "the links share the flows" wait_for share_is 40 60 "${fleet[@]}"
 
 ip -n switch route replace 10.255.0.1 via 10.77.2.1
 ip -n switch link set dev wire1 down
 check "all agents are reached when a link is lost" all_reached "${fleet[@]}"
-check "over the other one" wait_for 20 share_is 0 2 "${fleet[@]}"
+check "over the other one" wait_for share_is 0 2 "${fleet[@]}"
 check "neither router has taken the other for silent" not grep router_silent "$work"/{r,s}-cp.log
 finish

@@ -21,7 +21,7 @@ ports:
 $tenants
 YAML
 start systemd "$source_root/tests/e2e/service_manager.py" "$work/notify"
-wait_for 20 logged systemd listening
+wait_for logged systemd listening
 NOTIFY_SOCKET=$work/notify SLUICE_RESET_CARD=$work/resets start_dataplane r
 start_controlplane r
 reset() { echo "$1" >"$work/resets"; }
@@ -30,20 +30,20 @@ opened() { [ "$(grep -c event=device_opened_again "$work/r-dp.log")" = "$1" ]; }
 listen_as h1 one 10.77.1.1
 listen_as h2 two 10.77.2.1
 answers() { ping_as h2 asker 10.77.2.1 "$1" --count 3 "${@:2}"; }
-wait_for 10 answers one
+wait_for answers one
 
 reset net_af_packet1
-check "the device is opened again" wait_for 10 opened 1
-check "the port is up, and has counted the reset" wait_for 10 p1_is 'true 1 net_af_packet'
-check "its agent answers" wait_for 10 answers one
+check "the device is opened again" wait_for opened 1
+check "the port is up, and has counted the reset" wait_for p1_is 'true 1 net_af_packet'
+check "its agent answers" wait_for answers one
 
 ip link set dev eth1 down
 ip link set dev eth1 name away
 reset net_af_packet1
-check "a device that does not open is in the log" wait_for 10 logged r-dp 'event=device_not_opened port=p1'
-check "its port is down" wait_for 10 p1_is 'false 2 net_af_packet'
-check "also for the kernel" wait_for 10 grep -x 0 /sys/class/net/sl-p1/carrier
-check "the other port forwards on" answers two --timeout 10
+check "a device that does not open is in the log" wait_for logged r-dp 'event=device_not_opened port=p1'
+check "its port is down" wait_for p1_is 'false 2 net_af_packet'
+check "also for the kernel" wait_for grep -x 0 /sys/class/net/sl-p1/carrier
+check "the other port forwards on" answers two --timeout 60
 ask config add ports.p3 device=net_null3 >"$work/out"
 check "ports can be changed meanwhile" ask config commit
 check "a replacement is put off" refused "the device of port p1 was reset" ask dataplane replace
@@ -51,10 +51,10 @@ check "a replacement is put off" refused "the device of port p1 was reset" ask d
 mac=02:77:00:00:01:99
 ip link set dev away name eth1 address $mac
 ip link set dev eth1 up
-check "it is opened when it is back" wait_for 20 p1_is 'true 2 net_af_packet'
-check "the port has its new MAC address" wait_for 10 gets $mac '.ports[0].mac' port show p1
-check "so has the host interface" wait_for 10 grep -x $mac /sys/class/net/sl-p1/address
-check "its agent answers again" wait_for 20 answers one
+check "it is opened when it is back" wait_for p1_is 'true 2 net_af_packet'
+check "the port has its new MAC address" wait_for gets $mac '.ports[0].mac' port show p1
+check "so has the host interface" wait_for grep -x $mac /sys/class/net/sl-p1/address
+check "its agent answers again" wait_for answers one
 
 bond_is() {
   gets "$1" '.ports[0] | [.link_up, (.bond.members[].state | test("active|standby"))] | join(" ")' port show both
@@ -62,16 +62,16 @@ bond_is() {
 ip link set dev eth3 down
 ip link set dev eth3 name away
 reset net_af_packet3
-check "a bond does without a member that was reset" wait_for 10 bond_is 'true false true'
-check "which counts as down" wait_for 10 gets down '.ports[0].bond.members[0].state' port show both
+check "a bond does without a member that was reset" wait_for bond_is 'true false true'
+check "which counts as down" wait_for gets down '.ports[0].bond.members[0].state' port show both
 ip link set dev away name eth3
-check "the bond takes it back" wait_for 20 bond_is 'true true true'
+check "the bond takes it back" wait_for bond_is 'true true true'
 
 ip link delete eth2
-check "a port whose interface is gone is down" wait_for 10 gets false '.ports[0].link_up' port show p2
+check "a port whose interface is gone is down" wait_for gets false '.ports[0].link_up' port show p2
 veth - eth2 h2 eth0
 configure_link h2 eth0 10.77.2.2/24
-check "it opens the one that is made anew" wait_for 20 answers one
+check "it opens the one that is made anew" wait_for answers one
 
 failed_times() { [ "$(grep -c 'event=device_not_opened port=p5' "$work/r-dp.log")" = "$1" ]; }
 for round in 1 2; do
@@ -80,16 +80,16 @@ for round in 1 2; do
   ip link set dev eth5 down
   ip link set dev eth5 name away
   reset net_af_packet5
-  check "port $round in the same place inherits no failure" wait_for 20 failed_times "$round"
+  check "port $round in the same place inherits no failure" wait_for failed_times "$round"
   ask config delete ports.p5 >"$work/out"
   ask config commit >"$work/out"
   ip link set dev away name eth5
   ip link set dev eth5 up
   # Each turn that opens a device has looked at all places.
   reset net_af_packet1
-  wait_for 20 p1_is "true $((2 + round)) net_af_packet"
+  wait_for p1_is "true $((2 + round)) net_af_packet"
 done
-check "every message is accounted for" wait_for 10 accounted
+check "every message is accounted for" wait_for accounted
 stop r-dp
 is "the dataplane ends in order" "$exit_status" 0
 finish

@@ -37,7 +37,7 @@ leases: {default-s: 6, max-s: 6, grace-s: 2}
 metrics: {listen: "127.0.0.1:9464"}
 YAML
 start_router r
-wait_for 20 states_are up 'active standby'
+wait_for states_are up 'active standby'
 start_signer signer h2 10.77.2.1
 listen_as h2 bob 10.77.2.1
 start_send h2 alice 10.77.2.1 bob --count 100000000 --rate "$rate"
@@ -52,7 +52,7 @@ flows() { wait_for 10 forwards_beyond $(($(counted forwarded) + rate / 2)); }
 endure() {
   local until=$((SECONDS + hang_s)) longest_ms=0 began took_ms
   set_cable "$1" down
-  check "the bond fails over" wait_for 10 states_are up "$2"
+  check "the bond fails over" wait_for states_are up "$2"
   check "a new agent is heard" "${@:4}"
   while [ "$SECONDS" -le "$until" ]; do
     flows || bail "no messages flow"
@@ -67,31 +67,31 @@ endure() {
   is "no lease has ended" "$(metric_total lease_expirations)" 0
   set_cable "$1" up
 }
-wait_for 10 flows
+wait_for flows
 
 # ---- The log.
 kill -STOP "${pid_of[reader]}"
 yes | dd of="$work/pipe" bs=2 count=100000 oflag=nonblock 2>"$work/out" || true # fills the pipe
 endure 1 'down active' log_lines_lost ping_as h2 early 10.77.2.1 router/r --count 1
 kill -CONT "${pid_of[reader]}"
-check "the problem goes" wait_for 15 not has log_lines_lost
-check "the lines have waited" wait_for 10 logged r-dp 'agent_registered .*test/early/'
-wait_for 20 states_are up 'standby active'
+check "the problem goes" wait_for not has log_lines_lost
+check "the lines have waited" wait_for logged r-dp 'agent_registered .*test/early/'
+wait_for states_are up 'standby active'
 wait_gone early
 
 # ---- The disk.
 is_unconfirmed() {
   start_in h2 late "$sluice" listen "${late[@]}"
-  wait_for 10 ask agent show "$(agent late)"
+  wait_for ask agent show "$(agent late)"
 }
 hang_disk
 endure 2 'active down' disk_hangs is_unconfirmed
 check "but not confirmed, although it has repeated its request" not logged late listening
 check "commands that write fail" \
-  wait_for 20 refused 'the disk does not answer' ask agent add "$(agent printer)" 10.77.2.2:9000 --tenant 1
+  wait_for refused 'the disk does not answer' ask agent add "$(agent printer)" 10.77.2.2:9000 --tenant 1
 resume_disk
-check "the problem goes" wait_for 15 not has disk_hangs
-check "and agents register again" wait_for 20 ping_as h2 last 10.77.2.1 router/r --count 1
+check "the problem goes" wait_for not has disk_hangs
+check "and agents register again" wait_for ping_as h2 last 10.77.2.1 router/r --count 1
 
 for process in late alice bob signer; do stop "$process"; done
 
@@ -99,7 +99,7 @@ for process in late alice bob signer; do stop "$process"; done
 kill -STOP "${pid_of[reader]}"
 yes | dd of="$work/pipe" bs=2 count=100000 oflag=nonblock 2>"$work/out" || true
 for process in r-cp r-dp; do
-  stop "$process" TERM 20
+  stop "$process"
   is "$process ends in order" "$exit_status" 0
 done
 kill -CONT "${pid_of[reader]}"

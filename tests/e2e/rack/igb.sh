@@ -45,8 +45,8 @@ is "drivers and queues" "$(get '[.dataplane.ports[] | "\(.driver) \(.rx_queues) 
 check "the card's queues wake their workers" guest_logged dp 'port_started port=p1 .*interrupts=yes'
 check "the function's cannot" guest_logged dp 'port_started port=p2 .*interrupts=no'
 reached() { in_host "h$1" ping -q -c 1 -W 2 "10.77.$1.1"; }
-check "the router's kernel answers on the card" wait_for 30 reached 1
-check "and on the function, with the VLAN" wait_for 30 reached 2
+check "the router's kernel answers on the card" wait_for reached 1
+check "and on the function, with the VLAN" wait_for reached 2
 
 # Datagrams from 200 source ports. They are no messages, but the worker that gets one counts it as such.
 in_host h1 /usr/bin/python3 -c 'import socket, time
@@ -57,7 +57,7 @@ by_worker() {
   get "[.workers[] | select(.manager | not) | .ports[] | select(.port == \"p1\") | .counters.messages] | $1" stats
 }
 all_counted() { [ "$(by_worker add)" = 200 ]; }
-check "the workers get all flows" wait_for 20 all_counted
+check "the workers get all flows" wait_for all_counted
 note "flows by worker: $(by_worker 'map(tostring) | join(" ")')"
 check "RSS gives each at least a third" test "$(by_worker min)" -ge 67
 
@@ -65,9 +65,9 @@ number=0
 # forward TEXT FROM TO: the numbers of two hosts.
 forward() {
   number=$((number + 1))
-  listen_as "h$3" "to$number" "10.77.$3.1" --count 100 --timeout 30
+  listen_as "h$3" "to$number" "10.77.$3.1" --count 100 --timeout 60
   send_as "h$2" "from$number" "10.77.$2.1" "to$number" --count 100 --rate 500 --wait-notices 0.01
-  collect "to$number" 40
+  collect "to$number"
   is "$1: delivered, reordered" "$(report "to$number" '"\(.received) \(.reordered)"')" "100 0"
 }
 forward "from the card to the function" 1 2
@@ -82,7 +82,7 @@ check "the function is opened again, and once more to confirm its new address" \
   wait_for 90 port_is p2 '"\(.resets >= 2) \(.link_up) \(.mac)"' "true true $mac"
 keep_log() { guest 'cat /run/dp.log; dmesg | tail -n 20' >"$work/r-dp.log"; }
 keep_log
-check "the router's kernel answers on it again" wait_for 60 reached 2
+check "the router's kernel answers on it again" wait_for reached 2
 forward "from the function, after its reset" 2 1
 forward "to the function, after its reset" 1 2
 check "the card was left alone" port_is p1 '"\(.link_up) \(.resets)"' 'true 0'

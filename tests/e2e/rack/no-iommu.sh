@@ -39,11 +39,11 @@ start_program dp 'wider-unit sluice-dataplane' event=started
 start_program cp sluice-controlplane event=link_ready
 plug 1
 plug 2
-check "both cards have a link" wait_for 30 gets true '[.dataplane.ports[].link_up] | all' status
-check "the router's kernel answers" wait_for 30 in_host h1 ping -q -c 1 -W 5 10.77.1.1
-listen_as h2 bob 10.77.2.1 --count 50 --timeout 30
+check "both cards have a link" wait_for gets true '[.dataplane.ports[].link_up] | all' status
+check "the router's kernel answers" wait_for in_host h1 ping -q -c 1 -W 5 10.77.1.1
+listen_as h2 bob 10.77.2.1 --count 50 --timeout 60
 send_as h1 alice 10.77.1.1 bob --count 50 --rate 200 --wait-notices 0.01
-collect bob 40
+collect bob
 is "messages cross both cards" "$(report bob .received)" 50
 stop_guest
 finish

@@ -29,17 +29,17 @@ check "and writes nothing" not test -e /etc/sluice
 # Nobody reads this log yet, so the start cannot end before the signal has come.
 mkfifo /var/log/sluice-dataplane.log
 start setup "$sluice" setup
-wait_for 30 logged setup '^start the router'
+wait_for logged setup '^start the router'
 kill -INT "${pid_of[setup]}"
 mv /var/log/sluice-dataplane.log /var/log/unread
 exec 5<>/var/log/unread
-collect setup 60
+collect setup
 check "Ctrl-C takes the changes back" logged setup 'were taken back'
 check "so that there is no configuration" not test -e /etc/sluice/sluice.yaml
 check "and no router" not ask status
 check "without a free card, setup starts a local router" says 0 'a first request was answered' setup
 start echo "$sluice" answer echo --file $first/echo.agent
-wait_for 10 logged echo answering
+wait_for logged echo answering
 is "the two commands that it prints work" "$(ask ask @echo --file $first/asker.agent --data hello)" hello
 pid=$(get .dataplane.pid status)
 check "a second run changes nothing" says 0 '^nothing to change' setup
@@ -64,12 +64,12 @@ check "and the old one runs again" gets local '[.ports[].name] | join(" ")' port
 check "setup replaces the ports" says 0 'a first request was answered' setup --replace --port agents=eth1,10.0.0.1/24
 # lint: allow limit: one try of a poll
 answers() { [ "$(in_host h1 "$sluice" ask @echo --file "$first/behind-agents.agent" --timeout 5 --data x)" = x ]; }
-check "a host behind the port gets an answer" wait_for 20 answers
+check "a host behind the port gets an answer" wait_for answers
 ip route delete default
 ask config add ports.more device=eth2 addresses=10.0.1.1/24 >"$work/add.log"
 check "a commit adds a port by its name" says 0 . config commit
 check "at once, and the first port waits for no restart" \
-  wait_for 10 logged sluice-dataplane 'ports_changed added=1 .*needs_restart=""'
+  wait_for logged sluice-dataplane 'ports_changed added=1 .*needs_restart=""'
 
 with_device() { sed "s/device: eth2/device: $1/" /etc/sluice/sluice.yaml >/etc/sluice/try.yaml; }
 with_device eth9
@@ -102,7 +102,7 @@ unset SSH_CONNECTION
 check "setup starts the router again" says 0 '^start the router' setup
 pid=$(get .dataplane.pid status)
 kill -KILL "$pid"
-wait_for 20 flock -n /run/sluice/dataplane.lock true
+wait_for flock -n /run/sluice/dataplane.lock true
 check "a killed dataplane leaves its interface" test -e /sys/class/net/sl-agents
 check "--undo cleans up after it" says 0 '^remove what the dataplane has left' setup --undo
 check "the interface is gone" not test -e /sys/class/net/sl-agents

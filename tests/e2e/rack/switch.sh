@@ -7,7 +7,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../router.sh"
 
 export OVS_RUNDIR=$work OVS_LOGDIR=$work OVS_DBDIR=$work OVS_SYSCONFDIR=$work
-vsctl() { ovs-vsctl --timeout=20 "$@"; }
+vsctl() { ovs-vsctl --timeout=60 "$@"; }
 
 start_switch() {
   local where
@@ -17,7 +17,7 @@ start_switch() {
   done
   ovsdb-tool create
   start_in sw ovsdb ovsdb-server --remote="punix:$work/db.sock"
-  wait_for 10 vsctl --no-wait init
+  wait_for vsctl --no-wait init
   start_in sw vswitchd ovs-vswitchd --pidfile --disable-system
   add_switch br0
 }

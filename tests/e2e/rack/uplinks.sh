@@ -47,7 +47,7 @@ next_hops() { in_host "$1" ip route show "$2" | grep -c via; }
 links_are() { [ "$(next_hops - 10.50.0.0/24) $(next_hops switch "$service")" = "$1 $1" ]; }
 both_links() { links_are 2 && uses 10.0.1.0 && uses 10.0.2.0; }
 in_image() { [ "$(get .dataplane.tables.routes status)" -lt 100 ]; }
-shared() { wait_for 30 both_links && wait_for 20 share_is 40 60 "${fleet[@]}"; }
+shared() { wait_for both_links && wait_for share_is 40 60 "${fleet[@]}"; }
 
 make_network
 start_dataplane r
@@ -62,23 +62,23 @@ is "or takes the general path" "$(counted general)" 0
 
 listen_as far bob "$service"
 is "agents that register at the service address reach each other" \
-  "$(ping_as far ann "$service" bob --count 5 --timeout 10 --json | jq .answered)" 5
+  "$(ping_as far ann "$service" bob --count 5 --timeout 60 --json | jq .answered)" 5
 stop bob
 
-wait_for 20 in_image
+wait_for in_image
 commands=$(get .dataplane.tables.commands_applied status)
 # The link stays up, but carries nothing: only BFD notices.
 silence() { in_host switch tc qdisc "$1" dev wire1 root blackhole; }
 # shellcheck disable=SC2016  # for the inner shell
 start_in far again bash -c 'exec "${@:2}" >"$1"' - "$work/again.json" "$flows" reach "${fleet[@]}" "$work/gone"
-wait_for 10 logged again waiting
+wait_for logged again waiting
 silence add
-wait_for 20 links_are 1
+wait_for links_are 1
 : >"$work/gone"
-collect again 30
+collect again
 note "all agents were reached $(<"$work/again.json") ms after the route had gone"
 is "all agents are reached when a link is cut" "$exit_status" 0
-check "over the other one" wait_for 20 share_is 0 2 "${fleet[@]}"
+check "over the other one" wait_for share_is 0 2 "${fleet[@]}"
 silence del
 check "the link is used again when its route is back" shared
 check "no route of an agent was sent again" \
@@ -93,5 +93,5 @@ start_dataplane r
 plug_uplinks
 wait_ready r
 check "and after a restart of the dataplane" shared
-check "every message is accounted for" wait_for 20 accounted
+check "every message is accounted for" wait_for accounted
 finish

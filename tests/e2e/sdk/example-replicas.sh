@@ -31,5 +31,5 @@ for way in gateway library; do
   is "MCP gets its answer" "Never put$(step 4 | grep -oP '^   \.\.\.\K.*')" "$(tail -n 1 <<<"$proverbs")"
   check "it fits a screen" test "$(wc -l <"$work/$way.log")" -le 32
 done
-check "no replica is left" wait_for 30 not pgrep -f writer.py
+check "no replica is left" wait_for not pgrep -f writer.py
 finish

@@ -37,22 +37,22 @@ is "both pages take the variables in the same way" "$(line_of clients.md '^eval 
 
 eval "$(line_of agents.md '^python3 translate')" >"$work/translate.log" 2>&1
 pid_of[translate]=$!
-wait_for 60 sluice agent resolve translate/en-fr
+wait_for sluice agent resolve translate/en-fr
 is "the command asks the agent in Python" "$(eval "$(line_of agents.md '^sluice ask')")" Bonjour
 is "and so does Python" "$(python3 ask.py)" Bonjour
 start shout python3 shout.py
 is "also without asyncio" "$(sluice ask @shout --data 'Good morning' --wait 60)" BONJOUR
 
 start upper node upper.mjs
-check "the agent in Node.js asks" wait_for 60 logged upper '^Good morning$'
+check "the agent in Node.js asks" wait_for logged upper '^Good morning$'
 is "and answers" "$(sluice ask @web/upper --data hello)" HELLO
-stop upper TERM 30
+stop upper
 is "and ends after SIGTERM" "$exit_status" 0
 
 take_blocks README.md "$source_root/README.md"
 save "${blocks[0]}"
 start greet bash -c "exec $(line_of README.md '^python3 ' | sed 's/&.*//')"
-wait_for 60 sluice agent resolve greet
+wait_for sluice agent resolve greet
 is "the README's agent answers the command" "$(eval "$(line_of README.md '^sluice ask')")" 'Hello, Ada'
 is "and curl" "$(eval "$(line_of README.md '^curl')" 2>/dev/null)" 'Hello, Ada'
 finish

@@ -11,16 +11,16 @@ replica() {
 # paced NAME TO COUNT
 paced() {
   start_in h1 "$1" "${service[@]}" paced "$work/asker.agent" "$2" "$3"
-  collect "$1" 40
+  collect "$1"
   note "$1: $(outcome "$1" tojson)"
 }
 agent_file teller 10.77.1.1
 tell() { start_in h1 teller "$sluice" ask "$(agent "$1")" --file "$work/teller.agent" --data "$2"; }
 
 for name in good1 good2 failing; do replica $name; done
-check "three replicas offer the capability" wait_for 20 members least 3
+check "three replicas offer the capability" wait_for members least 3
 tell failing fail
-collect teller 20
+collect teller
 paced begins-to-fail @least 200
 paced fails @least 300
 is "all errors are the failing replica's own" "$(outcome fails '.errors | keys | join(",")')" "refused: failing"
@@ -28,9 +28,9 @@ check "after 2 s it gets at most its third" [ "$(outcome fails .failed)" -le 100
 stop failing
 
 replica stuck
-check "three replicas offer the other capability" wait_for 20 members work 3
+check "three replicas offer the other capability" wait_for members work 3
 tell stuck hang
-check "one of them is stuck" wait_for 20 logged stuck hanging
+check "one of them is stuck" wait_for logged stuck hanging
 kill9 teller
 paced gets-stuck @work 200
 is "the requests that it still accepts go to the others" "$(outcome gets-stuck .answered)" 200

@@ -8,7 +8,7 @@
 kinds=(name capability stream parts all post)
 host_of=([1]=agents [2]=agents [3]=far)
 start_cluster 'a b c' 'role: trunk' 'leases: {restart-grace-s: 1}'
-for name in a b c; do wait_for 20 agrees "$name"; done
+for name in a b c; do wait_for agrees "$name"; done
 # As behind a switch: the host keeps its link when the router is gone.
 ip -n agents address flush dev wire1
 ip -n agents link add lan address 02:77:00:00:01:01 type bridge
@@ -19,19 +19,19 @@ configure_link agents lan 10.77.1.2/24
 
 file_for c service 10.77.3.1
 start_role far service serve "$work/posts"
-wait_for 20 serving a 1
+wait_for serving a 1
 for kind in "${kinds[@]}"; do
   file_for a "$kind" 10.77.1.1 10.77.2.1
   start_role agents "$kind" keep "$kind" "$(agent service)"
 done
-for kind in "${kinds[@]}"; do wait_for 20 logged "$kind" calling; done
+for kind in "${kinds[@]}"; do wait_for logged "$kind" calling; done
 standbys() { [ "$(ask_of b agent list --origin standby | grep -c e2e/)" = "$1" ]; }
-check "all have a standby at router b" wait_for 5 standbys "${#kinds[@]}"
+check "all have a standby at router b" wait_for standbys "${#kinds[@]}"
 kill9 a-dp 2>/dev/null
 kill9 a-cp 2>/dev/null
 check "all move there" before_expiry standbys 0
 posted_again() { [ "$(wc -l <"$work/posts")" -gt "$1" ]; }
-check "single datagrams arrive again" wait_for 5 posted_again "$(($(wc -l <"$work/posts") + 20))"
+check "single datagrams arrive again" wait_for posted_again "$(($(wc -l <"$work/posts") + 20))"
 
 for kind in "${kinds[@]}"; do
   end_role "$kind"

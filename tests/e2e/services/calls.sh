@@ -23,5 +23,5 @@ serving() { [ "$(get_of "$1" '.members | length' agent resolve work)" = "$2" ]; 
 # end_role SHORT: lets the agent report, and sets $exit_status.
 end_role() {
   kill -USR1 "${pid_of[$1]}" || true
-  collect "$1" 20
+  collect "$1"
 }

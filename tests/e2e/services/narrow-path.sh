@@ -24,9 +24,9 @@ through() {
 round_trip() {
   file_for r "$1" 10.77.2.1
   start_role "$1" "$1" serve "$work/journal"
-  wait_for 20 serving r 1
+  wait_for serving r 1
   start_role h1 asker once 1000000
-  collect asker 20
+  collect asker
   note "$1: $(report asker .ms) ms"
   is "$1: the megabyte comes back within two seconds" "$(report asker '.same and .ms <= 2000')" true
   kill9 "$1"

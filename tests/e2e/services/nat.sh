@@ -12,7 +12,7 @@ start_session() {
     /usr/bin/python3 "$source_root/tests/e2e/services/sessions.py" "$3" "$work/$2.agent" "${@:4}"
 }
 start_cluster 'r s' 'role: trunk' 'leases: {default-s: 3600, restart-grace-s: 2}'
-check "the routers find each other" wait_for 20 agrees r
+check "the routers find each other" wait_for agrees r
 
 # The host "container" is masqueraded. For the host "routed", only the router's address is translated.
 in_host h1 sysctl -qw net.ipv4.ip_forward=1
@@ -38,7 +38,7 @@ reaches() { in_host "$1" "$sluice" ask "$(agent "$3")" --file "$work/$2.agent" -
 file_for s far 10.77.2.1
 start_session h2 far serve far
 file_for r plain 10.77.1.1
-check "an agent behind masquerading needs no configuration" wait_for 20 reaches container plain far
+check "an agent behind masquerading needs no configuration" wait_for reaches container plain far
 
 file_for r asker 203.0.113.7
 reaches container asker far >"$work/refusal" 2>&1 || true
@@ -49,12 +49,12 @@ check "the key changes while the router runs" ask config reload
 
 # ---- An agent that sends.
 start_session container asker ask "$(agent far)" 1000
-wait_for 20 logged asker asking
+wait_for logged asker asking
 for _ in 1 2 3 4; do
   sleep 0.5
   forget
 done
-collect asker 40
+collect asker
 note "$(cat "$work/asker.json")"
 is "none of 1000 requests is lost" "$exit_status" 0
 check "each is answered within 0.5 s" [ "$(report asker .longest_ms)" -le 500 ]
@@ -65,11 +65,11 @@ check "that raises no alarm" not logged r-cp agent_restless
 file_for s caller 10.77.2.1
 file_for r worker 203.0.113.7
 start_session container worker work 6
-wait_for 20 logged worker serving
+wait_for logged worker serving
 before=$(endpoint worker)
 reaches h2 caller worker 20 >"$work/long" 2>&1 &
 request=$!
-wait_for 20 logged worker working
+wait_for logged worker working
 sleep 0.3
 forget
 # lint: allow limit: the idle echo comes after 5 s
@@ -80,7 +80,7 @@ check "its request is answered" wait "$request"
 for inner in container routed; do
   file_for r "$inner" 203.0.113.7
   start_session "$inner" "$inner" serve "$inner"
-  check "$inner: the agent is reached from another router" wait_for 20 reaches h2 caller "$inner"
+  check "$inner: the agent is reached from another router" wait_for reaches h2 caller "$inner"
   began=$(date +%s%3N)
   forget
   check "$inner: it answers a request that was sent while its mapping was lost" reaches h2 caller "$inner" 9
@@ -99,7 +99,7 @@ check "without source guard, an idle agent finds the loss, too" wait_for 7 has_m
 # ---- Both routers have the address of the first one in cluster.join.
 kill9 s-cp
 is_alone() { gets 1 '[.nodes[] | select(.state == "alive")] | length' node list; }
-wait_for 30 is_alone
+wait_for is_alone
 ask cluster check >"$work/check" 2>&1 || true
 check "a router that is alone does not wait for an answer from itself" not grep 'answered yet' "$work/check"
 finish

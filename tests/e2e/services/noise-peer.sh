@@ -13,7 +13,7 @@ import sys, sluice
 with sluice.sync.Agent(sys.argv[1]) as agent:
     agent.serve("greet", callers=["e2e/test/other"])(lambda m: f"{m.text}, {m.caller.name}, for {m.capability}")
     agent.run()' "$work/library.agent"
-wait_for 20 gets 1 '.members | length' agent resolve greet
+wait_for gets 1 '.members | length' agent resolve greet
 wait_applied
 
 pass=$(ask pass create e2e/test/other --tenant 1)

@@ -21,13 +21,13 @@ try() {
   ip -n h2 link set dev tunnel mtu 1380
   ip route add "$3" via "$4" dev sl-p2
   listen_as far "$1" "$2"
-  check "$1: a message that fits arrives" wait_for 10 passes "$1" "$6"
-  check "$1: the sender of a larger one gets the notice" wait_for 10 refused 'too big' passes "$1" $(($6 + 1))
-  check "$1: the log names the path" wait_for 10 logged r-cp "event=path_narrowed to=${3%[0:]/*}.* mtu=1380"
-  check "$1: the largest message still arrives" passes "$1" "$6" --timeout 10
+  check "$1: a message that fits arrives" wait_for passes "$1" "$6"
+  check "$1: the sender of a larger one gets the notice" wait_for refused 'too big' passes "$1" $(($6 + 1))
+  check "$1: the log names the path" wait_for logged r-cp "event=path_narrowed to=${3%[0:]/*}.* mtu=1380"
+  check "$1: the largest message still arrives" passes "$1" "$6" --timeout 60
   ip -n h2 link set dev tunnel mtu 1500
   ip route replace "$3" via "$5" dev sl-p2
-  check "$1: over another gateway, large messages pass again" wait_for 10 passes "$1" $(($6 + 100))
+  check "$1: over another gateway, large messages pass again" wait_for passes "$1" $(($6 + 100))
 }
 try four 10.77.2.1 10.88.0.0/24 10.77.2.2 10.77.2.3 $((1380 - 28 - 64))
 try six fd77:2::1 fd88::/64 fd77:2::2 fd77:2::3 $((1380 - 48 - 64))

@@ -10,7 +10,7 @@ RANDOM=${SLUICE_SEED:-1}
 side_by_side
 dead_after_ms=600  # less than the pause of a dataplane below
 start_cluster 'r s' 'role: trunk' 'leases: {default-s: 6, min-s: 1, grace-s: 2, restart-grace-s: 2}'
-wait_for 20 agrees r
+wait_for agrees r
 
 declare -A side=([m1]=1 [m2]=2 [m3]=2)
 start_member() { start_role "h${side[$1]}" "$1" serve "$work/journal"; }
@@ -18,7 +18,7 @@ for member in m1 m2 m3; do
   file_for r "$member" "10.77.${side[$member]}.1"
   start_member "$member"
 done
-wait_for 20 serving r 3
+wait_for serving r 3
 
 # lose HOST PERCENT-IN PERCENT-OUT
 lose() {
@@ -40,7 +40,7 @@ lose h1 5 5
 lose h2 5 5
 file_for r asker 10.77.1.1
 start_role h1 asker numbered "$work/journal"
-wait_for 20 logged asker calling
+wait_for logged asker calling
 
 for fault in kill-member pause-member kill-cp pause-dp kill-member pause-cp one-way kill-dp; do
   member=m$((RANDOM % 3 + 1)) router=${routers[RANDOM % 2]}

@@ -12,17 +12,17 @@ deploy() {
   for ((n = 1; n <= replacements + 3; ++n)); do
     agent_file "$language$n" 10.77.2.1
     start_in h2 "$language$n" "$@" "$work/$language$n.agent" "$language$n"
-    wait_for 20 members work $((n > 3 ? 4 : n))
+    wait_for members work $((n > 3 ? 4 : n))
     if [ $n = 3 ]; then
       start_in h1 asker "${service[@]}" load "$work/asker.agent" @work 20
-      for first in 1 2 3; do wait_for 20 logged asker "^first answer of $language$first$"; done
+      for first in 1 2 3; do wait_for logged asker "^first answer of $language$first$"; done
     elif [ $n -gt 3 ]; then
-      wait_for 20 logged asker "^first answer of $language$n$"
+      wait_for logged asker "^first answer of $language$n$"
       stop "$language$((n - 3))" TERM 25
       if [ "$exit_status" != 0 ] || [ -s "$work/$language$((n - 3)).log" ]; then unclean=$((unclean + 1)); fi
     fi
   done
-  stop asker TERM 35
+  stop asker
   note "$language, $replacements replaced: $(outcome asker tojson)"
   is "$language: no request fails" "$(outcome asker .failed)" 0
   is "$language: every replica has answered" "$(outcome asker .replicas)" $((replacements + 3))

@@ -11,7 +11,7 @@ tenants=${tenants/name: one,/name: one, seal: required,}
 
 side_by_side
 start_cluster 'r s t' 'role: trunk, vlan: 42' 'leases: {restart-grace-s: 1}'
-check "the routers find each other" wait_for 30 agrees r
+check "the routers find each other" wait_for agrees r
 ask pass create e2e/test/client --tenant 1 --router '[fd77:1::1]' --file "$work/client.agent" >"$work/out"
 number=1
 for address in '[fd77:2::1]' 10.77.3.1; do
@@ -19,17 +19,17 @@ for address in '[fd77:2::1]' 10.77.3.1; do
   ask pass create e2e/test/member --tenant 1 --offer '**' --router "$address" --file "$work/$number.agent" >"$work/out"
   start_in "h$number" "member$number" "${sealing[@]}" member "$work/$number.agent"
 done
-for capability in echo split join; do wait_for 30 gets 2 '.members | length' agent resolve $capability; done
+for capability in echo split join; do wait_for gets 2 '.members | length' agent resolve $capability; done
 
 start trunk tcpdump -Z root --immediate-mode -U -B 16384 -i core-r -w "$work/trunk.pcap"
-wait_for 20 logged trunk 'listening on'
+wait_for logged trunk 'listening on'
 number=1
 for router in s t; do
   number=$((number + 1))
   member=$(get_of $router '.agents[] | select(.router == "") | .name' agent list --prefix e2e/test/member/)
   check "every kind of call reaches router $router" \
     in_host h1 "${sealing[@]}" every "$work/client.agent" "$member" "secret-$router"
-  check "also a post" wait_for 10 logged "member$number" "got secret-$router-post"
+  check "also a post" wait_for logged "member$number" "got secret-$router-post"
   is "and its member is proven" "$(in_host h1 "$sluice" --json ask "$member" --file "$work/client.agent" --data x |
     query .caller.name)" "$member"
 done

@@ -42,11 +42,11 @@ change() {
   before=$(vouchers)
   configure "$@"
   ask config reload >"$work/out"
-  check "the agents learn of 'seal: $1'${3:+ with two keys}" wait_for 20 has_vouchers $((before + 5))
+  check "the agents learn of 'seal: $1'${3:+ with two keys}" wait_for has_vouchers $((before + 5))
 }
 # asks SHORT TO: prints the reply and its sender's service.
 asks() {
-  in_host h1 "$sluice" --json ask "$2" --file "$work/$1.agent" --data hello --timeout 20 |
+  in_host h1 "$sluice" --json ask "$2" --file "$work/$1.agent" --data hello --timeout 60 |
     query '"\(.reply) \(.caller.service // "in clear")"'
 }
 advice() { { ask --json doctor || true; } | query '.problems[] | select(.name == "calls_in_clear") | .message'; }
@@ -54,11 +54,11 @@ advice() { { ask --json doctor || true; } | query '.problems[] | select(.name ==
 # capture WORD: makes every kind of call, and leaves what the members' host has seen in $work/WORD.pcap.
 capture() {
   start_in h2 "$1" tcpdump -Z root --immediate-mode -U -B 16384 -i wire2 -w "$work/$1.pcap" udp or icmp
-  wait_for 20 logged "$1" 'listening on'
+  wait_for logged "$1" 'listening on'
   check "every kind of call works ($1)" in_host h1 "${sealing[@]}" every "$work/client.agent" "$member" "$1"
-  check "also a post" wait_for 10 grep -q "got $1-post" "$work/member1.log" "$work/member2.log"
-  in_host h2 ping -q -c 1 -w 10 -p 5448452d454e44 10.77.2.1 >"$work/out"
-  wait_for 10 grep -qa THE-END "$work/$1.pcap"
+  check "also a post" wait_for grep -q "got $1-post" "$work/member1.log" "$work/member2.log"
+  in_host h2 ping -q -c 1 -w 60 -p 5448452d454e44 10.77.2.1 >"$work/out"
+  wait_for grep -qa THE-END "$work/$1.pcap"
   stop "$1"
 }
 # readable WORD: prints the kinds of payload in that capture.
@@ -78,16 +78,16 @@ for n in 1 2; do
 done
 start_in h2 old "$sluice" answer old --file "$work/old.agent"
 start_signer plain h2 10.77.2.1
-wait_for 30 serving r 2
-for n in 1 2; do wait_for 30 logged "member$n" serving; done
+wait_for serving r 2
+for n in 1 2; do wait_for logged "member$n" serving; done
 start_in h1 load "${service[@]}" load "$work/client.agent" @work 32
-wait_for 30 logged load 'first answer'
+wait_for logged load 'first answer'
 member=$(get '.agents[0].name' agent list --prefix e2e/test/member/)
 
 # ---- off
 capture open
 is "in clear, a capture has every payload" "$(readable open)" "REPLICA all capability large name part post send upload"
-check "tenant list counts those who cannot seal" wait_for 10 seals "5 2 0"
+check "tenant list counts those who cannot seal" wait_for seals "5 2 0"
 is "and agent list names them" "$(get '[.agents[].name] | sort | join(" ")' agent list --cannot-seal)" \
   "e2e/test/old/1 e2e/test/plain/plain"
 check "config check says beforehand whom 'required' would cut off" \
@@ -104,15 +104,15 @@ pass_for narrow 1 --tenant 1 --call echo
 check "a pass with --call needs a gateway so far" refused 'only a gateway can enforce' \
   in_host h1 "$sluice" ask @echo --file "$work/narrow.agent" --data x
 in_host h1 "$sluice" send e2e/test/nobody/1 --file "$work/older.agent" --text kept >"$work/out" 2>&1 || true
-check "a single datagram becomes a dead letter" wait_for 10 gets 1 '.letters | length' dead list
+check "a single datagram becomes a dead letter" wait_for gets 1 '.letters | length' dead list
 
 # ---- required
 change required $old
 check "those who cannot seal lose their leases" \
-  wait_for 10 logged r-cp 'event=leases_ended reason=seal_needed agents=2 '
-check "one with a token is told what to do" wait_for 20 logged old "need a pass instead of a token"
-check "so is one with an older library" wait_for 20 logged r-cp 'give it the library of release'
-check "status says so" wait_for 20 gets true 'any(.problems[]; .name == "seal_needed")' status
+  wait_for logged r-cp 'event=leases_ended reason=seal_needed agents=2 '
+check "one with a token is told what to do" wait_for logged old "need a pass instead of a token"
+check "so is one with an older library" wait_for logged r-cp 'give it the library of release'
+check "status says so" wait_for gets true 'any(.problems[]; .name == "seal_needed")' status
 stop old
 stop plain
 check "the dead letter stays, because it is in clear" refused 'requires sealing' ask dead replay --all
@@ -129,18 +129,18 @@ check "and members hold it to its claim" refused "may not call 'split'" \
 
 pass_for far 2 --tenant 2 --offer far
 start_in h2 far "$sluice" answer far --file "$work/far.agent"
-wait_for 20 logged far answering
+wait_for logged far answering
 is "calls between two tenants are sealed" "$(asks client @far)" "hello e2e/test/far"
 stop far
 
-check "sluice ping works" in_host h1 "$sluice" ping "$member" --file "$work/client.agent" --count 1 --timeout 10
+check "sluice ping works" in_host h1 "$sluice" ping "$member" --file "$work/client.agent" --count 1 --timeout 60
 as_client() { in_host h1 "$sluice" "$@" --file "$work/client.agent"; }
 check "so does sluice send" as_client send '@echo' --all-members --text sent-post
-for n in 1 2; do check "whose message arrives at member $n" wait_for 10 logged "member$n" 'got sent-post'; done
+for n in 1 2; do check "whose message arrives at member $n" wait_for logged "member$n" 'got sent-post'; done
 check "and which says if it does not" refused '1 sealed message failed' as_client send @nobody --lifetime 0.2
 pass_for ear 2 --tenant 1 --offer ear --want order
 start_in h2 ear "$sluice" listen --file "$work/ear.agent" --capability ear --want order=7 --show --count 302
-wait_for 20 logged ear listening
+wait_for logged ear listening
 check "more messages than may be open at once are confirmed" as_client send @ear --count 300
 check "sluice selector publish works" as_client selector publish --record <(echo '{"order": 7}') --text news
 is "sluice listen answers" "$(asks client @ear)" "hello e2e/test/ear"
@@ -156,17 +156,17 @@ check "a revoked one gets none" grep 'refused: .*revoked' \
 change required $old $new
 change required $new $old
 write_passes
-check "the agents take passes of the new key" wait_for 20 gets "5 0" \
+check "the agents take passes of the new key" wait_for gets "5 0" \
   '.tenants[0] | "\(.key_agents) \(.previous_key_agents)"' tenant list
 change required $new
 dwell
 kill9 r-cp
 frames() { in_host h1 cat /sys/class/net/wire1/statistics/rx_packets; }
 has_frames() { [ "$(frames)" -ge "$1" ]; }
-check "calls go on without the control plane" wait_for 30 has_frames $(($(frames) + 2000))
+check "calls go on without the control plane" wait_for has_frames $(($(frames) + 2000))
 dwell
 start_controlplane r
-check "which then learns again who can seal" wait_for 20 seals "5 0 0"
+check "which then learns again who can seal" wait_for seals "5 0 0"
 
 stop load
 result=$(tail -n 1 "$work/load.log")

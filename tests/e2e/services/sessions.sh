@@ -29,18 +29,18 @@ start_shifted() { LD_PRELOAD=$build/tests/support/libclock_shift.so start_sessio
 file_for r timed 10.77.2.1
 set_clock 25
 start_shifted
-check "an agent whose clock is 25 s ahead answers" wait_for 15 answers timed
+check "an agent whose clock is 25 s ahead answers" wait_for answers timed
 kill9 timed
 set_clock 0
 start_shifted
 # lint: allow limit: long before the clock has caught up by 25 s
 check "its next program, with the right clock, answers at once" wait_for 8 answers timed
 set_clock 3600
-check "with a clock that is an hour ahead, it loses its lease" wait_for 15 not knows timed
+check "with a clock that is an hour ahead, it loses its lease" wait_for not knows timed
 set_clock 0
 # lint: allow limit: the agent must not back off for longer
 check "it is back soon after the clock is right" wait_for 4 knows timed
-check "and it answers" wait_for 15 answers timed
+check "and it answers" wait_for answers timed
 kill9 timed
 
 # ---- Conversations.
@@ -48,11 +48,11 @@ for n in 0 1 2 3; do
   file_for r "m$n" 10.77.2.1
   start_session h2 "m$n" serve "m$n" store chat "shard:$n/4"
 done
-for name in store chat; do wait_for 20 gets 4 '.members | length' agent resolve $name; done
-for n in 0 1 2 3; do wait_for 20 gets 1 '.members | length' agent resolve "shard:$n/4"; done
+for name in store chat; do wait_for gets 4 '.members | length' agent resolve $name; done
+for n in 0 1 2 3; do wait_for gets 1 '.members | length' agent resolve "shard:$n/4"; done
 converse() {
   start_session h1 asker converse "$1"
-  collect asker 40
+  collect asker
   note "$1: $(cat "$work/asker.json")"
 }
 converse @store
@@ -70,7 +70,7 @@ kill9 m0
 converse @chat
 is "they also have the same substitute for a member that has died" "$(report asker '[.members, .moved] | @csv')" 3,0
 start_session h2 heir serve heir
-wait_for 15 knows heir
+wait_for knows heir
 is "the next program gets the dead agent's port" "$(get .endpoint agent show "$(agent heir)")" "$port"
 check "that ends the dead agent's lease" not knows m0
 finish

@@ -23,7 +23,7 @@ side_by_side
 more_ports=$gateway_ports
 start_cluster 'r s t' '' 'metrics: {listen: "127.0.0.1:9464"}'
 start_gateway g 8443 plain
-for name in "${routers[@]}"; do wait_for 30 agrees "$name"; done
+for name in "${routers[@]}"; do wait_for agrees "$name"; done
 
 export PYTHONPATH=$source_root/include/sdk/python:$ways:$ways/.. PYTHONDONTWRITEBYTECODE=1 SLUICE_AGENT_LIBRARY=$library
 has_ended=no

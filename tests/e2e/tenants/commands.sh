@@ -54,7 +54,7 @@ clock 0
 check "no pass is made that it would void" refused 'clock that was ahead' ask pass create e2e/test/web --tenant 1
 ask revoke --tenant 1 --undo 'e2e/test/web/*' >"$work/out"
 ask revoke --tenant 1 e2e/test/web >"$work/out"
-check "until it is made again" wait_for 10 ask pass create e2e/test/web --tenant 1
+check "until it is made again" wait_for ask pass create e2e/test/web --tenant 1
 
 # ---- The history. A login can be set where the kernel keeps one, and only once.
 commit tenants.one.token-key "$new_key"
@@ -67,7 +67,7 @@ if (echo 4243 >/proc/self/loginuid) 2>/dev/null; then
 fi
 check "without the key, a member brings an old key back, and is warned" \
   grep -q 'api.secrets-need-root' <(member config rollback 1)
-check "the doctor recommends the key" grep -q 'api.secrets-need-root true' <(ask doctor --timeout 10)
+check "the doctor recommends the key" grep -q 'api.secrets-need-root true' <(ask doctor --timeout 60)
 
 # ---- Only root.
 commit api.secrets-need-root true

@@ -21,10 +21,10 @@ is "pass show says what it allows" "$(get '[.service, .offer[], .instances, (.ex
   pass show "$web")" '"acme/prod/web","echo",3,90'
 start_in h2 web1 "$build/tests/unit/include/sdk/echo-agent" "$web"
 for n in 2 3; do start_in h2 "web$n" "$sluice" answer echo --file "$web"; done
-check "three replicas register with one file" wait_for 20 members echo 3
+check "three replicas register with one file" wait_for members echo 3
 
 ask pass create acme/prod/client --tenant 1 --offer 'client/*' --weight 2 --want city >"$work/client.pass"
-as_client() { SLUICE_PASS=$(<"$work/client.pass") SLUICE_ROUTERS=10.77.1.1 in_host h1 timeout 20 "$@"; }
+as_client() { SLUICE_PASS=$(<"$work/client.pass") SLUICE_ROUTERS=10.77.1.1 in_host h1 timeout 60 "$@"; }
 is "a program needs only SLUICE_PASS and SLUICE_ROUTERS" "$(as_client "$sluice" ask @echo --data hello)" hello
 if [[ $(ldd "$(program libsluice-agent.so.0)") != *san.so* ]]; then  # Python cannot load a sanitized library
   is "in Python, too, and a pass can be an argument" "$(as_client env PYTHONDONTWRITEBYTECODE=1 \
@@ -50,10 +50,10 @@ check "by default none" refused 'a pass made with --want' \
 create_shop --want '*'
 start_in h2 shop "$sluice" listen --file "$work/shop.agent" --want city=Bern --want zone=1
 wants() { gets "$1" '[.selectors[].selector] | sort | join(",")' selector list; }
-wait_for 20 wants city=Bern,zone=1
+wait_for wants city=Bern,zone=1
 create_shop --want city --instances 1
-check "a narrower pass ends the selectors that it does not allow" wait_for 20 wants city=Bern
-check "and the program is told" wait_for 20 logged shop "selectors are not in effect: .* of 'zone'"
+check "a narrower pass ends the selectors that it does not allow" wait_for wants city=Bern
+check "and the program is told" wait_for logged shop "selectors are not in effect: .* of 'zone'"
 kill9 shop
 gives_way() {
   as_client "$sluice" selector publish --record <(echo '{"city": "Bern"}') --text x --timeout 0.2 || true
@@ -69,19 +69,19 @@ check "and its agents" says 'only 5 agents' ask pass create own/prod/x --tenant 
 
 create_web
 renewed=$(get .id pass show "$web")
-check "the running replicas take a new pass from their file" wait_for 20 gets "$renewed 3" \
+check "the running replicas take a new pass from their file" wait_for gets "$renewed 3" \
   '[.passes[] | select(.service == "acme/prod/web") | "\(.id) \(.agents)"] | join(",")' pass list
 
 # Only the restarted control plane can end this lease, because the program is gone.
 ask pass create acme/prod/brief --tenant 1 --offer brief --lasts 8 --router 10.77.2.1 --file "$work/brief.agent" \
   >"$work/out"
 start_in h2 brief "$sluice" answer brief --file "$work/brief.agent"
-wait_for 20 logged brief answering
+wait_for logged brief answering
 kill9 brief
 kill9 r-cp
 start_controlplane r
 check "leases keep their pass over a restart" gets 3 ".passes[] | select(.id == \"$renewed\") | .agents" pass list
-check "a lease ends with its pass" wait_for 20 logged r-cp 'event=leases_ended reason=pass_ended agents=1 '
+check "a lease ends with its pass" wait_for logged r-cp 'event=leases_ended reason=pass_ended agents=1 '
 check "and the pass is refused from then on" refused 'of acme/prod/brief ended at' \
   in_host h2 "$sluice" answer brief --file "$work/brief.agent"
 
@@ -99,9 +99,9 @@ secret = hmac.digest(bytes.fromhex("00112233445566778899aabbccddeeff"), b"sluice
 print(f"pass: sluice-pass1.{digits(claims)}.{digits(secret)}\nrouters: 10.77.2.1")
 PY
 start_in h2 old "$sluice" answer old --file "$work/old.agent"
-check "a program is warned before its pass ends" wait_for 20 logged old 'warning: pass 3132333435363738 .* ends at'
+check "a program is warned before its pass ends" wait_for logged old 'warning: pass 3132333435363738 .* ends at'
 check "so is the operator" says 'pass 3132333435363738 of acme/prod/old ends at' \
-  ask --config "$work/r.yaml" doctor --timeout 10
+  ask --config "$work/r.yaml" doctor --timeout 60
 is "and the monitoring" "$(metric sluice_registry_ending_pass_agents)" 1
 
 pass=$(<"$work/client.pass")

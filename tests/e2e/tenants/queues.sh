@@ -37,29 +37,29 @@ noisy() { # TO OPTION...
 
 # ---- The noisy tenant fills the hold queue, also the places for the id that the quiet one needs.
 for to in late other1 other2 other3; do noisy "$to" --count 8; done
-check "a tenant that is alone may use the whole hold queue" wait_for 20 gets 32 .dataplane.tables.held status
+check "a tenant that is alone may use the whole hold queue" wait_for gets 32 .dataplane.tables.held status
 send_as h1 ann 10.77.1.1 late --count 4
-check "the other tenant's messages take places from it" wait_for 20 drops_are hold_full=4
+check "the other tenant's messages take places from it" wait_for drops_are hold_full=4
 listen_as h1 late 10.77.1.1
-check "they are sent when their agent has come" wait_for 20 gets 4 '.ports[0].counters.forwarded' stats
+check "they are sent when their agent has come" wait_for gets 4 '.ports[0].counters.forwarded' stats
 stop late
 
 # ---- The trunk is congested.
-wait_for 20 gets up '.peers[0].reachability' peer list
+wait_for gets up '.peers[0].reachability' peer list
 ip neighbour replace 192.0.2.2 lladdr "$(in_host place cat /sys/class/net/sl-core/address)" dev sl-core nud permanent
 options bob 10.77.2.1 1 s
 run_as h2 bob listen "${given[@]}" --count 100 --timeout 90
-wait_for 20 logged bob listening
+wait_for logged bob listening
 fill_trunk() {
   noisy sink --count 2000 --class 7
   [ "$(dropped egress_full)" -gt 0 ]
 }
 kill -STOP "${pid_of[s-dp]}"
-wait_for 30 fill_trunk
+wait_for fill_trunk
 send_as h1 ann 10.77.1.1 bob --count 100 --rate 1000 --class 0
 noisy sink --count 1000 --class 7
 kill -CONT "${pid_of[s-dp]}"
-collect bob 60
+collect bob
 is "class 7 of one tenant displaces no message of another" "$(report bob .received)" 100
-check "every message is accounted for" wait_for 20 accounted
+check "every message is accounted for" wait_for accounted
 finish

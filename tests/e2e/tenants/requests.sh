@@ -29,13 +29,13 @@ while True:
 PYTHON
 start_in h2 flood /usr/bin/python3 "$work/flood.py"
 is_flooded() { [ "$(dropped punt_limited)" -gt 2000 ]; }
-wait_for 20 is_flooded
+wait_for is_flooded
 
 # Addresses get one of 256 shares at random, so one of the host's addresses may have that of the stranger.
 registers() { listen_as h1 late 10.77.1.1 || listen_as h1 late '[fd77:1::1]'; }
 check "a new agent registers during the flood" registers
 check "heartbeats are answered for longer than a lease" \
-  wait_for 60 total_reaches lease_renewals $(($(metric_total lease_renewals) + 40))
+  wait_for total_reaches lease_renewals $(($(metric_total lease_renewals) + 40))
 is "no lease has ended" "$(metric_total lease_expirations)" 0
 is "none had to be excused" "$(metric_total lease_excuses)" 0
 is "all four are still registered" "$(get '[.agents[].name | select(test("quiet"))] | length' agent list)" 4

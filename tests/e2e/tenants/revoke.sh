@@ -8,7 +8,7 @@ rate=500
 host_of=([1]=agents [2]=agents [3]=far)
 side_by_side
 start_cluster 'r s t' 'role: trunk' 'leases: {restart-grace-s: 1}'
-for name in "${routers[@]}"; do check "router $name finds the others" wait_for 20 agrees "$name"; done
+for name in "${routers[@]}"; do check "router $name finds the others" wait_for agrees "$name"; done
 ask_of s store backup /run/s/backup >"$work/out"
 
 has_agent() { [ "$(get_of "$1" "[.agents[] | select(.name == \"$2\")] | length" agent list)" = 1 ]; }
@@ -23,11 +23,11 @@ forwarded() { for name in r s; do get_of "$name" '[.ports[].counters.forwarded] 
 # ---- Eve sends from r, with a standby at s, to bob at t. She is revoked at t.
 options bob 10.77.3.1 1 t
 start_in far bob "$sluice" listen "${given[@]}" --show --count 1000000
-wait_for 10 logged bob listening
+wait_for logged bob listening
 options eve 10.77.1.1 1 r
 run_as agents eve send "$(agent bob)" "${given[@]}" --router 10.77.2.1 --rate $rate --count 1000000
-check "her messages arrive" wait_for 10 has_arrived 100
-check "she has a standby" wait_for 10 has_agent s "$(agent eve)"
+check "her messages arrive" wait_for has_arrived 100
+check "she has a standby" wait_for has_agent s "$(agent eve)"
 before=$(arrived)
 began=$(date +%s%3N)
 is "the others confirm" "$(get_of t '.confirmed | join(" ")' revoke --tenant one "$(agent eve)" --wait 30)" "r s"
@@ -38,19 +38,19 @@ check "also the standby" not has_agent s "$(agent eve)"
 # She has moved to her standby if r was slow for a moment.
 denied_at() { get_of "$1" '[.ports[].drops[] | select(.reason == "source_denied") | .count] | add // 0' drops; }
 denied() { [ $(($(denied_at r) + $(denied_at s))) -ge "$1" ]; }
-check "her messages are dropped" wait_for 10 denied 50
+check "her messages are dropped" wait_for denied 50
 is "and none is forwarded" "$(forwarded)" "$passed"
 note "the command took $took ms; messages passed for $((($(arrived) - before) * 1000 / rate)) ms after it was started"
 kill9 eve
 check "she cannot register again" refused 'have been revoked' registers agents eve 10.77.2.1 s
-check "the log has the word for it" wait_for 20 logged s-cp 'event=request_refused .* denial=revoked'
+check "the log has the word for it" wait_for logged s-cp 'event=request_refused .* denial=revoked'
 is "the record names its user" "$(get_of r '.revocations[0].user | test("root")' revoked)" true
 
 # ---- A pass: by its file, and by its service, for which a new one works at once.
 answers() { # INSTANCE: with a new pass
   ask_of r pass create e2e/test/web --tenant 1 --offer web --router 10.77.1.1 --file "$work/$1.agent" >"$work/out"
   start_in agents "$1" "$sluice" answer web --file "$work/$1.agent"
-  wait_for 10 gets 1 '.agents | length' agent list --prefix e2e/test/web/
+  wait_for gets 1 '.agents | length' agent list --prefix e2e/test/web/
 }
 check "an agent with a pass registers" answers first
 check "its id is not revoked for another tenant" refused 'is in use by tenant 1, not 2' \
@@ -75,7 +75,7 @@ start_dataplane t
 plug 3 t
 start_controlplane t
 # On a machine that is too busy for the routers to meet in time, t says so, and ends the lease when they have.
-logged t-cp revocations_unchecked && wait_for 20 not has_agent t "$(agent bob)"
+logged t-cp revocations_unchecked && wait_for not has_agent t "$(agent bob)"
 check "it has restored the lease" logged t-cp 'event=restored .*leases=1'
 check "but has ended it before it serves" not has_agent t "$(agent bob)"
 check "and refuses him" refused 'have been revoked' registers far bob 10.77.3.1 t
@@ -86,12 +86,12 @@ rm -r /run/s/state/store
 "$sluice" store restore /run/s/backup --directory /run/s/state/store >"$work/out"
 start_controlplane s
 knows_all() { [ "$(get_of "$1" '.revocations | length' revoked)" = 4 ]; }
-logged s-cp revocations_unchecked && wait_for 20 knows_all s
+logged s-cp revocations_unchecked && wait_for knows_all s
 check "the restored router knows all before it serves" knows_all s
 
 # ---- An undo reaches all; a rollback of the configuration undoes nothing.
 ask_of s revoke --undo --tenant 1 "$(agent bob)" --wait 30 >"$work/out" || true
-check "after an undo he registers" wait_for 20 registers far bob 10.77.3.1 t
+check "after an undo he registers" wait_for registers far bob 10.77.3.1 t
 ask config set leases.max-s 1800 >"$work/out"
 ask config commit >"$work/out"
 check "the configuration is rolled back" ask config rollback
@@ -101,7 +101,7 @@ check "deleting the tenant's data keeps its revocations" ask store delete --tena
 for name in "${routers[@]}"; do kill9 "$name-cp"; done
 start_controlplane r
 check "it says that it could not ask" logged r-cp event=revocations_unchecked
-check "it serves" wait_for 10 registers agents bob 10.77.1.1 r
+check "it serves" wait_for registers agents bob 10.77.1.1 r
 check "and refuses what its store has" refused 'have been revoked' registers agents eve 10.77.1.1 r
 check "it still names the others" refused 'not confirmed by s' ask revoke --tenant 1 0123456789abcdef
 finish

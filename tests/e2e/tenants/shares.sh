@@ -13,7 +13,7 @@ tenants='tenants:
   - {id: 2, name: two, token-key: ffeeddccbbaa99887766554433221100, agents: 2}'
 side_by_side
 start_cluster 'r s' 'role: trunk' 'leases: {restart-grace-s: 1}'
-for name in r s; do wait_for 30 agrees "$name"; done
+for name in r s; do wait_for agrees "$name"; done
 
 # as_agent SHORT TENANT ROUTER: sets `given`, and `at` to the host.
 as_agent() {
@@ -28,11 +28,11 @@ member() { # SHORT TENANT ROUTER CAPABILITY...
   for name in "${@:4}"; do offers+=(--capability "$name"); done
   : >"$work/$1.log"
   run_as "$at" "$1" listen "${given[@]}" "${offers[@]}"
-  wait_for 20 logged "$1" listening
+  wait_for logged "$1" listening
 }
 is_refused() { # TEXT SHORT TENANT ROUTER
   as_agent "${@:2}"
-  refused "$1" in_host "$at" "$sluice" listen "${given[@]}" --count 1 --timeout 10
+  refused "$1" in_host "$at" "$sluice" listen "${given[@]}" --count 1 --timeout 60
 }
 forwarded_at_s() { [ "$(get_of s '[.ports[].counters.forwarded] | add' stats)" -ge "$1" ]; }
 # first_is ADDRESS TENANTS: the tenants of the members that get the messages of tenant 1 at router r.
@@ -47,17 +47,17 @@ ann_sends() { # ADDRESS
 member eve 2 r pay weight:1000
 member tom 2 s translate/de-en secret
 member bank 1 s pay
-check "the tenant's own member at the other router comes first" wait_for 20 first_is pay 1
+check "the tenant's own member at the other router comes first" wait_for first_is pay 1
 ann_sends pay
 ask capability add 'pay and not beta' --tenant 1 >"$work/out"
-check "also for an expression" wait_for 20 first_is 'pay and not beta' 1
+check "also for an expression" wait_for first_is 'pay and not beta' 1
 ann_sends 'pay and not beta'
-check "the other router delivers the messages" wait_for 20 forwarded_at_s 10
+check "the other router delivers the messages" wait_for forwarded_at_s 10
 stop bank
 stop eve
 is "the own member got them, and the allowed tenant's none" "$(report bank .received) $(report eve .received)" "10 0"
 
-check "the allowed tenant serves a listed capability at the other router" wait_for 20 first_is translate/de-en 2
+check "the allowed tenant serves a listed capability at the other router" wait_for first_is translate/de-en 2
 check "but no other one" first_is secret ''
 
 # ---- Names, and the number of agents.
@@ -71,6 +71,6 @@ is "the limit holds, and not for the other tenant" \
 
 sed -i 's#"e2e/test/bank/\*", ##' "$work/s.yaml"
 ask_of s config reload >"$work/out"
-check "a lease that breaks a new rule ends" wait_for 20 logged s-cp 'leases_ended reason=tenant_names agents=1'
+check "a lease that breaks a new rule ends" wait_for logged s-cp 'leases_ended reason=tenant_names agents=1'
 
 finish

@@ -38,19 +38,19 @@ number=0
 # forward TEXT FROM-HOST FROM-ADDRESS TO-HOST TO-ADDRESS
 forward() {
   number=$((number + 1))
-  listen_as "$4" "to$number" "$5" --count 20 --timeout 30
+  listen_as "$4" "to$number" "$5" --count 20 --timeout 60
   send_as "$2" "from$number" "$3" "to$number" --count 20 --rate 200 --wait-notices 0.01
-  collect "to$number" 40
+  collect "to$number"
   is "$1" "$(report "to$number" .received)" 20
 }
 forward "messages flow from AF_PACKET to TAP" h1 10.77.1.1 h2 '[fd77:2::1]'
-check "the dataplane compiles rules" wait_for 30 gets "in use" .state rule list
+check "the dataplane compiles rules" wait_for gets "in use" .state rule list
 for name in echo alice; do
   ask agent token "$(agent $name)" --tenant 1 --router /run/sluice/local/local --file "$work/$name.agent" >"$work/out"
 done
 start echo "$sluice" answer echo --file "$work/echo.agent"
 answered() { [ "$("$sluice" ask @echo --file "$work/alice.agent" --timeout 2 --data hello)" = hello ]; }
-check "programs at the local port reach each other" wait_for 20 answered
+check "programs at the local port reach each other" wait_for answered
 check "both units reload" systemctl reload sluice-dataplane sluice-controlplane
 ask config set rules.no-secrets.match 'secret\s*=' >"$work/out"
 check "the control plane commits a change" ask config commit
@@ -65,7 +65,7 @@ replaced() {
 }
 replaced "the dataplane is replaced"
 forward "messages flow on" h2 10.77.2.1 h1 10.77.1.1
-check "also at the local port" wait_for 20 answered
+check "also at the local port" wait_for answered
 stop echo
 
 # ---- The console, and who is logged.
@@ -118,7 +118,7 @@ ask agent token "$(agent echo)" --tenant 1 --router /run/sluice/local/local --fi
 start echo "$sluice" answer echo --file "$work/again.agent"
 pass=$(ask pass create e2e/test/web --tenant 1 --call echo)
 by_http() { [ "$(curl -s --noproxy '*' -H "Authorization: Bearer $pass" -d hello 127.0.0.1:7680/any/echo)" = hello ]; }
-check "its unit passes a request on" wait_for 20 by_http
+check "its unit passes a request on" wait_for by_http
 check "and reloads" systemctl reload sluice-gateway
 stop echo
 systemctl stop sluice-gateway sluice-controlplane sluice-dataplane

@@ -42,7 +42,7 @@ for tenant in clear sealed; do
   start $tenant-tools "${bridge[@]}" "$work/$tenant-tools.agent" --mcp tools -- \
     env "SPANS=$SPANS" PROGRAM=server "${node[@]}" "$work/server.mjs"
 done
-wait_for 60 agrees r
+wait_for agrees r
 
 # has_chain TRACE NAME...: the trace has just these spans, each under the one before.
 has_chain() {
@@ -69,25 +69,25 @@ awk -v work="$work" '/^```/ {file = ""} /^(#|\/\/) [a-z]+\.(py|mjs)$/ {file = wo
   "$source_root/config/manual/tracing.md"
 export SLUICE_PASS=${pass_of[clear]} SLUICE_ROUTERS=/run/r/local/local SLUICE_URL=${url_of[plain]/http/ws}
 start translate /usr/bin/python3 "$work/translate.py"
-wait_for 60 gets 1 '.members | length' agent resolve translate
+wait_for gets 1 '.members | length' agent resolve translate
 "${node[@]}" "$work/ask.mjs" >"$work/asked"
-wait_for 20 logged translate '"name": "process translate"'
+wait_for logged translate '"name": "process translate"'
 printed() { sed -n "s/^  $1: '\(.*\)',$/0x\1/p" "$work/asked"; }
 wanted="$(printed traceId) $(printed id)"
 has_printed() {
   jq -ers --arg wanted "$wanted" '[.[1].context.trace_id + " " + .[1].parent_id, .[0].parent_id, .[0].name] ==
     [$wanted, .[1].context.span_id, "look up"]' "$work/translate.log"
 }
-check "the example of the manual prints three spans, each under the one before" wait_for 20 has_printed
+check "the example of the manual prints three spans, each under the one before" wait_for has_printed
 
 while read -r through tenant form trace reply; do
   [ "$form" = whole ] && text=ab$tenant || text="a|b|$tenant"
   [ "$through" = plain ] && own=() || own=('gateway: forward front')
   is "$through gateway, $tenant, $form: the reply" "$reply" "$text"
-  check "and the trace" wait_for 30 has_chain "$trace" 'client: job' 'client: send front' "${own[@]}" \
+  check "and the trace" wait_for has_chain "$trace" 'client: job' 'client: send front' "${own[@]}" \
     'front: process front' 'front: send back' 'back: process back' 'back: send mcp/tools' 'server: tools/call who'
 done <"$work/calls"
 root=00f067aa0ba902b7
 check "the header of an MCP client reaches the server" \
-  wait_for 30 has_chain $by_mcp 'gateway: tools/call who' 'server: tools/call who'
+  wait_for has_chain $by_mcp 'gateway: tools/call who' 'server: tools/call who'
 finish

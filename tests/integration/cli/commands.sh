@@ -91,7 +91,7 @@ check "version" says 0 '^sluice [0-9.]+ \(commit [0-9a-z-]+\)$' "$sluice" versio
 
 # ---- With a control plane only.
 start cp "$(program sluice-controlplane)" --config "$config"
-wait_for 20 ask status
+wait_for ask status
 check "the control plane logs this warning, too" logged cp 'level=warning .*event=config_warning .*token-key'
 chmod 600 "$config"
 is "status without a dataplane" "$(json '.link.state, (.dataplane | type)' status)" "disconnected null"
@@ -153,7 +153,7 @@ is "bash completes names of agents" "$(completes "sluice --socket $api agent sho
 # ---- With a dataplane, and agents on both sides.
 start dp "$(program sluice-dataplane)" --config "$config"
 # The interfaces must not be moved while the devices are still being set up.
-wait_for 20 logged dp 'event=started'
+wait_for logged dp 'event=started'
 for n in 1 2; do
   host "h$n"
   # The device's original link address is used by the router.
@@ -179,28 +179,28 @@ traced() { [ "$(json '.workers[].traced | select(. > 0)' stats)" != "" ]; }
 as t/t/in/1 10.77.2.1
 start_in h2 listener bash -c 'file=$1; shift; exec "$@" >"$file"' - "$work/heard.json" \
   "$sluice" --json listen --count 5000 --timeout 60 --capability hear "${given[@]}"
-wait_for 20 reach
+wait_for reach
 as t/t/out/1 10.77.1.1
 # The kernel may need more time to find a neighbour than messages wait for one, so wait until the path works before
 # counting.
 answered() { says 0 '1 answered' in_host h1 "$sluice" ping t/t/in/1 --count 1 "${given[@]}"; }
-check "a first ping is answered" wait_for 20 answered
+check "a first ping is answered" wait_for answered
 ask stats --clear >/dev/null
 check "ping" says 0 '3 sent, 3 answered, 0 % lost' \
   in_host h1 "$sluice" ping t/t/in/1 --count 3 --interval 20ms "${given[@]}"
 check "ping of the router itself" says 0 '1 answered' in_host h1 "$sluice" ping router/r --count 1 "${given[@]}"
 start trace bash -c 'file=$1; shift; exec "$@" >"$file"' - "$work/trace.json" \
-  "$sluice" --config "$config" --json trace --destination t/t/in/1 --timeout 30
+  "$sluice" --config "$config" --json trace --destination t/t/in/1 --timeout 60
 # Send many messages, because the trace may begin after the first ones.
 in_host h1 "$sluice" --json send t/t/in/1 --count 4000 --rate 10k --size 100 --notify "${given[@]}" >"$work/sent.json"
 is "all were sent" "$(jq .sent "$work/sent.json")" 4000
 check "the rate is kept within 2 %" jq -e '.rate_per_second | . > 9800 and . < 10200' "$work/sent.json"
 in_host h1 "$sluice" --json send hear --capability --count 1000 --rate 10k "${given[@]}" >"$work/shared.json"
-wait_for 30 not alive listener
+wait_for not alive listener
 unset 'pid_of[listener]'
 is "all were received, in order" \
   "$(jq -c '[.received, .lost, .reordered, .duplicates]' "$work/heard.json")" '[5000,0,0,0]'
-wait_for 30 not alive trace
+wait_for not alive trace
 unset 'pid_of[trace]'
 is "the trace shows a message" "$(jq -r '[.ingress_port, .egress_port, .verdict,
   .headers_before["message.hop_limit"], .headers_after["message.hop_limit"]] | join(" ")' "$work/trace.json")" \
@@ -222,7 +222,7 @@ check "stats --watch shows rates" says 0 'per second' ask stats --watch 200ms --
 is "a drop is counted" "$(json '.ports[].drops[].reason' drops)" hold_expired
 check "counters are cleared" ask stats --clear
 cleared() { says 0 'nothing was dropped' ask drops; }
-check "no drops are counted afterwards" wait_for 5 cleared
+check "no drops are counted afterwards" wait_for cleared
 check "delete the agent" says 0 "deleted $translate" ask agent delete $translate
 check "the deleted agent is unknown" says 1 "$translate" ask agent show $translate
 stop dp

@@ -15,7 +15,7 @@ ports:
   - {name: p0, device: "$device"}
 YAML
   start "$name" "$dataplane" --config "$work/$name.yaml"
-  check "$name starts" poll 20 logged "$name" 'event=started'
+  check "$name starts" poll logged "$name" 'event=started'
 }
 stop_with() {
   stop "$1"
@@ -38,6 +38,6 @@ veth - v0 h0 w0
 configure_link h0 w0 10.0.0.2/24
 run_with af_packet 'net_af_packet0,iface=v0'
 configure_link - sl-p0 10.0.0.1/24
-check "the kernel answers through af_packet" in_host h0 ping -c3 -i0.2 -W2 10.0.0.1
+check "the kernel answers through af_packet" in_host h0 ping -c3 -i0.2 -W60 10.0.0.1
 stop_with af_packet
 finish

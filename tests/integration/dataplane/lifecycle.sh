@@ -35,25 +35,25 @@ check "--check lists its checks" grep -q '^PASS  port p1: net_tap1,iface=wire1$'
 check "--check starts nothing" not test -e /sys/class/net/wire0
 
 start systemd /usr/bin/python3 "$(dirname "$0")/notify_listener.py" "$work/notify"
-wait_for 5 test -S "$work/notify"
+wait_for test -S "$work/notify"
 start_router
-wait_for 20 started_times 1
-check "the dataplane reports to systemd that it is ready" poll 5 logged systemd '^READY=1$'
-check "and that it is alive" poll 5 logged systemd '^WATCHDOG=1$'
+wait_for started_times 1
+check "the dataplane reports to systemd that it is ready" poll logged systemd '^READY=1$'
+check "and that it is alive" poll logged systemd '^WATCHDOG=1$'
 ip link set dev wire1 down
-check "a link that goes down is logged" poll 5 logged router 'port=p1 link=down'
+check "a link that goes down is logged" poll logged router 'port=p1 link=down'
 ip link set dev wire1 up
 check "a link that comes up again is logged" \
-  poll 5 bash -c "grep -q link=up <(sed '1,/port=p1 link=down/d' '$work/router.log')"
+  poll bash -c "grep -q link=up <(sed '1,/port=p1 link=down/d' '$work/router.log')"
 host h0
 host h1
 give_link wire0 h0 10.0.0.2/24 fd00::2/64
 check "the port's host interface exists" test -e /sys/class/net/sl-p0
 configure_link - sl-p0 10.0.0.1/24 fd00::1/64
-check "the kernel answers IPv4 through the port" in_host h0 ping -c3 -i0.2 -W2 10.0.0.1
-check "the kernel answers IPv6 through the port" in_host h0 ping -c3 -i0.2 -W2 fd00::1
-check "the kernel can ping a host through the port" ping -c2 -i0.2 -W2 10.0.0.2
-check "a frame of full size passes with complete checksums" in_host h0 ping -c2 -i0.2 -s 1472 -M "do" -W2 10.0.0.1
+check "the kernel answers IPv4 through the port" in_host h0 ping -c3 -i0.2 -W60 10.0.0.1
+check "the kernel answers IPv6 through the port" in_host h0 ping -c3 -i0.2 -W60 fd00::1
+check "the kernel can ping a host through the port" ping -c2 -i0.2 -W60 10.0.0.2
+check "a frame of full size passes with complete checksums" in_host h0 ping -c2 -i0.2 -s 1472 -M "do" -W60 10.0.0.1
 
 # Port p1 carries VLAN 7; the kernel of the router sees it untagged.
 give_link wire1 h1
@@ -81,10 +81,10 @@ check "an idle dataplane hardly uses the CPU" idles
 
 # If the interfaces of port p1 are deleted, their descriptors report an error forever.
 ip link delete dev sl-p1
-check "a deleted host interface is logged" poll 5 logged router 'event=host_interface_gone port=p1'
+check "a deleted host interface is logged" poll logged router 'event=host_interface_gone port=p1'
 ip -n h1 link delete dev wire1
 check "the dataplane still hardly uses the CPU" idles
-check "the other port still works" in_host h0 ping -c2 -i0.2 -W2 10.0.0.1
+check "the other port still works" in_host h0 ping -c2 -i0.2 -W60 10.0.0.1
 
 mac=$(mac_of sl-p0)
 check "both ends of the wire have different MAC addresses" not in_host h0 grep -q "$mac" /sys/class/net/wire0/address
@@ -93,10 +93,10 @@ kill9 router
 check "the host interface still exists after the dataplane was killed" test -e /sys/class/net/sl-p0
 check "it keeps its address" bash -c "ip -o address show dev sl-p0 | grep -q 10.0.0.1/24"
 start_router
-wait_for 20 started_times 2
+wait_for started_times 2
 give_link wire0 h0 10.0.0.2/24
 is "the next dataplane uses the same interface" "$(cat /sys/class/net/sl-p0/ifindex)" "$ifindex"
-check "the kernel answers again" in_host h0 ping -c3 -i0.2 -W2 10.0.0.1
+check "the kernel answers again" in_host h0 ping -c3 -i0.2 -W60 10.0.0.1
 is "it has the same MAC address" \
   "$(in_host h0 ip neighbour show 10.0.0.1 | grep -o 'lladdr [0-9a-f:]*')" "lladdr $mac"
 

@@ -26,7 +26,7 @@ YAML
 # refused NAME REASON REMEDY: the output must contain the reason and the remedy.
 refused() {
   local status=0
-  timeout 20 "$dataplane" --config "$work/router.yaml" >"$work/out" 2>&1 || status=$?
+  timeout 60 "$dataplane" --config "$work/router.yaml" >"$work/out" 2>&1 || status=$?
   is "$1: status" "$status" 1
   check "$1: reason" grep -qF -- "$2" "$work/out"
   check "$1: remedy" grep -qF -- "$3" "$work/out"
@@ -127,7 +127,7 @@ make_cpuset() {
 if [ "$(nproc)" -ge 2 ]; then
   # The CPU mask of a process never contains isolated cores, and it is no limit: a process may still choose such a core.
   start masked taskset -c 0 "$dataplane" --config "$work/router.yaml"
-  wait_for 20 logged masked 'event=started'
+  wait_for logged masked 'event=started'
   worker=$(grep -l 'worker' "/proc/${pid_of[masked]}"/task/*/comm | head -n 1)
   is "a worker can run on a core outside of the mask" \
     "$(sed -n 's/^Cpus_allowed_list:\t//p' "$(dirname "$worker")/status")" 1

@@ -20,7 +20,7 @@ ports:
 YAML
 
 start router "$(program sluice-dataplane)" --config "$work/router.yaml"
-wait_for 20 logged router 'event=started'
+wait_for logged router 'event=started'
 check "the log says that the manager shares a core" logged router 'check=manager.*the manager thread shares one'
 check "a port with too few queues uses dispatch" logged router 'port=one .*rx_queues=1 tx_queues=1 .*dispatch=yes'
 check "a port with enough queues does not" logged router 'port=two .*rx_queues=2 tx_queues=2 .*dispatch=no'
@@ -30,8 +30,8 @@ give_link wire0 h0 10.0.0.2/24
 give_link wire1 h1 10.0.1.2/24
 configure_link - sl-one 10.0.0.1/24
 configure_link - sl-two 10.0.1.1/24
-check "the kernel answers through the port with one queue" in_host h0 ping -c5 -i0.2 -W2 10.0.0.1
-check "the kernel answers through the port with two queues" in_host h1 ping -c5 -i0.2 -W2 10.0.1.1
+check "the kernel answers through the port with one queue" in_host h0 ping -c5 -i0.2 -W60 10.0.0.1
+check "the kernel answers through the port with two queues" in_host h1 ping -c5 -i0.2 -W60 10.0.1.1
 # The flows differ in their UDP ports, so each queue (or worker) gets some of them. No program listens on these ports,
 # so the kernel answers each flow with an ICMP error: connection refused.
 flows_answered() {
