@@ -69,6 +69,12 @@ RULES = [
 RULES = [(rule, re.compile(where), re.compile(but), re.compile(what), why) for rule, where, but, what, why in RULES]
 UNFINISHED = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b")
 ALLOW = re.compile(r"lint: allow ([a-z-]+): \S")
+# The rule 'limit': what must succeed in a scenario gets the 60 s of tests/support/netns.sh.
+SCENARIO = re.compile(r"tests/(e2e|interop|integration|support)/.*\.sh$")
+WAIT_LIMIT = re.compile(r"\b(wait_for|poll|collect \S+|stop \S+ [A-Z][A-Z0-9]+) \d+(?![\d>])")
+COMMAND_LIMIT = re.compile(r"((?<![\w?&])timeout[ =]|\bping\b[^|;]* -[wW] ?|\bcurl\b[^|;]* (-m|--max-time) )([\d.]+)")
+# One try of a poll, or a command that need not succeed. The text of a check is removed first.
+MAY_FAIL = re.compile(r"\b(wait_for|poll|not|refused|refuses) |\|\| true")
 CPP = (".cpp", ".hpp")
 TEXT = (".cpp", ".hpp", ".py", ".sh", ".build", ".txt", ".yaml", ".yml", ".proto", ".md", ".service", ".json",
         ".js", ".mjs", ".ts", ".css", ".html")
@@ -89,7 +95,8 @@ def code_of(text):
 
 
 def excused(lines, index, rule):
-    for line in (lines[index], lines[index - 1] if index > 0 and lines[index - 1].lstrip().startswith("//") else ""):
+    before = lines[index - 1].lstrip() if index > 0 else ""
+    for line in (lines[index], before if before.startswith(("//", "# ")) else ""):
         match = ALLOW.search(line)
         if match and match.group(1) == rule:
             return True
@@ -107,6 +114,22 @@ def check_cpp(name, text):
             yield 1, "header: no #pragma once"
         if not (lines[0].startswith("//") and len(lines) > 1 and lines[1].startswith("//")):
             yield 1, "header: must open with two to eight lines on what it is for, who may call it, what it promises"
+
+
+def check_scenario(text):
+    lines = text.split("\n")
+    first = 0  # of a command with continuation lines
+    for index, line in enumerate(lines):
+        if line.endswith("\\"):
+            continue
+        command = " ".join(part for part in lines[first:index + 1] if not part.lstrip().startswith("#"))
+        found = [match.group(0) for match in WAIT_LIMIT.finditer(command)]
+        if not MAY_FAIL.search(re.sub(r'check "[^"]*"', "", command)):
+            found += [match.group(0) for match in COMMAND_LIMIT.finditer(command) if float(match.group(3)) < 60]
+        if found and not excused(lines, first, "limit"):
+            yield first + 1, (f"limit: '{found[0]}': give waits no limit and commands 60 s; "
+                              "if the limit is the subject, add '# lint: allow limit: REASON'")
+        first = index + 1
 
 
 def check_text(name, text):
@@ -136,6 +159,8 @@ def check(name, text):
         yield from check_text(name, text)
     if name.endswith(CPP):
         yield from check_cpp(name, text)
+    if SCENARIO.match(name):
+        yield from check_scenario(text)
 
 
 def check_file(name):
@@ -189,6 +214,18 @@ CASES = [
     ("dataplane/io/a.cpp", "int x;", "form"),
     ("dataplane/io/a.cpp", "//" + "x" * 99 + "\n", "length"),
     ("dataplane/io/a.cpp", "int x;\n" * 601, "length"),
+    ("tests/e2e/a.sh", 'check "up" wait_for 5 is_up\n', "limit"),
+    ("tests/interop/a.sh", "poll 90 is_up\n", "limit"),
+    ("tests/e2e/a.sh", "collect bob 20\n", "limit"),
+    ("tests/e2e/a.sh", "stop bob TERM 8\n", "limit"),
+    ("tests/e2e/a.sh", 'check "is not down" ping -c1 -W2 h\n', "limit"),
+    ("tests/e2e/a.sh", "curl -s \\\n  -m 5 url\n", "limit"),
+    ("tests/e2e/a.sh", "sluice ask --timeout 0.5\n", "limit"),
+    ("tests/e2e/a.sh", "wait_for is_up 5\nstop bob INT 2>log\nsluice ask --timeout 60\n# poll 5\n", None),
+    ("tests/e2e/a.sh", "wait_for ping -W 1 h\nping -W 1 h || true\n", None),
+    ("tests/e2e/a.sh", '# lint: allow limit: before the lease ends\ncheck "gone" \\\n  wait_for 5 is_gone\n', None),
+    ("tests/e2e/a.sh", "# lint: allow limit\nwait_for 5 is_gone\n", "limit"),
+    ("perf/e2e/a.sh", "wait_for 5 is_up\n", None),
 ]
 
 

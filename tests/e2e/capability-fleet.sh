@@ -6,7 +6,8 @@
 # shellcheck source=tests/e2e/cluster.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/cluster.sh"
 
-start_cluster 'r s t'
+side_by_side
+start_cluster 'r s t' 'role: trunk' "$long_leases"
 
 member_at() { # SHORT ROUTER CAPABILITY
   local number

@@ -34,7 +34,7 @@ side_by_side() {
 # configuration in place of $short_times.
 start_cluster() {
   local name number=0 keys=${2:-role: trunk}
-  local sections=${3-$short_times}
+  local sections=${3-$short_times} probes=${dead_after_ms:+, dead-after-ms: $dead_after_ms}
   needs tun
   read -ra routers <<<"$1"
   host switch
@@ -58,7 +58,7 @@ ports:
 $(port "$number")
 $more_ports
   - {name: core, device: "net_af_packet0,iface=core-$name", $keys, addresses: [192.0.2.$number/24]}
-cluster: {bind: 0.0.0.0, join: [192.0.2.1], profile: local${dead_after_ms:+, dead-after-ms: $dead_after_ms}$cluster_keys}
+cluster: {bind: 0.0.0.0, join: [192.0.2.1], profile: local$probes$cluster_keys}
 $sections
 $tenants
 YAML

@@ -70,7 +70,7 @@ sys.exit(got != sys.argv[3] or sum(grown.values()) != dropped)' "$2" "$now" "$1"
 
 # expect CASE WANTED-COUNTER NOTICE [OPTION...]: with NOTICE none, waits briefly to check that none arrives.
 expect_with() {
-  local how=$1 case=$2 wanted=$3 notice=$4 before wait=(--wait 10 --expect "$count")
+  local how=$1 case=$2 wanted=$3 notice=$4 before wait=(--wait 60 --expect "$count")
   shift 4
   [ "$notice" != none ] || wait=(--wait 0.05)
   before=$(counters)
@@ -141,7 +141,7 @@ expect6 spoofed-source "source_denied=$n" source_denied
 throw --case spoofed-port --wait 0.5 --expect "$n"
 is "the agent gets no notice for a message from a spoofed UDP port" "$told" "notices none"
 count=6
-throw --case good --wait 10 --expect 6 --destination 00000000-0000-8000-8000-00000000abcd
+throw --case good --wait 60 --expect 6 --destination 00000000-0000-8000-8000-00000000abcd
 is "notices for excess messages come at once, for held ones later" "$told" "notices congested=2 unknown_destination=4"
 is "the excess messages are counted as hold_full" "$(dropped hold_full)" 2
 

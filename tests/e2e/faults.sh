@@ -98,7 +98,7 @@ forwards() { [ "$(counted forwarded)" -gt 100 ]; }
 check "messages are forwarded again without intervention" wait_for forwards
 flow=$((($(date +%s%N) - before) / 1000000))
 note "dataplane killed: noticed after $noticed ms, programmed again after $ready ms, messages flow after $flow ms"
-check "the agent answers a ping" ping_as h1 erin 10.77.1.1 carol --count 5
+check "the agent answers a ping" ping_as h1 erin 10.77.1.1 carol --count 5 --timeout 60
 is "bob still has the same id" "$(get .id agent show "$(agent bob)")" "$bob_id"
 enough() { [ "$(counted forwarded)" -gt 700 ]; }
 wait_for enough

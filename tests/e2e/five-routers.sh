@@ -5,7 +5,7 @@
 . "$(dirname "$0")/cluster.sh"
 
 side_by_side
-start_cluster 'r s t u v'
+start_cluster 'r s t u v' 'role: trunk' "$long_leases"
 for name in "${routers[@]}"; do check "router $name finds the others" wait_for agrees "$name"; done
 
 # ---- Everybody sends to all members of a capability. The first agent only listens, the second only sends.

@@ -5,7 +5,8 @@
 # shellcheck source=tests/e2e/cluster.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/cluster.sh"
 
-start_cluster 'r s t'
+side_by_side
+start_cluster 'r s t' 'role: trunk' "$long_leases"
 for name in r s t; do check "router $name finds the others" wait_for agrees "$name"; done
 
 # ---- An agent registers at one router; all others deliver to it at once.
@@ -15,7 +16,7 @@ send_at h2 bob 10.77.2.1 s tom --count 100 --wait-notices 0.2
 stop tom
 is "messages from both other routers arrive" "$(report tom '"\(.received) \(.lost)"')" "200 0"
 is "the senders get no notices" "$(report ann '.notices | length') $(report bob '.notices | length')" "0 0"
-send_at h1 ann 10.77.1.1 r tom --count 5 --wait-notices 1
+send_at h1 ann 10.77.1.1 r tom --count 5 --wait-notices 60
 is "an agent that has gone is unknown everywhere" "$(report ann '.notices["unknown destination"]')" 5
 
 # ---- An agent moves to another router, without a word to the first.

@@ -73,7 +73,7 @@ listen_as h1 erin 10.77.1.1 --count 10 --timeout 60
 mac=$(cat /sys/class/net/sl-p3/address)
 start_in h3 tagged /usr/bin/python3 "$wire_tool" talk wire3 --vlan 7 --router-mac "$mac" \
   --from 10.77.3.2:7700 --to 10.77.3.1:7600 --source "$(get .id agent show "$(agent tagged)")" \
-  --destination "$(get .id agent show "$(agent erin)")" --count 10 --wait 20
+  --destination "$(get .id agent show "$(agent erin)")" --count 10 --wait 60
 wait_for logged tagged ready
 send_as h1 frank 10.77.1.1 tagged --count 10 --rate 100
 collect tagged

@@ -23,6 +23,7 @@ start_controlplane r
 has_link_address() { ip -6 address show dev "$1" scope link -tentative | grep -q fe80; }
 for one in port1 sl-p1; do check "$one has its link-local address" wait_for has_link_address "$one"; done
 
+# lint: allow limit: one try of a poll
 answered_once() { in_host h1 ping -q -c 4 -i 0.05 -W 1 "$1" | tee "$work/out" | grep -q ' 4 received, 0%'; }
 filtered() { tc filter show dev port1 ingress | grep -q bytecode; }
 check "the kernel filters the interface" wait_for filtered

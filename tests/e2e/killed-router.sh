@@ -20,6 +20,7 @@ listen_to_t() {
 listen_to_t
 reaches() {
   options ann 10.77.1.1 1 r
+  # lint: allow limit: one try of a poll
   in_host h1 "$sluice" ping "$(agent tom)" "${given[@]}" --count 1 --timeout 0.3
 }
 check "router r reaches an agent of router t" wait_for reaches

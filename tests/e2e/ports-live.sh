@@ -25,7 +25,7 @@ listen_as h3 carol 10.77.3.1 --count 1000 --timeout 60
 send_as h2 dave 10.77.2.1 carol --count 1000 --rate 5000
 collect carol
 is "messages reach agents behind it" "$(report carol .received)" 1000
-send_as h3 erin 10.77.3.1 nobody --count 3 --wait-notices 0.7
+send_as h3 erin 10.77.3.1 nobody --count 3 --wait-notices 60
 is "and come from there" "$(report erin '.notices | add')" 3
 
 # ---- Changes.

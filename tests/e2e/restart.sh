@@ -60,7 +60,7 @@ start_dataplane r
 plug 1
 plug 2
 start_controlplane r
-check "after a power cut the agents are reached at once" ping_as h1 erin 10.77.1.1 bob --count 3
+check "after a power cut the agents are reached at once" ping_as h1 erin 10.77.1.1 bob --count 3 --timeout 60
 note "power cut: answers after $((($(date +%s%N) - before) / 1000000)) ms, with both processes started anew"
 is "the agents did not register again" "$(get .registry.registrations status)" 1
 stop bob

@@ -55,6 +55,7 @@ check "the error contains the reason" grep -qiE 'space|full' "$work/said"
 is "the refused agent is not listed" "$(get "[.agents[]? | select(.name == \"$(agent late)\")] | length" agent list)" 0
 status=0
 options carol 10.77.1.1
+# lint: allow limit: it must be refused
 in_host h1 timeout 60 "$sluice" listen "${given[@]}" --timeout 1 >"$work/said" 2>&1 || status=$?
 is "an agent cannot register" "$status" 1
 check "the agent gets the reason" grep -qE 'currently cannot save changes' "$work/said"

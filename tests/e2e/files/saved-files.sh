@@ -44,6 +44,7 @@ check "a number with a comma and an exponent gets a note" says '^1 value is a nu
 # ---- An agent's file.
 mkdir own
 ask agent token a/b/c/4 --tenant 1 --router /run/r/local/local --file plain.agent >/dev/null
+# lint: allow limit: nobody answers
 asks() { "$sluice" ask a/b/c/nobody --file "$1" --data x --timeout 0.1; }
 { sed 's/$/  # ours/' plain.agent; echo 'payload-keys: keys'; } | as_windows >own/agent
 printf '1: %064d  # old\n1: %064d\n' 1 2 | as_old_mac >own/keys

@@ -68,5 +68,6 @@ both_ways() {
   is "and ends with its last handler" "$exit_status" 0
   collect late
   check "whose reply arrives" logged late released
-  check "its agent is gone" before_expiry gets 0 "[.agents[] | select(.name | contains(\"/$name/\"))] | length" agent list
+  check "its agent is gone" \
+    before_expiry gets 0 "[.agents[] | select(.name | contains(\"/$name/\"))] | length" agent list
 }

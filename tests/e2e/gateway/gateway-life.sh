@@ -130,9 +130,9 @@ has_left() { ! ask --json agent resolve s/hang | jq -e '.members | length > 0'; 
 check "its agents leave their capabilities" wait_for 20 has_left
 check "and the open call goes on" alive drained
 kill9 drained
-collect s
+collect s 20 # lint: allow limit: before the time for draining is over
 check "a WebSocket without calls is closed with 1001" logged s '^closed 1001'
-collect g
+collect g 20 # lint: allow limit: likewise
 is "then the gateway ends" "$exit_status" 0
 # lint: allow limit: sooner than a lease and its grace could end
 check "and leaves no agent" wait_for 5 gets 0 '[.agents[].name | select(test("/(s|web|new)/"))] | length' agent list

@@ -65,6 +65,7 @@ write_gateway() {
 }
 
 gateway_place() { echo "${place_of[${router_of[$1]:-r}]:--}"; }
+# lint: allow limit: one try of a poll
 is_healthy() { in_host "$(gateway_place "$1")" curl -fsS -m 2 "${url_of[$1]}/healthz"; }
 
 # run_gateway NAME: starts it on the host of its router, also again, and waits until it is attached.

@@ -39,6 +39,7 @@ check "so does the text" grep -qE "iface=m2.* active .* $partner, key" <(ask por
 is "the bond has the address of its first member" "$(mac)" "$(cat /sys/class/net/m1/address)"
 is "and the speed of both" "$(get '.ports[0].speed_mbps' port show up)" 20000
 is "the switch is asked for the fast rate" "$(ovs-appctl lacp/show lag | grep -c 'partner state:.* timeout')" 2
+# lint: allow limit: one try of a poll
 pinged_once() { in_host h2 ping -c 2 -i 0.05 -W 2 "$1" | tee /dev/stderr | grep -q ' 2 received, 0%'; }
 check "the kernel answers over IPv4" wait_for pinged_once 10.77.2.1
 check "and over IPv6" wait_for pinged_once fd77:2::1

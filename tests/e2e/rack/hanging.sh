@@ -72,7 +72,7 @@ wait_for flows
 # ---- The log.
 kill -STOP "${pid_of[reader]}"
 yes | dd of="$work/pipe" bs=2 count=100000 oflag=nonblock 2>"$work/out" || true # fills the pipe
-endure 1 'down active' log_lines_lost ping_as h2 early 10.77.2.1 router/r --count 1
+endure 1 'down active' log_lines_lost ping_as h2 early 10.77.2.1 router/r --count 1 --timeout 60
 kill -CONT "${pid_of[reader]}"
 check "the problem goes" wait_for not has log_lines_lost
 check "the lines have waited" wait_for logged r-dp 'agent_registered .*test/early/'

@@ -44,6 +44,7 @@ is "drivers and queues" "$(get '[.dataplane.ports[] | "\(.driver) \(.rx_queues) 
   "net_e1000_igb 4 false, net_e1000_igb_vf 1 true"
 check "the card's queues wake their workers" guest_logged dp 'port_started port=p1 .*interrupts=yes'
 check "the function's cannot" guest_logged dp 'port_started port=p2 .*interrupts=no'
+# lint: allow limit: one try of a poll
 reached() { in_host "h$1" ping -q -c 1 -W 2 "10.77.$1.1"; }
 check "the router's kernel answers on the card" wait_for reached 1
 check "and on the function, with the VLAN" wait_for reached 2

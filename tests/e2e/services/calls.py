@@ -73,7 +73,7 @@ async def steps(agent, kind, name):
         if kind == "post":
             agent.post("@post", "x")
         elif kind == "all":
-            replies = agent.stream("*echo", "x", timeout=5)
+            replies = agent.stream("*echo", "x", timeout=60)
             assert (await anext(replies)).text == "x"
             await replies.aclose()
         else:
@@ -97,7 +97,7 @@ async def keep(agent, kind, name):
 
 async def once(agent, size):
     data, began = random.randbytes(int(size)), time.monotonic()
-    reply = await agent.request("@echo", data, timeout=15)
+    reply = await agent.request("@echo", data, timeout=60)
     return {"same": bytes(reply) == data, "ms": round((time.monotonic() - began) * 1000)}
 
 
@@ -130,7 +130,7 @@ async def numbered(agent, journal):
 
 async def main(role, file, *arguments):
     roles = {"serve": serve, "keep": keep, "once": once, "numbered": numbered}
-    async with sluice.Agent(file, open_timeout_ms=20000) as agent:
+    async with sluice.Agent(file, open_timeout_ms=60000) as agent:
         print(json.dumps(await roles[role](agent, *arguments)), flush=True)
 
 

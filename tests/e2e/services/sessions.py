@@ -31,7 +31,7 @@ async def ask(agent, to, count):
     """Begins a request every 4 ms, and reports the waits. An error ends the program."""
     async def wait():
         began = time.monotonic()
-        await agent.request(to, "x", timeout=8)
+        await agent.request(to, "x", timeout=60)
         return round((time.monotonic() - began) * 1000)
 
     await wait()

@@ -19,6 +19,7 @@ capabilities: [{address: store, policy: range}, {address: chat, policy: hash}]
 YAML
 start_router r 1 2
 file_for r asker 10.77.1.1
+# lint: allow limit: one try of a poll
 answers() { in_host h1 "$sluice" ask "$(agent "$1")" --file "$work/asker.agent" --timeout 1 --data x; }
 knows() { ask agent show "$(agent "$1")"; }
 

@@ -77,6 +77,7 @@ check "a member gets no token" needs_root agent token "$bank" --tenant 1
 is "which is logged" "$(last)" "user=4242 call=Agents.Token subject=\"agent=$bank tenant=1\" result=refused"
 check "no join token" needs_root cluster join-token
 check "changes no key of the cluster" needs_root cluster keys add
+# lint: allow limit: it must be refused
 check "sees no payloads" needs_root trace --timeout 1
 check "has no backup written" needs_root store backup /run/other
 check "and does not take the key back" needs_root config rollback 1

@@ -33,6 +33,7 @@ if [[ $(ldd "$(program libsluice-agent.so.0)") != *san.so* ]]; then  # Python ca
 with s.Agent() as a, s.Agent(pass_=os.environ.pop("SLUICE_PASS")) as b:
     print(a.request("@echo", "a", 10).text, b.request("@echo", "b", 10).text)')" "a b"
 fi
+# lint: allow limit: how long it listens
 listens() { as_client "$sluice" listen --tenant 1 --router 10.77.1.1 --timeout 0.1 "$@"; }
 check "and with sluice listen" listens --capability client/a --capability weight:2
 
@@ -57,6 +58,7 @@ check "and the program is told" wait_for logged shop "selectors are not in effec
 kill9 shop
 gives_way() {
   as_client "$sluice" selector publish --record <(echo '{"city": "Bern"}') --text x --timeout 0.2 || true
+  # lint: allow limit: how long it listens
   in_host h2 "$sluice" listen --file "$work/shop.agent" --timeout 0.1
 }
 check "an instance whose host reports it gone gives way" before_expiry gives_way

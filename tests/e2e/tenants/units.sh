@@ -49,6 +49,7 @@ for name in echo alice; do
   ask agent token "$(agent $name)" --tenant 1 --router /run/sluice/local/local --file "$work/$name.agent" >"$work/out"
 done
 start echo "$sluice" answer echo --file "$work/echo.agent"
+# lint: allow limit: one try of a poll
 answered() { [ "$("$sluice" ask @echo --file "$work/alice.agent" --timeout 2 --data hello)" = hello ]; }
 check "programs at the local port reach each other" wait_for answered
 check "both units reload" systemctl reload sluice-dataplane sluice-controlplane

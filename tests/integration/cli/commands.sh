@@ -101,7 +101,7 @@ for command in stats drops trace; do
   check "$command without a dataplane reports that" says 1 'dataplane' ask "$command"
 done
 is "port list shows the configured ports" "$(json '.ports[] | .name, .link_up' port list)" "p1 false p2 false"
-check "status --wait ends after its time limit" says 1 'not connected' ask status --wait 200ms
+check "status --wait ends after its time limit" says 1 'not connected' ask status --wait 600ms
 check "add an agent" ask agent add $translate 10.77.1.2:7601 --tenant 1 --capability translate
 check "adding the agent again is refused" says 1 'already exists' ask agent add $translate 10.77.1.2:7601 --tenant 1
 is "the agent is listed" "$(json '.agents[] | .name, .endpoint, .capabilities[0], .tenant' agent list --tenant 1)" \
@@ -160,7 +160,7 @@ for n in 1 2; do
   ip link set dev "wire$n" netns "h$n" address "02:77:00:00:00:0$n" txqueuelen 10000
   configure_link "h$n" "wire$n" "10.77.$n.2/24"
 done
-check "status --wait succeeds when the dataplane is ready" ask status --wait 20
+check "status --wait succeeds when the dataplane is ready" ask status --wait 60
 check "status --strict succeeds, too" ask status --strict
 check "doctor finds nothing wrong with the running router" says 0 '^nothing is wrong' ask doctor
 is "port list" "$(json '.ports[].name' port list)" "p1 p2"
@@ -187,8 +187,9 @@ answered() { says 0 '1 answered' in_host h1 "$sluice" ping t/t/in/1 --count 1 "$
 check "a first ping is answered" wait_for answered
 ask stats --clear >/dev/null
 check "ping" says 0 '3 sent, 3 answered, 0 % lost' \
-  in_host h1 "$sluice" ping t/t/in/1 --count 3 --interval 20ms "${given[@]}"
-check "ping of the router itself" says 0 '1 answered' in_host h1 "$sluice" ping router/r --count 1 "${given[@]}"
+  in_host h1 "$sluice" ping t/t/in/1 --count 3 --interval 20ms --timeout 60 "${given[@]}"
+check "ping of the router itself" says 0 '1 answered' \
+  in_host h1 "$sluice" ping router/r --count 1 --timeout 60 "${given[@]}"
 start trace bash -c 'file=$1; shift; exec "$@" >"$file"' - "$work/trace.json" \
   "$sluice" --config "$config" --json trace --destination t/t/in/1 --timeout 60
 # Send many messages, because the trace may begin after the first ones.
@@ -207,7 +208,7 @@ is "the trace shows a message" "$(jq -r '[.ingress_port, .egress_port, .verdict,
   "p1 p2 forward 16 15"
 check "stats counts the traced message" traced
 status=0
-in_host h1 "$sluice" --json send t/t/nobody/1 --count 3 --wait-notices 3 "${given[@]}" >"$work/undelivered.json" ||
+in_host h1 "$sluice" --json send t/t/nobody/1 --count 3 --wait-notices 60 "${given[@]}" >"$work/undelivered.json" ||
   status=$?
 is "send fails if messages were not delivered" "$status" 1
 is "the notices contain the reason" "$(jq -c .notices "$work/undelivered.json")" '{"unknown destination":3}'
