@@ -20,7 +20,7 @@ in_use() { gets "$1" '.base.entries' status; }
 check "a base segment is built and used" wait_for in_use "$agents"
 few() { [ "$(get .dataplane.tables.routes status)" -lt 100 ]; }
 check "the dataplane's table is nearly empty" wait_for few
-is "no route differs" "$(get '.base.uncovered + .base.deleted' status)" 0
+becomes "no route differs" 0 get '.base.uncovered + .base.deleted' status
 route_of() { get .kind route lookup "base/test/agent/$1"; }
 
 # listen_static N: the N-th agent of the file, on host h2.
@@ -68,7 +68,7 @@ wait_ready r
 note "dataplane killed: programmed again $((($(date +%s%N) - before) / 1000000)) ms after its start, synchronised in \
 $(get '.link.last_sync_ns / 1000000 | floor' status) ms"
 check "the dataplane got only the differences, not every route" test "$(get .link.sequence status)" -lt 500
-is "the base segment is in use" "$(get .base.entries status)" "$agents"
+becomes "the base segment is in use" "$agents" get .base.entries status
 check "messages reach an agent in the base segment after the restart" reached 18
 check "messages still do not reach a deleted agent" gone 4
 

@@ -18,7 +18,7 @@ wait_for grep -q 'process=dataplane event=started' "$log"
 plug 1
 plug 2
 start_controlplane r
-check "both processes log to one file" grep -q 'process=controlplane event=link_ready' "$log"
+check "both processes log to one file" wait_for grep -q 'process=controlplane event=link_ready' "$log"
 is "no line is lost" "$(get .control_plane.logs_lost status)" 0
 
 dd if=/dev/zero of="$work/small/filler" bs=4k 2>"$work/out" || true
@@ -46,7 +46,7 @@ rm "$work/small/filler"
 for i in {1..5}; do send_as h1 "carol$i" 10.77.1.1 nobody --count 1 --lifetime 0.001; done
 check "logging continues when there is space again" wait_for grep -q 'name=e2e/test/carol5/1' "$log"
 check "the control plane logs the number of lost lines" \
-  grep -q 'process=controlplane event=log_lines_lost lines=' "$log"
+  wait_for grep -q 'process=controlplane event=log_lines_lost lines=' "$log"
 kill9 r-cp
 start_controlplane r
 check "the dataplane logs the number of lost lines" \

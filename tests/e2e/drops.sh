@@ -143,7 +143,7 @@ is "the agent gets no notice for a message from a spoofed UDP port" "$told" "not
 count=6
 throw --case good --wait 60 --expect 6 --destination 00000000-0000-8000-8000-00000000abcd
 is "notices for excess messages come at once, for held ones later" "$told" "notices congested=2 unknown_destination=4"
-is "the excess messages are counted as hold_full" "$(dropped hold_full)" 2
+becomes "the excess messages are counted as hold_full" 2 dropped hold_full
 
 # The agent cannot be reached: first because its neighbour is down, then because there is no route.
 ip -n h2 link set dev wire2 down
@@ -168,7 +168,7 @@ note "$(all_drops)"
 ask drops >"$work/out"
 check "it says what came instead of a message" grep -qE '^bad_version on port p1: the last such message' "$work/out"
 check "no buffer is lost" wait_for no_leak "$buffers"
-is "no message is held any more" "$(get .dataplane.tables.held status)" 0
+becomes "no message is held any more" 0 get .dataplane.tables.held status
 stop bob
 is "all valid messages arrived" "$(report bob .received)" $((7 * n))
 stop eve

@@ -24,7 +24,7 @@ in_host h1 /usr/bin/python3 "$wire_tool" bad wire1 --case good --count 5 --wait 
   --source 00000000-0000-8000-8000-000000000001 \
   --destination 00000000-0000-8000-8000-000000000002 >"$work/out"
 start_controlplane r
-is "messages without a control plane are dropped and counted" "$(all_drops)" "no_route_table=5"
+becomes "messages without a control plane are dropped and counted" "no_route_table=5" all_drops
 buffers=$(mbufs_free)
 
 # ---- The control plane is killed under load.
@@ -108,5 +108,5 @@ stop bob
 check "bob receives messages again" test "$(report bob .received)" -gt 500
 stop carol
 wait_for accounted
-is "every message since the restart is accounted for" "$(unaccounted_of r)" 0
+becomes "every message since the restart is accounted for" 0 unaccounted_of r
 finish

@@ -62,7 +62,7 @@ stop carol
 is "all members got each group message, and one member each of the others" \
   "$(jq -s 'map(.received) | add' "$work/bob.json" "$work/carol.json")" 300
 check "both members got some of the others" jq -se 'all(.received > 100)' "$work/bob.json" "$work/carol.json"
-is "copies are counted" "$(counted 'replicated')" 100
+becomes "copies are counted" 100 counted 'replicated'
 check "unregistered agents are not listed any more" before_expiry gets 0 '.agents | length' agent list
 
 # The kernel may not support VLANs, so a program on host h3 sends and receives the tagged frames itself.

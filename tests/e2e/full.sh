@@ -129,7 +129,7 @@ kill -CONT "${pid_of[r-dp]}"
 wait "$reloading" || true
 check "all commands take effect when the dataplane continues" wait_for in_table $((before + 90000))
 is "no command was refused" "$(get .link.commands_refused status)" 0
-is "no command is waiting any more" "$(get .link.commands_waiting status)" 0
+becomes "no command is waiting any more" 0 get .link.commands_waiting status
 is "messages of the first agent reach the last one" "$(heard 0 89999 "$(agent many89999)")" 10
 
 # ---- The route table is full: it cannot hold all agents and their capabilities.

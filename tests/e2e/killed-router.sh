@@ -50,7 +50,7 @@ check "senders are told that the agent is unreachable" test "$refused" -gt 100
 silent=$((1000 - $(report tom .received) - refused))
 note "the first notice came $((silent * 2)) ms after the last delivered message"
 check "few messages are lost without a notice" test "$silent" -lt 500
-is "every message is accounted for" "$(unaccounted_of r)" 0
+becomes "every message is accounted for" 0 unaccounted_of r
 
 # ---- Back again, then restarted in order.
 forget

@@ -48,17 +48,18 @@ configure_link h2 wire2 fd77:2::2/64
 in_host h2 ping -q -c 1 -w 60 10.77.2.1 >"$work/out"
 # lint: allow limit: before the kernel probes the old address
 check "the router learns the new link address from the host's traffic" wait_for 5 mac_is 10.77.2.2 02:77:00:00:99:02
-check "the new link address is logged once" once r-cp 'event=neighbor_mac_changed.*to=02:77:00:00:99:02.*10.77.2.2'
+check "the new link address is logged once" \
+  wait_for once r-cp 'event=neighbor_mac_changed.*to=02:77:00:00:99:02.*10.77.2.2'
 tell bob 10
 is "messages are sent to the new link address" "$told" "sent 10"
 
 # ---- The host fails and comes back. The wire stays up: the host only stops answering.
 ip -n h2 link set dev wire2 arp off
 check "the router notices that the neighbour is gone" wait_for reach_is bob down
-check "the failed neighbour is logged once" once r-cp 'event=neighbor_failed.*10.77.2.2'
+check "the failed neighbour is logged once" wait_for once r-cp 'event=neighbor_failed.*10.77.2.2'
 wait_s=60 tell bob 5
 is "the sender gets notices" "$told" "sent 5, unreachable=5"
-is "the drops are counted" "$(dropped adjacency_down)" 5
+becomes "the drops are counted" 5 dropped adjacency_down
 ip -n h2 link set dev wire2 arp on
 check "the router notices when the neighbour is back" wait_for reach_is bob up
 tell bob 10
@@ -72,10 +73,10 @@ listen_as h2 carol 10.77.2.1
 moved_before=$(get .registry.moved status)
 kill9 carol
 listen_as h1 carol 10.77.1.1
-now=$(get '"\(.port) \(.moves) \(.reachability)"' agent show "$(agent carol)")
-is "the agent is known at its new host" "$now" "p1 1 up"
+becomes "the agent is known at its new host" "p1 1 up" \
+  get '"\(.port) \(.moves) \(.reachability)"' agent show "$(agent carol)"
 is "the move is counted" "$(get .registry.moved status)" $((moved_before + 1))
-check "the move is logged once" once r-cp "event=agent_moved.*$(agent carol)"
+check "the move is logged once" wait_for once r-cp "event=agent_moved.*$(agent carol)"
 tell carol 10 h2 10.77.2.1
 is "messages are sent to the new host" "$told" "sent 10"
 stop carol
@@ -94,7 +95,7 @@ set_lease 3
 note "forgotten $took ms after its start; lease 2 s, grace 1 s"
 check "not before lease and grace period have ended" test "$took" -ge 3000
 is "the expired lease is counted" "$(get .registry.expired status)" $((expired_before + 1))
-check "the expired lease is logged once" once r-cp "event=lease_expired.*$(agent dave)"
+check "the expired lease is logged once" wait_for once r-cp "event=lease_expired.*$(agent dave)"
 wait_s=60 tell dave 5
 is "the sender to the removed agent gets notices" "$told" "sent 5, unknown destination=5"
 

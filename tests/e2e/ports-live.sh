@@ -33,8 +33,9 @@ configure set ports.p3.mtu 1400
 configure set ports.p3.addresses '[10.77.3.1/24, 10.78.3.1/24]'
 check "a port is changed while it runs" configure commit
 is "the new MTU is in effect" "$(get '.ports[] | select(.name == "p3") | .mtu' port list)" 1400
-is "the host interface has it, too" "$(cat /sys/class/net/sl-p3/mtu)" 1400
-check "the host interface has the new address" wait_for grep -qF '10.78.3.1/24' <(ip address show dev sl-p3)
+becomes "the host interface has it, too" 1400 cat /sys/class/net/sl-p3/mtu
+has_address() { ip address show dev sl-p3 | grep -F "$1"; }
+check "the host interface has the new address" wait_for has_address 10.78.3.1/24
 
 listen_as h3 frank 10.77.3.1 --timeout 60
 configure set ports.p3.addresses '[10.77.3.9/24, 10.78.3.1/24]'
@@ -71,7 +72,7 @@ collect alice
 collect bob
 is "the other ports have lost nothing" "$(report bob .received)" $count
 wait_for accounted
-is "every message is accounted for" "$(unaccounted_of r)" 0
+becomes "every message is accounted for" 0 unaccounted_of r
 
 # ---- The dataplane is down while a port is added; a key that waits for its next start holds up no other.
 stop r-dp

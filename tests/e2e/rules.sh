@@ -53,7 +53,7 @@ matched_are() { [ "$(matched)" = "$1" ]; }
 check "rule list tells how often each rule matched" \
   wait_for matched_are "no-secrets=5 orders=7 to-audit=3 ida-only=2"
 wait_handled h1 10.77.1.1
-is "drops has the reason" "$(all_drops)" "rule=7"
+becomes "drops has the reason" "rule=7" all_drops
 
 # ---- On recorded traffic.
 cat >"$work/new.yaml" <<YAML

@@ -27,7 +27,7 @@ is "agents that have registered fitting selectors" "$(affected)" "bob carol"
 for name in printer foreign; do ask selector add "$(agent $name)" order.items.sku=B-7 >"$work/out"; done
 unreachable() { [ "$(affected)" = "bob carol printer (unreachable)" ]; }
 check "an agent without a host is marked; one of another tenant is not shown" wait_for unreachable
-is "the other tenant has its own" "$(affected 2)" foreign
+becomes "the other tenant has its own" foreign affected 2
 echo '{"order": {"customer": "04711", "city": "zürich"}}' >"$work/other.json"
 is "text stays text, and case counts" "$(affected 1 "$work/other.json")" ""
 echo '{"order": 4711,}' >"$work/damaged.json"

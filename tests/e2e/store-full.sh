@@ -68,7 +68,7 @@ has_renewed() { [ "$(renewed "$1")" -gt "$2" ]; }
 for name in "$(agent bob)" e2e/test/plain/dan; do
   check "known agents are renewed: $name" wait_for has_renewed "$name" "$(renewed "$name")"
 done
-is "the metric shows the failure" "$(metric sluice_store_failing)" 1
+becomes "the metric shows the failure" 1 metric sluice_store_failing
 told() { grep -c "event=$1" "$work/r-cp.log" || true; }
 is_told_once() { [ "$(told store_failed)" = $(($(told store_works) + 1)) ]; }
 check "each failure is logged once" wait_for is_told_once

@@ -45,7 +45,7 @@ nothing_new() {
     bash -c "'$sluice' --socket /run/r/api.sock status | grep -qE 'store +failing for .*$2'"
   check "$1: store status shows it" bash -c \
     "'$sluice' --socket /run/r/api.sock store status | grep -qE 'failing for .*$2'"
-  is "$1: the metric shows it" "$(metric sluice_store_failing)" 1
+  becomes "$1: the metric shows it" 1 metric sluice_store_failing
   check "$1: no agent can be added" refused "$2" ask agent add "$(agent late)" 10.77.1.9:9 --tenant 1
   options dave 10.77.1.1
   check "$1: no agent can register, and it gets the reason" refused 'currently cannot save changes' \

@@ -33,9 +33,9 @@ vsctl add-port br0 s2
 check "a bond is added" \
   reload_with "  - {name: up, members: [$(member 1), $(member 2), $(member 3)], addresses: [10.77.2.1/24]}"
 check "without LACP at the other end, no member is used" wait_for states_are up 'down no-partner no-partner'
-is "the port has no link" "$(get '.ports[0].link_up' port show up)" false
-check "status names the member without a link" finds 'iface=m1 has no link; check the cable of m1'
-check "and those without a partner" finds 'iface=m2 has a link, but receives no LACP frames; turn on LACP'
+becomes "the port has no link" false get '.ports[0].link_up' port show up
+check "status names the member without a link" wait_for finds 'iface=m1 has no link; check the cable of m1'
+check "and those without a partner" wait_for finds 'iface=m2 has a link, but receives no LACP frames; turn on LACP'
 
 vsctl del-port s2
 group br0 lag s1 s2
@@ -45,12 +45,12 @@ add_switch br1
 vsctl add-port br1 s3 lacp=active other_config:lacp-time=fast
 set_cable 1 up
 check "a member at another switch is left out" wait_for states_are up 'active active other-partner'
-check "status says so" finds 'iface=m3 leads to .*, and the bond uses another switch'
-is "so do the metrics" "$(metric sluice_bond_member_usable)" "1 1 0"
+check "status says so" wait_for finds 'iface=m3 leads to .*, and the bond uses another switch'
+becomes "so do the metrics" "1 1 0" metric sluice_bond_member_usable
 check "and the list of ports" grep -q 'lacp, 2 of 3 members' <(ask port list)
 
 check "the bond is removed" reload_with
-is "its metrics are gone" "$(metric sluice_bond_member_usable)" ""
+becomes "its metrics are gone" "" metric sluice_bond_member_usable
 check "its buffers are free again" wait_for no_leak "$free" 600
 
 # ---- Active-backup, with the same devices.
@@ -83,8 +83,8 @@ check "the first one returns as the backup" wait_for states_are up 'standby acti
 sent=$(cat /sys/class/net/m1/statistics/tx_packets)
 ping -c 1 -W 0.1 ff02::1%m1 >"$work/out" 2>&1 || true
 is "the kernel sends nothing from it" "$(cat /sys/class/net/m1/statistics/tx_packets)" "$sent"
-is "the metrics count the failure" "$(metric sluice_bond_member_failures_total)" "1 0"
-is "status finds no problem" "$(get '.problems | length' status)" 0
+becomes "the metrics count the failure" "1 0" metric sluice_bond_member_failures_total
+becomes "status finds no problem" 0 get '.problems | length' status
 
 ask config set ports.up.mtu 1400 >"$work/out"
 check "the MTU changes while the bond runs" ask config commit

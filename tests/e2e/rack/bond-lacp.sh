@@ -37,7 +37,7 @@ partner=$(ovs-appctl lacp/show lag | awk '$1 == "sys_id:" {print $2}')
 is "each member names its partner" "$(members up partner.system)" "$partner $partner"
 check "so does the text" grep -qE "iface=m2.* active .* $partner, key" <(ask port show up)
 is "the bond has the address of its first member" "$(mac)" "$(cat /sys/class/net/m1/address)"
-is "and the speed of both" "$(get '.ports[0].speed_mbps' port show up)" 20000
+becomes "and the speed of both" 20000 get '.ports[0].speed_mbps' port show up
 is "the switch is asked for the fast rate" "$(ovs-appctl lacp/show lag | grep -c 'partner state:.* timeout')" 2
 # lint: allow limit: one try of a poll
 pinged_once() { in_host h2 ping -c 2 -i 0.05 -W 2 "$1" | tee /dev/stderr | grep -q ' 2 received, 0%'; }

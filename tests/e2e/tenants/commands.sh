@@ -28,12 +28,12 @@ bank=$(agent bank)
 member agent list >"$work/out"
 is "a command that only reads is not logged" "$(last)" ""
 token=$(member agent token "$bank" --tenant 1)
-is "a token is" "$(last)" "user=4242 call=Agents.Token subject=\"agent=$bank tenant=1\" result=ok"
+becomes "a token is" "user=4242 call=Agents.Token subject=\"agent=$bank tenant=1\" result=ok" last
 member agent add "$bank" 10.77.2.2:7700 --tenant 1 >"$work/out"
-is "so is a change" "$(last)" \
-  "user=4242 call=Agents.Add subject=\"agent=$bank tenant=1 endpoint=10.77.2.2:7700\" result=ok"
+becomes "so is a change" \
+  "user=4242 call=Agents.Add subject=\"agent=$bank tenant=1 endpoint=10.77.2.2:7700\" result=ok" last
 check "a change fails" not member agent delete "$(agent nobody)"
-is "and is logged so" "$(last)" "user=4242 call=Agents.Delete subject=\"agent=$(agent nobody)\" result=not_found"
+becomes "and is logged so" "user=4242 call=Agents.Delete subject=\"agent=$(agent nobody)\" result=not_found" last
 member store backup /run/backup >"$work/out"
 is "a stream is logged at its beginning and its end" \
   "$(sed -n 's/.*user=4242 .*call=Store.Backup subject="directory=.run.backup" //p' "$work/r-cp.log" | xargs)" \
@@ -74,7 +74,7 @@ commit api.secrets-need-root true
 with_old_key=$(get '.revisions[0].revision' config history)
 needs_root() { refused 'only root .*api.secrets-need-root' member "$@"; }
 check "a member gets no token" needs_root agent token "$bank" --tenant 1
-is "which is logged" "$(last)" "user=4242 call=Agents.Token subject=\"agent=$bank tenant=1\" result=refused"
+becomes "which is logged" "user=4242 call=Agents.Token subject=\"agent=$bank tenant=1\" result=refused" last
 check "no join token" needs_root cluster join-token
 check "changes no key of the cluster" needs_root cluster keys add
 # lint: allow limit: it must be refused

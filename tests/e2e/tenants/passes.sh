@@ -104,7 +104,7 @@ start_in h2 old "$sluice" answer old --file "$work/old.agent"
 check "a program is warned before its pass ends" wait_for logged old 'warning: pass 3132333435363738 .* ends at'
 check "so is the operator" says 'pass 3132333435363738 of acme/prod/old ends at' \
   ask --config "$work/r.yaml" doctor --timeout 60
-is "and the monitoring" "$(metric sluice_registry_ending_pass_agents)" 1
+becomes "and the monitoring" 1 metric sluice_registry_ending_pass_agents
 
 pass=$(<"$work/client.pass")
 { ask pass show "$pass" || ask ask @echo --data x --file "$pass" || true; } >"$work/mistakes.log" 2>&1

@@ -220,7 +220,7 @@ for command in status "agent list" "adjacency list" "port list" "neighbor list" 
   check "$command --json" json . $command
 done
 check "stats --watch shows rates" says 0 'per second' ask stats --watch 200ms --samples 2
-is "a drop is counted" "$(json '.ports[].drops[].reason' drops)" hold_expired
+becomes "a drop is counted" hold_expired json '.ports[].drops[].reason' drops
 check "counters are cleared" ask stats --clear
 cleared() { says 0 'nothing was dropped' ask drops; }
 check "no drops are counted afterwards" wait_for cleared
