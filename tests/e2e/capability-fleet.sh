@@ -26,6 +26,7 @@ weights_are() {
 start_asking() {
   local short=$1 capability=$2
   shift 2
+  wait_applied
   options "$short" 10.77.1.1 1 r
   run_as h1 "$short" send "$capability" "${given[@]}" --wait-notices 0.2 "$@"
 }
@@ -33,6 +34,7 @@ start_asking() {
 received_are() {
   local text=$1 each got=
   shift
+  wait_crossed
   for each in "$@"; do
     stop "${each%=*}"
     got+="${each%=*}=$(report "${each%=*}" .received) "
@@ -50,6 +52,7 @@ collect ann
 collect amy
 is "the senders get no notices" "$(report ann '.notices | length') $(report amy '.notices | length')" "0 0"
 # A worker draws at random for a message whose next member cannot be used, so the shares are not exact.
+wait_crossed
 got=
 for short in max sue tea tim tom; do
   stop "$short"
@@ -87,6 +90,7 @@ elsewhere_are() { [ "$(get_of r .address.elsewhere capability show 'paint/* and 
 check "router r knows who fits an expression elsewhere" wait_for elsewhere_are 2
 start_asking ann "$expression" --capability --count 100 --rate 2000
 collect ann
+wait_crossed
 stop sue
 check "it hears when one of them is gone" wait_for elsewhere_are 1
 start_asking ann "$expression" --capability --count 20 --rate 2000
@@ -100,22 +104,25 @@ member_at sue s work/any
 member_at tim t work/any
 check "all members are known" wait_for weights_are r work/all "max=1 t=1"
 check "also those of the other capability" wait_for weights_are r work/any "s=1 t=1"
-forwarded=$(counted forwarded)
-flows() { [ "$(counted forwarded)" -gt $((forwarded + 10)) ]; }
-start_asking amy work/all --all-members --count 1000 --rate 400
-start_asking ann work/any --capability --count 300 --rate 400
-wait_for flows
+start_asking amy work/all --all-members "${endless[@]}" --rate 200
+wait_flowing 10 replicated
+start_asking ann work/any --capability "${endless[@]}" --rate 200
+wait_flowing 10 forwarded s
 kill9 r-cp
 stop sue
-collect ann
+wait_for prints true get_of s 'any(.ports[].drops[]; .reason == "empty_group")' drops
 start_controlplane r
+check "a member that left meanwhile is not in the group" wait_for weights_are r work/any "t=1"
+wait_applied
+wait_crossed
+wait_flowing 50 # meanwhile the sender reads its last notices
+stop_stream h1 ann 10.77.1.1
 refused=$(report ann '.notices["unknown destination"] // 0')
 check "the sender hears of messages that found no member" test "$refused" -gt 0
 is "the router that had none left has counted them" \
   "$(get_of s '[.ports[].drops[] | select(.reason == "empty_group") | .count] | add' drops)" "$refused"
-collect amy
-received_are "members get all messages while a control plane restarts" max=1000 zoe=1000
-check "a member that left meanwhile is not in the group" wait_for weights_are r work/any "t=1"
+stop_stream h1 amy 10.77.1.1
+received_are "members get all messages while a control plane restarts" "max=$sent" "zoe=$sent"
 
 # ---- A router is killed.
 kill9 t-cp

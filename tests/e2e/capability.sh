@@ -78,7 +78,7 @@ for ((out_ms = 1000; ; out_ms *= 2)); do
   from_port 7701
   wait_applied
   began_ms=$(now_ms)
-  run_as h1 trickle send solo --capability "${given[@]}" --count 10000 --rate 100
+  run_as h1 trickle send solo --capability "${given[@]}" "${endless[@]}" --rate 100
   check "the one that ended is left out" wait_for left_out
   stop trickle
   from_port 7702

@@ -13,18 +13,29 @@ has_rate() { [ "$(rate)" = "$1" ]; }
 
 # ---- Without a confirmation.
 configure set tenants.one.rate 5
-check "a commit for two seconds" configure commit --confirm 2s
-began=$(date +%s%N)
+check "a commit for an hour" configure commit --confirm 1h
 is "is in effect" "$(rate)" 5
 configure set hold.time-ms 7
 check "another one has to wait" not configure commit
 kill9 r-cp
 start_controlplane r
 is "a new control plane still uses it" "$(rate)" 5
-wait_for has_rate 0
-took=$((($(date +%s%N) - began) / 1000000))
-note "back after $took ms"
-check "it comes back on time" test "$took" -ge 1900 -a "$took" -le 3000
+configure discard
+configure rollback
+configure set tenants.one.rate 5
+asked_ms=$(now_ms)
+check "a commit for two seconds" configure commit --confirm 2s
+due_ms=$(($(now_ms) + 2000))
+kill9 r-cp
+start_controlplane r
+ready_ms=$(now_ms)
+check "is taken back" wait_for has_rate 0
+wait_for logged r-cp event=config_not_confirmed
+# The router's own time stamp does not depend on how soon this script runs.
+back_ms=$(date -d "$(sed -n '/event=config_not_confirmed/{s/^time=\([^ ]*\).*/\1/p;q}' "$work/r-cp.log")" +%s%3N)
+note "back after $((back_ms - asked_ms)) ms"
+check "not too early" test "$back_ms" -ge $((asked_ms + 2000))
+check "it comes back on time" test "$back_ms" -le $(((due_ms > ready_ms ? due_ms : ready_ms) + 1000))
 is "with the same bytes in the file" "$(cmp "$work/before.yaml" "$work/r.yaml" && echo same)" same
 
 # ---- While the control plane is down.

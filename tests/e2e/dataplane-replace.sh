@@ -26,7 +26,7 @@ ip -n h1 link set dev wire1 down
 ip -n h1 link set dev wire1 name eth0 up
 start_controlplane r
 listen_as h2 bob 10.77.2.1
-start_send h1 alice 10.77.1.1 bob --count 10000000 --rate 1000
+start_send h1 alice 10.77.1.1 bob "${endless[@]}" --rate 1000
 wait_for gets true '.ports[1].counters.forwarded > 500' stats
 ip address add 10.99.0.1/32 dev sl-p1
 
@@ -77,10 +77,8 @@ sed -i 's/\bp3\b/p2/; s/name: r,/name: other,/' "$work/r.yaml"
 check "nor one of a router with another name" refused "another router.name" ask dataplane replace
 is "the last one goes on" "$(pid)" "$third"
 
-stop alice
-sent=$(report alice .sent)
+stop_stream h1 alice 10.77.1.1
 check "all messages are accounted for" poll accounted
-sleep 0.2
 stop bob
 note "$sent messages, $(report bob .duplicates) of them twice"
 is "no message was lost" "$(report bob '.received - .duplicates')" "$sent"

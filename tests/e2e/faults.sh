@@ -28,12 +28,11 @@ becomes "messages without a control plane are dropped and counted" "no_route_tab
 buffers=$(mbufs_free)
 
 # ---- The control plane is killed under load.
-# Enough messages for all kills; the senders are stopped afterwards.
 listen_as h2 bob 10.77.2.1
 listen_as h1 carol 10.77.1.1
 bob_id=$(get .id agent show "$(agent bob)")
-start_send h1 alice 10.77.1.1 bob --count 10000000 --rate "$rate" --notify
-start_send h2 dave 10.77.2.1 carol --count 10000000 --rate "$rate" --notify
+start_send h1 alice 10.77.1.1 bob "${endless[@]}" --rate "$rate" --notify
+start_send h2 dave 10.77.2.1 carol "${endless[@]}" --rate "$rate" --notify
 wait_for gets true ".ports | all(.counters.forwarded > $rate)" stats
 begin=$(date +%s%N)
 slowest=0
@@ -58,8 +57,8 @@ wait_ready r
 note "$kills kills in $((($(date +%s%N) - begin) / 1000000)) ms, $back_early of them before it was ready"
 note "ready again after $slowest ms at most"
 check "the agents and their leases are still known" wait_for gets 4 .registry.agents status
-stop alice
-stop dave
+stop_stream h1 alice 10.77.1.1
+stop_stream h2 dave 10.77.2.1
 sent_to_bob=$(report alice .sent)
 sent_to_carol=$(report dave .sent)
 wait_for accounted
@@ -77,7 +76,7 @@ check "no buffer is lost" wait_for no_leak "$buffers"
 listen_as h2 bob 10.77.2.1
 listen_as h1 carol 10.77.1.1
 forwarded=$(counted forwarded)
-start_send h1 alice 10.77.1.1 bob --count 10000000 --rate "$rate"
+start_send h1 alice 10.77.1.1 bob "${endless[@]}" --rate "$rate"
 sends() { [ "$(counted forwarded)" -gt $((forwarded + 1000)) ]; }
 wait_for sends
 before=$(date +%s%N)

@@ -13,9 +13,12 @@ for name in r s t; do check "router $name finds the others" wait_for agrees "$na
 listen_at h3 tom 10.77.3.1 t
 send_at h1 ann 10.77.1.1 r tom --count 100 --wait-notices 0.2
 send_at h2 bob 10.77.2.1 s tom --count 100 --wait-notices 0.2
+wait_crossed
 stop tom
 is "messages from both other routers arrive" "$(report tom '"\(.received) \(.lost)"')" "200 0"
 is "the senders get no notices" "$(report ann '.notices | length') $(report bob '.notices | length')" "0 0"
+wait_for not ask route lookup "$(agent tom)"
+wait_applied
 send_at h1 ann 10.77.1.1 r tom --count 5 --wait-notices 60
 is "an agent that has gone is unknown everywhere" "$(report ann '.notices["unknown destination"]')" 5
 
@@ -27,21 +30,23 @@ gave_up() { [ "$(get_of "$1" .router agent show "$(agent mia)")" = t ]; }
 check "the router that the agent left gives it up" wait_for gave_up r
 send_at h1 ann 10.77.1.1 r mia --count 50 --wait-notices 0.2
 send_at h2 bob 10.77.2.1 s mia --count 50 --wait-notices 0.2
+wait_crossed
 stop mia
 is "messages go to its new place" "$(report mia '"\(.received) \(.lost)"')" "100 0"
 
 # ---- Control planes stop while messages flow.
 listen_at h3 tom 10.77.3.1 t
-options ann 10.77.1.1 1 r
-run_as h1 ann send "$(agent tom)" "${given[@]}" --count 3000 --rate 500 --wait-notices 0.5
+start_stream h1 ann 10.77.1.1 tom --rate 500 --notify
 stop r-cp
 start_controlplane r
 kill9 t-cp
 start_controlplane t
-collect ann
 check "the routers agree again" wait_for agrees r
+wait_flowing 1500 # beyond the grace period of the restart
+stop_stream h1 ann 10.77.1.1
+wait_crossed
 stop tom
-is "no message is lost while control planes restart" "$(report tom '"\(.received) \(.lost)"')" "3000 0"
+is "no message is lost while control planes restart" "$(report tom '"\(.received) \(.lost)"')" "$sent 0"
 
 # ---- An agent leaves while this router's control plane is away, whose last route image has its route.
 listen_at h3 tom 10.77.3.1 t

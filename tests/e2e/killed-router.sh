@@ -5,6 +5,9 @@
 . "$(dirname "$0")/cluster.sh"
 
 # Agents: host h1 at router r, host h2 at router t.
+side_by_side
+dead_after_ms=1500
+cluster_keys=', suspicion-mult: 20' # only the dataplane's probes notice the death
 start_cluster 'r t' 'role: trunk' ''
 
 # said EVENT: succeeds if router r has said this about router t since the last call of forget.
@@ -29,10 +32,8 @@ judged() { logged r-dp 'event=router_link address=192.0.2.2 state=up'; }
 check "the routers probe each other" wait_for judged
 
 # ---- Killed under traffic: 500 messages per second.
-options ann 10.77.1.1 1 r
-run_as h1 ann send "$(agent tom)" "${given[@]}" --count 1000 --rate 500 --wait-notices 0.5
-received() { [ "$(get_of t '[.ports[].counters.forwarded] | add' stats)" -gt "$1" ]; }
-wait_for received 100
+start_stream h1 ann 10.77.1.1 tom --rate 500 --notify
+wait_flowing 100 forwarded t
 killed_ms=$(date +%s%3N)
 kill -KILL "${pid_of[t-dp]}"
 check "the neighbour names the killed router" wait_for said router_silent
@@ -40,16 +41,17 @@ check "the report names it, too" refused '^ *t: 192.0.2.2 is not responding' ask
 is "and shows its state" "$(get '.routers[0].silent' cluster check)" true
 named=$(said router_silent | sed 's/^time=\([^ ]*\) .*/\1/')
 took=$(($(date -d "$named" +%s%3N) - killed_ms))
-note "named $took ms after the kill"
-check "it does so soon" test "$took" -lt 1000
+note "named $took ms after the kill" # LinkJudge.AKilledRouterIsNoticedInTime asserts the time
 kill9 t-dp
-collect ann
+wait_flowing 200 notices
+stop_stream h1 ann 10.77.1.1
 stop tom
 refused=$(report ann '.notices.unreachable // 0')
 check "senders are told that the agent is unreachable" test "$refused" -gt 100
-silent=$((1000 - $(report tom .received) - refused))
+silent=$((sent - $(report tom .received) - refused))
 note "the first notice came $((silent * 2)) ms after the last delivered message"
-check "few messages are lost without a notice" test "$silent" -lt 500
+send_as h1 amy 10.77.1.1 tom --count 100 --rate 500 --wait-notices 60
+is "from then on, no message is lost without a notice" "$(report amy .notices.unreachable)" 100
 becomes "every message is accounted for" 0 unaccounted_of r
 
 # ---- Back again, then restarted in order.
@@ -62,6 +64,7 @@ check "its agents are reached again" wait_for reaches
 forget
 stop t-dp
 is "the dataplane stops in order" "$exit_status" 0
+rest_ms "$dead_after_ms" # long enough for an alarm
 start_dataplane t
 plug 2 t
 check "the neighbour has been told of the stop" wait_for said router_stopping

@@ -31,7 +31,7 @@ busy_gets() {
 }
 
 # With equal loads each gets half. The busier one is chosen only if it is both candidates: for a quarter.
-start_in h1 bob "$programs/agent-burst" "$work/bob.agent" "$(agent busy)" 20 100
+start_in h1 bob "$programs/agent-burst" "$work/bob.agent" "$(agent busy)" 20 1000
 # lint: allow limit: more samples could pass by chance
 check "a program for which 20 requests wait gets fewer new ones" wait_for 20 busy_gets -le 20
 stop bob

@@ -10,10 +10,8 @@ configure() { ask config "$@" >"$work/said" 2>&1 || { cat "$work/said"; return 1
 ports() { get '[.ports[].name] | join(" ")' port list; }
 
 # ---- Traffic on two ports, all the time.
-rate=3000
-count=$((rate * 8))
-listen_as h2 bob 10.77.2.1 --count $count --timeout 60
-start_send h1 alice 10.77.1.1 bob --count $count --rate $rate
+listen_as h2 bob 10.77.2.1
+start_stream h1 alice 10.77.1.1 bob --rate 3000
 
 # ---- Another port.
 configure add ports.p3 device=net_tap3,iface=wire3 addresses=10.77.3.1/24
@@ -68,9 +66,9 @@ check "a rollback brings it back" configure rollback
 is "it is there again" "$(ports)" "p1 p2 p3"
 configure rollback
 
-collect alice
-collect bob
-is "the other ports have lost nothing" "$(report bob .received)" $count
+stop_stream h1 alice 10.77.1.1
+stop bob
+is "the other ports have lost nothing" "$(report bob .received)" "$sent"
 wait_for accounted
 becomes "every message is accounted for" 0 unaccounted_of r
 

@@ -14,7 +14,7 @@ start_router r 1 2
 listen_as h2 bob 10.77.2.1 --capability e2e/echo
 ask agent add "$(agent printer)" 10.77.1.2:7999 --tenant 2 --capability e2e/print >"$work/out"
 ask peer add router-x 10.77.2.9 >"$work/out"
-start_send h1 alice 10.77.1.1 bob --count 10000000 --rate 2000 --notify
+start_send h1 alice 10.77.1.1 bob "${endless[@]}" --rate 2000 --notify
 wait_for gets true '.ports[0].counters.forwarded > 1000' stats
 begun=$(get .registered_ns agent show "$(agent bob)")
 age_s() { get "(.lease_s * 1000000000 - .lease_left_ns) / 1000000000 | floor" agent show "$(agent bob)"; }
@@ -36,9 +36,9 @@ is "the printer's tenant is unchanged" "$(get .tenant agent show "$(agent printe
 is "the peer is known" "$(get '[.peers[] | "\(.name) \(.address)"] | join(" ")' peer list)" "router-x 10.77.2.9:7600"
 is "no agent had to register again" "$(get .registry.registrations status)" 0
 is "status shows the number of restored agents" "$(get .store.restored_agents status)" 3
-stop alice
+stop_stream h1 alice 10.77.1.1
+wait_gone alice
 wait_for accounted
-sent=$(report alice .sent)
 
 # ---- An orderly stop and start; what was deleted stays deleted.
 ask agent delete "$(agent printer)" >"$work/out"
@@ -64,6 +64,7 @@ check "after a power cut the agents are reached at once" ping_as h1 erin 10.77.1
 note "power cut: answers after $((($(date +%s%N) - before) / 1000000)) ms, with both processes started anew"
 is "the agents did not register again" "$(get .registry.registrations status)" 1
 stop bob
+for short in erin bob; do wait_gone $short; done
 ask agent add "$(agent printer)" 10.77.1.2:7999 --tenant 2 >"$work/out"
 
 # ---- A store that another control plane uses.

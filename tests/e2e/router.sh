@@ -211,13 +211,13 @@ endless=(--count 1000000000)
 # start_stream HOST SHORT ROUTER-ADDRESS TO [OPTION...]: returns when router r forwards messages.
 start_stream() {
   start_send "$@" "${endless[@]}"
-  wait_flowing
+  wait_flowing 50
 }
-# wait_flowing [MESSAGES [COUNTER [ROUTER]]]: waits until the router has forwarded so many more.
+# wait_flowing MESSAGES [COUNTER [ROUTER]]: waits until the router has forwarded so many more.
 wait_flowing() {
   local sum="[.ports[].counters.${2:-forwarded}] | add" before
   before=$(get_of "${3:-r}" "$sum" stats)
-  wait_for prints true get_of "${3:-r}" "$sum >= $((before + ${1:-50}))" stats
+  wait_for prints true get_of "${3:-r}" "$sum >= $((before + $1))" stats
 }
 # stop_stream HOST SHORT ROUTER-ADDRESS: returns when the router has handled its last message. Sets $sent.
 stop_stream() {

@@ -69,7 +69,7 @@ check "rules can be tried on recorded traffic" tried
 
 # ---- Changes while messages flow.
 before=$(counted forwarded)
-start_send h1 ann 10.77.1.1 bob --text "an order" --count 3000 --rate 600 --wait-notices 0.3
+start_stream h1 ann 10.77.1.1 bob --text "an order" --rate 600 --notify
 cp "$work/r.yaml" "$work/good.yaml"
 with_rules "  - {name: bad, tenant: 1, match: '(abc', action: drop}"
 check "a reload with a wrong pattern is refused with its place" \
@@ -84,9 +84,9 @@ with_rules "$secret
   - {name: orders, tenant: 1, literal: order, action: count}"
 ask config reload >"$work/out"
 check "newer rules end a program that hangs" wait_for state_is "in use"
-collect ann
-wait_handled h1 10.77.1.1
-is "no message was lost" "$(report ann '.notices | length') $(($(counted forwarded) - before))" "0 3000"
+wait_flowing 50
+stop_stream h1 ann 10.77.1.1
+is "no message was lost" "$(report ann '.notices | length') $(($(counted forwarded) - before))" "0 $sent"
 with_rules "$secret"
 sed -i '/^rules:/,$d' "$work/r.yaml"
 ask config reload >"$work/out"
@@ -103,24 +103,25 @@ start_dataplane r
 plug 1
 plug 2
 check "a new dataplane gets them, too" wait_for state_is compiling
-start_send h1 ann 10.77.1.1 bob --text 'password = 1234' --count 500 --rate 100 --wait-notices 60
+start_send h1 ann 10.77.1.1 bob --text 'password = 1234' "${endless[@]}" --rate 100
 refuses() { [ "$(dropped rules_loading)" -gt 0 ]; }
 check "it refuses messages meanwhile" wait_for refuses
 options ida 10.77.1.1
 stop r-cp
-sleep 0.2
-rm "$work/wait"
-collect ann
-is "it refuses them without the control plane, too" "$(report ann '.notices | add')" 500
-by_rule() {
+# ida_sends COUNT JQ-FILTER: applies the filter to her notices.
+ida_sends() {
   in_host h1 "$sluice" --json send "$(agent bob)" "${given[@]}" --no-register --local 10.77.1.2:7700 \
-    --text 'password = 1234' --count 1 --wait-notices 60 >"$work/ida.json"
-  [ "$(report ida '.notices["refused by a rule"]')" = 1 ]
+    --text 'password = 1234' --count "$1" --rate 1000 --wait-notices 60 >"$work/ida.json" || true
+  report ida ".notices | $2"
 }
-check "and uses the rules when they are compiled" wait_for by_rule
+is "it refuses them without the control plane, too" "$(ida_sends 500 add)" 500
+rm "$work/wait"
+becomes "and uses the rules when they are compiled" 1 ida_sends 1 '.["refused by a rule"]'
 start_controlplane r
 check "the new control plane finds them in use" wait_for state_is "in use"
 sleep 0.5 # for a sweep, which comes after the state
+stop_stream h1 ann 10.77.1.1
+is "no such message has passed since the restart" "$(counted forwarded)" 0
 is "they still apply" "$(wait_s=60 says eva 'password = 1234' 2)" "refused by a rule=2"
 
 # ---- A new control plane has other rules, which the dataplane cannot compile.

@@ -6,6 +6,7 @@
 rate=500
 
 host_of=([1]=agents [2]=agents [3]=sender)
+side_by_side
 start_cluster 'a b c' 'role: trunk' 'leases: {default-s: 3, min-s: 1, grace-s: 1, restart-grace-s: 2}'
 for name in b c; do check "router $name finds the others" wait_for agrees "$name"; done
 
@@ -20,7 +21,7 @@ is "and can list only such agents" "$(get_of b '.agents | length' agent list --o
 
 # ---- Router a is killed while messages flow.
 options ann 10.77.3.1 1 c
-run_as sender ann send "$(agent tom)" "${given[@]}" --rate $rate --count 1000000
+run_as sender ann send "$(agent tom)" "${given[@]}" --rate $rate "${endless[@]}"
 arrived() { [ "$(grep -c ' #' "$work/tom.log")" -ge "$1" ]; }
 check "messages arrive" wait_for arrived $rate
 kill9 a-dp

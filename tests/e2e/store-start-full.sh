@@ -17,7 +17,7 @@ start_router r 1 2
 listen_as h2 bob 10.77.2.1 --capability e2e/echo
 ask agent add "$(agent printer)" 10.77.1.2:7999 --tenant 2 >"$work/out"
 ask peer add router-x 10.77.2.9 >"$work/out"
-start_send h1 alice 10.77.1.1 bob --count 10000000 --rate 500 --notify
+start_send h1 alice 10.77.1.1 bob "${endless[@]}" --rate 500 --notify
 
 failing() { [ -n "$(get .store.error status)" ]; }
 works() { ! failing; }

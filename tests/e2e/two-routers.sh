@@ -77,7 +77,7 @@ check "frames on the trunk have the VLAN tag" grep -q 'vlan 42' "$work/tap.log"
 # ---- The second router gets a message with a hop limit that the first one has decremented.
 run_as - seen --socket /run/s/api.sock trace --destination "$(agent bob)" --timeout 60
 listen_static h2 bob 10.77.2.1 10.77.2.2:7700
-start_send h1 ann 10.77.1.1 bob --count 1000 --rate 40
+start_send h1 ann 10.77.1.1 bob "${endless[@]}" --rate 40
 collect seen
 stop ann
 # Waits until both routers have handled what their hosts have sent, and what the other one has passed on.

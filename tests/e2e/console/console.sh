@@ -48,7 +48,7 @@ check "and callers" shows '[aria-label=Callers] tr' e2e/test/shop
 # ---- The views.
 for name in busy idle; do start_in h1 $name "$programs/slow-agent" "$work/$name.agent" $name; done
 wait_for gets 2 '.usable' capability members work --tenant 1
-start_in h1 bob "$programs/agent-burst" "$work/bob.agent" "$(agent busy)" 20 100
+start_in h1 bob "$programs/agent-burst" "$work/bob.agent" "$(agent busy)" 20 1000
 check "the command lists shares and loads" wait_for gets 'busy 0.5 20, idle 0.5 0' \
   '.candidates | map("\(.name | split("/")[2]) \(.share) \(.load)") | sort | join(", ")' \
   capability members work --tenant 1
@@ -86,7 +86,7 @@ in_page 'document.querySelector("td a").click()' >/dev/null
 check "its path leads over two routers" shows_afar .hops 'rforwardport p1 → core' 'sforwardport core → p2'
 
 options ann 10.77.1.1
-run_as h1 ann send "$(agent sue)" "${given[@]}" --count 100000 --rate 200
+run_as h1 ann send "$(agent sue)" "${given[@]}" "${endless[@]}" --rate 200
 view tenants
 check "tenants stand against their limits" shows .tenant one 'of 1,000' '0 of 10,000'
 check "the rate of a tenant is measured" wait_for gets true \

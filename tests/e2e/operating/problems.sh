@@ -62,7 +62,7 @@ ask agent add "$(agent far)" 10.88.0.2:9000 --tenant 1 >"$work/out"
 ask agent add "$(agent lost)" 10.99.0.2:9000 --tenant 1 >"$work/out"
 kill -STOP "${pid_of[gateway]}"
 start_echo
-start_send h1 ann 10.77.1.1 lost --count 100000 --rate 20
+start_send h1 ann 10.77.1.1 lost "${endless[@]}" --rate 20
 expect "eight faults at once" agents_without_route configuration_invalid disk_nearly_full gateway_hangs \
   local_port_full messages_dropped next_hop_down port_down
 check "status --strict fails" not ask status --strict

@@ -2,13 +2,13 @@
 # A bond with a VLAN and two queues speaks LACP with Open vSwitch: it stays up while its worker sleeps, spreads flows
 # and keeps them in order, and survives cuts of its cables under load, a replacement and a crash of the dataplane.
 #
-#   LONG=1   idle for five minutes, cut each cable in both ways, and allow no pause longer than 3.5 s
+#   LONG=1   idle for five minutes, and cut each cable in both ways
 # shellcheck source=tests/e2e/rack/switch.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/switch.sh"
 if [ -n "${LONG:-}" ]; then
-  idle_s=300 longest_ms=3500 cuts=(cable:1 cable:2 passage:1 passage:2)
+  idle_s=300 cuts=(cable:1 cable:2 passage:1 passage:2)
 else
-  idle_s=4 longest_ms=4500 cuts=(cable:1 passage:2)
+  idle_s=4 cuts=(cable:1 passage:2)
 fi
 flows=(0 1 2 3) rate=250
 
@@ -48,29 +48,33 @@ sleep "$idle_s" # longer than the partner waits for an LACP frame
 is "no member fails in $idle_s s without traffic" "$(members up failures)" "0 0"
 check "the switch still uses both" is_whole
 
-# start_flows SECONDS: each flow enters and leaves through the bond.
+# start_flows: each flow enters and leaves through the bond.
 start_flows() {
-  local i before
-  count=$(($1 * rate)) before=$(counted forwarded)
+  local i
   for i in "${flows[@]}"; do listen_as h2 "bob$i" 10.77.2.1 --local "10.77.2.2:770$i"; done
-  for i in "${flows[@]}"; do start_send h2 "alice$i" 10.77.2.1 "bob$i" --count "$count" --rate "$rate"; done
-  wait_for forwards_beyond $((before + 100))
+  for i in "${flows[@]}"; do start_send h2 "alice$i" 10.77.2.1 "bob$i" "${endless[@]}" --rate "$rate"; done
+  for i in "${flows[@]}"; do wait_for reach_is "alice$i" up; done
+  wait_flowing $((4 * rate))
 }
-forwards_beyond() { [ "$(counted forwarded)" -gt "$1" ]; }
-# Sets $pause_ms to the longest time for which a flow has lost its messages.
+# Sets $pause_ms to the longest time for which a flow has lost its messages, $count to the messages of the shortest
+# flow, and $broken to the number of flows whose last message has not arrived.
 end_flows() {
   local i ms
-  pause_ms=0
-  for i in "${flows[@]}"; do collect "alice$i"; done
-  ping_as h2 alice0 10.77.2.1 router/r --count 3 >"$work/out" # queues up behind the last messages
+  pause_ms=0 broken=0 count=
+  wait_flowing $((4 * rate))
+  for i in "${flows[@]}"; do stop_stream h2 "alice$i" 10.77.2.1; done
+  ping_as h2 alice0 10.77.2.1 router/r --count 3 --timeout 60 >"$work/out" # queues up behind the last messages
   for i in "${flows[@]}"; do
     stop "bob$i" INT
-    ms=$(((count - $(report "bob$i" .received)) * 1000 / rate))
+    sent=$(report "alice$i" .sent)
+    [ "${count:-$sent}" -lt "$sent" ] || count=$sent
+    [ "$(report "bob$i" '.received + .lost')" -ge "$sent" ] || broken=$((broken + 1))
+    ms=$(((sent - $(report "bob$i" .received)) * 1000 / rate))
     pause_ms=$((ms > pause_ms ? ms : pause_ms))
   done
 }
 
-start_flows 1
+start_flows
 end_flows
 is "no message is lost, repeated or out of order" \
   "$(jq -s 'map(.lost + .duplicates + .reordered) | add' "$work"/bob?.json)" 0
@@ -79,13 +83,15 @@ check "both members send their share" \
 
 for cut in "${cuts[@]}"; do
   kind=${cut%:*} n=${cut#*:}
-  if [ "$kind" = cable ]; then seconds=2 state=down; else seconds=6 state=no-partner; fi
-  start_flows "$seconds"
+  if [ "$kind" = cable ]; then state=down; else state=no-partner; fi
+  start_flows
   "set_$kind" "$n" down
-  end_flows
-  note "$kind $n is cut: the longest pause is $pause_ms ms"
-  check "$kind $n is cut: messages flow again in time" test "$pause_ms" -le "$longest_ms"
   check "the member is $state" wait_for gets "$state" ".ports[0].bond.members[$((n - 1))].state" port show up
+  wait_for switch_uses 1
+  end_flows
+  # Bonds.ASilentMemberIsLeftOutAfterThreeSeconds asserts the time.
+  note "$kind $n is cut: the longest pause is $pause_ms ms"
+  is "$kind $n is cut: all flows go on" "$broken" 0
   "set_$kind" "$n" up
   check "it returns" wait_for is_whole
 done
@@ -95,8 +101,9 @@ check "the port has never lost its link" not logged r-dp 'event=port_link port=u
 check "every message is accounted for" wait_for accounted
 
 first_mac=$(mac)
-start_flows 3
+start_flows
 check "the dataplane is replaced" ask dataplane replace
+wait_for is_whole
 end_flows
 note "replacement: the longest pause is $pause_ms ms"
 check "the new one uses both members" wait_for is_whole

@@ -40,7 +40,7 @@ start_router r
 wait_for states_are up 'active standby'
 start_signer signer h2 10.77.2.1
 listen_as h2 bob 10.77.2.1
-start_send h2 alice 10.77.2.1 bob --count 100000000 --rate "$rate"
+start_send h2 alice 10.77.2.1 bob "${endless[@]}" --rate "$rate"
 options late 10.77.2.1
 late=("${given[@]}")
 

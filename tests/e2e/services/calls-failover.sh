@@ -7,6 +7,7 @@
 . "$(dirname "$0")/calls.sh"
 kinds=(name capability stream parts all post)
 host_of=([1]=agents [2]=agents [3]=far)
+side_by_side
 start_cluster 'a b c' 'role: trunk' 'leases: {restart-grace-s: 1}'
 for name in a b c; do wait_for agrees "$name"; done
 # As behind a switch: the host keeps its link when the router is gone.
@@ -39,7 +40,7 @@ for kind in "${kinds[@]}"; do
   pause=$(report "$kind" .longest_ms)
   [ "$kind" != post ] || pause=$(awk 'NR > 1 && $1 - t > m { m = $1 - t } { t = $1 } END { printf "%d", m * 1000 }' \
     "$work/posts")
+  # AgentFleet.EachKindOfCallGoesOnSoonAfterTheFirstRouterHasDied asserts the time.
   note "$kind: the longest pause is $pause ms"
-  check "$kind: it goes on within a second" [ "$pause" -le 1000 ]
 done
 finish

@@ -27,8 +27,8 @@ round_trip() {
   wait_for serving r 1
   start_role h1 asker once 1000000
   collect asker
-  note "$1: $(report asker .ms) ms"
-  is "$1: the megabyte comes back within two seconds" "$(report asker '.same and .ms <= 2000')" true
+  note "$1: $(report asker .ms) ms" # Transport.AMegabytePassesANarrowPathInBothDirections asserts the time
+  is "$1: the megabyte comes back" "$(report asker .same)" true
   kill9 "$1"
   ask agent delete "$(agent "$1")" >"$work/out"
 }

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Agents reach a router of a cluster through source and destination NAT, with leases of an hour. The gateway h1 forgets
-# its mappings again and again: an agent that sends is back within 0.5 s, an idle one within 6 s.
+# its mappings again and again, and the agents come back. The times are asserted by
+# AgentFleet.ALostMappingIsSoonRepaired and
+# SessionChangesTest.AnIdleAgentFindsALostMappingWithAndWithoutSourceGuard.
 # shellcheck source=tests/e2e/cluster.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../cluster.sh"
 # shellcheck source=tests/e2e/services/calls.sh
@@ -11,6 +13,7 @@ start_session() {
   start_in "$1" "$2" bash -c 'exec "${@:2}" >"$1"' - "$work/$2.json" \
     /usr/bin/python3 "$source_root/tests/e2e/services/sessions.py" "$3" "$work/$2.agent" "${@:4}"
 }
+side_by_side
 start_cluster 'r s' 'role: trunk' 'leases: {default-s: 3600, restart-grace-s: 2}'
 check "the routers find each other" wait_for agrees r
 
@@ -48,26 +51,27 @@ sed -i 's/^router: {/router: {public-addresses: [203.0.113.7], /' "$work/r.yaml"
 check "the key changes while the router runs" ask config reload
 
 # ---- An agent that sends.
-start_session container asker ask "$(agent far)" 1000
+start_session container asker ask "$(agent far)"
 wait_for logged asker asking
 for _ in 1 2 3 4; do
-  sleep 0.5
+  wait_flowing 500
+  before=$(endpoint asker)
   forget
+  wait_for has_moved asker "$before"
 done
-collect asker
+end_role asker
 note "$(cat "$work/asker.json")"
-is "none of 1000 requests is lost" "$exit_status" 0
-check "each is answered within 0.5 s" [ "$(report asker .longest_ms)" -le 500 ]
+is "no request is lost" "$exit_status" 0
 check "the agent has moved several times" [ "$(grep -c 'event=agent_moved.*asker' "$work/r-cp.log")" -ge 3 ]
 check "that raises no alarm" not logged r-cp agent_restless
 
 # ---- An agent that works on a request, and sends nothing else.
 file_for s caller 10.77.2.1
-file_for r worker 203.0.113.7
+file_for r worker 603.0.113.7
 start_session container worker work 6
 wait_for logged worker serving
 before=$(endpoint worker)
-reaches h2 caller worker 20 >"$work/long" 2>&1 &
+reaches h2 caller worker 60 >"$work/long" 2>&1 &
 request=$!
 wait_for logged worker working
 sleep 0.3
@@ -83,18 +87,16 @@ for inner in container routed; do
   check "$inner: the agent is reached from another router" wait_for reaches h2 caller "$inner"
   began=$(date +%s%3N)
   forget
-  check "$inner: it answers a request that was sent while its mapping was lost" reaches h2 caller "$inner" 9
+  check "$inner: it answers a request that was sent while its mapping was lost" reaches h2 caller "$inner" 60
   took=$(($(date +%s%3N) - began))
   note "$inner: back after $took ms"
-  check "$inner: it is back within 6 s" [ "$took" -le 6000 ]
 done
 
 before=$(endpoint container)
 sed -i 's/{name: p1, /{name: p1, source-guard: false, /' "$work/r.yaml"
 ask config reload >"$work/out"
 forget
-# lint: allow limit: the first idle echo must find it
-check "without source guard, an idle agent finds the loss, too" wait_for 7 has_moved container "$before"
+check "without source guard, an idle agent finds the loss, too" wait_for has_moved container "$before"
 
 # ---- Both routers have the address of the first one in cluster.join.
 kill9 s-cp

@@ -1,5 +1,5 @@
-"""An agent that knows only config/manual/wire-protocol.md and agent.proto, with the Noise of python3-dissononce. It makes
-one sealed request, and prints the name of the agent that has answered, and the reply.
+"""An agent that knows only config/manual/wire-protocol.md and agent.proto, with the Noise of python3-dissononce.
+It makes one sealed request, and prints the name of the agent that has answered, and the reply.
 
     noise_peer.py PASS ROUTER-ADDRESS NAME|@CAPABILITY TEXT"""
 

@@ -2,7 +2,8 @@
 
 service.py replica FILE NAME    offers "work" and "least", and answers with NAME. The request "hang" blocks it for ever,
                                 and after "fail" it fails every request at once
-service.py load FILE TO COUNT   keeps COUNT requests open until SIGTERM, then prints what became of them as JSON
+service.py load FILE TO COUNT   keeps COUNT requests open until SIGTERM, then prints what became of them as JSON.
+                                A further argument is their size in bytes
 service.py paced FILE TO COUNT  the same for COUNT requests, of which it begins 100 a second"""
 
 import asyncio
@@ -40,10 +41,10 @@ class Outcomes:
     def __init__(self):
         self.answered, self.errors, self.longest = collections.Counter(), collections.Counter(), 0
 
-    async def ask(self, agent, to, timeout):
+    async def ask(self, agent, to, timeout, size=1):
         begun = time.monotonic()
         try:
-            replica = (await agent.request(to, "x", timeout)).text
+            replica = (await agent.request(to, "x" * size, timeout)).text
             if replica not in self.answered:
                 print("first answer of", replica, flush=True)
             self.answered[replica] += 1
@@ -57,13 +58,13 @@ class Outcomes:
                           "longest_ms": round(self.longest * 1000)}))
 
 
-async def load(agent, to, count):
+async def load(agent, to, count, size=1):
     outcomes, ended = Outcomes(), asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, ended.set)
 
     async def client():
         while not ended.is_set():
-            await outcomes.ask(agent, to, 30)
+            await outcomes.ask(agent, to, 30, int(size))
 
     print("asking", flush=True)
     await asyncio.gather(*(client() for _ in range(int(count))))

@@ -2,6 +2,7 @@
 import asyncio
 import collections
 import json
+import signal
 import sys
 import time
 
@@ -27,17 +28,19 @@ async def work(agent, seconds):
     await agent.run()
 
 
-async def ask(agent, to, count):
-    """Begins a request every 4 ms, and reports the waits. An error ends the program."""
+async def ask(agent, to):
+    """Begins a request every 4 ms until SIGUSR1, and reports the waits. An error ends the program."""
     async def wait():
         began = time.monotonic()
         await agent.request(to, "x", timeout=60)
         return round((time.monotonic() - began) * 1000)
 
+    stopped = asyncio.Event()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGUSR1, stopped.set)
     await wait()
     print("asking", file=sys.stderr, flush=True)
     calls = []
-    for _ in range(int(count)):
+    while not stopped.is_set():
         calls.append(asyncio.create_task(wait()))
         await asyncio.sleep(0.004)
     waits = sorted(await asyncio.gather(*calls))

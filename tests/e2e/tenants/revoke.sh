@@ -25,7 +25,7 @@ options bob 10.77.3.1 1 t
 start_in far bob "$sluice" listen "${given[@]}" --show --count 1000000
 wait_for logged bob listening
 options eve 10.77.1.1 1 r
-run_as agents eve send "$(agent bob)" "${given[@]}" --router 10.77.2.1 --rate $rate --count 1000000
+run_as agents eve send "$(agent bob)" "${given[@]}" --router 10.77.2.1 --rate $rate "${endless[@]}"
 check "her messages arrive" wait_for has_arrived 100
 check "she has a standby" wait_for has_agent s "$(agent eve)"
 before=$(arrived)

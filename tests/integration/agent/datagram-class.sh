@@ -6,6 +6,7 @@
 datagram_agent=$(program datagram_agent)
 
 host_of=([1]=agents [2]=agents)
+side_by_side
 start_cluster 'r s' 'role: trunk' 'leases: {default-s: 6, min-s: 1, grace-s: 6, restart-grace-s: 2}'
 for name in r s; do wait_for agrees "$name"; done
 ask pass create e2e/test/plain --tenant 1 --offer hear --want \* \
