@@ -6,7 +6,7 @@
 #   . "$(dirname "$0")/cluster.sh"
 #   side_by_side
 #   start_cluster 'r s t'
-#   check "the routers find each other" wait_for 20 agrees r
+#   check "the routers find each other" wait_for agrees r
 
 # shellcheck source=tests/e2e/router.sh
 . "$(dirname "${BASH_SOURCE[0]}")/router.sh"
@@ -15,9 +15,13 @@ switch() { ip -n switch "$@"; }
 routers=()
 dataplane_lines=()  # of each router's configuration, for write_router
 dead_after_ms=      # empty: the default
+cluster_keys=       # further keys of the section cluster, each after a comma
 more_ports=         # lines for further ports of each router
 short_times='leases: {default-s: 5, min-s: 1, grace-s: 1, restart-grace-s: 2}
 store: {base-delta-max: 1, base-interval-s: 0}'
+# With these, no lease expires while a check waits.
+# shellcheck disable=SC2034  # for scenarios
+long_leases=${short_times/default-s: 5/default-s: 600}
 
 # side_by_side: call it before start_cluster, unless the scenario runs alone. Routers then bear a busy machine, and
 # idle workers look at their AF_PACKET ports less often, which saves each about a twentieth of a core.
@@ -30,7 +34,8 @@ side_by_side() {
 # configuration in place of $short_times.
 start_cluster() {
   local name number=0 keys=${2:-role: trunk}
-  local sections=${3-$short_times}
+  local sections=${3-$short_times} probes=${dead_after_ms:+, dead-after-ms: $dead_after_ms}
+  needs tun
   read -ra routers <<<"$1"
   host switch
   switch link add trunks type bridge
@@ -53,7 +58,7 @@ ports:
 $(port "$number")
 $more_ports
   - {name: core, device: "net_af_packet0,iface=core-$name", $keys, addresses: [192.0.2.$number/24]}
-cluster: {bind: 0.0.0.0, join: [192.0.2.1], profile: local${dead_after_ms:+, dead-after-ms: $dead_after_ms}}
+cluster: {bind: 0.0.0.0, join: [192.0.2.1], profile: local$probes$cluster_keys}
 $sections
 $tenants
 YAML
@@ -62,7 +67,7 @@ YAML
   number=0
   for name in "${routers[@]}"; do
     number=$((number + 1))
-    wait_for 20 has_started "$name-dp" 0
+    wait_for has_started "$name-dp" 0
     plug "$number" "$name"
     start_in "${place_of[$name]:--}" "$name-cp" "$controlplane" --config "$work/$name.yaml"
   done
@@ -75,6 +80,16 @@ agrees() {
     [ "$(get_of "$1" '[.routers[] | select(.complete)] | length' cluster check)" = $((${#routers[@]} - 1)) ]
 }
 
+# wait_crossed: as wait_handled, for all hosts and all running routers. The second round is for notices.
+wait_crossed() {
+  local n
+  for n in "${!routers[@]}" "${!routers[@]}"; do
+    alive "${routers[n++]}-dp" || continue
+    wait_handled "${host_of[$n]:-h$n}" "10.77.$n.1"
+    wait_handled "${place_of[${routers[0]}]:--}" "192.0.2.$n"
+  done
+}
+
 # ---- Agents at any of the routers.
 
 listen_at() { # HOST SHORT ROUTER-ADDRESS ROUTER [OPTION...]
@@ -83,12 +98,12 @@ listen_at() { # HOST SHORT ROUTER-ADDRESS ROUTER [OPTION...]
   : >"$work/$short.log"
   options "$short" "$address" 1 "$router"
   run_as "$where" "$short" listen "${given[@]}" "$@"
-  wait_for 10 logged "$short" listening
+  wait_for logged "$short" listening
 }
 send_at() { # HOST SHORT ROUTER-ADDRESS ROUTER TO [OPTION...]
   local where=$1 short=$2 address=$3 router=$4 to=$5
   shift 5
   options "$short" "$address" 1 "$router"
   run_as "$where" "$short" send "$(agent "$to")" "${given[@]}" "$@"
-  collect "$short" 60
+  collect "$short"
 }

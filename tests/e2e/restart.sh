@@ -14,12 +14,12 @@ start_router r 1 2
 listen_as h2 bob 10.77.2.1 --capability e2e/echo
 ask agent add "$(agent printer)" 10.77.1.2:7999 --tenant 2 --capability e2e/print >"$work/out"
 ask peer add router-x 10.77.2.9 >"$work/out"
-start_send h1 alice 10.77.1.1 bob --count 10000000 --rate 2000 --notify
-wait_for 10 gets true '.ports[0].counters.forwarded > 1000' stats
+start_send h1 alice 10.77.1.1 bob "${endless[@]}" --rate 2000 --notify
+wait_for gets true '.ports[0].counters.forwarded > 1000' stats
 begun=$(get .registered_ns agent show "$(agent bob)")
 age_s() { get "(.lease_s * 1000000000 - .lease_left_ns) / 1000000000 | floor" agent show "$(agent bob)"; }
 older_than() { [ "$(age_s)" -ge "$1" ]; }
-wait_for 10 older_than 2
+wait_for older_than 2
 
 # ---- The control plane is killed.
 who() { get '[.agents[]? | "\(.name | split("/")[2]) \(.origin)"] | sort | join(", ")' agent list; }
@@ -36,9 +36,9 @@ is "the printer's tenant is unchanged" "$(get .tenant agent show "$(agent printe
 is "the peer is known" "$(get '[.peers[] | "\(.name) \(.address)"] | join(" ")' peer list)" "router-x 10.77.2.9:7600"
 is "no agent had to register again" "$(get .registry.registrations status)" 0
 is "status shows the number of restored agents" "$(get .store.restored_agents status)" 3
-stop alice
-wait_for 5 accounted
-sent=$(report alice .sent)
+stop_stream h1 alice 10.77.1.1
+wait_gone alice
+wait_for accounted
 
 # ---- An orderly stop and start; what was deleted stays deleted.
 ask agent delete "$(agent printer)" >"$work/out"
@@ -60,16 +60,17 @@ start_dataplane r
 plug 1
 plug 2
 start_controlplane r
-check "after a power cut the agents are reached at once" ping_as h1 erin 10.77.1.1 bob --count 3
+check "after a power cut the agents are reached at once" ping_as h1 erin 10.77.1.1 bob --count 3 --timeout 60
 note "power cut: answers after $((($(date +%s%N) - before) / 1000000)) ms, with both processes started anew"
 is "the agents did not register again" "$(get .registry.registrations status)" 1
 stop bob
+for short in erin bob; do wait_gone $short; done
 ask agent add "$(agent printer)" 10.77.1.2:7999 --tenant 2 >"$work/out"
 
 # ---- A store that another control plane uses.
 start_refused() {
   local status=0
-  timeout 20 "$controlplane" --config "$1" >"$work/said" 2>&1 || status=$?
+  timeout 60 "$controlplane" --config "$1" >"$work/said" 2>&1 || status=$?
   cat "$work/said"
   [ "$status" -eq 1 ] && grep -qE -- "$2" "$work/said"
 }
@@ -144,7 +145,7 @@ $short_leases
 YAML
 : >"$work/r-cp.log"
 start_controlplane r
-wait_for 20 logged r-cp event=lease_expired
+wait_for logged r-cp event=lease_expired
 logged_at_ms() { date -d "$(sed -n "/ event=$1 /{s/^time=\([^ ]*\).*/\1/p;q}" "$work/r-cp.log")" +%s%3N; }
 after_start_ms() { echo $(($(logged_at_ms "$1") - $(logged_at_ms started))); }
 check "the link starts late" test "$(after_start_ms link_connected)" -ge 1500
@@ -162,7 +163,8 @@ kill9 dave
 stop r-dp
 : >"$work/r-cp.log"
 start r-cp "$controlplane" --config "$work/r.yaml"
+# lint: allow limit: three times the grace period
 check "no lease ends while there is no dataplane" not poll 6 logged r-cp event=lease_expired
 start_dataplane r
-check "a dead agent's lease ends after it has come" wait_for 30 logged r-cp event=lease_expired
+check "a dead agent's lease ends after it has come" wait_for logged r-cp event=lease_expired
 finish

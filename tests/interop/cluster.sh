@@ -7,7 +7,7 @@
 
 controlplane=$(program sluice-controlplane)
 sluice=$(program sluice)
-command -v serf >/dev/null || { echo '1..0 # SKIP the Debian package serf is not installed'; finished=yes; exit 0; }
+command -v serf >/dev/null || cannot_run 'needs the Debian package serf'
 
 ip link add east type bridge
 ip link set east up
@@ -46,7 +46,7 @@ once_more() {
   shift 2
   before=$(times_logged "$name" "$pattern")
   "$@"
-  wait_for 20 logged_more "$name" "$pattern" "$before"
+  wait_for logged_more "$name" "$pattern" "$before"
 }
 times_logged() { grep -cE -- "$2" "$work/$1.log" 2>/dev/null || true; }
 logged_more() { [ "$(times_logged "$1" "$2")" -gt "${3:-0}" ]; }

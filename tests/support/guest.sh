@@ -100,10 +100,11 @@ start_guest() {
       -serial "file:$work/guest-console.log" -chardev "socket,id=shell,path=$work/guest.sock,server=on,wait=off" \
       -device virtio-serial-pci,addr=1e -device virtconsole,chardev=shell \
       "$@"
-    wait_for 10 test -S "$work/guest.sock"
+    wait_for test -S "$work/guest.sock"
     : >"$work/guest-shell.out"
     start guest-shell /usr/bin/python3 "$guest_tool" relay "$work/guest.sock" "$work/guest-shell.in" \
       "$work/guest-shell.out"
+    # lint: allow limit: a machine that hangs is started again
     if wait_for 60 logged guest-console 'guest: up' && wait_for 20 guest true 5; then return 0; fi
     note "attempt $attempt: the virtual machine gave no shell within 60 s"
     stop guest KILL || true
@@ -116,7 +117,7 @@ start_guest() {
 guest() { /usr/bin/python3 "$guest_tool" run "$work/guest-shell.in" "$work/guest-shell.out" "$1" "${2:-60}"; }
 stop_guest() {
   guest 'poweroff -f' 2 || true
-  wait_for 20 not alive guest
+  wait_for not alive guest
   collect guest
   collect guest-shell
 }

@@ -2,27 +2,48 @@
 # Sourced first by every end-to-end scenario. The scenario is started again inside mount, network, process and UTS
 # namespaces of its own: /run is empty and private, the only interface is lo, the host can be renamed, and when the
 # scenario ends, however it ends, the kernel ends every process in it and drops every interface and namespace it made.
-# So names can be plain ("h1", "router"), scenarios cannot disturb one another, and nothing leaks. Needs root; no NIC,
-# no huge pages.
+# So names can be plain ("h1", "router"), scenarios cannot disturb one another, and nothing leaks. Needs no NIC and no
+# huge pages. Without root, it uses a user namespace.
 #
 #   . "$(dirname "$0")/../support/netns.sh"
 #   host h1                                   # a network namespace with lo up
 #   start router "$(program sluice-dataplane)" --config "$work/router.yaml"
-#   wait_for 10 logged router 'ready'         # polls a command until it succeeds
+#   wait_for logged router 'ready'         # polls a command until it succeeds
 #   give_link tap0 h1 10.0.0.2/24
 #   check "h1 reaches the router" in_host h1 ping -c1 -W2 10.0.0.1
 #   stop router
 #   is "the router ended cleanly" "$exit_status" 0
 #   finish
 #
+#   SLUICE_MAY_SKIP=1   skip a scenario that this machine cannot run; otherwise that is a failure
+#   SLUICE_PAUSE=1      pause for 1.5 s before each stop and kill9, to expose a script that races with its processes
+#
 # Output is TAP. A command that fails outside check ends the scenario at once, with its place. On failure the
 # end of every log is shown, and all of $work is kept under the build directory (meson-logs/e2e/<scenario>).
 
 set -Eeuo pipefail
 
+# cannot_run REASON: ends a scenario for which the machine lacks something. TAP allows a skip only before all checks.
+cannot_run() {
+  trap - EXIT
+  if [ "${SLUICE_MAY_SKIP:-}" = 1 ] && [ "${checks:-0}" -eq 0 ]; then
+    echo "1..0 # SKIP $1"
+    exit 0
+  fi
+  echo "Bail out! $1"
+  exit 1
+}
+
 if [ "${SLUICE_SCENARIO:-}" != "$0" ] || [ "$$" -ne 1 ]; then
-  [ "$(id -u)" -eq 0 ] || { echo "Bail out! end-to-end scenarios need root"; exit 1; }
-  SLUICE_SCENARIO=$0 exec unshare --mount --net --pid --uts --fork --kill-child --mount-proc -- bash "$0" "$@"
+  isolated=(unshare --mount --net --pid --uts --fork --kill-child --mount-proc)
+  if [ "$EUID" -ne 0 ]; then
+    isolated+=(--user --map-root-user)
+    PATH+=:/usr/sbin:/sbin
+  fi
+  # Some machines grant the namespaces, but no privileges in them.
+  obstacle=$("${isolated[@]}" -- sh -c 'mount -t sysfs sysfs /sys && ip link set dev lo up' 2>&1) ||
+    cannot_run "needs namespaces: ${obstacle%%$'\n'*}"
+  SLUICE_SCENARIO=$0 exec "${isolated[@]}" -- bash "$0" "$@"
 fi
 unset SLUICE_SCENARIO
 
@@ -31,6 +52,9 @@ build=${SLUICE_BUILD:-$source_root/build}
 scenario=$(basename "$0" .sh)
 # All that the scenario writes; files that a process logs to are $work/<name>.log.
 work=/run/scenario
+
+# The one limit for all that must succeed. It costs time only when a scenario fails.
+patience_s=60
 
 declare -A pid_of=()
 checks=0
@@ -44,6 +68,7 @@ mount -t tmpfs -o size=1g,mode=755 tmpfs /run
 # The file system view of interfaces must be this namespace's.
 mount -t sysfs sysfs /sys
 mkdir -p "$work" /run/netns
+mkfifo /run/.silence
 ip link set dev lo up
 
 note() { printf '%s\n' "$*" | sed 's/^/# /'; }
@@ -76,6 +101,22 @@ trap leave EXIT
 trap 'failed_at="at ${BASH_SOURCE[0]##*/}:$LINENO: $BASH_COMMAND"' ERR
 # The first process of a namespace ignores signals that it does not handle.
 trap 'failed_at="by a signal"; exit 1' INT TERM
+
+# needs tun|root...: call it before the first check. Real root is needed to act as another user, as tcpdump does, and
+# for what the kernel does not grant to a user namespace.
+needs() {
+  local what users
+  for what in "$@"; do
+    case $what in
+      tun) { [ -c /dev/net/tun ] && true <>/dev/net/tun; } 2>/dev/null || cannot_run "needs access to /dev/net/tun" ;;
+      root)
+        read -r _ _ users </proc/self/uid_map
+        [ "$users" -gt 1 ] || cannot_run "needs real root"
+        ;;
+      *) bail "needs: unknown requirement $what" ;;
+    esac
+  done
+}
 
 # program NAME: the path of a program in the build directory.
 program() {
@@ -125,7 +166,7 @@ configure_link() {
 give_link() {
   local interface=$1 where=$2
   shift 2
-  wait_for 10 test -e "/sys/class/net/$interface"
+  wait_for test -e "/sys/class/net/$interface"
   ip link set dev "$interface" netns "$where"
   configure_link "$where" "$interface" "$@"
 }
@@ -162,8 +203,9 @@ alive() { [ -n "${pid_of[$1]:-}" ] && kill -0 "${pid_of[$1]}" 2>/dev/null; }
 # stop NAME [SIGNAL] [SECONDS]: ends it and leaves its status in $exit_status. Fails when it does not end in time;
 # it is killed then.
 stop() {
-  local name=$1 signal=${2:-TERM} seconds=${3:-10} pid=${pid_of[$1]:-} in_time=yes
+  local name=$1 signal=${2:-TERM} seconds=${3:-$patience_s} pid=${pid_of[$1]:-} in_time=yes
   [ -n "$pid" ] || bail "stop: no process $name"
+  [ "${SLUICE_PAUSE:-}" != 1 ] || rest_ms 1500
   kill "-$signal" "$pid" 2>/dev/null || true
   if ! poll "$seconds" not alive "$name"; then
     in_time=no
@@ -187,10 +229,19 @@ now_ms() { echo $((${EPOCHREALTIME/[.,]/} / 1000)); }
 
 # ---- Waiting: always for a condition.
 
-# poll SECONDS COMMAND...: tries until it succeeds; fails after SECONDS. A try counts for two at most: while the whole
-# machine stands still (suspended, or frozen for a measurement) what is waited for cannot come about. The pause between
-# tries is 10 to 250 ms: short after a cheap try and at the beginning, so that waiting leaves the processors to others.
+# rest_ms MILLISECONDS: as sleep, without the cost of a process.
+rest_ms() {
+  local seconds
+  printf -v seconds '%d.%03d' $(($1 / 1000)) $(($1 % 1000))
+  read -r -t "$seconds" _ <>/run/.silence || true
+}
+
+# poll [SECONDS] COMMAND...: tries until it succeeds; fails after $patience_s. Give SECONDS only if the limit is the
+# subject of the check. A try counts for two seconds at most: while the whole machine stands still (suspended, or frozen
+# for a measurement) what is waited for cannot come about. The pause between tries is 10 to 500 ms: short after a cheap
+# try and at the beginning, so that waiting leaves the processors to others.
 poll() {
+  [[ $1 == [0-9]* ]] || set -- "$patience_s" "$@"
   local limit_ms=$(($1 * 1000)) waited_ms=0 pause_ms=0 before_us took_ms
   shift
   before_us=${EPOCHREALTIME/[.,]/}
@@ -201,20 +252,33 @@ poll() {
     [ "$waited_ms" -lt "$limit_ms" ] || return 1
     pause_ms=$((10 + 4 * (took_ms > pause_ms ? took_ms - pause_ms : 0)))
     pause_ms=$((pause_ms < 50 + waited_ms / 8 ? pause_ms : 50 + waited_ms / 8))
-    pause_ms=$((pause_ms < 250 ? pause_ms : 250))
+    pause_ms=$((pause_ms < 500 ? pause_ms : 500))
     pause_ms=$((pause_ms < limit_ms - waited_ms ? pause_ms : limit_ms - waited_ms))
-    sleep "${pause_ms}e-3"
+    rest_ms "$pause_ms"
   done
 }
 
-# wait_for SECONDS COMMAND...: as poll, and says what it waited for when it fails.
+# wait_for [SECONDS] COMMAND...: as poll, and says what it waited for when it fails.
 wait_for() {
+  [[ $1 == [0-9]* ]] || set -- "$patience_s" "$@"
   local seconds=$1
   shift
   if poll "$seconds" "$@"; then return 0; fi
   note "waited $seconds s in vain for: $*"
   tail -n 5 "$work/.poll" | sed 's/^/#   /'
   return 1
+}
+
+# before_expiry COMMAND...: as wait_for, for a condition that the expiry of a lease would also make true.
+# lint: allow limit: a default lease has at least 20 s and its grace period left
+before_expiry() { wait_for 20 "$@"; }
+
+# prints WANTED COMMAND...: succeeds if the command does, with this output.
+prints() {
+  local printed
+  printed=$("${@:2}") || return
+  echo "got '$printed', wanted '$1'"
+  [ "$printed" = "$1" ]
 }
 
 # ---- Verdicts.
@@ -234,7 +298,7 @@ verdict() {
 check() {
   local text=$1
   shift
-  [ "$1" != logged ] || set -- poll 10 "$@" # a thread writes the log, a moment after the event
+  [ "$1" != logged ] || set -- poll "$@" # a thread writes the log, a moment after the event
   if "$@" >"$work/.check" 2>&1; then
     verdict yes "$text"
   else
@@ -244,7 +308,7 @@ check() {
   fi
 }
 
-# is TEXT GOT WANTED
+# is TEXT GOT WANTED: for a result, and for state that must be so at once or must not have changed.
 is() {
   if [ "$2" = "$3" ]; then
     verdict yes "$1"
@@ -254,6 +318,9 @@ is() {
     note "wanted: $3"
   fi
 }
+
+# becomes TEXT WANTED COMMAND...: passes as soon as the command prints this; for state that follows an event.
+becomes() { check "$1" wait_for prints "${@:2}"; }
 
 # The last line of every scenario. What was started and never stopped must still run: a crash nobody looked for is a
 # failure.

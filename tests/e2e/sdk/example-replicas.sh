@@ -17,6 +17,7 @@ answers() { grep -oP 'done: \K.*' | sort; }
 proverbs=$(grep -oP '^    "\K.*(?=",$)' include/sdk/examples/replicas/writer.py)
 
 for way in gateway library; do
+  # lint: allow limit: the whole example has many steps
   wait_for 150 not alive "$way"
   stop "$way"
   is "$way: the example succeeds" "$exit_status" 0
@@ -30,5 +31,5 @@ for way in gateway library; do
   is "MCP gets its answer" "Never put$(step 4 | grep -oP '^   \.\.\.\K.*')" "$(tail -n 1 <<<"$proverbs")"
   check "it fits a screen" test "$(wc -l <"$work/$way.log")" -le 32
 done
-check "no replica is left" wait_for 30 not pgrep -f writer.py
+check "no replica is left" wait_for not pgrep -f writer.py
 finish

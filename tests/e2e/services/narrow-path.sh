@@ -24,11 +24,11 @@ through() {
 round_trip() {
   file_for r "$1" 10.77.2.1
   start_role "$1" "$1" serve "$work/journal"
-  wait_for 20 serving r 1
+  wait_for serving r 1
   start_role h1 asker once 1000000
-  collect asker 20
-  note "$1: $(report asker .ms) ms"
-  is "$1: the megabyte comes back within two seconds" "$(report asker '.same and .ms <= 2000')" true
+  collect asker
+  note "$1: $(report asker .ms) ms" # Transport.AMegabytePassesANarrowPathInBothDirections asserts the time
+  is "$1: the megabyte comes back" "$(report asker .same)" true
   kill9 "$1"
   ask agent delete "$(agent "$1")" >"$work/out"
 }

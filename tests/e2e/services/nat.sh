@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Agents reach a router of a cluster through source and destination NAT, with leases of an hour. The gateway h1 forgets
-# its mappings again and again: an agent that sends is back within 0.5 s, an idle one within 6 s.
+# its mappings again and again, and the agents come back. The times are asserted by
+# AgentFleet.ALostMappingIsSoonRepaired and
+# SessionChangesTest.AnIdleAgentFindsALostMappingWithAndWithoutSourceGuard.
 # shellcheck source=tests/e2e/cluster.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../cluster.sh"
 # shellcheck source=tests/e2e/services/calls.sh
@@ -11,8 +13,9 @@ start_session() {
   start_in "$1" "$2" bash -c 'exec "${@:2}" >"$1"' - "$work/$2.json" \
     /usr/bin/python3 "$source_root/tests/e2e/services/sessions.py" "$3" "$work/$2.agent" "${@:4}"
 }
+side_by_side
 start_cluster 'r s' 'role: trunk' 'leases: {default-s: 3600, restart-grace-s: 2}'
-check "the routers find each other" wait_for 20 agrees r
+check "the routers find each other" wait_for agrees r
 
 # The host "container" is masqueraded. For the host "routed", only the router's address is translated.
 in_host h1 sysctl -qw net.ipv4.ip_forward=1
@@ -38,7 +41,7 @@ reaches() { in_host "$1" "$sluice" ask "$(agent "$3")" --file "$work/$2.agent" -
 file_for s far 10.77.2.1
 start_session h2 far serve far
 file_for r plain 10.77.1.1
-check "an agent behind masquerading needs no configuration" wait_for 20 reaches container plain far
+check "an agent behind masquerading needs no configuration" wait_for reaches container plain far
 
 file_for r asker 203.0.113.7
 reaches container asker far >"$work/refusal" 2>&1 || true
@@ -48,30 +51,32 @@ sed -i 's/^router: {/router: {public-addresses: [203.0.113.7], /' "$work/r.yaml"
 check "the key changes while the router runs" ask config reload
 
 # ---- An agent that sends.
-start_session container asker ask "$(agent far)" 1000
-wait_for 20 logged asker asking
+start_session container asker ask "$(agent far)"
+wait_for logged asker asking
 for _ in 1 2 3 4; do
-  sleep 0.5
+  wait_flowing 500
+  before=$(endpoint asker)
   forget
+  wait_for has_moved asker "$before"
 done
-collect asker 40
+end_role asker
 note "$(cat "$work/asker.json")"
-is "none of 1000 requests is lost" "$exit_status" 0
-check "each is answered within 0.5 s" [ "$(report asker .longest_ms)" -le 500 ]
+is "no request is lost" "$exit_status" 0
 check "the agent has moved several times" [ "$(grep -c 'event=agent_moved.*asker' "$work/r-cp.log")" -ge 3 ]
 check "that raises no alarm" not logged r-cp agent_restless
 
 # ---- An agent that works on a request, and sends nothing else.
 file_for s caller 10.77.2.1
-file_for r worker 203.0.113.7
+file_for r worker 603.0.113.7
 start_session container worker work 6
-wait_for 20 logged worker serving
+wait_for logged worker serving
 before=$(endpoint worker)
-reaches h2 caller worker 20 >"$work/long" 2>&1 &
+reaches h2 caller worker 60 >"$work/long" 2>&1 &
 request=$!
-wait_for 20 logged worker working
+wait_for logged worker working
 sleep 0.3
 forget
+# lint: allow limit: the idle echo comes after 5 s
 check "an agent at work is back before its idle echo" wait_for 3 has_moved worker "$before"
 check "its request is answered" wait "$request"
 
@@ -79,25 +84,24 @@ check "its request is answered" wait "$request"
 for inner in container routed; do
   file_for r "$inner" 203.0.113.7
   start_session "$inner" "$inner" serve "$inner"
-  check "$inner: the agent is reached from another router" wait_for 20 reaches h2 caller "$inner"
+  check "$inner: the agent is reached from another router" wait_for reaches h2 caller "$inner"
   began=$(date +%s%3N)
   forget
-  check "$inner: it answers a request that was sent while its mapping was lost" reaches h2 caller "$inner" 9
+  check "$inner: it answers a request that was sent while its mapping was lost" reaches h2 caller "$inner" 60
   took=$(($(date +%s%3N) - began))
   note "$inner: back after $took ms"
-  check "$inner: it is back within 6 s" [ "$took" -le 6000 ]
 done
 
 before=$(endpoint container)
 sed -i 's/{name: p1, /{name: p1, source-guard: false, /' "$work/r.yaml"
 ask config reload >"$work/out"
 forget
-check "without source guard, an idle agent finds the loss, too" wait_for 7 has_moved container "$before"
+check "without source guard, an idle agent finds the loss, too" wait_for has_moved container "$before"
 
 # ---- Both routers have the address of the first one in cluster.join.
 kill9 s-cp
 is_alone() { gets 1 '[.nodes[] | select(.state == "alive")] | length' node list; }
-wait_for 30 is_alone
+wait_for is_alone
 ask cluster check >"$work/check" 2>&1 || true
 check "a router that is alone does not wait for an answer from itself" not grep 'answered yet' "$work/check"
 finish

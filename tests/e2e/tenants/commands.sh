@@ -3,6 +3,7 @@
 # api.secrets-need-root keeps secrets from api.group, also by way of a rollback.
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../router.sh"
+needs root tun
 
 touch /run/sluice-command
 mount --bind "$sluice" /run/sluice-command
@@ -27,12 +28,12 @@ bank=$(agent bank)
 member agent list >"$work/out"
 is "a command that only reads is not logged" "$(last)" ""
 token=$(member agent token "$bank" --tenant 1)
-is "a token is" "$(last)" "user=4242 call=Agents.Token subject=\"agent=$bank tenant=1\" result=ok"
+becomes "a token is" "user=4242 call=Agents.Token subject=\"agent=$bank tenant=1\" result=ok" last
 member agent add "$bank" 10.77.2.2:7700 --tenant 1 >"$work/out"
-is "so is a change" "$(last)" \
-  "user=4242 call=Agents.Add subject=\"agent=$bank tenant=1 endpoint=10.77.2.2:7700\" result=ok"
+becomes "so is a change" \
+  "user=4242 call=Agents.Add subject=\"agent=$bank tenant=1 endpoint=10.77.2.2:7700\" result=ok" last
 check "a change fails" not member agent delete "$(agent nobody)"
-is "and is logged so" "$(last)" "user=4242 call=Agents.Delete subject=\"agent=$(agent nobody)\" result=not_found"
+becomes "and is logged so" "user=4242 call=Agents.Delete subject=\"agent=$(agent nobody)\" result=not_found" last
 member store backup /run/backup >"$work/out"
 is "a stream is logged at its beginning and its end" \
   "$(sed -n 's/.*user=4242 .*call=Store.Backup subject="directory=.run.backup" //p' "$work/r-cp.log" | xargs)" \
@@ -53,7 +54,7 @@ clock 0
 check "no pass is made that it would void" refused 'clock that was ahead' ask pass create e2e/test/web --tenant 1
 ask revoke --tenant 1 --undo 'e2e/test/web/*' >"$work/out"
 ask revoke --tenant 1 e2e/test/web >"$work/out"
-check "until it is made again" wait_for 10 ask pass create e2e/test/web --tenant 1
+check "until it is made again" wait_for ask pass create e2e/test/web --tenant 1
 
 # ---- The history. A login can be set where the kernel keeps one, and only once.
 commit tenants.one.token-key "$new_key"
@@ -66,16 +67,17 @@ if (echo 4243 >/proc/self/loginuid) 2>/dev/null; then
 fi
 check "without the key, a member brings an old key back, and is warned" \
   grep -q 'api.secrets-need-root' <(member config rollback 1)
-check "the doctor recommends the key" grep -q 'api.secrets-need-root true' <(ask doctor --timeout 10)
+check "the doctor recommends the key" grep -q 'api.secrets-need-root true' <(ask doctor --timeout 60)
 
 # ---- Only root.
 commit api.secrets-need-root true
 with_old_key=$(get '.revisions[0].revision' config history)
 needs_root() { refused 'only root .*api.secrets-need-root' member "$@"; }
 check "a member gets no token" needs_root agent token "$bank" --tenant 1
-is "which is logged" "$(last)" "user=4242 call=Agents.Token subject=\"agent=$bank tenant=1\" result=refused"
+becomes "which is logged" "user=4242 call=Agents.Token subject=\"agent=$bank tenant=1\" result=refused" last
 check "no join token" needs_root cluster join-token
 check "changes no key of the cluster" needs_root cluster keys add
+# lint: allow limit: it must be refused
 check "sees no payloads" needs_root trace --timeout 1
 check "has no backup written" needs_root store backup /run/other
 check "and does not take the key back" needs_root config rollback 1

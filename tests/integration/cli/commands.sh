@@ -5,6 +5,7 @@
 # shellcheck disable=SC2016,SC2317
 # shellcheck source=tests/support/netns.sh
 . "$(dirname "$0")/../../support/netns.sh"
+needs root tun
 
 sluice=$(program sluice)
 core=$(taskset -cp $$ | sed 's/.*[ ,-]//')
@@ -90,7 +91,7 @@ check "version" says 0 '^sluice [0-9.]+ \(commit [0-9a-z-]+\)$' "$sluice" versio
 
 # ---- With a control plane only.
 start cp "$(program sluice-controlplane)" --config "$config"
-wait_for 20 ask status
+wait_for ask status
 check "the control plane logs this warning, too" logged cp 'level=warning .*event=config_warning .*token-key'
 chmod 600 "$config"
 is "status without a dataplane" "$(json '.link.state, (.dataplane | type)' status)" "disconnected null"
@@ -100,7 +101,7 @@ for command in stats drops trace; do
   check "$command without a dataplane reports that" says 1 'dataplane' ask "$command"
 done
 is "port list shows the configured ports" "$(json '.ports[] | .name, .link_up' port list)" "p1 false p2 false"
-check "status --wait ends after its time limit" says 1 'not connected' ask status --wait 200ms
+check "status --wait ends after its time limit" says 1 'not connected' ask status --wait 600ms
 check "add an agent" ask agent add $translate 10.77.1.2:7601 --tenant 1 --capability translate
 check "adding the agent again is refused" says 1 'already exists' ask agent add $translate 10.77.1.2:7601 --tenant 1
 is "the agent is listed" "$(json '.agents[] | .name, .endpoint, .capabilities[0], .tenant' agent list --tenant 1)" \
@@ -152,14 +153,14 @@ is "bash completes names of agents" "$(completes "sluice --socket $api agent sho
 # ---- With a dataplane, and agents on both sides.
 start dp "$(program sluice-dataplane)" --config "$config"
 # The interfaces must not be moved while the devices are still being set up.
-wait_for 20 logged dp 'event=started'
+wait_for logged dp 'event=started'
 for n in 1 2; do
   host "h$n"
   # The device's original link address is used by the router.
   ip link set dev "wire$n" netns "h$n" address "02:77:00:00:00:0$n" txqueuelen 10000
   configure_link "h$n" "wire$n" "10.77.$n.2/24"
 done
-check "status --wait succeeds when the dataplane is ready" ask status --wait 20
+check "status --wait succeeds when the dataplane is ready" ask status --wait 60
 check "status --strict succeeds, too" ask status --strict
 check "doctor finds nothing wrong with the running router" says 0 '^nothing is wrong' ask doctor
 is "port list" "$(json '.ports[].name' port list)" "p1 p2"
@@ -178,35 +179,37 @@ traced() { [ "$(json '.workers[].traced | select(. > 0)' stats)" != "" ]; }
 as t/t/in/1 10.77.2.1
 start_in h2 listener bash -c 'file=$1; shift; exec "$@" >"$file"' - "$work/heard.json" \
   "$sluice" --json listen --count 5000 --timeout 60 --capability hear "${given[@]}"
-wait_for 20 reach
+wait_for reach
 as t/t/out/1 10.77.1.1
 # The kernel may need more time to find a neighbour than messages wait for one, so wait until the path works before
 # counting.
 answered() { says 0 '1 answered' in_host h1 "$sluice" ping t/t/in/1 --count 1 "${given[@]}"; }
-check "a first ping is answered" wait_for 20 answered
+check "a first ping is answered" wait_for answered
 ask stats --clear >/dev/null
 check "ping" says 0 '3 sent, 3 answered, 0 % lost' \
-  in_host h1 "$sluice" ping t/t/in/1 --count 3 --interval 20ms "${given[@]}"
-check "ping of the router itself" says 0 '1 answered' in_host h1 "$sluice" ping router/r --count 1 "${given[@]}"
-start trace bash -c 'file=$1; shift; exec "$@" >"$file"' - "$work/trace.json" \
-  "$sluice" --config "$config" --json trace --destination t/t/in/1 --timeout 30
-# Send many messages, because the trace may begin after the first ones.
+  in_host h1 "$sluice" ping t/t/in/1 --count 3 --interval 20ms --timeout 60 "${given[@]}"
+check "ping of the router itself" says 0 '1 answered' \
+  in_host h1 "$sluice" ping router/r --count 1 --timeout 60 "${given[@]}"
 in_host h1 "$sluice" --json send t/t/in/1 --count 4000 --rate 10k --size 100 --notify "${given[@]}" >"$work/sent.json"
 is "all were sent" "$(jq .sent "$work/sent.json")" 4000
-check "the rate is kept within 2 %" jq -e '.rate_per_second | . > 9800 and . < 10200' "$work/sent.json"
+# Pacer.LateWakeUpsAreMadeUpForAndNoErrorAddsUp asserts that the rate is reached.
+note "$(jq .rate_per_second "$work/sent.json") messages per second"
+check "the rate is not exceeded" jq -e '.rate_per_second < 10200' "$work/sent.json"
 in_host h1 "$sluice" --json send hear --capability --count 1000 --rate 10k "${given[@]}" >"$work/shared.json"
-wait_for 30 not alive listener
+wait_for not alive listener
 unset 'pid_of[listener]'
 is "all were received, in order" \
   "$(jq -c '[.received, .lost, .reordered, .duplicates]' "$work/heard.json")" '[5000,0,0,0]'
-wait_for 30 not alive trace
-unset 'pid_of[trace]'
+ask agent add t/t/seen/1 10.77.2.2:7700 --tenant 1 >/dev/null
+start_in h1 sender "$sluice" send t/t/seen/1 --count 1000000000 --rate 100 "${given[@]}"
+ask --json trace --destination t/t/seen/1 --timeout 60 >"$work/trace.json"
+stop sender
 is "the trace shows a message" "$(jq -r '[.ingress_port, .egress_port, .verdict,
   .headers_before["message.hop_limit"], .headers_after["message.hop_limit"]] | join(" ")' "$work/trace.json")" \
   "p1 p2 forward 16 15"
 check "stats counts the traced message" traced
 status=0
-in_host h1 "$sluice" --json send t/t/nobody/1 --count 3 --wait-notices 3 "${given[@]}" >"$work/undelivered.json" ||
+in_host h1 "$sluice" --json send t/t/nobody/1 --count 3 --wait-notices 60 "${given[@]}" >"$work/undelivered.json" ||
   status=$?
 is "send fails if messages were not delivered" "$status" 1
 is "the notices contain the reason" "$(jq -c .notices "$work/undelivered.json")" '{"unknown destination":3}'
@@ -218,10 +221,10 @@ for command in status "agent list" "adjacency list" "port list" "neighbor list" 
   check "$command --json" json . $command
 done
 check "stats --watch shows rates" says 0 'per second' ask stats --watch 200ms --samples 2
-is "a drop is counted" "$(json '.ports[].drops[].reason' drops)" hold_expired
+becomes "a drop is counted" hold_expired json '.ports[].drops[].reason' drops
 check "counters are cleared" ask stats --clear
 cleared() { says 0 'nothing was dropped' ask drops; }
-check "no drops are counted afterwards" wait_for 5 cleared
+check "no drops are counted afterwards" wait_for cleared
 check "delete the agent" says 0 "deleted $translate" ask agent delete $translate
 check "the deleted agent is unknown" says 1 "$translate" ask agent show $translate
 stop dp
