@@ -8,7 +8,7 @@
 #   . "$(dirname "$0")/../support/netns.sh"
 #   host h1                                   # a network namespace with lo up
 #   start router "$(program sluice-dataplane)" --config "$work/router.yaml"
-#   wait_for logged router 'ready'         # polls a command until it succeeds
+#   wait_for logged router 'ready'            # polls a command until it succeeds
 #   give_link tap0 h1 10.0.0.2/24
 #   check "h1 reaches the router" in_host h1 ping -c1 -W2 10.0.0.1
 #   stop router

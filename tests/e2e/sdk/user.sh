@@ -13,7 +13,10 @@ sdk_modules=$("$tree/scripts/npm-modules" --sdk)
 unset SLUICE_PASS SLUICE_ROUTERS SLUICE_URL SLUICE_CONFIG SLUICE_AGENT_LIBRARY PYTHONPATH LD_LIBRARY_PATH
 unset http_proxy HTTP_PROXY https_proxy HTTPS_PROXY
 mkdir "$work/bin" "$work/project"
-ln -s "$(program sluice)" "$work/bin/sluice"
+# A copy behaves like an installed command. From a build directory, `sluice dev` would supply the clone's SDKs.
+cp "$(program sluice)" "$work/bin"
+for name in dataplane controlplane rules gateway; do ln -s "$(program "sluice-$name")" "$work/bin"; done
+ln -s "$build/controlplane/cli/console-pages" "$build"/dataplane/bridges/sluice-{bridge,a2a} "$work/bin"
 ln -s /usr/bin/{python3,pytest} "$work/bin"  # Debian's, which have the modules
 export PATH=$work/bin:$PATH XDG_STATE_HOME=$work/state TMPDIR=$work PYTHONDONTWRITEBYTECODE=1
 cd "$work/project" || exit
