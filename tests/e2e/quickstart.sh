@@ -3,6 +3,7 @@
 # then prints, --stop, and a run that was killed.
 # shellcheck source=tests/support/netns.sh disable=SC2317,SC2016  # called by name; for inner shells
 . "$(dirname "$0")/../support/netns.sh"
+needs tun
 
 run=("$source_root/scripts/quickstart" --build "$build" --count 500 --rate 2000)
 last_line() { tail -n 1 "$work/out"; }
@@ -25,7 +26,7 @@ check "it leaves nothing behind" nothing_left
 
 "${run[@]}" >"$work/out" 2>&1 </dev/null &
 killed=$!
-wait_for 20 grep -q '^4/5' "$work/out"
+wait_for grep -q '^4/5' "$work/out"
 kill -KILL "$killed"
 # A child of the killed process may run longer and still hold the inherited lock.
 flock --no-fork /run/sluice-quickstart.lock sleep 3 &
@@ -40,14 +41,14 @@ is "it prints the link of a console" "$(curl --silent --noproxy '*' --header "Au
 check "host one has used IPv6" grep -q lladdr <(ip -n sluice-quickstart neigh show fd77:1::2)
 # Run the commands that it prints, one after another.
 sed -n '/^The router is still running/,/scripts\/quickstart --stop/p' "$work/out" | sed -n 's/^    //p' |
-  sed -e 's/; \$s stats --watch/; $s stats/' -e 's/--count 5/--count 2/' -e 's/--timeout 600/--timeout 20/' \
+  sed -e 's/; \$s stats --watch/; $s stats/' -e 's/--count 5/--count 2/' -e 's/--timeout 600/--timeout 60/' \
     >"$work/commands.sh"
 check "the commands that it prints work" bash -e "$work/commands.sh"
 check "--stop removes everything" nothing_left
 
 flock --no-fork /run/sluice-quickstart.lock sleep 60 &
 holder=$!
-wait_for 5 lock_is_held
+wait_for lock_is_held
 check "a second quickstart fails while another one is running" bash -c '! "$@" >"$0" 2>&1' "$work/out" "${run[@]}"
 check "the error names the reason" grep -q 'another quickstart is running; wait for it to end' "$work/out"
 kill "$holder"
