@@ -9,13 +9,13 @@ import tomllib
 import zipfile
 
 
-def metadata(project: dict) -> str:
+def metadata(project: dict, readme: str) -> str:
     lines = ["Metadata-Version: 2.1", f"Name: {project['name']}", f"Version: {project['version']}",
              f"Summary: {project['description']}", f"License: {project['license']['text']}",
-             f"Requires-Python: {project['requires-python']}"]
+             f"Requires-Python: {project['requires-python']}", "Description-Content-Type: text/markdown"]
     # Who has the library needs aiohttp only on request.
     needs = [needed + "; extra == 'gateway'" * needed.startswith("aiohttp") for needed in project["dependencies"]]
-    return "\n".join([*lines, "Provides-Extra: gateway", *(f"Requires-Dist: {needed}" for needed in needs)]) + "\n"
+    return "\n".join([*lines, "Provides-Extra: gateway", *(f"Requires-Dist: {needed}" for needed in needs), "", readme])
 
 
 def record(name: str, content: bytes) -> str:
@@ -31,7 +31,8 @@ def main(pyproject: pathlib.Path, header: pathlib.Path, library: pathlib.Path, w
     modules = sorted(path for path in (pyproject.parent / "sluice").iterdir() if path.suffix in (".py", ".typed"))
     files = {f"sluice/{path.name}": path.read_bytes() for path in [*modules, header, library]}
     info = f"{project['name'].replace('-', '_')}-{version}.dist-info"
-    files[f"{info}/METADATA"] = metadata(project).encode()
+    readme = (pyproject.parent / project["readme"]).read_text(encoding="utf-8")
+    files[f"{info}/METADATA"] = metadata(project, readme).encode()
     files[f"{info}/WHEEL"] = ("Wheel-Version: 1.0\nGenerator: sluice\nRoot-Is-Purelib: false\n"
                               f"Tag: {'-'.join(tags)}\n").encode()
     records = "".join(record(name, content) for name, content in files.items()) + f"{info}/RECORD,,\n"
