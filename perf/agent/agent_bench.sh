@@ -177,10 +177,10 @@ for system in "${systems[@]}"; do
   add_row "$system" requests 1000
   [[ $system = grpc* ]] || add_row "$system" messages 1000
   [[ $system = nats* ]] || { add_row "$system" requests 10000000 && add_row "$system" parts 100; }
+  [[ $system = grpc* || $system = nats* ]] || add_row "$system" 64 1000
   [[ $system = sluice* ]] || continue
   place=
   [ "$system" = sluice ] || place=local-
-  add_row "$system" 64 1000
   for kind in requests 64; do
     add_row "$system" $kind 1000 "@${place}one" 1
     add_row "$system" $kind 1000 "@${place}eight" 8

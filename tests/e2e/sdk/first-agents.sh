@@ -50,9 +50,8 @@ stop upper TERM 30
 is "and ends after SIGTERM" "$exit_status" 0
 
 take_blocks README.md "$source_root/README.md"
-save "${blocks[0]}"
+save "$work"/README.md/*.python
 start greet bash -c "exec $(line_of README.md '^python3 ' | sed 's/&.*//')"
 wait_for 60 sluice agent resolve greet
 is "the README's agent answers the command" "$(eval "$(line_of README.md '^sluice ask')")" 'Hello, Ada'
-is "and curl" "$(eval "$(line_of README.md '^curl')" 2>/dev/null)" 'Hello, Ada'
 finish

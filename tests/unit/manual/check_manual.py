@@ -7,6 +7,8 @@
 What is compared with what:
 
 link, anchor      the pages and their headings; pages link only to pages, because they are installed without the tree
+                  index.md links to every page, and README.md to index.md
+page              a page or anchor that the product names (messages, alerts, man pages, scripts): the manual
 command, option   the manual page that PROGRAM makes of its table; of others their manual pages;
                   of scripts their text
 key               the configuration: examples in YAML are read by `PROGRAM config check`
@@ -14,10 +16,12 @@ file              the source tree
 metric, reason    their tables in controlplane/api/metrics and include/sluice/link/drop_reason.hpp
 name              any other name_with_underscores: the sources
 
-Commands are looked for in blocks of code marked 'sh' and in inline code, keys in inline code and blocks marked 'yaml'.
+Commands are looked for in blocks of code marked 'sh', after the prompt in blocks marked 'console', and in inline code;
+keys in inline code and blocks marked 'yaml'.
 """
 
 import argparse
+import os
 import pathlib
 import re
 import shlex
@@ -29,12 +33,15 @@ from dataclasses import dataclass, field
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 PAGES = "config/manual"
+INDEX = f"{PAGES}/index.md"
 METRICS = f"{PAGES}/metrics.md"
 GATEWAY = f"{PAGES}/gateway-protocol.md"  # explains the gateway's refusals
 ALERTS = "config/deploy/monitoring/prometheus-alerts.yml"  # their texts name commands and keys, too
 C_INTERFACE = (ROOT / "include/sluice/agent.h").read_text(encoding="utf-8")
 FOLDERS = ("config", "controlplane", "dataplane", "include", "perf", "scripts", "tests", ".ci")
 SOURCES = ("config", "controlplane", "dataplane", "include", "perf")
+PRODUCT = ("config", "controlplane", "dataplane", "include", "scripts")
+GENERATED = ("node_modules", "__pycache__", "build", "dist")
 REASONS = "Drop reason"  # first heading of the table that explains them
 
 Problem = tuple[int, str]
@@ -340,8 +347,9 @@ def check_command(words: list[str], known: Known) -> Iterator[str]:
 
 def check_commands(page: Page, known: Known) -> Iterator[Problem]:
     for block in page.blocks:
-        if block.language == "sh":
-            for offset, words in shell_commands(block.text):
+        if block.language in ("sh", "console"):
+            typed = block.text if block.language == "sh" else re.sub(r"(?m)^(?:\$ |.*)", "", block.text)
+            for offset, words in shell_commands(typed):
                 for text in check_command(words, known):
                     yield block.line + offset, text
     options = set(known.everywhere.values)
@@ -447,13 +455,45 @@ def check(pages: list[Page], known: Known) -> Iterator[str]:
         yield f"{PAGES}: reason: no table explains the drop reason {name}"
 
 
+def product_files() -> Iterator[str]:
+    """The files of the product, without the manual and without what package managers and builds leave there."""
+    for folder in PRODUCT:
+        for directory, inner, files in os.walk(ROOT / folder):
+            inner[:] = sorted(name for name in inner if name not in GENERATED and not name.endswith(".egg-info"))
+            here = pathlib.Path(directory).relative_to(ROOT)
+            if str(here) != PAGES:
+                yield from (str(here / name) for name in sorted(files))
+
+
+def check_named_pages(text: str) -> Iterator[Problem]:
+    """Pages that any text names as PAGE.md or manual/PAGE.md, with or without an anchor."""
+    for number, line in enumerate(text.splitlines(), 1):
+        if ".md" not in line:
+            continue
+        for name, anchor in re.findall(r"(?:manual/|(?<![\w/.-]))([a-z][a-z0-9-]*\.md)\b(?:#([\w-]+))?",
+                                       unroff(line).replace("\\n", " ")):
+            file = ROOT / PAGES / name
+            if not file.exists():
+                yield number, f"page: the manual has no {name}"
+            elif anchor and anchor not in anchors(read(file)):
+                yield number, f"anchor: {name} has no heading #{anchor}"
+
+
+def unlinked(text: str, targets: list[str]) -> list[str]:
+    linked = set(re.findall(r"\]\(([^)#\s]+)", text))
+    return [target for target in targets if target not in linked]
+
+
 def check_tree(known: Known) -> list[str]:
-    names = ["README.md", "perf/README.md"]
-    names += sorted(str(path.relative_to(ROOT)) for path in (ROOT / PAGES).glob("*.md"))
-    texts = {name: read(ROOT / name) for name in [*names, ALERTS]}
+    product = list(product_files())
+    pages = sorted(path.name for path in (ROOT / PAGES).glob("*.md"))
+    readmes = ["README.md", "perf/README.md", *(name for name in product if name.endswith("/README.md"))]
+    texts = {name: read(ROOT / name) for name in [*readmes, *(f"{PAGES}/{page}" for page in pages), ALERTS]}
     problems = list(check([take_apart(name, text) for name, text in texts.items()], known))
-    readme = texts["README.md"]
-    problems += [f"README.md: link: none leads to {name}" for name in names[1:] if f"({name}" not in readme]
+    for name, targets in ("README.md", [INDEX]), (INDEX, [page for page in pages if page != "index.md"]):
+        problems += [f"{name}: link: none leads to {target}" for target in unlinked(texts[name], targets)]
+    for name in product:
+        problems += [f"{name}:{number}: {what}" for number, what in check_named_pages(read(ROOT / name))]
     listed = set(re.findall(r"^\| `(sluice_\w+)`", texts[METRICS] + texts[GATEWAY], re.M))
     refusals = re.findall(r'ROW\(k\w+, "(\w+)"', read(ROOT / "dataplane/gateway/common/refusals.hpp"))
     problems += [f"{GATEWAY}: reason: {name} is missing" for name in refusals if f"`{name}`" not in texts[GATEWAY]]
@@ -481,6 +521,7 @@ CASES: list[tuple[str, str | None]] = [
     ("```sh\nip netns exec h sluice \\\n  --socket /x drops --watch 2 | cat\n```", None),
     ("```sh\ntrue\nip netns exec h sluice --socket /x drps\n```", "3: command: there is no 'sluice drps'"),
     ("```sh\ntrue && sluice status --wiat 3 # why\n```", "2: option: 'sluice status' has no --wiat"),
+    ("```console\nsluice is running\n$ sluice drps\n```", "3: command: there is no 'sluice drps'"),
     ("```sh\nsluice-dataplane --check\n```", None),
     ("```sh\nsluice-dataplane --chek\n```", "option: sluice-dataplane has no --chek"),
     ("```sh\nscripts/quickstart --keep\n```", None),
@@ -510,9 +551,25 @@ CASES: list[tuple[str, str | None]] = [
     (f"| {REASONS} | x |\n|---|---|\n| `limit` | y |", "3: reason: there is no drop reason limit"),
 ]
 
+# Text of a source or man page, and all that must be found in it.
+PRODUCT_CASES: list[tuple[str, list[Problem]]] = [
+    ('"see design.md#threads."', []),
+    (r'"see\ndesign.md"', []),
+    (r"\fBload\-testing.md\fR", []),
+    ("README.md, other/notes.md, hashlib.md5", []),
+    ('\n"see desgin.md"', [(2, "page: the manual has no desgin.md")]),
+    (r"/usr/share/doc/sluice/manual/no\-page.md,", [(1, "page: the manual has no no-page.md")]),
+    ("config/manual/design.md#treads", [(1, "anchor: design.md has no heading #treads")]),
+]
+
 
 def self_test(known: Known) -> list[str]:
     wrong = []
+    for text, problems in PRODUCT_CASES:
+        if (named := list(check_named_pages(text))) != problems:
+            wrong.append(f"--self-test: {text!r}: expected {problems}, got {named}")
+    if unlinked("[a](a.md) [b](b.md#part) (c.md)", ["a.md", "b.md", "c.md"]) != ["c.md"]:
+        wrong.append("--self-test: a page that the index omits is not found")
     for text, expected in CASES:
         page = take_apart(f"{PAGES}/example.md", text)
         found = [f"{number}: {what}" for test in CHECKS for number, what in test(page, known)]
