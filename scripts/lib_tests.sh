@@ -101,7 +101,7 @@ run_tests() {
   rm -f "$dir"/*.xml "$dir/meson-logs/$log_name-timed".*
   with_progress "test $name $suite" "$dir/$log_name.log" \
     "${test_wrapper[@]}" meson test -C "$dir" --no-rebuild --print-errorlogs --logbase "$log_name" \
-    --wrapper "'$root/scripts/timed'" --num-processes "$parallel" "${each[@]/#/--suite=}" "${test_options[@]}" \
+    --wrapper "${root@Q}/scripts/timed" --num-processes "$parallel" "${each[@]/#/--suite=}" "${test_options[@]}" \
     "${tests[@]}" || status=$?
   if ! totals=$(/usr/bin/python3 "$root/scripts/test_totals.py" "$dir" "$log_name-timed"); then
     fail_case "$name $suite: meson test left no readable report (status $status)"

@@ -2,8 +2,10 @@
 # The network of scripts/quickstart on a restricted machine: `sluice dev` runs the same dataplane and control plane
 # without privileges, and the agents attach to its local port. quickstart_hosts.sh explains the names.
 
+# The path becomes part of the agents' options, which are split at spaces.
+if [[ ${TMPDIR:-} =~ ^/[[:alnum:]/._-]+$ ]]; then private=$TMPDIR; else private=/tmp; fi
+private+=/sluice-quickstart-$(id -u)
 # Another user must not be able to prepare the files that say which processes to stop.
-private=${TMPDIR:-/tmp}/sluice-quickstart-$(id -u)
 mkdir -m 700 "$private" 2>/dev/null || true
 [[ -d $private && ! -L $private && -O $private ]] ||
   die "cannot create $private, or it belongs to another user; set TMPDIR to a writable directory"

@@ -12,6 +12,8 @@
 #   SLUICE_BUILD     the build directory; default: build. Also needs: ninja -C build perf/e2e/fleet_agents
 # shellcheck source=tests/e2e/cluster.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../../tests/e2e/cluster.sh"
+# shellcheck source=perf/support/release_build.sh
+. "$source_root/perf/support/release_build.sh"
 claims=${CLAIMS:-1000000} rate=${RATE:-10000} kills=${KILLS:-20}
 fleet_agents=$(program fleet_agents)
 now_ms() { date +%s%3N; }

@@ -8,6 +8,8 @@
 #   NICE=0         priority of generator and router, as for nice
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../../tests/e2e/router.sh"
+# shellcheck source=perf/support/release_build.sh
+. "$source_root/perf/support/release_build.sh"
 agents=${AGENTS:-10000} seconds=${SECONDS_EACH:-1} rounds=${ROUNDS:-3}
 generator=$(program sluice-loadtest)
 first_core=$(taskset -cp $$ | sed 's/.*: //; s/[,-].*//')

@@ -10,6 +10,8 @@
 #   SLUICE_BUILD     the build directory; default: build
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../../tests/e2e/router.sh"
+# shellcheck source=perf/support/release_build.sh
+. "$source_root/perf/support/release_build.sh"
 agents=${AGENTS:-1000000} hosts=${HOSTS:-10000} routes=${ROUTES:-1000000} sample=${SAMPLE:-20000}
 data=${DATA:-/var/tmp/sluice-many-$agents}
 fleet=$source_root/perf/e2e/agents.py

@@ -6,6 +6,8 @@
 #   SLUICE_BUILD     the build directory; default: build
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../../tests/e2e/router.sh"
+# shellcheck source=perf/support/release_build.sh
+. "$source_root/perf/support/release_build.sh"
 rows=${ROWS:-100000}
 umask 077
 write_router r 'memory-mb: 512' "routes: $((12 * rows))" <<END

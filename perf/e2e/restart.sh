@@ -13,6 +13,8 @@
 #   DATA=DIR         for the agents-file and the router's state; the file is used again
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../../tests/e2e/router.sh"
+# shellcheck source=perf/support/release_build.sh
+. "$source_root/perf/support/release_build.sh"
 how=${HOW:-restart} agents=${AGENTS:-1000000} hosts=${HOSTS:-10000} rate=${RATE:-1000}
 kinds=${KINDS:-af_packet tap memif virtio_user} rounds=${ROUNDS:-3} huge=${HUGE:-on} limit_ms=${LIMIT_MS:-250}
 data=${DATA:-/var/tmp/sluice-many-$agents}

@@ -41,7 +41,7 @@ is "it prints the link of a console" "$(curl --silent --noproxy '*' --header "Au
 check "host one has used IPv6" grep -q lladdr <(ip -n sluice-quickstart neigh show fd77:1::2)
 # Run the commands that it prints, one after another.
 sed -n '/^The router is still running/,/scripts\/quickstart --stop/p' "$work/out" | sed -n 's/^    //p' |
-  sed -e 's/; \$s stats --watch/; $s stats/' -e 's/--count 5/--count 2/' -e 's/--timeout 600/--timeout 60/' \
+  sed -e 's/ stats --watch/ stats/' -e 's/--count 5/--count 2/' -e 's/--timeout 600/--timeout 60/' \
     >"$work/commands.sh"
 check "the commands that it prints work" bash -e "$work/commands.sh"
 check "--stop removes everything" nothing_left

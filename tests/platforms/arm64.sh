@@ -2,7 +2,6 @@
 # Builds the agents' library and its wheel for arm64, and tests them under qemu-user. That does not show errors of
 # memory order. It adds arm64 to the architectures of dpkg, so CI runs it by scripts/in-debian.
 #   arm64.sh [--totals FILE] [--all]     --all: also the tests in virtual time
-#   arm64.sh --prepare                   only installs and builds
 set -euo pipefail
 # shellcheck source=scripts/lib_tests.sh
 . "$(dirname "$0")/../../scripts/lib_tests.sh"
@@ -22,7 +21,6 @@ if [ "${1:-}" = --all ]; then
 else
   folder=tests/unit/include/sdk
   build_targets build-arm64 python-wheel "$folder"/{agent_library_test,agent_session_test,python,toy-router}
-  [ "${1:-}" != --prepare ] || exit 0
   run_tests build-arm64 unit unit agent_library agent_session agent_wheel
 fi
 report_totals "$totals"

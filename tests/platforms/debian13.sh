@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
 # Debian 13 in a few minutes, from Debian 12: builds the programs that use DPDK in a root of Debian 13, with its
 # compiler and not optimised, and runs scenarios with them there. The control plane and the command would take three
-# times as long, so they are borrowed from a build directory out here. scripts/in-debian 13 scripts/test tests all.
+# times as long, so they are borrowed from a build directory out here. .ci/run --all runs all tests in that root.
 #   debian13.sh [--totals FILE] [BUILD]     default: build
-#   debian13.sh --prepare                   inside that root: only installs and builds
 set -euo pipefail
 # shellcheck source=scripts/lib_tests.sh
 . "$(dirname "$0")/../../scripts/lib_tests.sh"
@@ -28,16 +27,16 @@ borrow() {
 
 prepare() {
   "$root/scripts/install-deps" run build cache scenarios
-  setup_build build-quick -Doptimization=0 -Dwerror=true -Dtests=false -Dbenchmarks=false
-  build_targets build-quick dataplane/sluice-dataplane dataplane/sluice-rules dataplane/sluice-loadtest
+  setup_build build-gcc -Doptimization=0 -Dwerror=true -Dtests=false -Dbenchmarks=false
+  build_targets build-gcc dataplane/sluice-dataplane dataplane/sluice-rules dataplane/sluice-loadtest
 }
 
 build_and_run() {
   local scenario
   prepare
-  cp -r "$root/build-borrowed/controlplane" "$root/build-quick/"
+  cp -r "$root/build-borrowed/controlplane" "$root/build-gcc/"
   for scenario in "${scenarios[@]}"; do
-    SLUICE_BUILD=$root/build-quick count_case "Debian 13 $scenario" timeout 300 bash "$root/tests/e2e/$scenario.sh"
+    SLUICE_BUILD=$root/build-gcc count_case "Debian 13 $scenario" timeout 300 bash "$root/tests/e2e/$scenario.sh"
   done
 }
 
@@ -46,9 +45,7 @@ if [ "${1:-}" = --totals ]; then
   totals=$2
   shift 2
 fi
-if [ "${1:-}" = --prepare ]; then
-  prepare
-elif [ "${1:-}" = --inside ]; then
+if [ "${1:-}" = --inside ]; then
   build_and_run
   report_totals "$totals"
 else

@@ -39,7 +39,7 @@ start_browser() {
     --disable-component-update --disable-sync --no-proxy-server --disable-dev-shm-usage --hide-scrollbars
     '--window-size=1440,900' --user-data-dir=/run/browser/profile "$@")
   [ "$(id -u)" -ne 0 ] || options+=(--no-sandbox)
-  chromium=$(command -v chromium) || bail "chromium is not on PATH; run scripts/install-deps test"
+  chromium=$(command -v chromium) || bail "chromium is not on PATH; run scripts/install-deps test-all"
   mkdir -p /run/browser
   start_in desk driver env HOME=/run/browser TMPDIR=/run/browser chromedriver --port=9515
   wait_for logged driver 'started successfully'
