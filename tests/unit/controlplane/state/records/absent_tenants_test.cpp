@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "controlplane/store/index.hpp"
+#include "controlplane/store/route_tables.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/names.hpp"
 #include "tests/support/captured_log.hpp"

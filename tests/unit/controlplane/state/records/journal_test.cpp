@@ -4,6 +4,7 @@
 
 #include "controlplane/state/records/agent_record.hpp"
 #include "controlplane/state/records/stored_revocation.hpp"
+#include "controlplane/store/route_tables.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/names.hpp"
 #include "tests/unit/controlplane/state/records/no_hops.hpp"

@@ -7,6 +7,7 @@
 
 #include "controlplane/state/records/restore.hpp"
 #include "controlplane/state/records/tenant_deletion.hpp"
+#include "controlplane/store/route_tables.hpp"
 #include "tests/support/fault_fs.hpp"
 #include "tests/unit/controlplane/state/records/no_hops.hpp"
 
