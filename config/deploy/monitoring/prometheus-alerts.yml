@@ -265,7 +265,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.instance }}: Stored agents or peers could not be restored at the start
+            {{ $labels.instance }}: Stored agents or peers could not be restored at startup
           description: >-
             Run `sluice status` on the router. Remedy: `sluice peer list` and the log's lines with not_restored say
             why.
@@ -288,7 +288,7 @@ groups:
           summary: >-
             {{ $labels.instance }}: The disk of the store or the log has less than 64 MiB and 2 % free
           description: >-
-            Run `sluice status` on the router. Remedy: delete other files on it, or enlarge it.
+            Run `sluice status` on the router. Remedy: delete other files on the disk, or enlarge it.
 
       - alert: SluiceDiskNearlyFull
         expr: sluice_health_problems{problem="disk_nearly_full"} > 0
@@ -298,7 +298,7 @@ groups:
           summary: >-
             {{ $labels.instance }}: The disk of the store or the log has less than 1 GiB and 10 % free
           description: >-
-            Run `sluice status` on the router. Remedy: delete other files on it, or enlarge it.
+            Run `sluice status` on the router. Remedy: delete other files on the disk, or enlarge it.
 
       - alert: SluiceFewInodes
         expr: sluice_health_problems{problem="few_inodes"} > 0
@@ -309,7 +309,7 @@ groups:
             {{ $labels.instance }}: The disk of the store or the log has less than 1,000 inodes and 10 % of them
             free
           description: >-
-            Run `sluice status` on the router. Remedy: delete other files on it.
+            Run `sluice status` on the router. Remedy: delete other files on the disk.
 
       - alert: SluiceClockStepped
         expr: sluice_health_problems{problem="clock_stepped"} > 0
@@ -317,7 +317,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: >-
-            {{ $labels.instance }}: The router's clock has jumped, and all agents are refused
+            {{ $labels.instance }}: The router's clock has jumped, and all agents are rejected
           description: >-
             Run `sluice status` on the router. Remedy: set this machine's clock, and keep it synchronised:
             `timedatectl set-ntp true`.
@@ -328,7 +328,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.instance }}: Agents are refused, because their clock is more than 30 s off the router's
+            {{ $labels.instance }}: Agents are rejected because their clock is more than 30 s off the router's
           description: >-
             Run `sluice status` on the router. Remedy: compare `date -u` here and on the agents' hosts, which the
             log names; synchronise all (NTP).
@@ -339,10 +339,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.instance }}: The configuration or a file that it names is gone or invalid, so the router
+            {{ $labels.instance }}: The configuration or a file that it names is missing or invalid, so the router
             would not start
           description: >-
-            Run `sluice status` on the router. Remedy: correct it, then: sluice config reload.
+            Run `sluice status` on the router. Remedy: correct the file, then: sluice config reload.
 
       - alert: SluiceTrialOverdue
         expr: sluice_health_problems{problem="trial_overdue"} > 0
@@ -350,10 +350,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.instance }}: A trial was not confirmed, and the earlier configuration file is not back after
-            5 s
+            {{ $labels.instance }}: A change made with --confirm was not confirmed, and the previous configuration
+            file has not been restored after 5 s
           description: >-
-            Run `sluice status` on the router. Remedy: make its disk writable; the log says why it is not
+            Run `sluice status` on the router. Remedy: make the file's disk writable; the log shows the error
             (event=config_not_taken_back).
 
       - alert: SluiceInterfaceMissing
@@ -374,7 +374,7 @@ groups:
           summary: >-
             {{ $labels.instance }}: The host interface of a port has been set down
           description: >-
-            Run `sluice status` on the router. Remedy: set it up with `ip link`.
+            Run `sluice status` on the router. Remedy: bring the interface up with `ip link`.
 
       - alert: SluiceLocalPortFull
         expr: sluice_health_problems{problem="local_port_full"} > 0
@@ -382,7 +382,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.instance }}: A local port has no place for another program
+            {{ $labels.instance }}: A local port has reached its limit of attached programs
           description: >-
             Run `sluice status` on the router. Remedy: give the port a larger network, for up to 64 programs, or add
             a local port.
@@ -427,8 +427,8 @@ groups:
           summary: >-
             {{ $labels.instance }}: No gateway is attached to a port for gateways
           description: >-
-            Run `sluice status` on the router. Remedy: correct what `sluice-gateway --check` or its log names; if it
-            is not wanted, remove the port; then: systemctl restart sluice-gateway.
+            Run `sluice status` on the router. Remedy: fix the error that `sluice-gateway --check` or its log
+            reports; if you need no gateway, remove the port; then: systemctl restart sluice-gateway.
 
       - alert: SluiceGatewayHangs
         expr: sluice_health_problems{problem="gateway_hangs"} > 0
@@ -456,11 +456,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.instance }}: The gateway's file, certificate or key is not valid, or its last reload has
-            failed
+            {{ $labels.instance }}: The gateway's configuration, certificate or key is not valid, or its last reload
+            has failed
           description: >-
-            Run `sluice status` on the router. Remedy: correct what `sluice-gateway --check` or its log names, then:
-            systemctl reload sluice-gateway.
+            Run `sluice status` on the router. Remedy: fix the error that `sluice-gateway --check` or its log
+            reports, then: systemctl reload sluice-gateway.
 
       - alert: SluiceIssuerAway
         expr: sluice_health_problems{problem="issuer_away"} > 0
@@ -468,9 +468,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.instance }}: The gateway cannot fetch the keys of the issuer at which people sign in
+            {{ $labels.instance }}: The gateway cannot fetch the signing keys of the OAuth issuer
           description: >-
-            Run `sluice status` on the router. Remedy: correct what the gateway's log names with event=issuer_away.
+            Run `sluice status` on the router. Remedy: fix the error that the gateway logs with event=issuer_away.
 
       - alert: SluiceUsersPassRefused
         expr: sluice_health_problems{problem="users_pass_refused"} > 0
@@ -478,10 +478,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: >-
-            {{ $labels.instance }}: The pass of the people who sign in at the gateway has ended, or the router
-            refuses it
+            {{ $labels.instance }}: The gateway's pass for signed-in users has expired, or the router rejects it
           description: >-
-            Run `sluice status` on the router. Remedy: write one from `sluice pass create --users` to
+            Run `sluice status` on the router. Remedy: write a new pass from `sluice pass create --users` to
             gateway.sign-in.pass-file.
 
       - alert: SluiceSpanReceiverAway
@@ -490,9 +489,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.instance }}: The gateway cannot post its spans to gateway.traces.url
+            {{ $labels.instance }}: The gateway cannot export its spans to gateway.traces.url
           description: >-
-            Run `sluice status` on the router. Remedy: correct what the gateway's log names with
+            Run `sluice status` on the router. Remedy: fix the error that the gateway logs with
             event=span_receiver_away.
 
       - alert: SluiceCertificateEnded
@@ -501,9 +500,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: >-
-            {{ $labels.instance }}: The gateway's certificate, or that of its issuer, has expired
+            {{ $labels.instance }}: The gateway's certificate or its CA certificate has expired
           description: >-
-            Run `sluice status` on the router. Remedy: renew it with its chain, then: systemctl reload
+            Run `sluice status` on the router. Remedy: renew the certificate and its chain, then: systemctl reload
             sluice-gateway.
 
       - alert: SluiceCertificateRefused
@@ -514,8 +513,8 @@ groups:
           summary: >-
             {{ $labels.instance }}: The gateway's certificate is for another host, or not valid yet
           description: >-
-            Run `sluice status` on the router. Remedy: correct what `sluice-gateway --check` or its log names, then:
-            systemctl reload sluice-gateway.
+            Run `sluice status` on the router. Remedy: fix the error that `sluice-gateway --check` or its log
+            reports, then: systemctl reload sluice-gateway.
 
       - alert: SluiceAgentUnitDown
         expr: sluice_health_problems{problem="agent_unit_down"} > 0
@@ -523,10 +522,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.instance }}: A bridge or agent of this machine (sluice-agent@NAME) does not run, or keeps
-            ending
+            {{ $labels.instance }}: A bridge or agent of this machine (sluice-agent@NAME) is not running, or keeps
+            exiting
           description: >-
-            Run `sluice status` on the router. Remedy: see its journal.
+            Run `sluice status` on the router. Remedy: check the unit's journal.
 
       - alert: SluicePassEnded
         expr: sluice_health_problems{problem="pass_ended"} > 0
@@ -534,7 +533,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.instance }}: Agents are refused, because their pass has ended
+            {{ $labels.instance }}: Agents are rejected because their pass has expired
           description: >-
             Run `sluice status` on the router. Remedy: the log names the pass; replace it with `sluice pass create`.
 
@@ -544,11 +543,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.instance }}: Agents are refused, because their tenant or pass requires sealing and they
-            cannot seal
+            {{ $labels.instance }}: Agents are rejected because their tenant or pass requires sealing (end-to-end
+            encryption), which they do not support
           description: >-
-            Run `sluice status` on the router. Remedy: the log names them with event=request_refused; give them a
-            pass and the present library.
+            Run `sluice status` on the router. Remedy: the log names the agents in event=request_refused; give them
+            a pass and the current library.
 
       - alert: SluiceWorkerHangs
         expr: sluice_health_problems{problem="worker_hangs"} > 0
@@ -558,5 +557,5 @@ groups:
           summary: >-
             {{ $labels.instance }}: A worker has not polled its ports for 5 s
           description: >-
-            Run `sluice status` on the router. Remedy: end what else runs on its core, or: systemctl restart
+            Run `sluice status` on the router. Remedy: stop the other programs on its core, or: systemctl restart
             sluice-dataplane.
