@@ -214,8 +214,7 @@ const Node* find_value(const Node& document, const KeyPath& path) {
 
 Status put_value(Node& document, const KeyPath& path, std::optional<Node> value) {
   if (!path.empty() && put_below(document, &all_keys(), path, value)) return {};
-  return fail(ErrorCode::kNotFound,
-              text_of_path(path) + ": the item that it belongs to does not exist",
+  return fail(ErrorCode::kNotFound, text_of_path(path) + ": its parent item does not exist",
               ErrorSource::kConfig);
 }
 

@@ -68,7 +68,7 @@ void check_sign_in(const Node& document, Report& report, const GatewaySignIn& si
   }
   if (sign_in.pass_file.empty())
     wrong({"pass-file"},
-          "is missing; name a file that contains a pass from 'sluice pass create --users'");
+          "is missing; set it to a file that contains a pass from 'sluice pass create --users'");
   for (const std::string& scope : sign_in.scopes) {
     const auto is_odd = [](char c) { return c <= ' ' || c > '~' || c == '"' || c == '\\'; };
     if (std::ranges::any_of(scope, is_odd))
@@ -188,7 +188,8 @@ Status check_name(const std::string& name) {
                          [](const GatewayKey& key) { return std::string_view(key.name); });
   if (std::ranges::find(names, name) != names.end()) return {};
   if (name == "sign-in.grants")
-    return fail(ErrorCode::kInvalidArgument, "grants are a list of maps; use an editor");
+    return fail(ErrorCode::kInvalidArgument,
+                "'grants' is a list of maps, which this command cannot change; use an editor");
   const std::string_view meant = nearest_key(name, names);
   return fail(ErrorCode::kInvalidArgument,
               fmt::format("unknown key {}; {}", config::cited(name),

@@ -229,10 +229,10 @@ Result<std::uint32_t> History::previous() const {
     if (revision->text != *now) return number;
     if (present != 0) {  // going further back would undo another change
       return fail(ErrorCode::kNotFound,
-                  fmt::format("revision {} has changed only files that the configuration names, "
-                              "such as rules or keys, and the history has no copies of them; edit "
-                              "them and run `sluice config reload`. To undo an earlier change, "
-                              "name a revision of `sluice config history`",
+                  fmt::format("revision {} has changed only files that the configuration refers "
+                              "to, such as rules or keys, and the history has no copies of them; "
+                              "edit those files and run `sluice config reload`. To undo an earlier "
+                              "change, specify a revision from `sluice config history`",
                               present),
                   ErrorSource::kConfig);
     }

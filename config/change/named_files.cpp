@@ -163,7 +163,9 @@ Result<std::vector<FileCopy>> unpack_copies(std::string_view packed) {
     const auto kind = take_packed_field(packed);
     auto content = take_packed_field(packed);
     if (!path || !kind || !content)
-      return fail(ErrorCode::kCorrupt, "the copies are damaged", ErrorSource::kConfig);
+      return fail(ErrorCode::kCorrupt,
+                  "the saved copies of the files that the configuration refers to are damaged",
+                  ErrorSource::kConfig);
     FileCopy& copy = copies.emplace_back();
     copy.path = std::move(*path);
     if (*kind == "bytes") {

@@ -61,7 +61,8 @@ Result<std::string> text_before_revision(const History& history, std::uint32_t r
   if (older == all.end() && revision == 1) return std::string();
   if (older == all.end()) {
     return fail(ErrorCode::kNotFound,
-                fmt::format("the revision before {} is no longer kept", revision),
+                fmt::format("the revision before {} is no longer kept in the configuration history",
+                            revision),
                 ErrorSource::kConfig);
   }
   auto whole = history.read(older->number);

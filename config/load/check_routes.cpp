@@ -46,9 +46,11 @@ class RouteChecks {
                      "list it under routes, with its port");
     }
     if (config_.routes.size() > kMaxStaticRoutes) {
-      return wrong({"routes"}, fmt::format("has {} routes; at most {} are supported. A routing "
-                                           "daemon can set more",
-                                           config_.routes.size(), kMaxStaticRoutes));
+      return wrong(
+          {"routes"},
+          fmt::format(
+              "has {} routes; at most {} are supported. For more routes, use a routing daemon",
+              config_.routes.size(), kMaxStaticRoutes));
     }
     for (std::size_t i = 0; i < config_.routes.size(); ++i)
       check_route(i);
@@ -66,14 +68,17 @@ class RouteChecks {
     const Steps where{"router", "service-addresses", i};
     const std::string text = sluice::to_string(address);
     if (is_ipv6_link_local(address))
-      return wrong(where, text + " is link-local, so it cannot be reached over every port");
+      return wrong(where, text + " is link-local, so it cannot be reached through every port");
     if (&*std::ranges::find(all, address) != &address)
       return wrong(where, text + " is listed twice");
     for (const Port& port : config_.ports) {
       if (std::ranges::find(port.addresses, address, &Prefix::address) == port.addresses.end())
         continue;
-      wrong(where, fmt::format("{} is an address of port {}; a service address belongs to no port",
-                               text, port.name));
+      wrong(
+          where,
+          fmt::format(
+              "{} is an address of port {}; a service address must differ from all port addresses",
+              text, port.name));
     }
   }
 

@@ -164,9 +164,8 @@ void ControlPlane::Impl::reload_from_signal() {
 Status ControlPlane::Impl::can_restart() {
   if (std::getenv("NOTIFY_SOCKET") != nullptr) return {};
   return fail(ErrorCode::kUnavailable,
-              "systemd has not started this router, so nothing would restart it after --restart; "
-              "nothing was changed. Omit --restart, then stop and start sluice-dataplane and "
-              "sluice-controlplane, or 'sluice dev', yourself",
+              "--restart works only if systemd has started the router; nothing was changed. Omit "
+              "--restart, then restart sluice-dataplane and sluice-controlplane (or 'sluice dev')",
               ErrorSource::kLocal);
 }
 

@@ -198,7 +198,10 @@ void ControlPlane::Impl::enforce_revocations() {
   registry.revocations.set_effect([this](const Revocations::Done& done) {
     revoked->when_done([this, done] {
       persistence->journal().when_durable([this, done](const Status& durable) {
-        if (!durable) return done(fail(durable.error(), "in force only until a restart"));
+        if (!durable)
+          return done(
+              fail(durable.error(),
+                   "the revocation could not be saved, so it is in force only until a restart"));
         link->when_applied(done);
       });
     });

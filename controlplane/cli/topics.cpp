@@ -32,7 +32,7 @@ constexpr Topic kTopics[] = {
     {"Network", "adjacency", "list next hops"},
     {"Network", "neighbor", "list ARP and IPv6 neighbour entries"},
     {"Cluster", "cluster", "create, join and check a cluster, and rotate its keys"},
-    {"Cluster", "node", "list and remove cluster nodes"},
+    {"Cluster", "node", "list, drain and remove cluster nodes"},
     {"Cluster", "peer", "manage statically configured peer routers"},
     {"Test", "ask", "send a request to an agent and print the reply"},
     {"Test", "answer", "run an agent that replies to every request"},

@@ -43,8 +43,9 @@ Status Admission::check_name(std::uint16_t tenant, std::string_view name) const 
   if (names_.empty()) return {};
   // An id does not show from which name it was made.
   if (name.empty()) {
-    return fail(ErrorCode::kPermissionDenied,
-                "an agent needs a name at this router, because tenants[].names is in use");
+    return fail(
+        ErrorCode::kPermissionDenied,
+        "an agent needs a name at this router, not only an id, because tenants[].names is set");
   }
   if (const auto own = names_.find(tenant); own != names_.end()) {
     if (covers(own->second, name)) return {};

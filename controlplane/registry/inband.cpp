@@ -209,7 +209,7 @@ InBand::Outcome InBand::do_register(const Request& request) {
   thread_local agent::Register body;
   thread_local agent::RegisterReply reply;
   if (!request.read_body(body)) {
-    return refuse(request, agent::BAD_REQUEST, "the body is not a valid registration");
+    return refuse(request, agent::BAD_REQUEST, "the request body is not a valid registration");
   }
   std::vector<std::string> capabilities(body.capabilities().begin(), body.capabilities().end());
   if (const auto denied = credentials_.check_register(request.proof, request.envelope.source,
@@ -365,7 +365,8 @@ std::optional<InBand::Outcome> InBand::check_other_routers(const Request& reques
     case OtherRouters::Answer::kGiven:
       return std::nullopt;
     case OtherRouters::Answer::kOutdated:
-      return refuse(request, agent::BAD_TIME, "another router has accepted a later request");
+      return refuse(request, agent::BAD_TIME,
+                    "another router has accepted a later request from this agent");
     case OtherRouters::Answer::kConflict:
       return refuse_conflict(request);
     case OtherRouters::Answer::kSilent:
@@ -390,8 +391,8 @@ InBand::Outcome InBand::refuse_other_router(const Request& request, const std::s
   const bool is_address = router.size() == sizeof(IpAddress);
   return refuse(
       request, agent::BAD_REQUEST,
-      fmt::format("the request is meant for another router; if NAT leads from {} to this "
-                  "one, add that address to router.public-addresses",
+      fmt::format("the request is meant for another router; if NAT forwards {} to this router, add "
+                  "that address to router.public-addresses",
                   is_address ? to_string(load<IpAddress>(router.data())) : "its address"));
 }
 
@@ -404,7 +405,7 @@ InBand::Outcome InBand::refuse_conflict(const Request& request) {
 InBand::Outcome InBand::do_unregister(const Request& request) {
   agent::Unregister body;
   if (!request.read_body(body)) {
-    return refuse(request, agent::BAD_REQUEST, "the body is not a valid unregistration");
+    return refuse(request, agent::BAD_REQUEST, "the request body is not a valid unregistration");
   }
   const auto done = registry_.leases.unregister(request.who(), request.now);
   if (!done) return refuse(request, done.error());

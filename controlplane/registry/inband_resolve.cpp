@@ -14,7 +14,7 @@ InBand::Outcome InBand::do_resolve(const Request& request) {
   if (!request.read_body(body) || body.what_case() == agent::Resolve::WHAT_NOT_SET ||
       (body.has_id() && body.id().size() != 16)) {
     return refuse(request, agent::BAD_REQUEST,
-                  "the body does not contain a valid name or id to resolve");
+                  "the request body does not contain a valid name or id to resolve");
   }
   if (const auto denied = credentials_.check_resolve(request.proof, request.envelope.source)) {
     return refuse(request, *denied);
@@ -72,7 +72,8 @@ InBand::Outcome InBand::do_trust(const Request& request, std::uint32_t tenant) {
 
 InBand::Outcome InBand::do_select(const Request& request, const agent::RecordQuery& record) {
   if (selectors_ == nullptr) {
-    return refuse(request, agent::BAD_REQUEST, "this router does not support selectors");
+    return refuse(request, agent::BAD_REQUEST,
+                  "this router does not support selectors (content-based subscriptions)");
   }
   Outcome outcome;
   outcome.selectors =

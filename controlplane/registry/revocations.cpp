@@ -226,8 +226,9 @@ Status Revocations::undo(const std::vector<Revoked>& all, const Order& order) {
     if (find(order.tenant, revoked.text) != nullptr) continue;
     return fail(
         ErrorCode::kNotFound,
-        fmt::format("tenant {} has no revocation of {}; give it as `sluice revoked` lists it",
-                    order.tenant, revoked.text));
+        fmt::format(
+            "tenant {} has no revocation of {}; specify it exactly as `sluice revoked` lists it",
+            order.tenant, revoked.text));
   }
   for (const Revoked& revoked : all) {
     const std::uint64_t time_ns = revocations::time_after(find(order.tenant, revoked.text), order);
@@ -244,8 +245,8 @@ Status Revocations::merge(const RevocationKey& key, Revocation record, std::uint
   if (known == records_.end() && tenants_[key.tenant].records >= kMostRecords) {
     ++over_limit_;
     return fail(ErrorCode::kExhausted,
-                fmt::format("it cannot store more than {} revocations of tenant {}", kMostRecords,
-                            key.tenant));
+                fmt::format("the router cannot store more than {} revocations of tenant {}",
+                            kMostRecords, key.tenant));
   }
   set(key, std::move(record));
   return {};

@@ -37,8 +37,8 @@ bool WorkTime::allows(std::uint16_t tenant) const {
 Status WorkTime::check(std::uint16_t tenant) const {
   if (allows(tenant)) return {};
   return fail(ErrorCode::kExhausted,
-              fmt::format("the expressions of tenant {} have used up its share of the router's CPU "
-                          "time (limits.reserved-percent); try again",
+              fmt::format("tenant {} has used up its share of the router's CPU time for evaluating "
+                          "capability expressions (limits.reserved-percent); try again",
                           tenant),
               ErrorSource::kLocal, true);
 }

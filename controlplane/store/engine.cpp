@@ -22,8 +22,8 @@ Status check(const IndexOptions& options) {
   };
   if (options.directory.empty()) return refuse("no directory given for the store");
   if (options.lanes == 0 || options.lanes > kMaxShards)
-    return refuse(
-        fmt::format("the number of lanes must be 1 to {}, not {}", kMaxShards, options.lanes));
+    return refuse(fmt::format("the number of lanes (store shards) must be 1 to {}, not {}",
+                              kMaxShards, options.lanes));
   if (options.workers == 0 || options.workers > 64)
     return refuse(
         fmt::format("the number of compaction workers must be 1 to 64, not {}", options.workers));
@@ -76,9 +76,10 @@ Result<TreeSet> load_layout(Engine& engine, const LayoutState& state, bool takes
 Result<Version> load_version(Engine& engine, const Manifest& manifest) {
   const LayoutState& current = manifest.layouts.back();
   if (engine.options.key && *engine.options.key != current.key) {
-    return fail(ErrorCode::kInvalidArgument,
-                "the given hash key is not the key of the store; use that key or migrate the store",
-                ErrorSource::kStore);
+    return fail(
+        ErrorCode::kInvalidArgument,
+        "the given hash key is not the one that the store uses; use that key or migrate the store",
+        ErrorSource::kStore);
   }
   Version version;
   auto set = load_layout(engine, current, true);

@@ -91,7 +91,8 @@ Status check(const FleetSize& fleet) {
         fmt::format("the number of capabilities per agent must be 0 to {}", kMostCapabilities));
   }
   if (fleet.name_bytes > 1024) return refuse("names must not be longer than 1024 bytes");
-  if (fleet.lanes == 0 || fleet.lanes > 64) return refuse("the number of lanes must be 1 to 64");
+  if (fleet.lanes == 0 || fleet.lanes > 64)
+    return refuse("the number of lanes (store shards) must be 1 to 64");
   if (fleet.mbufs < kLeastMbufs || fleet.mbufs > kMostMbufs) {
     return refuse(
         fmt::format("the number of packet buffers must be {} to {}", kLeastMbufs, kMostMbufs));

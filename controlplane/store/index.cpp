@@ -102,7 +102,8 @@ Result<std::uint64_t> Index::lookup(std::uint8_t table, std::uint16_t tenant, co
   if (const Status good = impl_->check(table, Kind::kNumber); !good) [[unlikely]]
     return std::unexpected(good.error());
   if (n > kMaxLookup) [[unlikely]] {
-    return fail(ErrorCode::kInvalidArgument, "too many ids for one lookup", ErrorSource::kStore);
+    return fail(ErrorCode::kInvalidArgument, "too many ids for one store lookup",
+                ErrorSource::kStore);
   }
   return impl_->read([&](Reader& reader) { return reader.lookup(table, tenant, ids, n, values); });
 }

@@ -86,10 +86,10 @@ Status ManifestStore::settle_locked() {
 // Refuses all later changes, because after a failed sync the next one may succeed although data was
 // lost.
 std::unexpected<Error> ManifestStore::give_up(const Error& error) {
-  refused_ =
-      Error(error.code(),
-            "the manifest accepts no more changes until the store is reopened: " + error.message(),
-            ErrorSource::kStore);
+  refused_ = Error(error.code(),
+                   "the store's manifest accepts no more changes until the store is reopened: " +
+                       error.message(),
+                   ErrorSource::kStore);
   return std::unexpected(error);
 }
 

@@ -27,7 +27,8 @@ Status Versions::replay(const LogRecord& record) {
     if (!kind) {
       return fail(
           ErrorCode::kCorrupt,
-          fmt::format("the log has an operation for table {}, which does not exist", entry.table),
+          fmt::format("the write-ahead log has an operation for table {}, which does not exist",
+                      entry.table),
           ErrorSource::kStore);
     }
     const TreeSet& set = owner_->current;

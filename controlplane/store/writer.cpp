@@ -89,7 +89,7 @@ Status Writer::check(const WriteBatch& batch) const {
                   ErrorSource::kStore);
     };
     const auto kind = engine_.tables.kind_of(operation.table);
-    if (!kind) return refuse(fmt::format("there is no table {}", operation.table));
+    if (!kind) return refuse(fmt::format("there is no table {} in the store", operation.table));
     if (!fits_kind(*kind, operation))
       return refuse(fmt::format("table {} holds {}, so the operation is not allowed",
                                 operation.table, name_of(*kind)));
@@ -97,7 +97,7 @@ Status Writer::check(const WriteBatch& batch) const {
       return refuse(fmt::format("the key has {} bytes; 1 to {} are allowed", operation.key_size,
                                 kMaxKeyBytes));
     if (operation.inlined && operation.inline_value >= kDeletedValue)
-      return refuse(fmt::format("the number {} is too large", operation.inline_value));
+      return refuse(fmt::format("the number {} is too large to store", operation.inline_value));
     if (operation.op == Op::kPut && operation.value_size > kMaxRecordBytes)
       return refuse(fmt::format("the record is {} bytes long; the maximum is {}",
                                 operation.value_size, kMaxRecordBytes));
@@ -149,7 +149,7 @@ void Writer::sleep_off(std::uint64_t delay_ns) {
 Status Writer::stopped() const {
   const std::string failure = compactor_.failure();
   return fail(ErrorCode::kExhausted,
-              failure.empty() ? "compaction cannot keep up with the writes" : failure,
+              failure.empty() ? "the store's compaction cannot keep up with the writes" : failure,
               ErrorSource::kStore, true);
 }
 

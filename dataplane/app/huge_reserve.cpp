@@ -34,10 +34,9 @@ Result<ReservedPages> ReservedPages::create(std::size_t bytes, std::size_t page_
   void* at = ::mmap(nullptr, bytes, PROT_READ | PROT_WRITE,
                     MAP_PRIVATE | MAP_ANONYMOUS | MAP_HUGETLB | size, -1, 0);
   if (at != MAP_FAILED) return ReservedPages(at, bytes, page_bytes);
-  return fail(ErrorCode::kExhausted,
-              fmt::format("cannot reserve {} MiB of huge pages: {}; another process has taken them "
-                          "since the check",
-                          bytes >> 20, std::strerror(errno)));
+  return fail(ErrorCode::kExhausted, fmt::format("cannot reserve {} MiB of huge pages: {}; another "
+                                                 "process has taken them since the startup check",
+                                                 bytes >> 20, std::strerror(errno)));
 }
 
 ReservedPages::ReservedPages(ReservedPages&& other) noexcept

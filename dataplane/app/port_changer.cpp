@@ -27,8 +27,10 @@ void PortChanger::request(const link::ObjectId& id, UniqueFd file) {
   file_ = std::move(file);
   on_thread(Step::kOpening, [this] {
     const auto text = link::read_text(file_.get());
-    plan_ = text ? open_ports(*text, parts_.ports, parts_.pools, parts_.machine)
-                 : fail(ErrorCode::kInvalidArgument, "the requested ports cannot be read");
+    plan_ =
+        text ? open_ports(*text, parts_.ports, parts_.pools, parts_.machine)
+             : fail(ErrorCode::kInvalidArgument,
+                    "the dataplane cannot read the port configuration sent by the control plane");
     if (plan_) outcome_ = set_mtus();
   });
 }

@@ -35,10 +35,11 @@ Status check_running_buffers(const config::Config& wanted, const config::Config&
   next.hold = wanted.hold;
   const auto needed = mbufs_in_use(next);
   if (needed <= running.dataplane.mbufs) return {};
-  return fail(ErrorCode::kUnsupported,
-              fmt::format("the ports can use {} buffers, but the running dataplane has only {}",
-                          needed, running.dataplane.mbufs),
-              ErrorSource::kDataplane);
+  return fail(
+      ErrorCode::kUnsupported,
+      fmt::format("the ports can need {} packet buffers, but the running dataplane has only {}",
+                  needed, running.dataplane.mbufs),
+      ErrorSource::kDataplane);
 }
 
 // Returns the name of a device that both ports have; empty if there is none.

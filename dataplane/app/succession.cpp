@@ -281,9 +281,10 @@ Status Successor::bequeath(const Estate& estate) {
     packet.wires[i] = static_cast<std::uint8_t>(own.size());
     descriptors.insert(descriptors.end(), own.begin(), own.end());
   }
-  if (descriptors.size() > kMostPassedDescriptors) return refused("the ports have too many queues");
+  if (descriptors.size() > kMostPassedDescriptors)
+    return refused("the ports have too many queues to hand over to a new dataplane");
   if (!send_with_descriptors(socket_.get(), packet, descriptors))
-    return refused("the new process is not responding");
+    return refused("the new dataplane process is not responding");
   return {};
 }
 
@@ -333,8 +334,9 @@ Result<Inheritance> Predecessor::inherit(const config::Router& router,
   for (const auto count : answer.wires)
     expected += count;
   if (answer.ports != ports.size() || all.size() != expected)
-    return sluice::fail(ErrorCode::kUnavailable,
-                        "the running dataplane did not pass on the descriptors of all ports");
+    return sluice::fail(
+        ErrorCode::kUnavailable,
+        "the running dataplane did not hand over the file descriptors of all ports");
   Inheritance found{.huge_pages = answer.huge_pages != 0,
                     .physical_addresses = answer.physical_addresses != 0};
   auto next = all.begin();

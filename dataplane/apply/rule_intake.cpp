@@ -107,7 +107,9 @@ LoadResult RuleIntake::load(int file, const link::ObjectId& expected,
     return std::unexpected(LoadFailure{.reason = reason, .offset = 0, .what = std::move(what)});
   };
   const auto text = config::read_descriptor(file, kMaxTextBytes);
-  if (!text) return refuse(ObjectRefusal::kUnreadable, "the text of the rules cannot be read");
+  if (!text)
+    return refuse(ObjectRefusal::kUnreadable,
+                  "the dataplane cannot read the content rules sent by the control plane");
   const auto outcome = RuleProgram().run(RuleTask::kCompile, *text, {}, &cancel);
   if (cancel.load(std::memory_order_relaxed))
     return refuse(ObjectRefusal::kSuperseded, "cancelled");

@@ -512,8 +512,8 @@ Status Loop::reload() {
       next->router != settings_.router || next->behind_proxy != settings_.behind_proxy ||
       next->insecure != settings_.insecure || !*tls != !tls_) {
     return fail(ErrorCode::kInvalidArgument,
-                "listen, metrics-listen, router, behind-proxy, insecure and whether there is a "
-                "certificate change only with a restart");
+                "changes to 'listen', 'metrics-listen', 'router', 'behind-proxy' or 'insecure', "
+                "and adding or removing the certificate, take effect only with a restart");
   }
   const CertificateVerdict before = judge(tls_, *next);
   const CertificateVerdict after = judge(*tls, *next);

@@ -99,8 +99,8 @@ Status Bond::start(const MacAddress& mac) {
   // Otherwise the driver would drop broadcasts, too.
   if (::rte_eth_allmulticast_get(id()) != 1 && ::rte_eth_promiscuous_get(id()) != 1) {
     return fail(ErrorCode::kUnsupported,
-                "the members do not accept all multicast frames, which a bond needs; trust virtual "
-                "functions on their host: ip link set dev <card> vf <n> trust on",
+                "cannot enable all-multicast mode on the bond's NICs; for SR-IOV virtual "
+                "functions, run this on their host: ip link set dev <NIC> vf <n> trust on",
                 ErrorSource::kDataplane);
   }
   mac_ = mac;

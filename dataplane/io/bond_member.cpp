@@ -113,8 +113,8 @@ Status BondMember::check_node(std::uint64_t bytes) const {
   ::rte_free(room);
   if (has_room) return {};
   return fail(ErrorCode::kExhausted,
-              fmt::format("a member of a bond needs {} MiB on its own NUMA node, {}; reserve huge "
-                          "pages there with: sluice setup",
+              fmt::format("a NIC of the bond needs {} MiB of huge pages on NUMA node {}; reserve "
+                          "them with: sluice setup",
                           bytes >> 20, node),
               ErrorSource::kDataplane);
 }

@@ -167,7 +167,7 @@ Status KernelFilter::set(std::uint32_t ifindex, IgnoredPackets ignored) {
   if (!ignored_.everything) delete_filter(ifindex, TC_H_MIN_EGRESS);
   if (error == 0) return {};
   return fail(ErrorCode::kUnavailable,
-              fmt::format("cannot set a filter: {}", std::strerror(error)));
+              fmt::format("cannot set a kernel packet filter: {}", std::strerror(error)));
 }
 
 bool remove_kernel_filter(std::uint32_t ifindex) noexcept {

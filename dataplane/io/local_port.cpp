@@ -82,13 +82,13 @@ Result<std::unique_ptr<LocalPort>> LocalPort::create(const LocalPortOptions& opt
                                                      const config::Port& port) {
   std::unique_ptr<LocalPort> made(new LocalPort(options, port));
   if (port.vlan != 0) {
-    return fail(ErrorCode::kInvalidArgument, "a local port has no VLAN; remove ports[].vlan",
+    return fail(ErrorCode::kInvalidArgument, "a local port cannot have a VLAN; remove ports[].vlan",
                 ErrorSource::kConfig);
   }
   if (made->most_programs_ == 0) {
     return fail(ErrorCode::kInvalidArgument,
-                "a local port needs an IPv4 address whose network has room for programs, such as "
-                "addresses: [169.254.1.1/24]",
+                "a local port needs an IPv4 address in a subnet with free addresses for local "
+                "programs, such as addresses: [169.254.1.1/24]",
                 ErrorSource::kConfig);
   }
   if (auto ok = made->listen(); !ok) return std::unexpected(ok.error());
@@ -144,7 +144,8 @@ Status LocalPort::add_callbacks() {
   transmit_callback_ = ::rte_eth_add_tx_callback(options_.dpdk_port, 0, transmit, this);
   if (receive_callback_ != nullptr && transmit_callback_ != nullptr) return {};
   return fail(ErrorCode::kUnavailable,
-              std::string("DPDK accepts no callbacks: ") + ::rte_strerror(rte_errno),
+              std::string("cannot register the local port's callbacks with DPDK: ") +
+                  ::rte_strerror(rte_errno),
               ErrorSource::kDataplane);
 }
 
@@ -152,7 +153,7 @@ Status LocalPort::listen() {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   if (options_.socket.size() >= sizeof address.sun_path) {
-    return fail(ErrorCode::kInvalidArgument, "the path is too long: " + options_.socket);
+    return fail(ErrorCode::kInvalidArgument, "the socket path is too long: " + options_.socket);
   }
   std::ranges::copy(options_.socket, address.sun_path);
   const std::filesystem::path folder = std::filesystem::path(options_.socket).parent_path();

@@ -119,7 +119,7 @@ Result<LivingAgents> make_agents(const LivingArguments& arguments) {
     if (!text) return std::unexpected(text.error());
     options.key = from_hex(*text);
     if (options.key.empty())
-      return wrong("--key-file: no key of hexadecimal digits can be read from it");
+      return wrong("--key-file: cannot read a hexadecimal key from the file");
   }
   const std::string& text = arguments.address;
   const std::size_t slash = std::min(text.find('/'), text.size());
@@ -131,12 +131,15 @@ Result<LivingAgents> make_agents(const LivingArguments& arguments) {
   const unsigned bits = router && router->is_v4() ? 32 : 128;
   if (!router || !has_prefix || prefix == 0 || prefix > bits - 3)
     return wrong(
-        "--address: expected the router's address in a subnet of 8 or more, such as 10.0.1.1/24");
+        "--address: expected the router's address in a subnet of 8 or more addresses, such as "
+        "10.0.1.1/24");
   const Hosts hosts(*router, bits - prefix);
   LivingAgents agents(std::move(options), Places({hosts}, std::min(arguments.hosts, hosts.count()),
                                                  Places::kFirstAgentPort));
   if (!agents.start(arguments.agents, arguments.at_once))
-    return wrong("--living: a host has at most 64000 agents; use more --hosts or a larger subnet");
+    return wrong(
+        "--living: a simulated host can have at most 64000 agents; use more --hosts or a larger "
+        "subnet");
   return agents;
 }
 
@@ -277,10 +280,10 @@ Status live_for_a_time(const LivingArguments& arguments, LivingAgents& agents, W
       std::ranges::replace_if(why, [](char c) { return c < ' ' || c > '~'; }, '?');
       return fail(ErrorCode::kPermissionDenied, "the router rejects agents: " + why);
     } else if (until > progress_ns + kFirstAnswerNs) {
-      return fail(
-          ErrorCode::kTimeout,
-          "the router does not answer. There, 'sluice port show NAME' shows whether its port "
-          "is up and has the address of --mac, and 'sluice drops' why requests were dropped");
+      return fail(ErrorCode::kTimeout,
+                  "the router does not answer. On the router, 'sluice port show NAME' shows "
+                  "whether its port is up and has the address given with --mac, and 'sluice drops' "
+                  "shows why requests were dropped");
     }
   }
   agents.send_messages(arguments.messages);

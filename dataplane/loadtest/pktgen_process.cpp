@@ -185,7 +185,7 @@ Status check_pktgen(const std::string& program) {
   for (int steps = 0; ::waitpid(*child, &status, WNOHANG) == 0; ++steps) {
     if (steps > kAnswerPatienceS * 100) {
       end_child(*child);
-      return fail(ErrorCode::kUnavailable, program + " --help does not end; is that Pktgen-DPDK?");
+      return fail(ErrorCode::kUnavailable, program + " --help does not exit; is that Pktgen-DPDK?");
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
@@ -319,7 +319,8 @@ Result<PktgenCounts> PktgenProcess::ask(Order order, std::uint64_t number) {
   if (!(std::istringstream(*answer) >> counts.is_sending >> counts.sent >>
         counts.sent_last_second >> counts.missed >> counts.arp_at_sender >> counts.ipv4 >>
         counts.ipv6 >> counts.large)) {
-    return fail(ErrorCode::kCorrupt, "this release of Pktgen has other counters: " + *answer);
+    return fail(ErrorCode::kCorrupt,
+                "cannot parse the counters of this Pktgen release: " + *answer);
   }
   if (order == Order::kLook && !counts.is_sending) set_timers_nice(0);
   return counts;

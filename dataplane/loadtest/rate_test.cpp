@@ -96,8 +96,8 @@ Result<Traffic> read_traffic(const Options& options, const std::string& capture)
   if (!options.method.replies || !capabilities) return traffic;
   if (options.agents.empty()) {
     return fail(ErrorCode::kInvalidArgument,
-                "replies to messages for capabilities need --agents, because such a message does "
-                "not show which agent received it");
+                "replies need --agents when messages are addressed to capabilities, because such "
+                "messages do not identify their receiver");
   }
   auto agents = read_agents(options.agents);
   if (!agents) return std::unexpected(agents.error());
@@ -286,7 +286,8 @@ Status check_options(const Options& options) {
   if (options.pktgen.empty()) return {};
   if (options.method.replies || !options.classes.empty())
     return wrong(
-        "Pktgen only sends the capture as it is, so --replies and --classes do not work with it");
+        "Pktgen can only replay the capture file unchanged, so --replies and --classes do not work "
+        "with it");
   return check_pktgen(options.pktgen);
 }
 

@@ -46,9 +46,10 @@ Status Trials::warm_up() {
                           "list' shows whether its ports are up, and 'sluice drops' why messages "
                           "were not forwarded{}",
                           size_text(series_), sent,
-                          method_.is_pktgen ? ". With IPv6 or a VLAN, Pktgen does not answer for "
-                                              "the hosts: see 'sluice loadtest neighbors'"
-                                            : ""));
+                          method_.is_pktgen
+                              ? ". With IPv6 or a VLAN, Pktgen does not answer ARP or neighbour "
+                                "discovery for the simulated hosts: see 'sluice loadtest neighbors'"
+                              : ""));
 }
 
 Status Trials::measure() {

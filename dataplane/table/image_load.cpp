@@ -77,7 +77,7 @@ class Loading {
     if (!judged) return refuse(judged.error());
     if (judged->header().id != expected)
       return refuse(ObjectRefusal::kOtherSegment, offsetof(index::ImageHeader, id),
-                    "the file is not the segment that was offered");
+                    "the file is not the route table snapshot that the control plane announced");
     auto memory = ImageMemory::create(size, numa_node_);
     if (!memory) return refuse(ObjectRefusal::kNoMemory, 0, memory.error().message());
     loaded_.memory = std::move(*memory);

@@ -297,7 +297,8 @@ Result<std::unique_ptr<RouteTable>> RouteTable::rehashed(const HashKey& key) con
   });
   flush();
   if ((*table)->size() != size_)
-    return fail(ErrorCode::kInternal, "rehashing: the new table did not accept all routes");
+    return fail(ErrorCode::kInternal,
+                "cannot rehash the route table: the new table did not accept all routes");
   return table;
 }
 

@@ -59,13 +59,13 @@ Status check(const WorkerContext& context) {
     return fail(ErrorCode::kInvalidArgument,
                 "worker " + std::to_string(context.index) + ": " + std::string(what));
   };
-  if (context.index >= kMaxWorkers) return bad("index out of range");
-  if (context.burst == 0 || context.burst > kMaxBurst) return bad("burst must be 1 to 64");
+  if (context.index >= kMaxWorkers) return bad("the worker index is out of range");
+  if (context.burst == 0 || context.burst > kMaxBurst) return bad("the burst size must be 1 to 64");
   if (context.tables == nullptr || context.ports == nullptr || context.counters == nullptr) {
     return bad("tables, ports or counters are missing");
   }
   if (context.idle == IdlePolicy::kAdaptive && context.waker == nullptr) {
-    return bad("the adaptive idle policy needs a waker");
+    return bad("the adaptive idle policy needs a way to wake the worker");
   }
   for (const ServedPort& served : context.served) {
     if (served.port >= context.ports->count)

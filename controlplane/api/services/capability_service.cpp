@@ -236,9 +236,11 @@ Result<std::uint16_t> CapabilityService::sender_tenant(
     if (slot != kNoIndex) return subsystems_.registry.agents().at(slot).tenant;
   }
   if (subsystems_.tenants.size() == 1) return subsystems_.tenants.begin()->first;
-  return fail(ErrorCode::kInvalidArgument,
-              fmt::format("the members depend on the sender's tenant; specify it with --tenant{}",
-                          request.loads() ? "" : " or --source"));
+  return fail(
+      ErrorCode::kInvalidArgument,
+      fmt::format(
+          "the capability's replicas depend on the sender's tenant; specify it with --tenant{}",
+          request.loads() ? "" : " or --source"));
 }
 
 void CapabilityService::fill_member(const GroupMember& member, const Id& id,
@@ -388,7 +390,9 @@ grpc::Status CapabilityService::Add(grpc::ServerContext*, const api::AddCapabili
     if (auto ok = check_sender(subsystems_.tenants, request->tenant()); !ok) return ok;
     if (!api::CapabilityPolicy_IsValid(request->policy()) ||
         !api::CapabilityPreference_IsValid(request->prefer())) {
-      return fail(ErrorCode::kInvalidArgument, "this control plane does not support the policy");
+      return fail(
+          ErrorCode::kInvalidArgument,
+          "this control plane does not support the requested load-balancing policy or preference");
     }
     const auto* known = book.find(expression->id(), tenant, AddressOrigin::kCommand);
     if (known != nullptr) before = *known;

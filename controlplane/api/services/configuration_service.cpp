@@ -43,9 +43,9 @@ sluice::Status check_keys(const config::Config& now, const config::Config& next,
   }
   if (!other_keys || !is_unaware) return {};
   if (now.api.secrets_need_root) {
-    return fail(ErrorCode::kInvalidArgument,
-                "this revision restores tenant credentials that are currently invalid; to make "
-                "them valid again, add --keys");
+    return fail(
+        ErrorCode::kInvalidArgument,
+        "this revision would make old tenant credentials valid again; to allow that, add --keys");
   }
   notes.emplace_back(
       "previous credentials of a tenant are valid again; with api.secrets-need-root, such a "
@@ -69,7 +69,7 @@ Committer::Wish wish_of(const Request& request, const Caller& caller, bool is_un
     return control.run([&]() -> sluice::Status {
       if (is_live_trial && next.cluster.bind && !runtime.config().cluster.bind) {
         return fail(ErrorCode::kUnavailable,
-                    "a router leaves a cluster only by a restart, so --confirm could not undo this "
+                    "leaving a cluster requires a restart, so --confirm could not undo this "
                     "change; add --restart, or omit --confirm");
       }
       return check_keys(runtime.config(), next, caller, is_unaware, notes);
@@ -82,7 +82,8 @@ Committer::Wish wish_of(const Request& request, const Caller& caller, bool is_un
 sluice::Status check_candidate_name(const std::string& name) {
   const bool ok = name == config::kSharedCandidate || name.starts_with("applied-");
   if (ok && !name.contains('/')) return {};
-  return fail(ErrorCode::kInvalidArgument, "'" + name + "' is not the name of a candidate");
+  return fail(ErrorCode::kInvalidArgument,
+              "'" + name + "' is not the name of a candidate configuration");
 }
 
 }  // namespace

@@ -30,8 +30,8 @@ Status check_want(const std::string& pattern) {
   if (pattern.contains('=') ? star < pattern.find('=') || pattern.ends_with("=*")
                             : star != std::string::npos && star + 1 != pattern.size()) {
     return wrong(
-        "a pass allows a selector, a field with any value, or fields with a common prefix, such as "
-        "'order.customer=4711', 'order.customer', 'order.*' or '*'");
+        "a subscription pattern in a pass must be FIELD=VALUE, a field name or a field prefix, "
+        "such as 'order.customer=4711', 'order.customer', 'order.*' or '*'");
   }
   return check_selector(pattern.contains('=') ? pattern : pattern + "=VALUE");
 }
@@ -44,9 +44,9 @@ Result<agent::PassClaims> claims_of(const api::CreatePassRequest& request) {
   }
   for (const std::string& offer : request.offer()) {
     if (offer.starts_with("weight:"))
-      return wrong("a weight cannot be given with --offer; allow it with --weight");
+      return wrong("--offer does not accept a weight; use --weight");
     if (offer.starts_with("shard:") && is_pattern(offer))
-      return wrong("a pattern cannot match a shard; allow all shards with --offer shard");
+      return wrong("shards cannot be given as a pattern; to allow all shards, use --offer shard");
   }
   for (const std::string& want : request.want())
     if (auto ok = check_want(want); !ok) return std::unexpected(ok.error());

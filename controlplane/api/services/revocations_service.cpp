@@ -94,7 +94,9 @@ sluice::Status check_owner(const CredentialTable& table, const std::vector<Revok
 // Revoking a name again would also void the passes that were issued for it since.
 sluice::Status merge_records(const api::RevokeRequest& request, Revocations& revocations) {
   if (request.undo() || request.records_size() != request.what_size())
-    return fail(ErrorCode::kInvalidArgument, "an import needs one record for each revocation");
+    return fail(ErrorCode::kInvalidArgument,
+                "the import request must contain one record for each revocation, and cannot undo "
+                "revocations");
   std::vector<Revocation> records;
   for (int i = 0; i < request.records_size(); ++i) {
     const std::vector<std::uint8_t> bytes(request.records(i).begin(), request.records(i).end());

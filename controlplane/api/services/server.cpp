@@ -64,7 +64,7 @@ class Entrance {
     builder.SetMaxReceiveMessageSize(kMaxRequestBytes);
     builder.SetSyncServerOption(grpc::ServerBuilder::NUM_CQS, 1);
     server_ = builder.BuildAndStart();
-    if (server_ == nullptr) return fail(ErrorCode::kUnavailable, "cannot start the API's server");
+    if (server_ == nullptr) return fail(ErrorCode::kUnavailable, "cannot start the API server");
     auto listener = Listener::create(options, *server_);
     if (!listener) {
       close(std::chrono::system_clock::now());

@@ -47,10 +47,10 @@ Result<api::ChosenDeadLetters> chosen(const Context& c, bool changes) {
   const bool filters = c.args.has("tenant") || c.args.has("reason");
   if (changes && chosen.numbers().empty() != c.args.has("all")) {
     return wrong_usage(
-        "specify either the numbers of messages or --all; 'sluice dead list' shows the numbers");
+        "specify either message numbers or --all; 'sluice dead list' shows the numbers");
   }
   if (changes && filters && !c.args.has("all")) {
-    return wrong_usage("--tenant and --reason select from all messages, so they require --all");
+    return wrong_usage("--tenant and --reason are filters that require --all");
   }
   chosen.set_filter_tenant(c.args.has("tenant"));
   chosen.set_tenant(static_cast<std::uint32_t>(c.args.number("tenant")));

@@ -41,7 +41,7 @@ Result<std::string> other_lines(const Context& c) {
   }
   if (has_routers) return text;
   return wrong_usage(
-      "specify the address at which the instances reach the router: --router ADDRESS");
+      "specify the address at which the service's instances reach the router: --router ADDRESS");
 }
 
 // A new file can be read only by its owner, because anyone with the pass can act as the service.
@@ -108,7 +108,7 @@ Result<agent::Pass> pass_to_show(const Context& c) {
   const auto lines = agentlib::read_agent_lines(path);
   if (!lines) return std::unexpected(lines.error());
   const std::string text = agentlib::pass_in(*lines);
-  if (text.empty()) return fail(ErrorCode::kNotFound, path + " has no pass");
+  if (text.empty()) return fail(ErrorCode::kNotFound, path + " has no pass (credential)");
   auto pass = agent::parse_pass(text);
   if (!pass) return fail(ErrorCode::kCorrupt, path + ": " + pass.error().message());
   return pass;

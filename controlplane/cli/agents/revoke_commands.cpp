@@ -128,7 +128,8 @@ Outcome revoke_credentials(Context& c) {
     if (!what) return std::unexpected(what.error());
     all.push_back(std::move(*what));
     if (c.args.has("tenant") && c.args.number("tenant") != request.tenant())
-      return wrong_usage(fmt::format("the file belongs to tenant {}", request.tenant()));
+      return wrong_usage(fmt::format("the file belongs to tenant {}, which differs from --tenant",
+                                     request.tenant()));
   } else if (c.args.has("tenant")) {
     request.set_tenant(static_cast<std::uint32_t>(c.args.number("tenant")));
   } else {

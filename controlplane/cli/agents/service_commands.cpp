@@ -232,7 +232,7 @@ Outcome ask(Context& c, Request request, std::string (*render)(const Reply&, con
 Outcome service_list(Context& c) {
   constexpr std::uint64_t kMostServices = 1000;
   if (c.args.number("limit") > kMostServices)
-    return wrong_usage("--limit: at most 1000; use --prefix or --tenant to narrow the list");
+    return wrong_usage("--limit must be at most 1000; use --prefix or --tenant to narrow the list");
   api::ListServicesRequest request;
   request.set_prefix(c.args.text("prefix"));
   request.set_limit(static_cast<std::uint32_t>(c.args.number("limit")));

@@ -147,8 +147,8 @@ Result<std::optional<std::size_t>> port_to_mark(const Context& c, const config::
   for (const config::Port& one : ports)
     options += fmt::format("{}--port {}", options.empty() ? "" : " or ", one.name);
   return wrong_usage(
-      fmt::format("no port of this router is marked for other routers ('routers: true') yet; "
-                  "specify the port that leads to them: {}",
+      fmt::format("no port of this router is enabled for cluster traffic ('routers: true') yet; "
+                  "specify the port that leads to the other routers: {}",
                   options));
 }
 
@@ -186,8 +186,8 @@ Status take_up(Context& c, RouterFiles& files, std::string_view command) {
   if (reply.error().code() == ErrorCode::kTimeout) {
     files.keep(command);
     return fail(Error(reply.error()),
-                "the files are written, but the control plane has not applied them yet; repeat the "
-                "command later");
+                "the cluster's configuration files were written, but the control plane has not "
+                "applied them yet; repeat the command later");
   }
   return fail(Error(reply.error()),
               "nothing was changed, because the control plane rejects the new configuration");
@@ -295,8 +295,8 @@ Error in_other_cluster(const ThisRouter& router, const RouterFiles& files) {
 Status check_tenants_option(const Context& c, const std::string& tenants) {
   if (tenants.empty() && c.args.has("replace-tenants")) {
     return wrong_usage(
-        "this token has no tenants; create one that includes them with 'sluice cluster join-token "
-        "--tenants'");
+        "this join token has no tenants; create one that includes them with 'sluice cluster "
+        "join-token --tenants'");
   }
   if (!tenants.empty() && !c.args.has("token-file")) {
     c.environment.err(
@@ -379,12 +379,12 @@ Outcome cluster_init(Context& c) {
   auto keys = cluster.encryption ? files->keys() : std::vector<std::string>{};
   if (cluster.encryption && keys.empty()) {
     if (!cluster.join.empty()) {
-      return fail(
-          ErrorCode::kNotFound,
-          fmt::format(
-              "this router is configured to join others ({}), but {} has no keys; run 'sluice "
-              "cluster join-token' on one of those routers, then 'sluice cluster join' on this one",
-              printable(fmt::format("{}", fmt::join(cluster.join, ", "))), cluster.keys_file));
+      return fail(ErrorCode::kNotFound,
+                  fmt::format("this router is configured to join other routers ({}), but {} has no "
+                              "keys; run 'sluice cluster join-token' on one of those routers, then "
+                              "'sluice cluster join' on this one",
+                              printable(fmt::format("{}", fmt::join(cluster.join, ", "))),
+                              cluster.keys_file));
     }
     keys.push_back(new_key());
   }

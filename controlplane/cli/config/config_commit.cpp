@@ -150,8 +150,8 @@ Status check_others(const Context& c, const config::Candidate& candidate) {
       candidate.by, [&](const std::string& author) { return person(author) != person(me); });
   if (other == candidate.by.end() || c.args.has("all")) return {};
   return fail(ErrorCode::kAlreadyExists,
-              fmt::format("the candidate also contains changes by {}; `sluice config diff` shows "
-                          "them, and `sluice config commit --all` commits all",
+              fmt::format("the candidate configuration also contains changes by {}; `sluice config "
+                          "diff` shows them, and `sluice config commit --all` commits all",
                           printable(*other)));
 }
 
@@ -173,8 +173,8 @@ Outcome commit_candidate(Context& c, const ThisRouter& router, const std::string
   if (!candidate) return std::unexpected(candidate.error());
   if (history.text().value_or("") != candidate->base) {
     return fail(ErrorCode::kAlreadyExists,
-                fmt::format("{} has changed since the candidate was created; `sluice config merge` "
-                            "applies the candidate's changes to it",
+                fmt::format("{} has changed since the candidate configuration was created; `sluice "
+                            "config merge` applies the candidate's changes to it",
                             history.file()));
   }
   auto done = write_file(c, history, std::move(candidate->text), "commit");

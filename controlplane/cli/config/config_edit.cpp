@@ -306,12 +306,12 @@ Outcome config_merge(Context& c) {
     std::string names;
     for (const config::KeyChange& conflict : merged->conflicts)
       names += "\n  " + config::text_of_path(conflict.path);
-    return fail(
-        ErrorCode::kAlreadyExists,
-        fmt::format("the file and the candidate have both changed these keys, but to different "
-                    "values:{}\nto use the candidate's values, run `sluice config merge "
-                    "--overwrite`; to set other values, run `sluice config set`",
-                    names));
+    return fail(ErrorCode::kAlreadyExists,
+                fmt::format("the file and the candidate configuration have both changed these "
+                            "keys, but to different "
+                            "values:{}\nto use the candidate's values, run `sluice config merge "
+                            "--overwrite`; to set other values, run `sluice config set`",
+                            names));
   }
   if (auto ok = write_candidate(*history, merged->candidate); !ok)
     return std::unexpected(ok.error());

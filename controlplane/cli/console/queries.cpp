@@ -54,10 +54,10 @@ constexpr std::chrono::seconds kOthersTake{10};
 Status check_effort(const Invocation& args) {
   const bool is_list = find_option(args.command, "limit") != nullptr;
   if (is_list && (args.number("limit") == 0 || args.number("limit") > kMostRows))
-    return wrong_usage(fmt::format("the console needs a limit of at most {}", kMostRows));
+    return wrong_usage(fmt::format("a console query needs a 'limit' of at most {}", kMostRows));
   if (args.duration("over") > kLongestMeasurement) {
     return wrong_usage(
-        fmt::format("the console measures for at most {} s", kLongestMeasurement.count()));
+        fmt::format("a console query can measure for at most {} s", kLongestMeasurement.count()));
   }
   return {};
 }
@@ -94,7 +94,7 @@ Result<std::vector<std::string>> words_of(std::string_view query, const Pairs& p
     }
     const Option* const option = find_option(find_command(known->noun, known->verb), name);
     if (option == nullptr || std::ranges::find(known->options, name) == known->options.end())
-      return wrong_usage("this query has no such option in the console");
+      return wrong_usage("the console does not support this option for this query");
     options.push_back("--" + name);
     if (option->form != Form::kFlag) options.push_back(value);
   }

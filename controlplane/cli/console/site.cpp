@@ -95,7 +95,7 @@ Response Site::rates(const Pairs& query) const {
   for (const auto& [name, value] : query) {
     const char* const end = value.data() + value.size();
     if (name != "after" || std::from_chars(value.data(), end, after_ms).ptr != end)
-      return refuse(400, "this query has only the option 'after', a number");
+      return refuse(400, "this query accepts only the option 'after', which must be a number");
   }
   sampler_.sample_after(kNearlyASecond);
   JsonWriter json(false);
@@ -121,8 +121,8 @@ Response Site::route(const Request& request, std::uint16_t port) const {
   if (std::ranges::none_of(origins, has_host) && std::ranges::none_of(options_.origins, has_name)) {
     return refuse(
         403,
-        fmt::format("the HTTP header Host says '{}', which is not an address of the console; for a "
-                    "proxy, or a tunnel with another port, start it with that address as --url",
+        fmt::format("the HTTP header Host says '{}', which is not an address of the console; "
+                    "behind a proxy or tunnel, start the console with --url set to that address",
                     without_controls(host.substr(0, 256))));
   }
   if (request.origin && std::ranges::find(origins, *request.origin) == origins.end())

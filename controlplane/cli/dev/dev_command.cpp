@@ -78,7 +78,8 @@ Outcome print_variables(Context& c) {
   using namespace std::chrono_literals;
   if (c.args.has("COMMAND") || c.args.has("listen") || c.args.has("share") || c.args.has("mcp") ||
       c.args.has("seal"))
-    return wrong_usage("--env starts nothing, so it takes only --dir");
+    return wrong_usage(
+        "--env only prints environment variables, so it can be combined only with --dir");
   const auto folder = folder_to_ask(c);
   if (!folder) return std::unexpected(folder.error());
   // A script may ask before its `sluice dev &` has begun.
@@ -273,7 +274,8 @@ Outcome run_for_development(Context& c) {
   const std::string program = dev::find_command(name);
   if (!program.empty()) return dev::run(c, program);
   if (name == "start" || name == "stop" || name == "up" || name == "down")
-    return wrong_usage("'sluice dev' alone starts the router, and Ctrl-C or SIGTERM stops it");
+    return wrong_usage(
+        "run 'sluice dev' without an argument to start the router; Ctrl-C or SIGTERM stops it");
   c.environment.err(fmt::format("sluice: there is no program '{}'; {}\n", printable(name),
                                 name.contains(' ')
                                     ? "to run a shell command, write: -- sh -c 'LINE'"

@@ -212,8 +212,9 @@ Status Folder::take_share(const std::string& share) {
   const UniqueFd& lock = other_locks_.emplace_back(open_lock(*path + kLockFile, O_RDWR | O_CREAT));
   if (!lock) return unusable("share", *path, errno);
   if (!take_lock(lock, kIsShared)) {
-    return fail(ErrorCode::kAlreadyExists,
-                fmt::format("another router shares {}; name another folder with --share", *path));
+    return fail(
+        ErrorCode::kAlreadyExists,
+        fmt::format("another router shares {}; specify another directory with --share", *path));
   }
   if (::symlink(path->c_str(), (run_dir_ + "/local").c_str()) != 0)
     return unusable("dir", path_, errno);

@@ -105,7 +105,9 @@ Result<LoadMixture> load_mixture(const Context& c, const LoadPlan& plan) {
   const auto shape = parse_shape(c.args.text("type"));
   if (!shape) return std::unexpected(shape.error());
   const auto pick = parse_pick(c.args.text("pick"));
-  if (!pick) return wrong_usage("--pick: must be uniform, turn, or zipf with a skew: zipf:1.2");
+  if (!pick)
+    return wrong_usage(
+        "--pick: must be uniform, turn (round robin), or zipf with a skew, such as zipf:1.2");
   auto routers = router_addresses(c, plan);
   if (!routers) return std::unexpected(routers.error());
   const bool has_ipv6 = !std::ranges::all_of(*routers, &IpAddress::is_v4);
@@ -114,9 +116,10 @@ Result<LoadMixture> load_mixture(const Context& c, const LoadPlan& plan) {
   auto sizes = c.args.has("size") ? parse_sizes(c.args.text("size"), least)
                                   : std::vector<Size>{{.bytes = 0, .share = 1}};
   if (!sizes) {
-    return wrong_usage(fmt::format(
-        "--{2}: must be frame sizes from {0} to {1} bytes, with or without weights: {0}:7,1500:1",
-        least, loadtest::kMaxFrameBytes, c.args.has("sizes") ? "sizes" : "size"));
+    return wrong_usage(
+        fmt::format("--{2}: must be frame sizes from {0} to {1} bytes, with optional weights, such "
+                    "as {0}:7,1500:1",
+                    least, loadtest::kMaxFrameBytes, c.args.has("sizes") ? "sizes" : "size"));
   }
   auto faults = parse_faults(c);
   if (!faults) return std::unexpected(faults.error());

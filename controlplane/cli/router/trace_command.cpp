@@ -202,7 +202,7 @@ std::string render_recent(const api::ListTracesReply& r, const Paint& paint) {
 Outcome trace(Context& c) {
   if (c.args.has("recent")) {
     if (c.args.has("source") || c.args.has("destination") || c.args.has("sequence"))
-      return wrong_usage("--recent takes no --source, --destination or --sequence");
+      return wrong_usage("--recent cannot be combined with --source, --destination or --sequence");
     return show(c, c.client.call(api::ListTracesRequest{}), render_recent);
   }
   if (c.args.has("sequence")) return follow(c);

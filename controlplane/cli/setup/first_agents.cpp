@@ -199,7 +199,8 @@ Status send_first_request(const System& system, const config::Config& config,
   const bool is_same =
       kText == std::string_view(static_cast<const char*>(reply->data), reply->size);
   sluice_free(reply);
-  return is_same ? Status() : fail(ErrorCode::kCorrupt, "the reply is not what was sent");
+  return is_same ? Status()
+                 : fail(ErrorCode::kCorrupt, "the reply to the test request is not what was sent");
 }
 
 }  // namespace sluice::cli::setup

@@ -27,7 +27,8 @@ class Interview {
         return must(config::kPlainName.ok(name), config::kPlainName.allowed);
       });
     }
-    if (ended_) return fail(ErrorCode::kUnavailable, "no answer; nothing was changed");
+    if (ended_)
+      return fail(ErrorCode::kUnavailable, "the prompt got no answer; nothing was changed");
     return {};
   }
 

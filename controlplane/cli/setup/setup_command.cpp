@@ -105,7 +105,8 @@ Result<bool> complete_wishes(const Context& c, const Cards& cards, bool is_confi
     for (const char* name : kOfConfiguration) {
       if (!c.args.has(name)) continue;
       return wrong_usage(fmt::format(
-          "{} exists; --{} is for new ports, so it needs --port or --local", wishes.file, name));
+          "{} exists; --{} applies only when ports are set up, so it needs --port or --local",
+          wishes.file, name));
     }
     return false;
   }
@@ -119,8 +120,8 @@ Result<bool> complete_wishes(const Context& c, const Cards& cards, bool is_confi
   }
   if (c.json || !c.environment.terminal || ::isatty(STDIN_FILENO) != 1) {
     return wrong_usage(
-        fmt::format("choose a NIC, as in --port agents={},10.0.0.1/24, or only a port for programs "
-                    "on this host with --local",
+        fmt::format("choose a NIC, as in --port agents={},10.0.0.1/24, or use --local to serve "
+                    "only programs on this host",
                     card == cards.end() ? "eth1" : card->name));
   }
   const auto ok = ask_wishes(cards, [&](const auto& text) { return ask_user(c, text); }, wishes);
@@ -218,10 +219,11 @@ Outcome make_changes(Context& c, System& system, const Plan& plan, const std::st
   ThisSystem::hold_interrupts(false);
   const bool tries = !plan.agents.empty() && !plan.starts_after_reboot;
   if (auto ok = tries ? send_first_request(system, plan.config, file) : Status(); !ok) {
-    return fail(ErrorCode::kUnavailable,
-                fmt::format("the router is running, but a first request was not answered: {}; run: "
-                            "sluice doctor",
-                            ok.error().message()));
+    return fail(
+        ErrorCode::kUnavailable,
+        fmt::format(
+            "the router is running, but a test request was not answered: {}; run: sluice doctor",
+            ok.error().message()));
   }
   print_result(c, plan, tries);
   return kDone;

@@ -41,7 +41,7 @@ std::string commands_section(std::string_view noun, std::size_t columns) {
 
 // Group names stand in the left margin, where they cost no lines, unless the terminal is narrow.
 std::string help_overview(std::size_t columns) {
-  std::string text = usage_line("COMMAND [arguments] [options]", columns) + '\n';
+  std::string text = usage_line("COMMAND [arguments] [--json] [options]", columns) + '\n';
   const bool narrow = columns < kDefaultColumns;
   std::string_view group;
   for (const auto& topic : topics()) {

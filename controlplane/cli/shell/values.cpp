@@ -174,7 +174,8 @@ Result<std::uint8_t> lifetime_code(std::chrono::nanoseconds lifetime) {
   for (std::uint8_t code = 1; code <= 31; ++code) {
     if (lifetime_ns(code) >= static_cast<std::uint64_t>(lifetime.count())) return code;
   }
-  return fail(ErrorCode::kInvalidArgument, "the longest lifetime is 2^30 ms, about 12 days");
+  return fail(ErrorCode::kInvalidArgument,
+              "the longest message lifetime is 2^30 ms, about 12 days");
 }
 
 std::span<const std::string_view> choices(Kind kind) noexcept {

@@ -102,8 +102,8 @@ Result<api::StoreCopied> copy_to(Context& c, const fs::path& folder) {
   if (scratch) return copy_closed(c, scratch->store(), folder);
   if (direct.error().code() != ErrorCode::kNotFound) return direct;
   return fail(ErrorCode::kPermissionDenied,
-              fmt::format("the systemd unit of the control plane hides {} from it, and this "
-                          "command cannot copy the backup there: {}; run it as root",
+              fmt::format("the systemd unit of the control plane hides {} from the control plane, "
+                          "and this command cannot copy the backup there: {}; run it as root",
                           folder.parent_path().string(), scratch.error().message()));
 }
 

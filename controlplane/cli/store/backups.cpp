@@ -290,8 +290,8 @@ Result<BackupFile> BackupFile::open(const std::string& given, const BytesDone& p
   if (::fstat(file.get(), &about) != 0) return config::file_error("cannot open", path);
   if (S_ISDIR(about.st_mode)) {
     return refused(path,
-                   "is a directory, not a file from `sluice backup`; a directory from `sluice "
-                   "store backup` is restored by `sluice store restore`");
+                   "is a directory, not a file from `sluice backup`; to restore a directory from "
+                   "`sluice store backup`, run `sluice store restore`");
   }
   const auto size = static_cast<std::uint64_t>(about.st_size);
   const auto bytes = check_whole(file.get(), path, size, progress);

@@ -114,11 +114,14 @@ Result<RestoreWishes> wishes_of(const Context& c) {
   if (c.args.has("config")) wishes.file = std::filesystem::absolute(c.args.text("config"), error);
   if (!c.args.has("token-file")) return wishes;
   if (c.args.text("token-file") == "-" && c.args.text("FILE") == "-")
-    return wrong_usage("the backup and the token cannot both come from standard input");
+    return wrong_usage("the backup and the join token cannot both come from standard input");
   const auto text = read_join_token(c.args.text("token-file"));
   auto token = text ? config::parse_join_token(*text) : std::unexpected(text.error());
   if (!token) return std::unexpected(token.error());
-  if (token->keys.empty()) return wrong_usage("--token-file: the token has no keys");
+  if (token->keys.empty())
+    return wrong_usage(
+        "--token-file: the join token has no cluster keys; run 'sluice cluster join-token' on a "
+        "router of an encrypted cluster");
   if (!token->tenants.empty())
     c.environment.err("warning: only 'sluice cluster join' imports the tenants in a join token\n");
   wishes.keys = std::move(token->keys);

@@ -50,7 +50,8 @@ Status take_measured(std::string_view text, Uses& uses) {
       if (!number) return std::unexpected(number.error());
       numbers[n] = *number;
     }
-    if (numbers[1] > numbers[0]) return wrong_usage("--measured: more hits than lookups");
+    if (numbers[1] > numbers[0])
+      return wrong_usage("--measured: there cannot be more hits than lookups");
     uses[i].lookups = static_cast<double>(numbers[0]);
     uses[i].hits = static_cast<double>(numbers[1]);
     uses[i].entries = numbers[2];

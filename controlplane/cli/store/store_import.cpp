@@ -41,7 +41,8 @@ class TenantImport {
       if (ok) ok = file.read([&](const ExportLine& line) { return (this->*step)(line); });
       if (ok) ok = send();
     }
-    if (ok && decoder_.ignored() != 0) refuse("some selectors are damaged or incomplete");
+    if (ok && decoder_.ignored() != 0)
+      refuse("some selectors (subscriptions) in the file are damaged or incomplete");
     return ok;
   }
 
@@ -172,9 +173,9 @@ class TenantImport {
     owner_ = id;
     owner_status_ = {};
     if (!agent) {
-      owner_status_ =
-          fail(agent.error(),
-               "repeat the import when the selector's agent is registered at this router");
+      owner_status_ = fail(agent.error(),
+                           "the agent of this selector (subscription) is not registered at this "
+                           "router; repeat the import once it is");
     } else if (agent->tenant() != tenant_) {
       owner_status_ = fail(ErrorCode::kAlreadyExists,
                            fmt::format("the selector's agent {} belongs to tenant {} here",

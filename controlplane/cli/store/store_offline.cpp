@@ -216,8 +216,8 @@ Outcome store_restore(Context& c) {
   if (std::error_code error; std::filesystem::is_regular_file(c.args.text("BACKUP"), error)) {
     return fail(ErrorCode::kNotFound,
                 c.args.text("BACKUP") +
-                    " is a file, not a directory from `sluice store backup`; a file from `sluice "
-                    "backup` is restored by `sluice restore`");
+                    " is a file, not a directory from `sluice store backup`; to restore a file "
+                    "from `sluice backup`, run `sluice restore`");
   }
   const auto directory = folder_of_store(c);
   if (!directory) return std::unexpected(directory.error());

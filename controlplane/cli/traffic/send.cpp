@@ -242,8 +242,8 @@ Outcome send(Context& c) {
   if (!me) return std::unexpected(me.error());
   if (c.args.has("trace") && (*me)->must_seal()) {
     return fail(ErrorCode::kUnsupported,
-                "--trace follows a single datagram, and this agent must encrypt its messages; run "
-                "'sluice trace' on a router instead");
+                "--trace works only for unencrypted datagrams, but this agent must encrypt its "
+                "messages; run 'sluice trace' on a router instead");
   }
   if (auto ok = (*me)->prepare(*to); !ok) return std::unexpected(ok.error());
   StopSignal stop;

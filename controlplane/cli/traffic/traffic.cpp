@@ -171,8 +171,8 @@ Result<OwnAgent> own_agent(const Context& c, bool sends_data) {
   if (!identity) return std::unexpected(identity.error());
   if (!identity->payload_keys.empty() && sends_data) {
     return fail(ErrorCode::kUnsupported,
-                "this agent has payload-keys, and single datagrams cannot be encrypted; use "
-                "'sluice ask'");
+                "this agent has 'payload-keys' set, but this command sends single datagrams, which "
+                "cannot be encrypted; use 'sluice ask'");
   }
   auto options = options_of(c, *identity);
   if (!options) return std::unexpected(options.error());

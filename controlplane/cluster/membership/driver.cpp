@@ -53,10 +53,10 @@ Driver::~Driver() {
 Result<std::unique_ptr<Driver>> Driver::create(asio::io_context& io, DriverOptions options,
                                                OnEvent on_event, OnLog on_log) {
   if (options.name.empty() || options.name.size() > kMaxNameBytes) {
-    return fail(ErrorCode::kInvalidArgument, "a member name must have 1 to 255 bytes");
+    return fail(ErrorCode::kInvalidArgument, "a cluster node's name must have 1 to 255 bytes");
   }
   if (options.wire.label.size() > kMaxLabelBytes) {
-    return fail(ErrorCode::kInvalidArgument, "a label can have at most 255 bytes");
+    return fail(ErrorCode::kInvalidArgument, "the cluster label can have at most 255 bytes");
   }
   if (auto meta = encode_tags(options.tags); !meta) return std::unexpected(meta.error());
   std::unique_ptr<Driver> driver(new Driver(io, options.name, std::move(options.wire),

@@ -33,9 +33,9 @@ Result<IpAddress> host_address(bool ipv6_only) {
     best_rank = its;
   }
   if (best_rank != 0) return best;
-  return fail(
-      ErrorCode::kNotFound,
-      "no network interface has an address that other members can reach; set cluster.advertise");
+  return fail(ErrorCode::kNotFound,
+              "no network interface has an address that other cluster nodes can reach; set "
+              "cluster.advertise");
 }
 
 }  // namespace sluice::membership

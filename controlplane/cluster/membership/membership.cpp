@@ -218,11 +218,11 @@ Status Membership::force_leave(const std::string& name) {
     const auto slot = view.members.find(name);
     if (slot != MemberTable::kNone && view.members[slot].reachable()) {
       return fail(ErrorCode::kInvalidArgument,
-                  fmt::format("{} is {}; only a failed member can be forced to leave", name,
+                  fmt::format("{} is {}; only a failed node can be forced to leave", name,
                               to_string(view.members[slot].state)));
     }
     if (!impl_->driver->force_leave(name))
-      return fail(ErrorCode::kNotFound, fmt::format("there is no member named {}", name));
+      return fail(ErrorCode::kNotFound, fmt::format("there is no cluster node named {}", name));
     impl_->save_soon();
     return {};
   });

@@ -71,7 +71,7 @@ Result<bool> Membership::Impl::apply(const KeyOrder& order) {
     // This router announces the key to other members, so the key must survive a restart.
     if (auto saved = save_keys_in_time(before, taken); !saved) {
       if (auto old = keyring_of(before)) *ring = std::move(*old);
-      return fail(std::move(saved.error()), "the keys were not changed");
+      return fail(std::move(saved.error()), "the cluster keys were not changed");
     }
   }
   orders = std::move(taken);
@@ -241,13 +241,13 @@ Status Membership::Impl::may(const KeyOrder& order, bool others_too, std::size_t
   if (order.step != KeyStep::kAdd && all.routers + all.others == 1 && joins && !others_too) {
     return fail(
         ErrorCode::kInvalidArgument,
-        "no member in cluster.join has been reached yet, so those members would miss this change; "
-        "wait for them or, if they no longer exist, repeat the command with --others-done");
+        "no node in cluster.join has been reached yet, so those nodes would miss this change; wait "
+        "for them or, if they no longer exist, repeat the command with --others-done");
   }
   if (all.others > 0 && !others_too) {
     return fail(ErrorCode::kInvalidArgument,
-                fmt::format("members that do not report their keys: {}; change their keys with "
-                            "`serf keys` first, then repeat the command with --others-done",
+                fmt::format("cluster nodes that do not report their keys: {}; change their keys "
+                            "with `serf keys` first, then repeat the command with --others-done",
                             all.others));
   }
   const auto at = std::find_if(all.keys.begin(), all.keys.end(), [&](const ClusterKey& key) {

@@ -58,9 +58,10 @@ Result<std::size_t> Membership::Impl::ask_who_is_away() {
     if (result.unanswered().empty()) return result.most_away();
     return fail(
         ErrorCode::kUnavailable,
-        fmt::format("{} routers (the first is {}) did not report whether members are missing; "
-                    "try again, or change their keys yourself and repeat with --others-done",
-                    result.unanswered().size(), result.unanswered().begin()->first));
+        fmt::format(
+            "{} routers (the first is {}) did not report whether cluster nodes are missing; try "
+            "again, or change their keys yourself and repeat with --others-done",
+            result.unanswered().size(), result.unanswered().begin()->first));
   });
 }
 

@@ -143,7 +143,7 @@ void AddressBook::share(const Expression& expression, std::uint16_t tenant) {
 Status AddressBook::remove(const Id& address, std::uint16_t tenant, AddressOrigin origin) {
   const auto at = addresses_.find(address);
   if (at == addresses_.end() || find_use(at->second.uses, tenant, origin) == nullptr) {
-    return fail(ErrorCode::kNotFound, "no such address");
+    return fail(ErrorCode::kNotFound, "no such capability address");
   }
   at->second.uses.erase(position_of(at->second.uses, tenant, origin));
   if (!has_no_choice(origin)) ++choices_version_;

@@ -59,9 +59,9 @@ void CapabilityGroups::on_event(const link::Event& event) {
 Result<std::uint32_t> CapabilityGroups::lease(const Expression& expression, std::uint16_t tenant,
                                               std::uint64_t now_ns) {
   if (!is_any_size()) {
-    return fail(
-        ErrorCode::kUnavailable,
-        "the router's dataplane is older than its control plane and does not support expressions");
+    return fail(ErrorCode::kUnavailable,
+                "the router's dataplane is older than its control plane and does not support "
+                "capability expressions");
   }
   const Id id = expression.id();
   // A renewal is never too early: libraries of earlier releases would stop using the address.
@@ -74,9 +74,10 @@ Result<std::uint32_t> CapabilityGroups::lease(const Expression& expression, std:
     if (any_size_.settle(id, tenant)) return AddressBook::kLeaseSeconds;
     [[maybe_unused]] const auto removed = book_.remove(id, tenant, AddressOrigin::kAgent);
   }
-  return fail(ErrorCode::kExhausted, "tenant " + std::to_string(tenant) +
-                                         " has used up its share of the router's groups; the rest "
-                                         "is reserved for other tenants (limits.reserved-percent)");
+  return fail(ErrorCode::kExhausted,
+              "tenant " + std::to_string(tenant) +
+                  " has used up its share of the router's load-balancing groups; the rest is "
+                  "reserved for other tenants (limits.reserved-percent)");
 }
 
 void CapabilityGroups::configure(const std::vector<std::pair<Expression, AddressUse>>& uses) {

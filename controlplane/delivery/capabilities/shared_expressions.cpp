@@ -26,7 +26,8 @@ Status SharedExpressions::share(const std::string& text, std::uint16_t tenant, b
   const auto expression = Expression::parse(text);
   if (!expression) return std::unexpected(expression.error());
   if (expression->text() != text)
-    return fail(ErrorCode::kInvalidArgument, "the expression is not in its canonical form");
+    return fail(ErrorCode::kInvalidArgument,
+                "the capability expression is not in its canonical form");
   change({tenant, expression->id()}, *expression, at_once);
   return {};
 }

@@ -36,14 +36,16 @@ Result<std::uint32_t> Selectors::find_agent(const Id& id) const {
   }
   const Agent& agent = registry_.agents().at(slot);
   if (agent.kind == AgentKind::kPeer) {
-    return fail(ErrorCode::kInvalidArgument,
-                fmt::format("agent {} belongs to another router; change its selectors there",
-                            agent.name == nullptr ? to_string(id) : agent.name_view()));
+    return fail(
+        ErrorCode::kInvalidArgument,
+        fmt::format(
+            "agent {} belongs to another router; change its selectors (subscriptions) there",
+            agent.name == nullptr ? to_string(id) : agent.name_view()));
   }
   if (auto ok = check_ready({&agent.tenant, 1}); !ok) return std::unexpected(ok.error());
   if (leaving_.contains(id)) {
     return fail(ErrorCode::kUnavailable,
-                "the agent's earlier selectors are still being deleted; try again",
+                "the agent's earlier selectors (subscriptions) are still being deleted; try again",
                 ErrorSource::kStore, true);
   }
   return slot;
@@ -59,7 +61,8 @@ Status Selectors::plan(const SelectorEdit::Item& item, bool add, Plan& plan,
   const bool is_replaced = plan.replaced == owned.owner;
   if (!is_replaced && table_.has(owned) == add) return {};
   if (table_.owner(owned.owner).changes >= kMostChanges) {
-    return fail(ErrorCode::kUnavailable, "this agent has too many unfinished changes; try again",
+    return fail(ErrorCode::kUnavailable,
+                "this agent has too many unfinished subscription changes; try again",
                 ErrorSource::kLocal, true);
   }
   const auto known = tenants_.find(tenant);
@@ -93,9 +96,10 @@ Status Selectors::plan_replacement(const Id& agent, Plan& plan, store::WriteBatc
   if (!slot) return std::unexpected(slot.error());
   const std::uint32_t owner = table_.find_or_add(*slot, plan.source);
   if (table_.owner(owner).changes != 0) {
-    return fail(ErrorCode::kUnavailable,
-                "an earlier change to the agent's selectors is not complete yet; try again",
-                ErrorSource::kLocal, true);
+    return fail(
+        ErrorCode::kUnavailable,
+        "an earlier change to the agent's selectors (subscriptions) is not complete yet; try again",
+        ErrorSource::kLocal, true);
   }
   plan.replaced = owner;
   plan.owners.push_back(owner);
@@ -250,8 +254,8 @@ Status Selectors::check_ready(std::span<const std::uint16_t> tenants) const {
       std::ranges::find_if(tenants, [&](std::uint16_t tenant) { return unread_.contains(tenant); });
   if (unread == tenants.end()) return {};
   return fail(ErrorCode::kUnavailable,
-              fmt::format("the selectors of tenant {} are still being read from the store; try "
-                          "again in a few seconds",
+              fmt::format("the selectors (subscriptions) of tenant {} are still being read from "
+                          "the store; try again in a few seconds",
                           *unread),
               ErrorSource::kStore, true);
 }

@@ -48,8 +48,9 @@ void add_offers(const TenantInfo& asker, std::uint16_t other, agent::Trust& trus
 Result<std::string> Vouchers::answer(const Proof& proof, const SignedParts& request,
                                      std::uint32_t tenant, std::uint64_t now_s) {
   if (proof.claims == nullptr) {
-    return fail(ErrorCode::kPermissionDenied,
-                "only an agent with a pass can seal (encrypt) its calls; see 'sluice pass create'");
+    return fail(
+        ErrorCode::kPermissionDenied,
+        "only an agent with a pass (credential) can encrypt its calls; see 'sluice pass create'");
   }
   const std::uint16_t own_number = proof.claims->tenant;
   const TenantInfo& own = tenants_.at(own_number);

@@ -73,7 +73,7 @@ Result<std::unique_ptr<IdsReader>> IdsReader::open(store::Fs& fs, const std::str
     return damaged(path, "it is not a file of route ids");
   }
   if (!std::ranges::equal(bytes.subspan(kMagic.size(), segment.size()), segment)) {
-    return damaged(path, "it belongs to another base segment");
+    return damaged(path, "it belongs to another base segment (route table snapshot)");
   }
   return std::unique_ptr<IdsReader>(new IdsReader(path, std::move(*mapping), entries));
 }

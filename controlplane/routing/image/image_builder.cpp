@@ -66,9 +66,11 @@ Result<std::uint32_t> ImageBuilder::position(const ImageDestination& destination
     return known->second;
   }
   if (next == kMaxAdjacencies) {
-    return fail(ErrorCode::kExhausted,
-                fmt::format("a base segment can have at most {} destinations", kMaxAdjacencies),
-                ErrorSource::kStore);
+    return fail(
+        ErrorCode::kExhausted,
+        fmt::format("a base segment (route table snapshot) can have at most {} destinations",
+                    kMaxAdjacencies),
+        ErrorSource::kStore);
   }
   dictionary_.push_back(destination);
   positions_.emplace(destination, next);
@@ -79,8 +81,12 @@ Status ImageBuilder::add(const Id& id, Action action) {
   const std::uint64_t value = action.bits() & index::kValueMask;
   if (value == 0 ||
       !index::RouteImageView::allowed(value, static_cast<std::uint32_t>(dictionary_.size()))) {
-    return fail(ErrorCode::kInvalidArgument,
-                fmt::format("a base segment cannot hold action {:#x}", value), ErrorSource::kStore);
+    return fail(
+        ErrorCode::kInvalidArgument,
+        fmt::format(
+            "a base segment (route table snapshot) cannot store the forwarding action {:#x}",
+            value),
+        ErrorSource::kStore);
   }
   const Hash128 hash = hasher_(id);
   auto& range = ranges_[hash.lo >> (64 - kRangeBits)];
@@ -318,7 +324,7 @@ Result<ImageInfo> ImageBuilder::finish(Fs& fs, const std::string& path, Pace& pa
   Status done = info ? fs.rename(fresh, path) : std::unexpected(info.error());
   if (!done) {
     (void)fs.remove(fresh);  // only the first error is reported
-    return fail(std::move(done).error(), "writing a base segment");
+    return fail(std::move(done).error(), "writing a base segment (route table snapshot)");
   }
   if (Status synced = fs.sync_dir(parent_dir(path)); !synced) {
     return std::unexpected(synced.error());

@@ -44,7 +44,10 @@ Result<Mapping<T>> map_sealed(int fd, int protection, const char* what) {
   const int seals = ::fcntl(fd, F_GET_SEALS);
   constexpr int kNeeded = F_SEAL_SHRINK | F_SEAL_GROW;
   if (seals < 0 || (seals & kNeeded) != kNeeded)
-    return peer_error(ErrorCode::kCorrupt, fmt::format("the size of the {} is not sealed", what));
+    return peer_error(
+        ErrorCode::kCorrupt,
+        fmt::format("the size of the {} is not sealed against changes (F_SEAL_SHRINK, F_SEAL_GROW)",
+                    what));
   void* at = ::mmap(nullptr, sizeof(T), protection, MAP_SHARED, fd, 0);
   if (at == MAP_FAILED)
     return fail(ErrorCode::kExhausted, fmt::format("cannot map the {}: {}", what, errno_text()),
@@ -155,8 +158,9 @@ Status send_offer(int socket, const link::ObjectId& segment, int file, link::Obj
   const auto code = errno == EAGAIN  ? ErrorCode::kExhausted
                     : errno == EBADF ? ErrorCode::kInvalidArgument
                                      : ErrorCode::kUnavailable;
-  return peer_error(code, "cannot offer a base segment to the dataplane: " + errno_text(),
-                    code != ErrorCode::kInvalidArgument);
+  return peer_error(
+      code, "cannot send a base segment (route table snapshot) to the dataplane: " + errno_text(),
+      code != ErrorCode::kInvalidArgument);
 }
 
 }  // namespace sluice::controlplane

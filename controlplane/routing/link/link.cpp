@@ -429,7 +429,8 @@ struct Link::Impl {
       return fail(ErrorCode::kUnavailable, "no dataplane is connected", ErrorSource::kDataplane,
                   true);
     if (bytes.size() > sizeof(link::Slot::data))
-      return fail(ErrorCode::kInvalidArgument, "the message exceeds the size of a ring slot");
+      return fail(ErrorCode::kInvalidArgument,
+                  "the message is too large for the ring buffer to the dataplane");
     auto passed = session->inject(header, bytes, kind);
     ++(passed ? info.injects : info.injects_lost);
     if (passed && (!injects_many || info.injects % kInjectsPerWake == 0)) session->wake_if_needed();
@@ -445,7 +446,8 @@ struct Link::Impl {
     const bool sent = session->write(&stamped, 1) == 1;
     session->wake_if_needed();
     if (!sent)
-      return fail(ErrorCode::kExhausted, "the command ring is full", ErrorSource::kDataplane, true);
+      return fail(ErrorCode::kExhausted, "the command ring to the dataplane is full",
+                  ErrorSource::kDataplane, true);
     return {};
   }
 

@@ -20,21 +20,23 @@ std::array<std::uint8_t, 16> wire_address(const IpAddress& ip) {
 
 Result<std::uint32_t> AdjacencyTable::set(const AdjacencyKey& key, const AdjacencyValue& value) {
   if (key.port >= kMaxPorts || key.vlan > 4094 || key.destination.is_unspecified())
-    return fail(ErrorCode::kInvalidArgument, "adjacency: port, VLAN or address out of range");
+    return fail(ErrorCode::kInvalidArgument,
+                "the port, VLAN or address of a next hop is out of range");
   if (value.source.family() != key.destination.family())
     return fail(ErrorCode::kInvalidArgument,
-                "adjacency: source and destination are of different address families");
+                "the source and destination of a next hop are of different address families");
   if (value.state == AdjacencyState::kFree)
-    return fail(ErrorCode::kInvalidArgument, "adjacency: the state is missing");
+    return fail(ErrorCode::kInvalidArgument, "the state of a next hop is missing");
   if (value.ways.size() > link::kMaxWays)
-    return fail(ErrorCode::kInvalidArgument, "adjacency: too many ways");
+    return fail(ErrorCode::kInvalidArgument, "a next hop has too many paths");
   std::uint32_t handle = find_any(key);
   if (value.backup != kNoIndex && (!is_valid(value.backup) || value.backup == handle))
-    return fail(ErrorCode::kInvalidArgument, "adjacency: unknown backup");
+    return fail(ErrorCode::kInvalidArgument,
+                "the backup of a next hop must be another existing next hop");
   const bool fresh = handle == kNoIndex;
   if (fresh) handle = add(key, kMaxAdjacencies);
   if (handle == kNoIndex)
-    return fail(ErrorCode::kExhausted, "the maximum number of adjacencies is reached");
+    return fail(ErrorCode::kExhausted, "the maximum number of adjacencies (next hops) is reached");
   Slot& slot = at(handle);
   if (!fresh && !slot.deleted && slot.value == value) return handle;
   AdjacencyValue state_only = slot.value;

@@ -8,20 +8,21 @@ namespace sluice::controlplane {
 Result<std::uint32_t> GroupTable::set(const Id& capability, GroupPolicy policy,
                                       std::span<const GroupMemberSpec> members) {
   if (members.size() > kMaxGroupMembers)
-    return fail(ErrorCode::kInvalidArgument,
-                "a group can have at most " + std::to_string(kMaxGroupMembers) + " members");
+    return fail(ErrorCode::kInvalidArgument, "a load-balancing group can have at most " +
+                                                 std::to_string(kMaxGroupMembers) + " members");
   for (const auto& member : members) {
     if (!adjacencies_.is_valid(member.adjacency))
-      return fail(ErrorCode::kInvalidArgument, "group: member with an unknown adjacency");
+      return fail(ErrorCode::kInvalidArgument,
+                  "a replica in a load-balancing group has an unknown next hop");
     if (member.udp_port == 0 || member.weight == 0 || member.weight > 1000)
       return fail(ErrorCode::kInvalidArgument,
-                  "group: UDP port or weight of a member out of range");
+                  "the UDP port or weight of a replica in a load-balancing group is out of range");
   }
   std::uint32_t handle = find_any(capability);
   const bool fresh = handle == kNoIndex;
   if (fresh) handle = add(capability, kMaxGroups);
   if (handle == kNoIndex)
-    return fail(ErrorCode::kExhausted, "the maximum number of groups is reached");
+    return fail(ErrorCode::kExhausted, "the maximum number of load-balancing groups is reached");
   Slot& slot = at(handle);
   if (!fresh && !slot.deleted && slot.value.policy == policy &&
       std::ranges::equal(slot.value.members, members))
@@ -60,7 +61,7 @@ Result<std::uint32_t> GroupTable::define(const Id& key, GroupPolicy policy, std:
   std::uint32_t handle = find_any(key);
   if (handle == kNoIndex) handle = add(key, kMaxGroups);
   if (handle == kNoIndex)
-    return fail(ErrorCode::kExhausted, "the maximum number of groups is reached");
+    return fail(ErrorCode::kExhausted, "the maximum number of load-balancing groups is reached");
   Slot& slot = at(handle);
   GroupValue& value = slot.value;
   const bool same = value.any_size && !slot.deleted && value.policy == policy && value.next == next;

@@ -6,7 +6,8 @@ namespace sluice::controlplane {
 
 Status MemberTable::check(const MemberSpec& spec) const {
   if (!spec.id.is_nil() && adjacencies_.is_valid(spec.adjacency) && spec.udp_port != 0) return {};
-  return fail(ErrorCode::kInvalidArgument, "member: no id, unknown adjacency or no UDP port");
+  return fail(ErrorCode::kInvalidArgument,
+              "a replica needs an id, a known next hop and a UDP port");
 }
 
 Result<std::uint32_t> MemberTable::allocate(const MemberSpec& spec) {
@@ -23,7 +24,7 @@ Result<std::uint32_t> MemberTable::allocate(const MemberSpec& spec) {
   }
   if (specs_.size() >= kMaxMembers) {
     return fail(ErrorCode::kExhausted,
-                "the maximum of " + std::to_string(kMaxMembers) + " capability members is reached");
+                "the maximum of " + std::to_string(kMaxMembers) + " replicas is reached");
   }
   flags_.push_back(0);
   return specs_.append();

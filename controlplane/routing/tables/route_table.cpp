@@ -5,13 +5,14 @@ namespace sluice::controlplane {
 Status RouteTable::set(const Id& id, const RouteSpec& spec) {
   const bool adjacency = spec.kind == ActionKind::kAdjacency;
   const bool group = spec.kind == ActionKind::kGroup;
-  if (id.is_nil()) return fail(ErrorCode::kInvalidArgument, "route: the id is all zero");
+  if (id.is_nil())
+    return fail(ErrorCode::kInvalidArgument, "the id of a route must not be all zero");
   if (spec.kind == ActionKind::kNone || static_cast<std::uint8_t>(spec.kind) > kMaxActionKind)
-    return fail(ErrorCode::kInvalidArgument, "route: unknown kind");
+    return fail(ErrorCode::kInvalidArgument, "a route has an unknown type");
   if (adjacency && (!adjacencies_.is_valid(spec.handle) || spec.udp_port == 0))
-    return fail(ErrorCode::kInvalidArgument, "route: unknown adjacency or no UDP port");
+    return fail(ErrorCode::kInvalidArgument, "a route needs a known next hop and a UDP port");
   if (group && !groups_.is_valid(spec.handle))
-    return fail(ErrorCode::kInvalidArgument, "route: unknown group");
+    return fail(ErrorCode::kInvalidArgument, "a route refers to an unknown load-balancing group");
   std::uint32_t slot = routes_.find(id);
   const bool fresh = slot == RouteStore::kNone;
   if (fresh) {

@@ -81,8 +81,8 @@ Result<Committer::Done> Committer::commit(const std::string& name, const Wish& w
   if (!text) return std::unexpected(text.error());
   if (*text != candidate->base && *text != candidate->text) {
     return fail(ErrorCode::kAlreadyExists,
-                fmt::format("{} has changed since the candidate was created; `sluice config merge` "
-                            "applies the candidate's changes to it",
+                fmt::format("{} has changed since the candidate configuration was created; `sluice "
+                            "config merge` applies the candidate's changes to it",
                             history.file()),
                 ErrorSource::kConfig);
   }
@@ -175,9 +175,10 @@ Result<Committer::Done> Committer::put(config::History& history, const Wish& wis
   if (!differences) {
     if (done.revision == 0) return std::unexpected(differences.error());
     const auto undone = history.undo(done.revision, *old);
-    return fail(std::move(differences.error()),
-                undone ? "nothing was changed"
-                       : "the file was changed, but the router does not use the new configuration");
+    return fail(std::move(differences.error()), undone
+                                                    ? "nothing was changed"
+                                                    : "the configuration file was changed, but the "
+                                                      "router does not use the new configuration");
   }
   done.differences = std::move(*differences);
   {

@@ -70,8 +70,8 @@ Status Reload::check_no_trial() const {
   const std::string changed = settled ? "" : before_->changed(parts_.now.file);
   if (changed.empty()) return {};
   return fail(ErrorCode::kUnavailable,
-              fmt::format("{}. The change of {} is not in effect, and without a confirmation it "
-                          "is undone in that file, too",
+              fmt::format("{}. The change of {} is not in effect, and that file will also be "
+                          "rolled back unless the revision is confirmed",
                           settled.error().message(), changed),
               ErrorSource::kConfig);
 }

@@ -118,13 +118,14 @@ Result<std::shared_ptr<const Layout>> Migrator::layout_for(const MigrateTarget& 
   const std::uint32_t format = target.format.value_or(present.format);
   if (shards == 0 || shards > kMaxShards) {
     return fail(ErrorCode::kInvalidArgument,
-                fmt::format("the number of lanes must be 1 to {}, not {}", kMaxShards, shards),
+                fmt::format("the number of lanes (store shards) must be 1 to {}, not {}",
+                            kMaxShards, shards),
                 ErrorSource::kStore);
   }
   if (!known_format(format)) {
     return fail(ErrorCode::kInvalidArgument,
-                fmt::format("the segment format must be {} to {}, not {}", kOldestSegmentFormat,
-                            kNewestSegmentFormat, format),
+                fmt::format("the store's segment format must be {} to {}, not {}",
+                            kOldestSegmentFormat, kNewestSegmentFormat, format),
                 ErrorSource::kStore);
   }
   HashKey key = target.key.value_or(present.key);
@@ -180,7 +181,8 @@ Status Migrator::switch_to(const std::shared_ptr<const Layout>& layout, const Pr
       });
       later = attempt < kAttempts && (crowded || overlay_entries(next) > kFewEntries);
       if (later)
-        return fail(ErrorCode::kUnavailable, "too many writes at the moment to switch the layout");
+        return fail(ErrorCode::kUnavailable,
+                    "the store has too many writes at the moment to switch to its new layout");
       const auto entries = unflushed(next);
       if (!entries) return std::unexpected(entries.error());
       TreeSet trees = new_trees(engine_, layout);

@@ -31,13 +31,16 @@ FuseBuilder::FuseBuilder(const FuseGeometry& geometry)
 Result<std::uint8_t> FuseBuilder::build(std::span<const Hash128> keys,
                                         std::span<std::uint8_t> out) {
   if (out.size() != geometry_.part_bytes() || keys.size() > UINT32_MAX) {
-    return fail(ErrorCode::kInvalidArgument, "the output does not have the size of a filter part",
+    return fail(ErrorCode::kInvalidArgument,
+                "cannot build a store file's lookup filter: the output buffer has the wrong size, "
+                "or there are too many keys",
                 ErrorSource::kStore);
   }
   unsigned seed = 0;
   while (!peel(keys, static_cast<std::uint8_t>(seed))) {
     if (++seed == kSeeds) {
-      return fail(ErrorCode::kInternal, "no seed yields a filter for the keys",
+      return fail(ErrorCode::kInternal,
+                  "cannot build a store file's lookup filter: no hash seed works for its keys",
                   ErrorSource::kStore);
     }
   }

@@ -18,9 +18,10 @@ using log_format::salt_of;
 // data and reports the error only once. So data that was already read and served may not be on the
 // disk. The error is kInternal, because free disk space does not help.
 std::unexpected<Error> LogFiles::give_up(const Error& error) {
-  given_up_ = Error(ErrorCode::kInternal,
-                    "the log accepts no writes until the store is reopened: " + error.message(),
-                    ErrorSource::kStore);
+  given_up_ =
+      Error(ErrorCode::kInternal,
+            "the write-ahead log accepts no writes until the store is reopened: " + error.message(),
+            ErrorSource::kStore);
   return std::unexpected(*given_up_);
 }
 

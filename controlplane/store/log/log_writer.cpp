@@ -33,7 +33,7 @@ std::uint64_t age_ns(std::uint64_t since_ns) {
 
 Status too_long(std::size_t bytes) {
   return fail(ErrorCode::kInvalidArgument,
-              fmt::format("the batch has {} bytes; the limit is {}", bytes, kMaxLogPayload),
+              fmt::format("the write batch has {} bytes; the limit is {}", bytes, kMaxLogPayload),
               ErrorSource::kStore);
 }
 
@@ -123,7 +123,8 @@ LogWriter::Impl::Impl(Fs& fs, LogOptions options, LogEnd end)
       end_(std::move(end)),
       files_(fs, options_),
       next_sequence_(end_.next_sequence),
-      refused_(fail(ErrorCode::kUnavailable, "the log is not open yet", ErrorSource::kStore)) {
+      refused_(fail(ErrorCode::kUnavailable, "the write-ahead log is not open yet",
+                    ErrorSource::kStore)) {
   log_thread_ = std::thread([this] { log_thread(); });
   if (options_.fsync != Fsync::kEach) sync_thread_ = std::thread([this] { sync_thread(); });
 }

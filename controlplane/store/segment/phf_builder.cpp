@@ -44,7 +44,8 @@ Result<PhfGeometry> phf_geometry(std::uint64_t keys, std::uint32_t parts,
           kMoreSlots * (attempt + std::log2(static_cast<double>(largest_part) + 2))),
   };
   if (!index::valid(geometry)) {
-    return fail(ErrorCode::kExhausted, fmt::format("{} keys are too many for one segment", keys),
+    return fail(ErrorCode::kExhausted,
+                fmt::format("{} keys are too many for one segment file of the store", keys),
                 ErrorSource::kStore);
   }
   return geometry;
@@ -62,7 +63,8 @@ PhfPartBuilder::PhfPartBuilder(const PhfGeometry& geometry)
 Result<std::uint8_t> PhfPartBuilder::build(std::span<const Hash128> keys,
                                            std::span<std::uint8_t> pilots) {
   if (keys.size() > geometry_.slots || pilots.size() != geometry_.buckets) {
-    return fail(ErrorCode::kInvalidArgument, "a part has more keys than slots",
+    return fail(ErrorCode::kInvalidArgument,
+                "cannot build a store file's hash index: a partition has more keys than slots",
                 ErrorSource::kStore);
   }
   if (Status sorted = sort_by_bucket(keys); !sorted) return std::unexpected(sorted.error());
@@ -71,7 +73,9 @@ Result<std::uint8_t> PhfPartBuilder::build(std::span<const Hash128> keys,
     if (place_all(static_cast<std::uint8_t>(seed), pilots)) return static_cast<std::uint8_t>(seed);
   }
   return fail(ErrorCode::kUnavailable,
-              fmt::format("no seed yields a perfect hash function for {} keys", keys.size()),
+              fmt::format("cannot build a store file's hash index: no seed yields a perfect hash "
+                          "function for {} keys",
+                          keys.size()),
               ErrorSource::kStore);
 }
 
@@ -95,7 +99,8 @@ Status PhfPartBuilder::sort_by_bucket(std::span<const Hash128> keys) {
     const auto last = words_.begin() + starts_[bucket + 1];
     std::sort(first, last);
     if (std::adjacent_find(first, last) != last) {
-      return fail(ErrorCode::kAlreadyExists, "a key was added twice", ErrorSource::kStore);
+      return fail(ErrorCode::kAlreadyExists, "a key was added twice to a store file's hash index",
+                  ErrorSource::kStore);
     }
   }
   return {};

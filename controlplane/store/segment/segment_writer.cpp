@@ -123,11 +123,14 @@ class SegmentWriter::State {
     if (same_key) {
       const bool more = options_.form == Form::kExact && last_->op != Op::kPut &&
                         last_->op != Op::kDelete && entry.op != Op::kPut;
-      if (!more) return refuse("unexpected entry after the last entry of a key");
-      if (entry.sequence >= last_->sequence) return refuse("entries of a key are out of order");
+      if (!more)
+        return refuse("cannot write a store file: unexpected entry after the last entry of a key");
+      if (entry.sequence >= last_->sequence)
+        return refuse("cannot write a store file: entries of a key are out of order");
       return {};
     }
-    if (order(entry.hash, last_->hash) < 0) return refuse("entries are out of order");
+    if (order(entry.hash, last_->hash) < 0)
+      return refuse("cannot write a store file: entries are out of order");
     return {};
   }
 
@@ -367,8 +370,8 @@ Result<std::unique_ptr<SegmentWriter>> SegmentWriter::create(Fs& fs, const std::
                                                              const SegmentOptions& options,
                                                              Pace& pace) {
   if (!known_format(options.format)) {
-    return refuse(fmt::format("the segment format must be {} to {}, not {}", kOldestSegmentFormat,
-                              kNewestSegmentFormat, options.format));
+    return refuse(fmt::format("the store's segment format must be {} to {}, not {}",
+                              kOldestSegmentFormat, kNewestSegmentFormat, options.format));
   }
   Result<std::unique_ptr<File>> file = fs.open(path, OpenMode::kCreate);
   if (!file) return std::unexpected(std::move(file).error());

@@ -163,7 +163,7 @@ class CallHandler final : public Handler {
     exchange_.fail({.reason = SLUICE_REFUSED,
                     .delivered = SLUICE_DELIVERED,
                     .detail = head_.status == 0 || head_.status == 200
-                                  ? "the bridge was replaced by an older one; try again"
+                                  ? "the bridge was replaced by an older release; try again"
                                   : fmt::format("the A2A server answered {}", head_.status)});
     call_.reset();
   }

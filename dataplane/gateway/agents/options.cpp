@@ -93,16 +93,19 @@ std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) 
     return wrong(denial_of(name), Refusal::kDenied);
   if (ask.member && (to.all || !to.capability || ask.mode == Mode::kPost || ask.more))
     return wrong(
-        "a call to a specific replica must name a capability, and cannot be a broadcast, a post or "
-        "a stream");
+        "a call to a specific replica must name a capability, and cannot be a broadcast, a post "
+        "(unacknowledged message) or a stream");
   if (to.all && ask.mode == Mode::kSend)
-    return wrong("a message to all replicas cannot be acknowledged: post it, or request replies");
+    return wrong(
+        "a message to all replicas cannot be acknowledged: use the mode 'post' or 'request'");
   if (ask.more && (to.all || ask.mode == Mode::kPost))
-    return wrong("a post, or a message to all replicas, cannot be streamed in chunks");
+    return wrong(
+        "a post (unacknowledged message), or a message to all replicas, cannot be streamed in "
+        "chunks");
   if (ask.type == UINT16_MAX) return wrong("the message type can be at most 65534");
   if (ask.priority > SLUICE_HIGHEST_PRIORITY) return wrong("the priority can be at most 7");
   if (ask.lifetime_ms != 0 && ask.mode != Mode::kPost)
-    return wrong("only a post has a lifetime; give other calls a timeout");
+    return wrong("a lifetime applies only to the mode 'post'; use a timeout for other calls");
   if (to.all && ask.payload.size() > kOnePiece)
     return wrong("a message to all replicas can have at most 1000 bytes", Refusal::kTooLarge);
   if (ask.payload.size() > SLUICE_MAX_MESSAGE_BYTES)

@@ -286,10 +286,10 @@ std::optional<Failure> AgentPool::count_request(const Account& account) {
   RateLimit& limit = verdict->second.requests;
   limit.set(4 * std::max(limits_.pass_connections, kPerSecond), kNsPerSecond / kPerSecond);
   if (limit.allow(clock_.now_ns())) return std::nullopt;
-  return refused(
-      Refusal::kPassRequests,
-      fmt::format("one {} may cause at most 100 new agents, offers and router queries per second",
-                  account.kind()));
+  return refused(Refusal::kPassRequests,
+                 fmt::format("one {} may cause at most 100 new agents, capability updates and "
+                             "router queries per second",
+                             account.kind()));
 }
 
 // Counts a pass about which the router must be asked, or refuses it. A user's token has counted.

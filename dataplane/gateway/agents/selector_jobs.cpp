@@ -141,12 +141,13 @@ std::expected<std::unique_ptr<Call>, Failure> SelectorJobs::begin(const Ask& ask
   std::optional<Failure> refusal = agent_.refusal_of_call();
   if (ask.more || ask.record_bytes.value_or(0) > ask.payload.size() ||
       ask.priority > SLUICE_HIGHEST_PRIORITY) {
-    refusal =
-        refused(Refusal::kInvalid, ask.priority > SLUICE_HIGHEST_PRIORITY
-                                       ? "priority must be a number from 0 to 7"
-                                       : "selectors and records must be sent whole, not in chunks");
+    refusal = refused(Refusal::kInvalid,
+                      ask.priority > SLUICE_HIGHEST_PRIORITY
+                          ? "'priority' must be a number from 0 to 7"
+                          : "subscription and publish requests must be sent whole, not in chunks");
   } else if (account_->is_user()) {
-    refusal = refused(Refusal::kDenied, "users cannot subscribe to selectors or publish records");
+    refusal = refused(Refusal::kDenied,
+                      "signed-in users cannot subscribe to selectors or publish records");
   } else if (!changes && agent_.limits_calls()) {
     refusal = refused(
         Refusal::kDenied,

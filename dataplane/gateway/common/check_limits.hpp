@@ -27,13 +27,15 @@ class CheckLimits {
   std::optional<Failure> count_pass(const IpAddress& from) {
     if (address_allows(bucket_of(from)) && allows(all_, limits_.unknown_passes))
       return std::nullopt;
-    return refused(Refusal::kUnknownPasses, "too many new passes at once; try again in a second");
+    return refused(Refusal::kUnknownPasses,
+                   "too many new passes (credentials) to verify at once; try again in a second");
   }
   // The users of a hosted client share a few addresses, for which only wrong signatures count.
   std::optional<Failure> count_signature(const IpAddress& from) {
     RateLimit copy = bucket_of(from);
     if (address_allows(copy) && allows(all_, limits_.unknown_passes)) return std::nullopt;
-    return refused(Refusal::kUnknownPasses, "too many new tokens at once; try again in a second");
+    return refused(Refusal::kUnknownPasses,
+                   "too many new tokens to verify at once; try again in a second");
   }
   void count_wrong_signature(const IpAddress& from) { address_allows(bucket_of(from)); }
 

@@ -91,7 +91,7 @@ void Connection::answer_other_path() {
   }
   if (const auto metadata = resource_metadata(server_.settings, request_.path)) {
     if (request_.method != "GET" && request_.method != "HEAD")
-      return refuse(Refusal::kMethod, "use GET for the metadata");
+      return refuse(Refusal::kMethod, "use GET for the OAuth metadata");
     return respond(200, "application/json", *metadata, {});
   }
   // After a status 401, hosts of MCP look for a server of OAuth, and show only this error.

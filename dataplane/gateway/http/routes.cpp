@@ -37,7 +37,7 @@ bool read_seconds(const Request& request, std::string_view name, std::uint32_t& 
 
 std::expected<void, Failure> read_query(const Request& request, Ask& ask) {
   const auto mode = mode_of(request.parameter("mode").value_or("request"));
-  if (!mode) return invalid("mode must be request, send or post");
+  if (!mode) return invalid("'mode' must be 'request', 'send' or 'post'");
   if (!is_about_selectors(ask.mode)) ask.mode = *mode;
   for (const auto& [name, ms] :
        {std::pair("timeout", &ask.timeout_ms), std::pair("wait", &ask.wait_ms),
@@ -48,9 +48,9 @@ std::expected<void, Failure> read_query(const Request& request, Ask& ask) {
   if (const auto text = request.parameter("conversation"))
     ask.conversation = agent::conversation_key(*text);
   if (const auto text = request.parameter("type"); text && !read_number(*text, ask.type))
-    return invalid("type must be a number from 0 to 65534");
+    return invalid("'type' must be a number from 0 to 65534");
   const std::string repeatable = request.parameter("repeatable").value_or("0");
-  if (repeatable != "0" && repeatable != "1") return invalid("repeatable must be 0 or 1");
+  if (repeatable != "0" && repeatable != "1") return invalid("'repeatable' must be 0 or 1");
   ask.repeatable = repeatable == "1";
   return read_route_options(request, ask);
 }
@@ -154,7 +154,7 @@ std::expected<Address, Failure> address_of(std::string_view path, std::string_vi
   const std::size_t sign = name.rfind("/@");
   if (sign == std::string::npos) return Address{.to = '@' + name};
   const auto member = parse_id(std::string_view(name).substr(sign + 2));
-  if (!member) return plain::invalid("the @ must be followed by the id of a replica");
+  if (!member) return plain::invalid("the '@' in the path must be followed by the id of a replica");
   return Address{.to = '@' + name.substr(0, sign), .member = member};
 }
 
@@ -163,7 +163,7 @@ std::expected<void, Failure> read_route_options(const Request& request, Ask& ask
   ask.wants_records = request.parameter("trace") == "1";
   const auto text = request.parameter("priority");
   if (!text || plain::read_number(*text, ask.priority)) return {};
-  return plain::invalid("priority must be a number from 0 to 7");
+  return plain::invalid("'priority' must be a number from 0 to 7");
 }
 
 std::expected<Ask, Failure> ask_of(Exchange& exchange, const Address& address) {

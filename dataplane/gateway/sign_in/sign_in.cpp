@@ -29,7 +29,8 @@ Result<UsersPass> UsersPass::parse(std::string file) {
     if (!pass->claims.users)
       return fail(ErrorCode::kInvalidArgument, "its pass was made without --users");
     if (pass->claims.has_unknown)
-      return fail(ErrorCode::kInvalidArgument, "its pass has a claim of a later release");
+      return fail(ErrorCode::kInvalidArgument,
+                  "its pass has a claim that only a later release supports");
     config::drop_no_call(pass->claims);
     return UsersPass{std::move(text), std::move(pass->claims)};
   }

@@ -73,7 +73,7 @@ void note(CallRecord& record, Mode mode, const std::expected<Part, Failure>& par
 std::optional<Failure> FrameClient::follow_parent(const ClientFrame& frame, Ask& ask) const {
   const auto number = number_up_to(frame.json["parent"], last_even_);
   if (!number || *number % 2 != 0)
-    return refused(Refusal::kInvalid, "parent must be the id of a call to this client");
+    return refused(Refusal::kInvalid, "'parent' must be the id of a call to this client");
   if (*number == 0) return std::nullopt;
   const auto parent = served_.find(static_cast<std::uint32_t>(*number));
   if (parent == served_.end()) {

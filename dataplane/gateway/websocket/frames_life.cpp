@@ -48,10 +48,10 @@ void FrameClient::take_hello(const ClientFrame& frame) {
   const auto pass = frame.json["pass"].text();
   const auto instance = name && !name.is_null() ? name.text() : "";
   const auto parallel = number_up_to(frame.json["parallel"], UINT32_MAX);
-  if (!pass) return on_end(refused(Refusal::kNoPass, "the hello has no pass"));
+  if (!pass) return on_end(refused(Refusal::kNoPass, "the hello frame has no pass (credential)"));
   if (!instance || !parallel)
     return on_end(refused(Refusal::kInvalid,
-                          "in a hello frame, instance must be a string and parallel a number"));
+                          "in a hello frame, 'instance' must be a string and 'parallel' a number"));
   parallel_ = *parallel == 0 ? kUsualParallel : static_cast<std::uint32_t>(*parallel);
   is_revised_ = frame.json["revision"].number().value_or(0) >= kRevision;
   hello_ = std::make_unique<Hello>(Hello{*pass, *instance});
@@ -147,7 +147,9 @@ void FrameClient::take_renewal(const ClientFrame& frame) {
   if (renewal_ != 0)
     return violate("wait for the answer to the previous hello before renewing the pass again");
   const auto pass = frame.json["pass"].text();
-  if (!pass) return refuse(frame.call, refused(Refusal::kNoPass, "the hello has no pass"));
+  if (!pass)
+    return refuse(frame.call,
+                  refused(Refusal::kNoPass, "the hello frame has no pass (credential)"));
   renewal_ = frame.call;
   hello_ = std::make_unique<Hello>(Hello{*pass});
   take_credential();

@@ -32,8 +32,9 @@ std::uint64_t key_of(const std::string& capability) {
 Status FrameClient::read_callers(Json value, Offer& wanted) const {
   if (!value || value.is_null()) return {};
   const auto wrong = [] {
-    return fail(ErrorCode::kInvalidArgument,
-                "callers must have a list of strings for capabilities of the offer, or for \"\"");
+    return fail(
+        ErrorCode::kInvalidArgument,
+        "'callers' must map each capability in the offer frame, or \"\", to a list of strings");
   };
   const auto lists = value.object();
   if (!lists) return wrong();
@@ -56,12 +57,12 @@ void FrameClient::take_offer(const ClientFrame& frame) {
   };
   const auto names = frame.json["capabilities"].elements();
   if (!names || names->size() > kMostOffered)
-    return wrong(Refusal::kInvalid, "an offer must have a list of at most 32 capabilities");
+    return wrong(Refusal::kInvalid, "an offer frame must have a list of at most 32 capabilities");
   if (binding_->token() != nullptr && !names->empty())
     return deny_offer(frame.call, names->front().text().value_or(""),
                       "users cannot offer capabilities");
   if (offers_.size() >= kMostOffers)
-    return wrong(Refusal::kPassRequests, "too many offers at once");
+    return wrong(Refusal::kPassRequests, "too many offer frames (capability updates) at once");
   Offer wanted{.call = frame.call, .drains = frame.json["draining"].is_true()};
   const agent::PassClaims& claims = binding_->account()->pass.claims;
   for (const Json& name : *names) {

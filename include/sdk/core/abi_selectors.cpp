@@ -31,7 +31,8 @@ int change_selectors(sluice_agent* agent, bool adds, const char* const* selector
 
 Result<agent::Affected> find_affected(Core& core, const char* record, std::size_t size,
                                       std::uint64_t deadline_ns) {
-  if (record == nullptr) return fail(ErrorCode::kInvalidArgument, "the record is missing");
+  if (record == nullptr)
+    return fail(ErrorCode::kInvalidArgument, "the 'record' argument is missing");
   const auto parsed = Record::from_json({record, size});
   if (!parsed) return fail(ErrorCode::kInvalidArgument, "the record: " + parsed.error().message());
   auto selectors = parsed->selectors();

@@ -528,8 +528,10 @@ class Agent {
     const auto reply = detail::parse_register_reply(payload);
     if (!reply) return std::unexpected(reply.error());
     if (reply->has_selectors()) return selectors_.answered(detail::report_of(reply->selectors()));
-    return fail(ErrorCode::kUnsupported, "the router's release is too old to support selectors",
-                ErrorSource::kRemote);
+    return fail(
+        ErrorCode::kUnsupported,
+        "the router's release is too old to support selectors (content-based subscriptions)",
+        ErrorSource::kRemote);
   }
 
   // Returns true if the message was handled here and is not for the caller.

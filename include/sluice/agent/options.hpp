@@ -100,7 +100,7 @@ inline Result<Id> check_options(const Options& options) {
       (options.range.parts != 0 && options.range.part >= options.range.parts)) {
     return fail(
         ErrorCode::kInvalidArgument,
-        "the range of an agent must be one of at most 4096 parts, which are numbered from 0");
+        "the option 'range' must have at most 4096 'parts', and 'part' must be less than 'parts'");
   }
   const Id id = options.id ? *options.id : id_of_name(options.name);
   if (!options.name.empty() && id != id_of_name(options.name)) {

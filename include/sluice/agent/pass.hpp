@@ -215,9 +215,10 @@ inline Status check_claims(const PassClaims& claims) {
   if (claims.id == 0) return bad_pass("a pass needs an id");
   if (claims.expires_s <= claims.issued_s) return bad_pass("a pass must expire after it is issued");
   if (claims.weight == 0 || claims.weight > kMaxPassWeight) {
-    return bad_pass("the weight of a pass must be 1 to 1000");
+    return bad_pass("the load-balancing weight in a pass must be 1 to 1000");
   }
-  if (claims.instances == 0) return bad_pass("a pass must allow at least one instance");
+  if (claims.instances == 0)
+    return bad_pass("a pass must allow at least one instance of its service");
   for (const auto* patterns : {&claims.offer, &claims.call}) {
     for (const std::string& pattern : *patterns) {
       if (pattern == "**") continue;

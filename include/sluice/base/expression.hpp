@@ -46,9 +46,9 @@ inline Status check_capability_pattern(std::string_view pattern) {
     begin = end + 1;
   }
   if (!has_fixed_part) {
-    return fail(
-        ErrorCode::kInvalidArgument,
-        "'" + std::string(pattern) + "' matches nearly every agent; specify a part of the name");
+    return fail(ErrorCode::kInvalidArgument, "'" + std::string(pattern) +
+                                                 "' matches nearly every agent; specify at least "
+                                                 "one part of the name without a wildcard");
   }
   return check_capability_name(name);
 }

@@ -287,9 +287,10 @@ inline std::expected<void, ImageFault> RouteImageView::check_records(
     std::uint64_t first, std::uint64_t count) const noexcept {
   for (std::uint64_t slot = first; slot < first + count; ++slot) {
     if (allowed(Record::value(record(slot)), header_.dictionary_entries)) continue;
-    return std::unexpected(
-        ImageFault{ImageFault::Kind::kDamaged, header_.records_offset + slot * Record::kBytes,
-                   "a record has an action that is not allowed in a base segment"});
+    return std::unexpected(ImageFault{ImageFault::Kind::kDamaged,
+                                      header_.records_offset + slot * Record::kBytes,
+                                      "a record has a forwarding action that is not allowed in a "
+                                      "base segment (route table snapshot)"});
   }
   return {};
 }

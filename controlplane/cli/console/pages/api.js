@@ -47,7 +47,7 @@ export async function ask(name, values = {}, patienceMs = 15000) {
       signal: AbortSignal.timeout(patienceMs),
     });
     if (response.ok) return await response.json();
-    if (response.status >= 502) throw new Error('a proxy answers in place of the console');
+    if (response.status >= 502) throw new Error('the response came from a proxy, not from the console');
     return {error: {code: response.status === 401 ? 'locked' : 'refused', message: await response.text()}};
   } catch {
     return {error: {code: 'no console', message: 'the console is not answering'}};

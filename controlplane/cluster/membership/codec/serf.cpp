@@ -22,14 +22,15 @@ constexpr std::uint64_t kMaxLamportTime = std::uint64_t{1} << 48;
 Result<Bytes> encode_tags(const Tags& tags) {
   Bytes meta{kTagsMark};
   msgpack::Writer writer(meta);
-  if (tags.size() > 15) return fail(ErrorCode::kExhausted, "a member can have at most 15 tags");
+  if (tags.size() > 15)
+    return fail(ErrorCode::kExhausted, "a cluster node can have at most 15 tags");
   writer.map(static_cast<std::uint8_t>(tags.size()));
   for (const auto& [key, value] : tags) {
     writer.text(key);
     writer.text(value);
   }
   if (meta.size() > kMaxMetaBytes) {
-    return fail(ErrorCode::kExhausted, "the tags of this member take " +
+    return fail(ErrorCode::kExhausted, "the tags of this cluster node take " +
                                            std::to_string(meta.size()) + " bytes; at most " +
                                            std::to_string(kMaxMetaBytes) + " are allowed");
   }

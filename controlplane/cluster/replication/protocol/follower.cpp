@@ -46,18 +46,22 @@ FrameBytes Follower::compare() {
 Status Follower::receive(const Sums& sums) {
   const auto size = static_cast<std::size_t>(sums.sum_size());
   if (!std::has_single_bit(size) || size > BucketSums::kMostBuckets) {
-    return fail(ErrorCode::kCorrupt,
-                fmt::format("received {} sums, which is not a valid number", size),
-                ErrorSource::kRemote);
+    return fail(
+        ErrorCode::kCorrupt,
+        fmt::format(
+            "received {} sums (state checksums) from the other router, which is not a valid number",
+            size),
+        ErrorSource::kRemote);
   }
   const bool is_answer = state_ == State::kAsked && sums.version() == asked_about_->version;
   if (!is_answer && (state_ != State::kFollows || sums.version() > sent_)) {
     // The peer found a difference before it received the Compare. Its answer to the Compare will
     // follow.
     if (state_ == State::kAsked || state_ == State::kMustAsk) return {};
-    return fail(ErrorCode::kCorrupt,
-                fmt::format("received sums of version {} that were not requested", sums.version()),
-                ErrorSource::kRemote);
+    return fail(
+        ErrorCode::kCorrupt,
+        fmt::format("received checksums of version {} that were not requested", sums.version()),
+        ErrorSource::kRemote);
   }
   const auto own = is_answer ? std::exchange(asked_about_, nullptr) : log_.sums_now(with_offers_);
   const std::size_t buckets = std::min(size, own->sums.size());

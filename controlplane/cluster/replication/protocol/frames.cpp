@@ -32,23 +32,24 @@ Status check(const Claims& claims, const char* column) {
   const auto is_full = [size](int entries) { return static_cast<std::size_t>(entries) == size; };
   if (!is_full(claims.tenant_size()) || !is_full(claims.since_s_size()) ||
       !is_full(claims.kind_size())) {
-    return bad("{} has {} ids, {} tenants, {} times and {} kinds; the numbers must be equal",
+    return bad("{} has {} ids, {} tenants, {} timestamps and {} kinds; the numbers must be equal",
                column, size, claims.tenant_size(), claims.since_s_size(), claims.kind_size());
   }
   for (const std::uint32_t tenant : claims.tenant())
     if (tenant > UINT16_MAX) return bad("{} contains tenant {} (at most 65535)", column, tenant);
   for (const std::uint32_t kind : claims.kind())
-    if (kind >= kClaimKinds) return bad("{} contains a claim of unknown kind {}", column, kind);
+    if (kind >= kClaimKinds)
+      return bad("{} contains an agent registration of unknown kind {}", column, kind);
   return {};
 }
 
 Status check(const google::protobuf::RepeatedPtrField<Offer>& offers) {
   for (const Offer& offer : offers) {
     if (auto ok = check_capability_name(offer.capability()); !ok) {
-      return bad("the router offers an invalid capability: {}", ok.error().message());
+      return bad("the other router advertises an invalid capability: {}", ok.error().message());
     }
     if (offer.tenant() > UINT16_MAX)
-      return bad("the router offers agents of tenant {} (at most 65535)", offer.tenant());
+      return bad("the other router advertises agents of tenant {} (at most 65535)", offer.tenant());
   }
   return {};
 }
@@ -58,7 +59,8 @@ Status check(const Way& way) {
   if ((bytes != 4 && bytes != 16) || way.port() == 0 || way.ports() == 0 ||
       std::uint64_t{way.port()} + way.ports() > UINT16_MAX + 1u) {
     return bad(
-        "the router announced an invalid endpoint: address of {} bytes, first port {}, {} ports",
+        "the other router announced an invalid endpoint: address of {} bytes, first port {}, {} "
+        "ports",
         bytes, way.port(), way.ports());
   }
   return {};
@@ -100,7 +102,7 @@ Status check(const Hello& hello) {
   if (hello.oldest() > hello.newest() || hello.oldest() > kProtocol ||
       hello.newest() < kOldestProtocol) {
     return fail(ErrorCode::kUnsupported,
-                fmt::format("the router supports protocol versions {} to {}, but this router "
+                fmt::format("the other router supports protocol versions {} to {}, but this router "
                             "supports versions {} to {}",
                             hello.oldest(), hello.newest(), kOldestProtocol, kProtocol),
                 ErrorSource::kRemote);
@@ -117,8 +119,8 @@ Status check(const Hello& hello) {
   for (const Tenant& tenant : hello.tenants()) {
     if (tenant.number() > UINT16_MAX || tenant.name().size() > kMostNameBytes) {
       return bad(
-          "the router announced an invalid tenant: number {} (at most 65535), name of {} bytes (at "
-          "most 255)",
+          "the other router announced an invalid tenant: number {} (at most 65535), name of {} "
+          "bytes (at most 255)",
           tenant.number(), tenant.name().size());
     }
   }
@@ -176,13 +178,14 @@ Status check(const Found& found) {
       return bad("received an invalid Found message: a capability or its tenant is not valid");
   }
   if (const std::string& next = found.names().next(); !next.empty() && !check_capability_name(next))
-    return bad("received an invalid Found message: its names continue after one that is not valid");
+    return bad(
+        "received an invalid Found message: its pagination cursor is not a valid capability name");
   return {};
 }
 
 Status check(const Wanted& wanted) {
   if (!wanted.users().empty() && wanted.users_size() != wanted.more_size())
-    return bad("received an invalid Wanted message: its columns differ in length");
+    return bad("received an invalid Wanted message: its lists differ in length");
   for (const auto& users : wanted.users()) {
     for (const std::uint32_t tenant : users.tenants())
       if (tenant > UINT16_MAX)
@@ -194,7 +197,7 @@ Status check(const Wanted& wanted) {
 Status check(const Fitting& fitting) {
   const auto size = static_cast<std::size_t>(fitting.tenants_size());
   if (fitting.ids().size() != size * sizeof(Id) || fitting.agents_size() != fitting.tenants_size())
-    return bad("received an invalid Fitting message: its columns differ in length");
+    return bad("received an invalid Fitting message: its lists differ in length");
   for (const std::uint32_t tenant : fitting.tenants())
     if (tenant > UINT16_MAX)
       return bad("received an invalid Fitting message: its tenant is {} (at most 65535)", tenant);

@@ -48,7 +48,7 @@ Status check_revocation_frame(const Frame& frame) {
   if (frame.has_revocation_sums() && sums != controlplane::Revocations::kBuckets)
     return bad("there are " + std::to_string(sums) + " sums (must be 256)");
   for (const auto& record : frame.revocation_records().records()) {
-    if (record.tenant() > UINT16_MAX) return bad("a tenant is above 65535");
+    if (record.tenant() > UINT16_MAX) return bad("a tenant number is above 65535");
     const auto ok =
         controlplane::check_revocation(record.what(), revocation_exchange::revocation_of(record));
     if (!ok) return bad(ok.error().message());

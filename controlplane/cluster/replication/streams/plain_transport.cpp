@@ -77,7 +77,8 @@ class PlainTransport final : public Transport {
     const auto pair = decode_pair({in_.data(), in_.size()});
     if (!pair) return fail("the other end is not a router, or uses another protocol version");
     if (admit_ == nullptr)
-      return *pair == pair_ ? Progress::kDone : fail("another router answered at this address");
+      return *pair == pair_ ? Progress::kDone
+                            : fail("another router answered at this address, not the expected one");
     if (auto why_not = (*admit_)(*pair); !why_not.empty()) return fail(std::move(why_not));
     pair_ = *pair;
     out_ = encode(pair_);

@@ -70,7 +70,7 @@ def header_name(text: str) -> str:
     if not re.fullmatch(r"[-\w]+", text, re.ASCII):
         raise argparse.ArgumentTypeError(f"'{text}' is not the name of a header")
     if re.fullmatch("host|connection|transfer-encoding|content-.*|accept.*|a2a-version", text.lower()):
-        raise argparse.ArgumentTypeError(f"the bridge sets {text} itself")
+        raise argparse.ArgumentTypeError(f"the bridge sets the header {text} itself")
     return text.lower()
 
 

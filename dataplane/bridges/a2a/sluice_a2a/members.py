@@ -173,6 +173,6 @@ class Members:
         head = rpc.parse(bytes(part))
         if head.get("status") not in range(200, 600):
             self.forget(part.sender)
-            raise Failure("the other bridge was replaced by an older one; try again", "restarted")
+            raise Failure("the other bridge was replaced by an older release; try again", "restarted")
         return Head(int(head["status"]),
                     framing.select(rpc.object_of(head.get("headers")).items(), framing.REPLY_HEADERS))

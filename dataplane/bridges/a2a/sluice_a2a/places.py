@@ -56,7 +56,7 @@ class Places:
         """Raises LookupError."""
         found = await self._find(number)
         if not found.is_own and not await self._takes_calls(number):
-            raise LookupError("the A2A server has neither a card nor an agent at the path of --serve")
+            raise LookupError("the A2A server has neither an agent card nor an agent at the path of --serve")
         return found.body
 
     async def _find(self, number: int) -> Found:

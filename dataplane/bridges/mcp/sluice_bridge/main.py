@@ -75,7 +75,7 @@ def seconds(text: str) -> int:
 
 def kinds(text: str) -> frozenset[str]:
     if not (found := frozenset(names(text) if text != "none" else ())) <= {"form", "url", "sampling"}:
-        raise argparse.ArgumentTypeError(f"'{text}' is neither none nor a list of form, url and sampling")
+        raise argparse.ArgumentTypeError(f"'{text}' is neither 'none' nor a list of 'form', 'url' and 'sampling'")
     return found
 
 
@@ -130,7 +130,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     if bool(options.url) == bool(options.command):
         parser.error("give either --mcp NAME=URL, or --mcp NAME -- COMMAND")
     if (options.header or options.header_file) and options.command:
-        parser.error("--header and --header-file are for a server with a URL")
+        parser.error("--header and --header-file apply only to a server with a URL")
     return options
 
 
@@ -149,7 +149,7 @@ async def bridge(options: argparse.Namespace) -> None:
 async def bridge_list(options: argparse.Namespace) -> None:
     running = Supervisor(options.config, options.file, options.callers, silence_s=options.silence, asks=options.ask)
     if report.has_one_name(options.file):
-        raise sluice.Error("each server of a list is an agent, so AGENT-FILE must be a regular file with a pass and no "
+        raise sluice.Error("each listed server is an agent, so AGENT-FILE must be a regular file with a pass and no "
                            "name: sluice pass create SERVICE --offer 'mcp/*' --file AGENT-FILE")
     for handler in logging.getLogger().handlers:
         handler.addFilter(running.passwords)

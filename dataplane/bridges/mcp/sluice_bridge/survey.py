@@ -53,7 +53,7 @@ def gateway_and_pass(file: str | None, url: str | None) -> tuple[str, str]:
     """Raises sluice.Error or Failed."""
     if file is None and not os.environ.get("SLUICE_PASS"):
         if not os.access(FIRST_PASS, os.R_OK):
-            raise Failed("--list needs a pass that may call 'mcp/*': name its file, or set SLUICE_PASS")
+            raise Failed("--list needs a pass that may call 'mcp/*': specify its file, or set SLUICE_PASS")
         file = FIRST_PASS
     routers = routers_of(file, {})[1]
     url = url or (routers if "://" in routers else os.environ.get("SLUICE_URL") or USUAL_URL)

@@ -77,7 +77,7 @@ class Variables:
 
     def _look_up(self, name: str, default: str | None, introduction: str = "") -> str:
         if name == "SLUICE_PASS":
-            raise Unknown("no server gets the bridge's own SLUICE_PASS; if this is the fleet's gateway, disable it")
+            raise Unknown("servers may not use the bridge's own SLUICE_PASS; if this is the Sluice gateway, disable it")
         value = self._values.get(name)
         if not value and default is not None:
             value = default

@@ -53,12 +53,14 @@ Status Driver::post(const Target& to, Bytes payload, std::uint16_t type, std::ui
   if (const Error* denial = session_.denial()) return std::unexpected(*denial);
   if (sealer_) {
     return fail(ErrorCode::kInvalidArgument,
-                "this agent has payload-keys, and an unacknowledged datagram cannot be encrypted");
+                "this agent has 'payload-keys' set, but an unacknowledged datagram cannot be "
+                "encrypted; use 'send' or 'request' instead of 'post'");
   }
   const std::size_t most = engine_.options().datagram_bytes - kEnvelopeBytes;
   if (payload.size() > most) {
-    return fail(ErrorCode::kExhausted, "a datagram can have at most " + std::to_string(most) +
-                                           " bytes; send longer messages with acknowledgement");
+    return fail(ErrorCode::kExhausted,
+                "a datagram can have at most " + std::to_string(most) +
+                    " bytes; for longer messages, use 'send' or 'request' instead of 'post'");
   }
   engine_.count_post(options, now_ns);
   if (engine_.options().seal == Seal::kRequired) {

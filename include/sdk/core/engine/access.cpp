@@ -41,7 +41,8 @@ Result<CallerList> CallerList::parse(std::span<const std::string> patterns,
                                      std::uint16_t own_tenant) {
   constexpr std::size_t kMost = 1000;
   if (patterns.empty() || patterns.size() > kMost) {
-    return fail(ErrorCode::kInvalidArgument, "a list of callers must have 1 to 1000 services");
+    return fail(ErrorCode::kInvalidArgument,
+                "a list of allowed callers must have 1 to 1000 services");
   }
   CallerList list;
   for (const std::string& pattern : patterns) {

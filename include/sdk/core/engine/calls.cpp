@@ -75,10 +75,10 @@ void Engine::begin(Call& call, std::uint64_t now_ns) {
   const bool is_to_one = !call.options.to.capability;
   Peer* peer = is_to_one ? add_peer(call.options.to.id, now_ns) : nullptr;
   if (is_to_one && peer == nullptr) {
-    return fail(
-        call,
-        {.reason = SLUICE_SYSTEM, .text = "this agent is already connected to too many others"},
-        now_ns);
+    return fail(call,
+                {.reason = SLUICE_SYSTEM,
+                 .text = "this agent is already connected to too many other agents"},
+                now_ns);
   }
   // The other agent states in its answer to an offer whether it accepts messages in parts.
   // A certain member may be ending, and only after an offer is it certain that it has not begun.
@@ -97,7 +97,7 @@ void Engine::begin(Call& call, std::uint64_t now_ns) {
     if (call.is_direct && !fits) {
       return fail(call,
                   {.reason = SLUICE_TOO_LARGE,
-                   .text = "on this path, a message to all replicas can have at most " +
+                   .text = "on this network path, a message to all replicas can have at most " +
                            std::to_string(piece_bytes()) + " bytes"},
                   now_ns);
     }

@@ -376,7 +376,7 @@ void Engine::take_echo(const Envelope& envelope, std::uint64_t now_ns) {
          {.reason = SLUICE_REFUSED,
           .delivered = call->first_contact != 0 ? SLUICE_NOT_DELIVERED : SLUICE_MAYBE_DELIVERED,
           .text = "the other agent does not acknowledge messages; it accepts only single "
-                  "datagrams, as from the library's post or 'sluice send'"},
+                  "datagrams, such as those from the library's 'post' or 'sluice send'"},
          now_ns);
   }
 }

@@ -283,7 +283,7 @@ void Engine::drop_replies(Peer& peer, std::uint64_t now_ns) {
          {.reason = SLUICE_LOST_CONTACT,
           .delivered = SLUICE_MAYBE_DELIVERED,
           .retryable = true,
-          .text = with_cause(*call, "the other agent does not acknowledge a chunk")},
+          .text = with_cause(*call, "the other agent does not acknowledge a chunk of the stream")},
          now_ns);
   }
   while (!peer.requests.empty())

@@ -102,7 +102,8 @@ Status Links::set_routers(const RouterList& list) {
 Status Links::open(std::size_t router) {
   if (sockets_[router] || attachments_[router]) return {};
   if (!routers_[router].socket.empty())
-    return fail(ErrorCode::kUnavailable, "no memory is shared with " + routers_[router].socket);
+    return fail(ErrorCode::kUnavailable,
+                "there is no shared-memory connection to the router at " + routers_[router].socket);
   auto socket = agent::UdpSocket::open(routers_[router], local_, 0, routers_.size() > 1);
   if (!socket) return std::unexpected(socket.error());
   sockets_[router].emplace(std::move(*socket));

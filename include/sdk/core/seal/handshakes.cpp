@@ -111,7 +111,7 @@ std::optional<Introduction> Channels::believe(std::string_view payload, const Ke
   if (other && link != nullptr && !link->open.empty() && now_ns < link->heard_ns + kInUseNs &&
       link->open.back().caller->tenant != other->caller->tenant) {
     other = std::unexpected(
-        Doubt{"the other agent's name was just in use by an agent of another tenant"});
+        Doubt{"the other agent's name was recently used by an agent of another tenant"});
   }
   if (other) return std::move(*other);
   (void)engine_.note_hello(in.envelope.source, offer_in(in), other.error().text);

@@ -131,7 +131,9 @@ std::string without_secrets(std::string text) {
 }
 
 Status check_no_pass(std::string_view name) {
-  return name.contains(agent::kPassPrefix) ? wrong("a pass was given in place of a name")
+  return name.contains(agent::kPassPrefix) ? wrong(
+                                                 "a pass was given in place of a name; specify the "
+                                                 "agent's name, not its credential")
                                            : Status{};
 }
 
@@ -159,14 +161,14 @@ Status set_identity(Identity& identity, std::string_view key, std::string_view v
     const auto [end, error] =
         std::from_chars(value.data(), value.data() + value.size(), identity.compress);
     const bool ok = error == std::errc{} && end == value.data() + value.size();
-    return ok ? Status{} : wrong("compress must be a number of bytes, such as 65536");
+    return ok ? Status{} : wrong("'compress' must be a number of bytes, such as 65536");
   }
   if (key == "rekey-s") {
     const auto [end, error] =
         std::from_chars(value.data(), value.data() + value.size(), identity.rekey_s);
     const bool ok = error == std::errc{} && end == value.data() + value.size() &&
                     identity.rekey_s >= 1 && identity.rekey_s <= 3600;
-    return ok ? Status{} : wrong("rekey-s must be a number of seconds from 1 to 3600");
+    return ok ? Status{} : wrong("'rekey-s' must be a number of seconds from 1 to 3600");
   }
   return wrong("unknown key '" + std::string(key) +
                "'; the known keys are name, tenant, token, pass, routers, payload-keys, "
@@ -251,8 +253,8 @@ Status check_identity(Identity& identity) {
   }
   if (identity.pass && identity.pass->claims.sealed && !identity.payload_keys.empty())
     return wrong(
-        "this pass requires sealing (end-to-end encryption), which replaces payload-keys; remove "
-        "payload-keys");
+        "this pass requires sealing (end-to-end encryption), which replaces 'payload-keys'; remove "
+        "that setting");
   if (identity.name.empty())
     return wrong("the agent has no name; specify its file or a name, or set SLUICE_PASS");
   if (identity.tenant == 0) return wrong("the agent has no tenant");

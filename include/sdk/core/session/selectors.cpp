@@ -32,9 +32,10 @@ std::string fields_of(const agent::RecordQuestion& question) {
 }  // namespace
 
 Error Selectors::Progress::timeout() const {
-  return refusal.value_or(Error(ErrorCode::kTimeout,
-                                "no router has answered the request about selectors in time",
-                                ErrorSource::kRemote, true));
+  return refusal.value_or(
+      Error(ErrorCode::kTimeout,
+            "no router has answered the request about selectors (subscriptions) in time",
+            ErrorSource::kRemote, true));
 }
 
 Selectors::Job Selectors::change(agent::SelectorChanges changes, std::uint64_t deadline_ns,
@@ -170,7 +171,8 @@ void Selectors::take(const RegisterReply& reply, std::uint32_t sequence, std::ui
   stale_sequence_ = latest;
   const Status ok = reply.selectors ? sync_.answered(*reply.selectors)
                                     : fail(ErrorCode::kUnsupported,
-                                           "the router's release is too old to support selectors",
+                                           "the router's release is too old to support selectors "
+                                           "(content-based subscriptions)",
                                            ErrorSource::kRemote);
   if (!ok) return take_refusal(ok.error(), now_ns);
   sync_.set_next(now_ns);

@@ -62,8 +62,9 @@ Status Session::offer_pass(agent::Pass pass, std::uint64_t now_ns) {
 // A registration that is too long would get no answer at all.
 void Session::note_credential(std::uint64_t now_ns) {
   if (registration(0, true).size() + signed_bytes() > datagram_bytes_) {
-    credential_.refused({ErrorCode::kInvalidArgument,
-                         "the pass does not fit into one datagram with the agent's capabilities"});
+    credential_.refused(
+        {ErrorCode::kInvalidArgument,
+         "the pass (credential) does not fit into one datagram with the agent's capabilities"});
   }
   note_change(now_ns);
 }

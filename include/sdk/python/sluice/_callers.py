@@ -20,9 +20,9 @@ def checked_callers(callers: Any) -> Callers:
     if callers is None:
         return None
     if not isinstance(callers, (list, tuple, set, frozenset)) or not all(isinstance(one, str) for one in callers):
-        raise TypeError("callers must be a list of strings, such as ['acme/prod/web']")
+        raise TypeError("'callers' must be a list of strings, such as ['acme/prod/web']")
     if not 0 < len(callers) <= MOST_PATTERNS:
-        raise Error(f"a list of callers must have 1 to {MOST_PATTERNS} patterns")
+        raise Error(f"the 'callers' list must have 1 to {MOST_PATTERNS} patterns")
     for pattern in callers:
         found = _PATTERN.fullmatch(pattern) if len(pattern) <= 255 else None
         if found is None or int(found[1] or 0) > 0xffff:

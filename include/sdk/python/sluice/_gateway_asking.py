@@ -173,7 +173,7 @@ class Asking(Events):
         with self._lock:
             connection = self._connector.current
             if connection is not None and not connection.is_recent and (lifetime, conversation) != (None, None):
-                raise Error(_OLD + "the lifetime or conversation of a post")
+                raise Error(_OLD + "the 'lifetime' or 'conversation' option of post()")
             if connection is None and self._away is not None and self._away.reason == "denied":
                 raise Error(str(self._away), "denied", "no", self._away.retryable)
             self._counters["sent"] += 1

@@ -48,7 +48,7 @@ def checked_type(kind: Any) -> int:
 
 def checked_lifetime(lifetime: float | None) -> float | None:
     if not (lifetime or 0) >= 0:
-        raise Error("the lifetime must be a number that is not negative")
+        raise Error("the option 'lifetime' must be a number that is not negative")
     return lifetime or None
 
 
@@ -60,7 +60,7 @@ def options_of(link: Any, timeout: float | None, is_request: bool, priority: int
     if work is None and priority is None and wait is None and silence is None and traceparent is None and not trace:
         return timeout, None
     if not ((wait or 0) >= 0 and (silence or 0) >= 0):
-        raise Error("wait and silence must be numbers that are not negative")
+        raise Error("the options 'wait' and 'silence' must be numbers that are not negative")
     parent = None if work is None else work.message
     if work is not None and parent is not None:
         priority = parent.priority if priority is None else priority

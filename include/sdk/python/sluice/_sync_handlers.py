@@ -101,7 +101,7 @@ class Handlers:
     def add(self, capability: str | None, function: Callable[[Input], Any], parts: bool, parallel: int | None,
             callers: Callers) -> None:
         if parallel is not None and parallel < 1:
-            raise ValueError("parallel must be at least 1")
+            raise ValueError("'parallel' must be at least 1")
         most = int(min(parallel or 0, 0xffffffff))
         handler = Handler(function, parts, most, Threads(most) if most else None, callers)
         self._by_capability[capability] = handler

@@ -126,7 +126,7 @@ class Telemetry:
 
     def __init__(self, given: Any = True) -> None:
         if not isinstance(given, bool) and not hasattr(given, "get_tracer"):
-            raise TypeError("telemetry must be True, False, or an OpenTelemetry TracerProvider")
+            raise TypeError("'telemetry' must be True, False, or an OpenTelemetry TracerProvider")
         self._is_global = given is True
         self._tracer: Any = None if isinstance(given, bool) else given.get_tracer("sluice")
 

@@ -70,7 +70,7 @@ function check(to: string, options: CallOptions & PostOptions, reporter: Reporte
   const {timeoutMs = 0, conversation = '', type = 0, priority = 0, waitMs = 0, silenceMs = 0, lifetimeMs = 0} = options;
   const key = typeof conversation === 'number' && isUpTo(Number.MAX_SAFE_INTEGER, conversation) ? '' : conversation;
   if (typeof to !== 'string' || typeof key !== 'string' || to.length + key.length > 8192) {
-    throw new SluiceError('a destination must be a string, and a conversation a string or a non-negative integer; ' +
+    throw new SluiceError('a destination must be a string, and `conversation` a string or a non-negative integer; ' +
       'together they can have at most 8192 characters');
   }
   if (!isUpTo(65534, type)) throw new SluiceError('the type must be a number from 0 to 65534');
@@ -79,10 +79,10 @@ function check(to: string, options: CallOptions & PostOptions, reporter: Reporte
     throw new SluiceError('timeoutMs is not a number');
   }
   if (!(waitMs >= 0 && silenceMs >= 0 && lifetimeMs >= 0)) {
-    throw new SluiceError('waitMs, silenceMs and lifetimeMs must be numbers that are not negative');
+    throw new SluiceError('`waitMs`, `silenceMs` and `lifetimeMs` must be numbers that are not negative');
   }
   if (options.parent !== undefined && !(options.parent instanceof Input)) {
-    throw new SluiceError('parent must be a message that a handler received');
+    throw new SluiceError('`parent` must be a message that a handler received');
   }
 }
 
@@ -120,7 +120,7 @@ export class Asking {
     if (this.isClosed) throw closed();
     if (!connection && this.away?.reason === 'denied') throw this.away;
     if (connection?.isRevised === false && (lifetimeMs || conversation !== undefined)) {
-      throw tooOld('a post with a lifetime or a conversation');
+      throw tooOld('post() with `lifetimeMs` or `conversation`');
     }
     this.reporter.count('sent');
     if (!connection || connection.backlog() >= MOST_PAYLOAD) {

@@ -31,7 +31,7 @@ export function callerOf({caller}: Fields): Caller | undefined {
 export function checkedCallers(callers: unknown): string[] | undefined {
   if (callers === undefined) return undefined;
   if (!Array.isArray(callers) || callers.length === 0 || callers.length > MOST_PATTERNS) {
-    throw new SluiceError(`callers must be a list of 1 to ${MOST_PATTERNS} patterns, such as ['acme/prod/web']`);
+    throw new SluiceError(`'callers' must be a list of 1 to ${MOST_PATTERNS} patterns, such as ['acme/prod/web']`);
   }
   return Array.from(callers, (pattern: unknown) => {
     const found = typeof pattern === 'string' && pattern.length <= 255 ? PATTERN.exec(pattern) : null;

@@ -64,7 +64,7 @@ export function header(kind: number, last: boolean, call: number, fields?: objec
     let text = JSON.stringify(fields);
     if (text.includes('\\ud')) text = JSON.stringify(fields, wellFormed);
     const {read, written} = encoder.encodeInto(text, room);
-    if (read < text.length) throw new SluiceError('the names in a call or an offer can have at most 64 KiB together');
+    if (read < text.length) throw new SluiceError('the names in a call or capability list exceed 64 KiB in total');
     length = written;
   }
   scratch[0] = kind;
@@ -86,17 +86,17 @@ export function decode(bytes: Uint8Array): Frame {
   const kind = byte(0);
   const end = 8 + (byte(2) << 8 | byte(3));
   if (kind < Kind.hello || kind > Kind.alive || end > bytes.length) {
-    throw new Error('a frame has an unknown kind or a wrong length');
+    throw new Error('a frame from the gateway has an unknown kind or a wrong length');
   }
   const parsed: unknown = end === 8 ? {} : JSON.parse(decoder.decode(bytes.subarray(8, end)));
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) {
-    throw new Error('the JSON of a frame is not an object');
+    throw new Error('the JSON of a frame from the gateway is not an object');
   }
   const fields = parsed as Record<string, unknown>;
   for (const name in fields) {
     const value = fields[name] ??= undefined;
     if (value !== undefined && typeof value !== (TYPES.get(name) ?? typeof value)) {
-      throw new Error('a field of a frame has the wrong type');
+      throw new Error('a field of a frame from the gateway has the wrong type');
     }
   }
   if (fields.caller !== undefined && !isCaller(fields.caller)) throw new Error('a caller field has the wrong type');

@@ -40,7 +40,7 @@ const web: Platform = {
   },
   async complete(options) {
     if (options.file !== undefined) {
-      throw new SluiceError("only Node.js can read an agent's file; set the routers and pass options instead");
+      throw new SluiceError("only Node.js can read an agent's file; set the `routers` and `pass` options instead");
     }
     return options;
   },

@@ -28,7 +28,7 @@ async function read(file: string): Promise<Map<string, string>> {
     values.set(key === 'token' ? 'pass' : key, value.replace(/^(["'])(.*)\1$/, '$2'));
   }
   if (!values.has('payload-keys')) return values;
-  throw new SluiceError('a gateway sees all payloads, so an agent with payload-keys cannot use one');
+  throw new SluiceError("an agent with 'payload-keys' cannot use a gateway, because a gateway sees all payloads");
 }
 
 function gatewaysOfEnvironment(): string | undefined {

@@ -92,7 +92,7 @@ export class Offers {
       .filter(([, list]) => list !== undefined);
     // It names no caller. Other members should get the calls that this one would refuse.
     if (!connection.isRevised && lists.length > 0 && names.length > 0) {
-      return new SluiceError('a list of callers needs a gateway of release 0.4.0 or later');
+      return new SluiceError("the 'callers' option needs a gateway of release 0.4.0 or later");
     }
     const callers = lists.length > 0 ? Object.fromEntries(lists) : undefined;
     const error = await connection.ask(Kind.offer, {capabilities, limits, callers});

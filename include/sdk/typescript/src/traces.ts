@@ -86,7 +86,7 @@ export class Spans {
 
   constructor(readonly api: Telemetry) {
     if (typeof api.trace?.getTracer !== 'function' || !api.context || !api.ROOT_CONTEXT) {
-      throw new SluiceError("telemetry must be the API module, as in: import * as telemetry from '@opentelemetry/api'");
+      throw new SluiceError("'telemetry' must be the module from: import * as telemetry from '@opentelemetry/api'");
     }
     this.#tracer = api.trace.getTracer('sluice');
   }
