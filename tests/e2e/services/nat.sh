@@ -67,7 +67,7 @@ check "that raises no alarm" not logged r-cp agent_restless
 
 # ---- An agent that works on a request, and sends nothing else.
 file_for s caller 10.77.2.1
-file_for r worker 603.0.113.7
+file_for r worker 203.0.113.7
 start_session container worker work 6
 wait_for logged worker serving
 before=$(endpoint worker)
