@@ -62,7 +62,7 @@ cluster: {bind: 0.0.0.0, join: [192.0.2.1], profile: local$probes$cluster_keys}
 $sections
 $tenants
 YAML
-    start_in "${place_of[$name]:--}" "$name-dp" "$dataplane" --config "$work/$name.yaml"
+    start_in "${place_of[$name]:--}" "$name-dp" "${with_priority[@]}" "$dataplane" --config "$work/$name.yaml"
   done
   number=0
   for name in "${routers[@]}"; do

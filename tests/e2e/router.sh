@@ -21,6 +21,14 @@ controlplane=$(program sluice-controlplane)
 wire_tool=$source_root/tests/e2e/wire.py
 # The last core that may be used, for the worker. Idle workers sleep, so several routers can share it.
 core=$(taskset -cp $$ | sed 's/.*[ ,-]//')
+# A real worker has a core of its own. In a test it must not use up its share of one by spinning, and it goes before
+# the other processes where that is permitted. Benchmarks, which also include this file, keep the defaults.
+shared_core=()
+with_priority=()
+if [[ $(cd "$(dirname "$0")" && pwd) == "$source_root"/tests/* ]]; then
+  shared_core=('idle-after-us: 20')
+  [ -n "$(nice -n -10 true 2>&1)" ] || with_priority=(nice -n -10)
+fi
 # port N [MORE KEYS]: prints the configuration line of port pN.
 port() {
   local addresses="addresses: [10.77.$1.1/24, \"fd77:$1::1/64\"]"
@@ -52,7 +60,7 @@ write_router() {
     echo "router: {name: $name, run-dir: /run/$name, state-dir: /run/$name/state}"
     printf 'dataplane:\n'
     for line in "workers: [$core]" 'idle: adaptive' 'huge-pages: off' 'memory-mb: 192' 'mbufs: 16384' \
-      'routes: 16384'; do
+      'routes: 16384' "${shared_core[@]}"; do
       for own in "$@"; do [ "${own%%:*}" != "${line%%:*}" ] || continue 2; done
       echo "  $line"
     done
@@ -68,7 +76,7 @@ start_dataplane() {
   local before
   needs tun
   before=$(times_started "$1-dp")
-  start_in "${place_of[$1]:--}" "$1-dp" "$dataplane" --config "$work/$1.yaml"
+  start_in "${place_of[$1]:--}" "$1-dp" "${with_priority[@]}" "$dataplane" --config "$work/$1.yaml"
   wait_for has_started "$1-dp" "${before:-0}"
   alive "$1-dp" || bail "the dataplane of $1 ended"
 }
