@@ -62,12 +62,12 @@ for one in bob carol dave; do check "after a restart $one gets messages" hears "
 # ---- Addresses are removed and restored.
 ip address del fd77:2::1/64 dev sl-p2
 check "the loss of a configured address is logged" \
-  wait_for logged r-cp 'event=address_restored interface=sl-p2 address=fd77:2::1/64'
-check "it is set again" wait_for has fd77:2::1/64
+  before_expiry logged r-cp 'event=address_restored interface=sl-p2 address=fd77:2::1/64'
+check "it is set again" before_expiry has fd77:2::1/64
 check "its agent gets messages" hears_again bob
 ip address flush dev sl-p2
 wait_for has_not 10.77.2.100/32
-check "all configured addresses are set again after a flush" wait_for has 10.77.2.1/24
+check "all configured addresses are set again after a flush" before_expiry has 10.77.2.1/24
 ip address add 10.77.2.100/32 dev sl-p2
 for one in bob carol dave; do check "with all addresses back, $one gets messages" hears_again "$one"; done
 
@@ -77,7 +77,7 @@ check "the log says what to do about refused addresses" \
   wait_for logged r-cp 'add-address interface=sl-p2 address=fd77:2::1/64.*remedy="IPv6 is disabled'
 check "with IPv6 disabled, agents of IPv4 get messages" hears carol
 sysctl -qw net.ipv6.conf.sl-p2.disable_ipv6=0
-check "the addresses are set again when IPv6 is enabled" wait_for has fd77:2::1/64
+check "the addresses are set again when IPv6 is enabled" before_expiry has fd77:2::1/64
 check "an agent of IPv6 gets messages again" hears_again bob
 
 check "every message is accounted for" wait_for accounted

@@ -46,7 +46,7 @@ next=$(chosen next)
 send_to amy chat --count 50 --rate 5000 --key "$key"
 ask agent drain "$first" >"$work/out"
 moved() { [ "$(chosen chosen)" = "$next" ]; }
-check "the next agent has the key when the first one is drained" wait_for moved
+check "the next agent has the key when the first one is drained" before_expiry moved
 send_to amy chat --count 30 --rate 5000 --key "$key"
 wait_for accounted
 for each in gus max tea; do stop "$each"; done

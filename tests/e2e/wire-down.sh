@@ -40,7 +40,7 @@ has_carrier() { ! ip link show dev "sl-$1" | grep -q NO-CARRIER; }
 check "routing daemons see it at the port's interface in the kernel" wait_for not has_carrier p2
 check "the dataplane logs it" wait_for logged r-dp 'event=port_link port=p2 link=down'
 check "the control plane logs it" wait_for logged r-cp 'event=port_link_down port=p2'
-check "the agent on that host is down" wait_for reach_is bob down
+check "the agent on that host is down" before_expiry reach_is bob down
 idle "the host's interface is down"
 ip -n h2 link set dev wire2 up
 check "the link is up again with the host's interface" wait_for link_is p2 true

@@ -269,7 +269,8 @@ wait_for() {
   return 1
 }
 
-# before_expiry COMMAND...: as wait_for, for a condition that the expiry of a lease would also make true.
+# before_expiry COMMAND...: as wait_for, for a condition that the expiry of a lease, or of another timer of 30 s,
+# would also make true.
 # lint: allow limit: a default lease has at least 20 s and its grace period left
 before_expiry() { wait_for 20 "$@"; }
 

@@ -26,12 +26,12 @@ wait_for logged node 'begun open'
 began=$(date +%s%3N)
 kill9 g1
 for name in node python; do
-  check "$name answers again" wait_for answers "$name"
+  check "$name answers again" before_expiry answers "$name"
   note "$name has answered $(($(date +%s%3N) - began)) ms after the gateway was killed"
 done
 check "through the second gateway" has_agents g2 2
 is "with the same ids, and no dead member is left" "$(members)" "$before"
-check "the handler that was running is cancelled" wait_for logged node cancelled
+check "the handler that was running is cancelled" before_expiry logged node cancelled
 collect open
 is "and its caller gets an error" "$exit_status" 1
 finish

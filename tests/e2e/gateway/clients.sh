@@ -45,7 +45,7 @@ both_ways() {
   local name=$1
   shift
   check "$name asks C: whole, 16 MiB, in parts, in streams" "$@" ask "$work/$name.agent"
-  check "the stream that it has left is cancelled" wait_for logged c cancelled
+  check "the stream that it has left is cancelled" before_expiry logged c cancelled
   check "what it has sent has arrived" wait_for logged c "got sent by $name"
   check "and what it has posted" wait_for logged c "got posted by $name"
 

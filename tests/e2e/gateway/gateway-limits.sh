@@ -109,7 +109,7 @@ for name in says_nothing slow_headers no_hello slow_body idle; do
   collect "$name"
   is "$name is closed" "$exit_status" 0
 done
-check "each is counted once" wait_for counts slow 'slow_start=4 slow_body=1 slow_reader=1 idle=1'
+check "each is counted once" before_expiry counts slow 'slow_start=4 slow_body=1 slow_reader=1 idle=1'
 kill9 reads_nothing
 is_empty() { [ "$(gateway_metric slow sluice_gateway_memory_bytes)" = 0 ]; }
 check "and their memory is free" wait_for is_empty

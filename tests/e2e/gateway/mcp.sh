@@ -35,7 +35,7 @@ wait_for is_calling
 alive clients || bail "the clients have failed"
 start_replica new
 is "three clients list, call, get progress and cancel at both paths" "$(grep -c '^checked' "$work/clients.log")" 6
-check "each cancellation reaches the server" wait_for has_got old notifications/cancelled 6
+check "each cancellation reaches the server" before_expiry has_got old notifications/cancelled 6
 
 wait_for has_got new tools/call 3
 stop old

@@ -69,7 +69,8 @@ check "a reload replaces the routes" wait_for own_routes_are "10.50.0.0/24 fd50:
 wait_for not uses 10.77.1.2
 check "link-local next hops of an IPv4 route share the flows" wait_for share_is 40 60 "${four[@]}"
 ip route del 10.50.0.0/24
-check "a route that somebody removes comes back" wait_for own_routes_are "10.50.0.0/24 fd50::/64"
+# lint: allow limit: the event must do it, not a later periodic check
+check "a route that somebody removes comes back" wait_for 10 own_routes_are "10.50.0.0/24 fd50::/64"
 start monitor ip monitor route
 monitor_listens() { ip route add 10.62.0.0/24 dev lo && ip route del 10.62.0.0/24 && logged monitor 10.62.0.0; }
 wait_for monitor_listens
