@@ -7,6 +7,7 @@
 
 write_router r <<YAML
 $two_ports
+leases: {default-s: 3600}
 capabilities:
   - {address: chat, policy: hash, drain-s: 0}
 YAML
@@ -80,7 +81,7 @@ for ((out_ms = 1000; ; out_ms *= 2)); do
   began_ms=$(now_ms)
   run_as h1 trickle send solo --capability "${given[@]}" "${endless[@]}" --rate 100
   check "the one that ended is left out" wait_for left_out
-  stop trickle
+  SLUICE_PAUSE=0 stop trickle # the loop itself allows for delays
   from_port 7702
   wait_applied
   kill -STOP "${pid_of[r-cp]}"
