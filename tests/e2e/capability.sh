@@ -7,6 +7,7 @@
 
 write_router r <<YAML
 $two_ports
+leases: {default-s: 3600}
 capabilities:
   - {address: chat, policy: hash, drain-s: 0}
 YAML
@@ -46,7 +47,7 @@ next=$(chosen next)
 send_to amy chat --count 50 --rate 5000 --key "$key"
 ask agent drain "$first" >"$work/out"
 moved() { [ "$(chosen chosen)" = "$next" ]; }
-check "the next agent has the key when the first one is drained" wait_for moved
+check "the next agent has the key when the first one is drained" before_expiry moved
 send_to amy chat --count 30 --rate 5000 --key "$key"
 wait_for accounted
 for each in gus max tea; do stop "$each"; done
@@ -80,7 +81,7 @@ for ((out_ms = 1000; ; out_ms *= 2)); do
   began_ms=$(now_ms)
   run_as h1 trickle send solo --capability "${given[@]}" "${endless[@]}" --rate 100
   check "the one that ended is left out" wait_for left_out
-  stop trickle
+  SLUICE_PAUSE=0 stop trickle # the loop itself allows for delays
   from_port 7702
   wait_applied
   kill -STOP "${pid_of[r-cp]}"
