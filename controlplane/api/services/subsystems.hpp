@@ -32,7 +32,6 @@ namespace sluice::controlplane {
 
 class CapabilityGroups;
 class Committer;
-class DeadLetterDesk;
 class Forwarding;
 class HealthWatch;
 class Host;
@@ -44,6 +43,7 @@ class Programmer;
 class RuleManager;
 class Selectors;
 class TraceHub;
+struct DeadLetterDesk;
 struct ImageManagerInfo;
 struct Registry;
 

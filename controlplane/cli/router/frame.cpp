@@ -144,12 +144,12 @@ std::vector<FrameField> decode_frame(std::string_view frame) {
 }
 
 std::vector<std::string> changed_bytes(std::string_view before, std::string_view after) {
-  constexpr std::size_t kBytesPerLine = 16;
+  constexpr std::size_t kDumpWidth = 16;
   std::vector<std::string> lines;
   const auto line_at = [](std::string_view bytes, std::size_t at) {
-    return at < bytes.size() ? bytes.substr(at, kBytesPerLine) : std::string_view();
+    return at < bytes.size() ? bytes.substr(at, kDumpWidth) : std::string_view();
   };
-  for (std::size_t at = 0; at < std::max(before.size(), after.size()); at += kBytesPerLine) {
+  for (std::size_t at = 0; at < std::max(before.size(), after.size()); at += kDumpWidth) {
     const auto old = line_at(before, at);
     const auto now = line_at(after, at);
     if (old == now) continue;

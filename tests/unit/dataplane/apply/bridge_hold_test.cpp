@@ -211,7 +211,7 @@ struct BridgeHoldTest : ::testing::Test {
 
   // For dead letters: a control plane, and a tenant that keeps them.
   struct FreeRegion {
-    void operator()(link::Region* region) const { std::free(region); }
+    void operator()(link::Region* memory) const { std::free(memory); }
   };
   std::unique_ptr<link::Region, FreeRegion> region;
   void keep_dead_letters() {

@@ -131,7 +131,7 @@ void try_single_tools(Gateway& gateway, const std::string& bearer) {
   EXPECT_THAT(gateway.tool(bearer, "/mcp/a", "drop"), HasSubstr("is not allowed"));
   EXPECT_THAT(
       gateway.tool(bearer, "/mcp", "ask", R"({"to":"mcp/a","text":)" + json_text(drop) + '}'),
-      HasSubstr("of mcp/a, only tools/list"));
+      HasSubstr("for mcp/a, only tools/list"));
   EXPECT_THAT(gateway.rpc(bearer, "/mcp", "prompts/get", R"("name":"a__p")"), HasSubstr("denied"));
   EXPECT_THAT(gateway.rpc(bearer, "/mcp/a", "resources/list"), HasSubstr("denied"));
   for (const char* path :
