@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <chrono>
+#include <ctime>
 #include <numeric>
 #include <random>
 
@@ -46,10 +46,10 @@ TEST(SlotList, AMillionMembersLeaveInSeconds) {
   for (const std::uint32_t member : order)
     list.append(member);
   std::ranges::shuffle(order, std::mt19937(1));
-  const auto begin = std::chrono::steady_clock::now();
+  const auto begin = std::clock();
   for (const std::uint32_t member : order)
     ASSERT_TRUE(list.remove(member));
-  EXPECT_LT(std::chrono::steady_clock::now() - begin, std::chrono::seconds(5));
+  EXPECT_LT(std::clock() - begin, 5 * CLOCKS_PER_SEC);
 }
 
 }  // namespace

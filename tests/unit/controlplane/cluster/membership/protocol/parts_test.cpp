@@ -2,7 +2,7 @@
 #include <fmt/core.h>
 #include <gtest/gtest.h>
 
-#include <chrono>
+#include <ctime>
 #include <set>
 #include <string>
 
@@ -351,10 +351,10 @@ TEST(AddressBook, ForgetsThoseWhoLeftButDoesNotTryThem) {
 TEST(AddressBook, AFullBookIsQuick) {
   InternPool pool;
   AddressBook book(pool, 16'384);
-  const auto begin = std::chrono::steady_clock::now();
+  const auto begin = std::clock();
   for (std::uint32_t i = 0; i < 60'000; ++i)
     book.put(fmt::format("n{}", i), {.lost_ns = i % 7});
-  EXPECT_LT(std::chrono::steady_clock::now() - begin, std::chrono::seconds(20));
+  EXPECT_LT(std::clock() - begin, 20 * CLOCKS_PER_SEC);
   EXPECT_EQ(book.size(), 16'384u);
   EXPECT_EQ(pool.size(), 16'384u);
 }
