@@ -126,5 +126,7 @@ int main(int argc, char** argv) {
       ->group("");  // only for `sluice loadtest run`, so not in --help
   CLI11_PARSE(app, argc, argv);
   if (parent != 0 && !sluice::loadtest::end_with(parent)) return 1;
-  return sluice::loadtest::test_rates(options, sluice::build::version());
+  const std::string version = sluice::build::version();
+  return sluice::loadtest::test_rates(
+      options, sluice::build::is_quick() ? version + ", quick build" : version);
 }

@@ -265,8 +265,8 @@ Outcome version(Context& c) {
                 .end_object()
                 .take());
   } else {
-    c.print(fmt::format("sluice {} (commit {}){}\n", c.environment.release, c.environment.commit,
-                        c.environment.quick_build ? ", quick build" : ""));
+    c.print(fmt::format("sluice {} (commit {})\n", c.environment.release, c.environment.commit));
+    if (c.environment.quick_build) c.environment.err(fmt::format("note: {}\n", kQuickBuildWarning));
   }
   return kDone;
 }

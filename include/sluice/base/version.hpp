@@ -7,6 +7,6 @@ namespace sluice::build {
 const char* release() noexcept;  // "0.3.0"
 const char* commit() noexcept;   // as scripts/source-commit prints it
 bool is_quick() noexcept;        // only the message path is optimised
-const char* version() noexcept;  // all three, for people
+const char* version() noexcept;  // release and commit, for people
 
 }  // namespace sluice::build

@@ -24,6 +24,11 @@ is "each has both rates" "$(result '[.captures[] | "\(.frame_bytes):\([.rates[].
   "106:pdr+ndr 1000:pdr+ndr"
 is "the result says what was tested" "$(result '.about[] | select(.label == "agents").text')" \
   "300 receivers on 10 hosts and 1 sender, beside 1 other agent"
+for label in generator warning; do
+  is "its $label reports a quick build, if this is one" \
+    "$(result "any(.about[]; .label == \"$label\" and (.text | contains(\"quick build\")))")" \
+    "$("$sluice" --json version | query .quick_build)"
+done
 check "the page has the title as text" grep -qF '<h1>&#60;b&#62;rack &#38; &#34;7&#34;</h1>' "$work/page.html"
 check "the agents are gone" agents 1
 check "capabilities answer" run_json --rate 2k --seconds 0.1 --sizes 200 --capabilities 5 --replies

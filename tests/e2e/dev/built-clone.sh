@@ -47,5 +47,4 @@ mentions_quick_build() { if [[ $("$@" 2>&1) == *'quick build'* ]]; then echo tru
 is "version --json reports the kind of build" "$("$sluice" --json version | query .quick_build)" "$quick"
 is "so does version" "$(mentions_quick_build "$sluice" version)" "$quick"
 is "and setup" "$(mentions_quick_build env -u SLUICE_CONFIG "$sluice" setup --dry-run </dev/null)" "$quick"
-is "and the load generator" "$(mentions_quick_build "$(program sluice-loadtest)" --version)" "$quick"
 finish

@@ -87,7 +87,7 @@ check "--check warns of a secret that other users can read" \
 made_nothing() { [ ! -e /run/r ]; }
 check "--check has created nothing" made_nothing
 check "a similar name is suggested for an unknown command" says 2 "Did you mean 'agent'" "$sluice" agnet
-check "version" says 0 '^sluice [0-9.]+ \(commit [0-9a-z-]+\)(, quick build)?$' "$sluice" version
+check "version" says 0 '^sluice [0-9.]+ \(commit [0-9a-z-]+\)$' "$sluice" version
 
 # ---- With a control plane only.
 start cp "$(program sluice-controlplane)" --config "$config"

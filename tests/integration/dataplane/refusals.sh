@@ -42,8 +42,7 @@ usage --nonsense
 usage --config
 usage stray
 check "--help" "$dataplane" --help
-check "--version" grep -E '^sluice-dataplane [0-9.]+ \(commit [0-9a-z-]+\)(, quick build)?$' \
-  <<<"$("$dataplane" --version)"
+check "--version" grep -E '^sluice-dataplane [0-9.]+ \(commit [0-9a-z-]+\)$' <<<"$("$dataplane" --version)"
 
 good='net_tap0,iface=wire0'
 write_config '[1]' '' "$good"
