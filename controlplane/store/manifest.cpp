@@ -86,7 +86,8 @@ class Decoder {
     if (!take(manifest.store) || !take(manifest.next_file) || !take(manifest.sequence_floor)) {
       return false;
     }
-    return manifest.sequence_floor != 0 || refuse("the sequence floor is 0");
+    return manifest.sequence_floor != 0 ||
+           refuse("the store's manifest is damaged (its sequence floor is 0)");
   }
 
   bool tables(Manifest& manifest) {
@@ -112,7 +113,8 @@ class Decoder {
   bool layouts(Manifest& manifest) {
     std::uint32_t count = 0;
     if (!take(count)) return false;
-    if (count == 0 || count > kMaxLayouts) return refuse("there must be one or two layouts");
+    if (count == 0 || count > kMaxLayouts)
+      return refuse("the store's manifest is damaged (there must be one or two layouts)");
     for (std::uint32_t i = 0; i < count; ++i) {
       LayoutState layout;
       std::uint32_t trees = 0;

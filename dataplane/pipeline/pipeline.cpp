@@ -93,7 +93,8 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(const PipelineConfig& config)
                         config.mempool != nullptr && config.counters != nullptr;
   if (!complete || config.tsc_hz == 0 || config.workers == 0) {
     return fail(ErrorCode::kInvalidArgument,
-                "the configuration of a worker's pipeline is incomplete");
+                "internal error: a forwarding worker is missing its ports, tables, buffers, "
+                "counters, clock rate or worker count; report this as a bug");
   }
   auto memory = LaneMemory::allocate(config);
   if (!memory) return std::unexpected(std::move(memory.error()));

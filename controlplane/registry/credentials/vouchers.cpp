@@ -25,7 +25,8 @@ std::string hash_of(const std::string& key) {
 
 std::unexpected<Error> cannot_sign() {
   return fail(ErrorCode::kUnavailable,
-              "this router's libcrypto cannot create vouchers (certificates)");
+              "this router's libcrypto cannot sign the certificates that agents need for "
+              "encryption; check the router's OpenSSL installation");
 }
 
 bool allows(const TenantInfo& tenant, std::uint16_t other) {

@@ -34,7 +34,8 @@ Result<UsersPass> UsersPass::parse(std::string file) {
     config::drop_no_call(pass->claims);
     return UsersPass{std::move(text), std::move(pass->claims)};
   }
-  return fail(ErrorCode::kInvalidArgument, "it has no pass; see 'sluice pass create --users'");
+  return fail(ErrorCode::kInvalidArgument,
+              "the file has no pass; create one with 'sluice pass create --users'");
 }
 
 SignIn::SignIn(Clock& clock, CheckLimits& limits)

@@ -105,7 +105,8 @@ inline Result<Id> check_options(const Options& options) {
   const Id id = options.id ? *options.id : id_of_name(options.name);
   if (!options.name.empty() && id != id_of_name(options.name)) {
     return fail(ErrorCode::kInvalidArgument,
-                "id " + to_string(id) + " does not match the name '" + options.name + "'");
+                "id " + to_string(id) + " does not match the name '" + options.name +
+                    "'; the id is derived from the name, so omit the option 'id'");
   }
   return id;
 }
