@@ -86,7 +86,7 @@ std::string fault_of(const std::string& path, bool is_key, std::string& bytes) {
 std::string why_no_pair(const config::Gateway& settings, const std::string& chain,
                         const std::string& secret) {
   constexpr std::string_view kDamaged =
-      "gateway.{}: cannot use {}: it is damaged or truncated; copy it again";
+      "gateway.{}: cannot use {}: it is damaged or cut off; copy it again";
   const Key key(::PEM_read_bio_PrivateKey(reader_of(secret).get(), nullptr, no_passphrase, nullptr),
                 EVP_PKEY_free);
   if (!key) return fmt::format(kDamaged, "key", settings.key);

@@ -85,11 +85,11 @@ Status BuildJob::check_room() const {
   if (!space) return std::unexpected(space.error());
   const std::uint64_t needed = plan_.routes * kBytesPerRoute + kSpareBytes;
   if (space->free_bytes >= needed) return {};
-  return fail(ErrorCode::kExhausted,
-              fmt::format("a base segment of {} routes (a route table snapshot) needs {} MiB in "
-                          "{}, but only {} MiB are free",
-                          plan_.routes, needed / kMiB, folder, space->free_bytes / kMiB),
-              ErrorSource::kStore);
+  return fail(
+      ErrorCode::kExhausted,
+      fmt::format("a base segment of {} routes needs {} MiB in {}, but only {} MiB are free",
+                  plan_.routes, needed / kMiB, folder, space->free_bytes / kMiB),
+      ErrorSource::kStore);
 }
 
 Result<store::ImageInfo> BuildJob::build() {
