@@ -180,7 +180,7 @@ async def a_call_outlasts_its_pass(s):
 @row(21, lasts_s=26, no_caller=HTTP)
 async def an_ending_pass_is_announced(s):
     for agent in await with_own_pass(s, "--lasts", 30):
-        await agent.warns("pass", "ends")
+        await agent.warns("pass", "expires")
 
 
 @row(21, lasts_s=4, no_caller=HTTP)
