@@ -9,6 +9,7 @@ modules=$(pinned "$here/../../support/npm") && own=$(pinned "$here/sign_in") && 
 . "$here/../cluster.sh"
 # shellcheck source=tests/e2e/gateway/bridges.sh
 . "$here/bridges.sh"
+node -e "URL.parse('')" 2>/dev/null || cannot_run "needs Node.js 20.18 or later for its identity provider"
 cd "$work"
 mkdir node_modules
 ln -s "$modules/@modelcontextprotocol" "$own/oidc-provider" "$sdk/sluice-agent" node_modules
