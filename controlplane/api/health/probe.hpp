@@ -3,6 +3,8 @@
 // thread; a job must own all that it uses, because one that hangs outlives its probe.
 #pragma once
 
+#include <pthread.h>
+
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -70,6 +72,7 @@ class Probe {
 
   // Nobody else writes `job` while it is set, or `answer` at any time.
   static void serve(State& state) {
+    ::pthread_setname_np(::pthread_self(), "health-probe");
     std::unique_lock lock(state.mutex);
     while (true) {
       state.changed.wait(lock, [&] { return state.job || state.stops; });

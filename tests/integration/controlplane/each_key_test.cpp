@@ -2,6 +2,7 @@
 // without a dataplane, and the command as an operator gives it.
 #include <gtest/gtest.h>
 
+#include <filesystem>
 #include <fstream>
 #include <map>
 
@@ -143,6 +144,32 @@ TEST_F(EachKey, IsCommittedAndRolledBack) {
   EXPECT_GT(keys, 130);
 }
 
+std::uint64_t bytes_read(const std::filesystem::path& task) {
+  std::string name;
+  std::uint64_t bytes = 0;
+  std::ifstream(task / "io") >> name >> bytes;
+  return bytes;
+}
+
+// A health probe also reads changed files, at a time that the test cannot choose.
+std::uint64_t bytes_read_without_probes(pid_t pid) {
+  const std::filesystem::path process = "/proc/" + std::to_string(pid);
+  const auto by_probes = [&process] {
+    std::uint64_t bytes = 0;
+    for (const auto& task : std::filesystem::directory_iterator(process / "task")) {
+      std::string name;
+      std::ifstream(task.path() / "comm") >> name;
+      if (name == "health-probe") bytes += bytes_read(task.path());
+    }
+    return bytes;
+  };
+  for (;;) {
+    const std::uint64_t probes = by_probes();
+    const std::uint64_t total = bytes_read(process);
+    if (by_probes() == probes) return total - probes;
+  }
+}
+
 // The control plane's counter of bytes read shows how often it reads a large file: once to parse
 // it, and once for the copy with which a trial is undone.
 TEST_F(EachKey, ACommitParsesAnAgentsFileOnce) {
@@ -155,17 +182,10 @@ TEST_F(EachKey, ACommitParsesAnAgentsFileOnce) {
   folder_.write("fleet.agents", fleet);
   ASSERT_EQ(configure({"set", "agents-file", "fleet.agents"}).status, cli::kDone);
   const auto times_read = [&](const std::string& verb) {
-    const auto bytes_read = [&process] {
-      std::ifstream counters("/proc/" + std::to_string(process.pid()) + "/io");
-      std::string name;
-      std::uint64_t bytes = 0;
-      counters >> name >> bytes;
-      return bytes;
-    };
-    const std::uint64_t before = bytes_read();
+    const std::uint64_t before = bytes_read_without_probes(process.pid());
     const Ran ran = configure({verb});
     EXPECT_EQ(ran.status, cli::kDone) << ran.err;
-    return (bytes_read() - before) / fleet.size();
+    return (bytes_read_without_probes(process.pid()) - before) / fleet.size();
   };
   EXPECT_EQ(times_read("commit"), 2U);
   api::ShowAgentRequest request;
