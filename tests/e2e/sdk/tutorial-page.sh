@@ -22,7 +22,7 @@ for block in "${blocks[@]}"; do
     commands=$block
     check "$name succeeds" run_commands
   elif grep -q '^SERVICE ' "$block"; then
-    check "$name has the columns and services of the real list" wait_for 30 lists_services "$block"
+    check "$name has the columns and services of the real list" wait_for lists_services "$block"
   else
     is "$name is the real output" "$(cat "$commands.out")" "$(cat "$block")"
   fi
@@ -30,5 +30,5 @@ done
 
 # shellcheck disable=SC2046  # one word for each job
 kill $(jobs -pr)
-check "stopping the jobs leaves no router" wait_for 30 not pgrep -f 'sluice-(dataplane|controlplane|gateway)'
+check "stopping the jobs leaves no router" wait_for not pgrep -f 'sluice-(dataplane|controlplane|gateway)'
 finish
