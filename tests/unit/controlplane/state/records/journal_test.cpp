@@ -2,7 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include "controlplane/registry/registry.hpp"
+#include "controlplane/routing/tables/peers.hpp"
 #include "controlplane/state/records/agent_record.hpp"
+#include "controlplane/state/records/stored_agent.hpp"
 #include "controlplane/state/records/stored_revocation.hpp"
 #include "controlplane/store/route_tables.hpp"
 #include "sluice/base/clock.hpp"
