@@ -33,6 +33,8 @@ wait_for curl -fsS "$url/healthz"
 PASS=$(make_pass client)
 export PASS
 pass_file tools --offer '**'
+# Calls wait for a restarting bridge, so the other calls must not starve it on a busy machine.
+bridge=("${with_priority[@]}" "${bridge[@]}")
 start_bridge() {
   local server=server-${1#*-}
   wait_for logged "$server" '^http'

@@ -18,7 +18,8 @@ start_switch() {
   ovsdb-tool create
   start_in sw ovsdb ovsdb-server --remote="punix:$work/db.sock"
   wait_for vsctl --no-wait init
-  start_in sw vswitchd ovs-vswitchd --pidfile --disable-system
+  # The switch stands for hardware. With a lower priority than the dataplane, it would drop frames on a busy machine.
+  start_in sw vswitchd "${with_priority[@]}" ovs-vswitchd --pidfile --disable-system
   add_switch br0
 }
 add_switch() { vsctl add-br "$1" -- set bridge "$1" datapath_type=netdev; }
