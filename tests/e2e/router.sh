@@ -14,6 +14,8 @@
 
 # shellcheck source=tests/support/netns.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../support/netns.sh"
+# shellcheck source=tests/support/server.sh
+. "$source_root/tests/support/server.sh"
 
 sluice=$(program sluice)
 dataplane=$(program sluice-dataplane)
