@@ -223,7 +223,7 @@ Outcome config_delete(Context& c) {
     const auto key = find_key(c.args.text("KEY"), document, false);
     if (!key) return std::unexpected(key.error());
     const auto& words = c.args.all("VALUE");
-    if (!words.empty()) return remove_values(document, *key, words);
+    if (!words.empty()) return remove_values(document, *key, expand_ranges(*key->info, words));
     if (config::find_value(document, key->path) == nullptr) {
       return fail(ErrorCode::kInvalidArgument,
                   config::text_of_path(key->path) +

@@ -7,6 +7,7 @@
 #include <charconv>
 #include <optional>
 
+#include "config/os/machine.hpp"
 #include "controlplane/cli/shell/values.hpp"
 #include "sluice/base/ids.hpp"
 
@@ -259,6 +260,19 @@ Result<NamedKey> find_key(std::string_view text, const Node& document, bool may_
   return std::move(search.found);
 }
 
+std::vector<std::string> expand_ranges(const KeyInfo& key, std::span<const std::string> items) {
+  std::vector<std::string> expanded;
+  for (const std::string& item : items) {
+    const bool is_range = key.unit == "core" && std::ranges::count(item, '-') == 1 &&
+                          item.find_first_not_of("0123456789-") == std::string::npos;
+    const auto cores = is_range ? config::parse_core_list(item) : config::CoreSet();
+    if (cores.empty()) expanded.push_back(item);
+    for (const auto core : cores)
+      expanded.push_back(std::to_string(core));
+  }
+  return expanded;
+}
+
 Result<Node> value_of_key(const KeyInfo& key, std::span<const std::string> words,
                           const Node& document) {
   std::string text = fmt::format("{}", fmt::join(words, " "));
@@ -271,7 +285,7 @@ Result<Node> value_of_key(const KeyInfo& key, std::span<const std::string> words
     value = *std::move(entries);
   } else if (key.kind == KeyInfo::Kind::kValues) {
     value.kind = Node::Kind::kList;
-    for (const std::string& item : split_list(text))
+    for (const std::string& item : expand_ranges(key, split_list(text)))
       value.children.push_back(scalar(in_unit(key, number_of_tenant(key, item, document))));
   } else {
     value = scalar(in_unit(key, number_of_tenant(key, unquoted(text), document)));

@@ -24,6 +24,10 @@ struct NamedKey {
 Result<NamedKey> find_key(std::string_view text, const config::Node& document, bool may_be_new,
                           bool suggest_add = false);
 
+// In a list of cores, replaces each range such as 2-5 by its cores. Other items stay unchanged.
+std::vector<std::string> expand_ranges(const config::KeyInfo& key,
+                                       std::span<const std::string> items);
+
 // Checks a value and returns it as it is written in the file. Several words are a list.
 Result<config::Node> value_of_key(const config::KeyInfo& key, std::span<const std::string> words,
                                   const config::Node& document);
