@@ -20,6 +20,7 @@
 #include "config/os/taken_cards.hpp"
 #include "config/port_devices.hpp"
 #include "controlplane/cli/shell/text.hpp"
+#include "sluice/base/text.hpp"
 #include "sluice/base/unique_fd.hpp"
 
 namespace sluice::cli {
@@ -107,8 +108,11 @@ void check_isolation(const config::Dataplane& dataplane, const Host& host, Findi
   if (dataplane.idle != config::IdlePolicy::kPoll) return;
   const auto at_boot = host.read("/sys/devices/system/cpu/isolated");
   const auto by_cgroup = host.read("/sys/fs/cgroup/cpuset.cpus.isolated");
+  // tuned's cpu-partitioning restricts the first process, whose affinity all others inherit.
+  const auto inherited = host.field("/proc/1/status", "Cpus_allowed_list");
   std::vector<std::uint32_t> shared;
   for (const auto core : dataplane.workers) {
+    if (!inherited.empty() && !has_core(inherited, core)) continue;
     if (!has_core(at_boot, core) && !has_core(by_cgroup, core) && is_left_to_others(host, core))
       shared.push_back(core);
   }
@@ -136,6 +140,19 @@ void check_width(const std::string& check, const std::string& folder, const Host
                 fmt::format("the NIC uses {} of its {} PCIe lanes, which may limit its throughput",
                             now, most),
                 fmt::format("install the NIC in a slot with {} lanes", most)});
+}
+
+void check_speed(const std::string& check, const std::string& folder, const Host& host,
+                 Findings& to) {
+  const auto now = host.read(folder + "current_link_speed");  // "8.0 GT/s PCIe" or "Unknown"
+  const auto most = host.read(folder + "max_link_speed");
+  if (number(now).value_or(UINT32_MAX) >= number(most).value_or(0)) return;
+  to.push_back(
+      {Severity::kNote, check,
+       fmt::format("the NIC runs at {} instead of {}, which may limit its throughput", now, most),
+       fmt::format(
+           "install the NIC in a slot that supports {}, and check the slot's speed in the BIOS",
+           most)});
 }
 
 void check_node(const std::string& check, const config::Port& port, const std::string& folder,
@@ -193,6 +210,16 @@ std::string Host::read(std::string_view path) const {
   return line;
 }
 
+std::string Host::field(std::string_view path, std::string_view name) const {
+  std::ifstream file(root_ + std::string(path));
+  const auto start = fmt::format("{}:", name);
+  for (std::string line; std::getline(file, line);) {
+    if (line.starts_with(start))
+      return std::string(trimmed(std::string_view(line).substr(start.size())));
+  }
+  return {};
+}
+
 Findings check_cores(const config::Config& config, const Host& host) {
   Findings found;
   check_governor(config.dataplane, host, found);
@@ -209,6 +236,7 @@ Findings check_cards(const config::Config& config, const Host& host) {
       const auto folder = fmt::format("/sys/bus/pci/devices/{}/", address);
       const auto check = "port " + port.name + (is_bond(port) ? ", " + address : "");
       check_width(check, folder, host, found);
+      check_speed(check, folder, host, found);
       check_node(check, port, folder, host, found);
     }
   }

@@ -20,6 +20,8 @@ class Host {
   explicit Host(std::string root = {}) : root_(std::move(root)) {}
   bool exists(std::string_view path) const;
   std::string read(std::string_view path) const;  // the first line; empty if it cannot be read
+  // Returns the value of a line "NAME: value"; empty if the file has no such line.
+  std::string field(std::string_view path, std::string_view name) const;
 
  private:
   std::string root_;
@@ -27,7 +29,7 @@ class Host {
 
 // Clock speed and isolation of the workers' cores.
 Findings check_cores(const config::Config& config, const Host& host);
-// PCIe lanes and NUMA nodes of the network cards.
+// PCIe links and NUMA nodes of the network cards.
 Findings check_cards(const config::Config& config, const Host& host);
 // Checks whether this machine's clock is synchronised. This matters only if the router reaches
 // other machines, whose clocks must agree with this one; otherwise, returns no findings.

@@ -113,6 +113,26 @@ TEST_F(DoctorHost, CardsInSlotsWithFewerLanesAndOnOtherNodes) {
   EXPECT_TRUE(check_cards(config_, host()).empty());
 }
 
+TEST_F(DoctorHost, ReportsASlowPcieLink) {
+  const std::string card = "/sys/bus/pci/devices/0000:3b:00.0/";
+  add_card("3b:00.0");
+  put(card + "max_link_speed", "16.0 GT/s PCIe");
+  for (const char* speed : {"16.0 GT/s PCIe", "Unknown"}) {
+    put(card + "current_link_speed", speed);
+    EXPECT_TRUE(check_cards(config_, host()).empty()) << speed;
+  }
+  put(card + "current_link_speed", "8.0 GT/s PCIe");
+  EXPECT_TRUE(check_cards(config_, host()).at(0).message.contains("8.0 GT/s PCIe instead of 16.0"));
+}
+
+TEST_F(DoctorHost, CpuPartitioningCountsAsIsolation) {
+  config_.dataplane.idle = config::IdlePolicy::kPoll;
+  put("/proc/1/status", "Name:\tsystemd\nCpus_allowed_list:\t0-1");
+  EXPECT_EQ(check_cores(config_, host()).at(0).severity, Severity::kGood);
+  put("/proc/1/status", "Name:\tsystemd\nCpus_allowed_list:\t0-2");
+  EXPECT_EQ(check_cores(config_, host()).at(0).severity, Severity::kHarms);
+}
+
 TEST_F(DoctorHost, ClockMattersOnlyWithOtherMachines) {
   add_card("net_tap0,iface=wire0");
   EXPECT_TRUE(check_clock(config_, host(), false).empty());
