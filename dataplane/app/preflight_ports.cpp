@@ -1,6 +1,7 @@
 // Checks each port: its device, its driver, the required privileges, and that the administrator
 // does not need the device to reach this machine.
 #include <fmt/format.h>
+#include <rte_version.h>
 
 #include <algorithm>
 #include <array>
@@ -96,6 +97,21 @@ bool is_ice(const PciDevice& device) {
   return device.vendor == kIntel && std::ranges::find(kModels, device.model) != kModels.end();
 }
 
+struct FirmwareFormat {
+  std::string_view suffix;
+  std::string_view decompressor;
+  bool is_readable;  // by this build of DPDK
+};
+#ifdef RTE_HAS_LIBARCHIVE
+constexpr bool kHasLibarchive = true;
+#else
+constexpr bool kHasLibarchive = false;
+#endif
+constexpr bool kKnowsZstd = RTE_VERSION >= RTE_VERSION_NUM(24, 7, 0, 0);
+constexpr std::array kFirmwareFormats = {
+    FirmwareFormat{"", "", true}, FirmwareFormat{".xz", "xz", kHasLibarchive},
+    FirmwareFormat{".zst", "zstd", (kHasLibarchive) && kKnowsZstd}};
+
 // Without its firmware package, the card has no receive side scaling, and DPDK refuses it by
 // default. The package is for all cards (ice.pkg) or for one (ice-<serial number>.pkg).
 bool check_firmware(const PreflightContext& context, const std::string& check,
@@ -104,11 +120,26 @@ bool check_firmware(const PreflightContext& context, const std::string& check,
                                    "/lib/firmware/intel/ice/ddp"};
   constexpr std::size_t kOwnPackage = std::string_view("ice-0123456789abcdef.pkg").size();
   if (!is_ice(device) || wanted.argument("safe-mode-support") == "1") return true;
+  std::string unpack;
   for (const auto* folder : kFolders) {
     for (const auto& file : context.machine.list(folder)) {
-      if (file == "ice.pkg" || (file.starts_with("ice-") && file.size() == kOwnPackage))
-        return true;
+      for (const auto& format : kFirmwareFormats) {
+        if (!file.ends_with(fmt::format(".pkg{}", format.suffix))) continue;
+        const auto name = file.substr(0, file.size() - format.suffix.size());
+        if (name != "ice.pkg" && !(name.starts_with("ice-") && name.size() == kOwnPackage))
+          continue;
+        if (format.is_readable) return true;
+        unpack = fmt::format("{0} -d < {1}/{2} > {1}/{3}", format.decompressor, folder, file, name);
+      }
     }
+  }
+  if (!unpack.empty()) {
+    context.fail(check,
+                 fmt::format("the firmware package for {} is compressed, and this build of DPDK "
+                             "cannot decompress it",
+                             wanted.name),
+                 "unpack it: " + unpack);
+    return false;
   }
   context.fail(
       check, fmt::format("{} needs the firmware package {}/ice.pkg", wanted.name, kFolders.back()),
