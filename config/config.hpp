@@ -60,6 +60,18 @@ struct Router {
   friend bool operator==(const Router&, const Router&) = default;
 };
 
+inline constexpr std::uint32_t kMaxMbufs = 16'777'216;
+inline constexpr std::uint32_t kMaxDefaultHold = 65536;
+
+// Records which sizes were computed from `auto` (config/load/memory_need.hpp). Configurations with
+// the same values are equal, wherever those values came from.
+struct AutomaticSizes {
+  bool memory_mb = false;
+  bool mbufs = false;
+
+  friend bool operator==(const AutomaticSizes&, const AutomaticSizes&) { return true; }
+};
+
 struct Dataplane {
   std::vector<std::uint32_t> workers;         // one core each, never empty
   std::optional<std::uint32_t> manager_core;  // nullopt: any core but the workers'
@@ -69,6 +81,7 @@ struct Dataplane {
   HugePages huge_pages = HugePages::kAuto;
   std::uint32_t memory_mb = 512;  // on each NUMA node in use
   std::uint32_t mbufs = 32768;    // on each NUMA node in use
+  AutomaticSizes automatic;
   std::uint32_t routes = 131072;
   std::uint32_t adjacencies = 65536;
   std::uint32_t groups = 4096;
@@ -127,7 +140,7 @@ struct StaticRoute {
 
 struct Hold {
   std::uint32_t per_id = 8;
-  std::uint32_t total = 8192;  // default: a quarter of dataplane.mbufs, at most 65536
+  std::uint32_t total = 8192;  // the default follows dataplane.mbufs if that is a number
   std::uint32_t time_ms = 500;
 
   friend bool operator==(const Hold&, const Hold&) = default;

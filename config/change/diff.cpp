@@ -1,6 +1,7 @@
 // Compares two configurations, key by key of the table.
 #include <algorithm>
 
+#include "config/load/memory_need.hpp"
 #include "config/load/router_endpoints.hpp"
 #include "config/schema/table.hpp"
 
@@ -85,12 +86,29 @@ void compare_cluster(const Config& before, const Config& after, std::vector<Diff
   });
 }
 
+// An automatic size is no reason for a restart: the setting that changed it is reported instead,
+// and the dataplane decides whether it has buffers for a new port. The exception is a hold.total
+// that exceeds the current buffers.
+void compare_sizes(const Config& before, const Config& after, std::vector<Difference>& out) {
+  const AutomaticSizes& was = before.dataplane.automatic;
+  const AutomaticSizes& is = after.dataplane.automatic;
+  const std::uint64_t held = after.hold.total;
+  const bool hold_fits =
+      held <= before.hold.total ||
+      held + std::max(held, memory_need(before).queued_mbufs) <= before.dataplane.mbufs;
+  std::erase_if(out, [&](const Difference& difference) {
+    if (difference.key == "dataplane.mbufs") return was.mbufs && is.mbufs && hold_fits;
+    return difference.key == "dataplane.memory-mb" && was.memory_mb && is.memory_mb;
+  });
+}
+
 }  // namespace
 
 std::vector<Difference> diff(const Config& before, const Config& after) {
   std::vector<Difference> out;
   compare(Walk{out, {}}, Path{}, kConfigKeys, before, after);
   compare_cluster(before, after, out);
+  compare_sizes(before, after, out);
   // The agents file can have changed although its name has not.
   if (before.agents_file == after.agents_file && before.file_agents != after.file_agents) {
     out.push_back({"agents-file", Change::kLive, {}});

@@ -239,6 +239,7 @@ std::string ports_request(const Config& wanted) {
   text.hold.per_id = wanted.hold.per_id;
   text.hold.total = wanted.hold.total;
   Config usual;
+  if (!wanted.dataplane.automatic.mbufs) usual.dataplane.mbufs = ~text.dataplane.mbufs;
   usual.hold.total = ~text.hold.total;
   Value ports{.kind = Value::Kind::kList, .key = "ports"};
   for (const Port& port : wanted.ports) {

@@ -131,6 +131,9 @@ Takeover take_over(const Config& now, Config next) {
   };
   if (std::ranges::none_of(takeover.differences, waits)) {
     takeover.config = std::move(next);
+    // Automatic sizes take their new values at the next start.
+    takeover.config.dataplane.mbufs = now.dataplane.mbufs;
+    takeover.config.dataplane.memory_mb = now.dataplane.memory_mb;
     return takeover;
   }
   takeover.config = now;

@@ -9,6 +9,7 @@
 #include <unordered_map>
 #include <utility>
 
+#include "config/load/memory_need.hpp"
 #include "config/load/reachable.hpp"
 #include "config/load/reader.hpp"
 #include "config/os/device.hpp"
@@ -42,6 +43,7 @@ class Checks {
     check_cluster();
     check_listeners();
     check_sockets();
+    check_sizes();
   }
 
  private:
@@ -105,7 +107,6 @@ class Checks {
     check_devices(document_, report_, config_);
     for (std::size_t i = 0; i < config_.ports.size(); ++i) {
       check_port_workers(i);
-      check_port_buffers(i);
       check_addresses(i);
       check_latency_probes(i);
     }
@@ -156,15 +157,12 @@ class Checks {
     }
   }
 
-  void check_port_buffers(std::size_t i) {
-    const Port& port = config_.ports[i];
-    const std::uint64_t queues = port.queue_count() * devices_of(port).size();
-    const std::uint64_t needed = queues * port.descriptors;
-    if (needed < config_.dataplane.mbufs) return;
-    wrong({"ports", i, "descriptors"},
-          fmt::format("{} receive queues with {} descriptors each need more than {} packet "
-                      "buffers, but dataplane.mbufs is {}",
-                      queues, port.descriptors, needed, config_.dataplane.mbufs));
+  // This is a warning, because a control plane can still serve the dataplane that is running.
+  void check_sizes() {
+    const std::string advice = report_.count() == 0 ? size_advice(config_) : "";
+    if (advice.empty()) return;
+    report_.warn(mark_of(document_, {"dataplane"}), "dataplane",
+                 "has too few buffers or too little memory to start; " + advice);
   }
 
   static bool is_multicast(const IpAddress& ip) { return why_no_host(ip) == "a multicast address"; }

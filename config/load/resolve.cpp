@@ -4,18 +4,19 @@
 
 #include <algorithm>
 
+#include "config/load/memory_need.hpp"
 #include "config/load/reader.hpp"
 #include "config/load/router_endpoints.hpp"
 #include "config/load/rules.hpp"
 #include "config/os/host_name.hpp"
 #include "config/schema/table.hpp"
 #include "sluice/base/names.hpp"
+#include "sluice/base/text.hpp"
 #include "sluice/route/agent_rates.hpp"
 
 namespace sluice::config {
 namespace {
 
-constexpr std::uint32_t kMaxDefaultHold = 65536;
 constexpr std::uint32_t kMinDefaultBurst = 64;
 constexpr std::uint16_t kDefaultClusterPort = 7946;
 constexpr std::uint32_t kBaseDeltaMax = 100'000;
@@ -52,7 +53,13 @@ void round_burst(const Node& document, Report& report, Dataplane& dataplane) {
   dataplane.burst = rounded;
 }
 
-// Returns generously what the dataplane needs besides its route table.
+bool is_automatic(const Node& document, const Steps& where) {
+  const Node* node = node_of(document, where);
+  return node == nullptr || equal_ignoring_case(node->text, "auto");
+}
+
+// Returns the memory into which the default route table does not grow. This formula must not
+// change, because a control plane derives the table size of an older dataplane from it.
 std::uint64_t other_memory_mb(const Config& config) {
   constexpr std::uint64_t kBytesBesidesMtu = 1536;
   constexpr std::uint64_t kBytesPerAdjacency = 96;
@@ -158,6 +165,10 @@ void resolve_defaults(const Node& document, Report& report, Config& config) {
   if (config.api.socket.empty()) config.api.socket = config.router.run_dir + "/api.sock";
   round_burst(document, report, config.dataplane);
   resolve_ports(document, config);
+  // The defaults above follow the base sizes, not the automatic ones, which depend on them.
+  config.dataplane.automatic = {.memory_mb = is_automatic(document, {"dataplane", "memory-mb"}),
+                                .mbufs = is_automatic(document, {"dataplane", "mbufs"})};
+  resolve_sizes(config);
   resolve_cluster(config);
   resolve_tenants(config);
   resolve_rules(config.rules);

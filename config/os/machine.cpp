@@ -138,10 +138,34 @@ CoreSet Machine::default_cores() const {
   return parse_core_list(line_of(read("/proc/self/status"), "Cpus_allowed_list:"));
 }
 
+CoreSet Machine::threads_of_core(std::uint32_t core) const {
+  auto threads = parse_core_list(
+      read(fmt::format("/sys/devices/system/cpu/cpu{}/topology/thread_siblings_list", core)));
+  threads.insert(core);
+  return threads;
+}
+
+CoreSet Machine::cores_of_node(int node) const {
+  return parse_core_list(read(fmt::format("/sys/devices/system/node/node{}/cpulist", node)));
+}
+
+CoreSet Machine::cores_of_socket(int node) const {
+  const auto socket_of = [this](const CoreSet& cores) -> std::optional<std::uint64_t> {
+    if (cores.empty()) return std::nullopt;
+    return number(read(
+        fmt::format("/sys/devices/system/cpu/cpu{}/topology/physical_package_id", *cores.begin())));
+  };
+  CoreSet cores = cores_of_node(node);
+  const auto socket = socket_of(cores);
+  for (const int other : nodes()) {
+    if (auto more = cores_of_node(other); socket && socket_of(more) == socket) cores.merge(more);
+  }
+  return cores;
+}
+
 int Machine::node_of_core(std::uint32_t core) const {
   for (const int node : nodes()) {
-    const auto list = read(fmt::format("/sys/devices/system/node/node{}/cpulist", node));
-    if (parse_core_list(list).contains(core)) return node;
+    if (cores_of_node(node).contains(core)) return node;
   }
   return -1;
 }

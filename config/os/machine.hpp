@@ -62,6 +62,11 @@ class Machine {
   // Returns the cores on which a thread runs if it is not pinned: without isolated cores, and
   // without those that taskset or CPUAffinity= excludes.
   CoreSet default_cores() const;
+  CoreSet threads_of_core(std::uint32_t core) const;  // the core and its sibling hyperthreads
+  CoreSet cores_of_node(int node) const;
+  // Returns the cores of the socket that contains the node. Sub-NUMA clustering divides a socket
+  // into several nodes.
+  CoreSet cores_of_socket(int node) const;
   int node_of_core(std::uint32_t core) const;
   std::vector<int> nodes() const;  // always includes node 0
 

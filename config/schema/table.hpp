@@ -10,6 +10,7 @@
 #include "config/schema/table_routes.hpp"
 #include "config/schema/table_rules.hpp"
 #include "config/schema/table_tenants.hpp"
+#include "sluice/route/limits.hpp"
 
 namespace sluice::config {
 
@@ -64,7 +65,7 @@ inline constexpr std::tuple kDataplaneKeys{
         {.help = "Cores that forward messages; each runs one worker thread.",
          .max = kMaxCore,
          .unit = "core",
-         .max_items = 128,
+         .max_items = kMaxWorkers,
          .required = true}},
     Key{"manager-core",
         &Dataplane::manager_core,
@@ -96,15 +97,21 @@ inline constexpr std::tuple kDataplaneKeys{
                  "it uses them if enough are available."}},
     Key{"memory-mb",
         &Dataplane::memory_mb,
-        {.help = "Memory for packets and tables on each NUMA node in use.",
+        {.help = "Memory for packets and tables on each NUMA node in use. auto: as much as the "
+                 "buffers and tables need, and at least 512 MiB.",
          .min = 64,
          .max = kMaxIndex,
-         .unit = "MiB"}},
+         .unit = "MiB",
+         .word = "auto",
+         .fallback = "auto"}},
     Key{"mbufs",
         &Dataplane::mbufs,
-        {.help = "Number of packet buffers on each NUMA node that is used.",
+        {.help = "Number of packet buffers on each NUMA node in use. auto: enough for all queues "
+                 "and held messages, plus spare buffers for ports that are added later.",
          .min = 1024,
-         .max = 16'777'216}},
+         .max = kMaxMbufs,
+         .word = "auto",
+         .fallback = "auto"}},
     Key{"routes",
         &Dataplane::routes,
         {.help = "Maximum number of agents in the route table.",
@@ -273,7 +280,7 @@ inline constexpr std::tuple kHoldKeys{
          .change = Change::kLive,
          .max = kMaxIndex,
          .unit = "messages",
-         .fallback = "a quarter of dataplane.mbufs, at most 65536"}},
+         .fallback = "8192 if dataplane.mbufs is auto; otherwise a quarter of it, at most 65536"}},
     Key{"time-ms",
         &Hold::time_ms,
         {.help = "How long a message is held, unless its own lifetime is shorter.",

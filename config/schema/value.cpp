@@ -99,6 +99,7 @@ void refuse(const Place& place, const Node& node, const std::string& wanted) {
 std::string number_allowed(const Rule& rule) {
   std::string text = fmt::format("a whole number from {} to {}", rule.min, rule.max);
   if (!rule.unit.empty()) text += fmt::format(" ({})", rule.unit);
+  if (!rule.word.empty()) text += fmt::format(", or {}", rule.word);
   return text;
 }
 
@@ -114,6 +115,7 @@ template <class T>
 void read_number(const Place& place, const Node& node, const Rule& rule, T& out) {
   const auto* text = scalar(place, node, number_allowed(rule));
   if (text == nullptr) return;
+  if (!rule.word.empty() && equal_ignoring_case(*text, rule.word)) return;  // keeps the default
   const auto value = number_in(rule, *text);
   if (!value) return refuse(place, node, number_allowed(rule));
   out = static_cast<T>(*value);
@@ -228,7 +230,7 @@ std::string allowed(const Rule& rule, std::uint32_t) {
   return number_allowed(rule);
 }
 std::string allowed(const Rule& rule, const std::optional<std::uint32_t>&) {
-  return fmt::format("{}, or {}", number_allowed(rule), rule.word);
+  return number_allowed(rule);
 }
 std::string allowed(const Rule& rule, double) {
   return fmt::format("a number from {} to {}, such as 0.25", rule.min, rule.max);

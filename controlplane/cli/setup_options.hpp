@@ -43,6 +43,9 @@ inline constexpr Option kSetupOptions[] = {
      "and data are kept"},
     {"drop-ins", "", Form::kFlag, Kind::kText,
      "only give the dataplane's systemd unit the privileges that this configuration needs"},
+    {"huge-pages", "", Form::kFlag, Kind::kText,
+     "only reserve more huge pages if the configuration now needs them; sluice-dataplane.service "
+     "runs this before each start"},
     {"at-boot", "", Form::kFlag, Kind::kText,
      "only bind the same NICs and reserve the huge pages again; sluice-machine.service runs this "
      "at boot"}};

@@ -71,9 +71,10 @@ void add_cores(std::vector<std::string>& out, const config::Config& config,
 void add_memory(std::vector<std::string>& out, const MemoryPlan& memory, bool shares_memory) {
   const auto mib = memory.reserve_bytes / kMebibyte;
   if (!memory.huge_pages) {
+    const auto padded = mib + (memory.padding_bytes + kMebibyte - 1) / kMebibyte;
     // --in-memory would be simpler, but DPDK 22.11 refuses to combine it with --no-huge.
     out.insert(out.end(),
-               {"--no-huge", fmt::format("-m{}", mib * memory.nodes.size()), "--no-shconf"});
+               {"--no-huge", fmt::format("-m{}", padded * memory.nodes.size()), "--no-shconf"});
     return;
   }
   if (!shares_memory) {

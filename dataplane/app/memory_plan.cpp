@@ -6,46 +6,16 @@
 #include <string_view>
 
 #include "config/load/member_nodes.hpp"
-#include "dataplane/app/sizes.hpp"
-#include "dataplane/io/buffer_room.hpp"
 #include "dataplane/io/device.hpp"
 
 namespace sluice::dataplane {
 namespace {
-
-constexpr std::uint32_t kHeadroom = 128;  // RTE_PKTMBUF_HEADROOM
-// The overhead of a buffer: struct rte_mbuf, the mempool's object header, and padding that spreads
-// objects over memory channels.
-constexpr std::uint64_t kBytesBesidesRoom = 128 + 64 + 64;
-// Measured with DPDK 22.11: 45 to 52 bytes per rte_hash entry in use. Two tables exist while the
-// table is rebuilt under another key.
-constexpr std::uint64_t kBytesPerRoute = 72;
-constexpr std::uint64_t kBytesPerAdjacency = 64 + 16;
-constexpr std::uint64_t kBytesPerGroup = 16;
-constexpr std::uint64_t kBytesOfDpdk = 32 * kMebibyte;
 
 bool shares_memory(const config::Config& config) {
   return std::ranges::any_of(config.ports, [](const auto& port) {
     const auto device = parse_device(port.device);
     return device && device->shares_memory();
   });
-}
-
-std::uint64_t ring_bytes(const config::Config& config) {
-  const std::uint64_t workers = config.dataplane.workers.size();
-  const std::uint64_t per_worker =
-      (kToHostRing + kToHoldRing + kToControlRing + kReleaseRing + kTransmitRing) * sizeof(void*) +
-      kTraceRing * 576ULL + beats_ring(config) * 64ULL;
-  return workers * per_worker + workers * workers * 2 * kWorkerRing * sizeof(void*);
-}
-
-// The bonding driver gives each member a pool with a small buffer for each transmit descriptor.
-std::uint64_t bond_bytes(const config::Config& config) {
-  constexpr std::uint64_t kBytesPerDescriptor = 256 + kBytesBesidesRoom;
-  std::uint64_t descriptors = 0;
-  for (const auto& port : config.ports)
-    descriptors += port.members.size() * port.descriptors * config.dataplane.workers.size();
-  return descriptors * kBytesPerDescriptor;
 }
 
 HugePageNode huge_pages_of(const Machine& machine, int node) {
@@ -77,38 +47,6 @@ void demand_pages(const HugePageNode& pages, std::uint64_t bytes, std::string_vi
 
 }  // namespace
 
-std::uint32_t mbuf_data_room(const config::Config& config) {
-  std::uint32_t mtu = 0;
-  for (const auto& port : config.ports)
-    mtu = std::max(mtu, port.mtu);
-  return buffer_room(mtu) + kHeadroom;
-}
-
-MemoryNeed memory_need(const config::Config& config) {
-  const auto& dataplane = config.dataplane;
-  MemoryNeed need;
-  need.mbuf_bytes = dataplane.mbufs * (mbuf_data_room(config) + kBytesBesidesRoom);
-  need.table_bytes = dataplane.routes * kBytesPerRoute +
-                     dataplane.adjacencies * kBytesPerAdjacency + dataplane.groups * kBytesPerGroup;
-  need.other_bytes = ring_bytes(config) + bond_bytes(config) + kBytesOfDpdk;
-  return need;
-}
-
-std::uint64_t mbufs_in_use(const config::Config& config) {
-  const std::uint64_t workers = config.dataplane.workers.size();
-  std::uint64_t descriptors = 0;
-  for (const auto& port : config.ports) {
-    std::uint64_t per_queue = port.descriptors;
-    if (const auto device = parse_device(port.device); device && !device->is_pci()) {
-      const auto limit = device->driver->max_descriptors;
-      if (limit != 0) per_queue = std::min<std::uint64_t>(per_queue, limit);
-    }
-    descriptors += per_queue * (port.queue_count() + workers) * devices_of(port).size();
-  }
-  return descriptors + (workers + 1) * kMempoolCache * 3 / 2 + workers * kToHostRing +
-         config.hold.total;
-}
-
 std::vector<int> nodes_of_workers(const config::Config& config, const Machine& machine) {
   std::vector<int> nodes;
   for (const auto core : config.dataplane.workers)
@@ -122,7 +60,9 @@ std::vector<int> nodes_of_workers(const config::Config& config, const Machine& m
 MemoryPlan plan_memory(const config::Config& config, const Machine& machine) {
   MemoryPlan plan;
   plan.nodes = nodes_of_workers(config, machine);
-  plan.need_bytes = memory_need(config).bytes();
+  const auto need = memory_need(config);
+  plan.need_bytes = need.bytes();
+  plan.padding_bytes = need.padding_bytes;
   plan.reserve_bytes = config.dataplane.memory_mb * kMebibyte;
   plan.available_bytes = machine.available_memory_bytes();
   for (const int node : plan.nodes) {

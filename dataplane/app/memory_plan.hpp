@@ -1,5 +1,5 @@
-// Computes how much memory a configuration needs, before DPDK allocates any, and whether to use
-// huge pages. No DPDK; pure functions of the configuration and the machine.
+// Decides where the dataplane gets its memory, before DPDK allocates any: on which NUMA nodes, and
+// whether from huge pages. No DPDK; pure functions of the configuration and the machine.
 #pragma once
 
 #include <cstdint>
@@ -7,32 +7,13 @@
 #include <vector>
 
 #include "config/config.hpp"
+#include "config/load/memory_need.hpp"
 #include "dataplane/app/machine.hpp"
 #include "sluice/base/result.hpp"
 
 namespace sluice::dataplane {
 
 inline constexpr std::uint64_t kMebibyte = 1024 * 1024;
-
-struct MemoryNeed {
-  std::uint64_t mbuf_bytes = 0;  // per node
-  std::uint64_t table_bytes = 0;
-  std::uint64_t other_bytes = 0;  // rings, queues, DPDK itself
-
-  std::uint64_t bytes() const noexcept { return mbuf_bytes + table_bytes + other_bytes; }
-};
-
-// Returns the size of the data part of a buffer. It holds a frame of the largest MTU, so that a
-// message is never split over several buffers.
-std::uint32_t mbuf_data_room(const config::Config& config);
-
-// Returns the memory needed on the first node, which has buffers and tables. Other nodes have only
-// buffers.
-MemoryNeed memory_need(const config::Config& config);
-
-// Returns the number of buffers of one node that can be in use at the same time: in descriptors,
-// rings, caches and the hold queue.
-std::uint64_t mbufs_in_use(const config::Config& config);
 
 struct HugePageNode {
   int node = 0;
@@ -46,6 +27,7 @@ struct MemoryPlan {
   std::vector<int> nodes;             // NUMA nodes in use, ascending
   std::uint64_t need_bytes = 0;       // per node
   std::uint64_t reserve_bytes = 0;    // per node: dataplane.memory-mb
+  std::uint64_t padding_bytes = 0;    // per node; added to both without huge pages
   std::vector<HugePageNode> huge;     // free pages of each node in use
   std::uint64_t available_bytes = 0;  // ordinary memory
   std::string huge_shortage;          // why huge pages cannot be used; empty if they can be

@@ -21,8 +21,8 @@ Status check_buffers(const config::Config& wanted) {
   const auto needed = mbufs_in_use(wanted);
   if (needed <= wanted.dataplane.mbufs) return {};
   return fail(ErrorCode::kExhausted,
-              fmt::format("the ports can use {} buffers, but dataplane.mbufs is {}; raise it, or "
-                          "lower ports[].descriptors or hold.total",
+              fmt::format("the ports can use {} buffers, but dataplane.mbufs is {}; set it and "
+                          "dataplane.memory-mb to auto, or lower ports[].descriptors",
                           needed, wanted.dataplane.mbufs),
               ErrorSource::kConfig);
 }

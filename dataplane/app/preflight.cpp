@@ -8,7 +8,10 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <filesystem>
+
+#include "dataplane/app/manager_cores.hpp"
 
 namespace sluice::dataplane {
 namespace detail {
@@ -57,9 +60,20 @@ bool check_core(const PreflightContext& context, std::uint32_t core, std::string
 }
 
 void check_workers(const PreflightContext& context) {
+  const auto& workers = context.config.dataplane.workers;
+  CoreSet missing(workers.begin(), workers.end());
+  for (const auto core : context.machine.present_cores())
+    missing.erase(core);
+  if (missing.size() > 1) {
+    context.fail("cores",
+                 fmt::format("{} workers need one core each, but this machine has no cores {}",
+                             workers.size(), to_string(missing)),
+                 "choose dataplane.workers from " + to_string(context.machine.online_cores()));
+    return;
+  }
   CoreSet seen;
   bool ok = true;
-  for (const auto core : context.config.dataplane.workers) {
+  for (const auto core : workers) {
     ok = check_core(context, core, "dataplane.workers") && ok;
     if (!seen.insert(core).second) {
       context.fail("cores", fmt::format("two workers on core {}", core),
@@ -97,19 +111,38 @@ void check_manager(const PreflightContext& context) {
   }
 }
 
+// Automatic sizes have no upper limit. Unlike a shortage of free memory, this failure also rejects
+// a commit (config/change/next_start.cpp).
+bool check_installed_memory(const PreflightContext& context, const MemoryPlan& plan) {
+  constexpr std::string_view kTotal = "MemTotal:";
+  const auto text = context.machine.read("/proc/meminfo");
+  if (!context.config.dataplane.automatic.memory_mb || !text.starts_with(kTotal)) return true;
+  const auto installed_mb = std::strtoull(text.c_str() + kTotal.size(), nullptr, 10) / 1024;
+  const bool is_padded = context.config.dataplane.huge_pages == config::HugePages::kOff;
+  const auto needed_mb =
+      (plan.need_bytes + (is_padded ? plan.padding_bytes : 0)) * plan.nodes.size() / kMebibyte;
+  if (needed_mb <= installed_mb) return true;
+  context.fail(
+      "memory",
+      fmt::format(
+          "dataplane.memory-mb is auto and needs {} MiB in total, but this machine has only {} MiB",
+          needed_mb, installed_mb),
+      "use fewer workers, or lower ports[].descriptors or ports[].mtu");
+  return false;
+}
+
 void check_memory(const PreflightContext& context) {
   const auto& dataplane = context.config.dataplane;
   const auto plan = plan_memory(context.config, context.machine);
   const auto mib = [](std::uint64_t bytes) { return (bytes + kMebibyte - 1) / kMebibyte; };
+  if (!check_installed_memory(context, plan)) return;
   if (plan.need_bytes > plan.reserve_bytes) {
     context.fail("memory",
                  fmt::format("{} MiB needed for {} buffers, {} routes and {} adjacencies, but "
                              "dataplane.memory-mb is {}",
                              mib(plan.need_bytes), dataplane.mbufs, dataplane.routes,
                              dataplane.adjacencies, dataplane.memory_mb),
-                 fmt::format("set dataplane.memory-mb to {} or more, or lower dataplane.mbufs or "
-                             "dataplane.routes",
-                             mib(plan.need_bytes)));
+                 size_advice(context.config));
     return;
   }
   if (plan.huge_pages && !plan.huge_shortage.empty()) {  // huge pages are required
@@ -131,7 +164,7 @@ void check_memory(const PreflightContext& context) {
                  off ? "set dataplane.huge-pages to on" : plan.huge_remedy);
     return;
   }
-  const auto total = plan.need_bytes * plan.nodes.size();
+  const auto total = (plan.need_bytes + plan.padding_bytes) * plan.nodes.size();
   if (total > plan.available_bytes) {
     context.fail(
         "memory",
@@ -161,9 +194,7 @@ void check_buffers(const PreflightContext& context) {
         "buffers",
         fmt::format("queues, rings and held messages can use {} buffers, but there are only {}",
                     needed, mbufs),
-        fmt::format("set dataplane.mbufs to {} or more, or lower ports[].descriptors or "
-                    "hold.total",
-                    needed));
+        size_advice(context.config));
     return;
   }
   context.pass("buffers", fmt::format("{} of {} can be in use at once", needed, mbufs));
@@ -261,15 +292,6 @@ bool other_dataplane_runs(const config::Config& config, const Machine& machine) 
   const bool taken = fd >= 0 && ::flock(fd, LOCK_SH | LOCK_NB) != 0;
   if (fd >= 0) ::close(fd);
   return taken;
-}
-
-CoreSet manager_cores(const config::Config& config, const Machine& machine) {
-  if (config.dataplane.manager_core) return {*config.dataplane.manager_core};
-  const auto cores = machine.default_cores();
-  CoreSet free = cores;
-  for (const auto core : config.dataplane.workers)
-    free.erase(core);
-  return free.empty() ? cores : free;
 }
 
 PreflightReport preflight(const config::Config& config, const Machine& machine) {

@@ -42,11 +42,6 @@ config::Config without_absent_members(config::Config config, const Machine& mach
 // Returns one line: "FAIL  cores: this machine has no core 9; remedy: ..."
 std::string to_string(const Finding& finding);
 
-// Returns the cores of the manager thread: the configured core; without one, the process's default
-// cores except those of workers, or all default cores if each has a worker. Isolated cores are used
-// only if configured.
-CoreSet manager_cores(const config::Config& config, const Machine& machine);
-
 // Returns whether a dataplane is running in the run directory. Only tests the lock that a running
 // dataplane's link server holds.
 bool other_dataplane_runs(const config::Config& config, const Machine& machine);

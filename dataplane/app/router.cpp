@@ -19,11 +19,12 @@
 #include <thread>
 #include <utility>
 
+#include "config/ring_sizes.hpp"
 #include "dataplane/app/eal_args.hpp"
 #include "dataplane/app/kernel_waits.hpp"
 #include "dataplane/app/leftovers.hpp"
+#include "dataplane/app/manager_cores.hpp"
 #include "dataplane/app/preflight.hpp"
-#include "dataplane/app/sizes.hpp"
 #include "dataplane/app/socket_files.hpp"
 #include "dataplane/io/device.hpp"
 #include "dataplane/io/placement.hpp"
@@ -223,7 +224,8 @@ Status Router::make_run_dir() {
 
 Status Router::start_dpdk() {
   const config::Config present = without_absent_members(config_, machine_);
-  auto arguments = eal_arguments(present, memory_, manager_cores(config_, machine_));
+  const CoreSet manager = manager_cores(config_, machine_);
+  auto arguments = eal_arguments(present, memory_, start_cores(config_, machine_, memory_));
   if (!arguments) return std::unexpected(arguments.error());
   for (const auto& port : config_.ports) {
     for (const auto& text : devices_of(port)) {
@@ -238,7 +240,8 @@ Status Router::start_dpdk() {
   auto eal = Eal::start(std::move(*arguments), std::move(drivers), config_.log.level);
   if (!eal) return std::unexpected(eal.error());
   eal_ = std::move(*eal);
-  log_.use_cores_of_this_thread();  // DPDK has moved it off the workers' cores
+  if (auto ok = move_thread_to(manager); !ok) return ok;
+  log_.use_cores_of_this_thread();
   for (const auto& port : config_.ports)
     for (const auto& text : devices_of(port))
       if (const auto device = parse_device(text)) ignore_outgoing(*device);
@@ -268,7 +271,7 @@ Status Router::make_status() {
 Status Router::make_mempools() {
   auto pools = Mempools::create({.nodes = memory_.nodes,
                                  .mbufs = config_.dataplane.mbufs,
-                                 .cache = kMempoolCache,
+                                 .cache = config::kMempoolCache,
                                  .data_room = static_cast<std::uint16_t>(mbuf_data_room(config_)),
                                  .huge_pages = memory_.huge_pages});
   if (!pools) return std::unexpected(pools.error());

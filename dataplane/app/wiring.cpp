@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <rte_cycles.h>
 #include <rte_errno.h>
+#include <rte_malloc.h>
 #include <rte_mbuf.h>
 #include <spdlog/spdlog.h>
 #include <sys/eventfd.h>
@@ -12,7 +13,7 @@
 #include <array>
 #include <cstring>
 
-#include "dataplane/app/sizes.hpp"
+#include "config/ring_sizes.hpp"
 #include "dataplane/worker/element_ring.hpp"
 #include "sluice/link/messages.hpp"
 
@@ -53,7 +54,7 @@ Wiring::~Wiring() {
       ::rte_pktmbuf_free_bulk(reinterpret_cast<rte_mbuf**>(frames.data()), n);
       left += n;
     }
-    ::rte_ring_free(ring);
+    ::rte_free(ring);
   }
   for (auto* ring : element_rings_)
     ::rte_ring_free(ring);
@@ -117,10 +118,15 @@ Status Wiring::make_context(const Parts& parts, std::uint16_t index) {
 }
 
 Result<rte_ring*> Wiring::make_ring(const std::string& name, std::uint32_t count, int socket) {
-  auto* ring = ::rte_ring_create(name.c_str(), count, socket, RING_F_SP_ENQ | RING_F_SC_DEQ);
-  if (ring == nullptr) {
-    return fail(ErrorCode::kExhausted, fmt::format("ring {}: {}; raise dataplane.memory-mb", name,
-                                                   ::rte_strerror(rte_errno)));
+  // rte_ring_create() takes one of DPDK's 2560 memory zones, but 64 workers can need 8064 rings.
+  const auto bytes = static_cast<std::size_t>(::rte_ring_get_memsize(count));
+  auto* ring =
+      static_cast<rte_ring*>(::rte_zmalloc_socket("ring", bytes, alignof(rte_ring), socket));
+  if (ring == nullptr ||
+      ::rte_ring_init(ring, name.c_str(), count, RING_F_SP_ENQ | RING_F_SC_DEQ) != 0) {
+    ::rte_free(ring);
+    return fail(ErrorCode::kExhausted,
+                fmt::format("cannot create ring {}; raise dataplane.memory-mb", name));
   }
   mbuf_rings_.push_back(ring);
   return ring;
@@ -147,26 +153,26 @@ Status Wiring::make_rings(const Parts& parts, std::uint16_t index) {
     std::uint32_t count;
   };
   auto& rings = context.rings;
-  const std::array wanted = {Wanted{&rings.to_host, "host", kToHostRing},
-                             Wanted{&rings.to_hold, "hold", kToHoldRing},
-                             Wanted{&rings.to_control, "control", kToControlRing},
-                             Wanted{&rings.release, "release", kReleaseRing},
-                             Wanted{&rings.transmit, "transmit", kTransmitRing}};
+  const std::array wanted = {Wanted{&rings.to_host, "host", config::kToHostRing},
+                             Wanted{&rings.to_hold, "hold", config::kToHoldRing},
+                             Wanted{&rings.to_control, "control", config::kToControlRing},
+                             Wanted{&rings.release, "release", config::kReleaseRing},
+                             Wanted{&rings.transmit, "transmit", config::kTransmitRing}};
   for (const auto& want : wanted) {
     auto ring = make_ring(fmt::format("{}-{}", want.name, index), want.count, socket);
     if (!ring) return std::unexpected(ring.error());
     *want.ring = *ring;
   }
   auto trace = make_element_ring(fmt::format("trace-{}", index), sizeof(link::TimedTrace),
-                                 kTraceRing, socket);
+                                 config::kTraceRing, socket);
   if (!trace) return std::unexpected(trace.error());
   rings.trace = *trace;
-  auto denied =
-      make_element_ring(fmt::format("denied-{}", index), sizeof(DeniedSource), kDeniedRing, socket);
+  auto denied = make_element_ring(fmt::format("denied-{}", index), sizeof(DeniedSource),
+                                  config::kDeniedRing, socket);
   if (!denied) return std::unexpected(denied.error());
   rings.denied = *denied;
-  auto loads =
-      make_element_ring(fmt::format("loads-{}", index), sizeof(LoadReport), kLoadsRing, socket);
+  auto loads = make_element_ring(fmt::format("loads-{}", index), sizeof(LoadReport),
+                                 config::kLoadsRing, socket);
   if (!loads) return std::unexpected(loads.error());
   rings.loads = *loads;
   auto beats = make_element_ring(fmt::format("beats-{}", index), sizeof(link::Beat),
@@ -185,7 +191,8 @@ Result<rte_ring*> Wiring::ring_between(RingsBetween& kind, std::uint16_t from, s
   auto& ring = kind.rings[from * workers_.size() + to];
   if (ring == nullptr) {
     const int socket = huge_pages_ ? workers_[to]->socket : SOCKET_ID_ANY;
-    auto fresh = make_ring(fmt::format("{}-{}-{}", kind.name, from, to), kWorkerRing, socket);
+    auto fresh =
+        make_ring(fmt::format("{}-{}-{}", kind.name, from, to), config::kWorkerRing, socket);
     if (!fresh) return fresh;
     ring = *fresh;
   }

@@ -13,8 +13,8 @@ dataplane:
   # manager-core: 1
   idle: poll                      # poll: lowest delay; adaptive: shares the machine
   huge-pages: on                  # `sluice setup` reserves them
-  memory-mb: 2048                 # on each NUMA node
-  mbufs: 131072                   # on each NUMA node
+  memory-mb: auto                 # on each NUMA node
+  mbufs: auto                     # on each NUMA node
   routes: 1048576
   # eal-args: [--log-level=pmd:info]
 

@@ -7,9 +7,11 @@
 
 #include "config/change/edit.hpp"
 #include "config/change/rewrite.hpp"
+#include "config/load/memory_need.hpp"
 #include "config/os/device.hpp"
 #include "config/os/read_file.hpp"
 #include "controlplane/cli/setup/sizing.hpp"
+#include "controlplane/cli/setup/workers.hpp"
 
 namespace sluice::cli::setup {
 namespace {
@@ -66,27 +68,28 @@ class Composer {
     if (std::ranges::none_of(ports_,
                              [](const auto& port) { return is_local_device(port.devices[0]); }))
       ports_.push_back({"local", {"local"}, {"169.254.1.1/24"}, {}});
-    std::map<int, std::uint32_t> mbit;
     for (auto& port : ports_) {
       for (auto& device : port.devices) {
         const Card* card = find_card(cards_, device);
         if (card == nullptr || !card->pci) continue;
-        mbit[card->node()] += wishes.kernel_driver ? 0 : card->speed_mbit;
         has_cards_ = has_cards_ || !wishes.kernel_driver;
         // A name alone would make the next `sluice setup` take the card.
         if (wishes.kernel_driver)
           device = fmt::format("net_af_packet{},iface={}", card - cards_.data(), card->name);
       }
     }
-    workers_ = wishes.workers.empty() ? choose_workers(system, mbit) : wishes.workers;
   }
+
+  const Words& notes() const { return workers_.notes; }  // about the last composed text
 
   // Sets cores, ports and what follows from them in `text`, which has the configuration `old`.
   // Without one, makes a whole text.
-  Result<std::string> compose(std::string text, const config::Config* old) const {
+  Result<std::string> compose(std::string text, const config::Config* old) {
+    workers_ = plan_workers(system_, cards_, wishes_, old);
     if (old == nullptr) {
-      text = std::string(kHeading) +
-             config::lines_of({map("dataplane", {list("workers", workers_)}), ports(nullptr)});
+      text =
+          std::string(kHeading) +
+          config::lines_of({map("dataplane", {list("workers", workers_.cores)}), ports(nullptr)});
     }
     Status ok;
     const auto set = [&](const config::Steps& where, const Values& keys) {
@@ -103,27 +106,18 @@ class Composer {
     if (!ok) return std::unexpected(ok.error());
     auto config = checked(text, wishes_.file);
     if (!config) return std::unexpected(config.error());
-    size_memory(system_, *config);
-    set({"dataplane"}, {scalar("memory-mb", config->dataplane.memory_mb),
-                        scalar("mbufs", config->dataplane.mbufs)});
+    if (!config::size_advice(*config).empty()) {
+      set({"dataplane"}, {scalar("memory-mb", "auto"), scalar("mbufs", "auto")});
+    } else if (config->dataplane.automatic.memory_mb && has_little_memory(system_)) {
+      constexpr std::uint64_t kSmallRouterMb = 256;  // half of the smallest automatic size
+      if (config::memory_need(*config).bytes() <= kSmallRouterMb << 20)
+        set({"dataplane"}, {scalar("memory-mb", kSmallRouterMb)});
+    }
     if (!ok) return std::unexpected(ok.error());
     return text;
   }
 
  private:
-  // The workers on the node of the port's cards; empty if all workers or none are there.
-  config::CoreSet workers_near(const PortWish& port) const {
-    config::CoreSet near;
-    for (const auto& device : port.devices) {
-      const Card* card = find_card(cards_, device);
-      if (card == nullptr || card->node() < 0) continue;
-      for (const auto core : workers_) {
-        if (system_.machine().node_of_core(core) == card->node()) near.insert(core);
-      }
-    }
-    return near == workers_ ? config::CoreSet() : near;
-  }
-
   // The ports of gateways stay, because no option describes them.
   Value ports(const config::Config* old) const {
     Value all{.kind = Value::Kind::kList, .key = "ports"};
@@ -134,8 +128,8 @@ class Composer {
                   list("addresses", port.addresses)};
       for (const auto& [key, value] : port.keys)
         keys.push_back(scalar(key, value));
-      if (const auto near = workers_near(port); !near.empty())
-        keys.push_back(list("workers", near));
+      if (const auto own = workers_.of_port.find(port.name); own != workers_.of_port.end())
+        keys.push_back(list("workers", own->second));
       all.children.push_back(map({}, std::move(keys)));
     }
     for (std::size_t i = 0; old != nullptr && i < old->ports.size(); ++i) {
@@ -147,10 +141,8 @@ class Composer {
   }
 
   Values dataplane(bool is_new) const {
-    const bool alone =
-        are_isolated(system_, workers_) || (wishes_.boot_loader && can_isolate(system_, workers_));
-    Values keys{list("workers", workers_),
-                scalar("idle", has_cards_ && alone ? "poll" : "adaptive"),
+    Values keys{list("workers", workers_.cores),
+                scalar("idle", workers_.polls ? "poll" : "adaptive"),
                 scalar("huge-pages", has_cards_ ? "auto" : "off")};
     if (is_new && has_cards_) keys.push_back(scalar("routes", choose_routes(system_)));
     return keys;
@@ -169,7 +161,7 @@ class Composer {
   const Cards& cards_;
   const Wishes& wishes_;
   std::vector<PortWish> ports_;
-  config::CoreSet workers_;
+  WorkerPlan workers_;
   bool has_cards_ = false;  // that DPDK drives itself
 };
 
@@ -189,9 +181,8 @@ bool fulfils(const config::Config& old, const config::Config& wanted, const Wish
          (wishes.default_next_hops.empty() || old.router.gateways == wanted.router.gateways);
 }
 
-Result<std::string> text_for(const System& system, const Cards& cards, const Wishes& wishes,
+Result<std::string> text_for(Composer& composer, const Wishes& wishes,
                              const std::optional<std::string>& before) {
-  const Composer composer(system, cards, wishes);
   auto fresh = composer.compose({}, nullptr);
   if (!fresh || !before) return fresh;
   const auto old = config::parse(*before, wishes.file);
@@ -236,9 +227,11 @@ Result<Configuration> configure(const System& system, const Cards& cards, const 
     result.before = result.text = std::move(*text);
   }
   if (wishes.names_ports()) {
-    auto text = text_for(system, cards, wishes, result.before);
+    Composer composer(system, cards, wishes);
+    auto text = text_for(composer, wishes, result.before);
     if (!text) return std::unexpected(text.error());
     result.text = std::move(*text);
+    if (result.is_changed()) result.notes = composer.notes();
   }
   auto config = result.is_changed() ? checked(result.text, wishes.file)
                                     : config::parse(result.text, wishes.file);

@@ -14,6 +14,7 @@ struct Configuration {
   std::string text;
   std::optional<std::string> before;  // the text of the file; nullopt: there is none
   config::Config config;
+  Words notes;  // about choices that the user should check
 
   bool is_changed() const { return before != text; }
   bool is_from_setup() const;

@@ -141,6 +141,33 @@ Status give_pages_back(System& system, const config::TakenPages& pages) {
   return system.set(file, std::to_string(pages.before + now - std::min(now, pages.total)));
 }
 
+Status grow_pages(System& system, const config::Taken& taken, const std::string& file) {
+  if (taken.pages.empty() || taken.config_file != file) return {};
+  const auto config = config::load(system.machine().path(file), config::Files::kSkip);
+  if (!config) return std::unexpected(config.error());
+  if (config->dataplane.huge_pages == config::HugePages::kOff) return {};
+  config::Taken next = taken;
+  for (const auto& pages : choose_pages(system, *config, taken, false)) {
+    const auto suffices = [&](const config::HugePageSize& size) {
+      return size.bytes * size.free_pages >= pages.wanted * (2ULL << 20);
+    };
+    if (std::ranges::any_of(system.machine().huge_pages(static_cast<int>(pages.node)), suffices))
+      continue;
+    const auto known = std::ranges::find(next.pages, pages.node, &config::TakenPages::node);
+    if (known == next.pages.end()) {
+      next.pages.push_back(pages);
+    } else if (pages.wanted > known->wanted) {
+      *known = pages;
+    }
+  }
+  if (next == taken) return {};
+  // The record comes first, so that --undo also frees the pages of an interrupted run.
+  Status ok = system.write_file(std::string(config::kTakenFile), to_text(next), 0644);
+  for (const auto& pages : next.pages)
+    if (ok) ok = take_pages(system, pages);
+  return ok;
+}
+
 Status take_all(System& system, const config::Taken& taken) {
   Words failures;
   const auto note = [&](const Status& status) {

@@ -25,6 +25,9 @@ Status allow_advertised_route(System& system, const std::string& link);
 // warns, and the next boot finds them.
 Status take_pages(System& system, const config::TakenPages& pages);
 Status give_pages_back(System& system, const config::TakenPages& pages);
+// Reserves and records more pages if the configuration in `file` has outgrown those in the record.
+// Does nothing unless setup has reserved pages for that file, and never frees pages.
+Status grow_pages(System& system, const config::Taken& taken, const std::string& file);
 
 // Takes all of the record, as each boot does. Goes on after a failure, and reports all failures.
 Status take_all(System& system, const config::Taken& taken);

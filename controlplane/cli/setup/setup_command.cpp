@@ -27,9 +27,14 @@ constexpr const char* kOfConfiguration[] = {"default-route", "tenant", "workers"
                                             "replace"};
 constexpr const char* kOfCards[] = {"port", "local", "force", "no-iommu", "boot-loader", "gateway"};
 
+// systemd runs these modes, possibly while another setup waits for the router to start.
+bool is_for_unit(const Invocation& args) {
+  return args.has("at-boot") || args.has("huge-pages");
+}
+
 Status check_options(const Invocation& args) {
   Words given;
-  for (const char* name : {"list", "undo", "at-boot", "drop-ins"}) {
+  for (const char* name : {"list", "undo", "at-boot", "huge-pages", "drop-ins"}) {
     if (args.has(name)) given.emplace_back(name);
   }
   if (!given.empty()) {
@@ -38,7 +43,7 @@ Status check_options(const Invocation& args) {
     std::ranges::copy_if(kOfCards, std::back_inserter(given), is_given);
     if (args.has("undo")) std::erase(given, "force");
   }
-  if (args.has("at-boot") && args.has("dry-run")) given.emplace_back("dry-run");
+  if (is_for_unit(args) && args.has("dry-run")) given.emplace_back("dry-run");
   if (args.has("kernel-driver") && args.has("no-iommu")) given = {"kernel-driver", "no-iommu"};
   if (given.size() < 2) return {};
   return wrong_usage(fmt::format("--{} cannot be combined with --{}", given[0], given[1]));
@@ -238,13 +243,13 @@ Outcome run(Context& c, System& system) {
     return fail(ErrorCode::kPermissionDenied,
                 "only root can set up a router; use sudo, or preview with --list or --dry-run");
   }
-  // systemd runs --at-boot while another setup waits for the start of the router.
-  const auto turn = only_looks || c.args.has("at-boot") ? UniqueFd() : take_turn();
+  const auto turn = only_looks || is_for_unit(c.args) ? UniqueFd() : take_turn();
   if (!turn) return std::unexpected(turn.error());
   const auto taken = config::read_taken(system.machine());
   if (!taken) return std::unexpected(taken.error());
-  if (c.args.has("at-boot")) {
-    const auto ok = take_all(system, *taken);
+  if (is_for_unit(c.args)) {
+    const auto ok =
+        c.args.has("at-boot") ? take_all(system, *taken) : grow_pages(system, *taken, wishes->file);
     return ok ? Outcome(kDone) : std::unexpected(ok.error());
   }
   const Cards cards = list_cards(system, *taken);
@@ -268,6 +273,8 @@ Outcome run(Context& c, System& system) {
   if (only_looks || *has_asked) {
     for (const Change& change : plan->changes)
       print_change(c, change, true);
+    for (const auto& note : c.json || plan->changes.empty() ? Words() : plan->notes)
+      c.print(printable(note) + "\n");
   }
   if (!only_looks) return make_changes(c, system, *plan, wishes->file, *has_asked);
   if (c.json) print_json(c, *plan, false);
@@ -279,7 +286,7 @@ Outcome run(Context& c, System& system) {
 }  // namespace setup
 
 Outcome set_up(Context& c) {
-  const bool starts = !c.args.has("list") && !c.args.has("undo") && !c.args.has("at-boot") &&
+  const bool starts = !c.args.has("list") && !c.args.has("undo") && !setup::is_for_unit(c.args) &&
                       !c.args.has("dry-run") && !c.args.has("drop-ins");
   if (starts && ::access(config::path_of_program("sluice-dataplane").c_str(), X_OK) != 0) {
     return fail(

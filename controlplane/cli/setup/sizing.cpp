@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include <bit>
+#include <algorithm>
 #include <cstdlib>
 
 #include "config/load/member_nodes.hpp"
@@ -13,14 +13,14 @@ namespace {
 constexpr std::uint32_t kPageMb = 2;
 constexpr std::uint64_t kMb = 1024 * 1024;
 
-config::CoreSet cores_in(const System& system, const std::string& file) {
-  return config::parse_core_list(system.line("/sys/devices/system/" + file));
-}
-
-config::CoreSet threads_of(const System& system, std::uint32_t core) {
-  auto threads = cores_in(system, fmt::format("cpu/cpu{}/topology/thread_siblings_list", core));
-  threads.insert(core);
-  return threads;
+// Cores are set aside by isolcpus, by an isolated cpuset, or by tuned's cpu-partitioning, which
+// lists them only in nohz_full.
+config::CoreSet isolated_cores(const System& system) {
+  config::CoreSet cores;
+  for (const char* file : {"/sys/devices/system/cpu/isolated", "/sys/devices/system/cpu/nohz_full",
+                           "/sys/fs/cgroup/cpuset.cpus.isolated"})
+    cores.merge(config::parse_core_list(system.line(file)));
+  return cores;
 }
 
 std::uint32_t memory_mb_of(const System& system) {
@@ -31,18 +31,21 @@ std::uint32_t memory_mb_of(const System& system) {
                                     10);
 }
 
-// One thread of each core of the node, in the order in which workers should get them.
+// One thread of each core of the node's socket, in the order in which workers should get them.
 std::vector<std::uint32_t> candidates(const System& system, const config::CoreSet& allowed,
                                       int node) {
-  const auto isolated = cores_in(system, "cpu/isolated");
-  const auto near = cores_in(system, fmt::format("node/node{}/cpulist", node));
+  const auto& machine = system.machine();
+  const auto isolated = isolated_cores(system);
+  const auto nearest = machine.cores_of_node(node);
+  const auto near = machine.cores_of_socket(node);
   std::vector<std::uint32_t> order(allowed.begin(), allowed.end());
+  std::ranges::stable_partition(order, [&](auto core) { return nearest.contains(core); });
   std::ranges::stable_partition(order, [&](auto core) { return isolated.contains(core); });
-  auto used = threads_of(system, order.empty() ? 0 : *allowed.begin());
+  auto used = machine.threads_of_core(order.empty() ? 0 : *allowed.begin());
   std::vector<std::uint32_t> found;
   for (const auto core : order) {
     if (used.contains(core) || (node >= 0 && !near.contains(core))) continue;
-    used.merge(threads_of(system, core));
+    used.merge(machine.threads_of_core(core));
     found.push_back(core);
   }
   // Workers that poll need isolated cores, so it is better to have fewer than to mix both kinds.
@@ -59,12 +62,14 @@ config::CoreSet choose_workers(const System& system, const std::map<int, std::ui
   const auto allowed = system.machine().allowed_cores();
   config::CoreSet workers;
   const auto add = [&](int node, std::uint32_t speed) {
-    const auto cores = candidates(system, allowed, node);
+    auto cores = candidates(system, allowed, node);
     if (cores.empty()) return;
-    const bool isolated = are_isolated(system, {cores.front()});
-    const auto most = std::min(isolated ? cores.size() : (cores.size() + 1) / 2, kMostOfNode);
-    const auto count =
-        std::clamp<std::size_t>((speed + kMbitOfWorker - 1) / kMbitOfWorker, 1, most);
+    const auto budget =
+        are_isolated(system, {cores.front()}) ? cores.size() : (cores.size() + 1) / 2;
+    const auto taken = std::erase_if(cores, [&](auto core) { return workers.contains(core); });
+    if (taken >= budget) return;  // NICs on other nodes of this socket share their workers
+    const auto count = std::clamp<std::size_t>((speed + kMbitOfWorker - 1) / kMbitOfWorker, 1,
+                                               std::min(budget - taken, kMostOfNode));
     workers.insert(cores.begin(), cores.begin() + static_cast<std::ptrdiff_t>(count));
   };
   std::uint32_t all = 0;
@@ -78,8 +83,27 @@ config::CoreSet choose_workers(const System& system, const std::map<int, std::ui
   return workers;
 }
 
+std::uint32_t estimate_speed_mbit(const System& system, const std::string& pci_address) {
+  constexpr double kMbitPerGigatransfer = 800;  // after line coding and packet headers
+  constexpr std::uint32_t kMostLanes = 32;      // virtual devices report 0 or 255
+  const std::string devices = "/sys/bus/pci/devices/";
+  const auto lanes = number_in(system.line(devices + pci_address + "/current_link_width"));
+  const double rate =
+      std::strtod(system.line(devices + pci_address + "/current_link_speed").c_str(), nullptr);
+  // The ports of a NIC are functions of one PCI device, and share its link.
+  const auto slot = pci_address.substr(0, pci_address.rfind('.'));
+  const auto ports = std::ranges::count_if(system.machine().list(devices), [&](const auto& other) {
+    return other.starts_with(slot) && !system.machine().exists(devices + other + "/physfn");
+  });
+  if (lanes > kMostLanes || ports == 0) return 0;
+  for (const std::uint32_t mbit : {100'000U, 40'000U, 25'000U, 10'000U, 1'000U}) {
+    if (mbit <= rate * lanes * kMbitPerGigatransfer / static_cast<double>(ports)) return mbit;
+  }
+  return 0;
+}
+
 bool are_isolated(const System& system, const config::CoreSet& cores) {
-  return std::ranges::includes(cores_in(system, "cpu/isolated"), cores);
+  return std::ranges::includes(isolated_cores(system), cores);
 }
 
 bool can_isolate(const System& system, const config::CoreSet& cores) {
@@ -91,32 +115,9 @@ std::uint32_t choose_routes(const System& system) {
   return memory_mb_of(system) >= kLargeMb ? 1U << 20 : config::Dataplane().routes;
 }
 
-void size_memory(const System& system, config::Config& config) {
-  // Upper limits of the figures in dataplane/app/memory_plan.cpp; a test compares the results.
-  constexpr std::uint64_t kBuffersOfWorker = 2048;
-  constexpr std::uint64_t kBytesBesidesMtu = 1536;
-  constexpr std::uint64_t kBytesOfEntry = 96;
-  constexpr std::uint64_t kOtherMb = 96;
-  constexpr std::uint64_t kStepMb = 256;
+bool has_little_memory(const System& system) {
   constexpr std::uint32_t kSmallMb = 3500;
-  auto& dataplane = config.dataplane;
-  const std::uint64_t workers = dataplane.workers.size();
-  std::uint64_t in_use = workers * kBuffersOfWorker;
-  std::uint64_t mtu = 1500;
-  for (const auto& port : config.ports) {
-    const auto cards = std::max<std::size_t>(port.members.size(), 1);
-    in_use += cards * port.descriptors * (port.queue_count() + workers);
-    mtu = std::max<std::uint64_t>(mtu, port.mtu);
-  }
-  // Held messages may take another quarter.
-  dataplane.mbufs =
-      std::max(dataplane.mbufs, static_cast<std::uint32_t>(std::bit_ceil(2 * in_use)));
-  const std::uint64_t bytes = dataplane.mbufs * (mtu + kBytesBesidesMtu) +
-                              (dataplane.routes + dataplane.adjacencies) * kBytesOfEntry;
-  const auto needed = (bytes / kMb + kOtherMb + kStepMb - 1) / kStepMb * kStepMb;
-  const bool is_usual = dataplane.memory_mb == config::Dataplane().memory_mb;
-  const std::uint32_t least = is_usual && memory_mb_of(system) < kSmallMb ? 0 : dataplane.memory_mb;
-  dataplane.memory_mb = std::max(least, static_cast<std::uint32_t>(needed));
+  return memory_mb_of(system) < kSmallMb;
 }
 
 std::string pages_file(std::uint32_t node) {

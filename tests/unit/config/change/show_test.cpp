@@ -114,7 +114,7 @@ TEST(Show, ManualPageHasEveryKey) {
         "Value: a whole number from 4 to 64.\n.br\nDefault: 32.\nA change requires a restart.\n",
         "Value: trace | debug | info | warn | error.\n.br\nDefault: info.\nTakes effect on "
         "reload.\n",
-        "Default: a quarter of dataplane.mbufs, at most 65536.\n"}) {
+        "Default: 8192 if dataplane.mbufs is auto; otherwise a quarter of it, at most 65536.\n"}) {
     EXPECT_NE(page.find(expected), std::string::npos) << expected;
   }
 }

@@ -69,7 +69,7 @@ TEST(Bonds, MembersCountAgainstTheLimits) {
   EXPECT_EQ(good(bonds(4, 7)).ports.size(), 4U);
   expect_mistake(bonds(4, 8), "has 36 ports and members of bonds; at most 32");
   expect_mistake(bonds(1, 9), "has 9 items; at most 8");
-  expect_mistake(file_of(kCards + ", descriptors: 16384"), "2 receive queues with 16384");
+  EXPECT_GT(good(file_of(kCards + ", descriptors: 16384")).dataplane.mbufs, 2 * 2 * 16384U);
 }
 
 TEST(Bonds, AreReadBackAsTheyAreShownAndRequested) {

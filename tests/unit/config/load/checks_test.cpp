@@ -114,12 +114,6 @@ TEST(Together, TooManyPorts) {
   EXPECT_EQ(only_mistake(text), "f:3:3: ports: has 33 ports; at most 32 are supported");
 }
 
-TEST(Together, QueuesFitTheBuffers) {
-  EXPECT_EQ(only_mistake(with_port("rx-queues: 32")),
-            "f:4:5: ports[0].descriptors: 32 receive queues with 1024 descriptors each need more "
-            "than 32768 packet buffers, but dataplane.mbufs is 32768");
-}
-
 TEST(Together, AddressesAreUniqueHosts) {
   EXPECT_EQ(only_mistake(two_ports(", addresses: [10.0.0.1/24]",
                                    "name: b, device: d2, addresses: [10.0.0.1/16]")),
@@ -147,8 +141,8 @@ TEST(Together, AddressesOfAPortAreItsOwn) {
 }
 
 TEST(Together, HoldFitsTheBuffers) {
-  EXPECT_EQ(only_mistake(with_top("hold: {total: 16385}")),
-            "f:6:15: hold.total: 16385 exceeds half of dataplane.mbufs (32768); set at most 16384");
+  EXPECT_EQ(only_mistake(with_dataplane("mbufs: 32768") + "hold: {total: 16385}"),
+            "f:7:15: hold.total: 16385 exceeds half of dataplane.mbufs (32768); set at most 16384");
   EXPECT_EQ(only_mistake(with_top("hold: {total: 4}")),
             "f:6:7: hold.per-id: 8 exceeds hold.total, which is 4");
 }

@@ -122,6 +122,13 @@ TEST_F(Configure, NamesAndUnits) {
   EXPECT_EQ(read(), kFile) << "nothing is in effect yet";
 }
 
+TEST_F(Configure, ListsOfCoresAcceptRanges) {
+  good({"set", "dataplane.workers", "2-5,8"});
+  good({"add", "dataplane.workers", "10-11"});
+  good({"delete", "dataplane.workers", "3-4"});
+  EXPECT_NE(good({"diff"}).find("[2, 5, 8, 10, 11]"), std::string::npos);
+}
+
 TEST_F(Configure, OtherTenantsAreAllowedByCapability) {
   good({"add", "tenants.tools"});
   good({"add", "tenants.lab"});
@@ -150,6 +157,8 @@ TEST_F(Configure, WrongNamesAndValuesAreExplained) {
   says({"add", "ports.one", "device=x"}, "already exists");
   says({"add", "ports.lab"}, "device is missing");
   says({"add", "ports.lab", "device=x", "mut=1"}, "did you mean 'mtu'?");
+  says({"set", "dataplane.workers", "5-2"}, "'5-2' is not allowed");
+  says({"set", "dataplane.workers", "1-65"}, "at most 64");
   says({"add", "hold.total", "1"}, "use `sluice config set`");
   says({"delete", "ports.nix"}, "there is no port 'nix'; there are one");
   says({"delete", "ports.one.mtu"}, "has its default");

@@ -10,6 +10,7 @@
 #include <functional>
 
 #include "config/load/device_names.hpp"
+#include "dataplane/app/manager_cores.hpp"
 #include "tests/unit/dataplane/app/fake_machine.hpp"
 
 namespace sluice::dataplane {
@@ -305,6 +306,17 @@ const std::vector<Row>& rows() {
        },
        "port p0", Level::kFail, "needs the firmware package /lib/firmware/intel/ice/ddp/ice.pkg",
        "firmware-misc-nonfree"},
+#ifndef RTE_HAS_LIBARCHIVE
+      {"compressed firmware",
+       [](M m, C c) {
+         e810(m);
+         m.remove("/lib/firmware");
+         m.write("/lib/firmware/intel/ice/ddp/ice.pkg.zst", "");
+         use_device(c, kNic);
+       },
+       "port p0", Level::kFail, "is compressed",
+       "zstd -d < /lib/firmware/intel/ice/ddp/ice.pkg.zst"},
+#endif
   };
   return kRows;
 }
@@ -435,6 +447,27 @@ TEST(PreflightMachine, FindingsReadAsOneLine) {
   EXPECT_EQ(to_string(Finding{Level::kPass, "tun", "/dev/net/tun", ""}), "PASS  tun: /dev/net/tun");
   EXPECT_EQ(to_string(Finding{Level::kFail, "tun", "missing", "modprobe tun"}),
             "FAIL  tun: missing; remedy: modprobe tun");
+}
+
+TEST(PreflightMachine, DpdkStartsOnANodeWithHugePages) {
+  FakeMachine fake;
+  fake.write("/sys/devices/system/node/node0/cpulist", "0\n");
+  fake.write("/sys/devices/system/node/node1/cpulist", "1-3\n");
+  fake.huge_pages(1, "2048", 256);
+  auto config = small_config();
+  const auto start = [&] {
+    return start_cores(config, fake.machine(), plan_memory(config, fake.machine()));
+  };
+  EXPECT_EQ(manager_cores(config, fake.machine()), (CoreSet{2, 3}));
+  EXPECT_EQ(start(), (CoreSet{2, 3}));
+  config.dataplane.manager_core = 0;
+  EXPECT_EQ(start(), CoreSet{2});
+  config.dataplane.manager_core.reset();
+  config.dataplane.workers = {1, 2, 3};
+  EXPECT_EQ(manager_cores(config, fake.machine()), CoreSet{0});
+  EXPECT_EQ(start(), CoreSet{3});
+  config.dataplane.huge_pages = config::HugePages::kOff;
+  EXPECT_EQ(start(), CoreSet{0});
 }
 
 }  // namespace

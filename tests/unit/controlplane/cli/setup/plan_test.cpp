@@ -2,11 +2,9 @@
 #include <sys/stat.h>
 
 #include <fstream>
-#include <numeric>
 
 #include "controlplane/cli/setup/kernel.hpp"
 #include "controlplane/cli/setup/sizing.hpp"
-#include "dataplane/app/memory_plan.hpp"
 #include "fake_system.hpp"
 
 namespace sluice::cli::setup {
@@ -46,7 +44,7 @@ TEST_F(SetupPlan, LeadsFromACardToARunningRouter) {
   EXPECT_EQ(system_.line(FakeSystem::pages(0)) + " " + system_.line(FakeSystem::pages(1)), "0 512");
   const auto config = written();
   EXPECT_THAT(config.dataplane.workers, ElementsAre(4, 5));
-  EXPECT_EQ(config.dataplane.idle, config::IdlePolicy::kAdaptive);
+  EXPECT_EQ(config.dataplane.idle, config::IdlePolicy::kPoll);
   ASSERT_EQ(config.ports.size(), 2U);
   EXPECT_EQ(config.ports[0].device + " " + config.ports[1].device, "eth1 local");
   EXPECT_THAT(system_.machine().read("/etc/sluice/first/behind-agents.agent"),
@@ -360,33 +358,6 @@ TEST_F(SetupPlan, ASmallMachineGetsOneWorkerAndLittleMemory) {
     for (const Change& change : plan->changes)
       EXPECT_THAT(change.content, Not(HasSubstr("isolcpus")));
     EXPECT_THAT(changes(wishes), Contains("reserve 256 MiB of huge pages on node 0"));
-  }
-}
-
-// The command cannot use the dataplane's own computation, and estimates from above.
-TEST_F(SetupPlan, MemoryAndBuffersAreEnoughForTheDataplane) {
-  system_.put("/proc/meminfo", "MemTotal: 1500000 kB");  // so that nothing is added to the need
-  for (const std::uint32_t workers : {1U, 3U, 8U, 16U, 32U}) {
-    for (const char* port : {"device: '01:00.0'", "device: '01:00.0', mtu: 9000",
-                             "members: ['01:00.0', '02:00.0'], mtu: 2100",
-                             "members: ['01:00.0', '02:00.0', '03:00.0'], descriptors: 4096"}) {
-      for (const std::uint32_t routes : {1U << 10, 1U << 20, 1U << 24}) {
-        std::vector<std::uint32_t> cores(workers);
-        std::iota(cores.begin(), cores.end(), 1U);
-        const auto text =
-            fmt::format("dataplane: {{workers: [{}], routes: {}}}\nports: [{{name: a, {}}}]",
-                        fmt::join(cores, ","), routes, port);
-        // As in setup, the file need not be valid before it is sized.
-        auto config = config::check_text(text, kFile).config;
-        ASSERT_EQ(config.dataplane.workers.size(), workers) << text;
-        ASSERT_EQ(config.ports.size(), 1U) << text;
-        size_memory(system_, config);
-        EXPECT_GE(config.dataplane.mbufs, dataplane::mbufs_in_use(config)) << text;
-        EXPECT_GE(config.dataplane.memory_mb * dataplane::kMebibyte,
-                  dataplane::memory_need(config).bytes())
-            << text;
-      }
-    }
   }
 }
 
