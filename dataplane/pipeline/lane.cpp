@@ -58,7 +58,8 @@ Lane::Lane(const PipelineConfig& lane_config, LaneMemory memory)
       group_copies(std::move(memory.copies)),
       trace(config.exits.trace),
       dispatch_rings(std::move(memory.dispatch_rings)),
-      most_to_hold(room_to_hold(config)) {
+      most_to_hold(room_to_hold(config)),
+      limits(config.tables->rate_limits()) {
   dead_letters.set(kDeadLetterLimit.rate_per_second, kDeadLetterLimit.burst, config.tsc_hz);
 }
 
@@ -71,19 +72,7 @@ void Lane::adopt(const ForwardingState& state) noexcept {
   hold_times = {.hold_tsc = settings.hold_ms * tsc_per_ms,
                 .negative_tsc = settings.negative_cache_ms * tsc_per_ms,
                 .hold_per_id = settings.hold_per_id};
-  const auto share = [&](std::uint32_t per_second) -> std::uint64_t {
-    return per_second == 0 ? 0 : std::max(per_second / config.workers, 1U);
-  };
-  // The largest burst is a tenth of the rate per second.
-  const auto set = [&](FairRate& meter, std::uint32_t per_second) {
-    meter.set(share(per_second), share(per_second) / 10 + 1, config.tsc_hz);
-  };
-  set(notices, settings.notices_per_second);
-  set(desk.heartbeats, settings.heartbeats.per_second);
-  set(desk.refusals, std::max(settings.heartbeats.per_second, settings.punts_per_second));
-  desk.requests.set(share(settings.punts_per_second), config.tsc_hz);
-  set(desk.reports, link::kReportCostPerSecond);
-  set(desk.report_refusals, link::kReportCostPerSecond);
+  limits.configure(settings, config.tsc_hz);
   desk.ticket_key = ticket_key(state.secrets);
   desk.report_key = report_key(desk.ticket_key);
 }

@@ -8,7 +8,6 @@
 #include <cstdint>
 #include <vector>
 
-#include "dataplane/obs/trace_quota.hpp"
 #include "dataplane/obs/trace_recorder.hpp"
 #include "dataplane/pipeline/batch.hpp"
 #include "dataplane/pipeline/clock.hpp"
@@ -22,8 +21,8 @@
 #include "dataplane/pipeline/tally.hpp"
 #include "dataplane/pipeline/turn.hpp"
 #include "dataplane/table/negative_cache.hpp"
-#include "dataplane/table/request_meter.hpp"
 #include "dataplane/table/route_cache.hpp"
+#include "dataplane/table/router_limits.hpp"
 #include "dataplane/table/tables.hpp"
 #include "sluice/base/fair_share.hpp"
 #include "sluice/hash/siphash.hpp"
@@ -81,13 +80,7 @@ struct RequestDesk {
     std::uint16_t second = 0;  // the low bits of the time; 0: never
   };
 
-  RequestMeter requests;
   FairShare ring;  // of PipelineExits::to_control
-  WaitingLines waiting;
-  FairRate heartbeats;
-  FairRate refusals;  // answers to senders that are not proven
-  FairRate reports;   // of link::report_cost()
-  FairRate report_refusals;
   SipKey ticket_key;
   SipKey report_key;
   bool has_lost = false;  // heartbeats, of which the control plane has not been told
@@ -97,7 +90,7 @@ struct RequestDesk {
 struct Lane {
   Lane(const PipelineConfig& config, LaneMemory memory);
 
-  // Applies the settings of a new snapshot, including this worker's share of the rate limits.
+  // Applies the settings of a new snapshot, including the rate limits.
   // Called only when the snapshot has changed.
   void adopt(const ForwardingState& state) noexcept;
 
@@ -124,7 +117,6 @@ struct Lane {
   Copies group_copies;
   std::uint32_t slots_left = kMostSearched;  // see Draws
   TraceRecorder trace;
-  TraceQuota flagged;
 
   std::array<rte_mbuf*, kMaxBurst> for_host;
   unsigned for_host_count = 0;
@@ -140,9 +132,9 @@ struct Lane {
   FairShare denied_ring;
   NodeArray<FairShare> dispatch_rings;  // by worker
   std::uint32_t most_to_hold;           // entries of the ring, each of which keeps a buffer
-  FairRate dead_letters;
+  RouterLimits& limits;
   // Last, so that they do not lie between the cache lines that every burst uses.
-  FairRate notices;
+  FairRate dead_letters;
   RequestDesk desk;
 };
 

@@ -148,11 +148,11 @@ void take_heartbeat(Lane& lane, const Burst& burst, unsigned i, const Message& m
   HeartbeatReply reply;
   DropReason dropped = DropReason::kCount;
   if (!terms) {
-    if (!lane.desk.refusals.allow(burst.now_tsc, party))
+    if (!lane.limits.refusals.allow(burst.now_tsc, party))
       return drop(lane, burst, i, DropReason::kPuntLimited, TraceStage::kPolice);
     reply.state = HeartbeatState::kRegister;
   } else if (state.control_plane_synced) {
-    if (!lane.desk.heartbeats.allow(burst.now_tsc, party)) {
+    if (!lane.limits.heartbeats.allow(burst.now_tsc, party)) {
       dropped = DropReason::kPuntLimited;
       report_dropped(lane, burst, message.envelope);
     } else if (!pass_on(lane, beat_of(lane, burst, i, message, terms->standby != 0))) {
@@ -178,10 +178,9 @@ void hand_to_manager(Lane& lane, const Burst& burst, unsigned i) noexcept {
 // Reports have a limit of their own, and leave three quarters of the ring to requests. The control
 // plane checks that the ticket's holder is still registered.
 void take_report(Lane& lane, const Burst& burst, unsigned i, const Message& message) noexcept {
-  RequestDesk& desk = lane.desk;
   const Envelope& envelope = message.envelope;
   const auto terms = read_ticket(
-      desk.report_key,
+      lane.desk.report_key,
       {envelope.source, message.sender.address, message.sender.udp_port, envelope.tenant.get()},
       envelope.destination);
   const bool is_proven = terms && burst.now_ns / kNsPerSecond < terms->until_s;
@@ -191,12 +190,13 @@ void take_report(Lane& lane, const Burst& burst, unsigned i, const Message& mess
     reply_in_place(lane, burst, i, message, {.state = state}, dropped);
   };
   if (!is_proven) {
-    if (!desk.report_refusals.allow(burst.now_tsc, party)) return refuse(DropReason::kSourceDenied);
+    if (!lane.limits.report_refusals.allow(burst.now_tsc, party))
+      return refuse(DropReason::kSourceDenied);
     return answer(HeartbeatState::kRegister, DropReason::kSourceDenied);
   }
   if (envelope.payload_length.get() > kMaxReportBytes) return refuse(DropReason::kPuntTooBig);
   for (std::uint32_t cost = link::report_cost(envelope.payload_length.get()); cost != 0; --cost)
-    if (!desk.reports.allow(burst.now_tsc, party)) return refuse(DropReason::kReportLimited);
+    if (!lane.limits.reports.allow(burst.now_tsc, party)) return refuse(DropReason::kReportLimited);
   if (!burst.state->control_plane_synced || burst.state->control_plane_stalled)
     return answer(HeartbeatState::kNoControlPlane, DropReason::kCount);
   rte_mbuf* frame = lane.batch.frame[i];
@@ -212,18 +212,17 @@ void take_report(Lane& lane, const Burst& burst, unsigned i, const Message& mess
 // Drops a request for which there is no room, and tells its sender when to come back.
 void turn_away(Lane& lane, const Burst& burst, unsigned i, const Message& message, bool is_known,
                DropReason reason) noexcept {
-  RequestDesk& desk = lane.desk;
   const std::uint32_t party = party_of_sender(lane, burst, message, is_known);
   if (is_known) report_dropped(lane, burst, message.envelope);
   if (!understands_busy(message.envelope) ||
-      !desk.refusals.allow(burst.now_tsc, [party] { return party; })) {
+      !lane.limits.refusals.allow(burst.now_tsc, [party] { return party; })) {
     return drop(lane, burst, i, reason, TraceStage::kPolice);
   }
   // Turns follow each other as if newcomers had the whole limit. Who comes back too early is only
   // told again; too late, and the limit would go unused after a burst of known agents.
-  const std::uint64_t per_second = burst.state->settings.punts_per_second / lane.config.workers;
+  const std::uint64_t per_second = burst.state->settings.punts_per_second;
   const std::uint32_t wait_ms =
-      is_known ? WaitingLines::kKnownMs : desk.waiting.join(party, per_second, burst.now_ns);
+      is_known ? WaitingLines::kKnownMs : lane.limits.waiting.join(party, per_second, burst.now_ns);
   reply_in_place(lane, burst, i, message, {.state = HeartbeatState::kBusy, .wait_ms = wait_ms},
                  reason);
 }
@@ -243,7 +242,7 @@ void punt(Lane& lane, const Burst& burst, unsigned i, const Message& message) no
     return drop(lane, burst, i, DropReason::kPuntTooBig, TraceStage::kPolice);
   const bool is_known = is_registered_sender(lane, burst, i, message);
   const std::uint32_t party = party_of_sender(lane, burst, message, is_known);
-  if (!lane.desk.requests.allow(is_known, party, burst.now_tsc))
+  if (!lane.limits.requests.allow(is_known, party, burst.now_tsc))
     return turn_away(lane, burst, i, message, is_known, DropReason::kPuntLimited);
   mark_headers(*frame, parsed);
   rte_ring* ring = lane.config.exits.to_control;

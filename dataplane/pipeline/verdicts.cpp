@@ -43,7 +43,8 @@ bool notify(Lane& lane, const Burst& burst, rte_mbuf* frame, const Parsed& parse
   if (told == NoticeReason::kNone || !parsed.has_envelope) return false;
   const Envelope envelope = envelope_of(*frame, parsed);
   if (!wants_notice(envelope) || (burst.usable_ports >> burst.ingress & 1) == 0) return false;
-  if (!lane.notices.allow(burst.now_tsc, [&] { return party_of(lane, burst, *frame, parsed); })) {
+  if (!lane.limits.notices.allow(burst.now_tsc,
+                                 [&] { return party_of(lane, burst, *frame, parsed); })) {
     ++lane.tally.notices_limited;
     return false;
   }
@@ -113,9 +114,10 @@ bool may_leave_record(Lane& lane, const Burst& burst, const rte_mbuf& frame,
   const std::uint16_t per_second = burst.state->settings.flagged_per_second;
   if (per_second == 0 || !has_trace_flag(frame, parsed)) return false;
   const std::uint32_t party = party_of(lane, burst, frame, parsed);
-  if (party < kTenantParties) return lane.flagged.take(party, burst.now_ns, per_second);
-  const int for_others = std::max(per_second / (2 * lane.config.workers), 1);
-  return lane.flagged.take(kTenantParties, burst.now_ns, static_cast<std::uint16_t>(for_others));
+  if (party < kTenantParties) return lane.limits.flagged.take(party, burst.now_ns, per_second);
+  const int for_others = std::max(per_second / 2, 1);
+  return lane.limits.flagged.take(kTenantParties, burst.now_ns,
+                                  static_cast<std::uint16_t>(for_others));
 }
 
 // Traces frame i, which is no valid message. A frame without an envelope matches only a filter that

@@ -7,6 +7,8 @@
 #include <cassert>
 #include <utility>
 
+#include "dataplane/table/router_limits.hpp"
+
 namespace sluice::dataplane {
 
 Result<std::unique_ptr<Tables>> Tables::create(const TableLimits& limits) {
@@ -46,6 +48,7 @@ Tables::Tables(const TableLimits& limits, Memory memory)
       group_slots(std::move(memory.group_slots),
                   std::min<std::size_t>(4 * limits.groups, kMaxGroups), members, readers),
       limits_(limits),
+      rate_limits_(std::make_unique<RouterLimits>()),
       forwarding_(std::make_unique<const ForwardingState>()) {
   forwarding.store(forwarding_.get(), std::memory_order_release);
 }

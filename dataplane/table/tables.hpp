@@ -31,6 +31,7 @@
 namespace sluice::dataplane {
 
 class ActiveRules;
+struct RouterLimits;
 
 // Whether two routes are the same, apart from their sync ids.
 constexpr bool is_same_route(Action one, Action other) noexcept {
@@ -66,6 +67,9 @@ class Tables {
   AdjacencyTable adjacencies;
   MemberTable members;
   GroupSlots group_slots;
+
+  // Unlike the tables, the rate limits are written by the workers.
+  RouterLimits& rate_limits() const noexcept { return *rate_limits_; }
 
   // The functions below are for the manager thread only.
 
@@ -178,6 +182,7 @@ class Tables {
   bool says_the_same(Action recent, Action image) const;
 
   TableLimits limits_;
+  std::unique_ptr<RouterLimits> rate_limits_;
   std::unique_ptr<RouteTable> delta_;
   std::unique_ptr<const ImageTable> image_;
   std::shared_ptr<const LoadedImage> expected_;

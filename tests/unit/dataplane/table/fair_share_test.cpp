@@ -3,9 +3,11 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <atomic>
 #include <deque>
 #include <map>
 #include <random>
+#include <thread>
 #include <vector>
 
 #include "dataplane/table/party.hpp"
@@ -86,6 +88,25 @@ TEST(FairRate, APartyThatIsAloneGetsTheWholeRateAndNoMore) {
   EXPECT_LE(passed, 1010U);
   rate.set(0, 10, 1000);
   EXPECT_FALSE(rate.allow(20'000, [] { return 2U; }));
+}
+
+TEST(FairRate, ThreadsShareOneBurstAndLeaveRoomForAQuietParty) {
+  constexpr std::uint64_t kTscHz = 3'000'000'000;
+  constexpr std::uint64_t kAfterAYear = kTscHz * 365 * 86'400;
+  FairRate rate;
+  std::atomic<unsigned> passed = 0;
+  rate.set(100'000, 10'000, kTscHz);
+  std::vector<std::jthread> threads(8);
+  for (auto& thread : threads) {
+    thread = std::jthread([&] {
+      for (unsigned i = 0; i < 20'000; ++i)
+        passed += rate.allow(kAfterAYear, [] { return 1U; }) ? 1 : 0;
+    });
+  }
+  threads.clear();
+  EXPECT_GT(passed, 9500U);
+  EXPECT_LT(passed, 10'000U);
+  EXPECT_TRUE(rate.allow(kAfterAYear - kTscHz, [] { return 2U; })) << "even with a stale clock";
 }
 
 TEST(Ranking, KnowsWhoHasMostAfterAnyHistory) {
