@@ -17,6 +17,15 @@ namespace {
 constexpr unsigned kBurst = 64;
 constexpr std::size_t kVlanOffset = 12;  // offset of the tag, after the two MAC addresses
 constexpr std::uint16_t kVlanMask = 0x0fff;
+constexpr std::uint16_t kEtherTypeLldp = 0x88cc;
+
+// Whether a frame passes unchanged between the kernel and a port with a VLAN. Such a frame either
+// has its own tag, or is LLDP, which describes the physical link and is never tagged.
+bool bypasses_vlan(const rte_mbuf& frame) noexcept {
+  if (frame.data_len < sizeof(EthernetHeader)) return false;
+  const auto type = load<Big16>(rte_pktmbuf_mtod_offset(&frame, const void*, kVlanOffset)).get();
+  return type == kEtherTypeVlan || type == kEtherTypeLldp;
+}
 
 bool has_vlan(const rte_mbuf& frame, std::uint16_t vlan) noexcept {
   if (frame.data_len < sizeof(EthernetHeader) + sizeof(VlanHeader)) return false;
@@ -77,8 +86,7 @@ void HostTraffic::to_kernel(rte_mbuf& frame) noexcept {
   } else if (has_vlan(frame, vlan)) {
     taken = write(port, frame, sizeof(VlanHeader));
   } else {
-    const auto type = load<Big16>(rte_pktmbuf_mtod_offset(&frame, const void*, kVlanOffset)).get();
-    taken = type == kEtherTypeVlan && write(port, frame, 0);
+    taken = bypasses_vlan(frame) && write(port, frame, 0);
   }
   if (!taken) link::add(options_.counters->port[port].to_host_dropped, 1);
 }
@@ -143,10 +151,7 @@ HostTraffic::Taken HostTraffic::from_kernel(std::uint16_t port) noexcept {
     frame->data_len = static_cast<std::uint16_t>(bytes);
     frame->pkt_len = static_cast<std::uint32_t>(bytes);
     frame->port = facts.dpdk_port;
-    const bool tagged = bytes >= sizeof(EthernetHeader) &&
-                        load<Big16>(rte_pktmbuf_mtod_offset(frame, const void*, kVlanOffset)) ==
-                            Big16(kEtherTypeVlan);
-    if (facts.vlan != 0 && !tagged && !push_vlan(*frame, facts.vlan)) continue;
+    if (facts.vlan != 0 && !bypasses_vlan(*frame) && !push_vlan(*frame, facts.vlan)) continue;
     std::swap(frames[n++], frames[used]);
   }
   // There is room for all n frames, because this thread is the only producer.

@@ -1,7 +1,8 @@
 // Carries frames between the kernel and the workers: from the workers' to_host rings to the host
 // interfaces, and from a host interface to the transmit ring of a worker that serves the port.
 // Manager thread only; every turn is bounded. On a port with a VLAN, the kernel receives frames of
-// that VLAN without the tag and frames with other tags unchanged; untagged frames are dropped.
+// that VLAN without the tag and frames with other tags unchanged; untagged frames are dropped,
+// except LLDP.
 #pragma once
 
 #include <rte_mempool.h>
