@@ -153,7 +153,7 @@ Status PortChanger::add_all() {
                   fmt::format("the router can have at most {} ports", kMaxPorts),
                   ErrorSource::kConfig);
     }
-    const std::uint16_t sender = port->serving.front();
+    const std::uint16_t sender = port->plan.queues.kernel_sender;
     const std::uint32_t kernel_index = interface.index();
     parts_.ports.add(*index, std::move(port));
     parts_.status.port[*index].host_ifindex = kernel_index;

@@ -293,12 +293,23 @@ Status Router::make_ports() {
 Status Router::make_tables() {
   constexpr std::uint64_t kSlotsPerMebibyte = kMebibyte / sizeof(std::uint32_t);
   const auto& dataplane = config_.dataplane;
+  auto placed = ports_->placement();
+  // During a replacement, the NICs are not open yet, so only sysfs knows their nodes.
+  for (std::size_t port = 0; port < placed.size(); ++port) {
+    for (const auto& text : devices_of(config_.ports[port])) {
+      const auto device = parse_device(text);
+      if (placed[port].node >= 0 || !device || !device->is_pci()) continue;
+      if (const auto nic = machine_.pci_device(device->name)) placed[port].node = nic->node;
+    }
+  }
+  const int node = node_for_tables(placed, worker_nodes_);
+  spdlog::info("event=table_placement socket={}", node);
   auto tables = Tables::create({.routes = dataplane.routes,
                                 .adjacencies = dataplane.adjacencies,
                                 .groups = dataplane.groups,
                                 .members = dataplane.members,
                                 .group_slots = dataplane.group_memory_mb * kSlotsPerMebibyte,
-                                .numa_node = memory_.nodes.front()});
+                                .numa_node = node});
   if (!tables) return std::unexpected(tables.error());
   tables_ = std::move(*tables);
   return {};
@@ -333,11 +344,11 @@ Status Router::make_host_interfaces() {
 Status Router::make_host_traffic() {
   std::vector<std::uint16_t> senders;
   for (std::uint16_t port = 0; port < ports_->count(); ++port)
-    senders.push_back(ports_->at(port)->serving.front());
+    senders.push_back(ports_->at(port)->plan.queues.kernel_sender);
   HostTrafficOptions options{.workers = wiring_->worker_pointers(),
                              .ports = &ports_->table(),
                              .sender = std::move(senders),
-                             .mempool = mempools_->of(memory_.nodes.front()),
+                             .mempool = mempools_->of(tables_->limits().numa_node),
                              .counters = &status_->segment().counters[link::kManagerCounters]};
   if (!config_.router.kernel) {
     options.answers_arp_for = [this](std::uint16_t port, const IpAddress& address) {
@@ -354,7 +365,7 @@ Status Router::start_link() {
   options.lock = std::move(inheritance_.lock);
   options.bridge.workers = wiring_->worker_pointers();
   options.bridge.ports = &ports_->table();
-  options.bridge.mempool = mempools_->of(memory_.nodes.front());
+  options.bridge.mempool = mempools_->of(tables_->limits().numa_node);
   options.bridge.mbufs = static_cast<std::uint32_t>(mempools_->total());
   options.message_port = config_.router.message_port;
   options.on_ports = [this](const auto& id, UniqueFd file) {

@@ -3,6 +3,7 @@
 #include <rte_ring.h>
 
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <cstring>
 
@@ -13,12 +14,18 @@ namespace sluice::dataplane {
 namespace {
 
 // Returns the worker that sends through a port: one that polls the port, or else one that can reach
-// it.
-std::uint16_t sender_for(const BridgeOptions& options, std::uint16_t port) {
+// it. The choice depends on the receiver, which spreads the work and keeps each receiver's messages
+// in order.
+std::uint16_t sender_for(const BridgeOptions& options, const link::SlotHeader& header) {
+  const std::uint16_t port = header.port;
+  std::array<std::uint16_t, kMaxWorkers> pollers;
+  std::size_t count = 0;
   for (const WorkerContext* worker : options.workers) {
     if (std::ranges::any_of(worker->served, [&](const auto& s) { return s.port == port; }))
-      return worker->index;
+      pollers[count++] = worker->index;
   }
+  if (count != 0)
+    return pollers[(std::size_t{header.remote.bytes.back()} + header.remote_udp_port) % count];
   for (const WorkerContext* worker : options.workers) {
     if (worker->egress[port].exists()) return worker->index;
   }
@@ -35,7 +42,7 @@ std::string_view Transmitter::send(const link::SlotHeader& header, const std::ui
   if (frame == nullptr) return "no free packet buffer";
   auto* start = reinterpret_cast<std::uint8_t*>(
       rte_pktmbuf_append(frame, static_cast<std::uint16_t>(headers + header.bytes)));
-  const std::uint16_t sender = sender_for(options_, header.port);
+  const std::uint16_t sender = sender_for(options_, header);
   rte_ring* ring = options_.workers[sender]->rings.transmit;
   if (start == nullptr || ring == nullptr) {
     rte_pktmbuf_free(frame);

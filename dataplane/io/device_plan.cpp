@@ -1,6 +1,7 @@
 #include "dataplane/io/device_plan.hpp"
 
 #include <fmt/format.h>
+#include <rte_eal.h>
 
 #include <algorithm>
 #include <bit>
@@ -45,6 +46,9 @@ Limits limits_of(std::string_view driver, const rte_eth_dev_info& info) {
   if (driver == "net_e1000_em") return {.power_of_two_buffers = true};
   if (driver == "net_i40e" || driver == "net_ice" || driver == "net_iavf")
     return {.buffer_step = 128};
+  // The driver copies two file descriptors per queue pair into a message of this fixed size,
+  // without a bounds check. Before DPDK 24.11, a fifth pair overflows the stack.
+  if (driver == "net_tap") return {.equal_queues = true, .most_rx_queues = RTE_MP_MAX_FD_NUM / 2};
   if (driver == "net_ena") return {.power_of_two_descriptors = true};
   // The driver enables as many pairs as there are queues of either kind, but only receive queues
   // that were set up have buffers. The host sends frames to all of them.
@@ -124,7 +128,7 @@ Result<DevicePlan> plan_device(const rte_eth_dev_info& info, const DeviceWish& w
   const bool equal =
       limits.equal_queues || (wish.software != nullptr && wish.software->equal_queues);
   const std::uint16_t most =
-      wish.software != nullptr && wish.software->is_local ? std::uint16_t{1} : UINT16_MAX;
+      wish.software != nullptr && wish.software->is_local ? std::uint16_t{1} : wish.max_queues;
   const auto queues = plan_queues(
       wish.queues, {.max_rx = std::min({info.max_rx_queues, limits.most_rx_queues, most}),
                     .max_tx = std::min(info.max_tx_queues, most),

@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
@@ -80,6 +81,18 @@ std::optional<std::uint16_t> port_of(const std::string& device) {
                      known ? std::string_view(::rte_dev_name(info.device)) : std::string_view()});
   }
   return find_port(device, ports);
+}
+
+// Returns how many of the configured ports each worker serves.
+std::vector<unsigned> ports_per_worker(const config::Config& config) {
+  std::vector<unsigned> counts;
+  for (const auto core : config.dataplane.workers) {
+    const auto is_served = [core](const config::Port& port) {
+      return std::ranges::find(port.workers, core) != port.workers.end();
+    };
+    counts.push_back(static_cast<unsigned>(std::ranges::count_if(config.ports, is_served)));
+  }
+  return counts;
 }
 
 // The pipeline expects the VLAN tag in the frame.
@@ -190,7 +203,8 @@ Status OpenPort::configure() {
   DeviceWish wish{.mtu = is_beyond_driver(wanted.mtu) ? RTE_ETHER_MTU : wanted.mtu,
                   .descriptors = wanted.descriptors,
                   .queues = {wanted.rx_queues, serving,
-                             static_cast<std::uint16_t>(options_.worker_nodes.size())},
+                             static_cast<std::uint16_t>(options_.worker_nodes.size()),
+                             rank_workers(serving, ports_per_worker(*options_.config), id)},
                   .rx_interrupts = options_.rx_interrupts && software == nullptr && !bond,
                   .software = software,
                   .buffer_bytes = rte_pktmbuf_data_room_size(pools_.of(-1)) -
@@ -202,6 +216,8 @@ Status OpenPort::configure() {
   auto planned = plan_device(info, wish);
   if (!planned) return std::unexpected(planned.error());
   plan = std::move(*planned);
+  device_info_ = info;
+  wish_ = std::move(wish);
   node = software == nullptr ? ::rte_eth_dev_socket_id(device_ids().front()) : -1;
   if (software == nullptr && plan.longest_frame < frame_bytes(wanted.mtu)) {
     const auto most = plan.longest_frame - frame_bytes(0);
@@ -212,7 +228,6 @@ Status OpenPort::configure() {
         wanted.name, driver, wanted.mtu, plan.longest_frame, most);
   }
   Status ok = apply_plan();
-  if (!ok && plan.conf.intr_conf.rxq != 0) ok = poll_instead();
   if (ok && software != nullptr && software->is_local) ok = open_local();
   return ok;
 }
@@ -231,11 +246,13 @@ Status OpenPort::open_local() {
 
 // Configures the device and its queues. Also possible again after a failed start.
 Status OpenPort::apply_plan() {
-  int code = ::rte_eth_dev_configure(id, plan.queues.rx_queues, plan.queues.tx_queues, &plan.conf);
-  if (code != 0) return failed("cannot configure the queues", code);
-  if (auto ok = set_up_queues(); !ok) return ok;
+  if (auto ok = configure_device(); !ok) return ok;
+  // Fewer queues would only hide a lack of memory, so this step gives up nothing but interrupts.
+  if (auto ok = set_up_queues(); !ok)
+    return plan.conf.intr_conf.rxq != 0 && reduce_plan() ? apply_plan() : ok;
   if (bond) return {};  // its driver sets the members' MTU when it starts them
-  if (code = tell_mtu(wanted.mtu); refused(code)) return failed("cannot set the MTU", code);
+  if (const int code = tell_mtu(wanted.mtu); refused(code))
+    return failed("cannot set the MTU", code);
   return {};
 }
 
@@ -254,11 +271,46 @@ int OpenPort::tell_mtu(std::uint32_t mtu) const {
   return socket && ::ioctl(socket.get(), SIOCSIFMTU, &request) == 0 ? 0 : -errno;
 }
 
-// Configures the port without receive interrupts, which some drivers do not have, or only with
-// vfio. They report this when the device is configured or, like ENA and bnxt, when it is started.
-Status OpenPort::poll_instead() {
-  plan.conf.intr_conf.rxq = 0;
-  return apply_plan();
+// Replaces a plan that the device has rejected, or returns false if there is no smaller one.
+// Drivers do not say what they lack. Some have no receive interrupts, and a virtual function can
+// report more queues than its host grants. Each number of queues is therefore tried with and
+// without interrupts, before the next lower power of two. A configured `rx-queues` is never
+// reduced.
+bool OpenPort::reduce_plan() {
+  if (plan.conf.intr_conf.rxq != 0) {
+    plan.conf.intr_conf.rxq = 0;
+    return true;
+  }
+  const std::uint32_t rejected = std::max(plan.queues.rx_queues, plan.queues.tx_queues);
+  const std::uint32_t fewer = std::max(std::bit_floor(rejected - 1), wanted.rx_queues.value_or(1));
+  if (fewer >= rejected) return false;
+  wish_.max_queues = static_cast<std::uint16_t>(fewer);
+  auto planned = plan_device(device_info_, wish_);
+  if (planned) plan = std::move(*planned);
+  return planned.has_value();
+}
+
+Status OpenPort::configure_device() {
+  int code = 0;
+  do {
+    code = ::rte_eth_dev_configure(id, plan.queues.rx_queues, plan.queues.tx_queues, &plan.conf);
+  } while (code != 0 && reduce_plan());
+  if (code == 0) return {};
+  if (plan.queues.rx_queues == 1) return failed("cannot configure the queues", code);
+  const auto what =
+      fmt::format("cannot configure {} receive queues (lower or remove ports[].rx-queues)",
+                  plan.queues.rx_queues);
+  return failed(what.c_str(), code);
+}
+
+// Some NICs, such as ENA and bnxt, reject a plan only when they start. A bond does not even
+// configure its members before then. Returns 0, or the negative error.
+int OpenPort::start_device() {
+  const bool may_retry = wish_.software == nullptr || bond;
+  int code = ::rte_eth_dev_start(id);
+  while (code != 0 && may_retry && reduce_plan() && apply_plan())
+    code = ::rte_eth_dev_start(id);
+  return code;
 }
 
 Status OpenPort::set_up_queues() {
@@ -294,11 +346,7 @@ void OpenPort::find_mac() {
 
 Status OpenPort::start() {
   if (!bond) resets_.emplace(id);
-  int code = ::rte_eth_dev_start(id);
-  if (code != 0 && plan.conf.intr_conf.rxq != 0 && driver != "net_tap" && poll_instead()) {
-    code = ::rte_eth_dev_start(id);
-  }
-  if (code != 0) {
+  if (const int code = start_device(); code != 0) {
     const auto what = start_hint_.empty() ? std::string("cannot start")
                                           : fmt::format("cannot start ({})", start_hint_);
     return failed(what.c_str(), code);
@@ -306,6 +354,13 @@ Status OpenPort::start() {
   started_ = true;
   if (dark) return {};
   const auto& queues = plan.queues;
+  if (wish_.max_queues != UINT16_MAX) {
+    spdlog::warn(
+        "event=port_queues_reduced port={} queues={} workers={} effect=\"the device rejected more "
+        "queues, so workers share them, which is slower\" remedy=\"give the device more queues, or "
+        "use fewer workers\"",
+        wanted.name, wish_.max_queues, wish_.queues.workers);
+  }
   if (plan.conf.intr_conf.rxq != 0) interrupts.find(id, queues.rx_queues);
   if (driver == "net_tap") tap_fd = ::rte_eth_dev_rx_intr_ctl_q_get_fd(id, 0);
   if (driver == "net_af_packet") cut_joined_datagrams();

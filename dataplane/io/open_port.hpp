@@ -104,9 +104,11 @@ struct OpenPort {
       : wanted(port), options_(options), pools_(pools) {}
   Status configure();
   Status apply_plan();
+  Status configure_device();
+  int start_device();
   bool is_beyond_driver(std::uint32_t mtu) const;
   int tell_mtu(std::uint32_t mtu) const;
-  Status poll_instead();
+  bool reduce_plan();
   Status set_up_queues();
   Status open_local();
   // The DPDK ports of the device, or of the members.
@@ -123,6 +125,8 @@ struct OpenPort {
 
   const PortsOptions& options_;
   const Mempools& pools_;
+  rte_eth_dev_info device_info_{};
+  DeviceWish wish_;  // from which `plan` was made
   std::string_view start_hint_;
   bool own_mac_ = false;            // not the driver's, but made from the names of router and port
   bool partial_checksums_ = false;  // see SoftwareDriver

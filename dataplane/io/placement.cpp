@@ -5,6 +5,8 @@
 #include <numaif.h>
 
 #include <algorithm>
+#include <map>
+#include <utility>
 
 namespace sluice::dataplane {
 namespace {
@@ -44,6 +46,20 @@ std::vector<PlacementLine> placement_report(const std::vector<PlacedPort>& ports
                                                far, port.node))});
   }
   return lines;
+}
+
+int node_for_tables(const std::vector<PlacedPort>& ports, const std::vector<int>& worker_nodes) {
+  std::map<int, std::pair<unsigned, unsigned>> votes;
+  for (const auto& port : ports) {
+    for (const auto worker : port.workers) {
+      auto& [beside_nic, serving] = votes[worker_nodes[worker]];
+      beside_nic += port.node == worker_nodes[worker] ? 1 : 0;
+      ++serving;
+    }
+  }
+  const auto best =
+      std::ranges::max_element(votes, {}, [](const auto& node) { return node.second; });
+  return std::max(best == votes.end() ? worker_nodes.front() : best->first, 0);
 }
 
 int node_of_memory(const void* address) noexcept {

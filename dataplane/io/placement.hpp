@@ -29,6 +29,11 @@ struct PlacementLine {
 std::vector<PlacementLine> placement_report(const std::vector<PlacedPort>& ports,
                                             const std::vector<PlacedWorker>& workers);
 
+// Returns the NUMA node for the tables: the node on which most workers serve a NIC of that node.
+// Ties go to the node whose workers serve most ports. The result is always the node of a worker,
+// because memory is reserved only there.
+int node_for_tables(const std::vector<PlacedPort>& ports, const std::vector<int>& worker_nodes);
+
 // Returns the NUMA node of the page at `address`, according to the kernel; -1 if unknown.
 int node_of_memory(const void* address) noexcept;
 

@@ -126,9 +126,11 @@ void Ports::forget(std::uint16_t index, const OpenPort& port) {
 }
 
 Status Ports::start() {
-  for (const auto& port : ports_) {
-    if (!port) continue;
+  for (std::uint16_t index = 0; index < count(); ++index) {
+    OpenPort* port = at(index);
+    if (port == nullptr) continue;
     if (auto ok = port->start(); !ok) return fail(ok.error(), "port " + port->wanted.name);
+    publish(index);  // the device may have started with fewer queues
   }
   return {};
 }

@@ -6,6 +6,44 @@
 #include <bit>
 
 namespace sluice::dataplane {
+namespace {
+
+void assign_workers(const QueueWish& wish, QueuePlan& plan) {
+  const auto& preferred = wish.preferred.empty() ? wish.serving : wish.preferred;
+  const auto& pollers = plan.dispatch ? preferred : wish.serving;
+  for (std::size_t queue = 0; queue < plan.rx_queues; ++queue)
+    plan.poller.push_back(pollers[queue % pollers.size()]);
+
+  auto& owners = plan.tx_owner;
+  const auto is_owner = [&](std::uint16_t worker) {
+    return std::ranges::find(owners, worker) != owners.end();
+  };
+  // Scarce transmit queues go to the port's own workers first.
+  if (plan.tx_queues < wish.workers) owners = pollers;
+  for (std::uint16_t worker = 0; worker < wish.workers; ++worker)
+    if (!is_owner(worker)) owners.push_back(worker);
+  owners.resize(std::min(plan.tx_queues, wish.workers));
+  std::size_t turn = 0;
+  for (std::uint16_t worker = 0; worker < wish.workers; ++worker)
+    plan.sender.push_back(is_owner(worker) ? worker : owners[turn++ % owners.size()]);
+  plan.kernel_sender = plan.sender[preferred.front()];
+}
+
+}  // namespace
+
+std::vector<std::uint16_t> rank_workers(std::vector<std::uint16_t> serving,
+                                        const std::vector<unsigned>& load,
+                                        std::size_t port_number) {
+  if (serving.empty()) return serving;
+  const auto load_of = [&](std::uint16_t worker) { return load[worker]; };
+  std::ranges::sort(serving, [&](std::uint16_t a, std::uint16_t b) {
+    return load[a] != load[b] ? load[a] < load[b] : a > b;
+  });
+  const auto equals = std::ranges::count(serving, load_of(serving.front()), load_of);
+  const auto first = serving.begin();
+  std::rotate(first, first + static_cast<std::ptrdiff_t>(port_number) % equals, first + equals);
+  return serving;
+}
 
 Result<QueuePlan> plan_queues(const QueueWish& wish, const QueueLimits& limits) {
   const auto serving = static_cast<std::uint32_t>(wish.serving.size());
@@ -40,10 +78,7 @@ Result<QueuePlan> plan_queues(const QueueWish& wish, const QueueLimits& limits) 
   plan.rx_queues = static_cast<std::uint16_t>(rx);
   plan.tx_queues = static_cast<std::uint16_t>(tx);
   plan.dispatch = rx < serving;
-  for (std::uint32_t queue = 0; queue < rx; ++queue)
-    plan.poller.push_back(wish.serving[queue % serving]);
-  for (std::uint32_t worker = 0; worker < wish.workers; ++worker)
-    plan.sender.push_back(static_cast<std::uint16_t>(worker % tx));
+  assign_workers(wish, plan);
   return plan;
 }
 

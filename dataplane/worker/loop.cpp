@@ -13,13 +13,6 @@
 namespace sluice::dataplane {
 namespace {
 
-std::vector<rte_ring*> present(const std::vector<rte_ring*>& rings) {
-  std::vector<rte_ring*> found;
-  std::ranges::copy_if(rings, std::back_inserter(found),
-                       [](const rte_ring* ring) { return ring != nullptr; });
-  return found;
-}
-
 unsigned take(rte_ring* ring, rte_mbuf** frames, unsigned n) noexcept {
   if (ring == nullptr) return 0;
   return rte_ring_sc_dequeue_burst(ring, reinterpret_cast<void**>(frames), n, nullptr);
@@ -28,8 +21,8 @@ unsigned take(rte_ring* ring, rte_mbuf** frames, unsigned n) noexcept {
 }  // namespace
 
 Worker::Loop::Polled::Polled(const WorkerContext& context)
-    : dispatched(present(context.rings.dispatch_in)),
-      passed(present(context.rings.transmit_in)),
+    : dispatched(context.rings.dispatch_in),
+      passed(context.rings.transmit_in),
       idler(std::make_unique<Idler>(context)) {
   for (const ServedPort& served : context.served) {
     Source& source = sources.emplace_back();
@@ -111,7 +104,8 @@ void Worker::Loop::run(const std::atomic<bool>& stop) noexcept {
 }
 
 unsigned Worker::Loop::poll(std::uint64_t now_tsc) noexcept {
-  unsigned work = poll_queues(now_tsc) + poll_rings(now_tsc);
+  unsigned work = poll_queues(now_tsc);
+  work += poll_rings(now_tsc, work >= burst_);
   // Sending waiting frames counts as work only if a port accepts some. A port that accepts no
   // frames for a long time (a broken device, a stalled peer) must not keep the core busy.
   if (pipeline_->drain_egress()) ++work;
@@ -148,20 +142,17 @@ unsigned Worker::Loop::poll_queues(std::uint64_t now_tsc) noexcept {
   return work;
 }
 
-unsigned Worker::Loop::poll_rings(std::uint64_t now_tsc) noexcept {
-  unsigned work = 0;
-  for (rte_ring* ring : polled_.dispatched) {
-    if (const unsigned n = take(ring, frames_.data(), burst_); n != 0) {
-      pipeline_->receive_dispatched(frames_.data(), n, now_tsc);
-      work += n;
-    }
-  }
-  for (rte_ring* ring : polled_.passed) {
-    if (const unsigned n = take(ring, frames_.data(), burst_); n != 0) {
-      pipeline_->transmit_passed(frames_.data(), n);
-      work += n;
-    }
-  }
+unsigned Worker::Loop::poll_rings(std::uint64_t now_tsc, bool busy) noexcept {
+  unsigned work = polled_.dispatched.poll(busy, [&](rte_ring* ring) {
+    const unsigned n = take(ring, frames_.data(), burst_);
+    if (n != 0) pipeline_->receive_dispatched(frames_.data(), n, now_tsc);
+    return n;
+  });
+  work += polled_.passed.poll(busy, [&](rte_ring* ring) {
+    const unsigned n = take(ring, frames_.data(), burst_);
+    if (n != 0) pipeline_->transmit_passed(frames_.data(), n);
+    return n;
+  });
   if (const unsigned n = take(context_.rings.release, frames_.data(), burst_); n != 0) {
     pipeline_->receive_released(frames_.data(), n, now_tsc);
     work += n;
@@ -267,11 +258,11 @@ void Worker::Loop::drain_rings() noexcept {
     while (const unsigned n = take(ring, frames_.data(), kMaxBurst))
       with(n);
   };
-  for (rte_ring* ring : polled_.dispatched)
+  for (rte_ring* ring : polled_.dispatched.all())
     discard(ring, [&](unsigned n) { pipeline_->shut_out(frames_.data(), n, false); });
   discard(context_.rings.release,
           [&](unsigned n) { pipeline_->shut_out(frames_.data(), n, true); });
-  for (rte_ring* ring : polled_.passed)
+  for (rte_ring* ring : polled_.passed.all())
     discard(ring, [&](unsigned n) { pipeline_->transmit_passed(frames_.data(), n); });
   discard(context_.rings.transmit,
           [&](unsigned n) { pipeline_->transmit_foreign(frames_.data(), n); });

@@ -17,6 +17,7 @@
 #include "dataplane/worker/context.hpp"
 #include "dataplane/worker/dispatch.hpp"
 #include "dataplane/worker/idle.hpp"
+#include "dataplane/worker/ring_scan.hpp"
 #include "dataplane/worker/worker.hpp"
 #include "sluice/base/cacheline.hpp"
 
@@ -58,8 +59,8 @@ class alignas(kCacheLineBytes) Worker::Loop {
     explicit Polled(const WorkerContext& context);
 
     std::vector<Source> sources;
-    std::vector<rte_ring*> dispatched;
-    std::vector<rte_ring*> passed;
+    RingScan dispatched;
+    RingScan passed;
     std::unique_ptr<Idler> idler;
     std::vector<BondQueue> bonds;
   };
@@ -71,7 +72,7 @@ class alignas(kCacheLineBytes) Worker::Loop {
 
   unsigned poll(std::uint64_t now_tsc) noexcept;
   unsigned poll_queues(std::uint64_t now_tsc) noexcept;
-  unsigned poll_rings(std::uint64_t now_tsc) noexcept;
+  unsigned poll_rings(std::uint64_t now_tsc, bool busy) noexcept;
   void wake_others(std::uint64_t now_tsc, bool busy) noexcept;
   void account(std::uint64_t now_tsc) noexcept;
   void housekeep(std::uint64_t now_tsc) noexcept;

@@ -42,5 +42,15 @@ TEST(Placement, MemoryThatWasTouchedIsOnSomeNodeOrNotKnown) {
   EXPECT_LT(node_of_memory(nullptr), 0);
 }
 
+TEST(Placement, TablesLieOnTheNodeOfTheNicIfItHasWorkers) {
+  const std::vector<int> nodes{0, 0, 1};
+  const PlacedPort local{"local", -1, {0, 1, 2}};
+  EXPECT_EQ(node_for_tables({local, {"nic", 1, {0, 1, 2}}}, nodes), 1);
+  EXPECT_EQ(node_for_tables({{"small", 1, {2}}, {"large", 0, {0, 1}}}, nodes), 0);
+  EXPECT_EQ(node_for_tables({{"far", 3, {2}}}, nodes), 1);
+  EXPECT_EQ(node_for_tables({local}, {0, 1, 1}), 1);
+  EXPECT_EQ(node_for_tables({}, {-1}), 0);
+}
+
 }  // namespace
 }  // namespace sluice::dataplane

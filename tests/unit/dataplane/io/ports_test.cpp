@@ -14,6 +14,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "tests/support/captured_log.hpp"
 #include "tests/support/eal.hpp"
@@ -40,8 +41,15 @@ struct Card {
   bool interrupts = false;  // as configured
   bool started = false;
   bool closed = false;
+  std::size_t workers = 1;
+  std::uint16_t granted = 8;  // it reports 8 queues, but rejects more than this
+  Refuses refuses_queues = Refuses::kConfigure;
+  std::uint16_t queues = 0;  // as configured
 
-  int check(Refuses now) const { return interrupts && refuses == now ? -EINVAL : 0; }
+  int check(Refuses now) const {
+    if (queues > granted && refuses_queues == now) return -EPERM;
+    return interrupts && refuses == now ? -EINVAL : 0;
+  }
 } card;
 
 }  // namespace
@@ -68,7 +76,9 @@ int rte_eth_dev_info_get(std::uint16_t, rte_eth_dev_info* info) {
 int rte_eth_dev_socket_id(std::uint16_t) {
   return 0;
 }
-int rte_eth_dev_configure(std::uint16_t, std::uint16_t, std::uint16_t, const rte_eth_conf* conf) {
+int rte_eth_dev_configure(std::uint16_t, std::uint16_t rx, std::uint16_t tx,
+                          const rte_eth_conf* conf) {
+  card.queues = std::max(rx, tx);
   card.interrupts = conf->intr_conf.rxq != 0;
   return card.check(Card::Refuses::kConfigure);
 }
@@ -179,7 +189,7 @@ void create(const Card& wanted, bool shares_devices,
   EXPECT_TRUE(pools) << pools.error().message();
   const auto status = std::make_unique<link::StatusRegion>();
   then(Ports::create({.config = &*config,
-                      .worker_nodes = {0},
+                      .worker_nodes = std::vector<int>(card.workers),
                       .rx_interrupts = true,
                       .shares_devices = shares_devices},
                      *pools, *status));
@@ -205,6 +215,25 @@ TEST(Ports, ACardWithoutInterruptsIsPolled) {
   EXPECT_TRUE(starts_with_interrupts(Card::Refuses::kNever));
   EXPECT_FALSE(starts_with_interrupts(Card::Refuses::kConfigure));
   EXPECT_FALSE(starts_with_interrupts(Card::Refuses::kStart));
+}
+
+TEST(Ports, ADeviceThatRejectsItsQueuesGetsFewerAndKeepsItsInterrupts) {
+  for (const auto when : {Card::Refuses::kConfigure, Card::Refuses::kStart}) {
+    const testing::CapturedLog log;
+    start({.workers = 7, .granted = 2, .refuses_queues = when}, [](OpenPort& port) {
+      EXPECT_EQ(port.plan.queues.tx_queues, 2);
+      EXPECT_TRUE(card.interrupts);
+    });
+    EXPECT_TRUE(log.has("event=port_queues_reduced port=one queues=2 workers=7")) << log.text();
+  }
+}
+
+TEST(Ports, ConfiguredReceiveQueuesAreNeverReduced) {
+  create({.keys = ", rx-queues: 3", .workers = 7, .granted = 2}, false, [](auto ports) {
+    ASSERT_FALSE(ports);
+    EXPECT_TRUE(
+        ports.error().message().contains("3 receive queues (lower or remove ports[].rx-queues)"));
+  });
 }
 
 TEST(Ports, TheLogSaysWhetherWorkersWaitForInterrupts) {

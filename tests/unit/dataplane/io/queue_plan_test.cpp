@@ -58,5 +58,24 @@ TEST(QueuePlan, MoreThanTheDeviceHasIsRefused) {
   EXPECT_TRUE(plan_queues({2U, {0}, 1}, {2, 1, false}));
 }
 
+TEST(QueuePlan, ScarceTransmitQueuesBelongToThePortsOwnWorkers) {
+  const auto plan = plan_queues({{}, {4, 5}, 6}, {3, 3, false});
+  ASSERT_TRUE(plan);
+  EXPECT_EQ(plan->tx_owner, (Workers{4, 5, 0}));
+  EXPECT_EQ(plan->tx_queue_of(5), 1);
+  EXPECT_EQ(plan->sender, (Workers{0, 4, 5, 0, 4, 5}));
+}
+
+TEST(QueuePlan, SingleQueuesGoToTheLeastLoadedWorkersInTurn) {
+  const Workers all{0, 1, 2, 3};
+  EXPECT_EQ(rank_workers(all, {1, 1, 1, 1}, 0), (Workers{3, 2, 1, 0}));
+  EXPECT_EQ(rank_workers(all, {2, 1, 1, 2}, 0), (Workers{2, 1, 3, 0}));
+  const auto plan = plan_queues({{}, all, 4, rank_workers(all, {2, 1, 1, 2}, 1)}, {1, 1, false});
+  ASSERT_TRUE(plan);
+  EXPECT_EQ(plan->poller, (Workers{1}));
+  EXPECT_EQ(plan->sender, (Workers{1, 1, 1, 1}));
+  EXPECT_EQ(plan->kernel_sender, 1);
+}
+
 }  // namespace
 }  // namespace sluice::dataplane
