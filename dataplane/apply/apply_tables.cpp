@@ -5,6 +5,7 @@
 #include <spdlog/spdlog.h>
 
 #include "dataplane/apply/applier_state.hpp"
+#include "dataplane/pipeline/rewrite.hpp"
 #include "sluice/base/bit_set.hpp"
 
 namespace sluice::dataplane {
@@ -155,9 +156,14 @@ Applier::State::Refusal Applier::State::delete_adjacency(std::uint32_t handle) {
 Applier::State::Refusal Applier::State::probe_adjacency(const link::AdjacencyProbe& body) {
   const std::uint32_t slot = adjacency_slot(body.handle);
   if (slot == kNoIndex) return RefusedReason::kBadHandle;
-  tables.adjacencies.set_router_port(slot, body.flows == 1 ? body.udp_port : std::uint16_t{0});
-  links.set(slot,
-            {.dead_after_ms = body.dead_after_ms, .udp_port = body.udp_port, .sync_id = sync_id});
+  const bool flows = body.flows == 1;
+  // A repeated command must not undo the result of the prober's flow check.
+  if (flows || tables.adjacencies.at(slot).router_port != kRouterAtMessagePort)
+    tables.adjacencies.set_router_port(slot, flows ? body.udp_port : std::uint16_t{0});
+  links.set(slot, {.dead_after_ms = body.dead_after_ms,
+                   .udp_port = body.udp_port,
+                   .sync_id = sync_id,
+                   .flows = flows});
   return {};
 }
 

@@ -11,6 +11,7 @@ struct LinkMark {
   std::uint32_t dead_after_ms = 0;
   std::uint16_t udp_port = 0;  // the router's message port
   std::uint8_t sync_id = 0;    // of the last sync that set the mark
+  bool flows = false;          // the router has announced that flow ports reach it
 };
 
 class LinkMarks {

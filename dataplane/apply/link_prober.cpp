@@ -12,6 +12,7 @@
 #include "dataplane/apply/frames.hpp"
 #include "dataplane/pipeline/notice.hpp"
 #include "dataplane/pipeline/peer_life.hpp"
+#include "dataplane/pipeline/rewrite.hpp"
 #include "dataplane/table/tables.hpp"
 
 namespace sluice::dataplane {
@@ -75,6 +76,7 @@ bool LinkProber::run(const LinkMarks& marks, std::uint64_t now_ns) {
   const std::uint32_t trunks = trunks_of(state);
   std::uint32_t ports = trunks;
   due_ns_ = now_ns + kWaitNs;
+  may_batch_ = true;
   for (auto& [slot, link] : links_) {
     const Adjacency& line = tables_.adjacencies.at(slot);
     const PeerSigns* signs = state.peers->signs_of(address_of(line.destination, line.family));
@@ -90,6 +92,7 @@ bool LinkProber::run(const LinkMarks& marks, std::uint64_t now_ns) {
     ports |= own;
     const std::uint64_t missed = link.tended_ns == 0 ? 0 : now_ns - link.tended_ns;
     tend(slot, link, *signs, missed > kMostPauseNs ? missed : late);
+    if (!link.flows_announced) check_flows(slot, link, *signs);
     link.tended_ns = now_ns;
     due_ns_ = std::min(due_ns_, link.judge.next_ns());
   }
@@ -120,6 +123,7 @@ void LinkProber::adopt(const LinkMarks& marks, std::uint64_t now_ns) {
         slot,
         Link{.judge = LinkJudge(dead_after_ns, now_ns + phase_ns), .udp_port = mark.udp_port});
     at->second.udp_port = mark.udp_port;
+    at->second.flows_announced = mark.flows;
     at->second.judge.set_dead_after(dead_after_ns);
     if (fresh || at->second.judge.is_usable()) continue;
     tables_.adjacencies.set_silent(slot, true);
@@ -178,7 +182,39 @@ std::uint64_t LinkProber::time_of(std::uint64_t tsc) const {
   return now_ns_ - std::min(age_ns, now_ns_ - last_ns_);
 }
 
-void LinkProber::send(std::uint32_t slot, const Link& link, const LinkProbe& probe) {
+void LinkProber::check_flows(std::uint32_t slot, Link& link, const PeerSigns& signs) {
+  const ForwardingState& state = *tables_.forwarding.load(std::memory_order_relaxed);
+  const FlowCheck::State before = link.flows.state();
+  const FlowCheck::Ports replies = signs.take_flow_replies();
+  if (link.judge.state() == State::kUnjudged || link.udp_port != state.message_port ||
+      !LinkProbe::unpack(PeerSigns::bits_of(link.probe)).answers_flow_probes) {
+    link.flows = {};
+  } else if (link.judge.state() == State::kUp) {
+    link.flows.on_replies(replies, now_ns_);
+    const auto ports = link.flows.advance(now_ns_, may_batch_);
+    may_batch_ = may_batch_ && ports.size() <= 1;
+    for (const std::size_t flow : ports)
+      send(slot, link, {.hears_you = true}, flow);
+  }
+  const bool is_open = link.flows.state() == FlowCheck::State::kOpen;
+  tables_.adjacencies.set_router_port(slot, is_open ? kRouterAtMessagePort : std::uint16_t{0});
+  if (link.flows.state() == before || !flow_log_.allow(now_ns_)) return;
+  const Adjacency& line = tables_.adjacencies.at(slot);
+  const auto address = to_string(address_of(line.destination, line.family));
+  if (link.flows.state() != FlowCheck::State::kBlocked) {
+    return spdlog::info("event=flow_ports address={} state={} suppressed={}", address,
+                        is_open ? "open" : "unused", flow_log_.take_refused());
+  }
+  spdlog::warn(
+      "event=flow_ports address={} state=blocked suppressed={} effect=\"all messages to this "
+      "router use one "
+      "path and one receive queue\" remedy=\"allow UDP from source ports {} to {} to port {}\"",
+      address, flow_log_.take_refused(), kFirstFlowPort, kFirstFlowPort + kFlowPorts - 1,
+      link.udp_port);
+}
+
+void LinkProber::send(std::uint32_t slot, const Link& link, LinkProbe probe,
+                      std::optional<std::size_t> flow) {
   if (!tables_.adjacencies.in_use(slot) || !tables_.adjacencies.is_wanted_up(slot)) return;
   const ForwardingState& state = *tables_.forwarding.load(std::memory_order_relaxed);
   const Adjacency& line = tables_.adjacencies.at(slot);
@@ -187,6 +223,8 @@ void LinkProber::send(std::uint32_t slot, const Link& link, const LinkProbe& pro
   envelope.type = std::to_underlying(MessageType::kLinkProbe);
   envelope.set_class_and_lifetime(kTrafficClasses - 1, 0);
   envelope.hop_limit = kFirstHopLimit;
+  if (flow) envelope.routing_key.set(kFlowProbe + *flow);
+  probe.answers_flow_probes = true;
   envelope.message_type = Big16(probe.pack());
   envelope.source = state.router_id;
   envelope.timestamp_ns = Big64(realtime_ns());
@@ -194,10 +232,12 @@ void LinkProber::send(std::uint32_t slot, const Link& link, const LinkProbe& pro
   store(bytes.data(), envelope);
   // The router counts as reachable as long as one of the ways leads to it.
   const bool spread = WaySets::is_set(line.port);
-  for (const Adjacency& way :
-       spread ? tables_.adjacencies.ways().ways(line.port) : std::span(&line, 1)) {
-    const auto header =
-        inject_header(line, way, {state.message_port, link.udp_port}, kEnvelopeBytes);
+  auto ways = spread ? tables_.adjacencies.ways().ways(line.port) : std::span(&line, 1);
+  // Flow ports must work on all paths, so the flow probes are divided among the paths.
+  if (flow && !ways.empty()) ways = ways.subspan(*flow % ways.size(), 1);
+  const std::uint16_t source = flow ? flow_port(*flow) : state.message_port;
+  for (const Adjacency& way : ways) {
+    const auto header = inject_header(line, way, {source, link.udp_port}, kEnvelopeBytes);
     if (!valid_inject(header, options_.ports->count, line.mtu)) continue;
     // A probe that cannot be sent counts as lost. The other router notices if this continues.
     [[maybe_unused]] const auto why = transmitter_.send(header, bytes.data(), kQuietFrame);

@@ -1,13 +1,17 @@
 // Checks whether the other routers still respond: sends link probes through the workers, reads the
 // signs of life that the workers record, and has a LinkJudge for each link. A silent link is
-// disabled from the next message on; the control plane is notified afterwards. Manager thread only.
+// disabled from the next message on; the control plane is notified afterwards. A FlowCheck enables
+// the flow ports on each link for which they were not announced. Manager thread only.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "dataplane/apply/event_sender.hpp"
+#include "dataplane/apply/flow_check.hpp"
 #include "dataplane/apply/link_judge.hpp"
 #include "dataplane/apply/link_marks.hpp"
 #include "dataplane/apply/transmitter.hpp"
@@ -36,6 +40,8 @@ class LinkProber {
     std::uint64_t message = 0;  // PeerSigns::message() and probe() at the last look
     std::uint64_t probe = 0;
     std::uint64_t tended_ns = 0;
+    bool flows_announced = false;
+    FlowCheck flows{};
   };
   using Links = std::map<std::uint32_t, Link>;  // by slot of the adjacency
 
@@ -44,7 +50,10 @@ class LinkProber {
   void tend(std::uint32_t slot, Link& link, const PeerSigns& signs, std::uint64_t late_ns);
   void read_signs(Link& link, const PeerSigns& signs) const;
   std::uint64_t time_of(std::uint64_t tsc) const;
-  void send(std::uint32_t slot, const Link& link, const LinkProbe& probe);
+  void check_flows(std::uint32_t slot, Link& link, const PeerSigns& signs);
+  // With `flow`, sends a flow probe from the flow port with that index.
+  void send(std::uint32_t slot, const Link& link, LinkProbe probe,
+            std::optional<std::size_t> flow = {});
   void tell(std::uint32_t slot, const Link& link, bool again);
 
   BridgeOptions options_;
@@ -60,6 +69,9 @@ class LinkProber {
   std::uint64_t last_ns_ = 0;  // time of the last run
   std::uint64_t due_ns_ = UINT64_MAX;
   bool returned_ = false;  // a silent link is usable again
+  // Only one link per run may send a batch of flow probes, so that the rings do not overflow.
+  bool may_batch_ = true;
+  RateLimit flow_log_{20, kNsPerSecond / 10};
   RateLimit log_{20, kNsPerSecond / 10};
 };
 

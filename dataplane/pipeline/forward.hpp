@@ -61,8 +61,10 @@ void finish_rows(Lane& lane, const Burst& burst, unsigned first,
   static_assert(kFlowPorts == 256 && kFirstFlowPort % kFlowPorts == 0);
   constexpr std::ptrdiff_t kEndOfKey = offsetof(Envelope, routing_key) + sizeof(Big64);
   const Words flow = load_columns(envelopes, kEndOfKey - 16).at[3] >> 24;
-  return choose(is_agent, to_agents,
-                to_last_big16(hops.router_port()) | flow << 8 | kFirstFlowPort >> 8);
+  const Words is_shared = equal(hops.router_port(), kRouterAtMessagePort);
+  const Words router = choose(is_shared, message_port << 16, to_last_big16(hops.router_port()));
+  const Words is_beside_router = is_shared & ~equal(router ^ routes.agent << 16, 0);
+  return choose(is_agent | is_beside_router, to_agents, router | flow << 8 | kFirstFlowPort >> 8);
 }
 
 // Tells the mbufs in `rows` where their frames begin and end now.

@@ -2,9 +2,31 @@
 
 #include <bit>
 
+#include "dataplane/pipeline/notice.hpp"
 #include "dataplane/pipeline/verdicts.hpp"
+#include "sluice/wire/flow_port.hpp"
+#include "sluice/wire/link_probe.hpp"
 
 namespace sluice::dataplane {
+namespace {
+
+// Sends the reply in the probe's own buffer. Returns false if the caller still owns the buffer.
+bool answer_flow_probe(Lane& lane, const Burst& burst, unsigned i,
+                       const Message& message) noexcept {
+  // If NAT has changed the source port, messages from that port would not be accepted.
+  if (!is_flow_port(message.sender.udp_port) || (burst.usable_ports >> burst.ingress & 1) == 0)
+    return false;
+  Envelope reply = message.envelope;
+  reply.source = burst.state->router_id;
+  reply.routing_key.set(kFlowProbeReply + reply.routing_key.get() % kFlowPorts);
+  rte_mbuf* frame = lane.batch.frame[i];
+  if (!make_answer(*frame, lane.batch.parsed(i), *burst.state, reply)) return false;
+  lane.egress.add(burst.ingress, frame, frame->pkt_len,
+                  Egress::tag(burst.ingress, FrameRole::kForeign, reply.traffic_class()));
+  return true;
+}
+
+}  // namespace
 
 void note_message(Lane& lane, const Burst& burst) noexcept {
   const Batch& batch = lane.batch;
@@ -24,10 +46,20 @@ bool take_probe(Lane& lane, const Burst& burst, unsigned i, const Message& messa
   const bool counts = signs->counts_on(burst.ingress);
   // On a trunk, accepts the probes of routers that this router does not monitor there.
   if (!counts && !burst.trunk) return false;
-  if (counts) signs->note_probe(burst.now_tsc, message.envelope.message_type.get());
   --(burst.released ? lane.tally.released : lane.tally.messages);
   ++lane.tally.probes;
   ++lane.quiet_frames;
+  const std::uint64_t key = message.envelope.routing_key.get();
+  switch (key - key % kFlowPorts) {
+    case kFlowProbe:
+      if (answer_flow_probe(lane, burst, i, message)) return true;
+      break;
+    case kFlowProbeReply:
+      if (counts) signs->note_flow_reply(key % kFlowPorts);
+      break;
+    default:
+      if (counts) signs->note_probe(burst.now_tsc, message.envelope.message_type.get());
+  }
   rte_pktmbuf_free(lane.batch.frame[i]);
   return true;
 }

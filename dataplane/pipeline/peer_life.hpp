@@ -15,8 +15,8 @@ inline constexpr std::uint32_t kQuietFrame = 0x51554945;
 // burst must have a message, and burst.hears_routers must be set.
 void note_message(Lane& lane, const Burst& burst) noexcept;
 
-// Returns false if message i is not a link probe of a known router. Otherwise, records the probe
-// and frees its buffer.
+// Returns false if message i is not a link probe of a known router. Otherwise, records or answers
+// the probe, and takes its buffer.
 bool take_probe(Lane& lane, const Burst& burst, unsigned i, const Message& message) noexcept;
 
 }  // namespace sluice::dataplane

@@ -29,6 +29,11 @@ inline std::size_t header_bytes(const Adjacency& adjacency) noexcept {
   return adjacency.l2_bytes + ip_bytes(adjacency.family);
 }
 
+// A special value of Adjacency::router_port, for a router whose address agents may share. Messages
+// keep the port of their route, and only those to the message port are sent from flow ports. The
+// value is itself a flow port, because routers do not listen on those.
+inline constexpr std::uint16_t kRouterAtMessagePort = kFirstFlowPort + kFlowPorts - 1;
+
 struct UdpPorts {
   std::uint16_t source;
   std::uint16_t destination;
@@ -38,6 +43,8 @@ struct UdpPorts {
 inline UdpPorts ports_towards(const Adjacency& adjacency, std::uint16_t route_port,
                               std::uint16_t message_port, std::uint64_t routing_key) noexcept {
   const std::uint16_t router = __atomic_load_n(&adjacency.router_port, __ATOMIC_RELAXED);
+  if (router == kRouterAtMessagePort)
+    return {route_port == message_port ? flow_port(routing_key) : message_port, route_port};
   return router == 0 ? UdpPorts{message_port, route_port}
                      : UdpPorts{flow_port(routing_key), router};
 }

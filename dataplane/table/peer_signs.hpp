@@ -3,8 +3,13 @@
 // workers may write the same fields: the latest message counts, whichever worker received it.
 #pragma once
 
+#include <array>
 #include <atomic>
+#include <bitset>
+#include <cstddef>
 #include <cstdint>
+
+#include "sluice/wire/flow_port.hpp"
 
 namespace sluice::dataplane {
 
@@ -23,6 +28,9 @@ class PeerSigns {
   void note_probe(std::uint64_t now_tsc, std::uint16_t bits) const noexcept {
     probe_.store((now_tsc & ~std::uint64_t{0xffff}) | bits, std::memory_order_relaxed);
   }
+  void note_flow_reply(std::size_t index) const noexcept {
+    flow_replies_[index / 64].fetch_or(std::uint64_t{1} << index % 64, std::memory_order_relaxed);
+  }
 
   // The UDP port at which the router accepts messages; 0: unknown. Set by the manager.
   std::uint16_t message_port() const noexcept {
@@ -35,6 +43,16 @@ class PeerSigns {
   std::uint64_t probe() const noexcept { return probe_.load(std::memory_order_relaxed); }
   static std::uint16_t bits_of(std::uint64_t probe) noexcept {
     return static_cast<std::uint16_t>(probe);
+  }
+  // Returns the flow ports whose probes were answered since the last call.
+  std::bitset<kFlowPorts> take_flow_replies() const noexcept {
+    std::bitset<kFlowPorts> ports;
+    for (std::size_t i = 0; i < flow_replies_.size(); ++i) {
+      if (flow_replies_[i].load(std::memory_order_relaxed) == 0) continue;
+      ports |= std::bitset<kFlowPorts>(flow_replies_[i].exchange(0, std::memory_order_relaxed))
+               << 64 * i;
+    }
+    return ports;
   }
   void expect_on(std::uint32_t ports) const noexcept {
     if (ports_.load(std::memory_order_relaxed) != ports)
@@ -57,6 +75,7 @@ class PeerSigns {
   mutable std::atomic<std::uint64_t> probe_{0};  // the lowest 16 bits are those of the probe
   mutable std::atomic<std::uint32_t> ports_{0};  // bit per port
   mutable std::atomic<std::uint16_t> message_port_{0};
+  mutable std::array<std::atomic<std::uint64_t>, kFlowPorts / 64> flow_replies_{};
 };
 
 }  // namespace sluice::dataplane

@@ -1,5 +1,7 @@
 // Messages to and from other routers: flow ports, and agents that are registered at two routers.
+#include "dataplane/pipeline/rewrite.hpp"
 #include "sluice/wire/flow_port.hpp"
+#include "sluice/wire/link_probe.hpp"
 #include "tests/golden/row.hpp"
 
 namespace sluice::golden::router_rows {
@@ -57,6 +59,43 @@ void add_flow_ports(std::vector<Row>& rows) {
                   .expected = {{kTrunk, build(sent_to_router(to_all, kPeer, 77))}},
                   .counters = "0.frames=1 0.messages=1 0.replicated=1 0.copies=1 "
                               "3.egress_frames=1"});
+}
+
+// An agent can share the address of a router whose flow ports were enabled by flow probes.
+void add_probed_flow_ports(std::vector<Row>& rows) {
+  for (const std::uint16_t port : {kDefaultMessagePort, std::uint16_t{9000}}) {
+    const Packet packet = keyed(World::agent_id(kReceiver), 77);
+    Packet sent = World::forwarded(packet, kReceiver, port);
+    if (port == kDefaultMessagePort) sent.from_port = flow_port(77);
+    const auto set_up = [port](World& world) {
+      world.add_agent(kSender);
+      const std::uint32_t slot = world.adjacency(kReceiver);
+      world.set_route(World::agent_id(kReceiver),
+                      Action(ActionKind::kAdjacency, slot, port, kTenant, 1));
+      world.tables().adjacencies.set_router_port(slot, dataplane::kRouterAtMessagePort);
+    };
+    rows.push_back({.name = "probed_address_at_port_" + std::to_string(port),
+                    .set_up = set_up,
+                    .frames = {build(packet)},
+                    .expected = {{kReceiver.port, build(sent)}},
+                    .counters = forwarded_counters(0, kReceiver.port)});
+  }
+  Packet probe = World::message(kPeer, Id{}, 0);
+  probe.envelope.type = static_cast<std::uint8_t>(MessageType::kLinkProbe);
+  probe.envelope.routing_key.set(kFlowProbe + 5);
+  probe.from_port = flow_port(5);
+  Packet translated = probe;
+  translated.from_port = 1024;
+  Packet reply = World::turned(probe);
+  reply.to_port = kDefaultMessagePort;
+  reply.envelope.source = World::router_id();
+  reply.envelope.routing_key.set(kFlowProbeReply + 5);
+  rows.push_back({.name = "flow_probe_is_answered_only_from_a_flow_port",
+                  .set_up = {},
+                  .port = kTrunk,
+                  .frames = {build(probe), build(translated)},
+                  .expected = {{kTrunk, build(reply)}},
+                  .counters = "3.frames=2 3.probes=2 3.egress_frames=1"});
 }
 
 // A router does not listen at its flow ports, so answers go to its message port.
@@ -133,6 +172,7 @@ void add_pairs(std::vector<Row>& rows) {
 std::vector<Row> all() {
   std::vector<Row> rows;
   add_flow_ports(rows);
+  add_probed_flow_ports(rows);
   add_answers(rows);
   add_pairs(rows);
   return rows;

@@ -92,6 +92,7 @@ define("heartbeat.wait_ms", "uint32", "Wait in ms")
 define("link_probe.hears_you", "bool", "Hears the receiver", 16, nil, 1)
 define("link_probe.stops", "bool", "Stops", 16, nil, 2)
 define("link_probe.ends", "bool", "Ends probes", 16, nil, 4)
+define("link_probe.answers_flow_probes", "bool", "Answers flow probes", 16, nil, 8)
 define("link_probe.interval_ms", "uint16", "Interval in ms", base.DEC, nil, 0xfff0)
 
 local frame = header("frame.", {
@@ -499,7 +500,7 @@ local function show_by_type(type, tvb, at, size, pinfo, tree, root)
     tree:add(fields["heartbeat.wait_ms"], tvb(52, 4))
     return heartbeat_states[value:uint() % 256] or "unknown state"
   elseif type == LINK_PROBE then
-    for _, name in ipairs({"hears_you", "stops", "ends", "interval_ms"}) do
+    for _, name in ipairs({"hears_you", "stops", "ends", "answers_flow_probes", "interval_ms"}) do
       tree:add(fields["link_probe." .. name], value)
     end
   end

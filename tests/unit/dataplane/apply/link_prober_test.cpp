@@ -172,5 +172,15 @@ TEST_F(LinkProberTest, SaysWhenItStops) {
   EXPECT_EQ(state(), AdjacencyState::kUp);
 }
 
+TEST_F(LinkProberTest, AnOlderRouterGetsNoFlowProbes) {
+  marks.set(slot, kMark);
+  run(100, true);
+  now_ns += 20 * kNsPerMs;
+  prober->run(marks, now_ns);
+  EXPECT_EQ(rte_ring_count(worker.rings.transmit), 1U);
+  EXPECT_TRUE(sent()->answers_flow_probes);
+  EXPECT_EQ(tables->adjacencies.at(slot).router_port, 0);
+}
+
 }  // namespace
 }  // namespace sluice::dataplane::link_prober_test
