@@ -29,6 +29,8 @@ enum class HugePages : std::uint8_t { kAuto, kOn, kOff };
 enum class PortRole : std::uint8_t { kEdge, kTrunk };
 enum class BondMode : std::uint8_t { kLacp, kActiveBackup };
 enum class LacpRate : std::uint8_t { kFast, kSlow };
+enum class Fec : std::uint8_t { kDefault, kAuto, kOff, kBaseR, kRs };
+enum class Pause : std::uint8_t { kDefault, kOff, kRx, kTx, kOn };
 enum class StoreSync : std::uint8_t { kEach, kInterval, kNever };
 enum class ClusterProfile : std::uint8_t { kLan, kWan, kLocal };
 // How one member of a capability is chosen for a message, and which members are preferred.
@@ -109,6 +111,11 @@ struct Port {
   LacpRate lacp_rate = LacpRate::kFast;
 
   bool gateway = false;  // a local port for sluice-gateway, and for no other program
+
+  bool enabled = true;
+  std::optional<std::uint32_t> speed_mbps;  // nullopt: negotiated
+  Fec fec = Fec::kDefault;
+  Pause pause = Pause::kDefault;
 
   std::uint32_t queue_count() const noexcept {
     return rx_queues.value_or(static_cast<std::uint32_t>(workers.size()));
@@ -398,6 +405,8 @@ std::string_view to_string(HugePages value) noexcept;
 std::string_view to_string(PortRole value) noexcept;
 std::string_view to_string(BondMode value) noexcept;
 std::string_view to_string(LacpRate value) noexcept;
+std::string_view to_string(Fec value) noexcept;
+std::string_view to_string(Pause value) noexcept;
 std::string_view to_string(StoreSync value) noexcept;
 std::string_view to_string(ClusterProfile value) noexcept;
 std::string_view to_string(CapabilityPolicy value) noexcept;

@@ -43,8 +43,13 @@ bool follows(const Tenant& tenant, std::string_view key) {
   return (key == "token-key" && !tenant.token_key_file.empty()) ||
          (key == "previous-token-key" && !tenant.previous_token_key_file.empty());
 }
-// The keys of bonds and gateways are omitted for other ports.
+// The keys of bonds and gateways are omitted for other ports. Link settings are omitted while
+// they have their defaults, so that earlier releases can read the output.
 bool follows(const Port& port, std::string_view key) {
+  if (key == "enabled") return port.enabled;
+  if (key == "speed-mbps") return !port.speed_mbps;
+  if (key == "fec") return port.fec == Fec::kDefault;
+  if (key == "pause") return port.pause == Pause::kDefault;
   if (key == "gateway") return !port.gateway;
   if (key == "members" || key == "bond") return !is_bond(port);
   return key == "lacp-rate" && (!is_bond(port) || port.bond != BondMode::kLacp);

@@ -39,6 +39,9 @@ void take_keys(const Keys& keys, S& into, const S& next) {
 void keep_in_dataplane(Port& port, const Port& now) {
   port.role = now.role;
   port.mtu = now.mtu;
+  port.enabled = now.enabled;
+  port.fec = now.fec;
+  port.pause = now.pause;
   port.latency_probes_to = now.latency_probes_to;
 }
 
@@ -58,7 +61,8 @@ std::vector<Port> take_ports(const Config& now, const Config& next) {
 // Whether the dataplane must apply changes of this key of the ports.
 bool is_for_dataplane(std::string_view key) {
   if (!key.starts_with("ports[")) return key == "ports";
-  return key.ends_with(".role") || key.ends_with(".mtu") || key.ends_with(".latency-probes-to");
+  return key.ends_with(".role") || key.ends_with(".mtu") || key.ends_with(".latency-probes-to") ||
+         key.ends_with(".enabled") || key.ends_with(".fec") || key.ends_with(".pause");
 }
 
 // Keeps the old values of keys that could change at once, but whose new values do not fit the

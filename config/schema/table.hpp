@@ -254,6 +254,27 @@ inline constexpr std::tuple kPortKeys{
         {.help = "With 'device: local': reserve the port for sluice-gateway, which hosts many "
                  "agents and enforces the call permissions of their passes. Only the gateway's "
                  "user and root can attach."}},
+    Key{"enabled",
+        &Port::enabled,
+        {.help = "A disabled port neither sends nor receives, and its NICs turn their links off.",
+         .change = Change::kLive}},
+    Key{"speed-mbps",
+        &Port::speed_mbps,
+        {.help = "Fixed link speed of each NIC, such as 25000; auto: negotiate the speed.",
+         .min = 10,
+         .max = 800000,
+         .unit = "Mbit/s",
+         .word = "auto"}},
+    Key{"fec",
+        &Port::fec,
+        {.help = "Forward error correction, which must match the switch. default: leave it to the "
+                 "driver; auto: negotiate it; baser: Fire code; rs: Reed-Solomon.",
+         .change = Change::kLive}},
+    Key{"pause",
+        &Port::pause,
+        {.help = "Ethernet flow control. default: leave it to the driver; rx: obey pause frames; "
+                 "tx: send them; on: both.",
+         .change = Change::kLive}},
 };
 
 inline constexpr std::tuple kHoldKeys{

@@ -41,6 +41,14 @@ struct Words<LacpRate> {
   static constexpr std::array<std::string_view, 2> kAll{"fast", "slow"};
 };
 template <>
+struct Words<Fec> {
+  static constexpr std::array<std::string_view, 5> kAll{"default", "auto", "off", "baser", "rs"};
+};
+template <>
+struct Words<Pause> {
+  static constexpr std::array<std::string_view, 5> kAll{"default", "off", "rx", "tx", "on"};
+};
+template <>
 struct Words<StoreSync> {
   static constexpr std::array<std::string_view, 3> kAll{"each", "interval", "never"};
 };
@@ -195,6 +203,12 @@ std::string_view to_string(BondMode value) noexcept {
 std::string_view to_string(LacpRate value) noexcept {
   return word_of(value);
 }
+std::string_view to_string(Fec value) noexcept {
+  return word_of(value);
+}
+std::string_view to_string(Pause value) noexcept {
+  return word_of(value);
+}
 std::string_view to_string(StoreSync value) noexcept {
   return word_of(value);
 }
@@ -253,6 +267,12 @@ std::string allowed(const Rule&, BondMode) {
 }
 std::string allowed(const Rule&, LacpRate) {
   return words_of<LacpRate>();
+}
+std::string allowed(const Rule&, Fec) {
+  return words_of<Fec>();
+}
+std::string allowed(const Rule&, Pause) {
+  return words_of<Pause>();
 }
 std::string allowed(const Rule&, StoreSync) {
   return words_of<StoreSync>();
@@ -369,6 +389,12 @@ void read(const Place& place, const Node& node, const Rule&, BondMode& out) {
   read_word(place, node, out);
 }
 void read(const Place& place, const Node& node, const Rule&, LacpRate& out) {
+  read_word(place, node, out);
+}
+void read(const Place& place, const Node& node, const Rule&, Fec& out) {
+  read_word(place, node, out);
+}
+void read(const Place& place, const Node& node, const Rule&, Pause& out) {
   read_word(place, node, out);
 }
 void read(const Place& place, const Node& node, const Rule&, StoreSync& out) {
@@ -494,6 +520,12 @@ Value write(const Rule&, BondMode value) {
   return text_value(std::string(to_string(value)));
 }
 Value write(const Rule&, LacpRate value) {
+  return text_value(std::string(to_string(value)));
+}
+Value write(const Rule&, Fec value) {
+  return text_value(std::string(to_string(value)));
+}
+Value write(const Rule&, Pause value) {
   return text_value(std::string(to_string(value)));
 }
 Value write(const Rule&, StoreSync value) {

@@ -219,6 +219,8 @@ constexpr Option kStatsOptions[] = {
     {"port", "PORT", Form::kRepeated, Kind::kPort, "only this port; may be given several times"},
     kWatch,
     kSamples,
+    {"queues", "", Form::kFlag, Kind::kText,
+     "show how each port's traffic is spread over its receive queues and the workers"},
     {"clear", "", Form::kFlag, Kind::kText, "set all counters to zero"}};
 constexpr Option kDropsOptions[] = {kOnPort, kWatch, kSamples};
 constexpr Option kTraceOptions[] = {
@@ -369,6 +371,10 @@ constexpr Command kCommands[] = {
      adjacency_list},
     {"port", "list", "list all ports", kNoParameters, kNoOptions, port_list},
     {"port", "show", "show everything known about one port", kPort, kNoOptions, port_show},
+    {"port", "disable", "stop all traffic on a port, and record that in the configuration", kPort,
+     kPortSwitchOptions, port_disable},
+    {"port", "enable", "resume the traffic on a disabled port", kPort, kPortSwitchOptions,
+     port_enable},
     {"neighbor", "list", "list the kernel's neighbour entries for the ports", kNoParameters,
      kPortOptions, neighbor_list},
     {"peer", "add", "add another router as a peer, which remains until it is deleted", kNewPeer,

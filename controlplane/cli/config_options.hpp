@@ -51,6 +51,7 @@ inline constexpr Option kCommitOptions[] = {
     kRestart,
     {"all", "", Form::kFlag, Kind::kText, "also commit the changes of other users"}};
 inline constexpr Option kApplyOptions[] = {kConfirm, kComment, kRestart};
+inline constexpr Option kPortSwitchOptions[] = {kConfirm, kComment};
 inline constexpr Option kRollbackOptions[] = {kConfirm,
                                               kComment,
                                               kRestart,

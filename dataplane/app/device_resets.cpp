@@ -218,8 +218,7 @@ void DeviceResets::put_in_members(Attempt& attempt, std::uint64_t now_ns) {
 // The port's counters go on, although those of the new device begin at 0.
 std::unique_ptr<OpenPort> DeviceResets::exchange(std::uint16_t index,
                                                  std::unique_ptr<OpenPort> port) {
-  port->earlier_losses = {.frames = parts_.status.port[index].missed,
-                          .buffers = parts_.status.port_health[index].rx_nombuf};
+  port->earlier_losses = parts_.ports.at(index)->losses();
   return parts_.exclusive.exchange(index, std::move(port));
 }
 

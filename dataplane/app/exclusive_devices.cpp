@@ -45,32 +45,61 @@ std::size_t ExclusiveDevices::cards() const {
 }
 
 Status ExclusiveDevices::close() {
-  std::vector<std::unique_ptr<OpenPort>> leaving;
-  for (std::uint16_t port = 0; port < parts_.ports.count(); ++port) {
-    if (!has_exclusive_device(parts_.ports.at(port))) continue;
-    closed_.push_back({port, parts_.ports.at(port)->wanted});
-    leaving.push_back(parts_.ports.remove(port));
-  }
-  auto connected = connect();
-  for (auto& port : leaving)
-    unplug(std::move(port));
-  return connected;
+  begin_close();
+  return finish();
 }
 
 Status ExclusiveDevices::open() {
-  Status outcome;
-  while (outcome && !closed_.empty()) {
-    const auto& [index, wanted] = closed_.front();
-    auto port = plug_port(wanted, devices_of(wanted), parts_.ports.options(), parts_.pools);
-    if (port) {
-      parts_.ports.add(index, std::move(*port));
-      closed_.erase(closed_.begin());
-    } else {
-      outcome = fail(port.error(), fmt::format("port {} ({})", wanted.name, devices_text(wanted)));
+  begin_open();
+  return finish();
+}
+
+void ExclusiveDevices::begin_close() {
+  for (std::uint16_t port = 0; port < parts_.ports.count(); ++port) {
+    if (!has_exclusive_device(parts_.ports.at(port))) continue;
+    closed_.push_back({port, parts_.ports.at(port)->wanted});
+    leaving_.push_back(parts_.ports.remove(port));
+  }
+  outcome_ = connect();
+  on_thread([this] {
+    for (auto& port : std::exchange(leaving_, {}))
+      unplug(std::move(port));
+  });
+}
+
+void ExclusiveDevices::begin_open() {
+  outcome_ = {};
+  on_thread([this] {
+    for (const auto& [index, wanted] : closed_) {
+      auto port = plug_port(wanted, devices_of(wanted), parts_.ports.options(), parts_.pools);
+      if (!port) {
+        outcome_ =
+            fail(port.error(), fmt::format("port {} ({})", wanted.name, devices_text(wanted)));
+        return;
+      }
+      opened_.push_back(std::move(*port));
     }
+  });
+}
+
+void ExclusiveDevices::on_thread(std::function<void()> work) {
+  thread_ = std::jthread([this, work = std::move(work)] {
+    work();
+    done_.store(true, std::memory_order_release);
+    parts_.wiring.manager().wake();
+  });
+}
+
+Status ExclusiveDevices::finish() {
+  thread_.join();
+  done_.store(false, std::memory_order_relaxed);
+  if (opened_.empty()) return outcome_;
+  for (auto& port : std::exchange(opened_, {})) {
+    parts_.ports.add(closed_.front().index, std::move(port));
+    closed_.erase(closed_.begin());
   }
   auto connected = connect();
-  return outcome ? connected : outcome;
+  return outcome_ ? connected : outcome_;
 }
 
 // Connecting fails only for lack of memory for a new ring, and the ports have had all of theirs.

@@ -3,14 +3,18 @@
 // their places and all that refers to them. Meanwhile the workers forward through the other ports,
 // and drop messages for these (port_down).
 //
-// In the old process, `close()` closes the real devices, and `open()` opens them again if the new
-// process has failed. In the new process, `close()` removes the stand-ins, before the workers run,
-// and `open()` opens the real devices. Main thread.
+// The old process closes the real devices, and opens them again if the new process has failed. Its
+// manager keeps running, so it uses the functions that work in the background. In the new process,
+// `close()` removes the stand-ins, before the workers run, and `open()` opens the real devices.
+// Main thread.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <thread>
 #include <vector>
 
 #include "config/config.hpp"
@@ -40,6 +44,14 @@ class ExclusiveDevices {
   // Opens what close() has closed. The error names the first port that does not open; it and those
   // after it remain closed, and can be opened by another call.
   Status open();
+  // These start the driver calls of close() and open() on a thread, which wakes the manager when it
+  // is done. Nothing else may change the ports until finish() has returned the outcome.
+  void begin_close();
+  void begin_open();
+  bool is_busy() const noexcept { return thread_.joinable(); }
+  // Pairs with the release store at the end of the thread.
+  bool is_done() const noexcept { return done_.load(std::memory_order_acquire); }
+  Status finish();
   bool are_closed() const noexcept { return !closed_.empty(); }
   // Puts a started port in the place of another one, and returns that when no worker uses it.
   std::unique_ptr<OpenPort> exchange(std::uint16_t index, std::unique_ptr<OpenPort> port);
@@ -50,9 +62,16 @@ class ExclusiveDevices {
     config::Port wanted;
   };
   Status connect();
+  void on_thread(std::function<void()> work);
 
   Parts parts_;
   std::vector<Closed> closed_;
+  // The thread owns these three while it runs.
+  std::vector<std::unique_ptr<OpenPort>> leaving_;
+  std::vector<std::unique_ptr<OpenPort>> opened_;  // in the order of `closed_`
+  Status outcome_;
+  std::atomic<bool> done_{false};
+  std::jthread thread_;
 };
 
 }  // namespace sluice::dataplane

@@ -113,6 +113,7 @@ void unplug(std::unique_ptr<OpenPort> port) {
     port.reset();
     return unplug_each(members);
   }
+  port->stop();  // ends the device's thread, which may be in a driver call
   rte_eth_dev_info info{};
   const bool known = ::rte_eth_dev_info_get(port->id, &info) == 0 && info.device != nullptr;
   port.reset();

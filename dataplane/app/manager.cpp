@@ -33,6 +33,7 @@ constexpr std::uint64_t kWaker = 1;
 constexpr std::uint64_t kApply = 2;
 constexpr std::uint64_t kLink = 3;
 constexpr std::uint64_t kSuccessor = 4;
+constexpr std::uint64_t kReading = 5;
 constexpr std::uint64_t kFirstInterface = 16;
 
 // Longer than a new dataplane waits for its control plane, shorter than the command waits.
@@ -55,6 +56,10 @@ Result<std::unique_ptr<Manager>> Manager::create(const Parts& parts) {
   Status ok = manager->watch(parts.signal_fd, kSignal);
   if (ok) ok = manager->watch(parts.waker.event_fd(), kWaker);
   if (ok) ok = manager->watch(parts.apply.fd(), kApply);
+  // An edge-triggered eventfd reports every write, so these two are never read.
+  const NicEvents& nics = parts.ports.options().events;
+  if (ok) ok = manager->watch(nics.link_changed, kLink, EPOLLIN | EPOLLET);
+  if (ok) ok = manager->watch(nics.reading_ready, kReading, EPOLLIN | EPOLLET);
   for (std::uint16_t port = 0; ok && port < parts.ports.count(); ++port)
     ok = manager->watch_port(port);
   if (!ok) return std::unexpected(ok.error());
@@ -138,7 +143,8 @@ void Manager::sleep_and_serve(bool more) {
   if (!more) {
     parts_.waker.prepare();
     const bool nothing = parts_.apply.prepare_sleep();
-    if (nothing && parts_.host.idle()) timeout = timeout_ms(monotonic_ns());
+    if (nothing && parts_.host.idle() && !parts_.exclusive.is_done())
+      timeout = timeout_ms(monotonic_ns());
   }
   const int n = ::epoll_wait(epoll_fd_, events.data(), events.size(), timeout);
   if (!more) {
@@ -158,6 +164,8 @@ void Manager::serve(const epoll_event& event) {
     serve_signals();
   } else if (tag == kLink) {
     next_link_poll_ns_ = 0;
+  } else if (tag == kReading) {
+    parts_.ports.publish_counters();
   } else if (tag == kSuccessor) {
     serve_successor();
   } else if (tag >= kFirstInterface) {
@@ -246,32 +254,46 @@ void Manager::serve_successor() {
 }
 
 void Manager::hand_over_devices() {
-  if (auto ok = parts_.exclusive.close(); !ok) return give_up_successor(ok.error().message());
-  parts_.successor.released();
-  successor_until_ns_ = monotonic_ns() + handover_ns(parts_.exclusive.cards());
+  hands_over_ = true;
+  parts_.exclusive.begin_close();
 }
 
-// Opens the exclusive devices again, if the new process has failed after they were closed for it.
-// Until all are open, the ports cannot be changed.
-Status Manager::reopen_devices() {
-  Status ok;
-  if (parts_.exclusive.are_closed()) {
-    ok = parts_.exclusive.open();
-    const std::uint64_t now_ns = monotonic_ns();
-    next_reopening_ns_ = now_ns + kReopenNs;
-    next_link_poll_ns_ = 0;
-    first_links_until_ns_ = now_ns + first_links_ns(parts_.exclusive.cards());
-    resets_.follow_mac_addresses();
-    if (ok) {
-      spdlog::info("event=devices_opened_again");
+// Completes a handover, and opens the exclusive devices again if the new process has failed after
+// they were closed for it. Until all are open, the ports cannot be changed.
+void Manager::follow_exclusive_devices(std::uint64_t now_ns) {
+  ExclusiveDevices& devices = parts_.exclusive;
+  if (devices.is_done()) {
+    const Status outcome = devices.finish();
+    if (std::exchange(hands_over_, false)) {
+      finish_handover(outcome, now_ns);
     } else {
-      spdlog::error("event=device_not_opened error={} effect=\"the port is down; trying again\"",
-                    quoted_value(ok.error().message()));
-      take_down_closed_ports();
+      finish_reopening(outcome, now_ns);
     }
   }
-  parts_.changer.hold(!ok);
-  return ok;
+  const bool are_unused = parts_.successor.pid() == 0 && devices.are_closed() && !devices.is_busy();
+  if (are_unused && now_ns >= next_reopening_ns_) devices.begin_open();
+}
+
+void Manager::finish_handover(const Status& closed, std::uint64_t now_ns) {
+  if (parts_.successor.pid() == 0) return;  // it has failed in the meantime
+  if (!closed) return give_up_successor(closed.error().message());
+  parts_.successor.released();
+  successor_until_ns_ = now_ns + handover_ns(parts_.exclusive.cards());
+}
+
+void Manager::finish_reopening(const Status& opened, std::uint64_t now_ns) {
+  next_reopening_ns_ = opened ? 0 : now_ns + kReopenNs;
+  next_link_poll_ns_ = 0;
+  first_links_until_ns_ = now_ns + first_links_ns(parts_.exclusive.cards());
+  resets_.follow_mac_addresses();
+  if (opened) {
+    spdlog::info("event=devices_opened_again");
+  } else {
+    spdlog::error("event=device_not_opened error={} effect=\"the port is down; trying again\"",
+                  quoted_value(opened.error().message()));
+    take_down_closed_ports();
+  }
+  resume_after_successor(opened.has_value());
 }
 
 // During a replacement a closed port keeps its link, so that the kernel keeps its neighbours and
@@ -286,13 +308,20 @@ void Manager::take_down_closed_ports() {
   }
 }
 
-// The new process may have taken over the socket for the control plane, so this one must listen
-// again.
 void Manager::give_up_successor(std::string_view why) {
   parts_.successor.end();  // until then, it has the devices
-  const bool opened = reopen_devices().has_value();
+  successor_failure_ = std::string(why);
+  if (!parts_.exclusive.are_closed()) resume_after_successor(true);
+}
+
+// The new process may have taken over the socket for the control plane, so this one must listen
+// again.
+void Manager::resume_after_successor(bool has_devices) {
+  parts_.changer.hold(!has_devices);
+  const auto why = std::exchange(successor_failure_, std::nullopt);
+  if (!why) return;
   parts_.successor.give_up(
-      why, opened ? "" : "; it cannot open the device either, and tries again every second");
+      *why, has_devices ? "" : "; it cannot open the device either, and tries again every second");
   if (auto ok = parts_.apply.listen_again(); !ok)
     spdlog::error("event=link_not_served error={}", quoted_value(ok.error().message()));
 }
@@ -334,10 +363,7 @@ void Manager::periodic(std::uint64_t now_ns) {
   if (parts_.successor.pid() != 0 && now_ns >= successor_until_ns_)
     give_up_successor(
         "the new dataplane was not ready in time; run: journalctl -u sluice-dataplane");
-  if (parts_.successor.pid() == 0 && parts_.exclusive.are_closed() &&
-      now_ns >= next_reopening_ns_) {
-    [[maybe_unused]] const auto opened = reopen_devices();
-  }
+  follow_exclusive_devices(now_ns);
   reopen_reset_devices(now_ns);
   if (now_ns >= next_link_poll_ns_) {
     watch_links();

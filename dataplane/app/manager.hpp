@@ -1,13 +1,16 @@
 // The manager thread's loop: one epoll over the link to the control plane, the host interfaces, the
 // wake-ups of workers and the signals. Each turn does a bounded amount of work for every duty. If
 // nothing is left to do, the thread sleeps until an event or the next periodic duty. It never
-// forwards messages. Bonds fail over in this loop, so whatever can hang is an errand (errands.hpp).
+// forwards messages. Bonds fail over in this loop, so whatever can hang is an errand (errands.hpp),
+// and drivers are called on other threads (io/card/nic.hpp).
 #pragma once
 
 #include <sys/epoll.h>
 
 #include <cstdint>
 #include <memory>
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "config/process/errands.hpp"
@@ -79,7 +82,10 @@ class Manager {
   void serve_successor();
   void hand_over_devices();
   void give_up_successor(std::string_view why);
-  Status reopen_devices();
+  void follow_exclusive_devices(std::uint64_t now_ns);
+  void finish_handover(const Status& closed, std::uint64_t now_ns);
+  void finish_reopening(const Status& opened, std::uint64_t now_ns);
+  void resume_after_successor(bool has_devices);
   void take_down_closed_ports();
   void reopen_reset_devices(std::uint64_t now_ns);
   void periodic(std::uint64_t now_ns);
@@ -100,6 +106,9 @@ class Manager {
   bool stands_by_ = false;
   std::uint64_t successor_until_ns_ = 0;
   std::uint64_t next_reopening_ns_ = 0;
+  bool hands_over_ = false;  // the exclusive devices are being closed
+  // Why the replacement has failed. It is reported after the first attempt to reopen the devices.
+  std::optional<std::string> successor_failure_;
   bool replace_again_ = false;         // requested during stand_by() or an attempt to open
   std::vector<std::uint16_t> paused_;  // host interfaces whose worker's ring is full
   std::uint64_t next_link_poll_ns_ = 0;

@@ -32,6 +32,7 @@ void PortChanger::request(const link::ObjectId& id, UniqueFd file) {
              : fail(ErrorCode::kInvalidArgument,
                     "the dataplane cannot read the port configuration sent by the control plane");
     if (plan_) outcome_ = set_mtus();
+    if (plan_ && outcome_) outcome_ = change_devices();
   });
 }
 
@@ -130,11 +131,19 @@ Status PortChanger::set_mtus() {
   return {};
 }
 
+Status PortChanger::change_devices() const {
+  for (const ChangedPort& next : plan_->changed) {
+    if (auto ok = parts_.ports.at(next.index)->change(next.wanted); !ok)
+      return fail(ok.error(), "port " + next.wanted.name);
+  }
+  return {};
+}
+
 void PortChanger::change(const ChangedPort& next) {
   OpenPort& port = *parts_.ports.at(next.index);
   if (port.wanted.mtu != next.wanted.mtu)
     parts_.tables.adjacencies.set_mtu(next.index, static_cast<std::uint16_t>(next.wanted.mtu));
-  port.change(next.wanted);
+  port.wanted = next.wanted;
   parts_.ports.publish(next.index);
 }
 
@@ -184,6 +193,10 @@ void PortChanger::undo() {
   on_thread(Step::kClosing, [this] {
     for (const auto index : resized_)
       (void)set_mtu(index, parts_.ports.at(index)->wanted.mtu);
+    for (const ChangedPort& changed : plan_->changed) {
+      OpenPort& port = *parts_.ports.at(changed.index);
+      (void)port.change(port.wanted);
+    }
     close_ports(std::exchange(closing_, {}));
   });
 }

@@ -69,6 +69,7 @@ class PortChanger {
   std::vector<std::uint16_t> take_over();
   Status set_mtu(std::uint16_t index, std::uint32_t mtu) const;
   Status set_mtus();
+  Status change_devices() const;
   void change(const ChangedPort& next);
   void change_all();
   Status add_all();

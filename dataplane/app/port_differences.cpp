@@ -46,6 +46,7 @@ void keep_fixed(Waiting& waiting, const config::Port& now) {
   waiting.keep("lacp-rate", &Port::lacp_rate, now.lacp_rate);
   waiting.keep("rx-queues", &Port::rx_queues, now.rx_queues);
   waiting.keep("descriptors", &Port::descriptors, now.descriptors);
+  waiting.keep("speed-mbps", &Port::speed_mbps, now.speed_mbps);
   waiting.keep("vlan", &Port::vlan, now.vlan);
   waiting.keep("host-interface", &Port::host_interface, now.host_interface);
   waiting.keep("workers", &Port::workers, now.workers);

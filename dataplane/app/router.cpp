@@ -279,7 +279,7 @@ Status Router::make_mempools() {
 Status Router::make_ports() {
   const bool adaptive = config_.dataplane.idle == config::IdlePolicy::kAdaptive;
   auto ports = Ports::create({&config_, worker_nodes_, adaptive, predecessor_ != nullptr},
-                             *mempools_, status_->segment());
+                             *mempools_, status_->segment(), status_->nics());
   if (!ports) return std::unexpected(ports.error());
   ports_ = std::move(*ports);
   for (std::uint16_t port = 0; predecessor_ && port < ports_->count(); ++port) {

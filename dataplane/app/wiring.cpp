@@ -227,7 +227,8 @@ Status Wiring::connect_ports(const Ports& ports) {
     const auto& queues = open->plan.queues;
     for (std::uint16_t queue = 0; queue < queues.rx_queues; ++queue) {
       served[queues.poller[queue]].push_back(
-          {port, queue, queues.dispatch, worker_bits(open->serving), open->interrupts.of(queue)});
+          {port, queue, queues.dispatch, worker_bits(open->serving), open->interrupts.of(queue),
+           ports.queue_frames(port, queue)});
     }
     for (std::uint16_t worker = 0; worker < workers_.size(); ++worker) {
       auto way = way_to(*open, worker);

@@ -30,6 +30,7 @@ namespace {
 struct Descriptors {
   UniqueFd memory;
   UniqueFd status;
+  UniqueFd nics;
   UniqueFd wake_us;
   UniqueFd wake_client;
 };
@@ -196,7 +197,9 @@ struct LinkServer::Impl {
     made.wake_us = UniqueFd(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
     made.wake_client = UniqueFd(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
     if (auto readable = status.open_read_only()) made.status = std::move(*readable);
-    if (!made.memory || !made.wake_us || !made.wake_client || !made.status) return false;
+    if (auto readable = status.open_nics_read_only()) made.nics = std::move(*readable);
+    if (!made.memory || !made.wake_us || !made.wake_client || !made.status || !made.nics)
+      return false;
     constexpr int kSeals = F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL;
     if (::ftruncate(made.memory.get(), sizeof(link::Region)) != 0 ||
         ::fcntl(made.memory.get(), F_ADD_SEALS, kSeals) != 0)
@@ -229,8 +232,8 @@ struct LinkServer::Impl {
       unmap();
       return false;
     }
-    const std::array<int, 4> handed{made.memory.get(), made.status.get(), made.wake_us.get(),
-                                    made.wake_client.get()};
+    const std::array<int, 5> handed{made.memory.get(), made.status.get(), made.wake_us.get(),
+                                    made.wake_client.get(), made.nics.get()};
     const link::Welcome accepted{.magic = link::kRegionMagic,
                                  .layout_version = link::kLayoutVersion,
                                  .result = link::WelcomeResult::kAccepted,

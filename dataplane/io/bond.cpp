@@ -17,6 +17,7 @@ namespace sluice::dataplane {
 namespace {
 
 constexpr std::uint64_t kFloodPerSecond = 1000;
+constexpr std::uint64_t kStaleCountNs = 3 * kNsPerSecond;
 
 std::unexpected<Error> bond_failed(std::string_view what) {
   return fail(ErrorCode::kUnavailable, fmt::format("{}; see DPDK's messages in the log", what),
@@ -140,10 +141,10 @@ std::unique_ptr<BondMember> Bond::exchange(std::size_t position,
   return std::exchange(members_[position], std::move(member));
 }
 
-bool Bond::turn(int control, std::uint64_t now_ns) {
+bool Bond::turn(int control, bool enabled, std::uint64_t now_ns) {
   if (!control_) return false;
   for (std::size_t i = 0; i < members_.size(); ++i)
-    listen(i, control, now_ns);
+    listen(i, control, enabled, now_ns);
   bool announces = control_->decide(now_ns);
   for (std::size_t i = 0; i < members_.size(); ++i) {
     if (members_[i]) obey(i, now_ns);
@@ -153,9 +154,9 @@ bool Bond::turn(int control, std::uint64_t now_ns) {
   return announces;
 }
 
-void Bond::listen(std::size_t position, int control, std::uint64_t now_ns) {
+void Bond::listen(std::size_t position, int control, bool enabled, std::uint64_t now_ns) {
   BondMember* member = members_[position].get();
-  const auto speed_mbps = member != nullptr ? member->link_mbps(control) : std::nullopt;
+  const auto speed_mbps = member != nullptr && enabled ? member->link_mbps(control) : std::nullopt;
   control_->set_link(position, speed_mbps.has_value(), now_ns);
   places_[position].info.speed_mbps = speed_mbps.value_or(0);
   while (rte_mbuf* frame = member != nullptr ? member->take_lacp_frame() : nullptr) {
@@ -166,17 +167,21 @@ void Bond::listen(std::size_t position, int control, std::uint64_t now_ns) {
   }
 }
 
-void Bond::count() {
+void Bond::count(std::uint64_t now_ns) {
   for (std::size_t position = 0; control_ && position < members_.size(); ++position) {
     Place& place = places_[position];
-    rte_eth_stats stats{};
-    if (!members_[position] || ::rte_eth_stats_get(members_[position]->id(), &stats) != 0) {
+    const auto reading = members_[position] ? members_[position]->nic()->reading() : nullptr;
+    if (!reading || reading->info.counted_ns + kStaleCountNs < now_ns) {
       control_->set_flooded(position, false);
       continue;
     }
-    place.info.received_frames = stats.ipackets;
-    place.info.sent_frames = stats.opackets;
-    const auto before = std::exchange(place.arrived, stats.ipackets + stats.imissed);
+    if (place.counted_ns == reading->info.counted_ns) continue;
+    place.counted_ns = reading->info.counted_ns;
+    const DriverCounters& counters = reading->counters;
+    place.info.received_frames = counters.received;
+    place.info.sent_frames = counters.sent;
+    const std::uint64_t overflows = counters.losses.frames - counters.losses.damaged;
+    const auto before = std::exchange(place.arrived, counters.received + overflows);
     control_->set_flooded(position, place.arrived >= before + kFloodPerSecond);
   }
 }
@@ -213,6 +218,9 @@ bool Bond::report(std::size_t position) {
   info.partner_port = partner.port.number;
   const auto before = std::exchange(info.state, control_->state(position));
   if (before == info.state) return false;
+  const bool link_changed =
+      before == link::BondState::kDown || info.state == link::BondState::kDown;
+  if (link_changed && members_[position]) members_[position]->nic()->request_details();
   const bool fails = is_usable(before) && !is_usable(info.state);
   if (fails) ++info.failures;
   const bool well =

@@ -55,10 +55,10 @@ class Bond {
   std::unique_ptr<BondMember> exchange(std::size_t position, std::unique_ptr<BondMember> member);
 
   // Follows the members' links, and speaks LACP. Returns whether switches must be told where the
-  // bond's MAC address is. `control`: see interface_request.hpp.
-  bool turn(int control, std::uint64_t now_ns);
-  // Reads the members' counters. Call this every second.
-  void count();
+  // bond's MAC address is. `control`: see interface_request.hpp. A disabled bond uses no link.
+  bool turn(int control, bool enabled, std::uint64_t now_ns);
+  // Takes the members' latest counters. Call this at least every second.
+  void count(std::uint64_t now_ns);
   bool is_up() const noexcept;
   std::uint32_t speed_mbps() const noexcept;  // of the active members together
   void publish(std::uint16_t port, link::StatusRegion& status) const noexcept;
@@ -67,11 +67,12 @@ class Bond {
   struct Place {
     link::BondMemberInfo info{.state = link::BondState::kDown};
     std::uint64_t arrived = 0;  // frames at the last count, including lost ones
+    std::uint64_t counted_ns = 0;
   };
 
   Bond(const config::Port& wanted, Members members, std::size_t workers, const Mempools& pools);
   Status make_device();
-  void listen(std::size_t position, int control, std::uint64_t now_ns);
+  void listen(std::size_t position, int control, bool enabled, std::uint64_t now_ns);
   void obey(std::size_t position, std::uint64_t now_ns);
   bool report(std::size_t position);
 

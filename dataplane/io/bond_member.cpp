@@ -162,6 +162,7 @@ Status BondMember::accept(const MacAddress& bond_mac) {
 }
 
 void BondMember::stop() noexcept {
+  nic_.reset();
   ::rte_eal_alarm_cancel(on_alarm, this);
 }
 

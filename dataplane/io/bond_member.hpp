@@ -8,9 +8,12 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
+#include "dataplane/io/card/nic.hpp"
 #include "dataplane/io/card/reset_watch.hpp"
 #include "dataplane/io/interface_watch.hpp"
 #include "dataplane/io/kernel_filter.hpp"
@@ -34,6 +37,9 @@ class BondMember {
   Status join(std::uint16_t bond, std::uint64_t node_bytes);
   // Call this when the bond runs. After a failure the member is dead.
   Status start(const MacAddress& bond_mac);
+  // Takes over the control path of the started device, until stop().
+  void attach(std::unique_ptr<Nic> control) noexcept { nic_ = std::move(control); }
+  Nic* nic() const noexcept { return nic_.get(); }
   // Call this before the bond is stopped.
   void stop() noexcept;
   // Workers may still use the member until they have finished their present burst.
@@ -51,6 +57,7 @@ class BondMember {
   static void on_lacp_frame(std::uint16_t member, rte_mbuf* frame);
 
   const std::string& device() const noexcept { return device_; }
+  const std::string& driver() const noexcept { return driver_; }
   std::uint16_t id() const noexcept { return id_; }
   const MacAddress& mac() const noexcept { return mac_; }  // its own
   // Its interface in the kernel, which a filter keeps quiet; empty and 0 if there is none.
@@ -77,6 +84,7 @@ class BondMember {
   std::optional<InterfaceWatch> shared_;  // if the frames go through that interface
   KernelFilter filter_;
   std::optional<ResetWatch> resets_;
+  std::unique_ptr<Nic> nic_;
   rte_ring* heard_ = nullptr;  // LACP frames, from DPDK's thread
   bool refuses_address_ = false;
   bool had_link_ = false;

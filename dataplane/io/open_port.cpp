@@ -73,11 +73,15 @@ std::optional<std::uint16_t> port_of(const std::string& device) {
   for (std::uint16_t id = 0; id < RTE_MAX_ETHPORTS; ++id) {
     if (::rte_eth_dev_is_valid_port(id) == 0) continue;
     std::array<char, RTE_ETH_NAME_MAX_LEN> name{};
-    rte_eth_dev_info info{};
     if (::rte_eth_dev_get_name_by_port(id, name.data()) != 0) continue;
-    const bool known = ::rte_eth_dev_info_get(id, &info) == 0 && info.device != nullptr;
-    ports.push_back({id, names.emplace_back(name.data()),
-                     known ? std::string_view(::rte_dev_name(info.device)) : std::string_view()});
+    ports.push_back({id, names.emplace_back(name.data()), {}});
+  }
+  // The manager opens stand-ins, which must be found without a call to another port's driver.
+  if (const auto id = find_port(device, ports)) return id;
+  for (NamedPort& port : ports) {
+    rte_eth_dev_info info{};
+    if (::rte_eth_dev_info_get(port.id, &info) == 0 && info.device != nullptr)
+      port.device = ::rte_dev_name(info.device);
   }
   return find_port(device, ports);
 }
@@ -157,6 +161,7 @@ OpenPort::~OpenPort() {
   stop();
   local_.reset();
   resets_.reset();
+  gate_.reset();
   tag_hooks_.clear();
   cutters_.clear();
   if (!bond && id != RTE_MAX_ETHPORTS) ::rte_eth_dev_close(id);
@@ -169,6 +174,7 @@ Status OpenPort::configure() {
   driver = info.driver_name == nullptr ? "" : info.driver_name;
   if (bond) bond->describe(info);
   device_driver_ = info.driver_name == nullptr ? "" : info.driver_name;
+  choose_speed(info);
   const auto device = parse_device(first_device_);
   const auto* software = device->driver;
   if (software != nullptr) {
@@ -213,6 +219,7 @@ Status OpenPort::configure() {
   }
   Status ok = apply_plan();
   if (!ok && plan.conf.intr_conf.rxq != 0) ok = poll_instead();
+  if (!ok && give_up_speed(EINVAL)) ok = apply_plan();
   if (ok && software != nullptr && software->is_local) ok = open_local();
   return ok;
 }
@@ -231,6 +238,7 @@ Status OpenPort::open_local() {
 
 // Configures the device and its queues. Also possible again after a failed start.
 Status OpenPort::apply_plan() {
+  plan.conf.link_speeds = link_speeds_;
   int code = ::rte_eth_dev_configure(id, plan.queues.rx_queues, plan.queues.tx_queues, &plan.conf);
   if (code != 0) return failed("cannot configure the queues", code);
   if (auto ok = set_up_queues(); !ok) return ok;
@@ -298,6 +306,7 @@ Status OpenPort::start() {
   if (code != 0 && plan.conf.intr_conf.rxq != 0 && driver != "net_tap" && poll_instead()) {
     code = ::rte_eth_dev_start(id);
   }
+  if (code != 0 && give_up_speed(code) && apply_plan()) code = ::rte_eth_dev_start(id);
   if (code != 0) {
     const auto what = start_hint_.empty() ? std::string("cannot start")
                                           : fmt::format("cannot start ({})", start_hint_);
@@ -313,6 +322,7 @@ Status OpenPort::start() {
   accept_multicast();
   if (auto ok = bond ? bond->start(mac) : Status(); !ok) return ok;
   if (auto ok = accept_vlan(); !ok) return ok;
+  if (auto ok = start_nics(); !ok) return ok;
   spdlog::info(
       "event=port_started port={} driver={} mac={} rx_queues={} tx_queues={} mtu={}"
       " dispatch={} interrupts={}",
@@ -373,22 +383,20 @@ Status OpenPort::admit(BondMember& member) const {
   if (auto ok = bond->admit(member); !ok) return ok;
   ask_for_vlan(member.id());
   if (has_groups_) accept_groups({member.id()});
+  member.attach(make_nic(member.id(), member.device(), member.driver()));
   return {};
 }
 
 std::unique_ptr<BondMember> OpenPort::take_out_member(std::size_t position) {
   auto member = bond->exchange(position, nullptr);
-  earlier_losses += losses_of(member->id(), device_driver_).value_or(Losses{});
+  earlier_losses += member->nic()->reading()->counters.losses;
   return member;
 }
 
-std::optional<Losses> OpenPort::losses() const {
+Losses OpenPort::losses() const {
   Losses all = earlier_losses;
-  for (const auto device : device_ids()) {
-    const auto own = losses_of(device, device_driver_);
-    if (!own) return std::nullopt;
-    all += *own;
-  }
+  for (const auto& [device, position] : nics())
+    all += device->reading()->counters.losses;
   if (local_) all.frames += local_->lost();  // programs on this host have not read them in time
   for (const auto& cutter : cutters_)
     all.frames += cutter->lost();
@@ -419,7 +427,7 @@ void OpenPort::accept_multicast() {
 
 // Replaces the groups that the devices have accepted before.
 bool OpenPort::accept_groups(const std::vector<std::uint16_t>& devices) const {
-  auto addresses = wanted.addresses;
+  auto addresses = group_addresses_;
   for (const IpAddress& service : options_.config->router.service_addresses)
     addresses.push_back({service, 128});
   std::vector<rte_ether_addr> groups;
@@ -432,24 +440,16 @@ bool OpenPort::accept_groups(const std::vector<std::uint16_t>& devices) const {
   return all;
 }
 
-void OpenPort::change(const config::Port& next) {
-  const bool moves = wanted.addresses != next.addresses;
-  wanted = next;
-  if (!moves || !has_groups_ || accept_groups(device_ids())) return;
-  spdlog::warn(
-      "event=multicast_refused port={} effect=\"other machines may not find its new IPv6 "
-      "addresses\"",
-      wanted.name);
-}
-
 void OpenPort::stop() noexcept {
+  nic_.reset();
   if (bond) bond->stop();
   if (started_) ::rte_eth_dev_stop(id);
   started_ = false;
 }
 
 Status OpenPort::set_mtu(std::uint32_t mtu) {
-  const std::lock_guard lock(driver_in_use);
+  const auto reservations = reserve_drivers();
+  if (!reservations) return std::unexpected(reservations.error());
   const int code = tell_mtu(mtu);
   // The kernel's end of a TAP device can be in another namespace, where its host sets the MTU.
   const bool elsewhere = code == -ENODEV && driver == "net_tap";

@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,7 +15,9 @@
 #include "config/config.hpp"
 #include "dataplane/io/bond.hpp"
 #include "dataplane/io/card/lost_frames.hpp"
+#include "dataplane/io/card/nic.hpp"
 #include "dataplane/io/card/queue_interrupts.hpp"
+#include "dataplane/io/card/receive_gate.hpp"
 #include "dataplane/io/card/receive_hook.hpp"
 #include "dataplane/io/card/reset_watch.hpp"
 #include "dataplane/io/device_plan.hpp"
@@ -37,6 +38,7 @@ struct PortsOptions {
   // Another process uses the devices, too. It would lose them if a failed start closed them. Ports
   // whose devices are exclusive begin with a stand-in (device.hpp).
   bool shares_devices = false;
+  NicEvents events{};  // set by Ports
 };
 
 // Returns the path at which programs on this host find a local port.
@@ -59,15 +61,25 @@ struct OpenPort {
   // May run beside the manager, which keeps `wanted`. kUnsupported: the driver can change the MTU
   // only while the port is stopped.
   Status set_mtu(std::uint32_t mtu);
-  // Applies the changed properties that do not require a change of the queues. The MTU must be set
-  // already.
-  void change(const config::Port& next);
+  // Applies link settings and multicast groups to the devices. It can block, so it runs beside the
+  // manager like set_mtu(). After a failure, call it with `wanted` to undo a partial change.
+  Status change(const config::Port& next);
+  // Fails if the devices could not be opened with this speed.
+  Status check_speed(std::optional<std::uint32_t> mbps) const;
+  // Fails if the port has started without one of its link settings.
+  Status check_settings() const;
+  struct PlacedNic {
+    Nic* nic;
+    std::size_t position;  // in ports[].members
+  };
+  std::vector<PlacedNic> nics() const;              // the started devices
+  Nic* nic() const noexcept { return nic_.get(); }  // null for a bond
   // Returns a descriptor that becomes writable when the link of the started port comes up, or -1 if
   // the driver has none.
   int link_fd() const noexcept { return tap_fd; }
   Wire wire() const;
-  // Since the port was added; nullopt if the driver does not answer.
-  std::optional<Losses> losses() const;
+  // Since the port was added, as of the latest readings.
+  Losses losses() const;
   const LocalPort* local() const noexcept { return local_.get(); }  // null for other kinds
   // Why the device, or each member, is of no use until it is closed and opened again; otherwise
   // null.
@@ -97,7 +109,6 @@ struct OpenPort {
   QueueInterrupts interrupts;  // set by start()
   bool dark = false;           // a stand-in, without a link, for a device that was reset
   Losses earlier_losses;       // of the devices that the port had before
-  std::mutex driver_in_use;    // by set_mtu(); a driver may not bear two calls at a time
 
  private:
   OpenPort(const config::Port& port, const PortsOptions& options, const Mempools& pools)
@@ -120,6 +131,12 @@ struct OpenPort {
   void cut_joined_datagrams();
   void accept_multicast();
   bool accept_groups(const std::vector<std::uint16_t>& devices) const;
+  void choose_speed(const rte_eth_dev_info& info);
+  bool give_up_speed(int code);
+  std::unique_ptr<Nic> make_nic(std::uint16_t dpdk_port, const std::string& device,
+                                const std::string& driver_name) const;
+  Status start_nics();
+  Result<std::vector<Nic::Reservation>> reserve_drivers() const;
 
   const PortsOptions& options_;
   const Mempools& pools_;
@@ -135,6 +152,12 @@ struct OpenPort {
   std::optional<ResetWatch> resets_;  // members have their own
   std::deque<ReceiveHook> tag_hooks_;
   std::vector<std::unique_ptr<JoinedDatagrams>> cutters_;
+  std::vector<config::Prefix> group_addresses_ = wanted.addresses;  // as the devices know them
+  std::uint32_t settable_speeds_ = 0;
+  std::uint32_t link_speeds_ = RTE_ETH_LINK_SPEED_AUTONEG;
+  std::string speed_refusal_;
+  std::optional<ReceiveGate> gate_;
+  std::unique_ptr<Nic> nic_;
 };
 
 }  // namespace sluice::dataplane

@@ -1,11 +1,9 @@
-// Polls the properties of running ports that can change: their links, and the drivers' counters of
-// lost frames.
+// Follows the links of running ports. The devices' threads make the driver calls (card/nic.hpp).
 #include <poll.h>
 #include <rte_ethdev.h>
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <mutex>
 #include <utility>
 
 #include "dataplane/io/interface_request.hpp"
@@ -38,7 +36,7 @@ TapState tap_state(int fd) noexcept {
 LinkChange Ports::ask_link(std::uint16_t index) {
   OpenPort& port = *ports_[index];
   if (port.bond) {
-    if (port.bond->turn(control_.get(), monotonic_ns())) announce_soon(index);
+    if (port.bond->turn(control_.get(), port.wanted.enabled, monotonic_ns())) announce_soon(index);
     port.bond->publish(index, status_);
     return {index, port.bond->is_up(), port.bond->speed_mbps()};
   }
@@ -57,10 +55,8 @@ LinkChange Ports::ask_link(std::uint16_t index) {
 }
 
 LinkChange Ports::ask_driver(std::uint16_t index) const {
-  rte_eth_link link{};
-  if (::rte_eth_link_get_nowait(ports_[index]->id, &link) != 0) return {index, false, 0};
-  const bool known = link.link_speed != RTE_ETH_SPEED_NUM_UNKNOWN;
-  return {index, link.link_status == RTE_ETH_LINK_UP, known ? link.link_speed : 0};
+  const NicLink known = ports_[index]->nic()->poll_link();
+  return {index, known.up, known.speed_mbps};
 }
 
 // The driver looks up the kernel's end by name, so it is asked only while that end is in our
@@ -87,7 +83,8 @@ std::vector<LinkChange> Ports::poll_links() {
   std::uint32_t up = 0;
   for (std::uint16_t index = 0; index < table_.count; ++index) {
     if (!ports_[index]) continue;
-    const auto now = ask_link(index);
+    auto now = ask_link(index);
+    if (!ports_[index]->wanted.enabled) now = {index, false, 0};
     const std::uint32_t bit = std::uint32_t{1} << index;
     if (now.up) up |= bit;
     const LocalPort* local = ports_[index]->local();
@@ -124,20 +121,6 @@ std::vector<std::uint16_t> Ports::take_announcements(std::uint64_t now_ns) {
     due.push_back(index);
   }
   return due;
-}
-
-void Ports::poll_counters() {
-  for (std::uint16_t index = 0; index < table_.count; ++index) {
-    OpenPort* port = ports_[index].get();
-    if (port == nullptr) continue;
-    const std::unique_lock is_free(port->driver_in_use, std::try_to_lock);
-    if (!is_free) continue;
-    if (port->bond) port->bond->count();
-    const auto losses = port->losses();
-    if (!losses) continue;
-    status_.port[index].missed = losses->frames;
-    status_.port_health[index].rx_nombuf = losses->buffers;
-  }
 }
 
 }  // namespace sluice::dataplane

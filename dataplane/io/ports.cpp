@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
+#include <sys/eventfd.h>
 
 #include <algorithm>
 #include <array>
@@ -29,13 +30,20 @@ std::vector<std::uint16_t> members_of(const OpenPort& port) {
 
 }  // namespace
 
-Ports::Ports(const PortsOptions& options, link::StatusRegion& status)
-    : options_(options), status_(status), control_(control_socket()) {}
+Ports::Ports(const PortsOptions& options, link::StatusRegion& status, link::NicRegion& nics)
+    : options_(options),
+      status_(status),
+      nics_(nics),
+      link_changed_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
+      reading_ready_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
+      control_(control_socket()) {
+  options_.events = {.link_changed = link_changed_.get(), .reading_ready = reading_ready_.get()};
+}
 
 Result<std::unique_ptr<Ports>> Ports::create(const PortsOptions& options, const Mempools& pools,
-                                             link::StatusRegion& status) {
-  std::unique_ptr<Ports> ports(new Ports(options, status));
-  if (!ports->control_) {
+                                             link::StatusRegion& status, link::NicRegion& nics) {
+  std::unique_ptr<Ports> ports(new Ports(options, status, nics));
+  if (!ports->control_ || !ports->link_changed_ || !ports->reading_ready_) {
     return fail(ErrorCode::kUnavailable,
                 fmt::format("cannot open a socket: {}", std::strerror(errno)),
                 ErrorSource::kDataplane);
@@ -95,6 +103,12 @@ void Ports::publish(std::uint16_t index) {
   info.workers = 0;
   for (const auto worker : port.serving)
     info.workers |= std::uint64_t{1} << worker;
+  nics_.port[index].disabled = wanted.enabled ? 0 : 1;
+  for (std::uint16_t queue = 0; queue < info.rx_queues; ++queue)
+    nics_.port[index].queue[queue].worker = port.plan.queues.poller[queue];
+  // The manager follows a port that was added or disabled without waiting for its next poll.
+  ::eventfd_write(link_changed_.get(), 1);
+  ::eventfd_write(reading_ready_.get(), 1);
   // Resolves the names again for all ports, because ports can refer to ports that are added later.
   for (std::uint16_t i = 0; i < table_.count; ++i) {
     if (!ports_[i]) continue;
@@ -122,6 +136,7 @@ void Ports::forget(std::uint16_t index, const OpenPort& port) {
   table_.port[index] = {};
   status_.port[index] = {};
   status_.port_health[index] = {};
+  nics_.port[index] = {};
   announcing_[index] = {};
 }
 
@@ -139,7 +154,8 @@ void Ports::stop() noexcept {
 }
 
 bool Ports::all_up() const noexcept {
-  const auto present = std::ranges::count_if(ports_, [](const auto& port) { return !!port; });
+  const auto present =
+      std::ranges::count_if(ports_, [](const auto& port) { return port && port->wanted.enabled; });
   return std::popcount(table_.up.load(std::memory_order_relaxed)) == present;
 }
 

@@ -6,6 +6,7 @@
 
 #include <array>
 #include <bit>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <vector>
@@ -18,6 +19,7 @@
 #include "dataplane/pipeline/ports.hpp"
 #include "sluice/base/result.hpp"
 #include "sluice/base/unique_fd.hpp"
+#include "sluice/link/nics.hpp"
 #include "sluice/link/status.hpp"
 
 namespace sluice::dataplane {
@@ -30,10 +32,10 @@ struct LinkChange {
 
 class Ports {
  public:
-  // Configures all ports in the order of the configuration, but does not start them. `pools` and
-  // `status` must outlive this object.
+  // Configures all ports in the order of the configuration, but does not start them. `pools`,
+  // `status` and `nics` must outlive this object.
   static Result<std::unique_ptr<Ports>> create(const PortsOptions& options, const Mempools& pools,
-                                               link::StatusRegion& status);
+                                               link::StatusRegion& status, link::NicRegion& nics);
   Ports(const Ports&) = delete;
   Ports& operator=(const Ports&) = delete;
 
@@ -58,8 +60,9 @@ class Ports {
   // Publishes properties of OpenPort::wanted that have changed.
   void publish(std::uint16_t index);
 
-  // Reads the link state from every driver, updates the workers' bits and PortInfo, and returns the
-  // changes. Bonds speak LACP in this call.
+  // Takes the last known links, updates the workers' bits and PortInfo, and returns the changes.
+  // The drivers are queried in the background, so call this again after NicEvents::link_changed.
+  // Bonds speak LACP in this call.
   std::vector<LinkChange> poll_links();
   // The longest time between two calls of poll_links().
   std::uint64_t link_poll_ns() const noexcept;
@@ -70,18 +73,29 @@ class Ports {
   bool is_up(std::uint16_t port) const noexcept {
     return (table_.up.load(std::memory_order_relaxed) >> port & 1) != 0;
   }
-  bool all_up() const noexcept;
-  // Reads the drivers' counters, such as those of lost frames. Call this every second.
+  bool all_up() const noexcept;  // except for disabled ports
+  // Requests the drivers' counters, such as those of lost frames. Call this every second.
   void poll_counters();
+  // Call this after NicEvents::reading_ready.
+  void publish_counters();
+  // The counter of a receive queue, for the worker that polls the queue.
+  std::uint64_t* queue_frames(std::uint16_t port, std::uint16_t queue) const noexcept {
+    return &nics_.port[port].queue[queue].frames;
+  }
 
  private:
-  Ports(const PortsOptions& options, link::StatusRegion& status);
+  Ports(const PortsOptions& options, link::StatusRegion& status, link::NicRegion& nics);
   LinkChange ask_link(std::uint16_t index);
   LinkChange ask_driver(std::uint16_t index) const;
   LinkChange ask_tap(std::uint16_t index);
+  void publish_reading(const Nic& nic, std::uint16_t index, std::size_t position);
 
   PortsOptions options_;
   link::StatusRegion& status_;
+  link::NicRegion& nics_;
+  UniqueFd link_changed_;
+  UniqueFd reading_ready_;
+  std::array<std::shared_ptr<const NicReading>, kMaxPorts> published_;  // by DPDK port
   UniqueFd control_;  // for questions about kernel interfaces (interface_request.hpp)
   PortTable table_;
   std::array<std::unique_ptr<OpenPort>, kMaxPorts> ports_;

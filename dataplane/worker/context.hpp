@@ -41,6 +41,7 @@ struct ServedPort {
   bool dispatch = false;
   std::uint64_t workers = UINT64_MAX;  // a bit for each worker that serves the port
   QueueInterrupt interrupt{};
+  std::uint64_t* frames = nullptr;  // the queue's counter in shared memory, if it has one
 };
 static_assert(kMaxWorkers == 64, "`workers` has one bit per worker");
 

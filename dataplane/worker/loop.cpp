@@ -36,6 +36,7 @@ Worker::Loop::Polled::Polled(const WorkerContext& context)
     source.port = served.port;
     source.dpdk_port = context.ports->port[served.port].dpdk_port;
     source.queue = served.rx_queue;
+    source.frames = served.frames;
     if (served.dispatch) {
       source.dispatcher =
           std::make_unique<Dispatcher>(context.index, served.workers, context.rings.dispatch_out);
@@ -131,6 +132,7 @@ unsigned Worker::Loop::poll_queues(std::uint64_t now_tsc) noexcept {
     if (received == 0) continue;
     work += received;
     ++bursts_;
+    if (source.frames != nullptr) link::add(*source.frames, received);
     unsigned own = received;
     if (source.dispatcher) {
       own = source.dispatcher->spread(*pipeline_, source.port, frames_.data(), received);
@@ -225,6 +227,10 @@ void Worker::Loop::clear_counters() noexcept {
   for (std::size_t i = 0; i < sizeof counters_ / sizeof *words; ++i) {
     if (&words[i] == &counters_.clear_requests) continue;
     std::atomic_ref(words[i]).store(0, std::memory_order_relaxed);
+  }
+  for (const Source& source : polled_.sources) {
+    if (source.frames != nullptr)
+      std::atomic_ref(*source.frames).store(0, std::memory_order_relaxed);
   }
   longest_tsc_ = 0;
 }

@@ -47,6 +47,7 @@ class alignas(kCacheLineBytes) Worker::Loop {
     std::uint16_t port = 0;
     std::uint16_t dpdk_port = 0;
     std::uint16_t queue = 0;
+    std::uint64_t* frames = nullptr;
     std::unique_ptr<Dispatcher> dispatcher;  // null: this worker processes all frames itself
   };
   struct BondQueue {  // this worker's transmit queue of a bond

@@ -23,7 +23,8 @@ groups:
 
       # Without a dataplane, all ports are down.
       - alert: SluicePortDown
-        expr: sluice_port_link_up == 0 and on (job, instance) sluice_link_state >= 2
+        expr: >-
+          (sluice_port_link_up == 0 unless sluice_port_disabled == 1) and on (job, instance) sluice_link_state >= 2
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -375,6 +376,40 @@ groups:
             {{ $labels.instance }}: The host interface of a port has been set down
           description: >-
             Run `sluice status` on the router. Remedy: bring the interface up with `ip link`.
+
+      - alert: SluicePortStuck
+        expr: sluice_health_problems{problem="port_stuck"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }}: A port or one of its transmit queues has sent nothing for 3 s, although frames
+            are waiting
+          description: >-
+            Run `sluice status` on the router. Remedy: look for pause frames and errors in `sluice port show`; if
+            there are none, restart the dataplane.
+
+      - alert: SluiceNicUnresponsive
+        expr: sluice_health_problems{problem="nic_unresponsive"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }}: A driver has not returned its counters for 10 s
+          description: >-
+            Run `sluice status` on the router. Remedy: see the dataplane's log; for a virtual function, check its
+            host.
+
+      - alert: SluiceLinkSettingRefused
+        expr: sluice_health_problems{problem="link_setting_refused"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }}: A port runs without its configured speed, FEC or pause setting
+          description: >-
+            Run `sluice status` on the router. Remedy: remove the setting from the port, or choose a value that the
+            driver supports.
 
       - alert: SluiceLocalPortFull
         expr: sluice_health_problems{problem="local_port_full"} > 0

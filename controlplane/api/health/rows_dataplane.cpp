@@ -5,6 +5,7 @@
 #include <array>
 
 #include "controlplane/api/health/facts.hpp"
+#include "controlplane/api/health/stuck_ports.hpp"
 #include "controlplane/api/health/table.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/quantities.hpp"
@@ -105,6 +106,7 @@ void messages_dropped(const Facts& facts, Found& found) {
     const Trend dropped = facts.recent[key_of("dropped", kind.reason)];
     if (!dropped.keeps_growing() || dropped.growth <= kTrendSeconds) continue;
     if (dropped.growth * 100 <= messages) continue;
+    if (kind.reason == "egress_full" && !stuck_ports(facts).empty()) continue;
     found.add("drops " + kind.reason,
               fmt::format("{}: {} of {} dropped in {} s", kind.text, with_commas(dropped.growth),
                           counted(std::max(messages, dropped.growth), "message"), kTrendSeconds),

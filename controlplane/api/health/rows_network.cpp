@@ -7,7 +7,9 @@
 #include <utility>
 
 #include "controlplane/api/health/facts.hpp"
+#include "controlplane/api/health/stuck_ports.hpp"
 #include "controlplane/api/health/table.hpp"
+#include "sluice/base/clock.hpp"
 #include "sluice/base/quantities.hpp"
 
 namespace sluice::health {
@@ -102,7 +104,7 @@ void interface_down(const Facts& facts, Found& found) {
 
 void port_down(const Facts& facts, Found& found) {
   for (const auto& port : ports_of(facts)) {
-    if (port.link_up()) continue;
+    if (port.link_up() || port.disabled()) continue;
     found.add("port " + port.name(), "has no link",
               port.has_bond() ? "sluice port show " + port.name() : remedy_for_link(port.device()));
   }
@@ -112,7 +114,7 @@ void member_unusable(const Facts& facts, Found& found) {
   for (const auto& port : ports_of(facts)) {
     for (const auto& member : port.bond().members()) {
       const auto [fault, remedy] = fault_of(member, facts);
-      if (fault.empty()) continue;
+      if (fault.empty() || port.disabled()) continue;
       found.add("port " + port.name(), fmt::format("member {} {}", member.device(), fault), remedy);
     }
   }
@@ -135,10 +137,53 @@ void frames_missed(const Facts& facts, Found& found) {
     const Trend missed = facts.recent[key_of("missed", port.name())];
     const std::uint64_t all = missed.growth + facts.recent[key_of("frames", port.name())].growth;
     if (!missed.keeps_growing() || missed.growth * 1000 <= all) continue;
-    found.add(
-        "port " + port.name(),
-        fmt::format("loses {} of its frames: the receive queues overflow, or frames arrive damaged",
-                    percent_text(missed.growth, all)));
+    const std::uint64_t damaged = facts.recent[key_of("damaged", port.name())].growth;
+    if (damaged * 2 > missed.growth) {
+      found.add(
+          "port " + port.name(),
+          fmt::format("{} of its frames arrive damaged", percent_text(damaged, all)),
+          "check the cable, the optical levels and the FEC mode: sluice port show " + port.name());
+      continue;
+    }
+    found.add("port " + port.name(),
+              fmt::format("loses {} of its frames: the receive queues overflow{}",
+                          percent_text(missed.growth, all),
+                          port.has_losses() ? "" : ", or frames arrive damaged"));
+  }
+}
+
+void port_stuck(const Facts& facts, Found& found) {
+  for (const auto& [port, core] : stuck_ports(facts)) {
+    found.add("port " + port,
+              core.empty()
+                  ? "is stuck: it has a link and frames are waiting, but it sends nothing"
+                  : fmt::format("the transmit queue of the worker on core {} is stuck", core));
+  }
+}
+
+std::string about_nic(const api::Port& port, const api::Nic& nic, const std::string& text) {
+  return port.has_bond() ? fmt::format("member {}: {}", nic.device(), text) : text;
+}
+
+void nic_unresponsive(const Facts& facts, Found& found) {
+  if (facts.status.link().stalled()) return;  // nothing requests the counters
+  for (const auto& port : ports_of(facts)) {
+    for (const auto& nic : port.nics()) {
+      if (nic.counters_age_ns() < 10 * kNsPerSecond) continue;
+      const auto text = fmt::format(
+          "the driver {} is not responding, so its counters and link state may be outdated",
+          nic.driver());
+      found.add("port " + port.name(), about_nic(port, nic, text));
+    }
+  }
+}
+
+void link_setting_refused(const Facts& facts, Found& found) {
+  for (const auto& port : ports_of(facts)) {
+    for (const auto& nic : port.nics()) {
+      if (!nic.refused().empty())
+        found.add("port " + port.name(), about_nic(port, nic, nic.refused()));
+    }
   }
 }
 
@@ -241,6 +286,17 @@ constexpr Row kRows[] = {
      "A port keeps losing more than 0.1 % of its frames",
      "if `sluice stats --watch` shows busy workers, add workers; otherwise check the cable, or "
      "the programs at a local port", frames_missed},
+    {"port_stuck", Severity::kHarms, {"SluicePortStuck", "1m"},
+     "A port or one of its transmit queues has sent nothing for 3 s, although frames are waiting",
+     "look for pause frames and errors in `sluice port show`; if there are none, restart the "
+     "dataplane", port_stuck},
+    {"nic_unresponsive", Severity::kHarms, {"SluiceNicUnresponsive", "1m"},
+     "A driver has not returned its counters for 10 s",
+     "see the dataplane's log; for a virtual function, check its host", nic_unresponsive},
+    {"link_setting_refused", Severity::kHarms, {"SluiceLinkSettingRefused", "5m"},
+     "A port runs without its configured speed, FEC or pause setting",
+     "remove the setting from the port, or choose a value that the driver supports",
+     link_setting_refused},
     {"local_port_full", Severity::kHarms, {"SluiceLocalPortFull", "5m"},
      "A local port has reached its limit of attached programs",
      "give the port a larger network, for up to 64 programs, or add a local port", local_port_full},

@@ -20,6 +20,7 @@
 #include "controlplane/api/metrics/dead_letters.hpp"
 #include "controlplane/api/metrics/exchange.hpp"
 #include "controlplane/api/metrics/family.hpp"
+#include "controlplane/api/metrics/nics.hpp"
 #include "controlplane/api/metrics/rules.hpp"
 #include "controlplane/api/metrics/selectors.hpp"
 #include "controlplane/api/metrics/table.hpp"
@@ -46,6 +47,8 @@ std::vector<prometheus::MetricFamily> collect_metrics(const MetricSources& sourc
   if (const auto* status = sources.link.status()) {
     auto more = collect_dataplane(*status, sources.ports, sources.link.info().is_live());
     std::move(more.begin(), more.end(), std::back_inserter(families));
+    if (const auto* nics = sources.link.nics())
+      collect_nics(*nics, *status, sources.ports, sources.link.info().is_live(), families);
   }
   if (sources.dead_letters != nullptr) {
     auto more = collect_dead_letters(*sources.dead_letters);

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "controlplane/api/services/convert_bond.hpp"
+#include "controlplane/api/services/convert_nics.hpp"
 #include "controlplane/registry/registry.hpp"
 #include "controlplane/routing/host/host.hpp"
 #include "controlplane/routing/link/link.hpp"
@@ -229,7 +230,8 @@ void fill_peer(const Subsystems& subsystems, std::uint32_t number, proto::Peer& 
   if (hop.handle != kNoIndex) to.set_port(port_name(subsystems, hop.next.port));
 }
 
-void fill_port(const Subsystems& subsystems, std::uint32_t port, proto::Port& to) {
+void fill_port(const Subsystems& subsystems, std::uint32_t port, proto::Port& to,
+               bool with_driver_counters) {
   const config::Port* known = port_at(subsystems, port);
   if (known == nullptr) return;
   const config::Port& configured = *known;
@@ -269,6 +271,8 @@ void fill_port(const Subsystems& subsystems, std::uint32_t port, proto::Port& to
   for (std::uint32_t worker = 0; worker < kMaxWorkers; ++worker) {
     if ((info.workers >> worker & 1) != 0) to.add_workers(worker);
   }
+  if (const link::NicRegion* nics = subsystems.link.nics())
+    fill_nics(*nics, configured, with_driver_counters, to);
 }
 
 }  // namespace sluice::controlplane

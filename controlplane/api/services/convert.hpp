@@ -46,7 +46,8 @@ void fill_agent(const FoundAgent& agent, proto::Agent& to);  // any thread
 void fill_adjacency(const Subsystems& subsystems, const Hop& hop, std::uint32_t handle,
                     proto::Adjacency& to);
 void fill_peer(const Subsystems& subsystems, std::uint32_t number, proto::Peer& to);
-void fill_port(const Subsystems& subsystems, std::uint32_t port, proto::Port& to);
+void fill_port(const Subsystems& subsystems, std::uint32_t port, proto::Port& to,
+               bool with_driver_counters = false);
 void fill_status(const Subsystems& subsystems, proto::StatusReply& to);
 void fill_stats(const Subsystems& subsystems, const std::vector<bool>& wanted,
                 proto::StatsReply& to);

@@ -7,6 +7,7 @@
 #include <cstdio>
 
 #include "controlplane/api/services/convert.hpp"
+#include "controlplane/api/services/convert_nics.hpp"
 #include "controlplane/delivery/capabilities/capability.hpp"
 #include "controlplane/registry/inband.hpp"
 #include "controlplane/registry/registry.hpp"
@@ -307,7 +308,10 @@ void fill_stats(const Subsystems& subsystems, const std::vector<bool>& wanted,
   to.set_tsc_hz(status.tsc_hz);
   for (std::uint32_t port = 0; port < wanted.size(); ++port) {
     if (!wanted[port]) continue;
-    fill_port_stats(subsystems, status, port, 0, link::kManagerCounters, *to.add_ports());
+    proto::PortStats& sums = *to.add_ports();
+    fill_port_stats(subsystems, status, port, 0, link::kManagerCounters, sums);
+    if (const link::NicRegion* nics = subsystems.link.nics())
+      fill_nic_stats(nics->port[port], status.port[port].rx_queues, sums);
   }
   for (std::uint32_t worker = 0; worker <= link::kManagerCounters; ++worker) {
     const bool manager = worker == link::kManagerCounters;

@@ -63,7 +63,8 @@ std::string_view remedy_for(DropReason reason) noexcept {
     case DropReason::kTooBig:
       return "send smaller messages, or raise ports[].mtu";
     case DropReason::kEgressFull:
-      return "the port is overloaded: send less, or use a faster one; see `sluice stats --watch`";
+      return "unless `sluice status` reports that the port is stuck, send less or use a faster "
+             "port; see `sluice stats --watch`";
     case DropReason::kDispatchFull:
       return "add workers, or receive queues (ports[].rx-queues)";
     case DropReason::kPuntFull:

@@ -213,7 +213,7 @@ grpc::Status ForwardingService::ListPorts(grpc::ServerContext*,
     if (!request->port().empty()) {
       const auto port = find_port(subsystems_, request->port());
       if (!port) return std::unexpected(port.error());
-      fill_port(subsystems_, *port, *reply->add_ports());
+      fill_port(subsystems_, *port, *reply->add_ports(), /*with_driver_counters=*/true);
       return {};
     }
     for (std::uint16_t port = 0; port < port_count(subsystems_); ++port)

@@ -17,6 +17,7 @@
 #include "controlplane/routing/tables/forwarding.hpp"
 #include "controlplane/routing/tables/next_hop_table.hpp"
 #include "sluice/link/bond_state.hpp"
+#include "sluice/link/nics.hpp"
 
 namespace sluice::controlplane {
 namespace facts_of {
@@ -92,6 +93,17 @@ void sample_port(const link::StatusRegion& status, const config::Port& port, std
   to["messages"] += sum([](const auto& of) -> auto& { return of.messages; });
   to[key_of("frames", port.name)] = sum([](const auto& of) -> auto& { return of.frames; });
   to[key_of("missed", port.name)] = link::read(status.port[index].missed);
+  to[key_of("sent", port.name)] = sum([](const auto& of) -> auto& { return of.egress_frames; });
+  to[key_of("queued", port.name)] = sum([](const auto& of) -> auto& { return of.egress_queued; });
+  for (std::uint32_t worker = 0; worker < kMaxWorkers; ++worker) {
+    if (status.worker[worker].used == 0) continue;
+    const link::PortCounters& own = status.counters[worker].port[index];
+    // A worker that has never sent a frame itself may have no transmit queue.
+    if (link::read(own.egress_queued) == 0 || link::read(own.egress_frames) == 0) continue;
+    const std::string queue = key_of(port.name, std::to_string(status.worker[worker].core));
+    to[key_of("sent", queue)] = link::read(own.egress_frames);
+    to[key_of("queued", queue)] = link::read(own.egress_queued);
+  }
   for (std::size_t reason = 0; reason < kDropReasons; ++reason) {
     to[key_of("dropped", kDropReasonInfo[reason].label)] +=
         sum([&](const auto& of) -> auto& { return of.dropped[reason]; });
@@ -156,6 +168,8 @@ health::Trends::Sample sample_health(const Subsystems& subsystems) {
       link::read(status->tables.mbufs_free) * 20 < link::read(status->tables.mbufs) ? 1 : 0;
   facts_of::for_each_port(subsystems, [&](const config::Port& port, std::uint16_t index) {
     facts_of::sample_port(*status, port, index, sample);
+    if (const link::NicRegion* nics = subsystems.link.nics())
+      sample[key_of("damaged", port.name)] = link::read(nics->port[index].rx_errors);
   });
   facts_of::sample_workers(*status, sample);
   return sample;

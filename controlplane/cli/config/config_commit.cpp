@@ -10,6 +10,7 @@
 
 #include "config/change/candidate.hpp"
 #include "controlplane/cli/config/config_changes.hpp"
+#include "controlplane/cli/config/config_commit.hpp"
 #include "controlplane/cli/config/this_router.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
@@ -196,8 +197,9 @@ Error in_given_file(const Error& error, const std::string& file, const std::stri
   return {error.code(), std::move(text), error.source(), error.retryable()};
 }
 
-// Commits a whole text, and leaves the shared candidate alone.
-Outcome commit_text(Context& c, const ThisRouter& router, const std::string& text) {
+}  // namespace
+
+Outcome commit_edit(Context& c, const ThisRouter& router, const ConfigEdit& edit) {
   History history(router.file);
   const std::string name = fmt::format("applied-{}", ::getpid());
   {
@@ -205,7 +207,9 @@ Outcome commit_text(Context& c, const ThisRouter& router, const std::string& tex
     if (!lock) return std::unexpected(lock.error());
     const auto present = history.text();
     if (!present) return std::unexpected(present.error());
-    const config::Candidate candidate{.base = *present, .stem = text, .text = text, .by = {}};
+    const auto text = edit(*present);
+    if (!text) return std::unexpected(text.error());
+    const config::Candidate candidate{.base = *present, .stem = *text, .text = *text, .by = {}};
     if (auto ok = write_candidate(history, candidate, name); !ok)
       return std::unexpected(ok.error());
   }
@@ -213,8 +217,6 @@ Outcome commit_text(Context& c, const ThisRouter& router, const std::string& tex
   config::drop_candidate(history, name);
   return done;
 }
-
-}  // namespace
 
 Outcome config_commit(Context& c) {
   const auto router = find_router(c);
@@ -229,8 +231,7 @@ Outcome config_commit(Context& c) {
                               trial->revision));
     }
     if (c.args.has("confirm")) {  // tries what was edited in the files
-      const auto text = history.text();
-      return text ? commit_text(c, *router, *text) : std::unexpected(text.error());
+      return commit_edit(c, *router, [](const std::string& present) { return present; });
     }
     if (const auto notices = edited_named_files(c.client); !notices.empty()) {
       return fail(ErrorCode::kNotFound, "there is nothing to commit, but " + notices.front());
@@ -250,7 +251,7 @@ Outcome config_apply(Context& c) {
   if (!text) return fail(text.error().code(), text.error().message(), ErrorSource::kConfig);
   const auto router = find_router(c);
   if (!router) return std::unexpected(router.error());
-  auto done = commit_text(c, *router, *text);
+  auto done = commit_edit(c, *router, [&](const std::string& /*present*/) { return *text; });
   if (done) return done;
   const std::string given = path == "-" ? "standard input" : path;
   return std::unexpected(in_given_file(done.error(), History(router->file).file(), given));

@@ -186,7 +186,7 @@ std::string in_unit(const KeyInfo& key, const std::string& text) {
     return bytes ? whole(*bytes, 1 << 20) : text;
   }
   const auto count = parse_count(text);
-  return count ? std::to_string(*count) : text;
+  return count ? whole(*count, key.unit == "Mbit/s" ? 1'000'000 : 1) : text;
 }
 
 // If the key's value is a tenant, converts its name to its number, which the file contains. Returns

@@ -1,16 +1,14 @@
 // port list, port show, neighbor list
 #include <fmt/format.h>
 
+#include <algorithm>
+#include "controlplane/cli/router/nic_text.hpp"
 #include "controlplane/cli/router/port_text.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 
 namespace sluice::cli {
 namespace {
-
-std::string link_text(const api::Port& p, const Paint& paint) {
-  return p.link_up() ? paint.good("up") : paint.bad("down");
-}
 
 std::string speed_text(std::uint32_t mbps) {
   if (mbps == 0 || mbps == UINT32_MAX) return "-";
@@ -73,10 +71,17 @@ std::string render_port(const api::ListPortsReply& r, const Paint& paint) {
     fields.add("workers", joined(p.workers()));
     fields.add("NUMA node", p.socket() < 0 ? "unknown" : std::to_string(p.socket()));
     fields.add("missed", with_commas(p.missed()));
+    if (p.has_losses()) {
+      fields.add("  overflows", with_commas(p.losses().rx_overflows()));
+      fields.add("  receive errors", with_commas(p.losses().rx_errors()));
+      fields.add("transmit errors", with_commas(p.losses().tx_errors()));
+    }
     fields.add("lacked buffers", with_commas(p.rx_nombuf()));
     fields.add("resets", with_commas(p.resets()));
     text += fields.text(paint);
     if (p.has_bond()) text += '\n' + render_members(p.bond(), paint);
+    for (const auto& nic : p.nics())
+      text += '\n' + nic_text(nic, paint);
   }
   return text;
 }
@@ -99,7 +104,12 @@ Outcome port_list(Context& c) {
 Outcome port_show(Context& c) {
   api::ListPortsRequest request;
   request.set_port(c.args.text("PORT"));
-  return show(c, c.client.call(request), render_port);
+  const auto reply = c.client.call(request);
+  auto shown = show(c, reply, render_port);
+  if (reply && std::ranges::any_of(reply->ports(), has_old_dataplane))
+    c.environment.err("note: " + needs_newer_dataplane("report driver counters and link details") +
+                      '\n');
+  return shown;
 }
 
 Outcome neighbor_list(Context& c) {

@@ -16,6 +16,23 @@ inline bool is_usable(const api::BondMember& member) {
   return member.state() == "active" || member.state() == "standby";
 }
 
+inline std::string link_text(const api::Port& port, const Paint& paint) {
+  if (port.disabled()) return paint.warn("disabled");
+  return port.link_up() ? paint.good("up") : paint.bad("down");
+}
+
+// The driver is unknown until a dataplane has connected.
+inline bool has_old_dataplane(const api::Port& port) {
+  return !port.driver().empty() && !port.has_losses();
+}
+
+// Explains why a router from release 0.4.0 or earlier lacks a feature.
+inline std::string needs_newer_dataplane(const std::string& feature) {
+  return fmt::format(
+      "the running dataplane is too old to {}, and needs a restart; run: sluice dataplane replace",
+      feature);
+}
+
 // A router without the kernel's network has none.
 inline bool has_host_interface(const api::Port& port) {
   return !port.host_interface().empty();

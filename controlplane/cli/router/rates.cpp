@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "controlplane/cli/shell/text.hpp"
+
 namespace sluice::cli {
 namespace {
 
@@ -24,7 +26,7 @@ bool subtract(const google::protobuf::Message& before, google::protobuf::Message
   return true;
 }
 
-const api::PortStats* find_port(const api::StatsReply& reply, std::string_view port) {
+const api::PortStats* find_port(const auto& reply, std::string_view port) {
   const auto found = std::ranges::find(reply.ports(), port, &api::PortStats::port);
   return found == reply.ports().end() ? nullptr : &*found;
 }
@@ -32,6 +34,23 @@ const api::PortStats* find_port(const api::StatsReply& reply, std::string_view p
 const api::WorkerStats* find_worker(const api::StatsReply& reply, std::uint32_t index) {
   const auto found = std::ranges::find(reply.workers(), index, &api::WorkerStats::index);
   return found == reply.workers().end() ? nullptr : &*found;
+}
+
+// Returns nullopt if the port is new, or if its counters were reset.
+std::optional<api::PortStats> port_growth(const api::PortStats* old, const api::PortStats& now) {
+  const auto counters =
+      old == nullptr ? std::nullopt : counters_growth(old->counters(), now.counters());
+  if (!counters) return std::nullopt;
+  api::PortStats growth;
+  growth.set_port(now.port());
+  growth.set_missed(now.missed() - std::min(old->missed(), now.missed()));
+  *growth.mutable_counters() = *counters;
+  if (auto losses = now.losses(); now.has_losses() && subtract(old->losses(), losses))
+    *growth.mutable_losses() = losses;
+  for (int i = 0; i < std::min(old->queues_size(), now.queues_size()); ++i) {
+    if (auto queue = now.queues(i); subtract(old->queues(i), queue)) *growth.add_queues() = queue;
+  }
+  return growth;
 }
 
 }  // namespace
@@ -57,22 +76,24 @@ bool Rates::next(const api::StatsReply& now) {
   seconds_ = static_cast<double>(now.taken_ns() - before->taken_ns()) / 1e9;
   for (const auto& port : now.ports()) {
     const auto* old = find_port(*before, port.port());
-    const auto growth =
-        old == nullptr ? std::nullopt : counters_growth(old->counters(), port.counters());
+    const auto growth = port_growth(old, port);
     if (!growth) {
       restarted_ = restarted_ || old != nullptr;
       continue;
     }
-    auto& to = *growth_.add_ports();
-    to.set_port(port.port());
-    to.set_missed(port.missed() - std::min(old->missed(), port.missed()));
-    *to.mutable_counters() = *growth;
+    *growth_.add_ports() = *growth;
   }
   growth_.set_tsc_hz(now.tsc_hz());
   for (const auto& worker : now.workers()) {
     const auto* old = find_worker(*before, worker.index());
     api::WorkerStats growth = worker;
-    if (old != nullptr && subtract(*old, growth)) *growth_.add_workers() = std::move(growth);
+    if (old == nullptr || !subtract(*old, growth)) continue;
+    growth.clear_ports();
+    for (const auto& port : worker.ports()) {
+      if (const auto own = port_growth(find_port(*old, port.port()), port))
+        *growth.add_ports() = *own;
+    }
+    *growth_.add_workers() = std::move(growth);
   }
   return true;
 }
@@ -90,6 +111,10 @@ std::optional<double> Rates::busy(std::uint32_t index) const {
   if (found == nullptr || growth_.tsc_hz() == 0) return std::nullopt;
   const double cycles = seconds_ * static_cast<double>(growth_.tsc_hz());
   return std::min(1.0, static_cast<double>(found->busy_tsc()) / cycles);
+}
+
+std::string count_text(std::uint64_t count, const Rates* rates) {
+  return rates == nullptr ? with_commas(count) : scaled_text(rates->per_second(count));
 }
 
 WorkerCost cost_of(const api::WorkerStats& worker) {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "sluice.pb.h"
@@ -16,6 +17,8 @@ class Rates {
   bool next(const api::StatsReply& now);
   bool restarted() const noexcept { return restarted_; }
   double seconds() const noexcept { return seconds_; }
+  // Returns how much all known counters grew in the interval.
+  const api::StatsReply& growth() const noexcept { return growth_; }
   // Returns how much the port's counters grew in the interval; null if unknown.
   const api::PortStats* port(std::string_view name) const;
   // Returns how much the worker's counters grew in the interval; null if unknown.
@@ -32,6 +35,9 @@ class Rates {
   bool restarted_ = false;
   double seconds_ = 0;
 };
+
+// A total if `rates` is null, else growth in the interval, per second.
+std::string count_text(std::uint64_t count, const Rates* rates);
 
 // Returns now - before for every number; nullopt if a number decreased.
 std::optional<api::PortCounters> counters_growth(const api::PortCounters& before,

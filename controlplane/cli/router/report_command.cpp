@@ -186,6 +186,7 @@ class Reporter {
     for (const auto& port : status.dataplane().ports())
       add_command({"port", "show", port.name()});
     add_command({"stats", "--watch", "1", "--samples", "2"});  // the sums, then the rates
+    add_command({"stats", "--queues"});
     add_command({"drops"});
     add("sluice neighbor list", last_lines(own_output({"neighbor", "list"}), 100));
     add_command({"store", "status"});

@@ -136,9 +136,8 @@ void add_base(Fields& fields, const api::BaseStatus& b, const Paint& paint) {
 std::string port_table(const api::DataplaneStatus& d, const Paint& paint) {
   Table table({"PORT", "ROLE", "LINK", "DEVICE", "HOST INTERFACE", "ADDRESSES"});
   for (const auto& p : d.ports()) {
-    table.row({printable(p.name()), p.role(), p.link_up() ? paint.good("up") : paint.bad("down"),
-               device_text(p), printable(p.host_interface()),
-               fmt::format("{}", fmt::join(p.addresses(), " "))});
+    table.row({printable(p.name()), p.role(), link_text(p, paint), device_text(p),
+               printable(p.host_interface()), fmt::format("{}", fmt::join(p.addresses(), " "))});
   }
   table.drop_if_empty("HOST INTERFACE");
   if (table.empty()) return {};

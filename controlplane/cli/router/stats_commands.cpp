@@ -1,8 +1,11 @@
 // stats, drops: totals, or rates between samples with --watch
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <set>
 
+#include "controlplane/cli/router/port_text.hpp"
+#include "controlplane/cli/router/queue_stats.hpp"
 #include "controlplane/cli/router/rates.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
@@ -26,11 +29,6 @@ constexpr Column kColumns[] = {
     {">SENT", &api::PortCounters::egress_frames},  {">QUEUED", &api::PortCounters::egress_queued},
 };
 
-// A total if `rates` is null, else growth in the interval, per second.
-std::string count_text(std::uint64_t count, const Rates* rates) {
-  return rates == nullptr ? with_commas(count) : scaled_text(rates->per_second(count));
-}
-
 // The share of the messages that took the general path.
 std::string general_text(const api::PortCounters& counters) {
   if (!counters.has_general()) return "not known";
@@ -45,6 +43,10 @@ std::string port_table(const api::StatsReply& s, const Rates* rates, const Paint
     headings.emplace_back(column.heading);
   headings.emplace_back(">MISSED");
   headings.emplace_back(">GENERAL");
+  const bool has_errors = std::ranges::any_of(s.ports(), [](const api::PortStats& p) {
+    return p.losses().rx_errors() != 0 || p.losses().tx_errors() != 0;
+  });
+  if (has_errors) headings.insert(headings.end(), {">RX ERRORS", ">TX ERRORS"});
   Table table(std::move(headings));
   for (const auto& p : s.ports()) {
     std::vector<std::string> cells = {printable(p.port()),
@@ -55,6 +57,10 @@ std::string port_table(const api::StatsReply& s, const Rates* rates, const Paint
       cells.push_back(from == nullptr ? "-" : count_text((from->*column.get)(), rates));
     cells.push_back(from == nullptr ? "-" : count_text(grown->missed(), rates));
     cells.push_back(from == nullptr ? "-" : general_text(*from));
+    if (has_errors) {
+      cells.push_back(from == nullptr ? "-" : count_text(grown->losses().rx_errors(), rates));
+      cells.push_back(from == nullptr ? "-" : count_text(grown->losses().tx_errors(), rates));
+    }
     table.row(std::move(cells));
   }
   return table.text(paint);
@@ -107,6 +113,12 @@ void write_rates(JsonWriter& json, const api::StatsReply& s, const Rates& rates)
       json.member(lower_case(column.heading + 1), rates.per_second((growth->*column.get)()));
     }
     if (growth->has_general()) json.member("general", rates.per_second(growth->general()));
+    if (grown->has_losses()) {
+      json.member("rx_overflows", rates.per_second(grown->losses().rx_overflows()));
+      json.member("rx_errors", rates.per_second(grown->losses().rx_errors()));
+      json.member("tx_errors", rates.per_second(grown->losses().tx_errors()));
+    }
+    write_queue_rates(json, *grown, rates);
     json.end_object();
   }
   json.end_array().key("busy").begin_array();
@@ -137,7 +149,8 @@ void print_sample(Context& c, const api::StatsReply& s, const Rates* rates, bool
     c.print(c.paint.warn(
         "the counters were reset: the dataplane restarted, or the counters were cleared\n"));
   if (rates != nullptr) c.print(fmt::format("per second, over {:.1f} s\n", rates->seconds()));
-  c.print(port_table(s, rates, c.paint) + worker_table(s, rates, c.paint));
+  c.print(c.args.has("queues") ? queue_tables(s, rates, c.paint)
+                               : port_table(s, rates, c.paint) + worker_table(s, rates, c.paint));
 }
 
 std::string drop_table(const api::DropsReply& now, const api::DropsReply* before,
@@ -197,6 +210,13 @@ Outcome stats(Context& c) {
   api::StatsRequest request;
   for (const auto& port : c.args.all("port"))
     request.add_ports(port);
+  if (c.args.has("queues")) {
+    const auto first = c.client.call(request);
+    if (!first) return std::unexpected(first.error());
+    if (!std::ranges::all_of(first->ports(), &api::PortStats::has_losses))
+      return fail(ErrorCode::kUnsupported, needs_newer_dataplane("count frames per queue"),
+                  ErrorSource::kRemote);
+  }
   Rates rates;
   return watch(c, request, [&](const api::StatsReply& s) {
     const bool known = rates.next(s);

@@ -51,6 +51,8 @@ Outcome adjacency_list(Context& c);
 // port_commands.cpp
 Outcome port_list(Context& c);
 Outcome port_show(Context& c);
+Outcome port_disable(Context& c);
+Outcome port_enable(Context& c);
 Outcome neighbor_list(Context& c);
 // peer_commands.cpp
 Outcome peer_add(Context& c);

@@ -21,6 +21,7 @@ Mapping<T>::~Mapping() {
 }
 template class Mapping<link::Region>;
 template class Mapping<const link::StatusRegion>;
+template class Mapping<const link::NicRegion>;
 
 namespace {
 
@@ -146,10 +147,14 @@ Result<Connected> take_welcome(int socket) {
   if (facts.magic != link::kStatusMagic || facts.version != link::kStatusVersion ||
       facts.bytes != sizeof(link::StatusRegion))
     return peer_error(ErrorCode::kCorrupt, "the dataplane's status memory has an invalid header");
+  // Forwarding does not depend on this segment, so a missing or unknown one is not an error.
+  const int nics_fd = answer->fds.size() > kDescriptors ? answer->fds[kDescriptors].get() : -1;
+  auto nics = map_sealed<const link::NicRegion>(nics_fd, PROT_READ, "NIC memory");
   return Connected{.region = std::move(*region),
                    .status = std::move(*status),
                    .wake_dataplane = std::move(answer->fds[2]),
-                   .woken = std::move(answer->fds[3])};
+                   .woken = std::move(answer->fds[3]),
+                   .nics = nics ? std::move(*nics) : Mapping<const link::NicRegion>()};
 }
 
 Status send_offer(int socket, const link::ObjectId& segment, int file, link::ObjectKind kind) {

@@ -8,6 +8,7 @@
 
 #include "sluice/base/result.hpp"
 #include "sluice/base/unique_fd.hpp"
+#include "sluice/link/nics.hpp"
 #include "sluice/link/region.hpp"
 #include "sluice/link/status.hpp"
 
@@ -35,7 +36,8 @@ struct Connected {
   Mapping<link::Region> region;
   Mapping<const link::StatusRegion> status;
   UniqueFd wake_dataplane;
-  UniqueFd woken;  // readable when the dataplane has sent something
+  UniqueFd woken;                       // readable when the dataplane has sent something
+  Mapping<const link::NicRegion> nics;  // null if the dataplane has no such segment
 };
 
 // Connects to the dataplane and sends Hello. The answer arrives on the returned socket.

@@ -62,6 +62,7 @@ struct Link::Impl {
   std::shared_ptr<Session> session;  // drain() also owns it while it reads
   Session::Handlers handlers;
   Mapping<const link::StatusRegion> status;
+  Mapping<const link::NicRegion> nics;
   asio::steady_timer retry_timer;
   asio::steady_timer beat_timer;
   asio::steady_timer poll_timer;
@@ -150,6 +151,7 @@ struct Link::Impl {
     logged_error.clear();
     session = std::make_shared<Session>(std::move(connected));
     status = session->take_status();
+    nics = session->take_nics();
     const auto sync_id =
         static_cast<std::uint8_t>(session->last_sync_id() == 255 ? 1 : session->last_sync_id() + 1);
     info.dataplane_pid = status.get()->pid;
@@ -586,6 +588,10 @@ void Link::when_applied(std::function<void(Status)> callback) {
 
 const link::StatusRegion* Link::status() const {
   return impl_->status.get();
+}
+
+const link::NicRegion* Link::nics() const {
+  return impl_->nics.get();
 }
 
 }  // namespace sluice::controlplane

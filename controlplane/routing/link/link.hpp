@@ -19,6 +19,10 @@
 #include "sluice/link/messages.hpp"
 #include "sluice/link/status.hpp"
 
+namespace sluice::link {
+struct NicRegion;
+}
+
 namespace sluice::controlplane {
 
 struct LinkInfo {
@@ -105,6 +109,8 @@ class Link {
   // Counters and properties of the dataplane; null until the first connection. When the dataplane
   // has exited, the last values remain readable until the next connection.
   const link::StatusRegion* status() const;
+  // Like status(), but also null if the dataplane is from release 0.4.0 or earlier.
+  const link::NicRegion* nics() const;
 
  private:
   struct Impl;

@@ -62,6 +62,7 @@ class Session final : public CommandWriter {
   bool corrupt() const noexcept { return corrupt_; }
 
   Mapping<const link::StatusRegion> take_status() { return std::move(connected_.status); }
+  Mapping<const link::NicRegion> take_nics() { return std::move(connected_.nics); }
 
  private:
   static std::uint64_t shared(const std::uint64_t& word);

@@ -8,7 +8,7 @@
 // status memfd (read-only), eventfd that wakes the dataplane, eventfd that wakes the control plane;
 // or, if it refuses the connection, with a Welcome without descriptors. Closing the socket ends the
 // connection for both sides, and the region is never used again. After Welcome the control plane
-// sends only ObjectOffer on the socket.
+// sends only ObjectOffer on the socket. A fifth descriptor is optional (nics.hpp).
 #pragma once
 
 #include <array>

@@ -43,6 +43,7 @@ export function otherRouters(status, check, nodes, peers) {
 
 // [tone, words]
 export function portCondition(port, status) {
+  if (port.disabled) return ['warn', 'disabled'];
   if (!port.link_up) return ['fail', 'no link'];
   const gateway = gatewayAt(status, port.name);
   return gateway ? gatewayCondition(gateway, status) : ['good', 'up'];

@@ -165,6 +165,7 @@ void fill_forwarding(FakeState& state) {
   state.adjacencies.resize(1);
   fill_adjacency(*state.adjacencies[0].add_adjacencies());
   fill_port(*state.ports.add_ports());
+  state.ports.mutable_ports(0)->mutable_losses()->set_tx_errors(3);
   auto& n = *state.neighbors.add_neighbors();
   n.set_address("10.77.1.2");
   n.set_port("agents");

@@ -9,11 +9,13 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <thread>
 
 #include "tests/support/captured_log.hpp"
 #include "tests/support/eal.hpp"
@@ -40,9 +42,13 @@ struct Card {
   bool interrupts = false;  // as configured
   bool started = false;
   bool closed = false;
+  bool starts_at_fixed_speed = true;
+  std::uint32_t speeds = 0;  // as configured
+  rte_eth_fc_mode pause = RTE_ETH_FC_FULL;
 
   int check(Refuses now) const { return interrupts && refuses == now ? -EINVAL : 0; }
 } card;
+std::atomic<bool> link_is_on{true};
 
 }  // namespace
 
@@ -60,6 +66,7 @@ int rte_eth_dev_info_get(std::uint16_t, rte_eth_dev_info* info) {
   info->driver_name = card.driver;
   info->rx_offload_capa = RTE_ETH_RX_OFFLOAD_VLAN_FILTER;
   info->min_mtu = 68;
+  info->speed_capa = RTE_ETH_LINK_SPEED_25G | RTE_ETH_LINK_SPEED_100G;
   info->max_mtu = 9216;
   info->max_rx_queues = info->max_tx_queues = 8;
   info->rx_desc_lim = info->tx_desc_lim = {.nb_max = 1024, .nb_min = 128, .nb_align = 1};
@@ -70,6 +77,7 @@ int rte_eth_dev_socket_id(std::uint16_t) {
 }
 int rte_eth_dev_configure(std::uint16_t, std::uint16_t, std::uint16_t, const rte_eth_conf* conf) {
   card.interrupts = conf->intr_conf.rxq != 0;
+  card.speeds = conf->link_speeds;
   return card.check(Card::Refuses::kConfigure);
 }
 int rte_eth_rx_queue_setup(std::uint16_t, std::uint16_t, std::uint16_t, unsigned,
@@ -84,6 +92,7 @@ int rte_eth_dev_set_mtu(std::uint16_t, std::uint16_t) {
   return 0;
 }
 int rte_eth_dev_start(std::uint16_t) {
+  if (card.speeds != 0 && !card.starts_at_fixed_speed) return -EINVAL;
   const int code = card.check(Card::Refuses::kStart);
   card.started = code == 0;
   return code;
@@ -155,6 +164,34 @@ int rte_eth_xstats_get(std::uint16_t, rte_eth_xstat* values, unsigned) {
                     values);
   return 4;
 }
+int rte_eth_link_get_nowait(std::uint16_t, rte_eth_link*) {
+  return -ENOTSUP;
+}
+int rte_eth_dev_fw_version_get(std::uint16_t, char*, std::size_t) {
+  return -ENOTSUP;
+}
+int rte_eth_fec_get(std::uint16_t, std::uint32_t*) {
+  return -ENOTSUP;
+}
+int rte_eth_dev_get_module_info(std::uint16_t, rte_eth_dev_module_info*) {
+  return -ENOTSUP;
+}
+int rte_eth_dev_flow_ctrl_get(std::uint16_t, rte_eth_fc_conf* control) {
+  control->mode = card.pause;
+  return 0;
+}
+int rte_eth_dev_flow_ctrl_set(std::uint16_t, rte_eth_fc_conf* control) {
+  card.pause = control->mode;
+  return 0;
+}
+int rte_eth_dev_set_link_down(std::uint16_t) {
+  link_is_on = false;
+  return 0;
+}
+int rte_eth_dev_set_link_up(std::uint16_t) {
+  link_is_on = true;
+  return 0;
+}
 
 }  // extern "C"
 
@@ -178,11 +215,12 @@ void create(const Card& wanted, bool shares_devices,
   const auto pools = Mempools::create({.nodes = {0}, .mbufs = 64, .cache = 0, .data_room = 2304});
   EXPECT_TRUE(pools) << pools.error().message();
   const auto status = std::make_unique<link::StatusRegion>();
+  const auto nics = std::make_unique<link::NicRegion>();
   then(Ports::create({.config = &*config,
                       .worker_nodes = {0},
                       .rx_interrupts = true,
                       .shares_devices = shares_devices},
-                     *pools, *status));
+                     *pools, *status, *nics));
 }
 
 void start(const Card& wanted, const std::function<void(OpenPort&)>& then) {
@@ -252,10 +290,51 @@ TEST(Ports, AResetIsNoticed) {
 TEST(Ports, MissedAreFramesWhereverTheDriverCountsThem) {
   for (const auto& [driver, frames] : {std::pair{"net_ixgbe", 4321U}, std::pair{"net_ena", 21U}}) {
     start({.driver = driver}, [wanted = frames](OpenPort& port) {
-      EXPECT_EQ(port.losses()->frames, wanted);
-      EXPECT_EQ(port.losses()->buffers, 64'000U);
+      EXPECT_EQ(port.losses().frames, wanted);
+      EXPECT_EQ(port.losses().damaged, 20U);
+      EXPECT_EQ(port.losses().buffers, 64'000U);
     });
   }
+}
+
+TEST(Ports, ASpeedIsSetOrThePortStartsWithoutIt) {
+  start({.keys = ", speed-mbps: 25000"}, [](OpenPort& port) {
+    EXPECT_EQ(card.speeds, RTE_ETH_LINK_SPEED_25G | RTE_ETH_LINK_SPEED_FIXED);
+    EXPECT_TRUE(port.check_settings());
+  });
+  const auto refuses = [](const Card& wanted, std::string_view text) {
+    start(wanted, [&](OpenPort& port) {
+      EXPECT_EQ(card.speeds, 0U);
+      const auto ok = port.check_settings();
+      ASSERT_FALSE(ok);
+      EXPECT_TRUE(ok.error().message().contains(text)) << ok.error().message();
+    });
+  };
+  refuses({.keys = ", speed-mbps: 40000"}, "'speed-mbps: 40000', only 25000, 100000");
+  refuses({.driver = "mlx5_pci", .keys = ", speed-mbps: 25000"}, "mlx5_pci does not support");
+  refuses({.keys = ", speed-mbps: 25000", .starts_at_fixed_speed = false}, "net_ena rejects");
+}
+
+TEST(Ports, RemovingThePauseSettingRestoresTheDriversMode) {
+  start({.keys = ", pause: rx"}, [](OpenPort& port) {
+    EXPECT_EQ(card.pause, RTE_ETH_FC_RX_PAUSE);
+    config::Port next = port.wanted;
+    next.pause = config::Pause::kDefault;
+    EXPECT_TRUE(port.change(next));
+    EXPECT_EQ(port.nic()->reading()->info.details.pause.get(), "on");
+  });
+}
+
+TEST(Ports, ADisabledNicTurnsItsLinkOff) {
+  start({}, [](OpenPort& port) {
+    config::Port next = port.wanted;
+    for (const bool enabled : {false, true}) {
+      next.enabled = enabled;
+      ASSERT_TRUE(port.nic()->apply(next));
+      while (link_is_on != enabled)
+        std::this_thread::yield();
+    }
+  });
 }
 
 TEST(Ports, AFailedStartClosesNoDeviceThatAnotherProcessUses) {
@@ -282,7 +361,7 @@ TEST(Ports, OthersFindAnAddressThatIsAddedLater) {
     IpAddress address;
     address.bytes = {0xfd, 0x77, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 2, 3};
     next.addresses.push_back({address, 64});
-    port.change(next);
+    EXPECT_TRUE(port.change(next));
     EXPECT_EQ(card.groups, before + 1);
   });
 }

@@ -141,6 +141,23 @@ const std::vector<Cause>& all_causes() {
       {"member_unusable", "card1 has no link", [](R& r) { r.member().set_state("down"); }},
       {"member_flaps", "card1 keeps failing", [](R& r) { r.rates["failures/card1"] = 1; }},
       {"frames_missed", "0.2 %", [](R& r) { r.rates["missed/agents"] = 2; }},
+      {"frames_missed", "0.2 % of its frames arrive damaged",
+       [](R& r) { r.rates["missed/agents"] = r.rates["damaged/agents"] = 2; }},
+      {"port_stuck", "sends nothing",
+       [](R& r) {
+         r.rates["sent/agents"] = 0;
+         r.rates["queued/agents"] = r.rates["dropped/egress_full"] = 500;
+         r.facts.drop_kinds = {{"egress_full", "full", "send less"}};
+       }},
+      {"port_stuck", "core 1",
+       [](R& r) {
+         r.rates["sent/agents/1"] = 0;
+         r.rates["sent/agents"] = r.rates["queued/agents"] = r.rates["queued/agents/1"] = 500;
+       }},
+      {"nic_unresponsive", "not responding",
+       [](R& r) { r.port().add_nics()->set_counters_age_ns(10 * kNsPerSecond); }},
+      {"link_setting_refused", "fec: rs",
+       [](R& r) { r.port().add_nics()->set_refused("fec: rs"); }},
       {"local_port_full", "64 programs", [](R& r) { r.facts.local_ports[0].used = 64; }},
       {"address_missing", "10.0.0.1/24",
        [](R& r) {

@@ -14,6 +14,7 @@
 #include "controlplane/api/metrics/dataplane.hpp"
 #include "controlplane/api/metrics/exchange.hpp"
 #include "controlplane/api/metrics/metrics.hpp"
+#include "controlplane/api/metrics/nics.hpp"
 #include "controlplane/routing/host/kernel.hpp"
 #include "sluice/base/names.hpp"
 #include "tests/unit/controlplane/delivery/calls/reporting_router.hpp"
@@ -147,6 +148,10 @@ std::vector<prometheus::MetricFamily> every_metric() {
   status->bond_member[0].state = link::BondState::kActive;
   status->lookups = link::Lookups::kDirect;
   add(collect_dataplane(*status, std::vector<std::string>{"p1"}, true));
+  const auto nics = std::make_unique<link::NicRegion>();
+  status->port[0].rx_queues = 1;
+  nics->nic[0].info = {.used = 1, .counters = 1, .details = {.transceiver = {.lanes = 1}}};
+  collect_nics(*nics, *status, std::vector<std::string>{"p1"}, true, all);
   add(collect_cluster({}));
   health::Findings problems;
   for (const health::Row& row : health::call_rows())

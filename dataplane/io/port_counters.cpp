@@ -1,0 +1,63 @@
+// Requests the counters of all devices, and copies their readings into shared memory.
+#include <spdlog/spdlog.h>
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "dataplane/io/ports.hpp"
+
+namespace sluice::dataplane {
+
+void Ports::poll_counters() {
+  for (const auto& port : ports_) {
+    if (!port) continue;
+    for (const auto& [nic, position] : port->nics())
+      nic->request_counters();
+  }
+  publish_counters();
+}
+
+void Ports::publish_counters() {
+  std::array<bool, kMaxPorts> present{};
+  for (std::uint16_t index = 0; index < table_.count; ++index) {
+    const OpenPort* port = ports_[index].get();
+    if (port == nullptr) continue;
+    if (port->bond) port->bond->count(monotonic_ns());
+    const Losses losses = port->losses();
+    status_.port[index].missed = losses.frames;
+    status_.port_health[index].rx_nombuf = losses.buffers;
+    nics_.port[index].rx_overflows = losses.frames - losses.damaged;
+    nics_.port[index].rx_errors = losses.damaged;
+    nics_.port[index].tx_errors = losses.unsent;
+    for (const auto& [nic, position] : port->nics()) {
+      present[nic->dpdk_port()] = true;
+      publish_reading(*nic, index, position);
+    }
+  }
+  for (std::size_t slot = 0; slot < kMaxPorts; ++slot) {
+    if (!present[slot] && std::exchange(published_[slot], nullptr))
+      link::write_nic(nics_.nic[slot], {}, {});
+  }
+}
+
+void Ports::publish_reading(const Nic& nic, std::uint16_t index, std::size_t position) {
+  const auto reading = nic.reading();
+  if (std::exchange(published_[nic.dpdk_port()], reading) == reading) return;
+  link::NicSlot& slot = nics_.nic[nic.dpdk_port()];
+  link::NicInfo info = reading->info;
+  info.port = static_cast<std::uint8_t>(index);
+  info.position = static_cast<std::uint8_t>(position);
+  const std::string refusal = info.refused.get();
+  if (!refusal.empty() && refusal != slot.info.refused.get()) {
+    spdlog::error(
+        "event=link_setting_refused port={} error={:?} effect=\"the port runs without this "
+        "setting\"",
+        ports_[index]->wanted.name, refusal);
+  }
+  link::write_nic(slot, info, reading->counters.extended);
+}
+
+}  // namespace sluice::dataplane

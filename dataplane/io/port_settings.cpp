@@ -1,0 +1,115 @@
+// The part of OpenPort that applies link settings to its devices, and changes a running port.
+#include <fmt/format.h>
+#include <rte_errno.h>
+#include <spdlog/spdlog.h>
+
+#include <cstdlib>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "dataplane/io/device.hpp"
+#include "dataplane/io/open_port.hpp"
+
+namespace sluice::dataplane {
+
+Status OpenPort::check_speed(std::optional<std::uint32_t> mbps) const {
+  const auto speeds = link_speeds_for(mbps, settable_speeds_, device_driver_);
+  return speeds || dark ? Status() : std::unexpected(speeds.error());
+}
+
+void OpenPort::choose_speed(const rte_eth_dev_info& info) {
+  const auto device = parse_device(first_device_);
+  // These drivers list speeds, but ignore the one that is requested.
+  const bool ignores = !device || !device->is_pci() || is_virtual_function(device_driver_) ||
+                       device_driver_.contains("mlx");
+  settable_speeds_ = ignores ? 0 : info.speed_capa;
+  const auto speeds = link_speeds_for(wanted.speed_mbps, settable_speeds_, device_driver_);
+  link_speeds_ = speeds.value_or(RTE_ETH_LINK_SPEED_AUTONEG);
+  if (!speeds) speed_refusal_ = speeds.error().message();
+}
+
+// Some drivers reject a speed that they list. Returns false if no speed was requested.
+bool OpenPort::give_up_speed(int code) {
+  if (std::exchange(link_speeds_, RTE_ETH_LINK_SPEED_AUTONEG) == RTE_ETH_LINK_SPEED_AUTONEG)
+    return false;
+  speed_refusal_ = fmt::format("the driver {} rejects 'speed-mbps: {}' ({})", device_driver_,
+                               wanted.speed_mbps.value_or(0), ::rte_strerror(std::abs(code)));
+  return true;
+}
+
+std::unique_ptr<Nic> OpenPort::make_nic(std::uint16_t dpdk_port, const std::string& device,
+                                        const std::string& driver_name) const {
+  const auto parsed = parse_device(device);
+  // During a replacement, the settings are meant for the device that replaces the stand-in.
+  const bool stands_in = device == stand_in(wanted.name);
+  return std::make_unique<Nic>(Nic::Options{.dpdk_port = dpdk_port,
+                                            .driver = driver_name,
+                                            .is_physical = parsed && parsed->is_pci(),
+                                            .is_member = bond != nullptr,
+                                            .speed_refusal = stands_in ? "" : speed_refusal_,
+                                            .events = options_.events},
+                               stands_in ? config::Port() : wanted);
+}
+
+Status OpenPort::start_nics() {
+  if (bond) {
+    for (const auto& member : bond->members())
+      if (member) member->attach(make_nic(member->id(), member->device(), member->driver()));
+  } else {
+    nic_ = make_nic(id, first_device_, driver);
+  }
+  gate_.emplace(id, plan.queues.rx_queues);
+  return change(wanted);
+}
+
+std::vector<OpenPort::PlacedNic> OpenPort::nics() const {
+  std::vector<PlacedNic> all;
+  if (nic_) all.push_back({nic_.get(), 0});
+  for (std::size_t position = 0; bond && position < bond->members().size(); ++position) {
+    const auto& member = bond->members()[position];
+    if (member && member->nic() != nullptr) all.push_back({member->nic(), position});
+  }
+  return all;
+}
+
+Status OpenPort::check_settings() const {
+  for (const auto& [device, position] : nics()) {
+    if (auto refusal = device->reading()->info.refused.get(); !refusal.empty())
+      return fail(ErrorCode::kInvalidArgument, std::move(refusal), ErrorSource::kDataplane);
+  }
+  return {};
+}
+
+Result<std::vector<Nic::Reservation>> OpenPort::reserve_drivers() const {
+  std::vector<Nic::Reservation> all;
+  for (const auto& [device, position] : nics()) {
+    auto one = device->reserve();
+    if (!one) return std::unexpected(one.error());
+    all.push_back(std::move(*one));
+  }
+  return all;
+}
+
+Status OpenPort::change(const config::Port& next) {
+  if (gate_ && !gate_->set_open(next.enabled))
+    return fail(ErrorCode::kExhausted, "there is not enough memory to disable the port");
+  for (const auto& [device, position] : nics()) {
+    auto ok = device->apply(next);
+    if (!ok && bond) return fail(ok.error(), "member " + wanted.members[position]);
+    if (!ok) return ok;
+  }
+  if (!has_groups_ || group_addresses_ == next.addresses) return {};
+  const auto reservations = reserve_drivers();
+  if (!reservations) return std::unexpected(reservations.error());
+  group_addresses_ = next.addresses;
+  if (!accept_groups(device_ids())) {
+    spdlog::warn(
+        "event=multicast_refused port={} effect=\"other machines may not find its new IPv6 "
+        "addresses\"",
+        wanted.name);
+  }
+  return {};
+}
+
+}  // namespace sluice::dataplane
