@@ -54,6 +54,12 @@ function routerTable(routers) {
   ]));
 }
 
+// A NIC has hundreds of driver counters, so only those that are not zero are shown.
+function portFacts(port) {
+  const counted = (nic) => nic.counters.filter(({value}) => value > 0).map(({name, value}) => [name, value]);
+  return facts({...port, nics: port.nics.map((nic) => ({...nic, counters: Object.fromEntries(counted(nic))}))});
+}
+
 function portTable(status) {
   if (!status.dataplane) return empty('The dataplane is not connected');
   return table(['Port', 'State', 'Role?', 'Reached'], status.dataplane.ports.map((port) => [
@@ -86,7 +92,7 @@ export function fleet(page) {
       ports.show(page.live.status, portTable);
       room.show([page.live.status, page.live.rates], resources);
       if (port) {
-        chosen.show(shown, (answer) => answer.ports.map(facts));
+        chosen.show(shown, (answer) => answer.ports.map(portFacts));
       } else if (router) {
         const one = others.find(({name}) => name === router);
         chosen.show(replies, () => (one ? facts({state: state(one.tone, one.condition), ...one.all}) :
