@@ -74,11 +74,15 @@ std::optional<std::uint16_t> port_of(const std::string& device) {
   for (std::uint16_t id = 0; id < RTE_MAX_ETHPORTS; ++id) {
     if (::rte_eth_dev_is_valid_port(id) == 0) continue;
     std::array<char, RTE_ETH_NAME_MAX_LEN> name{};
-    rte_eth_dev_info info{};
     if (::rte_eth_dev_get_name_by_port(id, name.data()) != 0) continue;
-    const bool known = ::rte_eth_dev_info_get(id, &info) == 0 && info.device != nullptr;
-    ports.push_back({id, names.emplace_back(name.data()),
-                     known ? std::string_view(::rte_dev_name(info.device)) : std::string_view()});
+    ports.push_back({id, names.emplace_back(name.data()), {}});
+  }
+  // The manager opens stand-ins, which must be found without a call to another port's driver.
+  if (const auto id = find_port(device, ports)) return id;
+  for (NamedPort& port : ports) {
+    rte_eth_dev_info info{};
+    if (::rte_eth_dev_info_get(port.id, &info) == 0 && info.device != nullptr)
+      port.device = ::rte_dev_name(info.device);
   }
   return find_port(device, ports);
 }
@@ -170,6 +174,7 @@ OpenPort::~OpenPort() {
   stop();
   local_.reset();
   resets_.reset();
+  gate_.reset();
   tag_hooks_.clear();
   cutters_.clear();
   if (!bond && id != RTE_MAX_ETHPORTS) ::rte_eth_dev_close(id);
@@ -182,6 +187,7 @@ Status OpenPort::configure() {
   driver = info.driver_name == nullptr ? "" : info.driver_name;
   if (bond) bond->describe(info);
   device_driver_ = info.driver_name == nullptr ? "" : info.driver_name;
+  choose_speed(info);
   const auto device = parse_device(first_device_);
   const auto* software = device->driver;
   if (software != nullptr) {
@@ -249,7 +255,7 @@ Status OpenPort::apply_plan() {
   if (auto ok = configure_device(); !ok) return ok;
   // Fewer queues would only hide a lack of memory, so this step gives up nothing but interrupts.
   if (auto ok = set_up_queues(); !ok)
-    return plan.conf.intr_conf.rxq != 0 && reduce_plan() ? apply_plan() : ok;
+    return plan.conf.intr_conf.rxq != 0 && reduce_plan(ENOMEM) ? apply_plan() : ok;
   if (bond) return {};  // its driver sets the members' MTU when it starts them
   if (const int code = tell_mtu(wanted.mtu); refused(code))
     return failed("cannot set the MTU", code);
@@ -275,16 +281,16 @@ int OpenPort::tell_mtu(std::uint32_t mtu) const {
 // Drivers do not say what they lack. Some have no receive interrupts, and a virtual function can
 // report more queues than its host grants. Each number of queues is therefore tried with and
 // without interrupts, before the next lower power of two. A configured `rx-queues` is never
-// reduced.
-bool OpenPort::reduce_plan() {
+// reduced. If nothing works at a fixed speed, the search starts again without that speed.
+bool OpenPort::reduce_plan(int code) {
   if (plan.conf.intr_conf.rxq != 0) {
     plan.conf.intr_conf.rxq = 0;
     return true;
   }
   const std::uint32_t rejected = std::max(plan.queues.rx_queues, plan.queues.tx_queues);
   const std::uint32_t fewer = std::max(std::bit_floor(rejected - 1), wanted.rx_queues.value_or(1));
-  if (fewer >= rejected) return false;
-  wish_.max_queues = static_cast<std::uint16_t>(fewer);
+  if (fewer >= rejected && !give_up_speed(code)) return false;
+  wish_.max_queues = static_cast<std::uint16_t>(fewer < rejected ? fewer : UINT16_MAX);
   auto planned = plan_device(device_info_, wish_);
   if (planned) plan = std::move(*planned);
   return planned.has_value();
@@ -293,8 +299,9 @@ bool OpenPort::reduce_plan() {
 Status OpenPort::configure_device() {
   int code = 0;
   do {
+    plan.conf.link_speeds = link_speeds_;
     code = ::rte_eth_dev_configure(id, plan.queues.rx_queues, plan.queues.tx_queues, &plan.conf);
-  } while (code != 0 && reduce_plan());
+  } while (code != 0 && reduce_plan(code));
   if (code == 0) return {};
   if (plan.queues.rx_queues == 1) return failed("cannot configure the queues", code);
   const auto what =
@@ -308,7 +315,7 @@ Status OpenPort::configure_device() {
 int OpenPort::start_device() {
   const bool may_retry = wish_.software == nullptr || bond;
   int code = ::rte_eth_dev_start(id);
-  while (code != 0 && may_retry && reduce_plan() && apply_plan())
+  while (code != 0 && may_retry && reduce_plan(code) && apply_plan())
     code = ::rte_eth_dev_start(id);
   return code;
 }
@@ -368,6 +375,7 @@ Status OpenPort::start() {
   accept_multicast();
   if (auto ok = bond ? bond->start(mac) : Status(); !ok) return ok;
   if (auto ok = accept_vlan(); !ok) return ok;
+  if (auto ok = start_nics(); !ok) return ok;
   spdlog::info(
       "event=port_started port={} driver={} mac={} rx_queues={} tx_queues={} mtu={}"
       " dispatch={} interrupts={}",
@@ -428,22 +436,20 @@ Status OpenPort::admit(BondMember& member) const {
   if (auto ok = bond->admit(member); !ok) return ok;
   ask_for_vlan(member.id());
   if (has_groups_) accept_groups({member.id()});
+  member.attach(make_nic(member.id(), member.device(), member.driver()));
   return {};
 }
 
 std::unique_ptr<BondMember> OpenPort::take_out_member(std::size_t position) {
   auto member = bond->exchange(position, nullptr);
-  earlier_losses += losses_of(member->id(), device_driver_).value_or(Losses{});
+  earlier_losses += member->nic()->reading()->counters.losses;
   return member;
 }
 
-std::optional<Losses> OpenPort::losses() const {
+Losses OpenPort::losses() const {
   Losses all = earlier_losses;
-  for (const auto device : device_ids()) {
-    const auto own = losses_of(device, device_driver_);
-    if (!own) return std::nullopt;
-    all += *own;
-  }
+  for (const auto& [device, position] : nics())
+    all += device->reading()->counters.losses;
   if (local_) all.frames += local_->lost();  // programs on this host have not read them in time
   for (const auto& cutter : cutters_)
     all.frames += cutter->lost();
@@ -474,7 +480,7 @@ void OpenPort::accept_multicast() {
 
 // Replaces the groups that the devices have accepted before.
 bool OpenPort::accept_groups(const std::vector<std::uint16_t>& devices) const {
-  auto addresses = wanted.addresses;
+  auto addresses = group_addresses_;
   for (const IpAddress& service : options_.config->router.service_addresses)
     addresses.push_back({service, 128});
   std::vector<rte_ether_addr> groups;
@@ -487,24 +493,16 @@ bool OpenPort::accept_groups(const std::vector<std::uint16_t>& devices) const {
   return all;
 }
 
-void OpenPort::change(const config::Port& next) {
-  const bool moves = wanted.addresses != next.addresses;
-  wanted = next;
-  if (!moves || !has_groups_ || accept_groups(device_ids())) return;
-  spdlog::warn(
-      "event=multicast_refused port={} effect=\"other machines may not find its new IPv6 "
-      "addresses\"",
-      wanted.name);
-}
-
 void OpenPort::stop() noexcept {
+  nic_.reset();
   if (bond) bond->stop();
   if (started_) ::rte_eth_dev_stop(id);
   started_ = false;
 }
 
 Status OpenPort::set_mtu(std::uint32_t mtu) {
-  const std::lock_guard lock(driver_in_use);
+  const auto reservations = reserve_drivers();
+  if (!reservations) return std::unexpected(reservations.error());
   const int code = tell_mtu(mtu);
   // The kernel's end of a TAP device can be in another namespace, where its host sets the MTU.
   const bool elsewhere = code == -ENODEV && driver == "net_tap";

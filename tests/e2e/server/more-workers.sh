@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # A router from `sluice setup` gets another port and then more workers, without manual sizing. To try other numbers:
-# SLUICE_WORKERS='32 64' bash tests/e2e/server/more-workers.sh
+# SLUICE_GROWTH='32 64' bash tests/e2e/server/more-workers.sh
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../router.sh"
 needs root tun
 
-read -r before after <<<"${SLUICE_WORKERS:-8 16}"
+read -r before after <<<"${SLUICE_GROWTH:-8 16}"
 simulate_cores 72 1
 for folder in /var/lib /var/log; do mount -t tmpfs tmpfs "$folder"; done
 ln -s /var/log/sluice-{dataplane,controlplane}.log "$work/"
