@@ -141,7 +141,7 @@ DropReason ControlBridge::State::send_to(const Target& target, const std::uint8_
                                          std::uint32_t bytes) {
   const ForwardingState& state = *options.tables->forwarding.load(std::memory_order_relaxed);
   const UdpPorts ports = ports_towards(*target.adjacency, target.udp_port, state.message_port,
-                                       load<Envelope>(message).routing_key.get());
+                                       load<Envelope>(message));
   const auto way = way_out(options.tables->adjacencies.ways(), target, message,
                            options.ports->up.load(std::memory_order_relaxed));
   if (!way) return DropReason::kPortDown;

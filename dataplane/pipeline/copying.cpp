@@ -38,8 +38,8 @@ rte_mbuf* full_copy(Lane& lane, rte_mbuf* message, const Parsed& parsed) noexcep
 void send_copy(Lane& lane, const Copying& from, rte_mbuf* frame, const Target& target) noexcept {
   const std::uint8_t* payload = frame_start(*from.message) + from.parsed.envelope_offset();
   std::uint8_t* udp = frame_start(*frame);
-  const UdpPorts ports = ports_towards(*target.adjacency, target.udp_port, from.message_port,
-                                       load<Envelope>(payload).routing_key.get());
+  const UdpPorts ports =
+      ports_towards(*target.adjacency, target.udp_port, from.message_port, load<Envelope>(payload));
   store(udp, outgoing_udp(from.old, *target.adjacency, ports, payload));
   std::uint8_t* start =
       write_headers(udp, *target.adjacency, from.old.service, from.parsed.udp_bytes);

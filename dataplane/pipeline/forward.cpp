@@ -131,9 +131,9 @@ void send_message(Lane& lane, const Burst& burst, unsigned i, const Target& targ
   if (lane.egress.refuses(adjacency.port, envelope)) {
     return refuse(DropReason::kEgressFull, TraceStage::kEgress);
   }
-  std::uint8_t* moved = rewrite(start, parsed, adjacency,
-                                ports_towards(adjacency, target.udp_port, burst.state->message_port,
-                                              envelope.routing_key.get()));
+  std::uint8_t* moved =
+      rewrite(start, parsed, adjacency,
+              ports_towards(adjacency, target.udp_port, burst.state->message_port, envelope));
   set_frame(*frame, moved, static_cast<std::uint32_t>(headers + parsed.udp_bytes));
   if (is_traced(lane, i)) {
     trace_step(lane, i, {.stage = TraceStage::kRewrite, .verdict = Verdict::kForward});

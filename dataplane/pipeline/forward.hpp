@@ -60,11 +60,19 @@ void finish_rows(Lane& lane, const Burst& burst, unsigned first,
   if (rows_of(is_agent) == kAllRows) return to_agents;
   static_assert(kFlowPorts == 256 && kFirstFlowPort % kFlowPorts == 0);
   constexpr std::ptrdiff_t kEndOfKey = offsetof(Envelope, routing_key) + sizeof(Big64);
-  const Words flow = load_columns(envelopes, kEndOfKey - 16).at[3] >> 24;
-  const Words is_shared = equal(hops.router_port(), kRouterAtMessagePort);
-  const Words router = choose(is_shared, message_port << 16, to_last_big16(hops.router_port()));
-  const Words is_beside_router = is_shared & ~equal(router ^ routes.agent << 16, 0);
-  return choose(is_agent | is_beside_router, to_agents, router | flow << 8 | kFirstFlowPort >> 8);
+  static_assert(offsetof(Envelope, routing_key) == offsetof(Envelope, source) + sizeof(Id));
+  const auto columns = load_columns(envelopes, kEndOfKey - 16);
+  const Words flow = columns.at[3] >> 24;
+  const Words ports = choose(is_agent, to_agents,
+                             to_last_big16(hops.router_port()) | flow << 8 | kFirstFlowPort >> 8);
+  const Words is_probed = equal(hops.router_port(), kRouterAtMessagePort);
+  if (rows_of(is_probed) == 0) return ports;
+  Words sender = columns.at[0] ^ columns.at[1];
+  sender ^= sender >> 16;
+  const Words by_sender =
+      routes.agent << 16 | ((sender ^ sender << 8) & 0xff00) | kFirstFlowPort >> 8;
+  const Words is_router = equal((routes.agent ^ message_port) << 16, 0);
+  return choose(is_probed, choose(is_router, by_sender, to_agents), ports);
 }
 
 // Tells the mbufs in `rows` where their frames begin and end now.

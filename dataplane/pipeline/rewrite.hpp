@@ -34,6 +34,16 @@ inline std::size_t header_bytes(const Adjacency& adjacency) noexcept {
 // value is itself a flow port, because routers do not listen on those.
 inline constexpr std::uint16_t kRouterAtMessagePort = kFirstFlowPort + kFlowPorts - 1;
 
+// Returns the flow port for kRouterAtMessagePort. Up to release 0.4.0, such a link kept all
+// messages of a sender in order, whatever their routing keys, so the port depends only on the
+// sender.
+inline std::uint16_t flow_port_of_sender(const Id& source) noexcept {
+  auto bits = load<std::uint64_t>(source.bytes.data() + 8);
+  bits ^= bits >> 32;
+  bits ^= bits >> 16;
+  return flow_port(bits ^ bits >> 8);
+}
+
 struct UdpPorts {
   std::uint16_t source;
   std::uint16_t destination;
@@ -41,12 +51,13 @@ struct UdpPorts {
 // Returns the UDP ports of a message for this next hop. `route_port` is the port named in the
 // route, `message_port` this router's message port.
 inline UdpPorts ports_towards(const Adjacency& adjacency, std::uint16_t route_port,
-                              std::uint16_t message_port, std::uint64_t routing_key) noexcept {
+                              std::uint16_t message_port, const Envelope& envelope) noexcept {
   const std::uint16_t router = __atomic_load_n(&adjacency.router_port, __ATOMIC_RELAXED);
   if (router == kRouterAtMessagePort)
-    return {route_port == message_port ? flow_port(routing_key) : message_port, route_port};
+    return {route_port == message_port ? flow_port_of_sender(envelope.source) : message_port,
+            route_port};
   return router == 0 ? UdpPorts{message_port, route_port}
-                     : UdpPorts{flow_port(routing_key), router};
+                     : UdpPorts{flow_port(envelope.routing_key.get()), router};
 }
 
 // The fields of the old headers that the new headers depend on. They are read before anything is

@@ -66,7 +66,8 @@ void add_probed_flow_ports(std::vector<Row>& rows) {
   for (const std::uint16_t port : {kDefaultMessagePort, std::uint16_t{9000}}) {
     const Packet packet = keyed(World::agent_id(kReceiver), 77);
     Packet sent = World::forwarded(packet, kReceiver, port);
-    if (port == kDefaultMessagePort) sent.from_port = flow_port(77);
+    if (port == kDefaultMessagePort)
+      sent.from_port = dataplane::flow_port_of_sender(packet.envelope.source);
     const auto set_up = [port](World& world) {
       world.add_agent(kSender);
       const std::uint32_t slot = world.adjacency(kReceiver);

@@ -30,8 +30,8 @@ struct alignas(kCacheLineBytes) Adjacency {
   // Below kMaxPorts: the port. Otherwise the number of a set of ways
   // (dataplane/table/way_sets.hpp), each of which has a port and a link-layer header of its own.
   std::uint8_t port;
-  // The message port of the router at this address, if it accepts messages from any flow port
-  // (sluice/wire/flow_port.hpp); it then replaces the UDP port that the route names. 0: none.
+  // The message port of the router at this address, which replaces the route's UDP port, if that
+  // router has announced flow ports. Otherwise 0, or kRouterAtMessagePort (pipeline/rewrite.hpp).
   std::uint16_t router_port;
   std::uint16_t mtu;                    // largest IP packet, bytes
   std::uint16_t address_sum;            // checksum_add of source and destination, folded

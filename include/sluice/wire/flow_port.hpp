@@ -1,7 +1,7 @@
 // The UDP source ports of messages between routers. With a single source port, all these messages
 // would take one path through the network and arrive at one queue of the receiver. So messages to a
-// router that supports this are sent from 256 ports, chosen by the routing key, so that messages
-// with the same key keep their order. Answers go to the sender's message port. Plain functions.
+// router that supports this are sent from 256 ports, chosen by the routing key or by the sender, so
+// that related messages keep their order. Answers go to the sender's message port. Plain functions.
 #pragma once
 
 #include <cstdint>
