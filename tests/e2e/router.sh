@@ -23,6 +23,12 @@ controlplane=$(program sluice-controlplane)
 wire_tool=$source_root/tests/e2e/wire.py
 # The last core that may be used, for the worker. Idle workers sleep, so several routers can share it.
 core=$(taskset -cp $$ | sed 's/.*[ ,-]//')
+workers_and_memory=("workers: [$core]" 'memory-mb: 192' 'mbufs: 16384')
+# With SLUICE_WORKERS=16, each router of write_router has that many workers on a simulated server.
+if [ -n "${SLUICE_WORKERS:-}" ]; then
+  simulate_cores $((core + SLUICE_WORKERS)) 1
+  workers_and_memory=("workers: [$(seq -s ', ' "$core" $((core + SLUICE_WORKERS - 1)))]" {memory-mb,mbufs}': auto')
+fi
 # A real worker has a core of its own. In a test it must not use up its share of one by spinning, and it goes before
 # the other processes where that is permitted. Benchmarks, which also include this file, keep the defaults.
 shared_core=()
@@ -61,8 +67,7 @@ write_router() {
   {
     echo "router: {name: $name, run-dir: /run/$name, state-dir: /run/$name/state}"
     printf 'dataplane:\n'
-    for line in "workers: [$core]" 'idle: adaptive' 'huge-pages: off' 'memory-mb: 192' 'mbufs: 16384' \
-      'routes: 16384' "${shared_core[@]}"; do
+    for line in "${workers_and_memory[@]}" 'idle: adaptive' 'huge-pages: off' 'routes: 16384' "${shared_core[@]}"; do
       for own in "$@"; do [ "${own%%:*}" != "${line%%:*}" ] || continue 2; done
       echo "  $line"
     done
