@@ -207,8 +207,8 @@ void LinkProber::check_flows(std::uint32_t slot, Link& link, const PeerSigns& si
   }
   spdlog::warn(
       "event=flow_ports address={} state=blocked suppressed={} effect=\"all messages to this "
-      "router use one "
-      "path and one receive queue\" remedy=\"allow UDP from source ports {} to {} to port {}\"",
+      "router use one path and one receive queue\" remedy=\"allow UDP from source ports {} to {} "
+      "to port {}, and set 'routers: true' on that router's port\"",
       address, flow_log_.take_refused(), kFirstFlowPort, kFirstFlowPort + kFlowPorts - 1,
       link.udp_port);
 }

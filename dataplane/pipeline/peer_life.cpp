@@ -16,6 +16,8 @@ bool answer_flow_probe(Lane& lane, const Burst& burst, unsigned i,
   // If NAT has changed the source port, messages from that port would not be accepted.
   if (!is_flow_port(message.sender.udp_port) || (burst.usable_ports >> burst.ingress & 1) == 0)
     return false;
+  // Without `routers`, source guard admits a peer's messages only from the port of their route.
+  if (burst.guard && !is_from_router(*burst.state, message)) return false;
   Envelope reply = message.envelope;
   reply.source = burst.state->router_id;
   reply.routing_key.set(kFlowProbeReply + reply.routing_key.get() % kFlowPorts);

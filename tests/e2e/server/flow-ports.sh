@@ -55,4 +55,10 @@ check "they come from a flow port" logged wire 'range 49152'
 firewall add 49152-49407
 check "the router notices that the firewall has closed" wait_for logged r-dp 'event=flow_ports .*state=unused'
 delivers "messages pass again"
+
+ask_of s config set ports.core.routers false >"$work/out"
+ask_of s config commit >"$work/out"
+firewall del 49152-49407
+check "source guard counts as a firewall" wait_for logged r-dp 'event=flow_ports .*state=blocked'
+delivers "messages pass source guard"
 finish
