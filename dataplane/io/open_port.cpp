@@ -255,7 +255,7 @@ Status OpenPort::apply_plan() {
   if (auto ok = configure_device(); !ok) return ok;
   // Fewer queues would only hide a lack of memory, so this step gives up nothing but interrupts.
   if (auto ok = set_up_queues(); !ok)
-    return plan.conf.intr_conf.rxq != 0 && reduce_plan(ENOMEM) ? apply_plan() : ok;
+    return plan.conf.intr_conf.rxq != 0 && reduce_plan(-ENOMEM) ? apply_plan() : ok;
   if (bond) return {};  // its driver sets the members' MTU when it starts them
   if (const int code = tell_mtu(wanted.mtu); refused(code))
     return failed("cannot set the MTU", code);
@@ -287,6 +287,8 @@ bool OpenPort::reduce_plan(int code) {
     plan.conf.intr_conf.rxq = 0;
     return true;
   }
+  // These errors say nothing about the plan, and must not leave the port with fewer queues.
+  if (code == -EAGAIN || code == -EBUSY || code == -ETIMEDOUT || code == -ENODEV) return false;
   const std::uint32_t rejected = std::max(plan.queues.rx_queues, plan.queues.tx_queues);
   const std::uint32_t fewer = std::max(std::bit_floor(rejected - 1), wanted.rx_queues.value_or(1));
   if (fewer >= rejected && !give_up_speed(code)) return false;

@@ -49,10 +49,11 @@ struct Card {
   std::size_t workers = 1;
   std::uint16_t granted = 8;  // it reports 8 queues, but rejects more than this
   Refuses refuses_queues = Refuses::kConfigure;
+  int queue_error = -EPERM;
   std::uint16_t queues = 0;  // as configured
 
   int check(Refuses now) const {
-    if (queues > granted && refuses_queues == now) return -EPERM;
+    if (queues > granted && refuses_queues == now) return queue_error;
     return interrupts && refuses == now ? -EINVAL : 0;
   }
 } card;
@@ -264,6 +265,11 @@ TEST(Ports, ADeviceThatRejectsItsQueuesGetsFewerAndKeepsItsInterrupts) {
     });
     EXPECT_TRUE(log.has("event=port_queues_reduced port=one queues=2 workers=7")) << log.text();
   }
+}
+
+TEST(Ports, ATransientErrorDoesNotReduceTheQueues) {
+  create({.workers = 7, .granted = 2, .queue_error = -ETIMEDOUT}, false,
+         [](auto ports) { EXPECT_FALSE(ports); });
 }
 
 TEST(Ports, ConfiguredReceiveQueuesAreNeverReduced) {
