@@ -131,10 +131,15 @@ Status PortChanger::set_mtus() {
   return {};
 }
 
+// Ports are enabled and disabled in a second pass, so that a rejected setting takes no link down.
 Status PortChanger::change_devices() const {
-  for (const ChangedPort& next : plan_->changed) {
-    if (auto ok = parts_.ports.at(next.index)->change(next.wanted); !ok)
-      return fail(ok.error(), "port " + next.wanted.name);
+  for (const bool switches : {false, true}) {
+    for (const ChangedPort& next : plan_->changed) {
+      OpenPort& port = *parts_.ports.at(next.index);
+      config::Port wanted = next.wanted;
+      if (!switches) wanted.enabled = port.wanted.enabled;
+      if (auto ok = port.change(wanted); !ok) return fail(ok.error(), "port " + wanted.name);
+    }
   }
   return {};
 }
