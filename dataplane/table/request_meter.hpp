@@ -28,7 +28,9 @@ class WaitingLines {
   // Returns the milliseconds until the next turn of the party.
   std::uint32_t join(std::uint32_t party, std::uint64_t per_second, std::uint64_t now_ns) noexcept {
     constexpr std::uint64_t kMs = 1'000'000;
-    if (now_ns - counted_ns_.load(kRelaxed) >= kLeastMs * kMs) {
+    // The clocks of the workers differ slightly, and the wall clock can be set back.
+    const std::uint64_t counted_ns = counted_ns_.load(kRelaxed);
+    if (std::max(now_ns, counted_ns) - std::min(now_ns, counted_ns) >= kLeastMs * kMs) {
       counted_ns_.store(now_ns, kRelaxed);
       const auto is_waiting = [&](const auto& end) { return end.load(kRelaxed) > now_ns; };
       lines_.store(static_cast<std::uint64_t>(std::ranges::count_if(end_ns_, is_waiting)),

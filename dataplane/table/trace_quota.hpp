@@ -18,10 +18,10 @@ class TraceQuota {
     auto& cell = cells_[party % kCells];
     // Relaxed, because no other data depends on a cell.
     for (std::uint64_t seen = cell.load(std::memory_order_relaxed);;) {
-      const std::uint64_t taken = seen >> 16 == second ? seen & UINT16_MAX : 0;
-      if (taken >= per_second) return false;
-      if (cell.compare_exchange_weak(seen, second << 16 | (taken + 1), std::memory_order_relaxed))
-        return true;
+      // Another worker's clock may already have reached the next second.
+      const std::uint64_t current = (seen >> 16) - second <= 1 ? seen : second << 16;
+      if ((current & UINT16_MAX) >= per_second) return false;
+      if (cell.compare_exchange_weak(seen, current + 1, std::memory_order_relaxed)) return true;
     }
   }
 

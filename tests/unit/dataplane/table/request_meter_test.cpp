@@ -9,6 +9,8 @@
 
 #include "sluice/base/clock.hpp"
 
+#include "dataplane/table/trace_quota.hpp"
+
 namespace sluice::dataplane::request_meter_test {
 namespace {
 
@@ -89,6 +91,14 @@ TEST(WaitingLines, AFloodLengthensOnlyItsOwnLineAndNotForEver) {
     longest = std::max(longest, lines.join(1, 100, kNsPerSecond));
   EXPECT_NEAR(longest, WaitingLines::kMostMs - 50, 50);
   EXPECT_LT(lines.join(2, 100, kNsPerSecond), 200U);
+}
+
+TEST(TraceQuota, AWorkerWithALaggingClockGetsNoSecondQuota) {
+  TraceQuota quota;
+  EXPECT_TRUE(quota.take(1, 100 * kNsPerSecond, 1));
+  EXPECT_FALSE(quota.take(1, 100 * kNsPerSecond - 1, 1));
+  EXPECT_TRUE(quota.take(1, 101 * kNsPerSecond, 1));
+  EXPECT_TRUE(quota.take(1, 50 * kNsPerSecond, 1)) << "the clock was set back";
 }
 
 }  // namespace
