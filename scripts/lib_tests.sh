@@ -49,7 +49,7 @@ install_beside_build() {
   "$root/scripts/install-deps" run build dev && setup_quick programs || return 1
   run_ahead compile programs \
     flock "$root/build/.lock" "${for_compilers[@]}" ninja -C "$root/build" -j "$jobs" "${router_programs[@]}"
-  "$root/scripts/install-deps" "$@"
+  "$root/scripts/install-deps" "$@" && hurry_ahead
 }
 
 # report_totals FILE: the end of a script with the option --totals FILE; without a file, prints its last lines.
@@ -194,8 +194,20 @@ build_ahead() {
     flock "$dir/.lock" "${for_compilers[@]}" ninja -C "$dir" -k 0 -j "$jobs" "${targets[@]}"
 }
 
+# Gives the background jobs the normal priority, as far as that is permitted. Call this before waiting for their
+# results, which would otherwise never arrive on a busy machine.
+hurry_ahead() {
+  local job pid
+  for job in $(jobs -pr); do
+    [[ " ${ahead[*]} " == *" $job "* ]] || continue
+    echo 0 >"/proc/$job/autogroup" || true
+    for pid in $(pgrep --session "$job"); do chrt --all-tasks --other --pid 0 "$pid" || true; done
+  done 2>/dev/null
+}
+
 # await_ahead QUEUE: waits until all of that queue have ended.
 await_ahead() {
+  hurry_ahead
   [ -z "${last_ahead[$1]:-}" ] || wait "${last_ahead[$1]}" || true
 }
 
