@@ -172,7 +172,11 @@ class Remote:
             if self._session.closed:
                 raise aiohttp.ClientConnectionError()
             try:
-                response = await self._session.request(method, url, headers=list(headers.values()), proxy=self._proxy,
+                fields = list(headers.values())
+                # aiohttp 3.11 omits the proxy's password on a reused connection. With TLS, it belongs only in CONNECT.
+                if self._proxy and url.scheme == "http" and (proxy_login := aiohttp.BasicAuth.from_url(self._proxy)):
+                    fields.append(("Proxy-Authorization", proxy_login.encode()))
+                response = await self._session.request(method, url, headers=fields, proxy=self._proxy,
                                                        data=body and body.encode(), allow_redirects=False)
             except ValueError as error:
                 if isinstance(error, aiohttp.ClientSSLError):  # a refused certificate is both
