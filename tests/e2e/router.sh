@@ -23,11 +23,13 @@ controlplane=$(program sluice-controlplane)
 wire_tool=$source_root/tests/e2e/wire.py
 # The last core that may be used, for the worker. Idle workers sleep, so several routers can share it.
 core=$(taskset -cp $$ | sed 's/.*[ ,-]//')
-workers_and_memory=("workers: [$core]" 'memory-mb: 192' 'mbufs: 16384')
+default_workers=$core
+default_sizes=('memory-mb: 192' 'mbufs: 16384')
 # With SLUICE_WORKERS=16, each router of write_router has that many workers on a simulated server.
 if [ -n "${SLUICE_WORKERS:-}" ]; then
   simulate_cores $((core + SLUICE_WORKERS)) 1
-  workers_and_memory=("workers: [$(seq -s ', ' "$core" $((core + SLUICE_WORKERS - 1)))]" {memory-mb,mbufs}': auto')
+  default_workers=$(seq -s ', ' "$core" $((core + SLUICE_WORKERS - 1)))
+  default_sizes=('memory-mb: auto' 'mbufs: auto')
 fi
 # A real worker has a core of its own. In a test it must not use up its share of one by spinning, and it goes before
 # the other processes where that is permitted. Benchmarks, which also include this file, keep the defaults.
@@ -67,7 +69,8 @@ write_router() {
   {
     echo "router: {name: $name, run-dir: /run/$name, state-dir: /run/$name/state}"
     printf 'dataplane:\n'
-    for line in "${workers_and_memory[@]}" 'idle: adaptive' 'huge-pages: off' 'routes: 16384' "${shared_core[@]}"; do
+    for line in "workers: [$default_workers]" 'idle: adaptive' 'huge-pages: off' "${default_sizes[@]}" \
+      'routes: 16384' "${shared_core[@]}"; do
       for own in "$@"; do [ "${own%%:*}" != "${line%%:*}" ] || continue 2; done
       echo "  $line"
     done
