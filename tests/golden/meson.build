@@ -2,7 +2,7 @@
 # other end is a ring of the test. librte_net_ring is not in libdpdk.pc, because few programs call a driver's own
 # functions.
 world_deps = [pipeline_dep, table_dep, base_file_dep, test_eal_dep, optimised_gtest_dep, dpdk_dep,
-  cpp.find_library('rte_net_ring')]
+  cpp.find_library('rte_net_ring', dirs: dpdk_libdir)]
 world_lib = static_library('golden_world', 'packet.cpp', 'traffic.cpp', 'world.cpp', 'world_groups.cpp',
   dependencies: world_deps, override_options: grouped + seldom_run)
 world_dep = declare_dependency(link_with: world_lib, dependencies: world_deps)
