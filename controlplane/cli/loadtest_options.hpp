@@ -11,13 +11,13 @@ inline constexpr Option kLoadAgents{
 inline constexpr Option kLoadHosts{
     "hosts", "N", Form::kValue, Kind::kCount,
     "number of hosts on which these agents run; default: 250, or as many as fit into their subnet"};
-inline constexpr Option kLoadSenders{
-    "senders", "N", Form::kValue, Kind::kCount,
-    "number of agents that send; default: one for each address family"};
+inline constexpr Option kLoadSenders{"senders", "N", Form::kValue, Kind::kCount,
+                                     "number of agents that send; default: 128 for each worker, or "
+                                     "one for each address family if the port has a single worker"};
 inline constexpr Option kLoadSenderHosts{
     "sender-hosts", "N", Form::kValue, Kind::kCount,
-    "number of hosts on which the senders run; default: one for each, or as many as fit into their "
-    "subnet"};
+    "number of hosts on which the senders run; default: one for each of --senders, otherwise 250, "
+    "or as many as fit into their subnet"};
 inline constexpr Option kLoadFamily{"family", "FAMILY", Form::kValue, Kind::kText,
                                     "address family of senders and agents: ipv4, ipv6, "
                                     "ipv4-to-ipv6, ipv6-to-ipv4, or both: half of "
@@ -64,7 +64,8 @@ inline constexpr Option kLoadPcapOptions[] = {
     kLoadSenderHosts,
     kLoadCapabilities,
     kLoadFamily,
-    {"count", "N", Form::kValue, Kind::kCount, "number of messages", "4096"},
+    {"count", "N", Form::kValue, Kind::kCount,
+     "number of messages; default: 4096, or one for each sender if that is more"},
     {"size", "SIZES", Form::kValue, Kind::kText,
      "size of the frames in bytes, without VLAN tag and frame check sequence; several sizes with "
      "their weights: 106:7,570:4,1500:1; default: the smallest, 106 for IPv4 and 126 for IPv6"},
@@ -96,8 +97,9 @@ inline constexpr Option kLoadRunOptions[] = {
      "not needed for vhost and TAP ports"},
     {"out", "DEVICE", Form::kValue, Kind::kText,
      "the generator's device that is cabled to the --to port"},
-    {"core", "N", Form::kValue, Kind::kNumber,
-     "core for the generator; default: the last one without a worker"},
+    {"core", "CORES", Form::kValue, Kind::kText,
+     "core for the generator, or with --pktgen a list such as 2-5,8; default: free cores on the "
+     "NUMA node of the generator's NIC"},
     {"pktgen", "PROGRAM", Form::kValue, Kind::kFile,
      "generate traffic with this Pktgen-DPDK executable, which must be built with Lua; latency is "
      "not measured"},
@@ -114,7 +116,8 @@ inline constexpr Option kLoadRunOptions[] = {
      "3"},
     {"loss", "PERCENT", Form::kValue, Kind::kText,
      "packet loss that is tolerated at the partial drop rate (PDR)", "0.5"},
-    {"most", "PER-SECOND", Form::kValue, Kind::kCount, "rate at which the search begins", "20M"},
+    {"most", "PER-SECOND", Form::kValue, Kind::kCount,
+     "rate at which the search begins; default: the line rate, or 20M on virtual devices"},
     {"rate", "PER-SECOND", Form::kValue, Kind::kCount,
      "run one trial at this rate, without a search"},
     {"replies", "", Form::kFlag, Kind::kText, "answer each message, and measure round trips"},

@@ -18,6 +18,7 @@ namespace {
 
 constexpr double kLongestTurnS = 20e-6;  // a turn with full bursts takes less than half of it
 constexpr double kPeriodS = 100e-6;
+constexpr std::size_t kWorkersPerPeriod = 2;  // limits the generator's time spent on checks
 
 // Reads "ran waited turns".
 ThreadTimes times_of(int file) noexcept {
@@ -79,6 +80,7 @@ CoreWatch::CoreWatch(int router, double tsc_hz)
     UniqueFd state(::open((task.path() / "stat").c_str(), O_RDONLY | O_CLOEXEC));
     if (times) workers_.push_back({std::move(times), std::move(state)});
   }
+  period_ *= std::max<std::size_t>(workers_.size() / kWorkersPerPeriod, 1);
 }
 
 WorkerTimes CoreWatch::worker_times() const {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "sluice/base/unique_fd.hpp"
@@ -34,6 +35,10 @@ class CoreWatch {
   void turn(std::uint64_t now_tsc) noexcept {
     if (now_tsc - last_turn_ > longest_turn_) lost_ = true;
     last_turn_ = now_tsc;
+  }
+  // Ends a pause of the caller's own, which is not a lost core. Returns whether it was a long one.
+  bool resume(std::uint64_t now_tsc) noexcept {
+    return now_tsc - std::exchange(last_turn_, now_tsc) > longest_turn_;
   }
   // Whether took_core() should be called again.
   bool is_due(std::uint64_t now_tsc) const noexcept { return now_tsc - asked_ > period_; }

@@ -103,7 +103,7 @@ unsigned Generator::send(unsigned n, Outcome& outcome) {
 
 // Turns a message into its reply: the receiver becomes the sender. A message to a capability does
 // not name the agent that got it, but each agent has an address and port of its own.
-void Generator::make_reply(std::uint8_t* frame, const Offsets& at) const {
+void Generator::make_reply(std::uint8_t* frame, const Offsets& at) {
   constexpr std::uint8_t kHops = 16;
   auto envelope = load<Envelope>(frame + at.envelope());
   if (kind_of(envelope.flags) == Kind::kToCapability) {
@@ -113,6 +113,7 @@ void Generator::make_reply(std::uint8_t* frame, const Offsets& at) const {
   }
   std::swap(envelope.source, envelope.destination);
   envelope.hop_limit = kHops;
+  envelope.sequence = Big32(reply_sequence_[envelope.traffic_class()]++);
   change_envelope(frame, at, [&](std::uint8_t* to) { store(to, envelope); });
   swap_addresses(frame, at);
 }
@@ -129,7 +130,14 @@ bool Generator::take(std::uint16_t port, std::uint8_t* frame, std::size_t bytes,
   const bool request = traffic_.replies && port == out_;
   if (!request) ++outcome.received;
   ClassResult& result = result_of(outcome, kind, envelope.traffic_class());
+  const std::uint64_t duplicates = result.order.duplicates();
   result.order.add(envelope.sequence.get());
+  const auto stream = static_cast<std::uint32_t>(std::to_underlying(kind) * kTrafficClasses +
+                                                 envelope.traffic_class());
+  if (result.order.duplicates() == duplicates &&
+      sender_order_.is_overtaken(envelope.source, stream, envelope.sequence.get())) {
+    ++result.reordered;
+  }
   const auto sent_tsc =
       load<std::uint64_t>(frame + at->envelope() + offsetof(Envelope, timestamp_ns));
   const double took = static_cast<double>(now_tsc - std::min(now_tsc, sent_tsc));
@@ -168,6 +176,9 @@ void Generator::judge(std::uint64_t now_tsc, bool is_behind) {
   for (const Sample& sample : samples_)
     if (sample.sent_tsc > undisturbed_from_) sample.of->undisturbed_ns.add(sample.latency_ns);
   samples_.clear();
+  // Checking many workers takes long enough to delay the messages that are in transit now.
+  if (const std::uint64_t end_tsc = rte_rdtsc(); cores_.resume(end_tsc))
+    undisturbed_from_ = end_tsc;
 }
 
 std::uint64_t Generator::missed() const {
@@ -182,6 +193,8 @@ std::uint64_t Generator::missed() const {
 Outcome Generator::run(double rate, double seconds) {
   ++trial_;
   sequence_ = {};
+  reply_sequence_ = {};
+  sender_order_.clear();
   Outcome outcome;
   outcome.rate = rate;
   outcome.asked_seconds = seconds;

@@ -15,6 +15,7 @@
 #include "dataplane/loadtest/core_watch.hpp"
 #include "dataplane/loadtest/traffic.hpp"
 #include "sluice/loadtest/histogram.hpp"
+#include "sluice/loadtest/sender_order.hpp"
 #include "sluice/loadtest/sequence.hpp"
 
 namespace sluice::loadtest {
@@ -36,8 +37,9 @@ inline constexpr double kPktgenLongestWaitS = 5;
 inline constexpr double kPktgenLateS = 0.01;  // on top of kLateShare
 
 struct ClassResult {
-  std::uint64_t sent = 0;  // for replies: requests
-  SequenceTracker order;
+  std::uint64_t sent = 0;       // for replies: requests
+  SequenceTracker order;        // of all senders together, so only for arrivals and duplicates
+  std::uint64_t reordered = 0;  // overtaken by a message of the same sender
   Histogram latency_ns;
   // The latencies without those of messages that were in transit while this program or a worker of
   // the router was not running on its core.
@@ -102,7 +104,7 @@ class Generator {
   // Returns whether the frame is now a reply, which has to be sent.
   bool take(std::uint16_t port, std::uint8_t* frame, std::size_t bytes, std::uint64_t now_tsc,
             Outcome& outcome);
-  void make_reply(std::uint8_t* frame, const Offsets& at) const;
+  void make_reply(std::uint8_t* frame, const Offsets& at);
   // Sorts the latencies since the last call into disturbed and undisturbed ones.
   void judge(std::uint64_t now_tsc, bool is_behind);
 
@@ -111,6 +113,9 @@ class Generator {
   rte_mempool* pool_;
   Traffic traffic_;
   std::array<std::uint32_t, kTrafficClasses> sequence_{};  // next in this trial, by class
+  std::array<std::uint32_t, kTrafficClasses> reply_sequence_{};
+  SenderOrder sender_order_;
+  static_assert(kKinds * kTrafficClasses <= SenderOrder::kStreams);
   double tsc_hz_;
   std::uint16_t trial_ = 0;  // in each message, so that late ones of an earlier trial do not count
   bool checks_ = false;

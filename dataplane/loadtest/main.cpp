@@ -36,14 +36,18 @@ void add_options(CLI::App& app, Options& options) {
   app.add_option("--out", options.out,
                  "device on which the messages return; may be the same as --in")
       ->required();
-  app.add_option("--core", options.core, "core for the generator; the generator uses all of it")
-      ->capture_default_str();
+  app.add_option("--core", options.cores,
+                 "dedicated core for the generator, or with --pktgen a list such as 2-5,8; "
+                 "default: the first core of the NIC's NUMA node")
+      ->type_name("CORES");
   app.add_flag("--huge-pages", options.huge_pages, "use huge pages; NICs need them");
   app.add_option("--rate", options.method.rate,
                  "messages per second, such as 250k or 1.5M; default: search for the highest rate")
       ->transform(rate_with_unit())
       ->type_name("RATE");
-  app.add_option("--most", options.method.most, "rate at which the search begins")
+  app.add_option(
+         "--most", options.method.most,
+         "rate at which the search begins; default: the line rate, or 20M on virtual devices")
       ->transform(rate_with_unit())
       ->check(CLI::Range(1e3, 1e10).description(""))
       ->type_name("RATE");
@@ -83,7 +87,7 @@ void add_kit_options(CLI::App& app, Options& options) {
       ->type_name("PROGRAM");
   app.add_option(
          "--main-core", options.main_core,
-         "core for Pktgen's other threads, which use all of it; default: the same as --core")
+         "core for Pktgen's other threads, which use all of it; default: the first of --core")
       ->check(CLI::NonNegativeNumber.description(""));
   app.add_option("--short-seconds", options.method.short_seconds,
                  "duration of the first trials of a search; default: a fifth of --seconds")
@@ -124,6 +128,7 @@ int main(int argc, char** argv) {
   pid_t parent = 0;
   app.add_option("--parent", parent)
       ->group("");  // only for `sluice loadtest run`, so not in --help
+  app.add_option("--counts-socket", options.counts_socket)->group("");
   CLI11_PARSE(app, argc, argv);
   if (parent != 0 && !sluice::loadtest::end_with(parent)) return 1;
   const std::string version = sluice::build::version();

@@ -302,6 +302,10 @@ std::string to_page(const Report& report) {
     page += html_of(rates, "rates");
     if (report.series.size() > 1) page += size_plot(report);
   }
+  if (const Table workers = worker_table(report); !workers.rows.empty()) {
+    page += element("h2", "Share of each worker");
+    page += html_of(workers, "workers");
+  }
   page += element("h2", "What was tested");
   page += html_of(facts_of(report));
   page += element("h2", "How");

@@ -117,8 +117,11 @@ std::string complaints_in(std::string_view text) {
   return lines.empty() ? "" : fmt::format("; it said: {}", fmt::join(lines, " | "));
 }
 
-// Pktgen reads only classic pcap, and would also send the frames that are no messages.
-std::string capture_of(const std::vector<Template>& messages) {
+// Pktgen reads only classic pcap, and would also send the frames that are no messages. It makes one
+// buffer for each frame, so the messages are repeated until they can fill all transmit queues.
+std::string capture_of(const std::vector<Template>& messages, std::size_t queues) {
+  constexpr std::size_t kFramesPerQueue = 4096;
+  const std::size_t copies = (queues * kFramesPerQueue + messages.size() - 1) / messages.size();
   std::string capture;
   const auto add = [&](const auto& words) {
     capture.append(reinterpret_cast<const char*>(words.data()), words.size() * sizeof words[0]);
@@ -126,7 +129,8 @@ std::string capture_of(const std::vector<Template>& messages) {
   add(std::array<std::uint32_t, 1>{0xa1b2c3d4});
   add(std::array<std::uint16_t, 2>{2, 4});
   add(std::array<std::uint32_t, 4>{0, 0, 65535, 1});
-  for (const Template& message : messages) {
+  for (std::size_t i = 0; i < copies * messages.size(); ++i) {
+    const Template& message = messages[i % messages.size()];
     const auto bytes = static_cast<std::uint32_t>(message.frame.size());
     add(std::array<std::uint32_t, 4>{0, 0, bytes, bytes});
     add(message.frame);
@@ -134,36 +138,24 @@ std::string capture_of(const std::vector<Template>& messages) {
   return capture;
 }
 
-// DPDK numbers cards by their addresses, and virtual devices after them in the order given.
-bool is_before(const std::string& device, const std::string& other) {
-  if (is_virtual_device(device) || is_virtual_device(other)) return is_virtual_device(other);
-  const auto address = [](const std::string& of) {
-    const std::string name = lower_case(of.substr(0, of.find(',')));
-    return std::ranges::count(name, ':') == 1 ? "0000:" + name : name;
-  };
-  return address(device) < address(other);
-}
-
-std::string script_for(const PktgenOptions& options) {
-  const bool is_one = options.in == options.out;
-  const int sender = is_one || is_before(options.in, options.out) ? 0 : 1;
+std::string script_for(const PktgenLayout& layout) {
   return fmt::format("local SENDER, RECEIVER, BURST, ORDERS, ANSWERS = {}, {}, {}, '{}', '{}'{}",
-                     sender, is_one ? 0 : 1 - sender, kPktgenBurst, path_of(kOrders),
+                     layout.sending_port, layout.receiving_port, kPktgenBurst, path_of(kOrders),
                      path_of(kAnswers), kPktgenScript);
 }
 
-std::vector<std::string> command_for(const PktgenOptions& options, bool has_jumbo_frames) {
-  constexpr unsigned kMegabytes = 3072;  // its buffers hold 10 KB each
+std::vector<std::string> command_for(const PktgenOptions& options, const PktgenLayout& layout,
+                                     bool has_jumbo_frames) {
   std::vector<std::string> devices = {options.in};
   if (options.out != options.in) devices.push_back(options.out);
-  const bool is_first = devices.size() == 1 || is_before(options.in, options.out);
-  std::vector<std::string> words = dpdk_arguments(devices, options.huge_pages, kMegabytes);
-  words.insert(words.begin(), {options.program,
-                               fmt::format("--lcores=0@{},1@{}", options.main_core, options.core)});
-  words.insert(words.end(), {"--", "-P", "-m", devices.size() == 1 ? "1.0" : "1.[0-1]", "-f",
-                             path_of(kCommands)});
+  std::vector<std::string> words = dpdk_arguments(devices, options.huge_pages, layout.memory_mb);
+  words.insert(words.begin(), {options.program, layout.lcores_option});
+  words.insert(words.end(), {"--", "-f", path_of(kCommands)});
+  // virtio-user accepts every frame but has no promiscuous mode, which is fatal to Pktgen 24.10.
+  if (!options.out.starts_with("net_virtio_user")) words.emplace_back("-P");
+  words.insert(words.end(), layout.port_options.begin(), layout.port_options.end());
   if (has_jumbo_frames) words.emplace_back("-j");
-  words.insert(words.end(), {"-s", fmt::format("{}:{}", is_first ? 0 : 1, path_of(kCapture))});
+  words.insert(words.end(), {"-s", fmt::format("{}:{}", layout.sending_port, path_of(kCapture))});
   return words;
 }
 
@@ -176,7 +168,7 @@ std::uint64_t queue_frames_of(const std::string& device) {
 
 }  // namespace
 
-Status check_pktgen(const std::string& program) {
+Result<PktgenModel> check_pktgen(const std::string& program) {
   UniqueFd terminal;
   const UniqueFd screen = config::memory_file("pktgen");
   const auto child = launch({program, "--help"}, terminal, screen.get(), {});
@@ -190,7 +182,8 @@ Status check_pktgen(const std::string& program) {
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
   const std::string help = text_of(screen);
-  if (help.contains("Lua script")) return {};
+  if (help.contains("Lua script"))
+    return help.contains("<port-list>") ? PktgenModel::kSharedTimer : PktgenModel::kPortPerThread;
   if (status != 0 && !help.contains("Command file"))
     return fail(ErrorCode::kUnavailable, program + " does not start" + complaints_in(help));
   return fail(ErrorCode::kUnavailable,
@@ -201,8 +194,10 @@ Status check_pktgen(const std::string& program) {
 
 Result<std::unique_ptr<PktgenProcess>> PktgenProcess::create(
     const PktgenOptions& options, const std::vector<Template>& messages) {
-  for (const int core : {options.core, options.main_core}) {
-    if (!is_usable_core(core))
+  config::CoreSet all_cores = options.cores;
+  all_cores.insert(options.main_core);
+  for (const std::uint32_t core : all_cores) {
+    if (!is_usable_core(static_cast<int>(core)))
       return fail(ErrorCode::kInvalidArgument, fmt::format("Pktgen cannot run on core {}", core));
   }
   auto pktgen = std::make_unique<PktgenProcess>(options.router);
@@ -235,20 +230,26 @@ Status PktgenProcess::start(const PktgenOptions& options, const std::vector<Temp
     return fail(ErrorCode::kInvalidArgument,
                 fmt::format("Pktgen sends frames of at most {} bytes", kLargestJumboFrame));
   }
-  setup_ = {.queue_frames = queue_frames_of(options.in), .has_both_families = families.size() > 1};
-  has_one_core_ = options.core == options.main_core;
+  layout_ = lay_out(options);
+  main_core_ = options.main_core;
+  const bool is_per_thread = options.model == PktgenModel::kPortPerThread;
+  setup_ = {.queue_frames = queue_frames_of(options.in),
+            .has_both_families = families.size() > 1,
+            .timers = is_per_thread ? layout_.senders : 1,
+            .skips_missed_bursts = is_per_thread,
+            .has_lossy_counters = is_per_thread && layout_.receivers > 1};
   // -f would take a script only from a file whose name has ".lua".
   const UniqueFd commands =
       config::memory_file("pktgen", fmt::format("lua dofile([[{}]])\nquit\n", path_of(kScript)));
-  const UniqueFd script = config::memory_file("pktgen", script_for(options));
-  const UniqueFd capture = config::memory_file("pktgen", capture_of(messages));
+  const UniqueFd script = config::memory_file("pktgen", script_for(layout_));
+  const UniqueFd capture = config::memory_file("pktgen", capture_of(messages, layout_.senders));
   UniqueFd its_answers;
   std::tie(unread_orders_, orders_) = make_pipe();
   std::tie(answers_, its_answers) = make_pipe();
   screen_ = config::memory_file("pktgen");
   if (!commands || !script || !capture || !orders_ || !answers_) return cannot_prepare();
   const auto child = launch(
-      command_for(options, largest > kLargestPlainFrame), terminal_, screen_.get(),
+      command_for(options, layout_, largest > kLargestPlainFrame), terminal_, screen_.get(),
       {commands.get(), script.get(), capture.get(), unread_orders_.get(), its_answers.get()});
   if (!child) return std::unexpected(child.error());
   child_ = *child;
@@ -318,7 +319,7 @@ Result<PktgenCounts> PktgenProcess::ask(Order order, std::uint64_t number) {
   PktgenCounts counts;
   if (!(std::istringstream(*answer) >> counts.is_sending >> counts.sent >>
         counts.sent_last_second >> counts.missed >> counts.arp_at_sender >> counts.ipv4 >>
-        counts.ipv6 >> counts.large)) {
+        counts.ipv6 >> counts.large >> counts.small >> counts.arp >> counts.received)) {
     return fail(ErrorCode::kCorrupt,
                 "cannot parse the counters of this Pktgen release: " + *answer);
   }
@@ -328,11 +329,13 @@ Result<PktgenCounts> PktgenProcess::ask(Order order, std::uint64_t number) {
 
 WorkerTimes PktgenProcess::own_times() const {
   WorkerTimes times = own_.worker_times();
-  if (times.empty() || !has_one_core_) return times;
-  for (const pid_t thread : timers_) {
-    std::uint64_t ran_ns = 0;
-    std::ifstream(fmt::format("/proc/{}/schedstat", thread)) >> ran_ns;
-    times.front().own_ns += ran_ns;
+  for (std::size_t i = 0; i < std::min(times.size(), layout_.threads.size()); ++i) {
+    if (layout_.threads[i] != main_core_) continue;
+    for (const pid_t thread : timers_) {
+      std::uint64_t ran_ns = 0;
+      std::ifstream(fmt::format("/proc/{}/schedstat", thread)) >> ran_ns;
+      times[i].own_ns += ran_ns;
+    }
   }
   return times;
 }

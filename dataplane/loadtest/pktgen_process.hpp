@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "dataplane/loadtest/core_watch.hpp"
+#include "dataplane/loadtest/pktgen_layout.hpp"
 #include "dataplane/loadtest/pktgen_trial.hpp"
 #include "dataplane/loadtest/traffic.hpp"
 #include "sluice/base/result.hpp"
@@ -18,18 +19,8 @@
 
 namespace sluice::loadtest {
 
-struct PktgenOptions {
-  std::string program;
-  std::string in;
-  std::string out;
-  int core = 0;       // sends and receives
-  int main_core = 0;  // of its other threads, one of which never sleeps
-  bool huge_pages = false;
-  int router = 0;  // process id of the router if it is on this machine, or 0
-};
-
 // Fails unless the program starts, and was built with Lua.
-Status check_pktgen(const std::string& program);
+Result<PktgenModel> check_pktgen(const std::string& program);
 
 class PktgenProcess final : public Pktgen {
  public:
@@ -65,7 +56,8 @@ class PktgenProcess final : public Pktgen {
   UniqueFd unread_orders_;  // so that an order to a dead Pktgen raises no signal
   UniqueFd answers_;
   std::vector<pid_t> timers_;  // its threads that neither send nor follow orders
-  bool has_one_core_ = false;
+  PktgenLayout layout_;
+  std::uint32_t main_core_ = 0;
   std::string version_;
   PktgenSetup setup_;
   double tsc_hz_ = 0;

@@ -11,16 +11,25 @@ local orders, answers = assert(io.open(ORDERS)), assert(io.open(ANSWERS, "w"))
 local sender, receiver = tostring(SENDER), tostring(RECEIVER)
 local function answer(...) answers:write(table.concat({...}, " "), "\n") answers:flush() end
 
+-- Since release 23.10, Pktgen adds a port's counts by type and size once for each possible queue.
+local release = pktgen.info.Pktgen_Version:match("%d[%d.]*") or ""
+local overcount = release >= "24.05.1" and 16 or release >= "23.10" and 64 or 1
+local function corrected(read, port)
+  local counters = read(tostring(port))[port]
+  return setmetatable({}, {__index = function(_, key) return (counters[key] or 0) // overcount end})
+end
+
 -- In the order of PktgenCounts. What has arrived is read first, before a queue can drain.
 local function counts()
-  local kinds = pktgen.pktStats(receiver)[RECEIVER]
-  local sizes = pktgen.portSizes(receiver)[RECEIVER]
+  local kinds = corrected(pktgen.pktStats, RECEIVER)
+  local sizes = corrected(pktgen.portSizes, RECEIVER)
+  local device = pktgen.portStats(receiver, "port")[RECEIVER]
   return pktgen.isSending(sender)[SENDER] == "y" and 1 or 0,
     pktgen.portStats(sender, "port")[SENDER].opackets,
     pktgen.portStats(sender, "rate")[SENDER].opackets,
-    pktgen.portStats(receiver, "port")[RECEIVER].imissed,
-    pktgen.pktStats(sender)[SENDER].arp_pkts, kinds.ip_pkts, kinds.ipv6_pkts,
-    sizes._128_255 + sizes._256_511 + sizes._512_1023 + sizes._1024_1518 + sizes.jumbo
+    device.imissed, corrected(pktgen.pktStats, SENDER).arp_pkts, kinds.ip_pkts, kinds.ipv6_pkts,
+    sizes._128_255 + sizes._256_511 + sizes._512_1023 + sizes._1024_1518 + sizes.jumbo,
+    sizes.runt + sizes._64 + sizes._65_127, kinds.arp_pkts, device.ipackets or 0
 end
 
 local function mbps(port)
@@ -29,8 +38,8 @@ end
 
 local follow = {}
 function follow.clear() pktgen.clr() return counts() end
--- The first port sets the pace of all. Pktgen's "rate" would be a share of the link's speed,
--- which software ports only pretend to have.
+-- In older releases, the first port sets the pace of all. Pktgen's "rate" would be a share of the
+-- link's speed, which software ports only pretend to have.
 function follow.pace(cycles) pktgen.set("all", "cycles", cycles) return counts() end
 function follow.start(frames)
   pktgen.set(sender, "count", frames)
@@ -47,6 +56,9 @@ function follow.link()
   return math.min(mbps(SENDER), mbps(RECEIVER))
 end
 function follow.greet()
+  if not pktgen.pktStats then
+    error("this release cannot count frames by type; use release 23.06.1 or 24.10.3", 0)
+  end
   if pktgen.totalPorts() <= math.max(SENDER, RECEIVER) then error("a device is missing", 0) end
   pktgen.screen("off")
   pktgen.set(sender, "burst", BURST)

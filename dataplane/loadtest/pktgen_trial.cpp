@@ -17,7 +17,7 @@ class PktgenTrial {
     outcome_.wanted = std::max<std::uint64_t>(1, static_cast<std::uint64_t>(rate * seconds));
     send();
     const double end_s = pktgen_.now_s();
-    const std::uint64_t at_end = messages();
+    const std::uint64_t at_end = classified();
     // Pktgen makes up for bursts that it has missed, also in the next trial. A slow pace ends that.
     ask(Order::kPace, kIdlePaceNs);
     wait_for_messages();
@@ -32,6 +32,7 @@ class PktgenTrial {
   using Order = Pktgen::Order;
   static constexpr std::uint64_t kIdlePaceNs = 1'000'000;
   static constexpr double kEndStepS = 0.002;
+  static constexpr double kCatchUpStepS = 0.01;
   static constexpr double kWaitStepS = 0.02;
 
   // After a failure, all loops end and run() reports it.
@@ -50,17 +51,43 @@ class PktgenTrial {
   }
 
   // Leaves out ARP, and the short frames of IPv6 with which the router looks for neighbours.
-  std::uint64_t messages() const {
+  std::uint64_t classified() const {
     const std::uint64_t large_ipv4 =
         setup_.has_both_families ? 0 : std::min(counts_.ipv4, counts_.large);
     return counts_.ipv4 + std::min(counts_.ipv6, counts_.large - large_ipv4);
   }
+  // Lossy counters are still exact for rare frames, so those can be taken from the device's total.
+  std::uint64_t messages() const {
+    if (!setup_.has_lossy_counters) return classified();
+    std::uint64_t others = counts_.arp;
+    if (!setup_.has_both_families)
+      others = counts_.ipv4 >= counts_.ipv6 ? counts_.arp + counts_.ipv6 : counts_.small;
+    return std::max(classified(), counts_.received - std::min(counts_.received, others));
+  }
   bool is_countable() const { return outcome_.wanted <= UINT32_MAX; }
 
-  void send() {
-    const double pace_s = kPktgenBurst / outcome_.rate;
-    ask(Order::kClear);
+  void set_pace(double pace_s) {
     ask(Order::kPace, static_cast<std::uint64_t>(std::max(1.0, std::floor(pace_s * 1e9))));
+  }
+
+  // Returns how much faster Pktgen must send to make up for skipped bursts. Only arrivals are known
+  // during a trial, so the factor depends on the time without a core: loss alone never raises it.
+  double catch_up_factor(const WorkerTimes& at_start, double took_s) const {
+    constexpr double kMostWaited = 0.75;
+    const WorkerTimes now = pktgen_.own_times();
+    if (now.empty() || static_cast<double>(classified()) >= outcome_.rate * took_s) return 1;
+    std::uint64_t waited_ns = 0;
+    for (std::size_t i = 0; i < std::min(now.size(), setup_.timers); ++i)
+      waited_ns = std::max(waited_ns, now[i].waited_ns - at_start[i].waited_ns);
+    const double waited = std::min(static_cast<double>(waited_ns) / 1e9 / took_s, kMostWaited);
+    // The surplus is small, because large bursts would overflow the receiver's queue.
+    return (1 + waited / 4) / (1 - waited);
+  }
+
+  void send() {
+    const double pace_s = static_cast<double>(kPktgenBurst * setup_.timers) / outcome_.rate;
+    ask(Order::kClear);
+    set_pace(pace_s);
     const WorkerTimes own = pktgen_.own_times();
     const WorkerTimes router = pktgen_.router_times();
     const double begin_s = pktgen_.now_s();
@@ -69,8 +96,11 @@ class PktgenTrial {
     // Pktgen begins with its next burst, and notices the end with the one after the last.
     const double allowed_s = outcome_.asked_seconds * (1 + kLateShare) + 2 * pace_s + kPktgenLateS;
     const double last_look_s = is_countable() ? allowed_s - kEndStepS : outcome_.asked_seconds;
-    while (ok_ && counts_.is_sending && took_s() < last_look_s)
-      look_after(std::clamp(outcome_.asked_seconds - took_s(), kEndStepS, 1.0));
+    const double step_s = setup_.skips_missed_bursts ? kCatchUpStepS : 1.0;
+    while (ok_ && counts_.is_sending && took_s() < last_look_s) {
+      look_after(std::clamp(outcome_.asked_seconds - took_s(), kEndStepS, step_s));
+      if (setup_.skips_missed_bursts) set_pace(pace_s / catch_up_factor(own, took_s()));
+    }
     const bool was_stopped = counts_.is_sending;
     if (was_stopped) ask(Order::kStop);
     outcome_.seconds = std::max(took_s(), outcome_.asked_seconds);
@@ -122,7 +152,7 @@ class PktgenTrial {
     if (!is_countable() && static_cast<double>(outcome_.sent) >= due)
       outcome_.wanted = outcome_.sent;
     // Pktgen waits for a full queue without counting that. Its content arrives after the end.
-    const std::uint64_t queued = outcome_.received - std::min(outcome_.received, received_at_end);
+    const std::uint64_t queued = classified() - std::min(classified(), received_at_end);
     if (outcome_.kept_rate() || 2 * queued < setup_.queue_frames) return;
     outcome_.held_up = 1;
     outcome_.held_up_share = 1;

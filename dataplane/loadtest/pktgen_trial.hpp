@@ -3,6 +3,7 @@
 // an interface. Main thread.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 
 #include "dataplane/loadtest/core_watch.hpp"
@@ -25,6 +26,9 @@ struct PktgenCounts {
   std::uint64_t ipv4 = 0;
   std::uint64_t ipv6 = 0;
   std::uint64_t large = 0;  // 124 bytes or more, as every message over IPv6
+  std::uint64_t small = 0;
+  std::uint64_t arp = 0;
+  std::uint64_t received = 0;  // by the device, so read only once a second
 };
 
 class Pktgen {
@@ -49,6 +53,10 @@ class Pktgen {
 struct PktgenSetup {
   std::uint64_t queue_frames = 0;  // what the sending device holds
   bool has_both_families = false;  // the capture
+  std::size_t timers = 1;          // each of which sends bursts at the given pace
+  bool skips_missed_bursts = false;
+  // Several threads update the counters of received frames without synchronisation.
+  bool has_lossy_counters = false;
 };
 
 Result<Outcome> run_trial(Pktgen& pktgen, const PktgenSetup& setup, double rate, double seconds);

@@ -5,6 +5,7 @@
 #include <rte_eal.h>
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -22,10 +23,12 @@
 #include <utility>
 #include <vector>
 
+#include "config/os/machine.hpp"
 #include "config/os/whole_file.hpp"
 #include "dataplane/loadtest/devices.hpp"
 #include "dataplane/loadtest/generator.hpp"
 #include "dataplane/loadtest/pktgen_process.hpp"
+#include "dataplane/loadtest/placement.hpp"
 #include "dataplane/loadtest/trials.hpp"
 #include "sluice/base/text_file.hpp"
 #include "sluice/base/utf8.hpp"
@@ -133,11 +136,8 @@ Series series_of(const Traffic& traffic) {
   return series;
 }
 
-int main_core_of(const Options& options) {
-  return options.main_core < 0 ? options.core : options.main_core;
-}
-
-Result<Facts> facts_at_start(const Options& options, std::string_view version) {
+Result<Facts> facts_at_start(const Options& options, const GeneratorPlacement& placement,
+                             std::string_view version) {
   constexpr std::size_t kMostBytes = 64 << 10;
   const std::time_t now = std::time(nullptr);
   std::tm utc{};
@@ -155,14 +155,12 @@ Result<Facts> facts_at_start(const Options& options, std::string_view version) {
     facts.emplace_back(has_label ? fact.substr(0, colon) : "note",
                        has_label ? trimmed(fact.substr(colon + 1)) : fact);
   }
-  facts.emplace_back("generator", fmt::format("sluice-loadtest {}{}, on core {} of {}", version,
+  facts.emplace_back("generator", fmt::format("sluice-loadtest {}{}, on core{} {} of {}", version,
                                               options.pktgen.empty() ? "" : " with Pktgen-DPDK",
-                                              options.core, machine_text()));
-  if (!options.pktgen.empty() && main_core_of(options) == options.core) {
-    facts.emplace_back(
-        "warning",
-        fmt::format("all of Pktgen's threads share core {}, which slows it", options.core));
-  }
+                                              placement.cores.size() == 1 ? "" : "s",
+                                              config::to_string(placement.cores), machine_text()));
+  for (const std::string& warning : placement.warnings)
+    facts.emplace_back("warning", warning);
   facts.emplace_back("sends on", options.in);
   facts.emplace_back("receives on", options.out);
   return facts;
@@ -174,10 +172,10 @@ struct Ports {
   std::uint16_t out = 0;
 };
 
-Result<Ports> open_ports(const Options& options, const std::vector<Traffic>& captures) {
+Result<Ports> open_ports(const Options& options, int core, const std::vector<Traffic>& captures) {
   std::vector<std::string> devices = {options.in};
   if (options.out != options.in) devices.push_back(options.out);
-  if (auto error = start_dpdk(devices, options.core, options.huge_pages))
+  if (auto error = start_dpdk(devices, core, options.huge_pages))
     return fail(ErrorCode::kUnavailable, *std::move(error));
   std::size_t largest = 0;  // IP packet
   for (const Traffic& traffic : captures)
@@ -198,9 +196,25 @@ Result<Ports> open_ports(const Options& options, const std::vector<Traffic>& cap
                           mtu == 0 ? "" : fmt::format(" with an MTU of {}", mtu)));
 }
 
+WorkerCounts request_counts(int socket) {
+  constexpr std::size_t kMostWorkers = 1024;
+  if (socket < 0 || ::send(socket, "?", 1, MSG_NOSIGNAL) != 1) return {};
+  WorkerCounts counts(kMostWorkers);
+  const auto bytes = ::recv(socket, counts.data(), counts.size() * sizeof(WorkerCount), 0);
+  counts.resize(bytes < 0 ? 0 : static_cast<std::size_t>(bytes) / sizeof(WorkerCount));
+  return counts;
+}
+
+Status measure_with_shares(const Options& options, Trials& trials, Series& series) {
+  const WorkerCounts before = request_counts(options.counts_socket);
+  if (auto ok = trials.measure(); !ok) return ok;
+  series.workers = shares_between(before, request_counts(options.counts_socket));
+  return {};
+}
+
 // Tests one capture with this program's generator.
-Status test_here(const Ports& ports, const TrialLog& log, Traffic traffic, Method& method,
-                 Series& series) {
+Status test_here(const Options& options, const Ports& ports, const TrialLog& log, Traffic traffic,
+                 Method& method, Series& series) {
   Generator generator(ports.in, ports.out, ports.pool, std::move(traffic));
   Trials trials([&](double rate, double seconds) { return generator.run(rate, seconds); }, log,
                 method, series);
@@ -215,21 +229,14 @@ Status test_here(const Ports& ports, const TrialLog& log, Traffic traffic, Metho
   method.watches_router = generator.watches_router();
   if (!method.is_virtual)
     method.link_bits_per_s = std::min(link_bits_per_s(ports.in), link_bits_per_s(ports.out));
-  return trials.measure();
+  return measure_with_shares(options, trials, series);
 }
 
 // Pktgen reads its capture only when it starts, so each one gets a Pktgen of its own.
-Status test_with_pktgen(const Options& options, const TrialLog& log, const Traffic& traffic,
-                        Report& report, Series& series) {
+Status test_with_pktgen(const Options& options, const PktgenOptions& placed, const TrialLog& log,
+                        const Traffic& traffic, Report& report, Series& series) {
   fmt::print(stderr, "{}: starting Pktgen\n", size_text(series));
-  const auto started = PktgenProcess::create({.program = options.pktgen,
-                                              .in = options.in,
-                                              .out = options.out,
-                                              .core = options.core,
-                                              .main_core = main_core_of(options),
-                                              .huge_pages = options.huge_pages,
-                                              .router = options.router},
-                                             traffic.templates);
+  const auto started = PktgenProcess::create(placed, traffic.templates);
   if (!started) return std::unexpected(started.error());
   PktgenProcess& pktgen = **started;
   if (report.series.empty())
@@ -242,26 +249,28 @@ Status test_with_pktgen(const Options& options, const TrialLog& log, const Traff
   if (auto ok = trials.warm_up(); !ok) return ok;
   method.watches_router = !pktgen.router_times().empty();
   if (!method.is_virtual) method.link_bits_per_s = pktgen.link_bits_per_s();
-  return trials.measure();
+  return measure_with_shares(options, trials, series);
 }
 
 // Adds the result of each capture to the report, until one fails.
-Status test_all(const Options& options, std::vector<Traffic> captures, Report& report) {
+Status test_all(const Options& options, const GeneratorPlacement& placement,
+                std::vector<Traffic> captures, Report& report) {
   std::ofstream log_file;
   TrialLog log;
   if (!options.log.empty()) {
     log_file.open(options.log);
     log = [&](std::string_view line) { log_file << line << std::flush; };
   }
-  const auto ports = report.method.is_pktgen ? Ports() : open_ports(options, captures);
+  const auto core = static_cast<int>(*placement.cores.begin());
+  const auto ports = report.method.is_pktgen ? Ports() : open_ports(options, core, captures);
   if (!ports) return std::unexpected(ports.error());
   Status done;
   for (std::size_t i = 0; i < captures.size() && done; ++i) {
     if (i != 0) write_so_far(options, report);
     Series series = series_of(captures[i]);
     done = report.method.is_pktgen
-               ? test_with_pktgen(options, log, captures[i], report, series)
-               : test_here(*ports, log, std::move(captures[i]), report.method, series);
+               ? test_with_pktgen(options, placement.pktgen, log, captures[i], report, series)
+               : test_here(options, *ports, log, std::move(captures[i]), report.method, series);
     if (done) report.series.push_back(std::move(series));
   }
   if (!report.method.is_pktgen) {
@@ -288,27 +297,31 @@ Status check_options(const Options& options) {
     return wrong(
         "Pktgen can only replay the capture file unchanged, so --replies and --classes do not work "
         "with it");
-  return check_pktgen(options.pktgen);
+  return {};
 }
 
 }  // namespace
 
 int test_rates(const Options& options, std::string_view version) {
   if (auto ok = check_options(options); !ok) return complain(ok.error().message());
+  const auto model = options.pktgen.empty() ? PktgenModel() : check_pktgen(options.pktgen);
+  if (!model) return complain(model.error().message());
+  const auto placement = place_generator(config::Machine(), options, *model);
+  if (!placement) return complain(placement.error().message());
   std::vector<Traffic> captures;
   for (const std::string& capture : options.captures) {
     auto traffic = read_traffic(options, capture);
     if (!traffic) return complain(traffic.error().message());
     captures.push_back(*std::move(traffic));
   }
-  auto facts = facts_at_start(options, version);
+  auto facts = facts_at_start(options, *placement, version);
   if (!facts) return complain(facts.error().message());
 
   Report report{.about = *std::move(facts), .method = options.method, .series = {}};
   if (!options.title.empty()) report.title = options.title;
   report.method.is_pktgen = !options.pktgen.empty();
   report.method.is_virtual = is_virtual_device(options.in) || is_virtual_device(options.out);
-  const Status done = test_all(options, std::move(captures), report);
+  const Status done = test_all(options, *placement, std::move(captures), report);
   if (report.series.empty()) return complain(done.error().message());
   if (!done) report.about.emplace_back("ended early", done.error().message());
   if (report.method.link_bits_per_s != 0)

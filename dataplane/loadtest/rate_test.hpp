@@ -14,14 +14,15 @@ struct Options {
   std::vector<std::string> captures;
   std::string in;
   std::string out;
-  int core = 0;
+  std::string cores;  // a list; empty: one core near the device
   bool huge_pages = false;
   Method method;
   std::string pktgen;  // the program; empty: this program sends
-  int main_core = -1;  // of Pktgen; -1: `core`
+  int main_core = -1;  // of Pktgen; -1: the first of `cores`
   std::vector<unsigned> classes;
   std::string agents;
   int router = 0;
+  int counts_socket = -1;  // answers with the router's WorkerCounts; -1: none
   std::string json;
   std::string log;
   std::string page;

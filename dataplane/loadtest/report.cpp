@@ -16,7 +16,8 @@ namespace sluice::loadtest {
 namespace {
 
 constexpr std::array kPercentiles = {50.0, 90.0, 99.0, 99.9};
-constexpr double kDisturbed = 0.005;  // share of the time without a core that is worth a word
+constexpr double kDisturbed = 0.005;       // share of the time without a core that is worth a word
+constexpr double kRateWithoutLink = 20e6;  // the first of a search, if the line rate is unknown
 
 struct Words {
   std::string_view json;
@@ -147,6 +148,13 @@ std::string disturbances(const Report& report) {
       report.method.is_pktgen ? "" : " and raises latencies; see the rows \"undisturbed\"");
 }
 
+Facts facts_and_warnings(const Report& report) {
+  Facts facts = report.about;
+  for (const Series& series : report.series)
+    facts.emplace_back("traffic", fmt::format("{}: {}", size_text(series), series.traffic));
+  return facts;
+}
+
 Facts counting(const Method& method) {
   Facts facts;
   facts.emplace_back(
@@ -231,7 +239,7 @@ void write_outcome(JsonWriter& json, const Outcome& outcome) {
   for_each_result(outcome, [&](std::size_t kind, std::size_t i, const ClassResult& result) {
     json.begin_object().member("class", i).member("kind", kKindWords[kind].json);
     json.member("sent", result.sent).member("received", result.order.received());
-    json.member("reordered", result.order.reordered());
+    json.member("reordered", result.reordered);
     json.member("duplicates", result.order.duplicates());
     write_latency(json, "latency_ns", result.latency_ns);
     json.member("undisturbed", result.undisturbed_ns.count());
@@ -264,6 +272,13 @@ void write_series(JsonWriter& json, const Series& series, const Method& method) 
   json.end_array();
   write_outcomes(json, "latencies", series.latencies);
   write_outcomes(json, "trials", series.trials);
+  if (series.workers.empty()) return;
+  json.member("workers_even", is_even(series.workers)).key("workers").begin_array();
+  for (const WorkerShare& one : series.workers) {
+    json.begin_object().member("index", one.count.worker).member("core", one.count.core);
+    json.member("messages", one.count.messages).member("share", one.of_all).end_object();
+  }
+  json.end_array();
 }
 
 void write_facts(JsonWriter& json, std::string_view name, const Facts& facts) {
@@ -276,6 +291,11 @@ void write_facts(JsonWriter& json, std::string_view name, const Facts& facts) {
 }
 
 }  // namespace
+
+double first_rate(const Series& series, const Method& method) {
+  if (method.most != 0) return method.most;
+  return method.link_bits_per_s != 0 ? line_rate(series, method) : kRateWithoutLink;
+}
 
 Verdict verdict_of(const Outcome& trial, double tolerated, const Series& series,
                    const Method& method) {
@@ -292,8 +312,11 @@ Verdict verdict_of(const Rate& rate, const Series& series, const Method& method)
     verdict.why = fmt::format("at {}, {}", rate_text(trial.rate), verdict.why);
     return verdict;
   }
+  const double first = first_rate(series, method);
+  if (method.most == 0 && method.link_bits_per_s != 0)
+    return {Limit::kLink, fmt::format("the router carried the line rate of {}", rate_text(first))};
   return {Limit::kCeiling,
-          fmt::format("no rate above {} was tried; raise --most", rate_text(method.most))};
+          fmt::format("no rate above {} was tried; raise --most", rate_text(first))};
 }
 
 std::string_view name_of(Limit limit) {
@@ -326,6 +349,11 @@ Summary summary_of(const Report& report) {
   } else {
     summary.headline = fmt::format("No limit was reached: the router carried {} without loss.",
                                    rate_text(report.method.rate));
+  }
+  for (const Series& series : report.series) {
+    if (series.workers.size() < 2) continue;
+    summary.findings.push_back(fmt::format("{}{}: {}.", is_even(series.workers) ? "" : "Warning: ",
+                                           size_text(series), spread_text(series.workers)));
   }
   if (auto text = disturbances(report); !text.empty()) summary.findings.push_back(std::move(text));
   for (const auto& [label, text] : report.about)
@@ -383,7 +411,7 @@ Table latency_table(const Series& series) {
           fmt::format("class {} {}", i, kind_text(kind)), result.latency_ns);
       auto& row = table.rows.back();
       row.end()[-2] = std::to_string(result.sent - std::min(result.sent, result.order.received()));
-      row.back() = std::to_string(result.order.reordered());
+      row.back() = std::to_string(result.reordered);
       if (result.undisturbed_ns.count() != result.latency_ns.count())
         add("", "undisturbed", result.undisturbed_ns);
     });
@@ -391,10 +419,25 @@ Table latency_table(const Series& series) {
   return table;
 }
 
+Table worker_table(const Report& report) {
+  Table table{.headings = {">Worker", ">Core"}};
+  for (const Series& series : report.series) {
+    if (series.workers.size() < 2) continue;
+    if (table.rows.empty()) {
+      for (const WorkerShare& one : series.workers)
+        table.rows.push_back({std::to_string(one.count.worker), std::to_string(one.count.core)});
+    }
+    if (series.workers.size() != table.rows.size()) continue;
+    table.headings.push_back(">" + size_text(series));
+    for (std::size_t i = 0; i < table.rows.size(); ++i)
+      table.rows[i].push_back(fmt::format("{:.2f} %", series.workers[i].of_all * 100));
+  }
+  return table;
+}
+
 Facts facts_of(const Report& report) {
-  Facts facts = report.about;
-  for (const Series& series : report.series)
-    facts.emplace_back("traffic", fmt::format("{}: {}", size_text(series), series.traffic));
+  Facts facts = facts_and_warnings(report);
+  std::erase_if(facts, [](const auto& fact) { return fact.first == "warning"; });
   return facts;
 }
 
@@ -404,12 +447,14 @@ Facts method_of(const Method& method) {
     facts.emplace_back("trial", fmt::format("one of {:g} s at {}, without a search", method.seconds,
                                             rate_text(method.rate)));
   } else {
+    const bool is_from_line_rate = method.most == 0 && method.link_bits_per_s != 0;
     facts.emplace_back(
         "search",
         fmt::format(
             "from {} down, with trials of {:g} s and then of {:g} s, until the bounds are {:g} % "
             "apart. NDR is the highest rate without loss, PDR the highest with tolerated loss",
-            rate_text(method.most), method.short_trial(), method.seconds, method.width * 100));
+            is_from_line_rate ? "the line rate" : rate_text(first_rate({}, method)),
+            method.short_trial(), method.seconds, method.width * 100));
     facts.emplace_back(
         "repeats", method.tries == 1
                        ? "none"
@@ -479,6 +524,8 @@ std::string to_text(const Report& report) {
         "\n{}, {}\n{}", has_latency ? "Latency" : "Trial", size_text(series),
         aligned(has_latency ? latency_table(series) : trial_table(series, report.method)));
   }
+  if (const Table workers = worker_table(report); !workers.rows.empty())
+    text += fmt::format("\nShare of each worker\n{}", aligned(workers));
   return fmt::format("{}\nWhat was tested\n{}\nHow\n{}", text, listed(facts_of(report)),
                      listed(method_of(report.method)));
 }
@@ -489,7 +536,7 @@ std::string to_json(const Report& report) {
   write_series(json.begin_object(), report.series.front(), report.method);
   json.member("title", without_controls(report.title));
   json.member("verdict", summary_of(report).headline);
-  write_facts(json, "about", facts_of(report));
+  write_facts(json, "about", facts_and_warnings(report));
   write_facts(json, "method", method_of(report.method));
   json.key("captures").begin_array();
   for (const Series& series : report.series) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "dataplane/loadtest/generator.hpp"
+#include "sluice/loadtest/worker_shares.hpp"
 
 namespace sluice::loadtest {
 
@@ -46,6 +47,7 @@ struct Series {
   std::vector<Rate> rates;
   std::vector<Outcome> trials;     // of the search, in order
   std::vector<Outcome> latencies;  // at shares of the highest rate without loss, or the only trial
+  WorkerShares workers;  // over all trials; empty if the router's counters were not available
 };
 
 struct Method {
@@ -53,7 +55,7 @@ struct Method {
   static constexpr double kWidth = 0.02;      // rates that differ by less count as the same
 
   double rate = 0;  // 0: search
-  double most = 20e6;
+  double most = 0;  // 0: see first_rate()
   double seconds = 1;
   double short_seconds = 0;   // 0: by kShortShare
   double width = kWidth;      // of the bounds at which a search ends
@@ -80,6 +82,8 @@ struct Report {
   std::vector<Series> series;  // at least one
 };
 
+// Returns the rate at which a search begins: Method::most, or else the line rate if it is known.
+double first_rate(const Series& series, const Method& method);
 // Returns why a trial has failed; Limit::kNone if it kept its rate and lost at most `tolerated`.
 Verdict verdict_of(const Outcome& trial, double tolerated, const Series& series,
                    const Method& method);
@@ -112,6 +116,8 @@ Summary summary_of(const Report& report);
 Table rate_table(const Report& report);                         // no rows without a search
 Table trial_table(const Series& series, const Method& method);  // of the search, or the only one
 Table latency_table(const Series& series);
+Table worker_table(const Report& report);  // no rows unless several workers have shares
+// Leaves out the warnings, which are part of the summary.
 Facts facts_of(const Report& report);
 Facts method_of(const Method& method);
 std::string size_text(const Series& series);

@@ -134,7 +134,7 @@ Status Trials::search() {
     series_.trials.push_back(*std::move(outcome));
     return trial;
   };
-  Search search({.most = method_.most,
+  Search search({.most = first_rate(series_, method_),
                  .width = method_.width,
                  .seconds = {method_.short_trial(), method_.seconds}},
                 measure);

@@ -91,7 +91,8 @@ Result<Words> make_captures(const Context& c, const LoadPlan& plan, const Tested
     }
     // More messages reach more agents, but must fit the generator's memory.
     const std::uint64_t fit = (std::size_t{64} << 20) / std::max<std::size_t>(largest, 256);
-    const std::uint64_t count = std::clamp<std::uint64_t>(plan.agents, 4096, fit);
+    const std::uint64_t count =
+        std::min<std::uint64_t>(std::max(plan.agents, plan.usual_messages()), fit);
     using enum LoadMixture::Pick::Order;
     if (mixture->pick.order == kUniform) mixture->pick.order = kShuffled;
     LoadFrames frames(plan, *mixture, 1);

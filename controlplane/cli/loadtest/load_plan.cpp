@@ -13,6 +13,8 @@ namespace sluice::cli {
 namespace {
 
 constexpr std::uint32_t kUsualHosts = 250;
+// A hash assigns each sender to a worker. With this many, a worker's share varies by about 9 %.
+constexpr std::size_t kSendersPerWorker = 128;
 
 struct PortFacts {
   std::string name;
@@ -20,6 +22,7 @@ struct PortFacts {
   std::string mac;  // empty: not known
   std::uint16_t vlan = 0;
   std::vector<std::string> addresses;  // with prefix length
+  std::size_t workers = 0;
 };
 
 struct RouterFacts {
@@ -42,7 +45,8 @@ Result<RouterFacts> ask_router(Context& c) {
                            port.host_interface(),
                            port.mac(),
                            static_cast<std::uint16_t>(port.vlan()),
-                           {port.addresses().begin(), port.addresses().end()}});
+                           {port.addresses().begin(), port.addresses().end()},
+                           static_cast<std::size_t>(port.workers_size())});
   }
   facts.message_port = static_cast<std::uint16_t>(status->message_port());
   if (!tenants->tenants().empty())
@@ -60,6 +64,7 @@ Result<RouterFacts> read_configuration(const Context& c) {
     if (port.device == "local" && config->ports.size() > 1) continue;
     PortFacts& to = facts.ports.emplace_back(port.name, port.host_interface, c.args.text("mac"),
                                              static_cast<std::uint16_t>(port.vlan));
+    to.workers = port.workers.size();
     for (const auto& prefix : port.addresses)
       to.addresses.push_back(config::to_string(prefix));
   }
@@ -133,6 +138,11 @@ Result<LoadFamilies> families_of(const Context& c) {
   return wrong_usage("--family: must be ipv4, ipv6, both, ipv4-to-ipv6 or ipv6-to-ipv4");
 }
 
+std::uint64_t usual_senders(const PortFacts& port, const LoadFamilies& families) {
+  if (port.workers > 1) return port.workers * kSendersPerWorker;
+  return std::max<std::size_t>(families.senders.size(), 1);
+}
+
 Result<const PortFacts*> find_port(const Context& c, const RouterFacts& facts, const char* option,
                                    std::size_t usual) {
   if (facts.ports.empty())
@@ -203,13 +213,15 @@ Result<LoadPlan> load_plan(Context& c) {
   const auto families = families_of(c);
   if (!families) return std::unexpected(families.error());
   const std::uint64_t agents = c.args.number("agents");
-  const std::uint64_t senders = c.args.has("senders")
-                                    ? c.args.number("senders")
-                                    : std::max<std::size_t>(families->senders.size(), 1);
+  const bool has_senders = c.args.has("senders");
+  const std::uint64_t senders =
+      has_senders ? c.args.number("senders") : usual_senders(**from, *families);
+  const std::uint64_t sender_hosts =
+      has_senders ? senders : std::min<std::uint64_t>(senders, kUsualHosts);
   using loadtest::Places;
   auto sender_places =
       places_of(c, **from, families->senders,
-                {"senders", "sender-hosts", senders, senders, Places::kFirstSenderPort});
+                {"senders", "sender-hosts", senders, sender_hosts, Places::kFirstSenderPort});
   if (!sender_places) return std::unexpected(sender_places.error());
   auto agent_places = places_of(c, **to, families->agents,
                                 {"agents", "hosts", agents, kUsualHosts, Places::kFirstAgentPort});

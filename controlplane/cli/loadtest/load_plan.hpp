@@ -3,6 +3,7 @@
 // router, or from its configuration file. One thread.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -24,6 +25,8 @@ struct LoadPlan {
   std::string to_interface;
   std::uint16_t side = 0;  // of the agents' ids; see fleet_id()
 
+  // A capture needs this many messages to include every sender.
+  std::uint32_t usual_messages() const { return std::max(senders, 4096U); }
   Id agent_id(std::uint32_t number) const { return loadtest::fleet_id(number, side); }
   Id sender_id(std::uint32_t number) const {
     return loadtest::fleet_id(number, static_cast<std::uint16_t>(side + 1));

@@ -127,7 +127,9 @@ Outcome loadtest_pcap(Context& c) {
   auto out = Writer::create(c);
   if (!out) return std::unexpected(out.error());
 
-  const std::uint64_t count = std::min<std::uint64_t>(c.args.number("count"), UINT32_MAX);
+  const std::uint64_t count = c.args.has("count")
+                                  ? std::min<std::uint64_t>(c.args.number("count"), UINT32_MAX)
+                                  : plan->usual_messages();
   if (c.args.has("class"))
     plan->link.traffic_class = static_cast<std::uint8_t>(c.args.number("class"));
   plan->link.checksums = c.args.has("checksums");

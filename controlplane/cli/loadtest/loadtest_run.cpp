@@ -3,9 +3,9 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <sched.h>
 #include <sys/file.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -20,9 +20,12 @@
 #include <iterator>
 
 #include "config/os/check_run.hpp"
+#include "config/os/core_list.hpp"
 #include "config/os/spawn.hpp"
 #include "config/os/whole_file.hpp"
+#include "controlplane/cli/loadtest/generator_cores.hpp"
 #include "controlplane/cli/loadtest/load_inputs.hpp"
+#include "controlplane/cli/loadtest/worker_counts.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/names.hpp"
@@ -154,41 +157,20 @@ Result<std::string> device_for(const Context& c, const char* option, const api::
       port.name(), option));
 }
 
-// Whether a worker runs on this core, or on its other hyperthread.
-bool has_worker(std::uint64_t core, const Tested& router) {
-  const auto threads = [](std::uint64_t of) {
-    const auto path =
-        fmt::format("/sys/devices/system/cpu/cpu{}/topology/thread_siblings_list", of);
-    return read_data(path, 1 << 16).value_or(path);
-  };
-  const auto& workers = router.status.dataplane().workers();
-  return std::any_of(workers.begin(), workers.end(), [&](const api::Worker& worker) {
-    return threads(worker.core()) == threads(core);
-  });
+Result<GeneratorCores> cores_for(const Context& c, const Tested& router) {
+  CoreRequest request{.device = c.args.text("in"),
+                      .link_mbps = router.in.speed_mbps(),
+                      .is_pktgen = c.args.has("pktgen"),
+                      .given = config::parse_strict_core_list(c.args.text("core"))};
+  if (c.args.has("core") &&
+      (request.given.empty() || (request.given.size() > 1 && !request.is_pktgen)))
+    return wrong_usage("--core: must be one core, or with --pktgen a list such as 2-5,8");
+  for (const api::Worker& worker : router.status.dataplane().workers())
+    request.workers.insert(worker.core());
+  return choose_cores(config::Machine(), request);
 }
 
-// Returns the last core without a worker, else at least another hyperthread, else `otherwise`.
-std::uint64_t free_core(const Tested& router, std::uint64_t taken, std::uint64_t otherwise) {
-  cpu_set_t allowed;
-  CPU_ZERO(&allowed);
-  ::sched_getaffinity(0, sizeof allowed, &allowed);
-  for (const auto& worker : router.status.dataplane().workers())
-    CPU_CLR(worker.core(), &allowed);
-  std::uint64_t chosen = otherwise;
-  for (std::uint64_t core = CPU_SETSIZE; core-- > 0;) {
-    if (!CPU_ISSET(core, &allowed) || core == taken) continue;
-    chosen = core;
-    if (!has_worker(core, router)) break;
-  }
-  return chosen;
-}
-
-std::uint64_t core_for(const Context& c, const Tested& router) {
-  if (c.args.has("core")) return c.args.number("core");
-  return free_core(router, CPU_SETSIZE, static_cast<std::uint64_t>(std::max(::sched_getcpu(), 0)));
-}
-
-Words warnings_of(const Context& c, const Tested& router, std::uint64_t core) {
+Words warnings_of(const Context& c, const Tested& router, const GeneratorCores& cores) {
   Words warnings;
   if (router.tenant.rate() != 0) {
     warnings.push_back(
@@ -196,10 +178,17 @@ Words warnings_of(const Context& c, const Tested& router, std::uint64_t core) {
                     "with --tenant",
                     printable(router.tenant.name())));
   }
-  if (!c.args.has("files") && has_worker(core, router)) {
+  if (!c.args.has("files") && !cores.shared.empty()) {
     warnings.push_back(fmt::format(
-        "the generator shares core {} or its hyperthread with a worker, which slows both", core));
+        "the generator shares core {} or its hyperthread with a worker, which slows both",
+        config::to_string(cores.shared)));
   }
+  if (router.status.dataplane().adaptive()) {
+    warnings.emplace_back(
+        "the router has 'idle: adaptive', so a queue can overflow while its worker sleeps; set "
+        "dataplane.idle to poll for measurements");
+  }
+  if (c.environment.quick_build) warnings.emplace_back(kQuickBuildWarning);
   return warnings;
 }
 
@@ -227,7 +216,7 @@ std::string page_of(const Context& c) {
   return name.data();
 }
 
-Result<Words> command_here(const Context& c, const Tested& router, std::uint64_t core) {
+Result<Words> command_here(const Context& c, const Tested& router, const GeneratorCores& cores) {
   const std::string program = config::path_of_program("sluice-loadtest");
   if (::access(program.c_str(), X_OK) != 0)
     return fail(ErrorCode::kNotFound, "sluice-loadtest is missing; install the package sluice");
@@ -239,12 +228,12 @@ Result<Words> command_here(const Context& c, const Tested& router, std::uint64_t
   Words words = {program,
                  "--in=" + *in,
                  "--out=" + *out,
-                 fmt::format("--core={}", core),
+                 "--core=" + config::to_string(cores.traffic),
                  "--page=" + page_of(c),
                  fmt::format("--router={}", router.status.dataplane().pid())};
   if (!in->starts_with("net_") || !out->starts_with("net_")) words.emplace_back("--huge-pages");
-  if (c.args.has("pktgen"))
-    words.push_back(fmt::format("--main-core={}", free_core(router, core, core)));
+  if (c.args.has("pktgen") && cores.main)
+    words.push_back(fmt::format("--main-core={}", *cores.main));
   return words;
 }
 
@@ -256,10 +245,17 @@ Result<std::string> in_memory(std::string_view content, std::vector<UniqueFd>& f
   return fmt::format("/proc/self/fd/{}", file.get());
 }
 
-Status run_program(const Context& c, Words words) {
+Status run_program(const Context& c, const Tested& router, Words words) {
   using config::SpawnOptions;
   // It must not load the router after this command's end, even if this command is killed.
   words.push_back(fmt::format("--parent={}", ::getpid()));
+  std::array<int, 2> ends{};
+  if (::socketpair(AF_UNIX, SOCK_SEQPACKET, 0, ends.data()) != 0)
+    return fail(ErrorCode::kExhausted,
+                fmt::format("cannot create a socket: {}", std::strerror(errno)));
+  const UniqueFd own_end(ends[0]);
+  const UniqueFd generators_end(ends[1]);
+  words.push_back(fmt::format("--counts-socket={}", generators_end.get()));
   const int output = c.json ? SpawnOptions::kDevNull : SpawnOptions::kInherit;
   const auto pid =
       config::spawn(words[0], words, {.descriptors = {SpawnOptions::kInherit, output}});
@@ -267,14 +263,16 @@ Status run_program(const Context& c, Words words) {
   int status = 0;
   while (::waitpid(*pid, &status, WNOHANG) == 0) {
     if (!Interruption::check()) ::kill(*pid, SIGTERM);
-    c.environment.sleep(4 * kPause);  // each look can disturb a core of the test
+    // Each wake-up can disturb a core of the test.
+    serve_worker_counts(c, router.in, own_end.get(), 4 * kPause);
   }
   if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return {};
   if (auto ok = Interruption::check(); !ok) return ok;
   return fail(ErrorCode::kUnavailable, "the traffic generator has failed");
 }
 
-Status generate_here(const Context& c, Words words, const std::vector<Input>& inputs) {
+Status generate_here(const Context& c, const Tested& router, Words words,
+                     const std::vector<Input>& inputs) {
   std::vector<UniqueFd> files;
   for (const Input& input : inputs) {
     const auto path = in_memory(input.content, files);
@@ -285,7 +283,7 @@ Status generate_here(const Context& c, Words words, const std::vector<Input>& in
   if (!result) return std::unexpected(result.error());
   words.push_back("--json=" + *result);
   std::ranges::move(method_options(c), std::back_inserter(words));
-  if (auto ok = run_program(c, std::move(words)); !ok || !c.json) return ok;
+  if (auto ok = run_program(c, router, std::move(words)); !ok || !c.json) return ok;
   const auto json = read_data(*result, std::size_t{64} << 20);
   if (!json) return std::unexpected(json.error());
   c.print(*json);
@@ -304,7 +302,8 @@ std::string for_shell(const std::string& word) {
 }
 
 // Writes the files for a generator on another machine, and waits for Ctrl-C.
-Status generate_elsewhere(const Context& c, const std::vector<Input>& inputs) {
+Status generate_elsewhere(const Context& c, const Tested& router,
+                          const std::vector<Input>& inputs) {
   const fs::path folder = c.args.text("files");
   std::error_code ignored;  // writing the first file reports it
   fs::create_directories(folder, ignored);
@@ -318,6 +317,7 @@ Status generate_elsewhere(const Context& c, const std::vector<Input>& inputs) {
     words.push_back(input.name);
   }
   std::ranges::transform(method_options(c), std::back_inserter(words), for_shell);
+  const auto before = worker_counts(c, router.in);
   const std::string command =
       fmt::format("{} --in DEVICE --out DEVICE --huge-pages --core N --page loadtest.html",
                   fmt::join(words, " "));
@@ -329,6 +329,10 @@ Status generate_elsewhere(const Context& c, const std::vector<Input>& inputs) {
                             printable(folder.string()), printable(command)));
   while (Interruption::check())
     c.environment.sleep(kPause);
+  const auto shares = loadtest::shares_between(before, worker_counts(c, router.in));
+  if (shares.size() > 1)
+    c.environment.err(
+        fmt::format("{}{}\n", is_even(shares) ? "" : "warning: ", spread_text(shares)));
   return {};
 }
 
@@ -343,22 +347,26 @@ Outcome run(Context& c) {
   const auto router = describe(c, *plan);
   if (!router) return std::unexpected(router.error());
   plan->side = loadtest::passing_side(id_of_name(router->status.router_name()));
-  const std::uint64_t core = core_for(c, *router);
-  Words warnings = warnings_of(c, *router, core);
-  if (c.environment.quick_build) warnings.emplace_back(kQuickBuildWarning);
+  const auto cores = cores_for(c, *router);
+  if (!cores) return std::unexpected(cores.error());
+  Words warnings = warnings_of(c, *router, *cores);
   const auto inputs = inputs_of(c, *plan, *router, warnings);
   if (!inputs) return std::unexpected(inputs.error());
-  const auto command = c.args.has("files") ? Words() : command_here(c, *router, core);
+  const auto command = c.args.has("files") ? Words() : command_here(c, *router, *cores);
   if (!command) return std::unexpected(command.error());
-  for (const std::string& warning : warnings)
-    c.environment.err(fmt::format("warning: {}\n", warning));
+  const bool prints_report = !c.json && !command->empty();  // which begins with the warnings
+  if (!prints_report) {
+    for (const std::string& warning : warnings)
+      c.environment.err(fmt::format("warning: {}\n", warning));
+  }
 
   const Interruption interruption;
   Status done = add_agents(c, *plan);
   if (done) {
     c.environment.err(fmt::format("added {} for the test\n",
                                   counted(std::uint64_t{plan->agents} + plan->senders, "agent")));
-    done = command->empty() ? generate_elsewhere(c, *inputs) : generate_here(c, *command, *inputs);
+    done = command->empty() ? generate_elsewhere(c, *router, *inputs)
+                            : generate_here(c, *router, *command, *inputs);
   }
   const auto deleted = delete_agents(c);
   if (!deleted) {

@@ -5,6 +5,7 @@
 
 #include <array>
 
+#include "config/os/core_list.hpp"
 #include "sluice/wire/inet.hpp"
 
 namespace sluice::cli::setup {
@@ -54,13 +55,7 @@ Result<PortWish> parse_port(std::string_view text) {
 }
 
 Result<config::CoreSet> parse_workers(std::string_view text) {
-  // parse_core_list() skips what it does not understand.
-  const bool is_list =
-      text.find_first_not_of("0123456789,-") == std::string_view::npos &&
-      std::ranges::all_of(split(text, ','), [](const std::string& part) {
-        return std::ranges::count(part, '-') <= 1 && !config::parse_core_list(part).empty();
-      });
-  if (is_list) return config::parse_core_list(text);
+  if (auto cores = config::parse_strict_core_list(text); !cores.empty()) return cores;
   return fail(ErrorCode::kInvalidArgument,
               fmt::format("--workers {}: must be a list of cores, such as 2,3 or 2-5", text));
 }

@@ -31,6 +31,8 @@ is "the size is that of the capture" "$(query 'select(.result) | .frame' "$RESUL
 check "there is a page, and options come after settings" grep -q '<h1>Mine</h1>.*Pktgen 0.0' "$work/search.html"
 DEVICES="0000:03:00.1 03:00.0" check "cards may have any order" search --rate 1k --json "$work/cards.json"
 is "and have their speed" "$(query '.about[] | select(.label == "link").text' "$work/cards.json")" "25 Gbit/s"
+STAND_IN=lossy search --rate 4k >"$work/lossy.log" 2>&1
+is "the inflated counters of release 24.10 hide no loss" "$(query 'select(.trial == "fixed").received' "$RESULT")" 100
 
 # ---- From the router's command.
 run() { ask loadtest run --pktgen "$stand_in" --rate 1k --seconds 0.05 --sizes 200 --page "$work/page.html" "$@"; }
@@ -57,4 +59,20 @@ for signal in TERM KILL; do
   stop "$signal" "$signal" 2>/dev/null
   check "and ends with a search that gets SIG$signal" wait_for not runs
 done
+
+# ---- A server whose NIC is on the second NUMA node.
+simulate_cores 32 2
+simulate_nic 0000:b1:00.0 vfio-pci 1
+export DEVICES="0000:b1:00.0 0000:b1:00.1" CORES="16 18-20,23" STAND_IN_CORES=$work/cores FIRST_PPS=
+cores_of() { "$@" >"$work/cores.log" 2>&1 && cat "$work/cores"; }
+prompt() {
+  /usr/bin/python3 -c 'import pty, sys; pty.spawn(sys.argv[1:])' "$kit" start "$work/messages.pcap" </dev/null
+}
+threads=0@16,1@18,2@19,3@20,4@23
+is "each port gets its own cores" "$(cores_of search)" "$threads [1-2].0 [3-4].1"
+is "and the search begins at the line rate" "$(query 'select(.trial == "first").mpps' "$RESULT")" 13.951
+is "an old Pktgen shares its cores" "$(STAND_IN=old cores_of prompt)" "$threads [1-4:1-4].0 [1-4:1-4].1"
+is "the kit chooses cores near the NIC" "$(CORES='' cores_of prompt)" "0@16,1@17,2@18 1.0 2.1"
+is "and so does the command" "$(cores_of run --in b1:00.0 --out b1:00.1)" "0@29,1@30,2@31 1.0 2.1"
+CORES="1 5-3" check "an invalid list of cores is rejected" refused 'CORES must be' search
 finish

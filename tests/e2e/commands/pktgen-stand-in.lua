@@ -1,19 +1,42 @@
 #!/usr/bin/env lua5.4
 -- Stands for Pktgen-DPDK with Lua, and for what its ports are cabled to: it sends at once, and everything comes back.
 -- STAND_IN changes that: "slow" never gets beyond 1000 frames, "ends" does so in its second trial, "panics" before
--- the first, and "plain" has no Lua.
+-- the first, and "plain" has no Lua. "old" maps threads to ports like release 23.06, and the others like 24.10.
+-- "lossy" receives at most 100 frames, and counts each one 16 times, as 24.10 does.
 local mode = os.getenv("STAND_IN")
 local given = {}
 for i, word in ipairs(arg) do given[word] = arg[i + 1] or true end
 if not os.execute("test -t 0") then error("the input is no terminal") end
 if given["--help"] then
   print("  -f filename  Command file (.pkt) to execute" .. (mode == "plain" and "" or " or a Lua script (.lua) file"))
+  print(mode == "old" and "<port-list>" or "<port>")
   os.exit(1)
 end
 if mode == "panics" then
   print("Copyright\r\n\27[1;31m!PANIC!: Cannot set MTU\27[0m\r\nbacktrace")
   os.exit(1)
 end
+
+-- Checks the threads of each port, and writes these arguments to the file STAND_IN_CORES.
+local lcores = table.concat(arg, " "):match("%-%-lcores[= ](%S+)")
+local mappings, ports_of = {}, {}
+for i = 2, #arg do
+  if arg[i - 1] == "-m" and arg[i]:find(".", 1, true) then
+    local first, last = arg[i]:match(mode == "old" and "^%[(%d+)%-(%d+):%1%-%2%]%.%d$" or "^%[(%d+)%-(%d+)%]%.%d$")
+    first = first or arg[i]:match("^(%d+)%.%d$")
+    assert(first, "invalid mapping " .. arg[i])
+    for thread = tonumber(first), tonumber(last or first) do
+      assert(lcores:find("," .. thread .. "@"), "invalid thread " .. thread)
+      ports_of[thread] = (ports_of[thread] or 0) + 1
+    end
+    table.insert(mappings, arg[i])
+  end
+end
+assert(not (given["-P"] and table.concat(arg):find("net_virtio_user")), "Enabling promiscuous failed")
+assert(#mappings == 2, "invalid number of mappings")
+for _, ports in pairs(ports_of) do assert(ports == (mode == "old" and 2 or 1), "invalid ports for a thread") end
+io.open(os.getenv("STAND_IN_CORES") or "/dev/null", "w"):write(lcores, " ", table.concat(mappings, " ")):close()
+
 local cabled, capture = given["-s"]:match("(%d):(.*)")
 assert(io.open(capture, "rb"):read(4) == string.pack("=I4", 0xa1b2c3d4), "not a classic pcap")
 
@@ -22,6 +45,7 @@ local function of_port(port, value) return {[tonumber(port)] = value} end
 local function nothing() end
 pktgen = {info = {Pktgen_Version = "Pktgen 0.0"}, screen = nothing, pcap = nothing, process = nothing, delay = nothing,
   quit = os.exit}
+if mode == "lossy" then pktgen.info.Pktgen_Version = "Pktgen 24.10.3" end
 function pktgen.totalPorts() return 2 end
 function pktgen.clr() sent = 0 end
 function pktgen.set(_, what, value) count = what == "count" and value or count end
@@ -40,10 +64,11 @@ function pktgen.portStats(port, what)
   return of_port(port, {opackets = what == "rate" and seconds or port == cabled and sent or 0, imissed = 0})
 end
 function pktgen.pktStats(port)
-  return of_port(port, {arp_pkts = 0, ip_pkts = port == cabled and 0 or sent, ipv6_pkts = 2})
+  local counted = mode == "lossy" and math.min(sent, 100) * 16 or sent
+  return of_port(port, {arp_pkts = 0, ip_pkts = port == cabled and 0 or counted, ipv6_pkts = 2})
 end
 function pktgen.portSizes(port)
   return of_port(port, {_128_255 = 0, _256_511 = 0, _512_1023 = 0, _1024_1518 = 0, jumbo = 0})
 end
 
-load(io.open(given["-f"]):read("l"):match("^lua (.*)"))()
+load(io.open(given["-f"]):read("l"):match("^lua (.*)") or "")()

@@ -27,6 +27,9 @@ struct World {
   double router_ends_at_s = 1e9;
   double router_is_back_at_s = 1e9;
   double oversleeps_s = 0;  // the thread that gives the orders
+  double timers = 1;
+  double runs = 1;  // share of the time in which Pktgen has its core; it skips the other bursts
+  double classifies = 1;  // share of the received frames
 };
 
 // Like the real one, it reads the counters of its devices once a second.
@@ -43,11 +46,14 @@ class SimulatedPktgen final : public Pktgen {
     if (order == Order::kStart) left_ = number == 0 ? 1e18 : static_cast<double>(number);
     if (order == Order::kStop) left_ = 0;
     counts_.is_sending = left_ > 0;
-    counts_.ipv4 = static_cast<std::uint64_t>(std::llround(received_));
+    counts_.ipv4 = static_cast<std::uint64_t>(std::llround(received_ * world_.classifies));
     counts_.ipv6 = 3;  // the router's neighbour discovery
     return counts_;
   }
-  WorkerTimes own_times() const override { return {}; }
+  WorkerTimes own_times() const override {
+    return {{.waited_ns = static_cast<std::uint64_t>(now_s() * (1 - world_.runs) * 1e9),
+             .is_asleep = true}};
+  }
   WorkerTimes router_times() const override { return {router_}; }
   double now_s() const override { return static_cast<double>(steps_) * kStepS; }
   void pass_time(double seconds) override {
@@ -66,7 +72,8 @@ class SimulatedPktgen final : public Pktgen {
     const bool stalls = stalled_s >= 0 && stalled_s < world_.router_stalls_for_s;
     (stalls ? router_.waited_ns : router_.ran_ns) += 1'000'000;
     const double taken = stalls ? 0 : world_.router_rate * kStepS;
-    double sent = std::min(left_, std::min(rate_, world_.pktgen_rate) * kStepS);
+    double sent =
+        std::min(left_, std::min(rate_ * world_.timers * world_.runs, world_.pktgen_rate) * kStepS);
     if (world_.is_virtual) sent = std::min(sent, kQueue - queued_ + taken);
     const double passed = std::min(queued_ + sent, taken);
     queued_ = std::min(kQueue, queued_ + sent - passed);
@@ -80,6 +87,7 @@ class SimulatedPktgen final : public Pktgen {
     if (++steps_ % 1000 != 0) return;
     counts_.sent_last_second = static_cast<std::uint64_t>(std::llround(sent_)) - counts_.sent;
     counts_.sent += counts_.sent_last_second;
+    counts_.received = static_cast<std::uint64_t>(std::llround(received_)) + counts_.ipv6;
   }
 
   World world_;
@@ -213,6 +221,24 @@ TEST(PktgenTrials, ATrialWhoseEndNobodySawHasNotPassed) {
 TEST(PktgenTrials, ATrialMayHaveMoreMessagesThanPktgenCounts) {
   EXPECT_TRUE(trial_in({}, 100e6, 60).kept_rate());
   EXPECT_FALSE(trial_in({.pktgen_rate = 90e6}, 100e6, 60).kept_rate());
+}
+
+TEST(PktgenTrials, SeveralThreadsShareTheRateAndTheirLossyCountersAreNotLoss) {
+  const PktgenSetup setup{.timers = 4, .skips_missed_bursts = true, .has_lossy_counters = true};
+  for (const double router_rate : {1.01e6, 0.9e6}) {
+    SimulatedPktgen pktgen(
+        {.router_rate = router_rate, .is_virtual = false, .timers = 4, .classifies = 0.7});
+    const Outcome trial = run_trial(pktgen, setup, 1e6, 1).value();
+    EXPECT_TRUE(trial.kept_rate());
+    EXPECT_NEAR(static_cast<double>(trial.received), pktgen.all_received, 1);
+    EXPECT_NEAR(pktgen.all_received, std::min(router_rate, 1e6), 2 * kQueue);
+  }
+}
+
+TEST(PktgenTrials, SkippedBurstsAreMadeUp) {
+  EXPECT_FALSE(trial_in({.runs = 0.8}, 1e6).kept_rate());
+  SimulatedPktgen pktgen({.runs = 0.8});
+  EXPECT_TRUE(run_trial(pktgen, {.skips_missed_bursts = true}, 1e6, 1).value().kept_rate());
 }
 
 TEST(CoreWatch, AProgramDoesNotDisturbItself) {
