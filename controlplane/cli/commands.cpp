@@ -1,5 +1,6 @@
 // The table of all commands. Parser, help, completion and manual page are made from it.
 #include "controlplane/cli/backup_options.hpp"
+#include "controlplane/cli/capture_options.hpp"
 #include "controlplane/cli/config_options.hpp"
 #include "controlplane/cli/loadtest_options.hpp"
 #include "controlplane/cli/message_options.hpp"
@@ -375,6 +376,8 @@ constexpr Command kCommands[] = {
      kPortSwitchOptions, port_disable},
     {"port", "enable", "resume the traffic on a disabled port", kPort, kPortSwitchOptions,
      port_enable},
+    {"port", "capture", "record a port's frames for Wireshark; needs root", kPortCapture,
+     kPortCaptureOptions, port_capture},
     {"neighbor", "list", "list the kernel's neighbour entries for the ports", kNoParameters,
      kPortOptions, neighbor_list},
     {"peer", "add", "add another router as a peer, which remains until it is deleted", kNewPeer,

@@ -79,9 +79,10 @@ struct Place {
 
 Place place_of(std::span<const std::string> words) {
   Place place;
-  for (const auto& word : words) {
+  for (const auto& typed : words) {
+    const std::string word = long_form(place.command, typed);
     if (place.waiting != nullptr) {
-      place.given.values[place.waiting->name].push_back(word);
+      place.given.values[place.waiting->name].push_back(typed);
       place.waiting = nullptr;
     } else if (word.starts_with("--")) {
       const auto equals = word.find('=');

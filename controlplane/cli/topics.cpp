@@ -27,7 +27,7 @@ constexpr Topic kTopics[] = {
     {"Security", "revoked", "list revoked credentials"},
     {"Security", "tenant", "show tenants, their limits and their usage"},
     {"Security", "rule", "list, check and test payload filtering rules"},
-    {"Network", "port", "show, disable and enable the router's ports"},
+    {"Network", "port", "show, disable and enable ports, and capture packets"},
     {"Network", "route", "look up and count routes"},
     {"Network", "adjacency", "list next hops"},
     {"Network", "neighbor", "list ARP and IPv6 neighbour entries"},

@@ -15,6 +15,7 @@
 
 #include "config/process/log.hpp"
 #include "dataplane/app/card_times.hpp"
+#include "dataplane/app/eal_args.hpp"
 #include "dataplane/io/bond_frames.hpp"
 #include "dataplane/io/card/reset_watch.hpp"
 #include "sluice/base/clock.hpp"
@@ -34,6 +35,7 @@ constexpr std::uint64_t kApply = 2;
 constexpr std::uint64_t kLink = 3;
 constexpr std::uint64_t kSuccessor = 4;
 constexpr std::uint64_t kReading = 5;
+constexpr std::uint64_t kCapture = 6;
 constexpr std::uint64_t kFirstInterface = 16;
 
 // Longer than a new dataplane waits for its control plane, shorter than the command waits.
@@ -45,6 +47,7 @@ constexpr std::uint64_t kReopenNs = kNsPerSecond;
 Manager::Manager(const Parts& parts)
     : parts_(parts),
       footprint_(parts.ports.options().config->router),
+      captures_(parts.ports, parts.tables.readers, lcore_of_worker(0)),
       resets_({parts.machine, parts.mempools, parts.ports, parts.exclusive, parts.host,
                parts.tables, parts.status, parts.waker, kernel_}) {}
 
@@ -99,6 +102,7 @@ void Manager::change_ports() {
 }
 
 int Manager::run() {
+  captures_.listen([this](int fd) { return watch(fd, kCapture, EPOLLIN | EPOLLET); });
   first_links_until_ns_ = monotonic_ns() + first_links_ns(parts_.exclusive.cards());
   resets_.follow_mac_addresses();  // the dataplane before may have had others
   next_link_poll_ns_ = 0;
@@ -132,6 +136,7 @@ void Manager::turn() {
   more = parts_.host.to_kernel() || more;
   change_ports();
   periodic(monotonic_ns());
+  captures_.follow_ports();
   sleep_and_serve(more);
 }
 
@@ -166,6 +171,8 @@ void Manager::serve(const epoll_event& event) {
     next_link_poll_ns_ = 0;
   } else if (tag == kReading) {
     parts_.ports.publish_counters();
+  } else if (tag == kCapture) {
+    captures_.serve();
   } else if (tag == kSuccessor) {
     serve_successor();
   } else if (tag >= kFirstInterface) {

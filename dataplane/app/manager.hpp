@@ -25,6 +25,7 @@
 #include "dataplane/app/port_changer.hpp"
 #include "dataplane/app/succession.hpp"
 #include "dataplane/apply/apply.hpp"
+#include "dataplane/capture/server.hpp"
 #include "dataplane/io/host_traffic.hpp"
 #include "dataplane/io/mempools.hpp"
 #include "dataplane/io/ports.hpp"
@@ -98,6 +99,7 @@ class Manager {
   Parts parts_;
   CoreTimes core_times_;
   Footprint footprint_;
+  CaptureServer captures_;
   KernelFilters kernel_filters_;
   Errands kernel_{"kernel-errands"};  // after the filters, which its errands use
   DeviceResets resets_;

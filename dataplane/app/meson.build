@@ -1,5 +1,5 @@
 # Assembles the program: preflight, launch, manager loop.
-app_deps = [process_dep, io_dep, table_dep, worker_dep, apply_dep, systemd_dep]
+app_deps = [process_dep, io_dep, table_dep, worker_dep, apply_dep, capture_dep, systemd_dep]
 app_lib = static_library('app',
   'core_times.cpp', 'eal.cpp', 'eal_args.cpp', 'exclusive_devices.cpp', 'hotplug.cpp', 'huge_reserve.cpp',
   'kernel_filters.cpp', 'kernel_waits.cpp', 'leftovers.cpp', 'manager.cpp',

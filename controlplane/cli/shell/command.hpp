@@ -77,6 +77,7 @@ struct Option {
   Kind kind = Kind::kText;
   std::string_view help;
   std::string_view fallback = {};  // default value; empty: none
+  char letter = 0;                 // the short form, such as 'w' for -w; 0: none
 };
 
 // Returns the exit status of the process, or an error. Local invalid arguments end with status 2,

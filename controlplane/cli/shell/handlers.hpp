@@ -53,6 +53,7 @@ Outcome port_list(Context& c);
 Outcome port_show(Context& c);
 Outcome port_disable(Context& c);
 Outcome port_enable(Context& c);
+Outcome port_capture(Context& c);
 Outcome neighbor_list(Context& c);
 // peer_commands.cpp
 Outcome peer_add(Context& c);

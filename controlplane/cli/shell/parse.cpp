@@ -23,7 +23,7 @@ class Parser {
       } else if (word == "--") {
         only_parameters_ = true;
       } else {
-        option(word);
+        option(long_form(result_.command, word));
       }
     }
     if (error_.empty()) complete();
@@ -211,6 +211,16 @@ const Option* find_option(const Command* command, std::string_view name) noexcep
   };
   const Option* own = command == nullptr ? nullptr : in(command->options);
   return own != nullptr ? own : in(global_options());
+}
+
+std::string long_form(const Command* command, std::string_view word) {
+  if (command != nullptr && word.size() >= 2 && word[0] == '-') {
+    for (const auto& option : command->options) {
+      if (option.letter != 0 && option.letter == word[1])
+        return fmt::format("--{}{}{}", option.name, word.size() > 2 ? "=" : "", word.substr(2));
+    }
+  }
+  return std::string(word);
 }
 
 const Command* find_command(std::string_view noun, std::string_view verb) noexcept {

@@ -40,6 +40,8 @@ std::expected<Invocation, UsageError> parse(std::span<const std::string> words);
 
 // Returns the option with this name: the command's own, else the global one, else null.
 const Option* find_option(const Command* command, std::string_view name) noexcept;
+// Returns the long form of a short option such as -w or -c10. Other words are returned unchanged.
+std::string long_form(const Command* command, std::string_view word);
 // Returns the command, or null; also null if the noun needs a verb and `verb` is empty.
 const Command* find_command(std::string_view noun, std::string_view verb) noexcept;
 bool is_noun(std::string_view word) noexcept;                // of a command that is not hidden

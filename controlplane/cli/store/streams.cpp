@@ -97,6 +97,18 @@ Result<OutputStream> OutputStream::open(const std::string& path) {
   return OutputStream(name, std::move(file));
 }
 
+Result<OutputStream> OutputStream::create(const std::string& path) {
+  // An existing file is not reused, because another user may own it or have it open.
+  if (struct stat about{}; ::lstat(path.c_str(), &about) == 0) {
+    if (!S_ISREG(about.st_mode))
+      return fail(ErrorCode::kAlreadyExists, path + " exists and is not a regular file");
+    if (::unlink(path.c_str()) != 0) return config::file_error("cannot replace", path);
+  }
+  UniqueFd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!file) return config::file_error("cannot create", path);
+  return OutputStream(path, std::move(file));
+}
+
 bool OutputStream::is_same_as(int descriptor) const {
   struct stat own{};
   struct stat other{};

@@ -25,7 +25,10 @@ class OutputStream {
   // Waits for the reader of a named pipe. Refuses a terminal. Ignores SIGPIPE from then on, so that
   // the command can clean up and fail when the reader does.
   static Result<OutputStream> open(const std::string& path);
+  // Creates a file that only its owner can read. It replaces a regular file, but nothing else.
+  static Result<OutputStream> create(const std::string& path);
 
+  int fd() const noexcept { return file_.get(); }
   const std::string& name() const noexcept { return name_; }
   bool is_same_as(int descriptor) const;
   Status write(std::string_view bytes) const;

@@ -71,6 +71,9 @@ class Nic {
   std::shared_ptr<const NicReading> reading() const;  // never null
   std::uint16_t dpdk_port() const noexcept { return options_.dpdk_port; }
 
+  // Removes the callbacks of a running capture before the device is stopped. The manager sets it.
+  std::shared_ptr<void> capture_guard;
+
  private:
   // The bits of `requests_`.
   static constexpr unsigned kStop = 1, kLink = 2, kCounters = 4, kDetails = 8;

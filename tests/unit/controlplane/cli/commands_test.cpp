@@ -505,8 +505,8 @@ TEST(CommandTable, EveryCommandHasATest) {
       "backup", "restore",
       // tests/e2e/tenant-data.sh
       "store import",
-      // tests/e2e/server/drivers.sh and tests/e2e/dataplane-replace.sh
-      "port disable", "port enable", "dataplane replace",
+      // tests/e2e/server/ and tests/e2e/dataplane-replace.sh
+      "port disable", "port enable", "port capture", "dataplane replace",
       // tests/e2e/gateway/gateway-setup.sh
       "gateway show", "gateway set", "gateway unset",
       // selector_test.cpp and tests/e2e/selectors.sh

@@ -17,7 +17,7 @@ class Complete : public testing::Test {
 
 TEST_F(Complete, Words) {
   EXPECT_EQ(at("sluice po"), "port\n");
-  EXPECT_EQ(at("sluice port "), "list\nshow\ndisable\nenable\n");
+  EXPECT_EQ(at("sluice port "), "list\nshow\ndisable\nenable\ncapture\n");
   EXPECT_EQ(at("sluice port s"), "show\n");
   EXPECT_EQ(at("sluice stat"), "status\nstats\n");
   EXPECT_EQ(at("sluice comp"), "completion\n");  // not the hidden one
@@ -28,7 +28,7 @@ TEST_F(Complete, Words) {
 TEST_F(Complete, CommandsAfterHelp) {
   EXPECT_EQ(at("sluice he"), "help\n");
   EXPECT_EQ(at("sluice help comp"), "completion\n");
-  EXPECT_EQ(at("sluice help port "), "list\nshow\ndisable\nenable\n");
+  EXPECT_EQ(at("sluice help port "), "list\nshow\ndisable\nenable\ncapture\n");
   EXPECT_EQ(at("sluice help port show "), "");
   EXPECT_EQ(at("sluice help status "), "");
   EXPECT_EQ(at("sluice help --a"), "--all\n");

@@ -1,11 +1,11 @@
 # Against control planes and routers made of canned answers, on unix sockets and loopback.
 test('cli', executable('cli_test',
-  'slow_paths_test.cpp', 'nics_test.cpp',
+  'slow_paths_test.cpp', 'nics_test.cpp', 'capture_test.cpp',
   'cluster_setup_test.cpp', 'commands_test.cpp', 'complete_test.cpp', 'config_test.cpp',
   'doctor_test.cpp', 'errors_test.cpp', 'fixture.cpp', 'loadtest_test.cpp', 'parse_test.cpp', 'sample.cpp',
   'selector_test.cpp', 'store_test.cpp', 'text_test.cpp', 'traffic_test.cpp', 'bonds_test.cpp', 'console_test.cpp',
   'sample_limits.cpp', 'sample_services.cpp', 'revoke_test.cpp', 'backup_test.cpp', 'help_test.cpp',
-  dependencies: [cli_dep, gtest_dep], override_options: grouped),
+  dependencies: [cli_dep, pcap_dep, gtest_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit', timeout: 120, env: ['TZ=UTC', 'GRPC_VERBOSITY=NONE'])
 if get_option('b_sanitize') == 'none'
   test('console_map', find_program('env'), args: ['node', files('console_map_test.mjs')], suite: 'unit', timeout: 60)

@@ -183,8 +183,9 @@ TEST(Parse, AfterTwoDashesEverythingIsAnArgument) {
 TEST(Parse, SaysWhatIsWrong) {
   EXPECT_EQ(message_of({"agnet"}), "there is no command 'agnet'. Did you mean 'agent'?");
   EXPECT_EQ(message_of({"port", "lsit"}),
-            "'port' has no command 'lsit', only list, show, disable, enable. Did you mean 'list'?");
-  EXPECT_EQ(message_of({"port"}), "'port' needs one of list, show, disable, enable");
+            "'port' has no command 'lsit', only list, show, disable, enable, capture. Did you mean "
+            "'list'?");
+  EXPECT_EQ(message_of({"port"}), "'port' needs one of list, show, disable, enable, capture");
   EXPECT_EQ(message_of({"--json"}), "a command is missing");
   EXPECT_EQ(message_of({"port", "show"}), "PORT is missing: name of the port");
   EXPECT_EQ(message_of({"port", "list", "x"}), "'x' is one argument too many for 'port list'");
