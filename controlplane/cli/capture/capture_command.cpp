@@ -138,7 +138,7 @@ std::string summary_of(const Context& c, std::uint64_t captured, std::uint64_t d
                        std::uint64_t skipped) {
   if (!c.json) {
     return fmt::format("{} captured, {} dropped by the capture, {} skipped to protect forwarding\n",
-                       counted(captured, "frame"), dropped, skipped);
+                       counted(captured, "frame"), with_commas(dropped), with_commas(skipped));
   }
   return JsonWriter()
       .begin_object()
