@@ -40,10 +40,6 @@ DeviceResets::DeviceResets(const Parts& parts) : parts_(parts) {
   if (const auto device = parse_device(stand_in("any"))) std::ignore = load_driver(*device);
 }
 
-DeviceResets::~DeviceResets() {
-  if (thread_.joinable()) thread_.join();
-}
-
 bool DeviceResets::begin(std::uint64_t now_ns) {
   const auto places = static_cast<std::uint16_t>(attempts_.size());
   for (std::uint16_t index = 0; index < places; ++index) {
@@ -59,23 +55,20 @@ bool DeviceResets::begin(std::uint64_t now_ns) {
   }
   if (const auto due = most_due(now_ns)) attempt_ = Attempt{.index = *due};
   if (!attempt_ && closing_.empty() && leaving_.empty()) return false;
-  thread_ = std::jthread([this] {
+  task_.start([this] {
     for (auto& member : std::exchange(leaving_, {}))
       unplug(std::move(member), parts_.tables.readers);
     for (auto& port : std::exchange(closing_, {}))
       unplug(std::move(port));
     if (attempt_)
       parts_.ports.at(attempt_->index)->dark ? open_port(*attempt_) : open_members(*attempt_);
-    // Pairs with the acquire exchange in finish().
-    done_.store(true, std::memory_order_release);
-    parts_.manager.wake();
   });
   return true;
 }
 
 bool DeviceResets::finish(std::uint64_t now_ns) {
-  if (!done_.exchange(false, std::memory_order_acquire)) return false;
-  thread_.join();
+  if (!task_.is_done()) return false;
+  task_.finish();
   auto attempt = std::exchange(attempt_, std::nullopt);
   if (!attempt) return true;
   put_in_port(*attempt, now_ns);

@@ -9,16 +9,15 @@
 #pragma once
 
 #include <array>
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "config/process/errands.hpp"
+#include "dataplane/app/device_task.hpp"
 #include "dataplane/app/exclusive_devices.hpp"
 #include "dataplane/app/machine.hpp"
 #include "dataplane/io/host_traffic.hpp"
@@ -45,14 +44,13 @@ class DeviceResets {
     Errands& kernel;
   };
   explicit DeviceResets(const Parts& parts);
-  ~DeviceResets();
   DeviceResets(const DeviceResets&) = delete;
   DeviceResets& operator=(const DeviceResets&) = delete;
 
   // Begins an attempt, if one is due, and returns whether it did. Nobody else may change the ports
   // from this call until finish() has returned true.
   bool begin(std::uint64_t now_ns);
-  bool is_busy() const noexcept { return thread_.joinable(); }
+  bool is_busy() const noexcept { return task_.is_busy(); }
   // Takes over the result of the attempt. False: it has not ended yet.
   bool finish(std::uint64_t now_ns);
   // Returns a port that has only a stand-in, or null.
@@ -100,8 +98,7 @@ class DeviceResets {
   std::vector<std::unique_ptr<OpenPort>> closing_;
   Bond::Members leaving_;
   std::optional<Attempt> attempt_;
-  std::atomic<bool> done_{false};  // set by the thread at its end
-  std::jthread thread_;
+  DeviceTask task_{parts_.manager};
 };
 
 }  // namespace sluice::dataplane

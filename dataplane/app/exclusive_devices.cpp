@@ -61,7 +61,7 @@ void ExclusiveDevices::begin_close() {
     leaving_.push_back(parts_.ports.remove(port));
   }
   outcome_ = connect();
-  on_thread([this] {
+  task_.start([this] {
     for (auto& port : std::exchange(leaving_, {}))
       unplug(std::move(port));
   });
@@ -69,7 +69,7 @@ void ExclusiveDevices::begin_close() {
 
 void ExclusiveDevices::begin_open() {
   outcome_ = {};
-  on_thread([this] {
+  task_.start([this] {
     for (const auto& [index, wanted] : closed_) {
       auto port = plug_port(wanted, devices_of(wanted), parts_.ports.options(), parts_.pools);
       if (!port) {
@@ -82,17 +82,8 @@ void ExclusiveDevices::begin_open() {
   });
 }
 
-void ExclusiveDevices::on_thread(std::function<void()> work) {
-  thread_ = std::jthread([this, work = std::move(work)] {
-    work();
-    done_.store(true, std::memory_order_release);
-    parts_.wiring.manager().wake();
-  });
-}
-
 Status ExclusiveDevices::finish() {
-  thread_.join();
-  done_.store(false, std::memory_order_relaxed);
+  task_.finish();
   if (opened_.empty()) return outcome_;
   for (auto& port : std::exchange(opened_, {})) {
     parts_.ports.add(closed_.front().index, std::move(port));

@@ -9,15 +9,13 @@
 // Main thread.
 #pragma once
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
-#include <thread>
 #include <vector>
 
 #include "config/config.hpp"
+#include "dataplane/app/device_task.hpp"
 #include "dataplane/app/wiring.hpp"
 #include "dataplane/io/mempools.hpp"
 #include "dataplane/io/ports.hpp"
@@ -48,9 +46,8 @@ class ExclusiveDevices {
   // is done. Nothing else may change the ports until finish() has returned the outcome.
   void begin_close();
   void begin_open();
-  bool is_busy() const noexcept { return thread_.joinable(); }
-  // Pairs with the release store at the end of the thread.
-  bool is_done() const noexcept { return done_.load(std::memory_order_acquire); }
+  bool is_busy() const noexcept { return task_.is_busy(); }
+  bool is_done() const noexcept { return task_.is_done(); }
   Status finish();
   bool are_closed() const noexcept { return !closed_.empty(); }
   // Puts a started port in the place of another one, and returns that when no worker uses it.
@@ -62,7 +59,6 @@ class ExclusiveDevices {
     config::Port wanted;
   };
   Status connect();
-  void on_thread(std::function<void()> work);
 
   Parts parts_;
   std::vector<Closed> closed_;
@@ -70,8 +66,7 @@ class ExclusiveDevices {
   std::vector<std::unique_ptr<OpenPort>> leaving_;
   std::vector<std::unique_ptr<OpenPort>> opened_;  // in the order of `closed_`
   Status outcome_;
-  std::atomic<bool> done_{false};
-  std::jthread thread_;
+  DeviceTask task_{parts_.wiring.manager()};
 };
 
 }  // namespace sluice::dataplane

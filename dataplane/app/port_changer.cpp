@@ -12,7 +12,7 @@
 namespace sluice::dataplane {
 
 PortChanger::~PortChanger() {
-  if (thread_.joinable()) thread_.join();
+  task_.finish();
   if (plan_) close_ports(std::move(plan_->opened));
   close_ports(std::move(closing_));
 }
@@ -44,12 +44,7 @@ void PortChanger::hold(bool on) {
 
 void PortChanger::on_thread(Step step, std::function<void()> work) {
   step_ = step;
-  thread_ = std::jthread([this, work = std::move(work)] {
-    work();
-    // Pairs with the acquire exchange in turn().
-    done_.store(true, std::memory_order_release);
-    parts_.wiring.manager().wake();
-  });
+  task_.start(std::move(work));
 }
 
 std::vector<std::uint16_t> PortChanger::turn() {
@@ -59,7 +54,8 @@ std::vector<std::uint16_t> PortChanger::turn() {
       part();
     return {};
   }
-  if (!done_.exchange(false, std::memory_order_acquire)) return {};
+  if (!task_.is_done()) return {};
+  task_.finish();
   if (step_ == Step::kOpening && plan_) return take_over();
   answer(plan_ ? outcome_ : Status(std::unexpected(plan_.error())));
   return {};

@@ -4,14 +4,13 @@
 // ports is lost. Manager thread only. Destroy this object before the workers and the ports.
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
-#include <thread>
 #include <vector>
 
+#include "dataplane/app/device_task.hpp"
 #include "dataplane/app/machine.hpp"
 #include "dataplane/app/port_opener.hpp"
 #include "dataplane/app/wiring.hpp"
@@ -94,8 +93,7 @@ class PortChanger {
   std::vector<Leaving> leaving_;
   std::vector<NewPort> closing_;
   Status outcome_;
-  std::atomic<bool> done_{false};  // set by the thread at its end
-  std::jthread thread_;
+  DeviceTask task_{parts_.wiring.manager()};
 };
 
 }  // namespace sluice::dataplane
