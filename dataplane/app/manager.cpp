@@ -315,22 +315,22 @@ void Manager::take_down_closed_ports() {
   }
 }
 
+// The new process may have taken over the socket for the control plane, so this one listens again.
+// It does so at once, because reopening the devices can take arbitrarily long.
 void Manager::give_up_successor(std::string_view why) {
   parts_.successor.end();  // until then, it has the devices
   successor_failure_ = std::string(why);
+  if (auto ok = parts_.apply.listen_again(); !ok)
+    spdlog::error("event=link_not_served error={}", quoted_value(ok.error().message()));
   if (!parts_.exclusive.are_closed()) resume_after_successor(true);
 }
 
-// The new process may have taken over the socket for the control plane, so this one must listen
-// again.
 void Manager::resume_after_successor(bool has_devices) {
   parts_.changer.hold(!has_devices);
   const auto why = std::exchange(successor_failure_, std::nullopt);
   if (!why) return;
   parts_.successor.give_up(
       *why, has_devices ? "" : "; it cannot open the device either, and tries again every second");
-  if (auto ok = parts_.apply.listen_again(); !ok)
-    spdlog::error("event=link_not_served error={}", quoted_value(ok.error().message()));
 }
 
 // An interface is not watched while its worker's ring is full; otherwise epoll would report it

@@ -59,9 +59,13 @@ wait_for prints true shown both '.nics[1].counters_age_ns > 1500000000'
 start replacement "$sluice" --socket /run/r/api.sock dataplane replace
 wait_for not grep -qsx nic-2 "/proc/${pid_of[r-dp]}"/task/*/comm
 check "other ports answer while a NIC is slow to close" wait_handled h1 10.77.1.1
+kill -KILL "$(sed -n 's/.*event=replacement_started pid=//p' "$work/r-dp.log")"
+becomes "if the new process fails meanwhile, the control plane returns" "${pid_of[r-dp]}" get .dataplane.pid status
 rm /run/driver/hang-3
 collect replacement
-is "the dataplane is then replaced" "$exit_status" 0
+check "the command reports the failure" logged replacement 'the running dataplane continues'
+wait_ready r
+check "the dataplane is then replaced" ask dataplane replace
 wait_ready r
 pid_of[r-dp]=$(get .dataplane.pid status)
 is "the port stays disabled" "$(shown p2 '"\(.disabled) \(.link_up)"')" 'true false'
