@@ -56,8 +56,8 @@ bool DeviceResets::begin(std::uint64_t now_ns) {
   if (const auto due = most_due(now_ns)) attempt_ = Attempt{.index = *due};
   if (!attempt_ && closing_.empty() && leaving_.empty()) return false;
   task_.start([this] {
-    for (auto& member : std::exchange(leaving_, {}))
-      unplug(std::move(member), parts_.tables.readers);
+    for (auto& [bond, member] : std::exchange(leaving_, {}))
+      unplug_member(*bond, std::move(member), parts_.tables.readers);
     for (auto& port : std::exchange(closing_, {}))
       unplug(std::move(port));
     if (attempt_)
@@ -122,7 +122,7 @@ void DeviceResets::take_out_dead_members(std::uint16_t index) {
         "member until it is reopened\"",
         port.wanted.name, quoted_value(member->device()), why);
     link::add(parts_.status.port_health[index].resets, 1);
-    leaving_.push_back(port.take_out_member(position));
+    leaving_.push_back({&port, port.take_out_member(position)});
   }
 }
 

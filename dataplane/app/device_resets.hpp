@@ -70,6 +70,10 @@ class DeviceResets {
     bool lost_link = false;
     bool doubts_mac = false;  // so the device is opened once more
   };
+  struct LeavingMember {
+    const OpenPort* bond;
+    std::unique_ptr<BondMember> member;
+  };
   struct Attempt {
     std::uint16_t index = 0;
     std::unique_ptr<OpenPort> port;  // in the place of the stand-in
@@ -96,7 +100,7 @@ class DeviceResets {
   std::array<Attempts, kMaxPorts> attempts_;
   // During an attempt, these belong to its thread.
   std::vector<std::unique_ptr<OpenPort>> closing_;
-  Bond::Members leaving_;
+  std::vector<LeavingMember> leaving_;
   std::optional<Attempt> attempt_;
   DeviceTask task_{parts_.manager};
 };

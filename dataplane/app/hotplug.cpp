@@ -145,13 +145,13 @@ Result<std::unique_ptr<BondMember>> plug_member(const OpenPort& bond, const std:
   auto member = std::make_unique<BondMember>(device, *id);
   const auto ok = bond.admit(*member);
   if (ok) return member;
-  unplug(std::move(member), workers);
+  unplug_member(bond, std::move(member), workers);
   return std::unexpected(ok.error());
 }
 
-void unplug(std::unique_ptr<BondMember> member, Readers& workers) {
+void unplug_member(const OpenPort& bond, std::unique_ptr<BondMember> member, Readers& workers) {
   const std::string device = member->device();
-  member->leave();
+  bond.dismiss(*member);
   workers.synchronize();
   member.reset();
   unplug_each({&device, 1});

@@ -31,7 +31,7 @@ Result<std::unique_ptr<OpenPort>> plug_port(const config::Port& wanted,
 Result<std::unique_ptr<BondMember>> plug_member(const OpenPort& bond, const std::string& device,
                                                 Readers& workers);
 // Takes a member out of its running bond, closes it and frees its device.
-void unplug(std::unique_ptr<BondMember> member, Readers& workers);
+void unplug_member(const OpenPort& bond, std::unique_ptr<BondMember> member, Readers& workers);
 // Returns a started port that looks like `port`, but has no link and does not use its device.
 Result<std::unique_ptr<OpenPort>> plug_stand_in(const OpenPort& port, const PortsOptions& options,
                                                 const Mempools& pools);

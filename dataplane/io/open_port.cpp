@@ -435,11 +435,21 @@ const char* OpenPort::why_dead() const noexcept {
 }
 
 Status OpenPort::admit(BondMember& member) const {
+  auto reservations = reserve_drivers();
+  if (!reservations) return std::unexpected(reservations.error());
   if (auto ok = bond->admit(member); !ok) return ok;
+  reservations->clear();
   ask_for_vlan(member.id());
   if (has_groups_) accept_groups({member.id()});
   member.attach(make_nic(member.id(), member.device(), member.driver()));
   return {};
+}
+
+// A dead member must leave even if the driver of another one does not respond.
+void OpenPort::dismiss(BondMember& member) const {
+  member.stop();  // comes first, so that the others are not reserved while this driver hangs
+  [[maybe_unused]] const auto reservations = reserve_drivers();
+  member.leave();
 }
 
 std::unique_ptr<BondMember> OpenPort::take_out_member(std::size_t position) {

@@ -84,8 +84,10 @@ struct OpenPort {
   // Why the device, or each member, is of no use until it is closed and opened again; otherwise
   // null.
   const char* why_dead() const noexcept;
-  // Like Bond::admit(), with the port's VLAN and multicast groups.
+  // Like Bond::admit(), with the port's VLAN and multicast groups, and like BondMember::leave().
+  // Both reserve the drivers of the other members, whose MAC addresses the bonding driver may set.
   Status admit(BondMember& member) const;
+  void dismiss(BondMember& member) const;
   std::unique_ptr<BondMember> take_out_member(std::size_t position);
 
   config::Port wanted;
