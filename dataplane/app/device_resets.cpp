@@ -91,12 +91,8 @@ const char* DeviceResets::why_dead(std::uint16_t index) {
   const OpenPort* port = parts_.ports.at(index);
   if (port->dark) return nullptr;
   if (const char* why = port->why_dead()) return why;
-  if (!misses_resets(port->driver)) return nullptr;
-  Attempts& seen = attempts_[index];
-  const bool up = parts_.ports.is_up(index);
-  seen.had_link = seen.had_link || up;
-  seen.lost_link = seen.lost_link || (seen.had_link && !up);
-  return up && (seen.lost_link || seen.doubts_mac) ? "it may have been reset" : nullptr;
+  return attempts_[index].doubts_mac && parts_.ports.is_up(index) ? "it may have been reset"
+                                                                  : nullptr;
 }
 
 void DeviceResets::set_aside(std::uint16_t index, const char* why, std::uint64_t now_ns) {

@@ -66,9 +66,7 @@ class DeviceResets {
     std::uint64_t next_ns = 0;
     std::uint64_t pause_ns = 0;  // after the last one
     std::string error;           // of the last one; it is logged once
-    bool had_link = false;       // since the device was opened
-    bool lost_link = false;
-    bool doubts_mac = false;  // so the device is opened once more
+    bool doubts_mac = false;     // so the device is opened once more
   };
   struct LeavingMember {
     const OpenPort* bond;

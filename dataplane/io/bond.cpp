@@ -156,7 +156,8 @@ bool Bond::turn(int control, bool enabled, std::uint64_t now_ns) {
 
 void Bond::listen(std::size_t position, int control, bool enabled, std::uint64_t now_ns) {
   BondMember* member = members_[position].get();
-  const auto speed_mbps = member != nullptr && enabled ? member->link_mbps(control) : std::nullopt;
+  auto speed_mbps = member != nullptr ? member->link_mbps(control) : std::nullopt;
+  if (!enabled) speed_mbps.reset();
   control_->set_link(position, speed_mbps.has_value(), now_ns);
   places_[position].info.speed_mbps = speed_mbps.value_or(0);
   while (rte_mbuf* frame = member != nullptr ? member->take_lacp_frame() : nullptr) {

@@ -97,7 +97,7 @@ Status BondMember::join(std::uint16_t bond, std::uint64_t node_bytes) {
   if (heard_ == nullptr)
     return fail(ErrorCode::kExhausted, "no memory for a ring; raise dataplane.memory-mb");
   silence_kernel();
-  resets_.emplace(id_);
+  resets_.emplace(id_, misses_resets(driver_));
   if (add_member(bond, id_) != 0)
     return member_failed("cannot join the bond; see DPDK's messages in the log");
   bond_ = bond;
@@ -205,18 +205,14 @@ std::optional<std::uint32_t> BondMember::link_mbps(int control) {
   const std::uint32_t speed = speed_mbps_.load(std::memory_order_relaxed);
   // AF_PACKET of DPDK 22.11 always has a link.
   const bool up = (!shared_ || shared_->runs(control)) && speed != kNoLink;
-  link_returned_ = link_returned_ || (lost_link_ && up);
-  lost_link_ = lost_link_ || (had_link_ && !up);
-  had_link_ = had_link_ || up;
+  if (resets_) resets_->note_link(up);
   return up && why_dead() == nullptr ? std::optional(speed) : std::nullopt;
 }
 
 const char* BondMember::why_dead() const noexcept {
   if (refuses_address_) return "it does not accept the bond's MAC address";
   if (shared_ && shared_->is_gone()) return "its interface is gone";
-  const bool was_reset =
-      (resets_ && resets_->happened()) || (link_returned_ && misses_resets(driver_));
-  return was_reset ? "it was reset" : nullptr;
+  return resets_ && resets_->happened() ? "it was reset" : nullptr;
 }
 
 // Runs on DPDK's thread. The driver passes no context, so the ring is found by its name.

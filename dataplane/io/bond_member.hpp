@@ -87,9 +87,6 @@ class BondMember {
   std::unique_ptr<Nic> nic_;
   rte_ring* heard_ = nullptr;  // LACP frames, from DPDK's thread
   bool refuses_address_ = false;
-  bool had_link_ = false;
-  bool lost_link_ = false;
-  bool link_returned_ = false;
   // Written by DPDK's thread. Relaxed: no other data depends on it.
   std::atomic<std::uint32_t> speed_mbps_{kNoLink};
   bool has_own_mac_ = true;  // DPDK's thread only

@@ -354,7 +354,7 @@ void OpenPort::find_mac() {
 }
 
 Status OpenPort::start() {
-  if (!bond) resets_.emplace(id);
+  if (!bond) resets_.emplace(id, misses_resets(driver));
   if (const int code = start_device(); code != 0) {
     const auto what = start_hint_.empty() ? std::string("cannot start")
                                           : fmt::format("cannot start ({})", start_hint_);
@@ -425,6 +425,12 @@ void OpenPort::cut_joined_datagrams() {
     }
     cutters_.push_back(std::move(*cutter));
   }
+}
+
+NicLink OpenPort::poll_link() {
+  const NicLink known = nic_->poll_link();
+  if (resets_) resets_->note_link(known.up);
+  return known;
 }
 
 const char* OpenPort::why_dead() const noexcept {

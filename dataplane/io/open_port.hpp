@@ -74,6 +74,8 @@ struct OpenPort {
   };
   std::vector<PlacedNic> nics() const;              // the started devices
   Nic* nic() const noexcept { return nic_.get(); }  // null for a bond
+  // Like Nic::poll_link(), for a started port that is not a bond.
+  NicLink poll_link();
   // Returns a descriptor that becomes writable when the link of the started port comes up, or -1 if
   // the driver has none.
   int link_fd() const noexcept { return tap_fd; }

@@ -55,7 +55,7 @@ LinkChange Ports::ask_link(std::uint16_t index) {
 }
 
 LinkChange Ports::ask_driver(std::uint16_t index) const {
-  const NicLink known = ports_[index]->nic()->poll_link();
+  const NicLink known = ports_[index]->poll_link();
   return {index, known.up, known.speed_mbps};
 }
 

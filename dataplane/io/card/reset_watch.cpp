@@ -20,7 +20,8 @@ int note_reset(std::uint16_t /*port*/, rte_eth_event_type /*event*/, void* flag,
 
 }  // namespace
 
-ResetWatch::ResetWatch(std::uint16_t dpdk_port) noexcept : dpdk_port_(dpdk_port) {
+ResetWatch::ResetWatch(std::uint16_t dpdk_port, bool driver_misses_resets) noexcept
+    : dpdk_port_(dpdk_port), driver_misses_resets_(driver_misses_resets) {
   for (const auto event : kResetEvents)
     ::rte_eth_dev_callback_register(dpdk_port_, event, note_reset, &happened_);
 }
@@ -31,6 +32,13 @@ ResetWatch::~ResetWatch() {
     while (::rte_eth_dev_callback_unregister(dpdk_port_, event, note_reset, &happened_) == -EAGAIN)
       std::this_thread::yield();
   }
+}
+
+void ResetWatch::note_link(bool up) noexcept {
+  const bool returns = up && had_link_ && !has_link_;
+  if (returns && driver_misses_resets_) happened_.store(true, std::memory_order_relaxed);
+  has_link_ = up;
+  had_link_ = had_link_ || up;
 }
 
 // Fails, without harm, as long as no driver has set DPDK's timers up.

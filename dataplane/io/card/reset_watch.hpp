@@ -11,16 +11,22 @@ namespace sluice::dataplane {
 class ResetWatch {
  public:
   // Destroy this object before the DPDK port is closed.
-  explicit ResetWatch(std::uint16_t dpdk_port) noexcept;
+  ResetWatch(std::uint16_t dpdk_port, bool driver_misses_resets) noexcept;
   ~ResetWatch();
   ResetWatch(const ResetWatch&) = delete;
   ResetWatch& operator=(const ResetWatch&) = delete;
 
+  // If the driver misses resets, a link that returns counts as one. Pass the link of the device,
+  // which can stay up while its port is disabled. One thread at a time.
+  void note_link(bool up) noexcept;
   // Relaxed: no other data depends on the flag.
   bool happened() const noexcept { return happened_.load(std::memory_order_relaxed); }
 
  private:
   std::uint16_t dpdk_port_;
+  bool driver_misses_resets_;
+  bool had_link_ = false;
+  bool has_link_ = false;
   std::atomic<bool> happened_{false};
 };
 

@@ -11,6 +11,7 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <string>
@@ -175,8 +176,9 @@ int rte_eth_xstats_get(std::uint16_t, rte_eth_xstat* values, unsigned) {
                     values);
   return 4;
 }
-int rte_eth_link_get_nowait(std::uint16_t, rte_eth_link*) {
-  return -ENOTSUP;
+int rte_eth_link_get_nowait(std::uint16_t, rte_eth_link* link) {
+  link->link_status = link_is_on ? RTE_ETH_LINK_UP : RTE_ETH_LINK_DOWN;
+  return 0;
 }
 int rte_eth_dev_fw_version_get(std::uint16_t, char*, std::size_t) {
   return -ENOTSUP;
@@ -215,6 +217,7 @@ void create(const Card& wanted, bool shares_devices,
             const std::function<void(Result<std::unique_ptr<Ports>>)>& then) {
   testing::start_eal();
   card = wanted;
+  link_is_on = true;
   if (shares_devices) card.name = kShared;
   const auto config = config::parse(
       "router: {name: test}\n"
@@ -242,6 +245,13 @@ void start(const Card& wanted, const std::function<void(OpenPort&)>& then) {
     EXPECT_TRUE(card.started);
     then(*(*ports)->at(0));
   });
+}
+
+// Waits for the thread of a device.
+bool eventually(const std::function<bool()>& holds) {
+  for (int ms = 0; ms < 20'000 && !holds(); ++ms)
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  return holds();
 }
 
 bool starts_with_interrupts(Card::Refuses refuses) {
@@ -322,6 +332,25 @@ TEST(Ports, AResetIsNoticed) {
   EXPECT_EQ(card.on_reset, nullptr) << "DPDK would keep it for the next device";
 }
 
+TEST(Ports, ALinkThatReturnsCountsAsAResetButEnablingThePortDoesNot) {
+  create({.driver = "net_e1000_igb_vf"}, false, [](auto made) {
+    Ports& ports = **made;
+    ASSERT_TRUE(ports.start());
+    OpenPort& port = *ports.at(0);
+    for (const bool enabled : {true, false, true}) {
+      port.wanted.enabled = enabled;
+      ports.poll_links();
+      EXPECT_EQ(ports.is_up(0), enabled);
+    }
+    EXPECT_EQ(port.why_dead(), nullptr);
+    for (const bool up : {false, true}) {
+      link_is_on = up;
+      ASSERT_TRUE(eventually([&] { return port.poll_link().up == up; }));
+    }
+    EXPECT_STREQ(port.why_dead(), "it was reset");
+  });
+}
+
 TEST(Ports, MissedAreFramesWhereverTheDriverCountsThem) {
   for (const auto& [driver, frames] : {std::pair{"net_ixgbe", 4321U}, std::pair{"net_ena", 21U}}) {
     start({.driver = driver}, [wanted = frames](OpenPort& port) {
@@ -375,8 +404,7 @@ TEST(Ports, ADisabledNicTurnsItsLinkOff) {
     for (const bool enabled : {false, true}) {
       next.enabled = enabled;
       ASSERT_TRUE(port.nic()->apply(next));
-      while (link_is_on != enabled)
-        std::this_thread::yield();
+      EXPECT_TRUE(eventually([&] { return link_is_on == enabled; }));
     }
   });
 }
