@@ -163,12 +163,11 @@ Status PortChanger::add_all() {
                   fmt::format("the router can have at most {} ports", kMaxPorts),
                   ErrorSource::kConfig);
     }
-    const std::uint16_t sender = port->plan.queues.kernel_sender;
     const std::uint32_t kernel_index = interface.index();
     parts_.ports.add(*index, std::move(port));
     parts_.status.port[*index].host_ifindex = kernel_index;
     parts_.status.counters[link::kManagerCounters].port[*index] = {};
-    parts_.host.exchange(*index, std::move(interface), sender);
+    parts_.host.exchange(*index, std::move(interface));
     added_.push_back(*index);
   }
   plan_->opened.clear();
@@ -227,7 +226,7 @@ void PortChanger::part() {
 
 NewPort PortChanger::take_out(std::uint16_t index, std::unique_ptr<OpenPort> port) {
   parts_.ports.forget(index, *port);
-  return {std::move(port), parts_.host.exchange(index, HostInterface(), 0)};
+  return {std::move(port), parts_.host.exchange(index, HostInterface())};
 }
 
 // An index is free when no next hop leads to the port that had it before.

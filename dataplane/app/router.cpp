@@ -345,12 +345,8 @@ Status Router::make_host_interfaces() {
 }
 
 Status Router::make_host_traffic() {
-  std::vector<std::uint16_t> senders;
-  for (std::uint16_t port = 0; port < ports_->count(); ++port)
-    senders.push_back(ports_->at(port)->plan.queues.kernel_sender);
   HostTrafficOptions options{.workers = wiring_->worker_pointers(),
                              .ports = &ports_->table(),
-                             .sender = std::move(senders),
                              .mempool = mempools_->of(tables_->limits().numa_node),
                              .counters = &status_->segment().counters[link::kManagerCounters]};
   if (!config_.router.kernel) {

@@ -50,11 +50,8 @@ bool push_vlan(rte_mbuf& frame, std::uint16_t vlan) noexcept {
 HostTraffic::HostTraffic(HostTrafficOptions options, std::vector<HostInterface> interfaces)
     : options_(std::move(options)), interfaces_(std::move(interfaces)) {}
 
-HostInterface HostTraffic::exchange(std::uint16_t port, HostInterface interface,
-                                    std::uint16_t sender) {
+HostInterface HostTraffic::exchange(std::uint16_t port, HostInterface interface) {
   if (port >= interfaces_.size()) interfaces_.resize(port + std::size_t{1});
-  if (port >= options_.sender.size()) options_.sender.resize(port + std::size_t{1});
-  options_.sender[port] = sender;
   return std::exchange(interfaces_[port], std::move(interface));
 }
 
@@ -135,7 +132,7 @@ bool HostTraffic::write(std::uint16_t port, const rte_mbuf& frame,
 }
 
 HostTraffic::Taken HostTraffic::from_kernel(std::uint16_t port) noexcept {
-  const auto& worker = *options_.workers[options_.sender[port]];
+  const auto& worker = *options_.workers[options_.ports->kernel_sender[port]];
   const auto& facts = options_.ports->port[port];
   const auto room = std::min(::rte_ring_free_count(worker.rings.transmit), kBurst);
   std::array<rte_mbuf*, kBurst> frames;
@@ -163,7 +160,7 @@ HostTraffic::Taken HostTraffic::from_kernel(std::uint16_t port) noexcept {
 }
 
 void HostTraffic::send(std::uint16_t port, std::span<const std::uint8_t> bytes) noexcept {
-  const auto& worker = *options_.workers[options_.sender[port]];
+  const auto& worker = *options_.workers[options_.ports->kernel_sender[port]];
   const auto& facts = options_.ports->port[port];
   rte_mbuf* frame = ::rte_pktmbuf_alloc(options_.mempool);
   if (frame == nullptr) return;

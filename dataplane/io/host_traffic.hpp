@@ -22,7 +22,6 @@ namespace sluice::dataplane {
 struct HostTrafficOptions {
   std::vector<const WorkerContext*> workers;  // by index
   const PortTable* ports = nullptr;
-  std::vector<std::uint16_t> sender;  // by port: the worker that transmits frames from the kernel
   rte_mempool* mempool = nullptr;
   link::WorkerCounters* counters = nullptr;  // the manager's
   // Set if no kernel answers ARP: whether a port has this address.
@@ -34,9 +33,8 @@ class HostTraffic {
   // `interfaces` has one element for each port, by index.
   HostTraffic(HostTrafficOptions options, std::vector<HostInterface> interfaces);
 
-  // Sets the interface of a port and the worker that sends for the port; returns the previous
-  // interface.
-  HostInterface exchange(std::uint16_t port, HostInterface interface, std::uint16_t sender);
+  // Sets the interface of a port, and returns the previous one.
+  HostInterface exchange(std::uint16_t port, HostInterface interface);
 
   std::vector<HostInterface>& interfaces() noexcept { return interfaces_; }
 

@@ -79,6 +79,7 @@ void Ports::publish(std::uint16_t index) {
   facts.mtu = static_cast<std::uint16_t>(wanted.mtu);
   facts.sends_segments = port.plan.sends_segments();
   facts.bond = port.bond != nullptr;
+  table_.kernel_sender[index] = port.plan.queues.kernel_sender;
   table_.index_of_dpdk_port[port.id] = index;
   for (const auto member : members_of(port))  // received frames name the member
     table_.index_of_dpdk_port[member] = index;

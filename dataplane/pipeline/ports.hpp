@@ -38,6 +38,8 @@ struct PortTable {
   std::array<PortFacts, kMaxPorts> port{};
   std::array<std::uint16_t, kMaxPorts> index_of_dpdk_port;  // kNoPort: not in this table
   std::uint16_t count = 0;
+  // The worker that transmits the kernel's frames on each port. Only the manager uses this.
+  std::array<std::uint16_t, kMaxPorts> kernel_sender{};
   alignas(kCacheLineBytes) std::atomic<std::uint32_t> up{0};  // bit per port; a hint, relaxed
 
   PortTable() { index_of_dpdk_port.fill(kNoPort); }

@@ -277,6 +277,15 @@ TEST(Ports, ADeviceThatRejectsItsQueuesGetsFewerAndKeepsItsInterrupts) {
   }
 }
 
+TEST(Ports, PublishesTheKernelSenderOfTheCurrentPlan) {
+  create({.workers = 4}, false, [](auto made) {
+    Ports& ports = **made;
+    ports.at(0)->plan.queues.kernel_sender = 3;
+    ASSERT_TRUE(ports.start());
+    EXPECT_EQ(ports.table().kernel_sender[0], 3);
+  });
+}
+
 TEST(Ports, ATransientErrorDoesNotReduceTheQueues) {
   create({.workers = 7, .granted = 2, .queue_error = -ETIMEDOUT}, false,
          [](auto ports) { EXPECT_FALSE(ports); });
