@@ -417,7 +417,10 @@ Status Router::report_placement() {
     placed.push_back({context->index, context->core, worker_nodes_[context->index],
                       node_of_memory(mempools_->memory_of(context->socket))});
   }
-  for (const auto& line : placement_report(ports_->placement(), placed))
+  auto ports = ports_->placement();
+  for (auto& port : ports)
+    port.near_cores = machine_.cores_of_socket(port.node);
+  for (const auto& line : placement_report(ports, placed))
     spdlog::log(line.crosses ? spdlog::level::warn : spdlog::level::info, "{}", line.text);
   return {};
 }

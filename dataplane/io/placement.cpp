@@ -34,7 +34,7 @@ std::vector<PlacementLine> placement_report(const std::vector<PlacedPort>& ports
     for (const auto index : port.workers) {
       const auto worker = std::ranges::find(workers, index, &PlacedWorker::index);
       if (worker == workers.end() || worker->node < 0 || port.node < 0) continue;
-      if (worker->node != port.node)
+      if (worker->node != port.node && !port.near_cores.contains(worker->core))
         far += fmt::format("{}{}", far.empty() ? "" : ",", worker->core);
     }
     lines.push_back(
@@ -42,7 +42,7 @@ std::vector<PlacementLine> placement_report(const std::vector<PlacedPort>& ports
          fmt::format("event=placement port={} socket={}{}", port.name, node_text(port.node),
                      far.empty() ? ""
                                  : fmt::format(" crosses=yes far_cores={} remedy=\"set "
-                                               "ports[].workers to cores of socket {}\"",
+                                               "ports[].workers to cores of NUMA node {}\"",
                                                far, port.node))});
   }
   return lines;

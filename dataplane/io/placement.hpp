@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,8 @@ struct PlacedPort {
   std::string name;
   int node = -1;                       // NUMA node of the device; -1: none (software device)
   std::vector<std::uint16_t> workers;  // indexes of the workers that serve the port
+  // The cores of the device's socket, which sub-NUMA clustering divides into several nodes.
+  std::set<std::uint32_t> near_cores = {};
 };
 
 struct PlacementLine {

@@ -52,5 +52,10 @@ TEST(Placement, TablesLieOnTheNodeOfTheNicIfItHasWorkers) {
   EXPECT_EQ(node_for_tables({}, {-1}), 0);
 }
 
+TEST(Placement, AnotherNodeOfTheSameSocketIsNear) {
+  const auto lines = placement_report({{"p0", 1, {0, 1}, {2, 3}}}, {{0, 2, 0, 0}, {1, 9, 2, 2}});
+  EXPECT_TRUE(lines.back().text.contains("far_cores=9 ")) << lines.back().text;
+}
+
 }  // namespace
 }  // namespace sluice::dataplane
