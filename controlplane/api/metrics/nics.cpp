@@ -126,7 +126,7 @@ void collect_nics(const link::NicRegion& region, const link::StatusRegion& statu
   }
   nic_metrics::add_drivers(devices, families);
   std::erase_if(devices,
-                [](const auto& one) { return one.report.info.details.transceiver.lanes == 0; });
+                [](const auto& one) { return !one.report.info.details.transceiver.has_levels(); });
   if (!devices.empty()) nic_metrics::add_transceivers(devices, families);
 }
 

@@ -24,7 +24,7 @@ void fill_transceiver(const link::Transceiver& from, api::Transceiver& to) {
   to.set_vendor(from.vendor.get());
   to.set_part(from.part.get());
   to.set_serial(from.serial.get());
-  if (from.lanes == 0) return;
+  if (!from.has_levels()) return;
   to.set_temperature_celsius(from.temperature_millicelsius / 1e3);
   to.set_voltage_volts(from.voltage_uv / 1e6);
   for (std::size_t i = 0; i < std::min<std::size_t>(from.lanes, from.lane.size()); ++i) {

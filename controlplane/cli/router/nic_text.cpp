@@ -22,7 +22,7 @@ void add_transceiver(const api::Transceiver& optics, Fields& fields) {
   fields.add("transceiver",
              printable(fmt::format("{}, {} {}, serial number {}", optics.type(), optics.vendor(),
                                    optics.part(), optics.serial())));
-  if (optics.lanes().empty()) return;
+  if (!optics.has_temperature_celsius()) return;
   fields.add("  temperature", fmt::format("{:.1f} C", optics.temperature_celsius()));
   fields.add("  voltage", fmt::format("{:.2f} V", optics.voltage_volts()));
   for (int number = 1; const auto& lane : optics.lanes()) {

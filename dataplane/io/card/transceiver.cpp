@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <cstddef>
 #include <string_view>
 
@@ -23,6 +24,8 @@ struct Layout {
 };
 constexpr Layout kSfp{20, 40, 68, 352, 354, 356, 358, 360, 1};
 constexpr Layout kQsfp{148, 168, 196, 22, 26, 42, 50, 34, 4};
+// CMIS has the levels of its lanes on page 11h, but DPDK's interface cannot select a page.
+constexpr Layout kCmis{129, 148, 166, 14, 16, 0, 0, 0, 0};
 
 // Only internally calibrated levels are in the standard's units.
 bool sfp_has_levels(Eeprom eeprom) {
@@ -36,6 +39,12 @@ bool qsfp_has_levels(Eeprom eeprom) {
   constexpr std::size_t kTechnology = 147;
   constexpr std::uint8_t kFirstCopper = 0xa0;
   return eeprom[kTechnology] < kFirstCopper;
+}
+
+bool cmis_has_levels(Eeprom eeprom) {
+  constexpr std::size_t kMemoryModel = 2;
+  constexpr std::uint8_t kFlat = 0x80;  // as in passive cables
+  return (eeprom[kMemoryModel] & kFlat) == 0;
 }
 
 link::Transceiver decode(Eeprom eeprom, std::string_view type, const Layout& at, bool has_levels) {
@@ -76,6 +85,18 @@ link::Transceiver decode_transceiver(std::span<const std::uint8_t> eeprom) {
       return sff::decode(eeprom, "QSFP", sff::kQsfp, sff::qsfp_has_levels(eeprom));
     case 0x11:
       return sff::decode(eeprom, "QSFP28", sff::kQsfp, sff::qsfp_has_levels(eeprom));
+    case 0x18:
+      return sff::decode(eeprom, "QSFP-DD", sff::kCmis, sff::cmis_has_levels(eeprom));
+    case 0x19:
+      return sff::decode(eeprom, "OSFP", sff::kCmis, sff::cmis_has_levels(eeprom));
+    case 0x1b:
+      return sff::decode(eeprom, "DSFP", sff::kCmis, sff::cmis_has_levels(eeprom));
+    case 0x1e:
+      return sff::decode(eeprom, "QSFP", sff::kCmis, sff::cmis_has_levels(eeprom));
+    case 0x1f:
+      return sff::decode(eeprom, "SFP-DD", sff::kCmis, sff::cmis_has_levels(eeprom));
+    case 0x20:
+      return sff::decode(eeprom, "SFP", sff::kCmis, sff::cmis_has_levels(eeprom));
     default:
       return {};
   }
@@ -86,7 +107,10 @@ link::Transceiver decode_transceiver(std::span<const std::uint8_t> eeprom) {
 #pragma GCC diagnostic ignored "-Wdeprecated-declarations"
 link::Transceiver read_transceiver(std::uint16_t dpdk_port) {
   rte_eth_dev_module_info info{};
-  if (::rte_eth_dev_get_module_info(dpdk_port, &info) != 0) return {};
+  const int code = ::rte_eth_dev_get_module_info(dpdk_port, &info);
+  if (code != 0 && code != -EINVAL) return {};
+  // The ice driver rejects the identifiers of CMIS, but can still read the first page.
+  if (code == -EINVAL) info.eeprom_len = sff::kPageBytes;
   std::array<std::uint8_t, 2 * sff::kPageBytes> eeprom{};
   const std::size_t bytes = std::min<std::size_t>(info.eeprom_len, eeprom.size());
   rte_dev_eeprom_info request{};

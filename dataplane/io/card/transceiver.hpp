@@ -1,4 +1,4 @@
-// Reads the identity and the optical levels of an SFP (SFF-8472) or QSFP (SFF-8636) transceiver.
+// Reads the identity and the levels of an SFP (SFF-8472), QSFP (SFF-8636) or CMIS transceiver.
 // DPDK's own decoder is available only through its telemetry socket. One thread at a time for each
 // port. Reading can take hundreds of milliseconds, because the EEPROM is on an I2C bus.
 #pragma once

@@ -59,10 +59,12 @@ struct Transceiver {
   NicText<20> vendor;
   NicText<20> part;
   NicText<20> serial;
-  std::uint32_t lanes;  // 0 if the transceiver reports no levels
+  std::uint32_t lanes;  // 0 if the transceiver reports no optical levels
   std::int32_t temperature_millicelsius;
   std::uint32_t voltage_uv;
   std::array<OpticalLane, 8> lane;
+
+  bool has_levels() const noexcept { return lanes != 0 || voltage_uv != 0; }
 };
 
 // The properties that rarely change. A text is empty if the driver does not report the value.

@@ -42,5 +42,25 @@ TEST(Transceiver, AQsfpHasFourLanesUnlessItIsCopper) {
   EXPECT_EQ(decode_transceiver(eeprom).lanes, 0U);
 }
 
+TEST(Transceiver, ACmisModuleHasLevelsButNoLanes) {
+  std::vector<std::uint8_t> eeprom(256, ' ');
+  eeprom[0] = 0x18;
+  std::ranges::copy("\x2a\x80\x80\xe8"sv, &eeprom[0x0e]);
+  std::ranges::copy("ACME"sv, &eeprom[0x81]);
+  std::ranges::copy("DR4"sv, &eeprom[0x94]);
+  std::ranges::copy("S1"sv, &eeprom[0xa6]);
+  const auto found = decode_transceiver(eeprom);
+  EXPECT_EQ(found.type.get(), "QSFP-DD");
+  EXPECT_EQ(found.vendor.get(), "ACME");
+  EXPECT_EQ(found.part.get(), "DR4");
+  EXPECT_EQ(found.serial.get(), "S1");
+  EXPECT_EQ(found.temperature_millicelsius, 42'500);
+  EXPECT_EQ(found.voltage_uv, 3'300'000U);
+  EXPECT_EQ(found.lanes, 0U);
+  EXPECT_TRUE(found.has_levels());
+  eeprom[2] = 0x80;
+  EXPECT_FALSE(decode_transceiver(eeprom).has_levels()) << "a passive cable";
+}
+
 }  // namespace
 }  // namespace sluice::dataplane
