@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
+#include <charconv>
+#include <utility>
 
 namespace sluice::config {
 namespace {
@@ -133,6 +135,27 @@ bool is_of_driver(std::string_view device, std::string_view driver) noexcept {
   return rest.empty() || std::isalpha(static_cast<unsigned char>(rest.front())) == 0;
 }
 
+// The memif driver neither reports how many queues its peer has, nor has an argument to limit its
+// own. Sluice therefore adds the argument queues=N, which the driver must not see.
+Result<Device> with_queue_limit(Device device) {
+  const auto value = device.argument("queues");
+  if (!value) return device;
+  std::uint8_t queues = 0;
+  const char* end = value->data() + value->size();
+  if (std::from_chars(value->data(), end, queues).ptr != end || queues == 0) {
+    return fail(
+        ErrorCode::kInvalidArgument,
+        fmt::format("{} needs a number from 1 to 255 after queues=, not '{}'", device.name, *value),
+        ErrorSource::kConfig);
+  }
+  device.max_queues = queues;
+  const std::string own = ",queues=" + *value;
+  std::string rest = "," + device.arguments;
+  rest.erase(rest.find(own), own.size());
+  device.arguments = rest.erase(0, 1);
+  return device;
+}
+
 }  // namespace
 
 Result<Device> parse_device(std::string_view text) {
@@ -157,6 +180,7 @@ Result<Device> parse_device(std::string_view text) {
     device.name = fmt::format("net_null_{}", name);
     device.arguments = "no-rx=1";
   }
+  if (is_of_driver(name, "net_memif")) return with_queue_limit(std::move(device));
   if (device.driver != nullptr) return device;
   if (name.starts_with("net_bonding")) {
     return fail(ErrorCode::kInvalidArgument,

@@ -61,6 +61,7 @@ struct Device {
   std::string name;                        // PCI address or device name: "0000:03:00.0", "net_tap0"
   std::string arguments;                   // after the first comma
   const SoftwareDriver* driver = nullptr;  // null: a PCI device
+  std::uint16_t max_queues = UINT16_MAX;   // in each direction
 
   bool is_pci() const noexcept { return driver == nullptr; }
   // Returns the value of key=value in the arguments.

@@ -189,6 +189,8 @@ Status OpenPort::configure() {
   device_driver_ = info.driver_name == nullptr ? "" : info.driver_name;
   choose_speed(info);
   const auto device = parse_device(first_device_);
+  info.max_rx_queues = std::min(info.max_rx_queues, device->max_queues);
+  info.max_tx_queues = std::min(info.max_tx_queues, device->max_queues);
   const auto* software = device->driver;
   if (software != nullptr) {
     start_hint_ = software->start_hint;

@@ -6,7 +6,7 @@
 . "$(dirname "$0")/router.sh"
 host place
 place_of[s]=place
-memif='net_memif0,socket=/run/trunk/memif.sock,socket-abstract=no'
+memif='net_memif0,socket=/run/trunk/memif.sock,socket-abstract=no,queues=1'
 mkdir /run/trunk
 write_router s <<YAML
 ports:

@@ -19,6 +19,7 @@
 #include <thread>
 #include <vector>
 
+#include "config/os/device.hpp"
 #include "tests/support/captured_log.hpp"
 #include "tests/support/eal.hpp"
 
@@ -445,6 +446,17 @@ TEST(Ports, OthersFindAnAddressThatIsAddedLater) {
     EXPECT_TRUE(port.change(next));
     EXPECT_EQ(card.groups, before + 1);
   });
+}
+
+TEST(Ports, MemifHasAQueueLimitThatItsDriverDoesNotSee) {
+  const auto device = config::parse_device("net_memif0,id=1,queues=2,role=server");
+  ASSERT_TRUE(device);
+  EXPECT_EQ(device->max_queues, 2);
+  EXPECT_EQ(device->arguments, "id=1,role=server");
+  EXPECT_EQ(config::parse_device("net_memif0,queues=1")->arguments, "");
+  EXPECT_EQ(config::parse_device("net_vhost0,queues=2")->arguments, "queues=2");
+  for (const std::string bad : {"", "0", "256", "-1", "2x"})
+    EXPECT_FALSE(config::parse_device("net_memif0,queues=" + bad)) << bad;
 }
 
 }  // namespace
