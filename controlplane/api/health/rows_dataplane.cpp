@@ -99,6 +99,16 @@ void rules_not_in_use(const Facts& facts, Found& found) {
   if (!facts.rules_fault.empty()) found.add("rules", facts.rules_fault);
 }
 
+// If so, the row port_stuck already explains why the egress queues are full.
+bool only_stuck_ports_are_congested(const Facts& facts) {
+  const auto stuck = stuck_ports(facts);
+  const auto is_overloaded = [&](const api::Port& port) {
+    return facts.recent[key_of("queued", port.name())].keeps_growing() &&
+           std::ranges::find(stuck, port.name(), &StuckPort::port) == stuck.end();
+  };
+  return !stuck.empty() && std::ranges::none_of(facts.status.dataplane().ports(), is_overloaded);
+}
+
 // Every agent that ends or moves costs a few messages, so only a steady loss counts.
 void messages_dropped(const Facts& facts, Found& found) {
   const std::uint64_t messages = facts.recent["messages"].growth;
@@ -106,7 +116,7 @@ void messages_dropped(const Facts& facts, Found& found) {
     const Trend dropped = facts.recent[key_of("dropped", kind.reason)];
     if (!dropped.keeps_growing() || dropped.growth <= kTrendSeconds) continue;
     if (dropped.growth * 100 <= messages) continue;
-    if (kind.reason == "egress_full" && !stuck_ports(facts).empty()) continue;
+    if (kind.reason == "egress_full" && only_stuck_ports_are_congested(facts)) continue;
     found.add("drops " + kind.reason,
               fmt::format("{}: {} of {} dropped in {} s", kind.text, with_commas(dropped.growth),
                           counted(std::max(messages, dropped.growth), "message"), kTrendSeconds),

@@ -224,5 +224,15 @@ TEST(Problems, FireTheirAlertsUnderPromtool) {
   EXPECT_EQ(output.status, 0) << output.text;
 }
 
+TEST(Problems, AStuckPortDoesNotHideTheOverloadOfAnother) {
+  ToyRouter router;
+  router.facts.drop_kinds = {{"egress_full", "full", "send less"}};
+  router.rates["sent/agents"] = 0;
+  for (const char* key : {"queued/agents", "queued/uplink", "sent/uplink", "dropped/egress_full"})
+    router.rates[key] = 500;
+  router.pass(kSeconds);
+  EXPECT_EQ(names_of(find_problems(router.facts)), "messages_dropped port_stuck");
+}
+
 }  // namespace
 }  // namespace sluice::health::table_test
