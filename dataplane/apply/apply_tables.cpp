@@ -5,8 +5,8 @@
 #include <spdlog/spdlog.h>
 
 #include "dataplane/apply/applier_state.hpp"
-#include "dataplane/pipeline/rewrite.hpp"
 #include "sluice/base/bit_set.hpp"
+#include "sluice/route/adjacency.hpp"
 
 namespace sluice::dataplane {
 

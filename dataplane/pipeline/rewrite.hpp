@@ -29,11 +29,6 @@ inline std::size_t header_bytes(const Adjacency& adjacency) noexcept {
   return adjacency.l2_bytes + ip_bytes(adjacency.family);
 }
 
-// A special value of Adjacency::router_port, for a router whose address agents may share. Messages
-// keep the port of their route, and only those to the message port are sent from flow ports. The
-// value is itself a flow port, because routers do not listen on those.
-inline constexpr std::uint16_t kRouterAtMessagePort = kFirstFlowPort + kFlowPorts - 1;
-
 // Returns the flow port for kRouterAtMessagePort. Up to release 0.4.0, such a link kept all
 // messages of a sender in order, whatever their routing keys, so the port depends only on the
 // sender.

@@ -73,7 +73,7 @@ void add_probed_flow_ports(std::vector<Row>& rows) {
       const std::uint32_t slot = world.adjacency(kReceiver);
       world.set_route(World::agent_id(kReceiver),
                       Action(ActionKind::kAdjacency, slot, port, kTenant, 1));
-      world.tables().adjacencies.set_router_port(slot, dataplane::kRouterAtMessagePort);
+      world.tables().adjacencies.set_router_port(slot, kRouterAtMessagePort);
     };
     rows.push_back({.name = "probed_address_at_port_" + std::to_string(port),
                     .set_up = set_up,

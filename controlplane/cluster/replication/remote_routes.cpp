@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "sluice/route/adjacency.hpp"
+
 namespace sluice::replication {
 
 using controlplane::Hop;
@@ -29,6 +31,9 @@ RemoteRoutes::Router& RemoteRoutes::at(std::uint32_t origin) {
 
 void RemoteRoutes::set_ways(std::uint32_t origin, const std::vector<RouterWay>& ways) {
   at(origin).told = ways;
+  // An adjacency cannot store this port, so such a router is treated like one on an edge port.
+  for (RouterWay& way : at(origin).told)
+    way.flows = way.flows && way.address.port != kRouterAtMessagePort;
   if (!take_ways(origin)) return;
   // Another router may get the room of an address that is no longer used.
   for (const std::uint32_t other : std::exchange(without_room_, {}))

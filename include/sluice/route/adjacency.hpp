@@ -8,6 +8,7 @@
 
 #include "sluice/base/cacheline.hpp"
 #include "sluice/route/limits.hpp"
+#include "sluice/wire/flow_port.hpp"
 #include "sluice/wire/inet.hpp"
 
 namespace sluice {
@@ -22,6 +23,11 @@ inline constexpr std::uint8_t kMaxAdjacencyState = 3;
 
 inline constexpr std::size_t kMaxL2Bytes = sizeof(EthernetHeader) + sizeof(VlanHeader);
 
+// A special value of Adjacency::router_port, for a router whose address agents may share. Messages
+// keep the port of their route, and only those to the message port are sent from flow ports. If a
+// router really listens on this port, the control plane ignores its announcement of flow ports.
+inline constexpr std::uint16_t kRouterAtMessagePort = kFirstFlowPort + kFlowPorts - 1;
+
 struct alignas(kCacheLineBytes) Adjacency {
   std::array<std::uint8_t, kMaxL2Bytes> l2;  // complete link-layer header, type field included
   std::uint8_t l2_bytes;                     // 14 or 18
@@ -31,7 +37,7 @@ struct alignas(kCacheLineBytes) Adjacency {
   // (dataplane/table/way_sets.hpp), each of which has a port and a link-layer header of its own.
   std::uint8_t port;
   // The message port of the router at this address, which replaces the route's UDP port, if that
-  // router has announced flow ports. Otherwise 0, or kRouterAtMessagePort (pipeline/rewrite.hpp).
+  // router has announced flow ports. Otherwise 0, or kRouterAtMessagePort.
   std::uint16_t router_port;
   std::uint16_t mtu;                    // largest IP packet, bytes
   std::uint16_t address_sum;            // checksum_add of source and destination, folded

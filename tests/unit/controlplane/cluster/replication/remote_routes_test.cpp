@@ -278,5 +278,12 @@ TEST_F(RemoteRoutesTest, ARouterThatIsDownStaysInUseWhileItAnswers) {
   EXPECT_EQ(way(kAgent), "1 10.0.9.1 7600");
 }
 
+TEST_F(RemoteRoutesTest, TheSpecialRouterPortIsNeverAnnouncedToTheDataplane) {
+  routes_.set_ways(router_, {{*parse_endpoint("10.0.9.1:49406"), true}});
+  EXPECT_TRUE(hops_.find(ip("10.0.9.1"))->flows);
+  routes_.set_ways(router_, {{*parse_endpoint("10.0.9.1:49407"), true}});
+  EXPECT_FALSE(hops_.find(ip("10.0.9.1"))->flows);
+}
+
 }  // namespace
 }  // namespace sluice::replication::remote_routes_test
