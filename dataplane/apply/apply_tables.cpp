@@ -157,13 +157,19 @@ Applier::State::Refusal Applier::State::probe_adjacency(const link::AdjacencyPro
   const std::uint32_t slot = adjacency_slot(body.handle);
   if (slot == kNoIndex) return RefusedReason::kBadHandle;
   const bool flows = body.flows == 1;
-  // A repeated command must not undo the result of the prober's flow check.
-  if (flows || tables.adjacencies.at(slot).router_port != kRouterAtMessagePort)
-    tables.adjacencies.set_router_port(slot, flows ? body.udp_port : std::uint16_t{0});
+  const auto before = links.all().find(slot);
+  if (flows) {
+    tables.adjacencies.set_router_port(slot, body.udp_port);
+  } else if (before == links.all().end() || before->second.flows) {
+    // This is only the initial value. From now on, the prober's flow check maintains it.
+    const bool is_open = body.flow_test == link::FlowTest::kOpen;
+    tables.adjacencies.set_router_port(slot, is_open ? kRouterAtMessagePort : std::uint16_t{0});
+  }
   links.set(slot, {.dead_after_ms = body.dead_after_ms,
                    .udp_port = body.udp_port,
                    .sync_id = sync_id,
-                   .flows = flows});
+                   .flows = flows,
+                   .flow_test = body.flow_test});
   return {};
 }
 

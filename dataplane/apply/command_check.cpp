@@ -64,8 +64,8 @@ bool good(const link::AdjacencySet& body, std::uint16_t ports) noexcept {
 }
 
 bool good(const link::AdjacencyProbe& body) noexcept {
-  return body.udp_port != 0 && body.flows <= 1 && body.dead_after_ms >= link::kMinDeadAfterMs &&
-         body.dead_after_ms <= link::kMaxDeadAfterMs;
+  return body.udp_port != 0 && body.flows <= 1 && body.flow_test <= link::FlowTest::kBlocked &&
+         body.dead_after_ms >= link::kMinDeadAfterMs && body.dead_after_ms <= link::kMaxDeadAfterMs;
 }
 
 bool good(const link::MemberSet& body) noexcept {

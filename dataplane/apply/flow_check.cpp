@@ -18,7 +18,7 @@ void FlowCheck::on_replies(const Ports& answered, std::uint64_t now_ns) noexcept
 std::vector<std::size_t> FlowCheck::advance(std::uint64_t now_ns, bool may_batch) {
   if (now_ns < due_ns_) return {};
   if (state_ == State::kOpen && attempts_ == kAttemptsToClose) {
-    state_ = State::kChecking;
+    state_ = State::kUnknown;
     pending_.set();
   }
   if (attempts_ == kAttemptsToReport) state_ = State::kBlocked;

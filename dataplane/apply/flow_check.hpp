@@ -10,14 +10,19 @@
 #include <vector>
 
 #include "sluice/base/clock.hpp"
+#include "sluice/link/messages.hpp"
 #include "sluice/wire/flow_port.hpp"
 
 namespace sluice::dataplane {
 
 class FlowCheck {
  public:
-  enum class State : std::uint8_t { kChecking, kOpen, kBlocked };
+  using State = link::FlowTest;
   using Ports = std::bitset<kFlowPorts>;  // by index, starting at kFirstFlowPort
+
+  FlowCheck() = default;
+  // Continues from the result of an earlier dataplane.
+  explicit FlowCheck(State inherited) noexcept : state_(inherited) {}
 
   void on_replies(const Ports& answered, std::uint64_t now_ns) noexcept;
   // Returns the indexes of the ports to probe now. There are several only if `may_batch` is set.
@@ -35,7 +40,7 @@ class FlowCheck {
   // The additional slow attempts take longer than the detection of a failed router.
   static constexpr std::uint64_t kAttemptsToReport = kAttemptsToClose + 12;
 
-  State state_ = State::kChecking;
+  State state_ = State::kUnknown;
   Ports pending_ = Ports().set();  // never empty
   std::size_t last_probed_ = 0;
   std::uint64_t attempts_ = 0;  // since the last reply for a pending port

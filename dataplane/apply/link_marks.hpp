@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <map>
 
+#include "sluice/link/messages.hpp"
+
 namespace sluice::dataplane {
 
 struct LinkMark {
@@ -12,6 +14,7 @@ struct LinkMark {
   std::uint16_t udp_port = 0;  // the router's message port
   std::uint8_t sync_id = 0;    // of the last sync that set the mark
   bool flows = false;          // the router has announced that flow ports reach it
+  link::FlowTest flow_test{};  // as the control plane knows it
 };
 
 class LinkMarks {

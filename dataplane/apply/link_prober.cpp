@@ -103,7 +103,8 @@ bool LinkProber::run(const LinkMarks& marks, std::uint64_t now_ns) {
 }
 
 // Starts and ends links as requested by the control plane. A new control plane marks all links
-// again, and must then be notified of the links that are not in use.
+// again, and must then be notified of the links that are not in use, and of the results of flow
+// checks.
 void LinkProber::adopt(const LinkMarks& marks, std::uint64_t now_ns) {
   adopted_ = marks.changes();
   std::erase_if(links_, [&](auto& entry) {
@@ -122,12 +123,18 @@ void LinkProber::adopt(const LinkMarks& marks, std::uint64_t now_ns) {
     const auto [at, fresh] = links_.try_emplace(
         slot,
         Link{.judge = LinkJudge(dead_after_ns, now_ns + phase_ns), .udp_port = mark.udp_port});
-    at->second.udp_port = mark.udp_port;
-    at->second.flows_announced = mark.flows;
-    at->second.judge.set_dead_after(dead_after_ns);
-    if (fresh || at->second.judge.is_usable()) continue;
-    tables_.adjacencies.set_silent(slot, true);
-    tell(slot, at->second, true);
+    Link& link = at->second;
+    link.udp_port = mark.udp_port;
+    link.flows_announced = mark.flows;
+    link.judge.set_dead_after(dead_after_ns);
+    if (mark.flows) {
+      link.flows = {};
+    } else if (fresh && mark.flow_test == FlowCheck::State::kOpen) {
+      link.flows = FlowCheck(mark.flow_test);
+      link.flows_inherited = true;
+    }
+    if (!link.judge.is_usable()) tables_.adjacencies.set_silent(slot, true);
+    if (!link.judge.is_usable() || link.flows.state() != mark.flow_test) tell(slot, link, true);
   }
   due_ns_ = links_.empty() ? UINT64_MAX : std::min(due_ns_, now_ns);
   transmitter_.wake_workers();
@@ -186,10 +193,14 @@ void LinkProber::check_flows(std::uint32_t slot, Link& link, const PeerSigns& si
   const ForwardingState& state = *tables_.forwarding.load(std::memory_order_relaxed);
   const FlowCheck::State before = link.flows.state();
   const FlowCheck::Ports replies = signs.take_flow_replies();
-  if (link.judge.state() == State::kUnjudged || link.udp_port != state.message_port ||
-      !LinkProbe::unpack(PeerSigns::bits_of(link.probe)).answers_flow_probes) {
+  const bool is_judged = link.judge.state() != State::kUnjudged;
+  link.flows_inherited = link.flows_inherited && !is_judged && before == FlowCheck::State::kOpen;
+  const bool can_answer =
+      link.flows_inherited ||
+      (is_judged && LinkProbe::unpack(PeerSigns::bits_of(link.probe)).answers_flow_probes);
+  if (!can_answer || link.udp_port != state.message_port) {
     link.flows = {};
-  } else if (link.judge.state() == State::kUp) {
+  } else if (link.judge.is_usable()) {
     link.flows.on_replies(replies, now_ns_);
     const auto ports = link.flows.advance(now_ns_, may_batch_);
     may_batch_ = may_batch_ && ports.size() <= 1;
@@ -198,7 +209,9 @@ void LinkProber::check_flows(std::uint32_t slot, Link& link, const PeerSigns& si
   }
   const bool is_open = link.flows.state() == FlowCheck::State::kOpen;
   tables_.adjacencies.set_router_port(slot, is_open ? kRouterAtMessagePort : std::uint16_t{0});
-  if (link.flows.state() == before || !flow_log_.allow(now_ns_)) return;
+  if (link.flows.state() == before) return;
+  tell(slot, link, true);
+  if (!flow_log_.allow(now_ns_)) return;
   const Adjacency& line = tables_.adjacencies.at(slot);
   const auto address = to_string(address_of(line.destination, line.family));
   if (link.flows.state() != FlowCheck::State::kBlocked) {
@@ -245,7 +258,7 @@ void LinkProber::send(std::uint32_t slot, const Link& link, LinkProbe probe,
 }
 
 // Reports the state of a link to the control plane. `again`: the state was already reported, but a
-// new control plane may have connected since.
+// new control plane may have connected since, or the flow check has a new result.
 void LinkProber::tell(std::uint32_t slot, const Link& link, bool again) {
   const Adjacency& line = tables_.adjacencies.at(slot);
   const std::uint64_t silent_ms = link.judge.silent_ns(now_ns_) / kNsPerMs;
@@ -257,6 +270,7 @@ void LinkProber::tell(std::uint32_t slot, const Link& link, bool again) {
   body.state = told_state(link.judge.state());
   body.repeated = again ? 1 : 0;
   body.silent_ms = static_cast<std::uint32_t>(std::min<std::uint64_t>(silent_ms, UINT32_MAX));
+  body.flow_test = link.flows.state();
   events_.send_surely(event);
   if (again || !log_.allow(now_ns_)) return;
   constexpr std::array kNames = {"unjudged", "up", "stopping", "silent"};

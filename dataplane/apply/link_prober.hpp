@@ -41,6 +41,7 @@ class LinkProber {
     std::uint64_t probe = 0;
     std::uint64_t tended_ns = 0;
     bool flows_announced = false;
+    bool flows_inherited = false;  // they were open before, and no probe has arrived since
     FlowCheck flows{};
   };
   using Links = std::map<std::uint32_t, Link>;  // by slot of the adjacency

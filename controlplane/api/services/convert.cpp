@@ -226,6 +226,8 @@ void fill_peer(const Subsystems& subsystems, std::uint32_t number, proto::Peer& 
   to.set_origin(proto::ORIGIN_STATIC);
   to.set_agents(peer.agents);
   const Hop& hop = subsystems.next_hops.at(peer.hop);
+  if (hop.flow_test != link::FlowTest::kUnknown)
+    to.set_flow_ports(hop.flow_test == link::FlowTest::kOpen ? "open" : "blocked");
   to.set_reachability(reachability_of(subsystems, &hop));
   if (hop.handle != kNoIndex) to.set_port(port_name(subsystems, hop.next.port));
 }

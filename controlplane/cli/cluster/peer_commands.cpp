@@ -5,22 +5,29 @@
 
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "sluice/wire/flow_port.hpp"
 
 namespace sluice::cli {
 namespace {
 
 std::string render_peers(const api::ListPeersReply& r, const Paint& paint) {
   Table table({"PEER", "ADDRESS", "STATE", "PORT", ">AGENTS"});
-  std::string unusable;
+  std::string remarks;
   for (const auto& p : r.peers()) {
     if (!p.unusable().empty()) {
-      unusable += fmt::format("{}: {} is stored, but not used: {}\n", paint.warn("warning"),
-                              printable(p.name()), printable(p.unusable()));
+      remarks += fmt::format("{}: {} is stored, but not used: {}\n", paint.warn("warning"),
+                             printable(p.name()), printable(p.unusable()));
+    }
+    if (p.flow_ports() == "blocked") {
+      remarks += fmt::format(
+          "note: the flow ports to {} are blocked, so all messages to it use one receive queue; "
+          "allow UDP from source ports {} to {}, and set 'routers: true' on its port\n",
+          printable(p.name()), kFirstFlowPort, kFirstFlowPort + kFlowPorts - 1);
     }
     table.row({printable(p.name()), p.address(), reach_text(p.reachability(), paint),
                p.port().empty() ? "-" : printable(p.port()), with_commas(p.agents())});
   }
-  return table.text(paint) + unusable;
+  return table.text(paint) + remarks;
 }
 
 std::string render_added(const api::AddPeerReply& r, const Paint&) {

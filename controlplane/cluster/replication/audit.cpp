@@ -8,6 +8,7 @@
 #include <tuple>
 
 #include "sluice/base/clock.hpp"
+#include "sluice/wire/flow_port.hpp"
 
 namespace sluice::replication {
 namespace {
@@ -171,6 +172,7 @@ Audit::Audit(const FleetStatus& fleet) {
   for (const FleetRouterStatus& status : fleet.routers) {
     check(status);
     check_tenants(status);
+    check_flow_ports(status);
     check_settings(status, fleet.settings.get());
     check_revocations(status, fleet.revocations);
     if (status.lacks_passes && fleet.has_passes) {
@@ -250,6 +252,15 @@ void Audit::check_tenants(const FleetRouterStatus& status) {
   if (status.more_tenants > 0) {
     add(FindingKind::kTenants, status, fmt::format("{} more tenants differ", status.more_tenants));
   }
+}
+
+// This is only a note, because all messages still arrive.
+void Audit::check_flow_ports(const FleetRouterStatus& status) {
+  if (!status.blocks_flow_ports) return;
+  notes_.push_back(
+      fmt::format("{}: flow ports are blocked, so all messages to it use one path and one receive "
+                  "queue; allow UDP from source ports {} to {} to its message port",
+                  status.router.name, kFirstFlowPort, kFirstFlowPort + kFlowPorts - 1));
 }
 
 // Releases differ during every upgrade, and work together.

@@ -47,6 +47,7 @@ class Audit {
  private:
   void check(const FleetRouterStatus& status);
   void check_revocations(const FleetRouterStatus& status, std::uint64_t in_force);
+  void check_flow_ports(const FleetRouterStatus& status);
   void check_tenants(const FleetRouterStatus& status);
   void check_settings(const FleetRouterStatus& status, const Settings* own);
   void check_members(const FleetStatus& fleet);

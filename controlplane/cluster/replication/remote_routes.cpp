@@ -234,6 +234,13 @@ std::string RemoteRoutes::obstacle(std::uint32_t origin) const {
   return address + " is not responding";
 }
 
+bool RemoteRoutes::blocks_flow_ports(std::uint32_t origin) const {
+  const auto is_blocked = [this](const Way& way) {
+    return next_hops_.at(way.hop).flow_test == link::FlowTest::kBlocked;
+  };
+  return origin < routers_.size() && std::ranges::any_of(routers_[origin].ways, is_blocked);
+}
+
 // ---- routes ------------------------------------------------------------------------------------
 
 // Works from the last claim to the first. When a claim is erased, the last one takes its place, and

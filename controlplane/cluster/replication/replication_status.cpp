@@ -96,6 +96,7 @@ FleetRouterStatus Replication::status_of(const Peer& peer) const {
     status.tenants.assign(shown.begin(), shown.end());
     status.more_tenants = tenants.size() - shown.size();
     status.silent = routes_->is_silent(peer.number);
+    status.blocks_flow_ports = routes_->blocks_flow_ports(peer.number);
     status.ignores_revocations = known.greeted && !knows_revocations(peer.number);
     status.revocations_error = revocations_.error_of(peer.number);
     status.lacks_passes = known.tenants != nullptr && known.newest < kPassesProtocol;

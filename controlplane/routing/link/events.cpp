@@ -14,6 +14,7 @@ std::string Events::port_name(std::uint16_t port) const {
 }
 
 void Events::on_connected() {
+  if ((link_.info().features & link::kFlowTests) == 0) next_hops_.forget_flow_tests();
   const bool spreads = (link_.info().features & link::kSeveralWays) != 0;
   const std::size_t hosts = next_hops_.set_spreading(spreads);
   if (spreads || hosts == 0) return;
@@ -92,6 +93,7 @@ void Events::on_source_denied(const link::SourceDenied& event) {
 // Handles a link to another router that has fallen silent or responds again. The dataplane has
 // already stopped using the link, or uses it again.
 void Events::on_peer_link(const link::PeerLink& event) {
+  next_hops_.set_flow_test(event.address, event.port, event.flow_test);
   const bool is_up = event.state == link::PeerLinkState::kUp;
   const bool changed = next_hops_.set_silent(event.address, event.port, !is_up);
   // Two events are logged although they do not change a path: a router that announced its stop has

@@ -53,6 +53,7 @@ std::string_view invalid_field(const link::Event& event) noexcept {
       constexpr auto kLast = static_cast<std::uint8_t>(link::PeerLinkState::kSilent);
       if (body.peer_link.port >= kMaxPorts) return "port";
       if (body.peer_link.repeated > 1) return "repeated";
+      if (body.peer_link.flow_test > link::FlowTest::kBlocked) return "flow_test";
       return within(body.peer_link.state, 1, kLast) ? "" : "state";
     }
     case link::EventKind::kSourceDenied:

@@ -162,9 +162,15 @@ bool AdjacencyTable::stage_next(Stage& stage) {
 void AdjacencyTable::stage_probe(Stage& stage, std::uint32_t handle) const {
   const std::uint16_t port = at(handle).value.probe_port;
   if (port == 0 || dead_after_ms_ == 0 || !connection_.has_feature(link::kLinkProbes)) return;
-  const std::uint16_t flows = at(handle).value.flows ? 1 : 0;
+  const std::uint8_t flows = at(handle).value.flows ? 1 : 0;
+  const auto test = connection_.has_feature(link::kFlowTests) ? at(handle).value.flow_test
+                                                              : link::FlowTest::kUnknown;
   stage.add(link::CommandKind::kAdjacencyProbe).body.adjacency_probe = {
-      .handle = handle, .dead_after_ms = dead_after_ms_, .udp_port = port, .flows = flows};
+      .handle = handle,
+      .dead_after_ms = dead_after_ms_,
+      .udp_port = port,
+      .flows = flows,
+      .flow_test = test};
 }
 
 // Adds a pair to the stage, after its adjacencies, because the dataplane refuses unknown handles.

@@ -49,6 +49,7 @@ struct AdjacencyValue {
   std::uint16_t probe_port = 0;
   bool flows =
       false;  // that router accepts messages from any flow port (sluice/wire/flow_port.hpp)
+  link::FlowTest flow_test{};
   std::uint32_t first = kNoIndex;  // set only for a pair: handle of its first adjacency
   // See link::AdjacencyWays. No ports: the only way is `mac`, on the port of the key.
   std::uint32_t ports = 0;

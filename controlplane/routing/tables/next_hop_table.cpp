@@ -229,6 +229,7 @@ void NextHopTable::program(Hop& hop) {
   const bool was_spread = std::exchange(hop.spread, false);
   if (!has_path) {
     hop.silent = false;
+    hop.flow_test = {};
     return;
   }
   hop.ports = spreads_ ? ports_of(hop) : 1U << hop.next.port;
@@ -237,6 +238,7 @@ void NextHopTable::program(Hop& hop) {
   hop.spread = spreads_ && (!hop.next.ways.empty() || port != hop.next.port);
   // The dataplane's report concerned the old adjacency, so it is discarded with that.
   hop.silent = hop.silent && had_path && hop.key.port == port;
+  if (hop.key.port != port) hop.flow_test = {};
   hop.key = {port, vlans_[port], hop.destination};
 
   auto& adjacencies = programmer_.adjacencies();
@@ -244,6 +246,7 @@ void NextHopTable::program(Hop& hop) {
   value.backup = adjacencies.is_valid(hop.backup) ? hop.backup : kNoIndex;
   value.probe_port = hop.probe_port;
   value.flows = hop.flows;
+  value.flow_test = hop.flow_test;
   const bool unusable = hop.silent && value.state == AdjacencyState::kUp;
   hop.state = unusable ? AdjacencyState::kDown : value.state;
   const auto handle = adjacencies.set(hop.key, value);
@@ -316,6 +319,20 @@ bool NextHopTable::set_silent(const IpAddress& destination, std::uint16_t port, 
   hop.silent = silent;
   settle(at->second, NextHop(hop.next));
   return true;
+}
+
+void NextHopTable::set_flow_test(const IpAddress& destination, std::uint16_t port,
+                                 link::FlowTest result) {
+  const std::uint32_t number = number_of(destination);
+  if (number == kNoIndex) return;
+  Hop& hop = hops_[number];
+  if (hop.handle == kNoIndex || hop.key.port != port) return;
+  if (std::exchange(hop.flow_test, result) != result) program(hop);
+}
+
+void NextHopTable::forget_flow_tests() {
+  for (const auto& [address, number] : by_address_)
+    set_flow_test(address, hops_[number].key.port, link::FlowTest::kUnknown);
 }
 
 // ---- source addresses --------------------------------------------------------------------------

@@ -38,6 +38,7 @@ struct Hop {
   bool silent = false;  // the dataplane gets no answer from the router there, so `state` is kDown
   std::uint16_t probe_port = 0;     // see AdjacencyValue
   bool flows = false;               // see AdjacencyValue
+  link::FlowTest flow_test{};       // as the dataplane has reported it
   std::uint32_t backup = kNoIndex;  // handle of the adjacency to use while this path is down
   bool mixed = false;               // some agents there have a contact other than `contact`
   std::uint16_t contact = 0;        // contact of the first agent; number in Contacts
@@ -96,6 +97,9 @@ class NextHopTable final : public NextHopListener {
   // that changes nothing. Call this also for each silent router when the connection to the
   // dataplane is lost, because the next dataplane reports them anew.
   bool set_silent(const IpAddress& destination, std::uint16_t port, bool silent);
+  // Stores the result of the dataplane's test of flow ports, which the next dataplane inherits.
+  void set_flow_test(const IpAddress& destination, std::uint16_t port, link::FlowTest result);
+  void forget_flow_tests();  // for a dataplane that does not test them
   // Lowers the MTU of a path, so that the dataplane answers larger messages with the notice "too
   // big". Returns false if the report changes nothing, or is not about a packet of this router.
   bool narrow(const NarrowPath& path, std::uint64_t now_ns);

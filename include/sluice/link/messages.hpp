@@ -113,6 +113,12 @@ inline constexpr std::uint32_t kDeadLetters = 32;
 inline constexpr std::uint32_t kAdjacencyPairs = 64;
 // The dataplane takes kAdjacencyWays, and accepts messages to the addresses of all ports on each.
 inline constexpr std::uint32_t kSeveralWays = 1024;
+// The dataplane tests flow ports, reports the results in PeerLink, and accepts them in
+// AdjacencyProbe.
+inline constexpr std::uint32_t kFlowTests = 65536;
+
+// Whether messages from all flow ports reach another router.
+enum class FlowTest : std::uint8_t { kUnknown, kOpen, kBlocked };
 
 struct AdjacencySet {
   std::uint32_t handle;
@@ -160,8 +166,8 @@ struct AdjacencyProbe {
   std::uint32_t handle;
   std::uint32_t dead_after_ms;  // kMinDeadAfterMs .. kMaxDeadAfterMs
   std::uint16_t udp_port;       // the router's message port
-  std::uint16_t
-      flows;  // 1: the router accepts messages from any flow port; release 0.1.0: always 0
+  std::uint8_t flows;  // 1: the router accepts messages from any flow port; release 0.1.0: always 0
+  FlowTest flow_test;  // as last reported, perhaps by an earlier dataplane; requires kFlowTests
 };
 // An adjacency for agents that are registered at two routers, or at this one and another. It is
 // like `first`, also in its state, but has a backup of its own: `standby`, or another pair with the
@@ -357,8 +363,10 @@ struct PeerLink {
   IpAddress address;  // of the router
   std::uint16_t port;
   PeerLinkState state;
-  std::uint8_t repeated;    // 1: the state has not changed; for a new control plane
+  std::uint8_t repeated;    // 1: the state has not changed, although `flow_test` may have
   std::uint32_t silent_ms;  // time since the last message from it
+  FlowTest flow_test;
+  std::array<std::uint8_t, 3> reserved;
 };
 struct Counted {  // kSyncDone, kSweepDone, kTableFull, kTraceDone (sync_id_or_token is the token)
   std::uint64_t count;
@@ -388,7 +396,7 @@ struct alignas(8) Event {
 static_assert(sizeof(Event) == 64 && std::is_trivially_copyable_v<Event>);
 static_assert(sizeof(CommandRefused) == 32 && offsetof(CommandRefused, object) == 10 &&
               sizeof(UnknownDestination) == 38);
-static_assert(sizeof(SourceDenied) == 38 && sizeof(Counted) == 16 && sizeof(PeerLink) == 24);
+static_assert(sizeof(SourceDenied) == 38 && sizeof(Counted) == 16 && sizeof(PeerLink) == 28);
 
 // Slots of 2 KiB that carry messages to the control plane (punt), messages from the control plane
 // (inject), and trace records.

@@ -27,7 +27,9 @@ YAML
 write_peer r 1 2
 write_peer s 2 1
 firewall add 49152-49407
-start_pair r s
+start systemd "$source_root/tests/e2e/service_manager.py" "$work/notify"
+wait_for logged systemd listening
+NOTIFY_SOCKET=$work/notify start_pair r s
 ip route add 192.0.2.0/24 via 192.0.1.2
 ip -n place route add 192.0.1.0/24 via 192.0.2.2
 wait_for logged r-dp 'event=router_link .*state=up'
@@ -43,6 +45,11 @@ check "the flow ports are not used" not logged r-dp 'event=flow_ports .*state=op
 
 firewall del 49152-49407
 check "the router notices that the firewall has opened" wait_for logged r-dp 'event=flow_ports .*state=open'
+stop r-cp
+start_controlplane r
+becomes "a new control plane learns the result" open get '.peers[0].flow_ports' peer list
+check "the dataplane is replaced" ask dataplane replace
+pid_of[r-dp]=$(get .dataplane.pid status)
 start_in wall wire /usr/bin/python3 -uc 'import socket
 link = socket.socket(socket.AF_PACKET, socket.SOCK_RAW); link.bind(("wall1", 0x800)); print("ready")
 while len(frame := link.recv(2000)) < 700: pass
@@ -51,6 +58,7 @@ wait_for logged wire ready
 delivers "messages pass the open firewall"
 collect wire
 check "they come from a flow port" logged wire 'range 49152'
+is "the new dataplane has inherited the result" "$(grep -c event=flow_ports "$work/r-dp.log")" 1
 
 firewall add 49152-49407
 check "the router notices that the firewall has closed" wait_for logged r-dp 'event=flow_ports .*state=unused'
@@ -60,5 +68,7 @@ ask_of s config set ports.core.routers false >"$work/out"
 ask_of s config commit >"$work/out"
 firewall del 49152-49407
 check "source guard counts as a firewall" wait_for logged r-dp 'event=flow_ports .*state=blocked'
+has_note() { ask peer list | grep 'flow ports to other are blocked'; }
+check "the list of peers says so" wait_for has_note
 delivers "messages pass source guard"
 finish

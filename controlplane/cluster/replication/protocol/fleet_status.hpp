@@ -47,7 +47,8 @@ struct FleetRouterStatus {
   std::string revocations_error = {};  // why it cannot confirm them; may be empty
   bool lacks_passes = false;           // its release knows neither passes nor previous keys
   bool lacks_seal = false;             // its release cannot seal
-  bool hides_settings = false;         // its release is too old to send Settings
+  bool blocks_flow_ports = false;
+  bool hides_settings = false;                         // its release is too old to send Settings
   std::shared_ptr<const Settings> settings = nullptr;  // null: not known
 };
 

@@ -182,5 +182,21 @@ TEST_F(LinkProberTest, AnOlderRouterGetsNoFlowProbes) {
   EXPECT_EQ(tables->adjacencies.at(slot).router_port, 0);
 }
 
+TEST_F(LinkProberTest, InheritedFlowPortsStayOpenUntilTheirTestFails) {
+  marks.set(slot, {.dead_after_ms = 120, .udp_port = 7600, .flow_test = link::FlowTest::kOpen});
+  run(500, false);
+  EXPECT_EQ(tables->adjacencies.at(slot).router_port, kRouterAtMessagePort);
+  EXPECT_TRUE(told().empty());
+  run(1000, false);
+  EXPECT_EQ(tables->adjacencies.at(slot).router_port, 0);
+  EXPECT_EQ(told().size(), 1U);
+}
+
+TEST_F(LinkProberTest, InheritedFlowPortsCloseAtTheFirstProbeOfAnOlderRouter) {
+  marks.set(slot, {.dead_after_ms = 120, .udp_port = 7600, .flow_test = link::FlowTest::kOpen});
+  run(60, true);
+  EXPECT_EQ(tables->adjacencies.at(slot).router_port, 0);
+}
+
 }  // namespace
 }  // namespace sluice::dataplane::link_prober_test

@@ -123,6 +123,12 @@ TEST_F(AuditTest, AnotherReleaseIsNamedButDoesNoHarm) {
   EXPECT_TRUE(Audit(fleet_).notes().at(0).starts_with("b: it runs an older version"));
 }
 
+TEST_F(AuditTest, BlockedFlowPortsAreANote) {
+  router_.blocks_flow_ports = true;
+  EXPECT_EQ(finding(), "");
+  EXPECT_TRUE(Audit(fleet_).notes().at(0).starts_with("b: flow ports are blocked"));
+}
+
 TEST_F(AuditTest, ARouterWithoutAConnection) {
   router_.connected = false;
   router_.obstacle = "no connection to 10.0.0.1:7601: timed out";
