@@ -16,17 +16,6 @@ using Eeprom = std::span<const std::uint8_t>;
 
 constexpr std::size_t kPageBytes = 256;
 
-// The offsets of the fields. Each level is a big-endian 16-bit word, and lanes follow each other.
-struct Layout {
-  std::size_t vendor, part, serial;
-  std::size_t temperature, voltage, bias, tx_power, rx_power;
-  std::uint32_t lanes;
-};
-constexpr Layout kSfp{20, 40, 68, 352, 354, 356, 358, 360, 1};
-constexpr Layout kQsfp{148, 168, 196, 22, 26, 42, 50, 34, 4};
-// CMIS has the levels of its lanes on page 11h, but DPDK's interface cannot select a page.
-constexpr Layout kCmis{129, 148, 166, 14, 16, 0, 0, 0, 0};
-
 // Only internally calibrated levels are in the standard's units.
 bool sfp_has_levels(Eeprom eeprom) {
   constexpr std::size_t kMonitoringType = 92;
@@ -47,7 +36,37 @@ bool cmis_has_levels(Eeprom eeprom) {
   return (eeprom[kMemoryModel] & kFlat) == 0;
 }
 
-link::Transceiver decode(Eeprom eeprom, std::string_view type, const Layout& at, bool has_levels) {
+// The offsets of the fields. Each level is a big-endian 16-bit word, and lanes follow each other.
+struct Layout {
+  std::size_t vendor, part, serial;
+  std::size_t temperature, voltage, bias, tx_power, rx_power;
+  std::uint32_t lanes;
+  bool (*has_levels)(Eeprom);
+};
+constexpr Layout kSfp{20, 40, 68, 352, 354, 356, 358, 360, 1, sfp_has_levels};
+constexpr Layout kQsfp{148, 168, 196, 22, 26, 42, 50, 34, 4, qsfp_has_levels};
+// CMIS has the levels of its lanes on page 11h, but DPDK's interface cannot select a page.
+constexpr Layout kCmis{129, 148, 166, 14, 16, 0, 0, 0, 0, cmis_has_levels};
+
+struct Type {
+  std::uint8_t identifier;  // of SFF-8024
+  std::string_view name;
+  const Layout* layout;
+};
+constexpr auto kTypes = std::to_array<Type>({
+    {0x03, "SFP", &kSfp},
+    {0x0c, "QSFP", &kQsfp},
+    {0x0d, "QSFP", &kQsfp},
+    {0x11, "QSFP28", &kQsfp},
+    {0x18, "QSFP-DD", &kCmis},
+    {0x19, "OSFP", &kCmis},
+    {0x1b, "DSFP", &kCmis},
+    {0x1e, "QSFP", &kCmis},
+    {0x1f, "SFP-DD", &kCmis},
+    {0x20, "SFP", &kCmis},
+});
+
+link::Transceiver decode(Eeprom eeprom, std::string_view type, const Layout& at) {
   const auto text = [&](std::size_t offset) {
     const std::string_view padded(reinterpret_cast<const char*>(&eeprom[offset]), 16);
     return padded.substr(0, padded.find_last_not_of(' ') + 1);
@@ -60,7 +79,7 @@ link::Transceiver decode(Eeprom eeprom, std::string_view type, const Layout& at,
   found.vendor.set(text(at.vendor));
   found.part.set(text(at.part));
   found.serial.set(text(at.serial));
-  if (!has_levels) return found;
+  if (!at.has_levels(eeprom)) return found;
   found.lanes = at.lanes;
   found.temperature_millicelsius = static_cast<std::int16_t>(word(at.temperature)) * 1000 / 256;
   found.voltage_uv = word(at.voltage) * 100;
@@ -77,29 +96,9 @@ link::Transceiver decode(Eeprom eeprom, std::string_view type, const Layout& at,
 
 link::Transceiver decode_transceiver(std::span<const std::uint8_t> eeprom) {
   if (eeprom.size() < sff::kPageBytes) return {};
-  switch (eeprom[0]) {  // the identifiers of SFF-8024
-    case 0x03:
-      return sff::decode(eeprom, "SFP", sff::kSfp, sff::sfp_has_levels(eeprom));
-    case 0x0c:
-    case 0x0d:
-      return sff::decode(eeprom, "QSFP", sff::kQsfp, sff::qsfp_has_levels(eeprom));
-    case 0x11:
-      return sff::decode(eeprom, "QSFP28", sff::kQsfp, sff::qsfp_has_levels(eeprom));
-    case 0x18:
-      return sff::decode(eeprom, "QSFP-DD", sff::kCmis, sff::cmis_has_levels(eeprom));
-    case 0x19:
-      return sff::decode(eeprom, "OSFP", sff::kCmis, sff::cmis_has_levels(eeprom));
-    case 0x1b:
-      return sff::decode(eeprom, "DSFP", sff::kCmis, sff::cmis_has_levels(eeprom));
-    case 0x1e:
-      return sff::decode(eeprom, "QSFP", sff::kCmis, sff::cmis_has_levels(eeprom));
-    case 0x1f:
-      return sff::decode(eeprom, "SFP-DD", sff::kCmis, sff::cmis_has_levels(eeprom));
-    case 0x20:
-      return sff::decode(eeprom, "SFP", sff::kCmis, sff::cmis_has_levels(eeprom));
-    default:
-      return {};
-  }
+  for (const sff::Type& type : sff::kTypes)
+    if (type.identifier == eeprom[0]) return sff::decode(eeprom, type.name, *type.layout);
+  return {};
 }
 
 // DPDK marks both functions as experimental.

@@ -250,8 +250,9 @@ void start(const Card& wanted, const std::function<void(OpenPort&)>& then) {
 
 // Waits for the thread of a device.
 bool eventually(const std::function<bool()>& holds) {
-  for (int ms = 0; ms < 20'000 && !holds(); ++ms)
-    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(20);
+  while (!holds() && std::chrono::steady_clock::now() < deadline)
+    std::this_thread::yield();
   return holds();
 }
 
