@@ -8,11 +8,13 @@ write_router r "workers: [$(seq -s, 1 16)]" 'mbufs: 80000' 'memory-mb: 400' <<YA
 ports:
 $(port 1)
 $(port 2 'vlan: 100')
+  - {name: shared, device: "net_memif0,queues=2,role=server"}
 $tenants
 limits: {notices-per-second: 2000}
 agents: [{name: $(agent stranger), tenant: 2, endpoint: "10.77.1.2:9000"}]
 YAML
 start_router r 1 2
+is "memif keeps to the queues of its peer" "$(get '.ports[0] | "\(.rx_queues) \(.tx_queues)"' port show shared)" '2 2'
 
 send_as h1 alice 10.77.1.1 stranger --count 100 --notify --wait-notices 0.01
 becomes "one sender gets half of the router's burst of notices" 100 counted notices
