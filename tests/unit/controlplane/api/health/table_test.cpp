@@ -231,7 +231,7 @@ TEST(Problems, AStuckPortDoesNotHideTheOverloadOfAnother) {
   for (const char* key : {"queued/agents", "queued/uplink", "sent/uplink", "dropped/egress_full"})
     router.rates[key] = 500;
   router.pass(kSeconds);
-  EXPECT_EQ(names_of(find_problems(router.facts)), "messages_dropped port_stuck");
+  EXPECT_EQ(names_of(find_problems(router.facts)), "port_stuck messages_dropped");
 }
 
 }  // namespace
