@@ -1,6 +1,7 @@
 #include "tests/simulation/agents/fleet.hpp"
 
 #include <algorithm>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -51,8 +52,8 @@ void Fleet::call(std::size_t caller, Kind kind, std::size_t bytes) {
 
 void Fleet::run(std::uint64_t for_ns, const std::vector<Fault>& faults) {
   Agenda& agenda = site_.agenda;
-  std::array<std::uint64_t, std::to_underlying(Fault::kCount)> next_ns{};
-  for (std::uint64_t& ns : next_ns)
+  std::array<std::uint64_t, std::to_underlying(Fault::kEnd)> next_ns{};
+  for (std::uint64_t& ns : std::span(next_ns).first(std::to_underlying(Fault::kCount)))
     ns = agenda.now_ns() + agenda.ms(0, 2000);
   for (const std::uint64_t until_ns = agenda.now_ns() + for_ns; agenda.now_ns() < until_ns;) {
     for (const Fault fault : faults) {
@@ -126,6 +127,13 @@ std::uint64_t Fleet::cause(Fault fault) {
     case Fault::kFreeze:
       running_[agent]->freeze(8 * ns);
       return ns;
+    case Fault::kControlPlaneRestart:
+      routers.has_control_plane = false;
+      agenda.after(3 * ns, [&routers] { routers.has_control_plane = true; });
+      return 3 * ns;
+    case Fault::kSleep:
+      agenda.after(4 * ns, [&routers] { routers.epoch_ns += 16 * 3600 * kNsPerSecond; });
+      return 10 * ns;
     default:
       return disturb(fault, hosts_[agent]);
   }
@@ -144,6 +152,8 @@ std::uint64_t Fleet::disturb(Fault fault, Host& host) {
     set(host.most_bytes, 1232 + agenda.below(200), usual.most_bytes);
   } else if (fault == Fault::kLongPath) {
     set(host.delay_ns, 260 * kNsPerMs, usual.delay_ns);
+  } else if (fault == Fault::kOneWayLoss) {
+    set(host.receives, false, usual.receives);
   } else if (fault == Fault::kBadWeather) {
     set(host.loss, 5, usual.loss);
     set(host.twice, 10, usual.twice);

@@ -34,6 +34,11 @@ enum class Fault : std::uint8_t {
   kFreeze,
   kWrongClock,  // by an hour
   kCount,
+  // These delay handshakes. They are not part of the mixtures of the faults above.
+  kOneWayLoss = kCount,
+  kControlPlaneRestart,
+  kSleep,  // All wall clocks jump past the expiry of the vouchers.
+  kEnd,
 };
 
 class Fleet {

@@ -96,6 +96,27 @@ TEST(AgentFleet, EveryPromiseHoldsUnderFaultsWhereSealingIsOffered) {
   for_each_seed(kFaults, [](auto seed) { run_seed(seed, Seal::kOffered); });
 }
 
+// Program checks each datagram that it sends, and each message that it handles.
+TEST(AgentFleet, AgentsThatCanEncryptNeverUsePlaintextWhereSealingIsOffered) {
+  for_each_seed(6, [](auto seed) {
+    Fleet fleet(seed, Seal::kOffered);
+    Site& site = fleet.site();
+    std::vector faults{Fault::kOneWayLoss, Fault::kControlPlaneRestart};
+    for (const Fault fault :
+         {Fault::kBadWeather, Fault::kStall, Fault::kFreeze, Fault::kCrash, Fault::kSleep})
+      if (site.agenda.percent(50)) faults.push_back(fault);
+    fleet.run(12 * kNsPerSecond, faults);
+    site.agenda.run(60 * kNsPerSecond);
+    const std::size_t before = site.ledger.tasks().size();
+    fleet.run(kNsPerSecond, {});
+    site.agenda.run(30 * kNsPerSecond);
+    site.ledger.check();
+    EXPECT_GT(site.ledger.tasks().size(), before + 10);
+    for (const Task& task : std::span(site.ledger.tasks()).subspan(before))
+      ASSERT_EQ(task.failure.reason, SLUICE_OK) << "after the faults: " << to_string(task);
+  });
+}
+
 // In these runs, two programs take a registration from each other while calls are on their way.
 TEST(AgentFleet, TwoProgramsWithOneFileDoNotBothHandleACall) {
   for (const std::uint64_t seed : {298, 972}) {

@@ -162,6 +162,12 @@ void Program::note_owner(Bytes datagram) {
 void Program::note_sent(const Received& sent) {
   if (!find_option(sent.header, OptionKind::kSeal).empty()) return;
   const auto frame = load<Frame>(sent.payload.data());
+  if (site_.routers.vouching.seal != Seal::kOff) {  // Then all programs can encrypt.
+    const bool has_payload =
+        frame.kind() == FrameKind::kPiece ||
+        (frame.kind() == FrameKind::kOffer && sent.payload.size() > sizeof frame);
+    EXPECT_FALSE(has_payload) << "plaintext at " << now_ns() / kNsPerMs << " ms";
+  }
   if (frame.kind() != FrameKind::kPiece || frame.offset.get() != 0 || frame.packet.get() == 0 ||
       frame.heard.get() != 0) {
     return;
@@ -172,6 +178,7 @@ void Program::note_sent(const Received& sent) {
 
 void Program::receive(std::size_t router, Routers::Address to, const std::string& datagram) {
   constexpr std::size_t kSocketDatagrams = 200;
+  if (!host_.receives) return;
   travel(datagram.size(), [this, router, to, datagram] {
     if (!driver_ || addresses_[router] != to || inbox_.size() == kSocketDatagrams) return;
     inbox_.emplace_back(other_number(router), datagram);
@@ -183,7 +190,7 @@ void Program::receive(std::size_t router, Routers::Address to, const std::string
 
 void Program::step() {
   if (!driver_ || is_frozen_) return;
-  driver_->engine().options().epoch_ns = kEpochNs + host_.clock_ahead_ns;
+  driver_->engine().options().epoch_ns = site_.routers.epoch_ns + host_.clock_ahead_ns;
   take_inbox();
   driver_->advance(now_ns());
   is_open_ = is_open_ || driver_->session().is_ready(now_ns());
@@ -226,7 +233,7 @@ void Program::take_events() {
 void Program::handle(const Event& event) {
   const Bytes message(event.message->bytes(), event.message->size);
   site_.ledger.handled(number_, id_, message);
-  if (site_.routers.vouching.seal == Seal::kRequired) {
+  if (site_.routers.vouching.seal != Seal::kOff) {
     ASSERT_TRUE(event.message->caller);
     EXPECT_EQ(id_of_name(event.message->caller->name), event.message->sender());
   }

@@ -41,6 +41,7 @@ struct Host {
   std::uint64_t twice = 0;
   std::uint64_t late = 0;
   std::int64_t clock_ahead_ns = 0;
+  bool receives = true;
 };
 
 class Program final : public Network {

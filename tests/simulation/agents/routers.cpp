@@ -105,13 +105,15 @@ void Routers::take(std::size_t router, Address from, const std::string& datagram
   const Arrival in{router, from, *message};
   const Envelope& envelope = message->envelope;
   const auto type = static_cast<MessageType>(envelope.type);
+  if (!has_control_plane && (type == MessageType::kRegister || type == MessageType::kResolve))
+    return;
   if (type == MessageType::kRegister || type == MessageType::kUnregister) return take_request(in);
   if (type == MessageType::kLoad) return;
   if (is_report(envelope)) return take_report(in);
   if (type == MessageType::kResolve) {
     Envelope reply = envelope;
     reply.type = std::to_underlying(MessageType::kResolveReply);
-    const std::uint64_t now_s = (kEpochNs + agenda_.now_ns()) / kNsPerSecond;
+    const std::uint64_t now_s = (epoch_ns + agenda_.now_ns()) / kNsPerSecond;
     return answer(in, reply, vouching.answer(datagram.substr(kEnvelopeBytes), now_s), 0);
   }
   const auto sender = agents_.find(envelope.source);
@@ -132,7 +134,7 @@ void Routers::take_request(const Arrival& in) {
   reply.type = std::to_underlying(MessageType::kRegisterReply);
   Agent& agent = agents_[reply.source];
   const std::uint64_t sent_ns = reply.timestamp_ns.get();
-  const std::uint64_t here_ns = kEpochNs + agenda_.now_ns();
+  const std::uint64_t here_ns = epoch_ns + agenda_.now_ns();
   reply.timestamp_ns.set(here_ns);
   const bool is_apart = std::max(sent_ns, here_ns) - std::min(sent_ns, here_ns) > kClocksApartNs;
   std::uint64_t& accepted_ns = agent.request_ns[in.router];

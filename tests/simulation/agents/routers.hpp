@@ -44,6 +44,8 @@ class Routers {
     std::uint64_t timed = 0;
     bool has_moved = false;  // an agent that offers nothing, to another first router
   } reported;
+  bool has_control_plane = true;
+  std::uint64_t epoch_ns = kEpochNs;  // The correct wall clock is this far ahead of the agenda.
   test::Vouching vouching;
   std::function<void(std::size_t router, Address to, std::string datagram)> deliver;
 

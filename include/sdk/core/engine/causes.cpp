@@ -116,7 +116,11 @@ std::string Engine::cause_of(const Call& call) const {
   }
   if (options_.is_router_silent) return "no router answers";
   if (outage_ns_ > call.started_ns) return "no router answered for a while";
-  if (options_.seal == Seal::kRequired && !options_.seal_problem.empty())
+  const bool may_need_channel =
+      options_.seal == Seal::kRequired ||
+      (options_.seal == Seal::kOffered &&
+       (call.peer == nullptr || (call.peer->features & agent_feature::kSeals) != 0));
+  if (may_need_channel && !options_.seal_problem.empty())
     return "this agent cannot seal (encrypt): " + options_.seal_problem;
   if (call.state == Call::State::kOffering && call.hindrance != nullptr) return call.hindrance;
   const bool is_sent = call.state == Call::State::kWaiting && !call.upload;

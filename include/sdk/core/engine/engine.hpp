@@ -219,7 +219,11 @@ class Engine {
 
   // Functions for the channels (sealing.cpp).
   void set_seal(Seal seal);
-  // An agent that has made no handshake for so long is taken for one that cannot seal.
+  // Whether the other agent can encrypt; nullopt if its current process has not said so yet.
+  std::optional<bool> peer_seals(const Id& agent) const noexcept;
+  // Rejects an offer to this agent's name whose timestamp is far from this agent's time.
+  void refuse_if_clocks_differ(const Datagram::Head& offer, std::uint64_t now_ns);
+  // Where encryption is required, an agent that keeps sending plaintext for so long is denied.
   std::uint64_t seal_patience_ns() const noexcept {
     return 1500 * kNsPerMs + 4 * options_.router_round_trip_ns;
   }

@@ -22,10 +22,7 @@ void Engine::submit_post(CallOptions&& options, std::uint64_t now_ns) {
 // because the others would get it twice.
 std::uint64_t Engine::next_offer_to_all_ns(const Call& call, std::uint64_t now_ns) const noexcept {
   constexpr std::uint32_t kOffers = 4;
-  if (call.is_direct) return kNever;
-  if (call.offers == kOffers && options_.seal == Seal::kOffered)
-    return now_ns + seal_patience_ns();  // for members that have given up their handshake
-  if (call.offers >= kOffers) return kNever;
+  if (call.is_direct || call.offers >= kOffers) return kNever;
   const std::uint64_t wait_ns =
       std::max((10 * kNsPerMs) << 2 * call.offers, 4 * options_.router_round_trip_ns);
   return now_ns + std::min(wait_ns, (call.options.deadline_ns - call.started_ns) / kOffers);

@@ -197,6 +197,13 @@ Peer* Engine::heard(const Envelope& envelope, const Frame& frame, std::uint64_t 
   return peer;
 }
 
+void Engine::refuse_if_clocks_differ(const Datagram::Head& offer, std::uint64_t now_ns) {
+  if ((offer.envelope.flags & message_flag::kCapability) == 0 &&
+      is_recorded(offer.envelope, now_ns + options_.epoch_ns)) {
+    refuse(offer.envelope.source, offer.frame, RefuseReason::kClock);
+  }
+}
+
 void Engine::acknowledge_later(Peer& peer, const Frame& frame, bool soon, std::uint64_t now_ns) {
   if (frame.packet.get() != 0) note_packet(peer, frame.packet.get());
   if (soon) {

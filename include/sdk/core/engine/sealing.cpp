@@ -2,6 +2,7 @@
 // from whom. No payload leaves before its receiver has answered an empty offer, which lets that
 // agent begin the handshake: see seal/channels.hpp.
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -24,6 +25,12 @@ void Engine::set_seal(Seal seal) {
   }
 }
 
+std::optional<bool> Engine::peer_seals(const Id& agent) const noexcept {
+  const Peer* peer = find_peer(agent);
+  if (peer == nullptr || !(peer->caller || peer->knows_features)) return std::nullopt;
+  return peer->caller || (peer->features & agent_feature::kSeals) != 0;
+}
+
 // Whether it is known how pieces go to this agent: through a channel, or in clear.
 bool Engine::is_settled(const Peer& peer, std::uint64_t now_ns) const noexcept {
   if (options_.seal == Seal::kOff) return true;
@@ -32,7 +39,7 @@ bool Engine::is_settled(const Peer& peer, std::uint64_t now_ns) const noexcept {
     return now_ns < peer.heard_ns + kForgetNs - 40 * kNsPerSecond &&
            (options_.epoch_ns + now_ns) / kNsPerSecond + 1 < peer.caller->until_s();
   }
-  return options_.seal == Seal::kOffered && peer.incarnation != 0 &&
+  return options_.seal == Seal::kOffered && peer.knows_features &&
          (peer.features & agent_feature::kSeals) == 0;
 }
 

@@ -61,7 +61,8 @@ std::uint64_t Channels::time_of(std::uint64_t epoch_s) const noexcept {
   return ns - std::min(ns, engine_.options().epoch_ns);
 }
 
-// Where sealing is only offered, an agent without a voucher goes on in clear.
+// An agent without a voucher waits for one, unless its router does not support encryption, as after
+// a downgrade.
 void Channels::follow(std::uint64_t now_ns) {
   if (now_ns >= links_.next_ns())
     engine_.tally().count(Counter::kDroppedHandshake, links_.sweep(Engine::kForgetNs, now_ns));
@@ -74,8 +75,8 @@ void Channels::follow(std::uint64_t now_ns) {
   follow_ns_ = has_voucher ? time_of(vouchers_.until_s()) : kNever;
   if (is_pending || lacks_voucher)
     follow_ns_ = now_ns + kCalmlyNs;  // the clock may have been wrong
-  engine_.set_seal(trust.seal() == Seal::kOffered && lacks_voucher && !is_pending ? Seal::kOff
-                                                                                  : trust.seal());
+  const bool cannot_seal = trust.seal() == Seal::kOffered && lacks_voucher && !trust.router_seals();
+  engine_.set_seal(cannot_seal ? Seal::kOff : trust.seal());
   EngineOptions& options = engine_.options();
   const Trust* own = trust.find(session_.identity().tenant);
   options.features &= ~agent_feature::kMustSeal;
@@ -101,17 +102,27 @@ bool Channels::seal(Datagram& datagram, std::vector<std::byte>& buffer, std::uin
   if (refuses_for_key(frame)) return true;
   SealLink* link = links_.find(e.destination);
   Channel* channel = link == nullptr ? nullptr : link->sender(now_ns);
-  if (channel == nullptr) {
-    if (!is_required()) return true;
-    greet(e.destination, links_.use(e.destination, now_ns), 0, kSoonNs, now_ns);
-    return false;
-  }
+  if (channel == nullptr) return sends_plaintext(datagram, now_ns);
   link->used_ns = now_ns;
   if (now_ns >= channel->renew_ns || channel->sent >= Channel::kRenewCount ||
       channel->edition != vouchers_.edition()) {
     greet(e.destination, *link, 0, kCalmlyNs, now_ns);
   }
   return channel->seal(datagram, buffer, sealing_);
+}
+
+// Decides about a datagram for which there is no channel. A payload is sent as plaintext only to an
+// agent that has said that it cannot encrypt. The engine retransmits what is held back here.
+bool Channels::sends_plaintext(const Datagram& datagram, std::uint64_t now_ns) {
+  const Id& to = datagram.head.envelope.destination;
+  const std::optional<bool> seals = is_required() ? true : engine_.peer_seals(to);
+  if (!seals.value_or(datagram.head.frame.kind() == FrameKind::kPiece)) return true;
+  if (seals.has_value()) {
+    greet(to, links_.use(to, now_ns), 0, kSoonNs, now_ns);
+  } else {
+    engine_.probe(to, now_ns);  // The answer contains the agent's features.
+  }
+  return false;
 }
 
 // ---- Receiving.
@@ -145,7 +156,7 @@ bool Channels::sort(Bytes datagram, std::uint64_t now_ns) {
     return false;
   if (head.frame.kind() == FrameKind::kOffer &&
       shows(head.frame, agent_feature::kSeals).value_or(false))
-    return take_offer(head, now_ns);
+    return take_offer(head, now_ns), true;
   if (!is_required()) return take_clear(head, now_ns);
   refuse_clear(head, now_ns);
   return true;
@@ -175,7 +186,7 @@ void Channels::take_sealed(Received in, Bytes header, Bytes option, std::uint64_
   in.payload = *payload;
   in.caller = channel->caller.get();
   engine_.take_judged(in, now_ns);
-  if (is_first) (void)pass_kept(*link, channel, now_ns);
+  if (is_first) (void)pass_kept(*link, *channel, now_ns);
 }
 
 // A sealed datagram for a channel that this program has forgotten, or never had. Its sender learns
@@ -205,25 +216,24 @@ bool Channels::await_channel(const Datagram::Head& head, bool keeps, std::uint64
   const bool has_hope =
       link.waits(head.frame.incarnation.get(), engine_.seal_patience_ns(), now_ns);
   const bool is_offer = head.frame.kind() == FrameKind::kOffer;
-  if (keeps && (has_hope || is_required() || !is_offer)) link.keep(head);
+  if (keeps) link.keep(head);
   if (const std::uint16_t tenant = head.envelope.tenant.get(); !session_.trust().find(tenant))
     session_.trust().want(tenant, now_ns);
   greet(from, link, is_offer ? head.frame.transfer.get() : 0, has_hope ? kSoonNs : kCalmlyNs,
         now_ns);
-  if (!has_hope && !is_required()) (void)pass_kept(link, nullptr, now_ns);
   return has_hope;
 }
 
 // An offer of an agent that seals.
-bool Channels::take_offer(const Datagram::Head& head, std::uint64_t now_ns) {
+void Channels::take_offer(const Datagram::Head& head, std::uint64_t now_ns) {
   SealLink* link = links_.find(head.envelope.source);
   const Channel* channel = link == nullptr ? nullptr : link->sender(now_ns);
-  if (channel != nullptr && channel->incarnation == head.frame.incarnation.get()) {
-    pass_offer(head, *channel, now_ns);
-    return true;
-  }
-  if (await_channel(head, true, now_ns) || is_required()) return true;
-  return take_clear(head, now_ns);
+  if (channel != nullptr && channel->incarnation == head.frame.incarnation.get())
+    return pass_offer(head, *channel, now_ns);
+  // If the clock is hours ahead, every voucher seems expired, and waiting would hide the cause.
+  if (!is_required() && vouchers_.key(epoch_s(now_ns)) == nullptr)
+    engine_.refuse_if_clocks_differ(head, now_ns);
+  (void)await_channel(head, true, now_ns);
 }
 
 // An offer proves nothing, so it can cause only answers to the agent at the channel's other end.
@@ -234,16 +244,15 @@ void Channels::pass_offer(Datagram::Head head, const Channel& channel, std::uint
   engine_.take_judged({head.envelope, bytes_of_frame(head), channel.caller.get()}, now_ns);
 }
 
-// Gives the engine the frames that have waited for this channel; nullptr: in vain. Returns whether
-// it answers any.
-bool Channels::pass_kept(SealLink& link, const Channel* channel, std::uint64_t now_ns) {
+// Gives the engine the frames that have waited for this channel. Returns whether it answers any.
+bool Channels::pass_kept(SealLink& link, const Channel& channel, std::uint64_t now_ns) {
   bool is_answered = false;
   for (const Datagram::Head& head : std::exchange(link.kept, {})) {
-    if (channel != nullptr && channel->incarnation != head.frame.incarnation.get()) continue;
+    if (channel.incarnation != head.frame.incarnation.get()) continue;
     if (head.frame.kind() != FrameKind::kOffer) {
       is_answered |= engine_.refuse_earlier(head.envelope.source, head.frame);
-    } else if (channel != nullptr && head.frame.heard.get() == 0) {
-      pass_offer(head, *channel, now_ns);
+    } else if (head.frame.heard.get() == 0) {
+      pass_offer(head, channel, now_ns);
       is_answered = true;
     }
   }
@@ -264,6 +273,8 @@ bool Channels::take_clear(Datagram::Head head, std::uint64_t now_ns) {
   }
   if (channel == nullptr && seals.value_or(false))
     greet(from, links_.use(from, now_ns), 0, kCalmlyNs, now_ns);
+  // Release 0.4.0 accepts an offer in plaintext if its handshake is slow. The offer is repeated.
+  if (head.frame.kind() == FrameKind::kAccept && seals.value_or(false)) return true;
   // A program of an earlier release has taken the place of one that sealed, and cannot read this.
   if (link == nullptr || channel != nullptr || !refuses_for_key(head.frame) ||
       head.frame.message_type.get() != 0 || (head.envelope.flags & message_flag::kEncrypted) != 0) {

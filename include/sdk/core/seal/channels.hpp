@@ -55,15 +55,16 @@ class Channels final : Access::Registry {
   bool is_required() const noexcept { return engine_.options().seal == Seal::kRequired; }
   std::uint64_t epoch_s(std::uint64_t now_ns) const noexcept;
   std::uint64_t time_of(std::uint64_t epoch_s) const noexcept;
+  bool sends_plaintext(const Datagram& datagram, std::uint64_t now_ns);
   bool sort(Bytes datagram, std::uint64_t now_ns);
   void take_sealed(Received in, Bytes header, Bytes option, std::uint64_t now_ns);
   void take_stray(const Datagram::Head& head, std::uint64_t now_ns);
-  bool take_offer(const Datagram::Head& head, std::uint64_t now_ns);
+  void take_offer(const Datagram::Head& head, std::uint64_t now_ns);
   void pass_offer(Datagram::Head head, const Channel& channel, std::uint64_t now_ns);
   bool take_clear(Datagram::Head head, std::uint64_t now_ns);
   void refuse_clear(const Datagram::Head& head, std::uint64_t now_ns);
   bool await_channel(const Datagram::Head& head, bool keeps, std::uint64_t now_ns);
-  bool pass_kept(SealLink& link, const Channel* channel, std::uint64_t now_ns);
+  bool pass_kept(SealLink& link, const Channel& channel, std::uint64_t now_ns);
   void doubt_setting(const Envelope& envelope, std::uint64_t now_ns);
 
   // handshakes.cpp

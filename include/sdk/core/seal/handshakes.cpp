@@ -184,7 +184,7 @@ void Channels::take_welcome(const Received& in, std::uint32_t number, std::uint6
   link->greeted_ns = 0;
   link->used_ns = link->heard_ns = now_ns;
   tally.count(Counter::kChannels);
-  if (!pass_kept(*link, &channel, now_ns)) engine_.probe(from, now_ns);  // opens the other end
+  if (!pass_kept(*link, channel, now_ns)) engine_.probe(from, now_ns);  // opens the other end
 }
 
 }  // namespace sluice::agentlib

@@ -25,6 +25,8 @@ class TrustKeeper {
   void registered(const agent::Pass* pass, Seal said, bool is_rare, std::uint64_t now_ns);
 
   Seal seal() const noexcept;
+  // Whether the reply to the last registration has enabled encryption.
+  bool router_seals() const noexcept { return said_ != Seal::kOff; }
   // Whether the first answer is worth waiting for.
   bool is_pending(std::uint64_t now_ns) const noexcept { return now_ns < pending_until_ns_; }
   // The pass that the own voucher is for; nullptr without a voucher.

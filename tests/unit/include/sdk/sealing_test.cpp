@@ -246,12 +246,80 @@ TEST_F(Sealing, OfferedGoesInClearToThoseWhoCannotSeal) {
   ASSERT_TRUE(old.driver.post(target_of(kPay), {}, 0, now_ns));
   run(10);
   EXPECT_EQ(pay.handled.size(), 2U);
+}
 
-  vouching.tenants = {1};  // no handshake can succeed
-  Agent& other = start("acme/prod/web/2", {"other"}, agent::PassClaims{.tenant = 2});
-  EXPECT_EQ(caller_of(web, "@other", other), "");
-  run(20'000);
-  EXPECT_EQ(call(web, "*other", "", SLUICE_ANSWER_WANTED, 3000).replies.size(), 1U);
+class SealingOffered : public Sealing {
+ protected:
+  SealingOffered() {
+    vouching.seal = Seal::kOffered;
+    on_path = [this](std::string& datagram) {
+      EXPECT_FALSE(datagram.contains(kSecret));
+      return !loses_hellos_ || !has(datagram, OptionKind::kHello);
+    };
+  }
+
+  static constexpr const char* kSecret = "card 4111";
+  bool loses_hellos_ = false;
+};
+
+TEST_F(SealingOffered, CallsWaitForASlowHandshake) {
+  allow(start(kPay, {"pay"}), "pay", {"**"});
+  Agent& web = start(kWeb);
+  loses_hellos_ = true;
+  const std::vector outcomes{&submit(web, "@pay", kSecret), &submit(web, kPay, kSecret)};
+  run(7000);
+  loses_hellos_ = false;
+  run(2000);
+  for (const Outcome* outcome : outcomes)
+    EXPECT_EQ(outcome->replies.size(), 1U) << outcome->failure.text;
+}
+
+TEST_F(SealingOffered, AnImpossibleHandshakeIsARetryableFailure) {
+  Agent& web = start(kWeb);
+  start(kPay, {"pay"}, agent::PassClaims{.tenant = 2});
+  has_control_plane = false;
+  const Failure& failure = call(web, "@pay", kSecret).failure;
+  EXPECT_TRUE(failure.retryable);
+  EXPECT_EQ(failure.delivered, SLUICE_NOT_DELIVERED);
+  has_control_plane = true;
+  EXPECT_EQ(call(web, "@pay", kSecret).replies.size(), 1U);
+}
+
+TEST_F(SealingOffered, WithoutAVoucherOnlyAgentsThatCannotEncryptAreReached) {
+  start(kPay, {"pay"});
+  Agent& web = start(kWeb);
+  Agent& old = start("acme/prod/old/1", {"old"}, std::nullopt);
+  has_control_plane = false;
+  run(4 * kHourMs);
+  EXPECT_THAT(call(web, "@pay", kSecret).failure.text, HasSubstr("valid voucher"));
+  EXPECT_EQ(caller_of(web, "@old", old), "");
+  EXPECT_EQ(caller_of(old, kWeb, web), "");
+}
+
+TEST_F(SealingOffered, AReplyWaitsIfItsChannelHasExpired) {
+  const auto soon_s = static_cast<std::uint32_t>((kEpochNs + now_ns) / kNsPerSecond + 3);
+  Agent& web = start(kWeb, {}, agent::PassClaims{.expires_s = soon_s});
+  Agent& pay = start(kPay);
+  pay.driver.engine().set_stalled(true);
+  const Outcome& outcome = submit(web, kPay, kSecret);
+  run(100);
+  loses_hellos_ = true;
+  ASSERT_TRUE(web.driver.session().offer_pass(vouching.pass_for(kWeb), now_ns));
+  run(3200);
+  pay.driver.engine().set_stalled(false);
+  run(100);
+  loses_hellos_ = false;
+  run(3000);
+  EXPECT_EQ(outcome.replies.size(), 1U) << outcome.failure.text;
+}
+
+TEST_F(SealingOffered, AgentsFollowARouterThatNoLongerSupportsEncryption) {
+  Agent& pay = start(kPay, {"pay"});
+  Agent& web = start(kWeb);
+  vouching.seal = Seal::kOff;
+  vouching.tenants = {};  // It rejects every request for a voucher.
+  run(4 * kHourMs);
+  EXPECT_EQ(caller_of(web, "@pay", pay), "");
 }
 
 TEST_F(Sealing, RequiredSaysWhoCannotSeal) {
