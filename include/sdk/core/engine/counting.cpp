@@ -8,7 +8,13 @@
 namespace sluice::agentlib {
 namespace {
 
-constexpr std::uint16_t kGreetingType = 0xfffe;
+// A2A bridges greet each other with an empty request of this type. Any other message of the type is
+// a program's own.
+bool is_greeting(const Call& call) noexcept {
+  constexpr std::uint16_t kGreetingType = 0xfffe;
+  return call.options.type == kGreetingType && call.wants_reply() && !call.upload &&
+         call.options.payload.size() == 0;
+}
 
 // For CallOptions and PostOptions.
 template <class Options>
@@ -59,7 +65,7 @@ void Engine::count(const Call& call, const Failure* failure, std::uint64_t now_n
   if (!call_counts_.is_on() || !given.is_counted || call.collector != 0 || given.is_post) return;
   const bool is_missing = given.to.capability && call.missing_ns != 0 && call.peer == nullptr;
   // A bridge greets before the call itself, which is not made if the greeting finds nobody.
-  if (given.type == kGreetingType && !(failure != nullptr && is_missing)) return;
+  if (is_greeting(call) && !(failure != nullptr && is_missing)) return;
   CallKey key = key_of(given.to.all         ? CallKind::kToAll
                        : call.wants_reply() ? CallKind::kRequest
                                             : CallKind::kSend,

@@ -98,6 +98,14 @@ TEST_F(CallCounting, ARepeatableCallToNobodyFailsAfterItsWait) {
   EXPECT_LT(row.taken.sum_us, 2'000'000U);
 }
 
+TEST_F(CallCounting, AProgramMayUseTheTypeOfGreetings) {
+  CallOptions options = to("work");
+  options.type = 0xfffe;
+  options.payload = Payload::copy(std::as_bytes(std::span("text")));
+  call(std::move(options));
+  EXPECT_EQ(counts().take().size(), 1U);
+}
+
 TEST_F(CallCounting, KindsAndToolsHaveRowsOfTheirOwn) {
   CallOptions options = to("work");
   options.tool = shared("search");
