@@ -21,7 +21,7 @@
 #include <vector>
 
 namespace sluice {
-inline namespace agent_0 {
+inline namespace agent_5 {
 
 namespace agent_detail {
 
@@ -388,5 +388,5 @@ class Calls {
 };
 
 }  // namespace agent_detail
-}  // namespace agent_0
+}  // namespace agent_5
 }  // namespace sluice

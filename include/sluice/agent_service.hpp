@@ -6,49 +6,27 @@
 
 #include <sluice/agent.h>
 #include <sluice/agent_calls.hpp>
+#include <sluice/agent_handlers.hpp>
 #include <sluice/agent_message.hpp>
 
-#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstdio>
 #include <functional>
-#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <string_view>
 #include <thread>
 #include <utility>
-#include <vector>
 
 namespace sluice {
-inline namespace agent_0 {
+inline namespace agent_5 {
 namespace agent_detail {
-
-// Whether a valid pattern names the caller. Only the library knows the agent's own tenant.
-inline bool names_caller(std::string_view pattern, const sluice_caller& caller) {
-  if (const std::size_t at = pattern.find('@'); at != std::string_view::npos) {
-    if (pattern.substr(at + 1) != std::to_string(caller.tenant)) return false;
-    pattern = pattern.substr(0, at);
-  }
-  const auto next_part = [](std::string_view& rest) {
-    const std::string_view part = rest.substr(0, rest.find('/'));
-    rest.remove_prefix(std::min(part.size() + 1, rest.size()));
-    return part;
-  };
-  std::string_view service = caller.service;
-  while (!service.empty() && pattern != "**") {
-    const std::string_view wanted = next_part(pattern);
-    if (next_part(service) != wanted && wanted != "*") return false;
-  }
-  return service.empty() == pattern.empty();
-}
 
 class Service {
  public:
-  using Callers = std::vector<std::string>;
   using OnRouter = std::function<void(const Error*)>;
   using OnWarning = std::function<void(std::string_view)>;
 
@@ -63,16 +41,14 @@ class Service {
   sluice_agent* agent() const noexcept { return agent_; }
   std::atomic<bool>& stopped() noexcept { return stopped_; }
 
-  void set_handler(const std::string& capability, std::shared_ptr<AnyHandler> handler) {
+  void set_handler(const std::string& capability, std::shared_ptr<AnyHandler> handler,
+                   FunctionId function) {
     const std::lock_guard<std::mutex> guard(mutex_);
-    handlers_[capability] = std::move(handler);
-    if (!callers_.empty()) follow_only_handler();
+    handlers_.add(agent_, capability, std::move(handler), std::move(function));
   }
-  void allow(const std::string& capability, Callers callers) {
+  void allow(const std::string& capability, HandlerTable::Callers callers) {
     const std::lock_guard<std::mutex> guard(mutex_);
-    tell_callers(capability, &callers);
-    callers_[capability] = std::move(callers);
-    follow_only_handler();
+    handlers_.allow(agent_, capability, std::move(callers));
   }
   void set_on_router(OnRouter handler) {
     const std::lock_guard<std::mutex> guard(mutex_);
@@ -172,46 +148,9 @@ class Service {
     std::fprintf(stderr, "sluice: %s\n", text.c_str());
   }
 
-  // `callers` nullptr: anybody.
-  void tell_callers(const std::string& capability, const Callers* callers) {
-    std::vector<const char*> texts;
-    for (std::size_t i = 0; callers != nullptr && i < callers->size(); ++i)
-      texts.push_back((*callers)[i].c_str());
-    texts.push_back(nullptr);  // so that an empty list is not taken for none
-    sluice_error error;
-    if (sluice_allow(agent_, capability.empty() ? nullptr : capability.c_str(),
-                     callers ? texts.data() : nullptr, texts.size() - 1, &error) != 0) {
-      throw Error(error);
-    }
-  }
-
-  // These two need the mutex.
-  const Callers* callers_of(const std::string& capability) const {
-    auto at = callers_.find(capability);
-    if (at == callers_.end()) at = callers_.find("");
-    return at == callers_.end() ? nullptr : &at->second;
-  }
-  void follow_only_handler() {
-    if (callers_.count("") != 0) return;
-    tell_callers("", handlers_.size() == 1 ? callers_of(handlers_.begin()->first) : nullptr);
-  }
-
-  struct Found {
-    std::shared_ptr<AnyHandler> handler;
-    bool admits = true;
-  };
-  // Another thread may have added this handler and its list since the message was fetched.
-  Found find_handler(const sluice_message& message) {
+  HandlerTable::Found find_handler(const sluice_message& message) {
     const std::lock_guard<std::mutex> guard(mutex_);
-    auto at = handlers_.find(message.capability == nullptr ? "" : message.capability);
-    // A message to an expression names no capability, so the only handler gets it.
-    if (at == handlers_.end() && handlers_.size() == 1) at = handlers_.begin();
-    if (at == handlers_.end()) return {};
-    const Callers* callers = callers_of(at->first);
-    if (callers == nullptr) return {at->second};
-    const sluice_caller* caller = sluice_caller_of(&message);
-    const auto names = [&](const std::string& pattern) { return names_caller(pattern, *caller); };
-    return {at->second, caller != nullptr && std::any_of(callers->begin(), callers->end(), names)};
+    return handlers_.find(agent_, message);
   }
 
   void handle(const sluice_event& event) {
@@ -240,8 +179,7 @@ class Service {
 
   sluice_agent* agent_ = nullptr;
   std::mutex mutex_;
-  std::map<std::string, std::shared_ptr<AnyHandler>> handlers_;  // by capability
-  std::map<std::string, Callers> callers_;                       // the same
+  HandlerTable handlers_;
   std::shared_ptr<OnRouter> on_router_;
   std::shared_ptr<OnWarning> on_warning_;
   std::atomic<bool> stopped_{false};
@@ -252,5 +190,5 @@ class Service {
 };
 
 }  // namespace agent_detail
-}  // namespace agent_0
+}  // namespace agent_5
 }  // namespace sluice

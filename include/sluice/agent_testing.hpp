@@ -19,7 +19,7 @@
 #include <vector>
 
 namespace sluice {
-inline namespace agent_0 {
+inline namespace agent_5 {
 
 // What the requester would have got.
 struct TestReply {
@@ -98,5 +98,5 @@ TestReply test_handle(Handler handler, TestMessage&& message) {
   return request.reply();
 }
 
-}  // namespace agent_0
+}  // namespace agent_5
 }  // namespace sluice

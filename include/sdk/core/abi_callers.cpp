@@ -31,6 +31,17 @@ const sluice_caller* sluice_caller_of(const sluice_message* message) {
   return message == nullptr ? nullptr : message_of(message).caller.get();
 }
 
+int sluice_caller_matches(sluice_agent* agent, const sluice_caller* caller,
+                          const char* const* patterns, size_t count) {
+  if (agent == nullptr || caller == nullptr || caller->service == nullptr || patterns == nullptr)
+    return 0;
+  for (std::size_t i = 0; i < count; ++i) {
+    if (patterns[i] != nullptr && matches_caller(patterns[i], *caller, agent->core->tenant()))
+      return 1;
+  }
+  return 0;
+}
+
 int sluice_traceparent(const sluice_message* message, char text[SLUICE_TRACEPARENT_BYTES]) {
   static_assert(SLUICE_TRACEPARENT_BYTES == kTraceparentBytes + 1);
   if (text == nullptr) return 0;

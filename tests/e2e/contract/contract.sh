@@ -10,25 +10,13 @@
 #   sealed, clear                        each run in this form, or with both words in both
 #
 #   SLUICE_CONTRACT='11 typescript' scripts/test contract
-here=$(cd "$(dirname "$0")" && pwd)
-# Before the scenario loses its network.
-sdk=$("$here/../../../scripts/npm-modules" --sdk)
-# shellcheck source=tests/e2e/gateway/gateway.sh
-. "$here/../gateway/gateway.sh"
-unset SLUICE_PASS SLUICE_ROUTERS SLUICE_URL
+# shellcheck source=tests/e2e/contract/ways.sh
+. "$(dirname "$0")/ways.sh"
 read -ra chosen <<<"${SLUICE_CONTRACT:-} $*"
 export SLUICE_REKEY_S=3
 # One run changes the key of its tenant, for all ways together.
 key_change_seal=required
 [[ " ${chosen[*]} " != *' clear '* || " ${chosen[*]} " == *' sealed '* ]] || key_change_seal='"off"'
-
-library=$(program libsluice-agent.so.0)
-cc -Wall -Wextra -Werror -pthread -I "$source_root/include" "$here/ways/in_c.c" "$library" \
-  -Wl,-rpath,"${library%/*}" -o "$work/in_c"
-ln -s "$(program contract-in-cxx)" "$work/in_cxx"
-ln -s "$sdk" "$work/node_modules"
-cp "$here/ways/in_node.mjs" "$work"
-ln -s "$sluice" "$gateway" "$work"
 
 write_router r <<YAML
 ports:
@@ -52,15 +40,5 @@ write_gateway leaving 8444 plain "$limits"
 start_in h1 g "$gateway" --config "$work/g.yaml"
 wait_for in_host h1 curl -fsS -m 2 "${url_of[g]}/healthz"
 
-ulimit -n "$(ulimit -Hn)"
-export PYTHONPATH=$source_root/include/sdk/python:$here/ways PYTHONDONTWRITEBYTECODE=1 SLUICE_AGENT_LIBRARY=$library
-has_ended=no
-while IFS= read -r line; do
-  case $line in
-    'yes '* | 'no '*) verdict "${line%% *}" "${line#* }" ;;
-    end) has_ended=yes ;;
-    *) note "$line" ;;
-  esac
-done < <(in_host h1 /usr/bin/python3 -u "$here/run.py" "$work" "${chosen[@]}" 2>&1)
-is "the suite has run to its end" "$has_ended" yes
+run_table run.py "${chosen[@]}"
 finish

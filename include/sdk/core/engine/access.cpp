@@ -17,7 +17,32 @@ bool is_service_pattern(std::string_view pattern) {
          check_capability_pattern("x/" + std::string(pattern));
 }
 
+struct CallerPattern {
+  std::string_view service;
+  std::uint16_t tenant = 0;
+
+  static std::optional<CallerPattern> split(std::string_view text,
+                                            std::uint16_t own_tenant) noexcept {
+    const std::size_t at = text.find('@');
+    CallerPattern pattern{text.substr(0, at), own_tenant};
+    if (at == std::string_view::npos) return pattern;
+    const char* end = text.data() + text.size();
+    const auto read = std::from_chars(text.data() + at + 1, end, pattern.tenant);
+    if (read.ec != std::errc{} || read.ptr != end || pattern.tenant == 0) return std::nullopt;
+    return pattern;
+  }
+  bool matches(std::string_view its_service, std::uint32_t its_tenant) const noexcept {
+    return tenant == its_tenant && agent::detail::fits_offer(service, its_service);
+  }
+};
+
 }  // namespace
+
+bool matches_caller(std::string_view pattern, const sluice_caller& caller,
+                    std::uint16_t own_tenant) noexcept {
+  const auto split = CallerPattern::split(pattern, own_tenant);
+  return split && split->matches(caller.service, caller.tenant);
+}
 
 Caller::Caller(std::string its_name, std::string its_user,
                std::shared_ptr<const agent::PassClaims> claims, bool is_readable,
@@ -46,48 +71,52 @@ Result<CallerList> CallerList::parse(std::span<const std::string> patterns,
   }
   CallerList list;
   for (const std::string& pattern : patterns) {
-    const std::size_t at = std::min(pattern.find('@'), pattern.size());
-    Entry entry{pattern.substr(0, at), own_tenant};
-    bool ok = is_service_pattern(entry.service);
-    if (ok && at != pattern.size()) {
-      const char* end = pattern.data() + pattern.size();
-      const auto read = std::from_chars(pattern.data() + at + 1, end, entry.tenant);
-      ok = read.ec == std::errc{} && read.ptr == end && entry.tenant != 0;
-    }
-    if (!ok) {
+    const auto split = CallerPattern::split(pattern, own_tenant);
+    if (!split || !is_service_pattern(split->service)) {
       return fail(ErrorCode::kInvalidArgument,
                   "'" + agent::without_passes(pattern.substr(0, kMaxNameBytes)) +
                       "' is not a valid caller; name a service without its instance, as in "
                       "acme/prod/web, acme/*/web or acme/**, and add @2 for a service of tenant 2");
     }
-    list.entries_.push_back(std::move(entry));
+    list.entries_.push_back({std::string(split->service), split->tenant});
   }
   return list;
 }
 
 bool CallerList::has(const Caller& caller) const noexcept {
   return std::ranges::any_of(entries_, [&](const Entry& entry) {
-    return entry.tenant == caller.tenant &&
-           agent::detail::fits_offer(entry.service, caller.claims().service);
+    return CallerPattern{entry.service, entry.tenant}.matches(caller.claims().service,
+                                                              caller.tenant);
   });
 }
 
 void Access::allow(std::uint64_t capability, std::optional<CallerList> callers) {
+  if (capability == 0) guards_aliases_ = false;
   std::erase_if(lists_, [&](const List& list) { return list.capability == capability >> 8; });
   if (callers) lists_.push_back({capability >> 8, std::move(*callers)});
 }
 
-std::uint16_t Access::judge(const Caller* caller, std::uint64_t sent_to) const {
-  auto list = std::ranges::find(lists_, sent_to >> 8, &List::capability);
+bool Access::is_listed(const Caller* caller, std::uint64_t sent_to) const {
+  const auto admits = [&](const List& list) {
+    return caller != nullptr && list.callers.has(*caller);
+  };
+  const auto own = std::ranges::find(lists_, sent_to >> 8, &List::capability);
+  if (own != lists_.end() && lists_.size() == 1) return admits(*own);
+  const auto others = std::ranges::find(lists_, 0U, &List::capability);
+  if (others == lists_.end() && !guards_aliases_) return own == lists_.end() || admits(*own);
   // The program gets a message for a capability that it does not serve like one to its name.
-  if (const auto others = std::ranges::find(lists_, 0U, &List::capability);
-      others != lists_.end() && (list == lists_.end() || !registry_->capability_of(sent_to))) {
-    list = others;
-  }
-  if (caller == nullptr) return list == lists_.end() ? 0 : denied_type::kClear;
+  const auto name = registry_->capability_of(sent_to);
+  if (name && own != lists_.end()) return admits(*own);
+  if (others != lists_.end()) return admits(*others);
+  const bool is_alias = !name || name->contains(':');
+  return !is_alias || std::ranges::all_of(lists_, admits);
+}
+
+std::uint16_t Access::judge(const Caller* caller, std::uint64_t sent_to) const {
   // The list comes first, because Engine::drop_if_denied() lets kPass pass.
-  if (list != lists_.end() && !list->callers.has(*caller)) return denied_type::kCallers;
-  if (!caller->limits_calls()) return 0;
+  if (has_lists() && !is_listed(caller, sent_to))
+    return caller == nullptr ? denied_type::kClear : denied_type::kCallers;
+  if (caller == nullptr || !caller->limits_calls()) return 0;
   const auto capability = registry_->capability_of(sent_to);
   return capability && agent::may_reach(caller->claims(), *capability) ? 0 : denied_type::kPass;
 }

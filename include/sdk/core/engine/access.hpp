@@ -45,6 +45,10 @@ class Caller : public sluice_caller, public std::enable_shared_from_this<Caller>
   bool is_readable_;
 };
 
+// Whether a pattern such as "acme/*/web" or "tools/**@2" matches the caller.
+bool matches_caller(std::string_view pattern, const sluice_caller& caller,
+                    std::uint16_t own_tenant) noexcept;
+
 // The services that may call.
 class CallerList {
  public:
@@ -79,6 +83,9 @@ class Access {
   // `capability`: the first 8 bytes of its id; 0: for messages that no other list is for.
   // nullopt removes the list.
   void allow(std::uint64_t capability, std::optional<CallerList> callers);
+  // For programs that receive all messages in one loop. Until allow() is called for capability 0, a
+  // message that names no capability of the agent, or only a label, must satisfy every list.
+  void guard_aliases() noexcept { guards_aliases_ = true; }
   bool has_lists() const noexcept { return !lists_.empty(); }
 
   // Returns a denied_type, or 0 if the message may be taken. `caller`: nullptr if it came in clear.
@@ -95,10 +102,12 @@ class Access {
     CallerList callers;
   };
 
+  bool is_listed(const Caller* caller, std::uint64_t sent_to) const;
   std::uint16_t judge(const Caller* caller, std::uint64_t sent_to) const;
 
   std::vector<List> lists_;
   const Registry* registry_ = nullptr;
+  bool guards_aliases_ = false;
 };
 
 }  // namespace sluice::agentlib

@@ -41,7 +41,9 @@ Core::Core(Identity identity, RouterFinder finder, Links links, const EngineOpti
       links_(std::move(links)),
       driver_(std::move(identity), options, std::move(sealer), links_),
       wake_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
-      release_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {}
+      release_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
+  engine_.access().guard_aliases();
+}
 
 Result<std::shared_ptr<Core>> Core::open(Identity identity, CoreOptions options) {
   const std::uint64_t deadline_ns = monotonic_ns() + options.open_timeout_ns;

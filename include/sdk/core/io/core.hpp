@@ -93,6 +93,8 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   void drain() noexcept;
   bool is_drained() const noexcept { return is_drained_.load(std::memory_order_relaxed); }
   Status limit(const char* capability, std::uint32_t count);
+  // The tenant never changes, so this needs no lock.
+  std::uint16_t tenant() const noexcept { return engine_.options().tenant; }
   // `callers` nullopt removes the list.
   Status allow(const char* capability, const std::optional<std::vector<std::string>>& callers);
   void done(Message& message, bool has_failed) noexcept override;

@@ -1,18 +1,18 @@
-"""Lists of the services that may call a handler. The library or the gateway refuses all others, but may have handed
-a message out before it knew the list, as on each new connection. So a handler's list is checked here, too."""
+"""Lists of the services that may call a handler. Gateway clients cannot use the library's matcher, so this module has
+its own. Both are tested against tests/golden/gateway/callers.tsv."""
 
 from __future__ import annotations
 
 import re
 from typing import Any, Optional
 
-from ._message import Caller, Error, Message
+from ._message import Caller, Error
 
 Callers = Optional[tuple[str, ...]]  # None: anybody
 
 MOST_PATTERNS = 1000
 _PART = r"(?:[-\w.:]+|\*)"
-_PATTERN = re.compile(rf"(?:(?:{_PART}/){{2}}{_PART}|(?:{_PART}/){{0,2}}\*\*)(?:@([1-9]\d{{0,4}}))?", re.ASCII)
+_PATTERN = re.compile(rf"(?:(?:{_PART}/){{2}}{_PART}|(?:{_PART}/){{0,2}}\*\*)(?:@0*([1-9]\d{{0,4}}))?", re.ASCII)
 
 
 def checked_callers(callers: Any) -> Callers:
@@ -34,13 +34,3 @@ def fits(pattern: str, caller: Caller, own_tenant: int) -> bool:
     services, _, tenant = pattern.partition("@")
     return caller.tenant == int(tenant or own_tenant) and all(
         wanted in ("*", "**", part) for wanted, part in zip(services.split("/"), caller.service.split("/")))
-
-
-def turn_away(link: Any, message: Message, callers: tuple[str, ...]) -> bool:
-    """Refuses the message unless its caller is among these. Returns whether it has done so."""
-    caller = message.caller
-    if caller is not None and any(fits(one, caller, message._message.own_tenant) for one in callers):
-        return False
-    who = "unauthenticated callers" if caller is None else caller.service
-    link.refuse(message, f"this agent does not accept this message from {who}", 403)
-    return True

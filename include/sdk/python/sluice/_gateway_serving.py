@@ -7,7 +7,7 @@ import time
 from typing import Any
 
 from . import _frames as frames
-from ._callers import Callers
+from ._callers import Callers, fits
 from ._calls import Call, Received, checked
 from ._connection import TICK_S, Connection
 from ._gateway_events import Events
@@ -43,6 +43,10 @@ class Serving(Events):
         self.check()
         with self._lock:
             self._connector.offers.allow(capability or "", callers)
+
+    def is_from(self, message: Message, callers: tuple[str, ...]) -> bool:
+        caller = message.caller
+        return caller is not None and any(fits(one, caller, message._message.own_tenant) for one in callers)
 
     def serve(self, capability: str) -> None:
         self._connector.offers.add(capability)

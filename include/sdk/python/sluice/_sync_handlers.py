@@ -6,11 +6,11 @@ import contextlib
 import inspect
 import threading
 from collections.abc import Callable, Iterator
-from typing import Any, NamedTuple
+from typing import Any
 
-from ._callers import Callers, turn_away
+from ._handler_table import Handler, HandlerTable
 from ._message import (EVENT_MESSAGE, EVENT_ROUTER, EVENT_WARNING, LAST, PART, WHOLE, Error, Incoming, Message, closed,
-                       encode, failure_of, has_parts, log, note_failure, note_no_handler, note_router, parts_of)
+                       encode, failure_of, has_parts, log, note_failure, note_router, parts_of)
 from ._options import Handling, handling
 from ._sync_link import WAIT_MS, SharedLink
 from ._threads import Threads
@@ -76,47 +76,27 @@ def _write_parts(link: Any, message: Message, result: Any, write: Callable[[Any,
             result.close()
 
 
-class Handler(NamedTuple):
-    function: Callable[[Input], Any]
-    reads_parts: bool
-    parallel: int  # 0: it has no threads
-    threads: Threads | None
-    callers: Callers
-
-
-class Handlers:
+class Handlers(HandlerTable):
     """The handlers of one agent."""
 
     def __init__(self, shared: SharedLink, telemetry: Telemetry) -> None:
+        super().__init__()
         self._shared = shared
         self._telemetry = telemetry
-        self._by_capability: dict[str | None, Handler] = {}
-        self._only: Handler | None = None  # if there is one, it gets all messages
         self._changed = threading.Condition()
         self._running: list[int] = []  # threads in run() or in a handler
         self._handed_on = 0            # messages that the handlers' own threads have not finished
         self._failure: BaseException | None = None  # ends run() in all threads
         self.is_stopped = self.is_draining = self.has_run = False
 
-    def add(self, capability: str | None, function: Callable[[Input], Any], parts: bool, parallel: int | None,
-            callers: Callers) -> None:
-        if parallel is not None and parallel < 1:
-            raise ValueError("'parallel' must be at least 1")
-        most = int(min(parallel or 0, 0xffffffff))
-        handler = Handler(function, parts, most, Threads(most) if most else None, callers)
-        self._by_capability[capability] = handler
-        self._only = handler if len(self._by_capability) == 1 else None
+    def add(self, handler: Handler) -> None:
+        handler.places = Threads(handler.parallel) if handler.parallel else None
         with self._shared as link:
-            others = self._only or self._by_capability.get(None)
-            link.allow(capability, callers)
-            link.allow(None, others.callers if others else None)
-            if most and capability is not None:
-                link.limit(capability, most)
-            link.limit(None, others.parallel if others else 0)  # also counts messages until their handlers end
-            if parts:
-                link.accept_parts()
-            if capability is not None:
-                link.serve(capability)
+            link.check()
+            super().add(handler)
+            self.announce(link, handler.capability)
+            if handler.capability is not None:
+                link.serve(handler.capability)
 
     def wait(self) -> None:
         """Returns when no thread is in run()."""
@@ -170,23 +150,15 @@ class Handlers:
             self._failure = refusal
 
     def _begin(self, link: Any, message: Input) -> None:
-        handler = self._only or self._by_capability.get(message.capability)
+        handler = self.select(link, message)
         if handler is None:
-            note_no_handler(message)
-            link.refuse(message, "this agent has no handler for this message")
-            return
-        callers = handler.callers or self._by_capability.get(None, handler).callers
-        if callers is not None and turn_away(link, message, callers):
-            return
-        if message._is_in_parts and not handler.reads_parts:
-            link.join(message)
             return
         message._handlers = self
-        if handler.threads is None:
+        if handler.places is None:
             answer(link, handler.function, message, self._shared.write, self._telemetry)
             return
         with self._changed:
-            handler.threads.submit(self._answer_in_thread, handler, message)
+            handler.places.submit(self._answer_in_thread, handler, message)
             self._handed_on += 1
 
     def _answer_in_thread(self, handler: Handler, message: Input) -> None:

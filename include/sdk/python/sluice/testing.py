@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator, Callable, Iterator
 from typing import Any
 
 from ._calls import Call, Received, checked
+from ._handler_table import Handler
 from ._handlers import Handlers, interrupt
 from ._message import (ANSWER_WANTED, LAST, NORMAL_PRIORITY, PART, Error, Incoming, Message, encode, has_parts,
                        milliseconds)
@@ -129,7 +130,7 @@ async def handle(handler: Callable[[Any], Any], request: Request) -> Reply:
     """Runs a handler as sluice.Agent does."""
     requester, handlers = _Requester(), Handlers(Telemetry())
     handlers.agent = requester
-    handlers.add(None, handler, 1, True)
+    handlers.add(Handler(None, handler, 1, True))
     loop, left = asyncio.get_running_loop(), request.time_left
     work = Handling(requester, request)
     task = loop.create_task(handlers.run(request, handlers.by_capability[None], work))

@@ -1,5 +1,6 @@
 // Who has sent a message, and the lists of those who may call a handler. The gateway refuses all others, but has
 // accepted some messages before it knew a list, as on each new connection. So a handler's list is checked here, too.
+// This matcher and the library's are tested against tests/golden/gateway/callers.tsv.
 import {SluiceError} from './error.js';
 import type {Fields} from './frames.js';
 
@@ -18,7 +19,7 @@ export interface Caller {
 
 const MOST_PATTERNS = 1000;
 const PART = String.raw`(?:[-\w.:]+|\*)`;
-const PATTERN = new RegExp(String.raw`^(?:(?:${PART}/){2}${PART}|(?:${PART}/){0,2}\*\*)(?:@([1-9]\d{0,4}))?$`);
+const PATTERN = new RegExp(String.raw`^(?:(?:${PART}/){2}${PART}|(?:${PART}/){0,2}\*\*)(?:@0*([1-9]\d{0,4}))?$`);
 
 /** @internal */
 export function callerOf({caller}: Fields): Caller | undefined {
@@ -41,15 +42,15 @@ export function checkedCallers(callers: unknown): string[] | undefined {
   });
 }
 
-/** @internal Returns the refusal of a call whose caller is not in the list. */
-export function refusalBy(callers: string[] | undefined, {caller}: Fields, ownTenant: number): SluiceError | undefined {
+/** @internal Returns the refusal of a call whose caller is missing from one of the lists. */
+export function refusalBy(lists: string[][], {caller}: Fields, ownTenant: number): SluiceError | undefined {
   const fits = (pattern: string) => {
     const [services = '', tenant = ownTenant] = pattern.split('@');
     const parts = caller?.service.split('/') ?? [];
     return caller?.tenant === Number(tenant) &&
       services.split('/').every((wanted, at) => wanted === '*' || wanted === '**' || wanted === parts[at]);
   };
-  if (!callers || callers.some(fits)) return undefined;
+  if (lists.every((callers) => callers.some(fits))) return undefined;
   const who = caller?.service ?? 'unauthenticated callers';
   return new SluiceError(`this agent does not accept this message from ${who}`, 'refused', 'yes', false, 403);
 }

@@ -5,6 +5,7 @@ import type {Connection} from './connection.js';
 import {HandlerError, SluiceError, refusalOf} from './error.js';
 import {Kind, MOST_PAYLOAD, type Frame} from './frames.js';
 import type {Gateways} from './gateways.js';
+import {HandlerTable} from './handlers.js';
 import {Offers, type Terms} from './offers.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
 import type {Spans} from './traces.js';
@@ -22,7 +23,8 @@ export interface ServeOptions {
   parts?: boolean;
   /**
    * The services that may call, such as ['acme/prod/web', 'tools/**@2']. All others are denied, and so are messages in
-   * clear. The list for the agent itself also holds for capabilities without one.
+   * clear. The list also protects the function's other capabilities that have none. The list for the agent itself
+   * protects all capabilities without one.
    */
   callers?: readonly string[];
 }
@@ -52,7 +54,7 @@ export class Service {
   readonly accepted = new Set<Call>();
   readonly finished: Promise<void>;
   #finish!: () => void;
-  readonly #served = new Map<string, Served>(); // '': messages to the agent itself
+  readonly #served = new HandlerTable<Served>();
   readonly #offers: Offers;
   /** What has come in this turn of the event loop. */
   readonly #arrived: (() => void)[] = [];
@@ -61,7 +63,7 @@ export class Service {
 
   constructor(readonly gateways: Gateways, readonly reporter: Reporter, readonly spans?: Spans) {
     this.finished = new Promise((resolve) => this.#finish = resolve);
-    this.#offers = new Offers(gateways, (name) => this.#find(name), reporter.warn);
+    this.#offers = new Offers(gateways, (name) => this.#served.termsOf(name), reporter.warn);
   }
 
   async serve(capability: string, handler: Handler, options: ServeOptions): Promise<void> {
@@ -75,7 +77,7 @@ export class Service {
     }
     const before = this.#served.get(capability);
     if (before) { // it is offered already, or will be
-      Object.assign(before, {handler, parallel, parts, callers});
+      this.#served.set(capability, Object.assign(before, {handler, parallel, parts, callers}));
       return this.#offers.repeat();
     }
     this.#served.set(capability, {handler, parallel, parts, callers, running: 0, queue: new Map()});
@@ -84,10 +86,6 @@ export class Service {
       this.#served.delete(capability);
       reject(error);
     }));
-  }
-
-  #find(capability = ''): Served | undefined {
-    return this.#served.size === 1 ? this.#served.values().next().value : this.#served.get(capability);
   }
 
   /** Resolves when the new connection offers what the agent has. */
@@ -122,7 +120,7 @@ export class Service {
 
   accept(connection: Connection, frame: Frame): void {
     const {capability, mode = 'request', timeout_ms: timeoutMs, priority = NORMAL_PRIORITY} = frame.fields;
-    const served = this.#find(capability);
+    const served = this.#served.find(capability);
     const call: Call = new Call(mode, timeoutMs || undefined, () => {
       if (call.failure && served?.queue.delete(call)) this.#forget(call);
     });
@@ -191,7 +189,7 @@ export class Service {
       call.end(Kind.part);
       return this.#forget(call);
     }
-    const refusal = refusalBy(served.callers ?? this.#served.get('')?.callers, first.fields, call.ownTenant);
+    const refusal = refusalBy(this.#served.listsOf(served, first.fields.capability), first.fields, call.ownTenant);
     if (refusal) {
       call.refuse(refusal);
       return this.#forget(call);

@@ -237,12 +237,7 @@ static void* serve(void* given) {
   for (char* rest = field(order, "callers") ? strdup(field(order, "callers")) : NULL; rest;)
     callers[count++] = strsep(&rest, ",");
   sluice_error error;
-  // One handler gets all messages, so the list of the only capability is also that of the agent's name.
-  static _Atomic int handlers, has_own_handler;
-  if (!capability) has_own_handler = 1;
-  const int is_only = ++handlers == 1;
-  if (sluice_allow(agent, capability, count ? callers : NULL, count, &error) ||
-      (!has_own_handler && sluice_allow(agent, NULL, count && is_only ? callers : NULL, is_only ? count : 0, &error)) ||
+  if (((count || !capability) && sluice_allow(agent, capability, count ? callers : NULL, count, &error)) ||
       sluice_limit(agent, capability, number(order, "parallel"), &error) ||
       (capability && sluice_serve(agent, capability, &error))) {
     return say_error("failed", field(order, "id"), &error), NULL;
@@ -250,7 +245,21 @@ static void* serve(void* given) {
   return say_message("done", order, NULL), NULL;
 }
 
+static void* want_or_publish(void* given) {
+  const Order* order = given;
+  const char *selector = field(order, "selector"), *record = field(order, "record"), *data = field(order, "data");
+  sluice_recipients* found = NULL;
+  sluice_error error;
+  if (selector ? sluice_want(agent, &selector, 1, 0, &error)
+               : sluice_publish(agent, record, strlen(record), data, strlen(data), 0, &found, &error)) {
+    return say_error("failed", field(order, "id"), &error), NULL;
+  }
+  sluice_free_recipients(found);
+  return say_message("done", order, NULL), NULL;
+}
+
 static void take(Order* order) {
+  if (is(order, "want") || is(order, "publish")) in_thread(want_or_publish, order);
   if (is(order, "serve")) in_thread(serve, order);
   if (is(order, "call") && begin_call(order, NULL)) in_thread(await_call, order);
   if (is(order, "drain")) sluice_drain(agent);

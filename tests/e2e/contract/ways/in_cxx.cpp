@@ -144,6 +144,12 @@ class Program {
       requests_.at(order.text("id"))->cancel();
     } else if (order.what == "drain") {
       agent_.drain();
+    } else if (order.what == "want" || order.what == "publish") {
+      aside(order, [this, order] {
+        if (order.what == "want") agent_.want({order.text("selector")});
+        if (order.what == "publish") agent_.publish(order.text("record"), order.text("data"));
+        return sluice::Message();
+      });
     } else {
       aside(order, [this, order] { return order.what == "serve" ? serve(order) : call(order); });
     }
@@ -176,14 +182,20 @@ class Program {
         callers.push_back(word);
       agent_.allow(capability, callers);
     }
-    if (order.has("parts")) {
-      agent_.serve(capability, [this](const sluice::Message& message, sluice::Parts& parts) {
-        const std::string last = handle(message, &parts);
-        if (!last.empty()) parts.write(last);
-      });
-    } else {
+    // A lambda that owns a string is never taken for the function of another capability.
+    if (order.has("shared")) {
       agent_.serve(capability,
                    [this](const sluice::Message& message) { return handle(message, nullptr); });
+    } else if (order.has("parts")) {
+      agent_.serve(capability,
+                   [this, capability](const sluice::Message& message, sluice::Parts& parts) {
+                     const std::string last = handle(message, &parts);
+                     if (!last.empty()) parts.write(last);
+                   });
+    } else {
+      agent_.serve(capability, [this, capability](const sluice::Message& message) {
+        return handle(message, nullptr);
+      });
     }
     return {};
   }

@@ -93,16 +93,21 @@ async function whole(message) {
   return text;
 }
 
+const report = (order, promise) =>
+  promise.then(() => sayMessage('done', order), (error) => sayError('failed', order, error));
+
 const actions = {
   call,
+  want: (order) => report(order, agent.want(order.selector)),
+  publish: (order) => report(order, agent.publish(order.record, order.data)),
   about: ({id}) => say('done', {id, name: agent.name, agent: agent.id, registered: agent.registered}),
   cancel: ({id}) => cancellers.get(id).abort(),
   drain: () => agent.drain(),
   serve(order) {
-    const given = [order.parts ? inParts : whole,
+    const handler = order.parts ? inParts : whole;
+    const given = [order.shared ? handler : handler.bind(),
       {...numbers(order, {parallel: 'parallel'}), callers: order.callers?.split(',')}];
-    (order.capability ? agent.serve(order.capability, ...given) : agent.serve(...given))
-      .then(() => sayMessage('done', order), (error) => sayError('failed', order, error));
+    report(order, order.capability ? agent.serve(order.capability, ...given) : agent.serve(...given));
   },
   async open(order) {
     const {file, pass, routers} = order;

@@ -1,8 +1,10 @@
 """What the programs with and without asyncio share: from orders to arguments, and from results to lines."""
 
+import contextlib
 import logging
 import re
 
+import sluice
 from lines import TIMES, say
 
 
@@ -48,6 +50,15 @@ def say_message(what, order, message):
 def say_error(what, order, error):
     say(what, id=order.get("id"), reason=error.reason, delivered=error.delivered, retryable=error.retryable,
         code=error.code, text=str(error))
+
+
+@contextlib.contextmanager
+def reported(order):
+    try:
+        yield
+        say("done", id=order["id"])
+    except sluice.Error as error:
+        say_error("failed", order, error)
 
 
 def say_cancelled(order):

@@ -2,6 +2,7 @@
 
 import asyncio
 import collections
+import functools
 import threading
 
 import in_python as shared
@@ -68,12 +69,19 @@ class Program:
 
     async def serve(self, order):
         handler = self.in_parts if "parts" in order else self.whole
-        try:
+        if "shared" not in order:
+            handler = functools.partial(handler)
+        with shared.reported(order):
             self.agent.serve(order.get("capability"), **shared.options_of_handler(order))(handler)
             await self.agent.ready()
-            say("done", id=order["id"])
-        except sluice.Error as error:
-            shared.say_error("failed", order, error)
+
+    async def want(self, order):
+        with shared.reported(order):
+            await self.agent.want(order["selector"])
+
+    async def publish(self, order):
+        with shared.reported(order):
+            await self.agent.publish(order["record"], order["data"])
 
     async def run(self):
         try:

@@ -2,6 +2,7 @@
 
 import contextvars
 import ctypes
+import functools
 import queue
 import sys
 import threading
@@ -80,11 +81,18 @@ class Program:
 
     def serve(self, order):
         handler = self.in_parts if "parts" in order else self.whole
-        try:
+        if "shared" not in order:
+            handler = functools.partial(handler)
+        with shared.reported(order):
             self.agent.serve(order.get("capability"), **shared.options_of_handler(order))(handler)
-            say("done", id=order["id"])
-        except sluice.Error as error:
-            shared.say_error("failed", order, error)
+
+    def want(self, order):
+        with shared.reported(order):
+            self.agent.want(order["selector"])
+
+    def publish(self, order):
+        with shared.reported(order):
+            self.agent.publish(order["record"], order["data"])
 
     def run(self):
         try:

@@ -5,7 +5,6 @@
 #include <string>
 #include <utility>
 
-#include "sluice/agent_service.hpp"
 #include "sluice/agent_testing.hpp"
 
 namespace {
@@ -33,10 +32,6 @@ TEST(HandlerAlone, ACallerCanBeGiven) {
   const sluice::Caller caller = message.caller().value_or(sluice::Caller());
   EXPECT_EQ(caller.name + ' ' + caller.service + ' ' + caller.user, "a/b/c/7 a/b/c ann");
   EXPECT_EQ(caller.tenant, 2U);
-  for (const char* pattern : {"a/b/c", "*/b/*@2", "a/**", "a/b/**", "**"})
-    EXPECT_TRUE(sluice::agent_detail::names_caller(pattern, *sluice_caller_of(message.get())));
-  for (const char* pattern : {"a/b/c@3", "a/b", "a/b/cd", "a/b/c/7", "a/b/c/**", "b/**", "*", ""})
-    EXPECT_FALSE(sluice::agent_detail::names_caller(pattern, *sluice_caller_of(message.get())));
 }
 
 TEST(HandlerAlone, ReadsPartsAndThoseBeforeAFailureAreKept) {

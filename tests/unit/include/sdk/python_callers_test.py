@@ -2,10 +2,12 @@
 
 import asyncio
 import dataclasses
+import functools
 
-from python_peer import FROM, PASS, Case
+from python_peer import FROM, PASS, SOURCE, Case
 
 import sluice
+from sluice._callers import checked_callers, fits
 from sluice._frames import CALL, FAIL, HELLO, PART, decode, encode
 
 READY = {"revision": 2, "tenant": 1}
@@ -67,6 +69,50 @@ class CallersTest(Case):
         self.assertTrue(await self.is_handled(peer, None, capability="open"))
         agent.serve(callers=["a/b/c"])(lambda _: "handled")
         self.assertFalse(await self.is_handled(peer, None, capability="open"))
+
+    async def test_patterns_match_as_in_the_shared_table(self):
+        lines = (SOURCE / "tests/golden/gateway/callers.tsv").read_text(encoding="utf-8").splitlines()
+        for pattern, service, tenant, verdict in (line.split("\t") for line in lines if line[0] != "#"):
+            try:
+                checked_callers([pattern])
+                got = "match" if fits(pattern, sluice.Caller(**caller(service, int(tenant), user=None)), 1) else "other"
+            except sluice.Error:
+                got = "invalid"
+            self.assertEqual(got, verdict, pattern)
+
+    async def admitted(self, peer, *capabilities):
+        """Returns for each capability which of the services a/b/x, a/b/y and a/b/z reach its handler."""
+        found = dict.fromkeys(capabilities, "")
+        for name in capabilities:
+            for service in "xyz":
+                found[name] += service * await self.is_handled(peer, caller("a/b/" + service), capability=name)
+        return list(found.values())
+
+    async def test_stacked_decorators_without_a_list_need_all_lists_of_their_function(self):
+        agent, peer = await self.open(**READY)
+
+        @agent.serve("weight:5")
+        @lambda function: functools.wraps(function)(lambda message: function(message))
+        @agent.serve("pay", callers=["a/b/x", "a/b/y"])
+        @agent.serve("refund", callers=["a/b/y", "a/b/z"])
+        @agent.serve("gpu")
+        def pay(_):
+            return "handled"
+        await peer.confirm_until(["gpu", "refund", "pay", "weight:5"])
+        self.assertEqual(await self.admitted(peer, "pay", "refund", "gpu", "weight:5", None), ["xy", "yz", *"yyy"])
+
+    async def test_only_a_capability_that_was_public_before_the_list_stays_public(self):
+        agent, peer = await self.open(**READY)
+        with self.assertLogs("sluice") as logs:
+            for name in None, "zone:eu", "status", "pay", "later":
+                agent.serve(name, callers=["a/b/x"] if name == "pay" else None)(bytes)
+        self.assertIn("any service can still call 'status'", "".join(logs.output))
+        offer = await peer.confirm_until(["zone:eu", "status", "pay", "later"])
+        self.assertEqual(offer["callers"].keys(), {"zone:eu", "pay", "later"})
+        self.assertEqual(await self.admitted(peer, "status", None, "zone:eu", "later"), ["xyz", *"xxx"])
+        with self.assertLogs("sluice"):
+            agent.serve("pay", callers=["a/b/y"])(bytes)
+        self.assertEqual(await self.admitted(peer, "later"), ["y"])
 
     async def test_a_new_connection_has_the_list_before_its_offer_and_an_old_gateway_gets_no_offer(self):
         agent, peer = await self.open(**READY)

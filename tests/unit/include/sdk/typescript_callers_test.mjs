@@ -1,6 +1,9 @@
 // Callers in the TypeScript package, through a gateway that lets everything pass.
 import assert from 'node:assert/strict';
+import {readFileSync} from 'node:fs';
+import process from 'node:process';
 import {message} from 'sluice-agent/testing';
+import {checkedCallers, refusalBy} from './node_modules/sluice-agent/dist/callers.js';
 import {Kind, decode, header} from './node_modules/sluice-agent/dist/frames.js';
 import {FROM, it, open} from './typescript_peer.mjs';
 
@@ -53,10 +56,31 @@ it('the only handler has its list for the name, and for what the gateway has let
     [caller('a/b/web', 2), false], [caller('tools/x/y'), false], [caller('a/b/we'), false]]) {
     for (const capability of ['pay', undefined]) assert.equal(await isHandled(peer, who, capability), isWanted);
   }
-  assert.deepEqual((await serve('open', String)).callers, {pay: callers.slice(0, 2)});
+  assert.deepEqual((await serve('open', () => '')).callers, {pay: callers.slice(0, 2)});
   assert.ok(await isHandled(peer, undefined, 'open'));
   await serve(String, {callers: ['a/b/c']});
   assert.ok(!await isHandled(peer, undefined, 'open'));
+});
+
+it('patterns match as in the shared table', () => {
+  const lines = readFileSync(`${process.argv[2]}/callers.tsv`, 'utf8').match(/^[^#\n].*/gm);
+  for (const [pattern, service, tenant, verdict] of lines.map((line) => line.split('\t'))) {
+    const refusal = () => refusalBy([checkedCallers([pattern])], {caller: caller(service, Number(tenant))}, 1);
+    if (verdict === 'invalid') assert.throws(refusal, {reason: 'invalid'}, pattern);
+    else assert.equal(refusal() ? 'other' : 'match', verdict, pattern);
+  }
+});
+
+it('an address without a list needs all lists of its function', async (t) => {
+  const {peer, serve} = await open(t, READY);
+  await serve('gpu', String);
+  await serve('pay', String, {callers: ['a/b/x', 'a/b/y']});
+  await serve('refund', String, {callers: ['a/b/y', 'a/b/z']});
+  for (const [capability, admitted] of [['pay', 'xy'], ['refund', 'yz'], ['gpu', 'y'], [undefined, 'y']]) {
+    for (const service of 'xyz') {
+      assert.equal(await isHandled(peer, caller(`a/b/${service}`), capability), admitted.includes(service));
+    }
+  }
 });
 
 it('a new connection has the list before its offer, and an old gateway gets no offer', async (t) => {

@@ -1,0 +1,56 @@
+// Decides which handler gets a message, and who may call it. One function is one handler: its caller lists also
+// protect its capabilities that have no list. The name '' stands for messages that name no capability.
+import type {Terms} from './offers.js';
+
+/** @internal */
+export class HandlerTable<Entry extends Terms & {handler: unknown}> {
+  readonly #entries = new Map<string, Entry>();
+  /** The entry that gets all other messages, if the agent has only one function. */
+  #only: Entry | undefined;
+  /** The lists of each entry's function, followed by the default list. A removed entry may still have queued calls. */
+  readonly #inherited = new WeakMap<Entry, string[][]>();
+
+  get(capability: string): Entry | undefined {
+    return this.#entries.get(capability);
+  }
+
+  set(capability: string, entry: Entry): void {
+    this.#entries.set(capability, entry);
+    this.#update();
+  }
+
+  delete(capability: string): void {
+    this.#entries.delete(capability);
+    this.#update();
+  }
+
+  find(capability = ''): Entry | undefined {
+    return this.get(capability) ?? this.#only;
+  }
+
+  /** A caller must be on each of these lists to reach the entry through this capability. */
+  listsOf(entry: Entry, capability = ''): string[][] {
+    return entry.callers && this.get(capability) === entry ? [entry.callers] : this.#inherited.get(entry) ?? [];
+  }
+
+  /** Returns what the gateway should enforce. It takes one list for each capability. */
+  termsOf(capability: string): Terms | undefined {
+    const entry = this.find(capability);
+    if (!entry) return undefined;
+    const [first] = this.listsOf(entry, capability);
+    // The gateway applies the list for '' to all capabilities without one, which would include the public ones.
+    const isOmitted = capability ? first === this.get('')?.callers :
+      [...this.#entries].some(([name, other]) => this.listsOf(other, name).length === 0);
+    return {parallel: entry.parallel, callers: isOmitted ? undefined : first};
+  }
+
+  #update(): void {
+    const entries = [...this.#entries.values()];
+    const main = [...this.#entries].find(([name]) => !name.includes(':'))?.[1] ?? entries[0];
+    this.#only = entries.every(({handler}) => handler === main?.handler) ? main : undefined;
+    for (const entry of entries) {
+      const sources = [...entries.filter(({handler}) => handler === entry.handler), this.get('')];
+      this.#inherited.set(entry, sources.flatMap((source) => source?.callers ? [source.callers] : []));
+    }
+  }
+}
