@@ -65,6 +65,17 @@ check "a replica that is down on another bridge is listed" \
 check "also as text" wait_for grep_list '^steady: degraded, 1 of 2 replicas, 1 tool'
 stop far
 
+pass_file single --offer 'mcp/*' --instances 1
+start single "${bridge[@]}" "$work/single.agent" --mcp single --tools shout,typo -- \
+  sh -c '[ ! -e single.off ] && echo $$ >single.pid && exec "$EXAMPLE"'
+check "a bridge reports without a second instance of its pass" wait_for lists single '.left_out[0].tool == "typo"'
+touch single.off
+kill "$(<single.pid)"
+check "also while its server is down" wait_for lists single '.bridges[0].state == "down"'
+rm single.off
+check "and the server gets the instance back" wait_for call single
+stop single
+
 before=$(wc -l <inner/starts)
 save '"ends": {"command": "${EXAMPLE}"}' '"new": {"command": "${EXAMPLE}"}' '"mute": {"command": "sleep 1000"}' \
   '"void": {"command": "sh", "args": ["-c", "sed -u s/tools/none/ | ${EXAMPLE} | sed -u s/tools/none/"]}'

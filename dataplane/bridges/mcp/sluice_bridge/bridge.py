@@ -5,7 +5,7 @@ import contextlib
 import logging
 import re
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 
 import sluice
 from sluice_bridge_common.command import LAST_S, STOP_S
@@ -51,6 +51,10 @@ class Bridge:
         self.version = ""
         self.hidden_tools: list[str] = []
         self.missing_tools: list[str] = []  # that the description names
+        # Another agent may borrow the bridge's instance of the pass, and must return it when `needs_instance` is set.
+        self.instance, self.needs_instance = asyncio.Lock(), asyncio.Event()
+        self._serving: tuple[sluice.Agent, Server] | None = None
+        self._extra_handlers: dict[str, Callable[[sluice.Message], Awaitable[object]]] = {}
         self._description = description
         self._agent_file = agent_file
         self._keeps_trying = keeps_trying
@@ -91,6 +95,16 @@ class Bridge:
             pause_s = FIRST_PAUSE_S if time.monotonic() > began + 30 else min(2 * pause_s, longest_s)
             await first_of(self.stopped.wait(), asyncio.sleep(max(pause_s, self._quiet_until - time.monotonic())))
         self._enter("stopped")
+
+    @property
+    def agent_name(self) -> str:
+        return self._serving[0].name if self._serving else ""
+
+    def serve_too(self, capability: str, handler: Callable[[sluice.Message], Awaitable[object]]) -> None:
+        """Adds a capability to the server's agent. The pass must allow it."""
+        self._extra_handlers[capability] = handler
+        if self._serving and self.state != "stopping":
+            self._offer(*self._serving, 1 if self.state == "silent" else PARALLEL)
 
     def _note(self, problem: str, what: str, words: str = "") -> None:
         self.last_error, self.last_error_at = with_words(problem, words), time.time()
@@ -177,10 +191,14 @@ class Bridge:
                 return
             stack.callback(server.questions.close)
             self._check_tools(server)
-            async with sluice.Agent(self._agent_file, close_timeout_ms=CLOSE_MS) as agent:
+            self.needs_instance.set()
+            stack.callback(self.needs_instance.clear)
+            async with self.instance, sluice.Agent(self._agent_file, close_timeout_ms=CLOSE_MS) as agent:
                 try:
+                    self._serving = agent, server
                     await self._serve(agent, server)
                 finally:
+                    self._serving = None
                     await agent.close(timeout=LAST_S)
 
     def _check_tools(self, server: Server) -> None:
@@ -197,6 +215,10 @@ class Bridge:
     def _offer(self, agent: sluice.Agent, server: Server, parallel: int) -> None:
         name, callers = self._description.name, self._description.callers
         agent.serve(f"mcp/{name}", parallel=parallel, callers=callers)(server.answer)
+        for capability, handler in self._extra_handlers.items():
+            # Only a sole handler gets the calls to the agent's name without asking for them.
+            agent.serve(parallel=parallel, callers=callers)(server.answer)
+            agent.serve(capability)(handler)
 
     def _follow(self, agent: sluice.Agent, server: Server) -> None:
         """A silent server has one place, so calls go to other replicas, or wait for their turn at their callers. One

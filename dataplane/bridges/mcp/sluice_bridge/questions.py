@@ -12,6 +12,8 @@ import secrets
 import time
 from collections.abc import AsyncGenerator, Collection
 
+import sluice
+
 from .caller import without_claims
 from .link import Link
 from .messages import (INTERNAL, INVALID_PARAMS, METHOD_NOT_FOUND, PREFIX, Down, Json, Message, Refused, error_for,
@@ -56,6 +58,12 @@ def kind_of(question: Message) -> str:
     return "sampling" if question.get("method") == "sampling/createMessage" else ""
 
 
+def is_same_principal(first: sluice.Caller | None, second: sluice.Caller | None) -> bool:
+    """The agent's name and pass may change between two requests. A plaintext call has no principal to compare with."""
+    return first is None or second is not None and (
+        (first.tenant, first.service, first.user) == (second.tenant, second.service, second.user))
+
+
 def for_caller(question: Message) -> Message:
     patch: Json = {"id": None, "jsonrpc": None}
     if question.get("params", "_meta", "progressToken") is not None:
@@ -67,6 +75,7 @@ def for_caller(question: Message) -> Message:
 class Call:
     request: Message
     sender: str
+    caller: sluice.Caller | None
     kinds: set[str]
     name: str  # of its tool or prompt
     number: int = 0  # of its request to the server
@@ -109,8 +118,8 @@ class Questions:
     def is_answer(request: Message) -> bool:
         return request.get("method") in ASKING and str(request.get("params", "requestState")).startswith(STATE)
 
-    def new_call(self, request: Message, sender: str) -> Call:
-        return Call(request, sender, kinds_of(request) & self._kinds, str(request.get("params", "name"))[:200])
+    def new_call(self, request: Message, sender: str, caller: sluice.Caller | None) -> Call:
+        return Call(request, sender, caller, kinds_of(request) & self._kinds, str(request.get("params", "name"))[:200])
 
     async def begin(self, call: Call, replies: AsyncGenerator[Message, None]) -> AsyncGenerator[Message, None]:
         """Yields the replies of the server up to its response, or a response that requires input."""
@@ -122,12 +131,13 @@ class Questions:
             async for reply in passed:
                 yield reply
 
-    async def go_on(self, request: Message) -> AsyncGenerator[Message, None]:
+    async def go_on(self, request: Message, caller: sluice.Caller | None) -> AsyncGenerator[Message, None]:
         """The same for the request with which a caller comes back."""
         state = request.get("params", "requestState")
         call = self._away.get(state)
-        if call is None or any(call.request.get(*path) != request.get(*path)
-                               for path in (["method"], ["params", "name"], ["params", "uri"])):
+        if call is None or not is_same_principal(call.caller, caller) or any(
+                call.request.get(*path) != request.get(*path)
+                for path in (["method"], ["params", "name"], ["params", "uri"])):
             yield error_for(0, INVALID_PARAMS, "the server no longer waits for this input, or it is another replica; "
                                                "the call may have run in part")
             return
@@ -280,7 +290,7 @@ class Questions:
     def _settle(self, key: str) -> None:
         question = self._open[key]
         if not any(kind_of(question.message) in call.kinds for call in question.calls):
-            self._refuse(key, METHOD_NOT_FOUND, "the client does not support this method")
+            self._dismiss(key)
         elif len(question.calls) == 1 and question.expiry:
             question.expiry.cancel()
             (call,) = question.calls
@@ -306,6 +316,14 @@ class Questions:
         if question.expiry:
             question.expiry.cancel()
         return question.message
+
+    def _dismiss(self, key: str) -> None:
+        """Answers for a caller who cannot. A server that was told that it may show a form does not expect an error, but
+        must handle a form that is closed without a choice."""
+        if kind_of(self._open[key].message) == "form" and "form" in self._kinds:
+            self._link.tell(Message.of(id=self._drop(key).get("id"), result={"action": "cancel"}))
+        else:
+            self._refuse(key, METHOD_NOT_FOUND, "the client does not support this method")
 
     def _refuse(self, key: str, code: int, text: str) -> None:
         self._link.tell(error_for(self._drop(key).get("id"), code, text))

@@ -15,8 +15,11 @@ from sluice_bridge_common.command import LAST_S
 
 from .bridge import Bridge
 from .messages import Json
+from .pass_limits import DEFAULT_INSTANCES, limits_of
+from .waiting import first_of
 
 CAPABILITY = "mcp/_bridges"  # a pass for 'mcp/*' may offer it, and no server can have this name
+ALLOWING_OFFERS = {CAPABILITY, "mcp/*", "mcp/**", "**"}
 MOST_NAMES = 1000
 
 log = logging.getLogger("sluice-bridge")
@@ -35,19 +38,27 @@ def row_of_bridge(name: str, bridge: Bridge) -> Json:
         "missing_tools": [tool[:128] for tool in bridge.missing_tools[:MOST_NAMES]]}
 
 
-def has_one_name(agent_file: str | None) -> bool:
-    """Whether a second agent with these credentials would take the place of the first, as with a token."""
+def reusable_pass(agent_file: str | None) -> str:
+    """Returns nothing if a second agent with these credentials would replace the first, as with a token."""
     if agent_file is not None and os.path.exists(agent_file) and not os.path.isfile(agent_file):
-        return True  # a pipe can be read only once
+        return ""  # a pipe can be read only once
     values = {key: value for _, key, value in lines_of(agent_file)} if agent_file else {}
-    secret = values.get("pass") or values.get("token") or os.environ.get("SLUICE_PASS") or ""
-    return "name" in values or not secret.strip().startswith("sluice-pass")
+    secret = (values.get("pass") or values.get("token") or os.environ.get("SLUICE_PASS") or "").strip()
+    return secret if "name" not in values and secret.startswith("sluice-pass") else ""
+
+
+def has_one_name(agent_file: str | None) -> bool:
+    return not reusable_pass(agent_file)
+
+
+def with_origin(agent_name: str, report: Json) -> Json:
+    return {"host": socket.gethostname(), "agent": agent_name, **report}
 
 
 async def offer(agent: sluice.Agent, report: Callable[[], Json]) -> bool:
     """Returns False if the router refuses the capability."""
     async def handle(_: sluice.Message) -> Json:
-        return {"host": socket.gethostname(), "agent": agent.name, **report()}
+        return with_origin(agent.name, report())
 
     agent.serve(CAPABILITY, parallel=4)(handle)
     try:
@@ -59,17 +70,33 @@ async def offer(agent: sluice.Agent, report: Callable[[], Json]) -> bool:
 
 
 async def answer_for_one(agent_file: str | None, name: str, bridge: Bridge) -> None:
-    """Until it is cancelled. An agent takes a place at the router, so it comes only when there is something to say."""
+    """Until it is cancelled. An agent takes a place at the router, so it comes only when there is something to say.
+    If the pass limits its instances, they are meant for replicas. The server's own agent then gives the reports, and a
+    separate agent exists only while the server is down."""
     def report() -> Json:
         return {"servers": [row_of_bridge(name, bridge)]}
+
+    async def handle(_: sluice.Message) -> Json:
+        return with_origin(bridge.agent_name, report())
+
+    async def run_agent(until: asyncio.Event) -> bool:
+        async with sluice.Agent(agent_file, close_timeout_ms=LAST_S * 1000) as agent:
+            if is_offered := await offer(agent, report):
+                await first_of(agent.run(), until.wait())
+            return is_offered
 
     while not (bridge.last_error or bridge.hidden_tools or bridge.missing_tools):
         await asyncio.sleep(1)
     is_allowed = True
     while True:
         with contextlib.suppress(sluice.Error, OSError):  # the server's own agent has the same trouble, and logs it
-            if is_allowed and not has_one_name(agent_file):
-                async with sluice.Agent(agent_file, close_timeout_ms=LAST_S * 1000) as agent:
-                    if is_allowed := await offer(agent, report):
-                        await agent.run()
+            if is_allowed and (pass_ := reusable_pass(agent_file)):
+                limits = limits_of(pass_)
+                if limits.instances >= DEFAULT_INSTANCES:
+                    is_allowed = await run_agent(bridge.hurry)
+                else:
+                    if limits.offers & ALLOWING_OFFERS:
+                        bridge.serve_too(CAPABILITY, handle)
+                    async with bridge.instance:
+                        is_allowed = not bridge.stopped.is_set() and await run_agent(bridge.needs_instance)
         await asyncio.sleep(10)

@@ -152,8 +152,8 @@ class Server:
         if not self._link.version or method not in ASKING:
             return self._work(request, caller, None)
         if self.questions.is_answer(request):
-            return self.questions.go_on(request)
-        call = self.questions.new_call(request, sender)
+            return self.questions.go_on(request, caller)
+        call = self.questions.new_call(request, sender, caller)
         return self.questions.begin(call, self._work(request, caller, call))
 
     async def _work(self, request: Message, caller: Caller, call: Call | None) -> AsyncGenerator[Message, None]:

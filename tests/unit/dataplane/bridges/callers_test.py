@@ -74,6 +74,21 @@ class McpTest(McpRig):
         lines = "".join((await self.ask("tools/call", name="tell"))["lines"])
         self.assertEqual((lines.count("kept"), lines.count("forged")), (len(CLAIMS), 0))
 
+    async def test_only_the_same_principal_can_answer_a_question(self):
+        await self.start("--mcp", "t", "--", *STDIO, "old")
+        can = {PREFIX + "clientCapabilities": {"elicitation": {}}}
+        with coming_from(ANN):
+            asked = await self.ask("tools/call", can, name="question", arguments={"method": "elicitation/create"})
+
+        async def answer(changes):
+            with coming_from(changes and sluice.Caller(**vars(ANN) | changes)):
+                return await self.ask("tools/call", can, name="question", requestState=asked["requestState"],
+                                      inputResponses=dict.fromkeys(asked["inputRequests"], {"action": "accept"}))
+
+        for changes in None, {"user": "bob"}, {"user": None}, {"service": "a/b/d"}, {"tenant": 1}:
+            self.assertEqual((await answer(changes))["code"], -32602)
+        self.assertEqual((await answer({"name": "a/b/c/8", "pass_id": "1"}))["got"]["result"], {"action": "accept"})
+
     async def test_by_http_each_transport_has_the_headers(self):
         seen, stream = [], asyncio.Queue()
 
