@@ -50,12 +50,14 @@ struct GatewaySignIn {
   std::string issuer;  // empty: nobody signs in
   std::string pass_file;
   std::string ca_file;
+  std::string keys = {};  // a URL or a file; empty: the issuer's metadata names the URL
   std::vector<std::string> scopes;
   std::vector<std::string> audiences;
   std::string user_claim = "sub";
   std::vector<std::string> blocked;
   std::vector<Grant> grants;
 
+  bool has_keys_file() const noexcept { return !keys.empty() && !keys.contains("://"); }
   friend bool operator==(const GatewaySignIn&, const GatewaySignIn&) = default;
 };
 
@@ -83,8 +85,13 @@ struct Gateway {
 
   // All that the settings name; some are empty.
   std::vector<std::string> files() const {
-    return {certificate,         key,           sign_in.pass_file, sign_in.ca_file,
-            traces.headers_file, traces.ca_file};
+    return {certificate,
+            key,
+            sign_in.pass_file,
+            sign_in.ca_file,
+            traces.headers_file,
+            traces.ca_file,
+            sign_in.has_keys_file() ? sign_in.keys : ""};
   }
 };
 

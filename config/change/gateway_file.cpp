@@ -66,6 +66,11 @@ void check_sign_in(const Node& document, Report& report, const GatewaySignIn& si
     wrong({"issuer"},
           "must be like https://id.example.com/realms/acme; http is allowed only on loopback");
   }
+  if (const std::string url = sign_in.keys.substr(0, sign_in.keys.find('?'));
+      sign_in.keys.contains("://") &&
+      (!path_of(url, false) || (url.starts_with("http:") && !is_loopback_url(url)))) {
+    wrong({"keys"}, "must be a file or an https URL; http is allowed only on loopback");
+  }
   if (sign_in.pass_file.empty())
     wrong({"pass-file"},
           "is missing; set it to a file that contains a pass from 'sluice pass create --users'");
@@ -131,6 +136,7 @@ void complete(const Node& document, Report& report, Gateway& gateway) {
         &gateway.traces.headers_file, &gateway.traces.ca_file}) {
     if (!path->empty()) *path = folder / *path;
   }
+  if (gateway.sign_in.has_keys_file()) gateway.sign_in.keys = folder / gateway.sign_in.keys;
 }
 
 Status outcome_of(Report& report) {

@@ -70,8 +70,9 @@ Result<bool> check_token(const std::string& file) {
 
   const std::uint64_t now_s = realtime_ns() / kNsPerSecond;
   const bool has_pass = print_pass(pass->claims, now_s);
-  const auto fetched =
-      download_keys({.issuer = sign_in.issuer, .ca_file = sign_in.ca_file}, [] { return false; });
+  const auto fetched = download_keys(
+      {.issuer = sign_in.issuer, .ca_file = sign_in.ca_file, .keys_url = sign_in.keys},
+      [] { return false; });
   print_row("keys", fetched.has_value(),
             fetched ? fmt::format("{} from {}", fetched->set.keys.size(), fetched->url)
                     : fetched.error().message());

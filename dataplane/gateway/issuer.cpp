@@ -9,8 +9,9 @@ namespace sluice::gateway {
 
 Result<FetchedKeys> download_keys(const KeyRequest& request,
                                   const std::function<bool()>& is_needless) {
-  const std::uint64_t until_ns = monotonic_ns() + 10 * kNsPerSecond;
-  return fetch_keys(request, [&](const std::string& url) {
+  return fetch_keys(request, [&](const std::string& url) -> Result<std::string> {
+    if (!url.contains("://")) return config::read_file(url, 1 << 20);
+    const std::uint64_t until_ns = monotonic_ns() + 10 * kNsPerSecond;
     return WebClient().ask(
         {.url = url, .ca_file = request.ca_file, .until_ns = until_ns, .most_kib = 1024},
         is_needless);
@@ -22,6 +23,10 @@ Result<UsersPass> read_users_pass(const config::GatewaySignIn& settings) {
   if (!settings.ca_file.empty()) {
     if (const auto file = InputFile::open(settings.ca_file, UINT64_MAX); !file)
       return fail(file.error(), "gateway.sign-in.ca-file");
+  }
+  if (settings.has_keys_file()) {
+    if (const auto file = InputFile::open(settings.keys, UINT64_MAX); !file)
+      return fail(file.error(), "gateway.sign-in.keys");
   }
   auto text = config::read_file(settings.pass_file, kMaxSecretFileBytes);
   if (!text) {  // a pass may stand in place of its file

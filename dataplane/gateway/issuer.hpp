@@ -1,4 +1,4 @@
-// The way to the issuer, and the file with the users' pass. A fetch follows no redirection, and
+// The way to the issuer, and the file with the users' pass. A request follows no redirection, and
 // takes 10 s and 1 MiB at most.
 #pragma once
 
@@ -14,7 +14,7 @@ namespace sluice::gateway {
 Result<FetchedKeys> download_keys(const KeyRequest& request,
                                   const std::function<bool()>& is_needless);
 
-// Empty without sign-in. Also fails if sign-in.ca-file cannot be read. Any thread.
+// Empty without sign-in. Also fails if another file of sign-in cannot be read. Any thread.
 Result<UsersPass> read_users_pass(const config::GatewaySignIn& settings);
 
 // Fetches keys on the thread `issuer`, which starts with the first request. Call from one thread.

@@ -18,16 +18,17 @@ gateway_routes_lib = static_library('sluice-gateway-routes',
   'mcp/joined.cpp', 'mcp/links.cpp', 'mcp/request.cpp', 'mcp/routes.cpp', 'mcp/schemas.cpp', 'mcp/server_lists.cpp',
   dependencies: gateway_deps, override_options: grouped)
 gateway_sign_in_lib = static_library('sluice-gateway-sign-in',
-  'common/audit.cpp', 'common/otlp.cpp', 'common/spans.cpp',
+  'common/audit.cpp', 'common/otlp.cpp', 'common/rights.cpp', 'common/spans.cpp',
   'sign_in/discovery.cpp', 'sign_in/keys.cpp', 'sign_in/sign_in.cpp', 'sign_in/token.cpp',
   dependencies: gateway_deps + [cjose_dep], override_options: grouped)
 gateway_lib = static_library('sluice-gateway',
   'agents/agent.cpp', 'agents/calls.cpp', 'agents/counting.cpp', 'agents/lookups.cpp', 'agents/options.cpp',
+  'agents/authentication.cpp', 'agents/expired_passes.cpp', 'agents/users_pass_monitor.cpp',
   'agents/pool.cpp', 'agents/selector_jobs.cpp', 'common/refusals.cpp', 'common/request.cpp',
   'http/admission.cpp', 'http/connection.cpp', 'http/failures.cpp', 'http/head.cpp', 'http/metrics.cpp',
   'http/response.cpp', 'http/routes.cpp',
   'websocket/frame_socket.cpp', 'websocket/frames.cpp', 'websocket/frames_asking.cpp', 'websocket/frames_life.cpp',
-  'websocket/frames_offers.cpp', 'websocket/frames_serving.cpp',
+  'websocket/frames_serving.cpp', 'websocket/offer_set.cpp',
   dependencies: gateway_deps, link_whole: [gateway_json_lib, gateway_routes_lib, gateway_sign_in_lib],
   override_options: grouped)
 

@@ -53,9 +53,9 @@ class Loop final : public Server, private RouterLink {
       : settings_(std::move(settings)), file_(std::move(file)) {
     state_.log_lost = [&log] { return log.lost(); };
     state_.log_waits_ns = [&log] { return log.waits_ns(); };
-    pool_.audit().write = log_records;
-    pool_.sign_in().fetch = [this](const KeyRequest& request) { fetcher_.begin(request); };
-    pool_.sign_in().review = [this] {
+    services_.calls.audit.write = log_records;
+    services_.sign_in.fetch = [this](const KeyRequest& request) { fetcher_.begin(request); };
+    services_.sign_in.review = [this] {
       for (const auto& client : clients_)
         if (client) client->connection->review();
     };
@@ -134,9 +134,10 @@ class Loop final : public Server, private RouterLink {
   std::string pass_problem_;  // at the last look
   KeyFetcher fetcher_;
   std::unique_ptr<Codec> codec_ = Codec::create();
-  AgentPool pool_{settings_.limits, clock_, *this};
-  SpanSender span_sender_{pool_.spans()};
-  ServerState state_{.settings = settings_, .pool = pool_, .codec = *codec_};
+  Services services_{settings_.limits, clock_, *this};
+  AgentPool& pool_ = services_.pool;
+  SpanSender span_sender_{services_.calls.spans};
+  ServerState state_{.settings = settings_, .services = services_, .codec = *codec_};
   std::array<char, 16 << 10> buffer_{};  // the longest record of TLS
   std::deque<int> woken_;
   std::vector<int> unread_;                       // have had their share of this turn
@@ -149,7 +150,7 @@ Status Loop::open() {
   use(std::move(*tls));
   auto pass = read_users_pass(settings_.sign_in);
   if (!pass) return std::unexpected(pass.error());
-  pool_.sign_in().use(*std::move(pass));
+  services_.sign_in.use(*std::move(pass));
   auto receiver = read_span_receiver(settings_.traces);
   if (!receiver) return std::unexpected(receiver.error());
   span_sender_.configure(settings_, *std::move(receiver));
@@ -188,7 +189,7 @@ void Loop::run() {
         "event=insecure effect=\"whoever can read the network gets passes and messages\" "
         "remedy=\"outside development, set certificate and key, and unset insecure\"");
   }
-  apply_sign_in(pool_.sign_in().pass());  // only now as the gateway's user
+  apply_sign_in(services_.sign_in.pass());  // only now as the gateway's user
   ::sd_notify(0, "READY=1");
   std::array<epoll_event, 64> events{};
   for (int count = 0;;) {
@@ -270,7 +271,7 @@ void Loop::watch_attachment() {
 void Loop::take(const epoll_event& event) {
   const int fd = event.data.fd;
   if (fd == signals_.get()) return take_signal();
-  if (fd == fetcher_.fd()) return fetcher_.hand_over(pool_.sign_in());
+  if (fd == fetcher_.fd()) return fetcher_.hand_over(services_.sign_in);
   if (fd == span_sender_.fd()) return span_sender_.hand_over();
   if (fd == listener_.get() || fd == metrics_listener_.get()) {
     accept(fd);
@@ -485,9 +486,9 @@ void Loop::use(Tls tls) {
 }
 
 void Loop::apply_sign_in(UsersPass pass) {
-  pool_.audit().cover(settings_.audit);
-  pool_.sign_in().configure(settings_, std::move(pass));
-  pass_timer_.at(pool_.sign_in().is_on() ? clock_.now_ns() + kLookAtPassNs : kNever);
+  services_.calls.audit.cover(settings_.audit);
+  services_.sign_in.configure(settings_, std::move(pass));
+  pass_timer_.at(services_.sign_in.is_on() ? clock_.now_ns() + kLookAtPassNs : kNever);
 }
 
 void Loop::follow_users_pass() {
@@ -498,9 +499,9 @@ void Loop::follow_users_pass() {
     spdlog::warn("event=users_pass_unusable error={} effect=\"the earlier pass stays\"",
                  quoted_value(problem));
   }
-  if (!pass || pass->text == pool_.sign_in().pass().text) return;
+  if (!pass || pass->text == services_.sign_in.pass().text) return;
   spdlog::info("event=users_pass_changed pass={}", agent::pass_id_text(pass->claims.id));
-  pool_.sign_in().use(*std::move(pass));
+  services_.sign_in.use(*std::move(pass));
 }
 
 // A certificate that clients refuse never replaces one that they accept.

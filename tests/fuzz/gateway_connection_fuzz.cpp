@@ -54,7 +54,7 @@ class Run {
     server_.world.bad_passes = {5};
     server_.world.takes_reports = true;
     set_limits(0);
-    Spans& spans = server_.world.pool.spans();
+    Spans& spans = server_.world.services.calls.spans;
     spans.configure(true, 0);
     spans.post = [](const std::vector<Span>& batch) { check_spans(batch); };
   }
@@ -131,7 +131,7 @@ class Run {
     static CallReportReader reader;
     for (const std::string& report : server_.world.reports)
       FUZZ_REQUIRE(reader.read(report));  // or the router would lose all of its rows
-    while (server_.world.pool.spans().waiting() != 0)
+    while (server_.world.services.calls.spans.waiting() != 0)
       answer_post(0, {});
     for (const Peer& one : server_.peers) {
       require_empty(Transcript(one.received + one.lost, has_head_).fault);
@@ -264,7 +264,7 @@ class Run {
   }
 
   void answer_post(unsigned digit, std::string_view response) {
-    Spans& spans = server_.world.pool.spans();
+    Spans& spans = server_.world.services.calls.spans;
     spans.flush();
     spans.posted(digit == 9 ? fail(ErrorCode::kUnavailable, "it is away")
                             : Result<std::uint64_t>(spans_rejected_in(response)));

@@ -65,7 +65,7 @@ Agent::Agent(std::shared_ptr<Account> account, std::uint16_t port, const BindOpt
     : account_(std::move(account)),
       pool_(account_->pool),
       port_(port),
-      is_own_(options.own_agent),
+      is_own_(options.own_agent != nullptr),
       has_chosen_name_(!options.instance.empty()),
       driver_(driver_for(*account_, options, *this)),
       id_(driver_.session().identity().id),
@@ -73,7 +73,7 @@ Agent::Agent(std::shared_ptr<Account> account, std::uint16_t port, const BindOpt
       timer_(pool_.clock(), [this] { touch(); }) {}
 
 Agent::~Agent() {
-  kept_.reset();
+  listings_.reset();
   if (is_touched_) std::erase(pool_.touched_, this);
 }
 
@@ -90,8 +90,9 @@ void Agent::touch() {
   if (!std::exchange(is_touched_, true)) pool_.touched_.push_back(this);
 }
 
-BindingOwner* Agent::sole_owner() const noexcept {
-  return is_own_ && is_open() && !bindings_.empty() ? &bindings_.front()->owner_ : nullptr;
+AgentOwner* Agent::sole_owner() const noexcept {
+  return is_own_ && is_open() && !bindings_.empty() ? bindings_.front()->options_.own_agent
+                                                    : nullptr;
 }
 
 // ---- Opening and closing.
@@ -169,26 +170,36 @@ void Agent::watch_renewal() {
   const std::optional<Status> outcome = session().take_pass_outcome();
   if (!outcome) return;
   const std::shared_ptr<Account> account = std::exchange(renewal_, nullptr);
-  BindingOwner* owner = sole_owner();
-  if (owner == nullptr) return;
-  if (!*outcome) {
+  if (!is_open()) return;
+  std::optional<Failure> refusal;
+  if (*outcome) {
+    move_to(account);
+  } else {
     const Error& error = outcome->error();
     const bool is_full = error.code() == ErrorCode::kExhausted;
-    return owner->on_renewed(account->refusal(is_full             ? Refusal::kInstances
-                                              : error.retryable() ? Refusal::kNoRouter
-                                                                  : Refusal::kBadPass,
-                                              error.message()));
+    refusal = account->refusal(is_full             ? Refusal::kInstances
+                               : error.retryable() ? Refusal::kNoRouter
+                                                   : Refusal::kBadPass,
+                               error.message());
   }
+  for (Binding* binding : bindings_)
+    binding->owner_.on_renewed(refusal);
+}
+
+void Agent::move_to(const std::shared_ptr<Account>& account) {
   --account_->registered;
-  --account_->usage->bindings;
+  account_->usage->bindings -= bindings_.size();
+  if (account_->shared == this) account_->shared = nullptr;
+  account_ = account;
+  rights_ = account->rights;
   pool_.note_good(*account);
-  ++account->usage->bindings;
-  bindings_.front()->account_ = account_ = account;
-  bindings_.front()->take_token(std::move(bindings_.front()->next_token_));
+  account->usage->bindings += bindings_.size();
+  if (!is_own_ && account->shared == nullptr) account->shared = this;
+  for (Binding* binding : bindings_)
+    binding->account_ = account;
   memory_.move_to(account);
   kept_memory_.move_to(account);
   if (selectors_) selectors_->move_to(account);
-  owner->on_renewed(std::nullopt);
 }
 
 void Agent::watch_session() {
@@ -232,7 +243,7 @@ bool Agent::finish() {
   if (state_ == State::kEnded) {
     state_ = State::kClosing;
     until_ns_ = now_ns() + kClosingNs;
-    kept_.reset();
+    listings_.reset();
   }
   if (is_superseded_ || !session().is_registered() || now_ns() >= until_ns_) return false;
   const bool goes_on = !unsent_.empty() || engine().finish(now_ns()) ||
@@ -248,13 +259,13 @@ bool Agent::turn() {
   driver_.advance(now);
   if (state_ <= State::kOpen) watch_session();
   if (auto& event = driver_.router_event()) {
-    BindingOwner* owner = sole_owner();
+    AgentOwner* owner = sole_owner();
     if (owner != nullptr && event->kind == SLUICE_EVENT_WARNING) owner->on_event(*event);
     event.reset();
   }
   hand_out();
   end_concluded();
-  if (BindingOwner* owner = sole_owner()) owner->on_turn();
+  if (AgentOwner* owner = sole_owner()) owner->on_turn();
   const bool stays = state_ <= State::kOpen || !bindings_.empty() || finish();
   if (stays || session().is_registered()) driver_.send(now);
   if (!stays) {
@@ -302,7 +313,7 @@ void Agent::count_memory() {
 // Returns whether there was anything.
 bool Agent::hand_out() {
   bool has_any = hand_out_replies();
-  for (const BindingOwner* owner = sole_owner(); owner == nullptr || owner->has_room();
+  for (const AgentOwner* owner = sole_owner(); owner == nullptr || owner->has_room();
        owner = sole_owner()) {
     auto event = engine().take_event();
     if (!event) break;
@@ -316,7 +327,7 @@ void Agent::take_event(agentlib::Event& event) {
   if (event.kind == SLUICE_EVENT_WRITABLE) return tell_room(event.id);
   const bool frees = event.kind == SLUICE_EVENT_ROOM || event.kind == SLUICE_EVENT_CANCELLED;
   if (frees && !send_kept(event.id)) return;
-  if (BindingOwner* owner = sole_owner()) return owner->on_event(event);
+  if (AgentOwner* owner = sole_owner()) return owner->on_event(event);
   if (event.kind != SLUICE_EVENT_MESSAGE) return;
   if (event.id == 0) return engine().done(*event.message, true);
   if (is_own_) drain(kClosingNs);  // or the request would come again at once

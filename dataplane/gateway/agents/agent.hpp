@@ -40,16 +40,19 @@ class Agent final : public Caller, private agentlib::Network {
 
   // Caller (options.cpp, calls.cpp, counting.cpp, lookups.cpp)
   std::uint64_t default_conversation() const override { return account_->conversation; }
-  bool limits_calls() const override;
-  bool may_call(std::string_view capability) const override;
-  bool may_reach(std::string_view capability) const override;
-  bool may_use(std::string_view server, std::string_view tool) const override;
-  bool has_only_tools() const override;
+  bool limits_calls() const override { return rights_->limits_calls(); }
+  bool may_call(std::string_view name) const override { return rights_->may_call(name); }
+  bool may_reach(std::string_view name) const override { return rights_->may_reach(name); }
+  bool may_use(std::string_view server, std::string_view tool) const override {
+    return rights_->may_use(server, tool);
+  }
+  bool has_only_tools() const override { return rights_->has_only_tools(); }
   bool may_log(const std::string& subject) override { return pool_.may_log(subject); }
   std::expected<std::unique_ptr<Call>, Failure> ask(const Ask& ask, OnReply on_reply) override;
   void count_unmade(const Ask& ask, const Failure& failure) override;
   std::unique_ptr<Lookup> resolve(std::string resolve, OnAnswer on_answer) override;
-  std::shared_ptr<void>& kept() override { return kept_; }
+  std::shared_ptr<Listings>& listings() override { return listings_; }
+  SharedCache<mcp::ServerList>& list_cache() override { return pool_.list_cache_; }
   std::optional<Failure> charge_kept(std::size_t bytes) override {
     return kept_memory_.try_set(bytes);
   }
@@ -58,6 +61,8 @@ class Agent final : public Caller, private agentlib::Network {
   agentlib::Engine& engine() noexcept { return driver_.engine(); }
   agentlib::Session& session() noexcept { return driver_.session(); }
   void touch();
+  // These rights replace those of the account until the next renewal.
+  void set_rights(std::shared_ptr<const Rights> rights) noexcept { rights_ = std::move(rights); }
   // So many messages at a time; beyond that, senders prefer other members or wait.
   void set_parallel(std::uint32_t count);
   // Leaves all capabilities and turns new messages away; accepted ones get so much time.
@@ -85,6 +90,8 @@ class Agent final : public Caller, private agentlib::Network {
   const Id& id() const noexcept { return id_; }
   std::uint16_t port() const noexcept { return port_; }
   bool is_open() const noexcept { return state_ == State::kOpen; }
+  bool is_own() const noexcept { return is_own_; }
+  bool is_renewing() const noexcept { return renewal_ != nullptr; }
   bool has_chosen_name() const noexcept { return has_chosen_name_; }
   bool was_open() const noexcept { return was_open_; }
   void add(Binding& binding);
@@ -125,9 +132,10 @@ class Agent final : public Caller, private agentlib::Network {
   std::uint32_t datagram_bytes(std::size_t router) const override;
 
   std::uint64_t now_ns() const noexcept { return pool_.clock().now_ns(); }
-  BindingOwner* sole_owner() const noexcept;
+  AgentOwner* sole_owner() const noexcept;
   void watch_session();
   void watch_renewal();
+  void move_to(const std::shared_ptr<Account>& account);
   void end(const std::optional<Failure>& failure);
   bool hand_out();
   void take_event(agentlib::Event& event);
@@ -138,7 +146,6 @@ class Agent final : public Caller, private agentlib::Network {
 
   // options.cpp
   static Result<agentlib::CallOptions> target_of(std::string_view text);
-  std::string denial_of(std::string_view name) const;
   std::expected<agentlib::CallOptions, Failure> options_of(const Ask& ask) const;
 
   // calls.cpp
@@ -157,6 +164,7 @@ class Agent final : public Caller, private agentlib::Network {
 
   std::shared_ptr<Account> account_;
   std::shared_ptr<Account> renewal_;  // that the router has not answered yet
+  std::shared_ptr<const Rights> rights_ = account_->rights;
   AgentPool& pool_;
   const std::uint16_t port_;
   const bool is_own_;
@@ -185,7 +193,7 @@ class Agent final : public Caller, private agentlib::Network {
   std::unordered_map<std::uint32_t, OpenLookup*> lookups_;
   std::map<std::pair<Id, std::string>, Membership> members_;  // by agent and capability
   std::unique_ptr<SelectorJobs> selectors_;                   // from their first use
-  std::shared_ptr<void> kept_;                                // may have calls
+  std::shared_ptr<Listings> listings_;                        // may have calls
 };
 
 }  // namespace sluice::gateway

@@ -14,11 +14,17 @@
 #include <string_view>
 
 #include "dataplane/gateway/common/refusals.hpp"
+#include "dataplane/gateway/common/shared_cache.hpp"
 #include "sluice/agent/call_report.hpp"
 #include "sluice/base/ids.hpp"
 #include "sluice/wire/trace_context.hpp"
 
 namespace sluice::gateway {
+
+class Listings;
+namespace mcp {
+struct ServerList;
+}
 
 enum class Mode : std::uint8_t {
   kRequest,
@@ -144,10 +150,12 @@ class Caller {
   virtual std::unique_ptr<Lookup> resolve(std::string resolve, OnAnswer on_answer) = 0;
 
   // A place for what the routes remember for this agent. It ends with the agent, before its calls.
-  virtual std::shared_ptr<void>& kept() = 0;
+  virtual std::shared_ptr<Listings>& listings() = 0;
   // Counts so many bytes for it, in place of the number before. Returns the refusal if more would
   // pass a limit of the pass.
   virtual std::optional<Failure> charge_kept(std::size_t bytes) = 0;
+  // The complete lists of MCP servers, which all agents share.
+  virtual SharedCache<mcp::ServerList>& list_cache() = 0;
 
  protected:
   ~Caller() = default;

@@ -323,7 +323,7 @@ bool Agent::hand_out_replies() {
     if (OpenCall* call = std::exchange(due_.begin()[i], nullptr)) call->catch_up();
   due_.erase(due_.begin(), due_.begin() + count);
   bool has_any = false;
-  for (const BindingOwner* owner = sole_owner(); owner == nullptr || owner->has_room();
+  for (const AgentOwner* owner = sole_owner(); owner == nullptr || owner->has_room();
        owner = sole_owner()) {
     auto event = engine().take_event(true);
     if (!event) break;

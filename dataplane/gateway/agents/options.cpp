@@ -1,61 +1,9 @@
-// What an agent's pass or user may call, and the engine's options for a call.
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
-#include <algorithm>
-
+// The engine's options for a call.
 #include "dataplane/gateway/agents/agent.hpp"
 #include "sluice/base/expression.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::gateway {
-
-bool Agent::limits_calls() const {
-  return account_->is_user() || agent::limits_calls(account_->pass.claims);
-}
-
-bool Agent::may_call(std::string_view capability) const {
-  return !limits_calls() || (check_capability_name(capability).has_value() &&
-                             agent::may_call(account_->pass.claims, capability) &&
-                             agent::may_call(account_->grants, capability));
-}
-
-bool Agent::may_reach(std::string_view capability) const {
-  return !limits_calls() || (check_capability_name(capability).has_value() &&
-                             agent::may_reach(account_->pass.claims, capability) &&
-                             agent::may_reach(account_->grants, capability));
-}
-
-bool Agent::may_use(std::string_view server, std::string_view tool) const {
-  if (!limits_calls()) return true;
-  const std::string capability = std::string("mcp/").append(server);
-  const auto allows = [&](const agent::PassClaims& claims) {
-    return agent::may_call(claims, capability) ||
-           std::ranges::any_of(claims.tools, [&](const std::string& pattern) {
-             return agent::fits_tool(pattern, server, tool);
-           });
-  };
-  return allows(account_->pass.claims) && allows(account_->grants);
-}
-
-bool Agent::has_only_tools() const {
-  const auto has_only = [](const agent::PassClaims& claims) {
-    return claims.call.empty() && !claims.tools.empty();
-  };
-  return has_only(account_->pass.claims) || has_only(account_->grants);
-}
-
-std::string Agent::denial_of(std::string_view name) const {
-  if (may_reach(name) && !may_call(name))
-    return fmt::format(
-        "for {}, only tools/list and tools/call of some tools are allowed, at the MCP endpoints",
-        name);
-  if (account_->is_user())
-    return fmt::format("this user may not call {}; see GET /capabilities", cited_text(name));
-  if (has_only_tools()) return "this pass may call only tools, at the MCP endpoints";
-  return fmt::format("this pass may call only {}; give the name of such a capability",
-                     fmt::join(account_->pass.claims.call, ", "));
-}
 
 Result<agentlib::CallOptions> Agent::target_of(std::string_view text) {
   agentlib::CallOptions options;
@@ -88,9 +36,8 @@ std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) 
   if (!target) return wrong(target.error().message());
   agentlib::CallOptions options = *std::move(target);
   const agentlib::Target& to = options.to;
-  const std::string_view name = ask.to.substr(to.capability ? 1 : 0);
-  if (limits_calls() && !(to.capability && (ask.is_of_tools ? may_reach(name) : may_call(name))))
-    return wrong(denial_of(name), Refusal::kDenied);
+  if (auto denial = rights_->denial_of(ask.to, ask.is_of_tools))
+    return std::unexpected(*std::move(denial));
   if (ask.member && (to.all || !to.capability || ask.mode == Mode::kPost || ask.more))
     return wrong(
         "a call to a specific replica must name a capability, and cannot be a broadcast, a post "

@@ -24,10 +24,14 @@ constexpr std::uint64_t kSweepNs = 10 * kNsPerSecond;
 }  // namespace
 
 Account::Account(AgentPool& its_pool, const Id& its_key, agent::Pass its_pass, const Token* token)
-    : pool(its_pool), key(its_key), pass(std::move(its_pass)), usage(std::make_shared<Usage>()) {
+    : pool(its_pool),
+      key(its_key),
+      pass(std::move(its_pass)),
+      rights(
+          std::make_shared<const Rights>(pass.claims, token != nullptr ? &token->rights : nullptr)),
+      usage(std::make_shared<Usage>()) {
   if (token == nullptr) return;
   user = token->user;
-  grants = token->rights;
   conversation = agent::conversation_key(pass.claims.service + '/' + user);
   usage = pool.users_.try_emplace(user, usage).first->second.lock();
 }
@@ -41,13 +45,14 @@ Account::~Account() {
 Failure Account::refusal(Refusal why, std::string detail) const {
   if (!is_user() || (why != Refusal::kBadPass && why != Refusal::kPassEnded))
     return refused(why, std::move(detail));
-  return refused(Refusal::kUsersPass, "the gateway's pass for users must be replaced: " + detail);
+  return refused(Refusal::kUsersPass, "the gateway's pass for users was rejected: " + detail);
 }
 
 std::optional<Failure> Account::end_of_pass() const {
   if (pool.clock().epoch_ns() < pass.claims.expires_s * kNsPerSecond) return std::nullopt;
   return refusal(Refusal::kPassEnded, "the pass has expired: its validity ended at " +
-                                          agent::pass_date_text(pass.claims.expires_s));
+                                          agent::pass_date_text(pass.claims.expires_s) +
+                                          "; renew it with 'sluice pass renew FILE'");
 }
 
 void MemoryCharge::set(std::size_t bytes) noexcept {
@@ -99,25 +104,12 @@ bool Binding::is_ready() const noexcept {
   return agent_ != nullptr && agent_->is_open();
 }
 
-const std::string& Binding::caller() {
-  if (caller_.empty()) {
-    const agent::PassClaims& claims = account_->pass.claims;
-    caller_ = token() != nullptr ? caller_fields(account_->user, token()->client, {}, claims.id)
-                                 : caller_fields({}, {}, claims.service, claims.id);
-  }
-  return caller_;
-}
-
-void Binding::take_token(std::shared_ptr<const Token> token) {
-  options_.token = std::move(token);
-  caller_.clear();
-}
-
 AgentPool::AgentPool(const config::GatewayLimits& limits, Clock& clock, RouterLink& link,
-                     PortRange ports)
+                     CheckLimits& checks, PortRange ports)
     : limits_(limits),
       clock_(clock),
       link_(link),
+      checks_(checks),
       first_port_(ports.first),
       sweeper_(clock, [this] { sweep(); }),
       by_port_(ports.last - first_port_ + 1) {
@@ -134,11 +126,8 @@ AgentPool::~AgentPool() = default;
 
 std::expected<std::shared_ptr<Account>, Failure> AgentPool::account_of(std::string_view text,
                                                                        const Token* token) {
-  if (token != nullptr && token->user_refusal) return std::unexpected(*token->user_refusal);
-  if (token != nullptr && !token->has_rights())
-    return std::unexpected(
-        refused(Refusal::kDenied, "no grant in the gateway's configuration matches this user"));
-  if (token != nullptr) text = sign_in_.pass().text;
+  if (auto denial = token != nullptr ? token->denial() : std::nullopt)
+    return std::unexpected(*std::move(denial));
   const Id key =
       token == nullptr
           ? id_of_name(text)
@@ -188,27 +177,9 @@ std::expected<std::unique_ptr<Binding>, Failure> AgentPool::bind(std::string_vie
   return binding;
 }
 
-void AgentPool::record(Binding& binding, CallRecord&& call) {
-  const bool has_line = audit_.covers(binding.token() != nullptr);
-  if (has_line) audit_.add(binding.caller(), call);
-  if (!call.trace.has_span || !call.is_call) return;
-  // Whoever keeps users out of the log does not want them in traces either.
-  const Account& account = *binding.account();
-  spans_.add({.call = std::move(call),
-              .service = account.pass.claims.service,
-              .user = has_line ? account.user : ""});
-}
-
-void AgentPool::record_refusal(const Token& token, CallRecord call, const Failure& refusal) {
-  if (!audit_.covers(true)) return;
-  if (token.user_refusal) call.is_call = true;  // each attempt, as with one that is denied
-  call.end(refusal);
-  audit_.add(caller_fields(token.user, token.client, {}, token.pass_id), call);
-}
-
 std::optional<Failure> AgentPool::renew(Binding& binding, std::string_view text,
-                                        std::shared_ptr<const Token> token) {
-  auto found = account_of(text, token.get());
+                                        const Token* token) {
+  auto found = account_of(text, token);
   if (!found) return std::move(found.error());
   const Account& account = **found;
   if (account.user != binding.account_->user)
@@ -223,9 +194,15 @@ std::optional<Failure> AgentPool::renew(Binding& binding, std::string_view text,
   if (auto refusal = is_known ? std::nullopt : count_check(account, binding.options_.from))
     return refusal;
   if (auto refusal = count_request(*binding.account_)) return refusal;
-  if (auto refusal = binding.agent().offer_pass(std::move(*found))) return refusal;
-  binding.next_token_ = std::move(token);
-  return std::nullopt;
+  return binding.agent().offer_pass(std::move(*found));
+}
+
+std::optional<Failure> AgentPool::move_to_pass(Binding& binding, std::string_view text,
+                                               const Token& token) {
+  if (binding.agent().is_renewing()) return std::nullopt;
+  auto account = account_of(text, &token);
+  if (!account) return std::move(account.error());
+  return binding.agent().offer_pass(*std::move(account));
 }
 
 bool AgentPool::may_log(const std::string& subject) {
@@ -308,7 +285,7 @@ void AgentPool::note_good(Account& account) {
 void AgentPool::registered(Agent& agent) {
   Account& account = agent.account();
   note_good(account);
-  if (account.is_user()) sign_in_.note_verdict(account.pass.claims.id, nullptr);
+  if (account.is_user()) on_user_verdict(agent, nullptr);
   // A client that comes back may be quicker than the end of its old connection.
   if (Agent* older = std::exchange(by_id_[agent.id()], &agent)) older->supersede(agent);
   if (account.checker == &agent) release_waiting(account, std::nullopt);
@@ -322,9 +299,8 @@ void AgentPool::ended(Agent& agent, bool was_registered, const std::optional<Fai
   if (refusal == Refusal::kBadPass || refusal == Refusal::kPassEnded ||
       refusal == Refusal::kUsersPass) {
     if (account.registered == 0) verdicts_.erase(account.key);
+    if (account.is_user()) on_user_verdict(agent, &*failure);
     // The router may have refused only the name that a client has chosen.
-    if (account.is_user() && !agent.has_chosen_name())
-      sign_in_.note_verdict(account.pass.claims.id, &*failure);
     if (account.registered == 0 && !agent.has_chosen_name())
       verdicts_[account.key] = {
           clock_.now_ns() + kBadPassNs,

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <deque>
 #include <expected>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -18,12 +19,12 @@
 #include <vector>
 
 #include "config/gateway.hpp"
-#include "dataplane/gateway/common/audit.hpp"
+#include "dataplane/gateway/agents/caller.hpp"
 #include "dataplane/gateway/common/check_limits.hpp"
 #include "dataplane/gateway/common/clock.hpp"
 #include "dataplane/gateway/common/refusals.hpp"
-#include "dataplane/gateway/common/spans.hpp"
-#include "dataplane/gateway/sign_in/sign_in.hpp"
+#include "dataplane/gateway/common/rights.hpp"
+#include "dataplane/gateway/sign_in/token.hpp"
 #include "sdk/core/engine/datagram.hpp"
 #include "sluice/agent/local_port.hpp"
 #include "sluice/agent/pass.hpp"
@@ -61,7 +62,8 @@ struct Usage {
 };
 
 // A pass that is in use. It has been read, but only a registered agent proves it. A user has an
-// account for each set of grants among the tokens, so that an agent's rights never change.
+// account for each set of grants among the tokens, so that only requests with equal rights share
+// an agent.
 struct Account {
   // `token`: null for the holder of the pass.
   Account(AgentPool& its_pool, const Id& its_key, agent::Pass its_pass, const Token* token);
@@ -79,7 +81,7 @@ struct Account {
   Id key;  // the hash of the whole text, with user and grants
   agent::Pass pass;
   std::string user;
-  agent::PassClaims grants;  // only `call` and `tools`; without a user they allow all
+  std::shared_ptr<const Rights> rights;
   std::uint64_t conversation = pass.claims.id;
   std::shared_ptr<Usage> usage;
   Agent* shared = nullptr;       // of its HTTP requests
@@ -119,23 +121,32 @@ class BindingOwner {
   virtual void on_ready() = 0;
   // The pass was refused, or has ended, or the agent must end.
   virtual void on_end(const Failure& failure) = 0;
-  // Only for an owner with an agent of its own: whether it takes events, one of them, and the end
-  // of each turn of the agent.
-  virtual bool has_room() const { return true; }
-  virtual void on_event(agentlib::Event& /*event*/) {}
-  virtual void on_turn() {}
-  // The outcome of AgentPool::renew(). Without a refusal, the binding has the new account.
+  // The outcome of AgentPool::renew() or move_to_pass(). Without a refusal, the binding has the new
+  // account.
   virtual void on_renewed(const std::optional<Failure>& /*refusal*/) {}
 
  protected:
   ~BindingOwner() = default;
 };
 
+// A client that has an agent of its own. The rules for the functions of BindingOwner apply.
+class AgentOwner {
+ public:
+  // The agent holds its events back while this returns false.
+  virtual bool has_room() const { return true; }
+  virtual void on_event(agentlib::Event& /*event*/) {}
+  // This is called at the end of each turn of the agent.
+  virtual void on_turn() {}
+
+ protected:
+  ~AgentOwner() = default;
+};
+
 struct BindOptions {
   IpAddress from;
-  bool own_agent = false;
+  AgentOwner* own_agent = nullptr;               // null: the account's shared agent is used
   std::string instance = {};                     // of an own agent; empty: any
-  std::shared_ptr<const Token> token = nullptr;  // the user's, which stands in place of the pass
+  std::shared_ptr<const Token> token = nullptr;  // of a user, who is bound with the users' pass
 };
 
 // A connection's use of a pass, which binds it to an agent.
@@ -151,19 +162,13 @@ class Binding {
   // get.
   bool is_ready() const noexcept;
   Agent& agent() const noexcept { return *agent_; }  // once it has been ready
-  const Token* token() const noexcept { return options_.token.get(); }
-  // Who calls, for Audit::add().
-  const std::string& caller();
 
  private:
   friend class Agent;
   friend class AgentPool;
-  void take_token(std::shared_ptr<const Token> token);
 
   std::shared_ptr<Account> account_;
   BindOptions options_;
-  std::shared_ptr<const Token> next_token_;  // of the renewal that the router has not answered
-  std::string caller_;
   BindingOwner& owner_;
   Agent* agent_ = nullptr;
 };
@@ -191,9 +196,9 @@ struct PortRange {
 
 class AgentPool {
  public:
-  // All three must outlive it, and it all bindings. The limits may change.
+  // All four must outlive it, and it all bindings. The limits may change.
   AgentPool(const config::GatewayLimits& limits, Clock& clock, RouterLink& link,
-            PortRange ports = {});
+            CheckLimits& checks, PortRange ports);
   ~AgentPool();
   AgentPool(const AgentPool&) = delete;
   AgentPool& operator=(const AgentPool&) = delete;
@@ -203,20 +208,16 @@ class AgentPool {
 
   // See Caller::may_log().
   bool may_log(const std::string& subject);
-  // Whether a call needs a record, for its line in the log or for its span.
-  bool needs_record(const Binding& binding, const CallTrace& trace) const noexcept {
-    return trace.has_span || audit_.covers(binding.token() != nullptr);
-  }
-  // Makes these of a call that has ended.
-  void record(Binding& binding, CallRecord&& call);
-  // Writes the line for a user whom bind() has refused.
-  void record_refusal(const Token& token, CallRecord call, const Failure& refusal);
 
   // Gives an own agent, which is ready, another pass of its service. Unless that is refused at
   // once, the owner gets on_renewed() when the router has answered; the old pass holds until then.
   // A user can only show another token.
-  std::optional<Failure> renew(Binding& binding, std::string_view pass,
-                               std::shared_ptr<const Token> token = nullptr);
+  std::optional<Failure> renew(Binding& binding, std::string_view pass, const Token* token);
+  // Moves a user's agent, own or shared, to a new users' pass with its open calls. Unless that is
+  // refused at once, all its owners get on_renewed(). A pending renewal takes precedence.
+  std::optional<Failure> move_to_pass(Binding& binding, std::string_view pass, const Token& token);
+  // This is called when the router has accepted a user's agent, or has rejected its credential.
+  std::function<void(const Agent& agent, const Failure* refusal)> on_user_verdict;
 
   // Counts a new agent, offer or lookup of a pass, or refuses it: all passes share what the
   // router takes from one address, and the UDP ports.
@@ -238,9 +239,6 @@ class AgentPool {
   Clock& clock() const noexcept { return clock_; }
   RouterLink& link() const noexcept { return link_; }
   Counters& counters() noexcept { return counters_; }
-  SignIn& sign_in() noexcept { return sign_in_; }
-  Audit& audit() noexcept { return audit_; }
-  Spans& spans() noexcept { return spans_; }
   std::size_t agents() const noexcept { return agent_count_; }
   std::size_t passes() const noexcept { return accounts_.size(); }
 
@@ -276,6 +274,7 @@ class AgentPool {
   const config::GatewayLimits& limits_;
   Clock& clock_;
   RouterLink& link_;
+  CheckLimits& checks_;
   const std::size_t first_port_;
   Counters counters_;
   std::unordered_map<Id, std::weak_ptr<Account>, IdHash> accounts_;
@@ -285,10 +284,7 @@ class AgentPool {
   std::unordered_map<std::string, std::uint64_t> logged_ns_;  // until when, by subject
   std::deque<FreePort> free_ports_;
   std::deque<Agent*> touched_;
-  CheckLimits checks_{limits_, clock_};
-  SignIn sign_in_{clock_, checks_};
-  Audit audit_{clock_};
-  Spans spans_{clock_};
+  SharedCache<mcp::ServerList> list_cache_{counters_.memory, limits_.memory_mb};
   Timer sweeper_;
   std::size_t agent_count_ = 0;
   bool is_draining_ = false;

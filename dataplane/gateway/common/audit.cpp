@@ -35,6 +35,24 @@ std::string for_record(std::string_view text) {
   return std::string(first_bytes(text, kMostFieldBytes + 1));  // a line leaves out the @ of `to`
 }
 
+void CallRecord::read_payload(std::string_view payload) {
+  // An agent's name or a pattern can also lead to an MCP server.
+  const bool is_to_server = to.contains("mcp/");
+  if (!is_to_server &&
+      ((to.starts_with('@') && !to.contains('*')) || !payload.contains("tools/call")))
+    return;
+  const JsonObject request = JsonObject::parse(payload).value_or(JsonObject());
+  const auto name = request["method"].text();
+  if (name == "tools/call") {
+    method = "tools/call";
+    tool = for_record(members_of(request["params"])["name"].text().value_or("?"));
+  } else if (is_to_server) {
+    // A server may accept what the gateway cannot parse, such as a request in several chunks.
+    method = for_record(name.value_or(method));
+    tool = name ? "" : "?";
+  }
+}
+
 void CallRecord::end(std::string_view its_result, sluice_delivered was_delivered) noexcept {
   if (!result.empty()) return;
   result = its_result;
@@ -70,7 +88,7 @@ void Audit::add(std::string_view caller, const CallRecord& call) {
   batch_.append(" out=").append(std::to_string(call.out_bytes));
   if (call.trace.onward) batch_.append(" trace=").append(hex_of(call.trace.onward->trace_id));
   batch_ += '\n';
-  ++lines_;
+  if (call.result != CallRecord::kBegun) ++lines_;
   if (batch_.size() >= kBatchBytes) flush();
 }
 

@@ -31,6 +31,8 @@ struct CallTrace {
 
 // Empty texts are left out of the line.
 struct CallRecord {
+  static constexpr std::string_view kBegun = "begun";  // the result of a call that is still running
+
   std::uint64_t began_ns = 0;
   IpAddress from = {};
   std::string to = {};  // as in Ask
@@ -44,6 +46,8 @@ struct CallRecord {
   std::size_t out_bytes = 0;
   bool is_call = true;  // if not, it has a line only if it is denied
 
+  // Sets `method` and `tool` if a payload that the gateway only forwards to `to` is an MCP request.
+  void read_payload(std::string_view payload);
   // The first result holds.
   void end(std::string_view its_result, sluice_delivered was_delivered = SLUICE_DELIVERED) noexcept;
   void end(const Failure& failure) noexcept;

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "dataplane/gateway/http/connection.hpp"
+#include "dataplane/gateway/http/failures.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::gateway {
@@ -16,7 +17,7 @@ std::string_view bearer_in(std::string_view authorization) noexcept {
 }  // namespace
 
 void Connection::check_pass() {
-  const SignIn& sign_in = server_.pool.sign_in();
+  const SignIn& sign_in = server_.services.sign_in;
   const std::string_view given = request_.header("authorization").value_or("");
   if (!equal_ignoring_case(given.substr(0, kScheme.size()), kScheme)) {
     return refuse(
@@ -26,64 +27,72 @@ void Connection::check_pass() {
             : "send a pass in the header 'Authorization: Bearer PASS'");
   }
   if (!has_room_for_member()) return;
-  const bool is_bound =
-      binding_ && given == authorization_ &&
-      (binding_->token() == nullptr || sign_in.holds(*binding_->token(), request_.path));
-  if (!is_bound && !bind(given)) return;
   state_ = State::kPass;
-  if (binding_->is_ready()) begin_body();
+  const std::string_view bearer = bearer_in(given);
+  if (!authentication_.covers(bearer, request_.path))
+    authentication_.present(bearer, request_.path, {.from = client_address()});
+  if (state_ == State::kPass) authentication_.is_ready() ? begin_body() : set_stranger(true);
 }
 
-// Returns false if the request has been refused, or waits for a key.
-bool Connection::bind(std::string_view authorization) {
-  AgentPool& pool = server_.pool;
-  const std::string_view bearer = bearer_in(authorization);
-  binding_.reset();
-  std::shared_ptr<const Token> token;
-  if (pool.sign_in().takes(bearer)) {
-    if (!key_timer_) {
-      key_timer_ = std::make_shared<Timer>(clock(), [this] {
-        if (state_ == State::kKey) check_pass();
-        wake_();
-      });
-    }
-    auto checked = pool.sign_in().check(bearer, request_.path, client_address(), key_timer_);
-    token = checked.value_or(nullptr);
-    if (!token) {
-      set_stranger(true);
-      state_ = State::kKey;
-      if (!checked) fail(checked.error());
-      return false;
-    }
-  }
-  auto binding = pool.bind(bearer, {.from = client_address(), .token = token}, *this);
-  if (!binding || !(*binding)->is_ready()) set_stranger(true);
-  if (!binding) {
-    if (token)
-      pool.record_refusal(*token, new_record({.onward = context_in_head()}), binding.error());
-    fail(binding.error());
-    return false;
-  }
-  binding_ = std::move(*binding);
-  authorization_ = authorization;
-  request_memory_.emplace(binding_->account());
-  output_memory_.emplace(binding_->account());
-  return true;
+void Connection::on_rejected(const Failure& failure) {
+  if (state_ != State::kPass) return;
+  set_stranger(true);
+  fail(failure);
 }
 
-// Why the token that the head had can begin nothing now.
-std::optional<Failure> Connection::lapse_of_token() {
-  const Token* token = binding_->token();
-  if (token == nullptr) return std::nullopt;
-  if (clock().epoch_ns() >= token->ends_s() * kNsPerSecond) return token_has_ended(*token);
-  return server_.pool.sign_in().lapse_of(bearer_in(authorization_), *token);
+// A body can take hours to arrive. This rejects the request if its access has ended meanwhile.
+bool Connection::may_start() {
+  authentication_.review();
+  if (const Failure* lapse = authentication_.lapse()) {
+    fail(*lapse);
+  } else if (authentication_.has_changed_rights() && authentication_.denial_of(target())) {
+    fail(rights_have_changed());
+  }
+  return state_ == State::kBody;
 }
 
 void Connection::review() {
   if (state_ == State::kUpgraded) return websocket_->client().review();
-  if (state_ != State::kAnswer || !handler_ || binding_->token() == nullptr) return;
-  if (lapse_of_token()) return handler_->on_drain();
-  token_timer_.after(binding_->token()->ends_s() * kNsPerSecond - clock().epoch_ns());
+  if (state_ == State::kBody || state_ == State::kAnswer) authentication_.review();
+}
+
+void Connection::on_access_changed() {
+  if (state_ != State::kAnswer || !handler_) return;
+  const std::optional<CallTarget> called = target();
+  // A subscription never finishes by itself, and the one at /mcp watches lists for the old rights.
+  if (authentication_.lapse() != nullptr || (!called && authentication_.has_changed_rights()))
+    handler_->on_drain();
+  auto denial = authentication_.denial_of(called);
+  if (!denial) return;
+  if (called) {
+    // Clients repeat a request after a 401 or 503, but this call may already have run.
+    denial = refused(Refusal::kDenied, std::move(denial->detail));
+    denial->delivered = SLUICE_MAYBE_DELIVERED;
+  }
+  fail(*denial);
+}
+
+std::optional<CallTarget> Connection::target() const {
+  if (auto address = address_of(request_.path); address && request_.method == "POST")
+    return CallTarget{std::move(address->to)};
+  return handler_ ? handler_->target() : std::nullopt;
+}
+
+// Returns the value of WWW-Authenticate, which is empty if another credential would not help.
+std::string Connection::challenge_after(const Failure& failure) const {
+  const config::Gateway& settings = server_.settings;
+  if (status_of(failure) == 401)
+    return challenge_for(settings, request_, failure, settings.sign_in.scopes);
+  const Token* token = authentication_.token();
+  if (token == nullptr || failure.refusal != Refusal::kDenied ||
+      failure.delivered != SLUICE_NOT_DELIVERED)
+    return {};
+  const std::string_view path = without_last_slash(request_.path);
+  const auto wanted = path.starts_with("/mcp/")
+                          ? CallTarget{std::string("@").append(path.substr(1)), true}
+                          : target();
+  const auto scopes = server_.services.sign_in.scopes_for(*token, wanted);
+  return scopes.empty() ? "" : challenge_for(settings, request_, failure, scopes);
 }
 
 // Two such headers are no context: nobody knows which is meant.
@@ -94,12 +103,12 @@ std::optional<TraceContext> Connection::context_in_head() const {
 
 void Connection::follow(const std::optional<TraceContext>& of_caller) {
   // Only a POST is a call, and nothing may name a span that is never exported.
-  const CallTrace trace = request_.method == "POST" ? server_.pool.spans().follow(of_caller)
+  const CallTrace trace = request_.method == "POST" ? server_.services.calls.spans.follow(of_caller)
                                                     : CallTrace{.onward = of_caller};
   context_ = trace.onward;
   if (record_) {
     record_->trace = trace;
-  } else if (server_.pool.needs_record(*binding_, trace)) {
+  } else if (server_.services.calls.needs_record(authentication_.is_user(), trace)) {
     record_ = new_record(trace);
   }
 }
@@ -114,10 +123,16 @@ CallRecord Connection::new_record(const CallTrace& trace) {
   return call;
 }
 
+void Connection::log_running_call() {
+  if (state_ != State::kAnswer || !record_) return;
+  record_->in_bytes = request_.body.size();
+  server_.services.calls.add_running(authentication_.principal(), *record_);
+}
+
 void Connection::end_record() {
   if (!record_) return;
   record_->in_bytes = request_.body.size();
-  server_.pool.record(*binding_, *std::move(record_));
+  server_.services.calls.add_finished(authentication_.principal(), *std::move(record_));
   record_.reset();
 }
 

@@ -29,7 +29,7 @@ Connection::Connection(ServerState& server, const IpAddress& from, bool is_for_m
       wake_(std::move(wake)),
       timer_(server.pool.clock(), [this] { time_is_over(); }),
       reader_timer_(server.pool.clock(), [this] { drop(Refusal::kSlowReader); }),
-      token_timer_(server.pool.clock(), [this] { review(); }),
+      long_call_timer_(server.pool.clock(), [this] { log_running_call(); }),
       active_ns_(server.pool.clock().now_ns()),
       reader_(server.codec.http(*this, kMostHeadBytes)) {
   if (++server_.connections > limits().connections && !server_.strangers.empty())
@@ -83,7 +83,7 @@ void Connection::release() {
   websocket_.reset();
   request_ = {};
   request_memory_.reset();
-  binding_.reset();
+  authentication_.reset();
 }
 
 void Connection::time_is_over() {
@@ -170,12 +170,13 @@ void Connection::read(std::string_view& input) {
 }
 
 bool Connection::has_work() const noexcept {
-  return state_ == State::kAnswered || (state_ == State::kClosing && (binding_ || websocket_));
+  return state_ == State::kAnswered ||
+         (state_ == State::kClosing && (authentication_.is_bound() || websocket_));
 }
 
 void Connection::work() {
   if (state_ == State::kAnswered) next_request();
-  if (state_ == State::kPass && binding_->is_ready()) begin_body();
+  if (state_ == State::kPass && authentication_.is_ready()) begin_body();
   if (state_ >= State::kClosing) release();
   if (was_full_ && has_room()) {
     was_full_ = false;
@@ -265,12 +266,17 @@ bool Connection::has_room_for_member() {
     keeps_alive_ = false;
     refuse(Refusal::kConnections, "the gateway has reached its connection limit");
   }
-  return state_ <= State::kKey;
+  return state_ == State::kHead;
 }
 
 void Connection::begin_body() {
   set_stranger(false);
   state_ = State::kBody;
+  const std::shared_ptr<Account>& account = authentication_.account();
+  if (!request_memory_ || &request_memory_->account() != account.get()) {
+    request_memory_.emplace(account);
+    output_memory_.emplace(account);
+  }
   follow(context_in_head());
   timer_.after(limits().body_pause_s * kNsPerSecond);
   const auto expect = request_.header("expect");
@@ -298,14 +304,11 @@ bool Connection::read_body(std::string_view& input) {
     refuse(Refusal::kBadHttp, "the chunks of the body are not valid");
     return true;
   }
-  if (const auto lapse = lapse_of_token()) {  // a body can take hours
-    fail(*lapse);
-    return true;
-  }
+  if (!may_start()) return true;
   state_ = State::kAnswer;
   timer_.stop();
   handler_ = route_(*this);
-  review();
+  if (record_) long_call_timer_.after(CallLog::kLongCallNs);
   if (server_.pool.is_draining()) drain();
   return true;
 }
@@ -317,8 +320,8 @@ void Connection::upgrade() {
     return fail(*wrong);
   if (server_.pool.is_draining()) return refuse(Refusal::kClosing, "this gateway is stopping");
   if (!has_room_for_member()) return;
-  auto websocket =
-      std::make_unique<FrameSocket>(server_.pool, static_cast<Transport&>(*this), client_address());
+  auto websocket = std::make_unique<FrameSocket>(server_.services, static_cast<Transport&>(*this),
+                                                 client_address());
   if (!websocket->accept(server_.codec, request_, output_)) return close();
   release();
   output_memory_.reset();

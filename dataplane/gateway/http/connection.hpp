@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 
+#include "dataplane/gateway/agents/authentication.hpp"
 #include "dataplane/gateway/codec/codec.hpp"
 #include "dataplane/gateway/http/exchange.hpp"
 #include "dataplane/gateway/http/server_state.hpp"
@@ -24,7 +25,7 @@ namespace sluice::gateway {
 bool is_host_of(std::string_view url, std::string_view host) noexcept;
 
 class Connection final : private Exchange,
-                         private BindingOwner,
+                         private Authentication::Listener,
                          private HttpReader::Sink,
                          private Transport {
  public:
@@ -62,14 +63,13 @@ class Connection final : private Exchange,
   void drain();
   // The time for draining is over.
   void give_up();
-  // A user whose token has ended or lapsed (SignIn::review) keeps only calls that end.
+  // Applies changed sign-in settings to the open calls; see SignIn::review.
   void review();
 
  private:
   enum class State : std::uint8_t {
     kHead,
-    kKey,   // of its token is being fetched
-    kPass,  // is being checked
+    kPass,  // or token is being checked
     kBody,
     kAnswer,  // a route has the request
     kAnswered,
@@ -98,9 +98,12 @@ class Connection final : private Exchange,
   void begin_events(Headers headers) override;
   void event(std::string_view name, std::string_view data, std::string_view id) override;
   void end() override;
-  bool has_room() const override;  // also of BindingOwner and Transport
-  // BindingOwner
-  void on_ready() override { wake_(); }
+  bool has_room() const override;  // also of Transport
+  // Authentication::Listener
+  void on_admitted() override { wake_(); }
+  void on_rejected(const Failure& failure) override;
+  void on_access_changed() override;
+  CallRecord attempt() override { return new_record({.onward = context_in_head()}); }
   void on_end(const Failure& failure) override;
   // HttpReader::Sink
   void on_request(std::string_view method, std::string_view target, bool is_http11) override;
@@ -129,10 +132,12 @@ class Connection final : private Exchange,
 
   // admission.cpp
   void check_pass();
-  bool bind(std::string_view authorization);
-  std::optional<Failure> lapse_of_token();
+  bool may_start();
+  std::optional<CallTarget> target() const;
+  std::string challenge_after(const Failure& failure) const;
   std::optional<TraceContext> context_in_head() const;
   CallRecord new_record(const CallTrace& trace);
+  void log_running_call();
   void end_record();
 
   // head.cpp
@@ -156,7 +161,7 @@ class Connection final : private Exchange,
   State state_ = State::kHead;
   Timer timer_;  // for what the state waits for
   Timer reader_timer_;
-  Timer token_timer_;  // for the end of the token of an open response
+  Timer long_call_timer_;
   std::optional<std::list<Connection*>::iterator> stranger_;
   std::string input_;  // that could not be read yet
   std::string output_;
@@ -166,9 +171,7 @@ class Connection final : private Exchange,
   bool is_idle_ = false;     // between two requests
   std::uint64_t active_ns_;  // of the last bytes of a head, or of the last response
 
-  std::string authorization_;  // that has got the binding
-  std::unique_ptr<Binding> binding_;
-  std::shared_ptr<Timer> key_timer_;  // from its first token
+  Authentication authentication_{server_.services, *this};
   std::optional<CallRecord> record_;
   std::optional<TraceContext> context_;
   std::optional<MemoryCharge> output_memory_;

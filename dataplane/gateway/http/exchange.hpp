@@ -16,6 +16,7 @@
 #include "dataplane/gateway/common/clock.hpp"
 #include "dataplane/gateway/common/refusals.hpp"
 #include "dataplane/gateway/common/request.hpp"
+#include "dataplane/gateway/common/rights.hpp"
 #include "sluice/wire/inet.hpp"
 
 namespace sluice::gateway {
@@ -76,6 +77,8 @@ class Handler {
   virtual void on_room() {}
   // The gateway is stopping: a response that would never end should end now.
   virtual void on_drain() {}
+  // Returns the target of the call that has started, if the request's path does not name it.
+  virtual std::optional<CallTarget> target() const { return std::nullopt; }
 };
 
 // Begins to work on an exchange. Returns nullptr if the response has ended already.
@@ -98,7 +101,7 @@ inline bool is_to_one_agent(std::string_view path) noexcept {
 // The call that a POST asks for, with the options of its query. It views request and address.
 std::expected<Ask, Failure> ask_of(Exchange& exchange, const Address& address);
 // Reads only the options that are for routers, too: `priority` and `trace`.
-std::expected<void, Failure> read_route_options(const Request& request, Ask& ask);
+void read_route_options(const Request& request, Ask& ask);
 
 // An event stream waits so long for its first part, so that a quick failure gets its status.
 inline constexpr std::uint64_t kEventsAfterSilenceNs = 15 * kNsPerSecond;

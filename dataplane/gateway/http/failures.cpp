@@ -1,5 +1,8 @@
 #include "dataplane/gateway/http/failures.hpp"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <optional>
 
@@ -35,17 +38,19 @@ std::optional<std::string> rpc_error_for(const Request& request, const Failure& 
                         is_typed ? details_of(failure) : to_json(failure));
 }
 
+// Returns one JSON object with the fields of both, for clients that read either.
+std::string merged(std::string first, std::string_view second) {
+  first.back() = ',';
+  first += second.substr(1);
+  return first;
+}
+
 }  // namespace
 
-// It is both, for clients that read either.
 std::string problem_for(const Request& request, const Failure& failure) {
-  std::string problem = to_json(failure);
   const bool may_be_rpc = is_to_one_agent(request.path) && request.may_be_json_rpc();
-  if (const auto error = may_be_rpc ? rpc_error_for(request, failure) : std::nullopt) {
-    problem.back() = ',';
-    problem.append(*error, 1);
-  }
-  return problem + '\n';
+  const auto error = may_be_rpc ? rpc_error_for(request, failure) : std::nullopt;
+  return (error ? merged(to_json(failure), *error) : to_json(failure)) + '\n';
 }
 
 LastEvent last_event_for(const Request& request, const Failure& failure) {
@@ -53,20 +58,32 @@ LastEvent last_event_for(const Request& request, const Failure& failure) {
   auto error =
       is_mcp || is_to_one_agent(request.path) ? rpc_error_for(request, failure) : std::nullopt;
   if (!error) return {"error", to_json(failure)};
-  return {is_mcp ? "message" : "error", *std::move(error)};  // clients of MCP skip other names
+  // MCP clients skip events with other names, and reject messages with other fields.
+  if (is_mcp) return {"message", *std::move(error)};
+  return {"error", merged(*std::move(error), to_json(failure))};
 }
 
 std::string challenge_for(const config::Gateway& settings, const Request& request,
-                          const Failure& failure) {
+                          const Failure& failure, const std::vector<std::string>& scopes) {
   constexpr std::size_t kMostBytes = 200;
   if (!failure.refusal) return "Bearer";  // a handler's own status
-  std::string text = detail_of(failure).substr(0, kMostBytes);
-  std::ranges::replace_if(
-      text, [](char c) { return c < ' ' || c > '~' || c == '"' || c == '\\'; }, '?');
-  const char* error = failure.refusal == Refusal::kNoPass ? "" : "error=\"invalid_token\", ";
-  const std::string way =
-      settings.sign_in.issuer.empty() ? "" : sign_in_parameters(settings, request.path) + ", ";
-  return "Bearer " + way + error + "error_description=\"" + text + '"';
+  std::vector<std::string> parameters;
+  const auto add = [&](std::string_view name, std::string value) {
+    std::ranges::replace_if(
+        value, [](char c) { return c < ' ' || c > '~' || c == '"' || c == '\\'; }, '?');
+    parameters.push_back(fmt::format(R"({}="{}")", name, value));
+  };
+  if (!settings.sign_in.issuer.empty()) {
+    add("resource_metadata", resource_metadata_url(settings, request));
+    if (!scopes.empty()) add("scope", fmt::to_string(fmt::join(scopes, " ")));
+  }
+  // A request without credentials gets no error information, but a challenge needs a parameter.
+  if (failure.refusal != Refusal::kNoPass) {
+    add("error", failure.refusal == Refusal::kDenied ? "insufficient_scope" : "invalid_token");
+    add("error_description", detail_of(failure).substr(0, kMostBytes));
+  }
+  if (parameters.empty()) add("realm", "sluice");
+  return fmt::format("Bearer {}", fmt::join(parameters, ", "));
 }
 
 }  // namespace sluice::gateway

@@ -4,6 +4,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "config/gateway.hpp"
 #include "dataplane/gateway/common/refusals.hpp"
@@ -20,8 +21,8 @@ struct LastEvent {
 };
 LastEvent last_event_for(const Request& request, const Failure& failure);
 
-// The value of WWW-Authenticate (RFC 6750, 3).
+// The value of WWW-Authenticate (RFC 6750, 3). `scopes` are those that the client should request.
 std::string challenge_for(const config::Gateway& settings, const Request& request,
-                          const Failure& failure);
+                          const Failure& failure, const std::vector<std::string>& scopes);
 
 }  // namespace sluice::gateway

@@ -89,7 +89,7 @@ void Connection::answer_other_path() {
                               "/affected, /capabilities, /mcp and /connect, below {}",
                               cited_text(request_.path), url()));
   }
-  if (const auto metadata = resource_metadata(server_.settings, request_.path)) {
+  if (const auto metadata = resource_metadata(server_.settings, request_)) {
     if (request_.method != "GET" && request_.method != "HEAD")
       return refuse(Refusal::kMethod, "use GET for the OAuth metadata");
     return respond(200, "application/json", *metadata, {});

@@ -138,9 +138,9 @@ std::string CapabilityList::to_json(const Caller& caller) const {
 }
 
 std::shared_ptr<Listings> Listings::of(Exchange& exchange) {
-  std::shared_ptr<void>& kept = exchange.caller().kept();
+  std::shared_ptr<Listings>& kept = exchange.caller().listings();
   if (!kept) kept = std::make_shared<Listings>(exchange.caller(), exchange.clock());
-  return std::static_pointer_cast<Listings>(kept);
+  return kept;
 }
 
 std::shared_ptr<Awaited<CapabilityList>> Listings::capabilities(const std::string& pattern,

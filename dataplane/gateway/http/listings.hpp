@@ -19,6 +19,10 @@
 
 namespace sluice::gateway {
 
+namespace mcp {
+class ServerLists;
+}
+
 // A list that may still be on its way.
 template <class List>
 struct Awaited {
@@ -62,7 +66,7 @@ class Listings {
   // Logs that the tools or the card of this address are not used, once a minute.
   void log_left_out(const std::string& address, const Failure& why);
 
-  std::shared_ptr<void> of_mcp;  // mcp/server_lists.hpp
+  std::shared_ptr<mcp::ServerLists> of_mcp;
 
  private:
   class CapabilityFetch;

@@ -22,13 +22,13 @@ Value certificate_end(const ServerState& server) {
 
 template <auto kFunction>
 Value of_sign_in(const ServerState& server) {
-  const SignIn& sign_in = server.pool.sign_in();
+  const SignIn& sign_in = server.services.sign_in;
   return sign_in.is_on() ? Value((sign_in.*kFunction)()) : std::nullopt;
 }
 
 template <auto kFunction>
 Value of_spans(const ServerState& server) {
-  const Spans& spans = server.pool.spans();
+  const Spans& spans = server.services.calls.spans;
   return spans.is_on() ? Value((spans.*kFunction)()) : std::nullopt;
 }
 
@@ -43,6 +43,12 @@ constexpr std::array kMetrics{
            [](const ServerState& server) -> Value { return server.pool.agents(); }},
     Metric{"sluice_gateway_passes", "Passes and users that are active.",
            [](const ServerState& server) -> Value { return server.pool.passes(); }},
+    Metric{"sluice_gateway_expired_pass_services",
+           "Services whose expired pass was rejected in the last 5 minutes, and that have not "
+           "connected with a valid pass since.",
+           [](const ServerState& server) -> Value {
+             return server.services.expired_passes.services();
+           }},
     Metric{"sluice_gateway_open_calls", "Client calls in progress.",
            counted<&Counters::open_calls>},
     Metric{"sluice_gateway_memory_bytes", "Messages in memory.", counted<&Counters::memory>},
@@ -70,13 +76,20 @@ constexpr std::array kMetrics{
     Metric{"sluice_gateway_users_pass_refused",
            "Whether the pass of the users has expired, or the router has rejected it.",
            of_sign_in<&SignIn::pass_is_refused>},
+    Metric{"sluice_gateway_users_pass_end_seconds", "When the pass of the users expires.",
+           of_sign_in<&SignIn::pass_end_s>},
+    Metric{"sluice_gateway_users_pass_lifetime_seconds",
+           "Total validity period of the pass of the users.", of_sign_in<&SignIn::pass_lifetime_s>},
+    Metric{"sluice_gateway_issuer_keys_unusable",
+           "Whether the issuer has no key that the gateway supports.",
+           of_sign_in<&SignIn::keys_are_unusable>},
     Metric{"sluice_gateway_issuer_keys", "Keys of the issuer that the gateway has.",
            of_sign_in<&SignIn::keys>},
     Metric{"sluice_gateway_issuer_fetches_total", "Requests for the issuer's keys.",
            of_sign_in<&SignIn::fetches>},
     Metric{"sluice_gateway_tokens", "Valid tokens in the cache.", of_sign_in<&SignIn::tokens>},
     Metric{"sluice_gateway_audit_lines_total", "Calls that were logged.",
-           [](const ServerState& server) -> Value { return server.pool.audit().lines(); }},
+           [](const ServerState& server) -> Value { return server.services.calls.audit.lines(); }},
     Metric{"sluice_gateway_spans_exported_total", "Spans that the collector accepted.",
            of_spans<&Spans::exported>},
     Metric{"sluice_gateway_spans_dropped_total",

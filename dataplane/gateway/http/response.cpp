@@ -90,7 +90,7 @@ const std::string& date_at(ServerState& server, std::uint64_t epoch_ns) {
 }  // namespace
 
 Caller& Connection::caller() {
-  return binding_->agent();
+  return authentication_.agent();
 }
 
 void Connection::count(Refusal refusal) {
@@ -180,9 +180,8 @@ void Connection::fail(const Failure& failure) {
   if (stream_ == Stream::kChunks) return close();
   const unsigned status = status_of(failure);
   std::pair<std::string_view, std::string_view> header;
-  const std::string challenge =
-      status == 401 ? challenge_for(server_.settings, request_, failure) : "";
-  if (status == 401) header = {"WWW-Authenticate", challenge};
+  const std::string challenge = challenge_after(failure);
+  if (!challenge.empty()) header = {"WWW-Authenticate", challenge};
   if (status == 405) header = {"Allow", method_for(request_.path)};
   if ((status == 429 || status == 503) && failure.code == 0) header = {"Retry-After", "1"};
   write_whole(status, "application/problem+json", problem_for(request_, failure),

@@ -39,12 +39,13 @@ std::expected<void, Failure> read_query(const Request& request, Ask& ask) {
   const auto mode = mode_of(request.parameter("mode").value_or("request"));
   if (!mode) return invalid("'mode' must be 'request', 'send' or 'post'");
   if (!is_about_selectors(ask.mode)) ask.mode = *mode;
-  for (const auto& [name, ms] :
-       {std::pair("timeout", &ask.timeout_ms), std::pair("wait", &ask.wait_ms),
-        std::pair("silence", &ask.silence_ms), std::pair("lifetime", &ask.lifetime_ms)}) {
-    if (!read_seconds(request, name, *ms))
-      return invalid(std::string(name) + " must be a number of seconds, such as 30 or 0.5");
-  }
+  if (!read_seconds(request, "timeout", ask.timeout_ms))
+    return invalid("timeout must be a number of seconds, such as 30 or 0.5");
+  // Release 0.3.0 ignored these names, and senders of webhooks use them for their own purposes. A
+  // value that does not apply is therefore ignored, here and in read_route_options().
+  read_seconds(request, "wait", ask.wait_ms);
+  read_seconds(request, "silence", ask.silence_ms);
+  if (ask.mode == Mode::kPost) read_seconds(request, "lifetime", ask.lifetime_ms);
   if (const auto text = request.parameter("conversation"))
     ask.conversation = agent::conversation_key(*text);
   if (const auto text = request.parameter("type"); text && !read_number(*text, ask.type))
@@ -52,7 +53,8 @@ std::expected<void, Failure> read_query(const Request& request, Ask& ask) {
   const std::string repeatable = request.parameter("repeatable").value_or("0");
   if (repeatable != "0" && repeatable != "1") return invalid("'repeatable' must be 0 or 1");
   ask.repeatable = repeatable == "1";
-  return read_route_options(request, ask);
+  read_route_options(request, ask);
+  return {};
 }
 
 class PlainCall final : public Handler {
@@ -122,6 +124,7 @@ std::unique_ptr<Handler> serve(Exchange& exchange) {
     exchange.fail(refused(Refusal::kMethod, "use POST for a call, with the payload as the body"));
     return nullptr;
   }
+  if (CallRecord* record = exchange.record()) record->read_payload(request.body);
   if (is_to_one_agent(request.path)) {
     if (is_card_call(request)) return serve_card(exchange);
     if (auto handler = serve_if_a2a(exchange)) return handler;
@@ -158,12 +161,12 @@ std::expected<Address, Failure> address_of(std::string_view path, std::string_vi
   return Address{.to = '@' + name.substr(0, sign), .member = member};
 }
 
-std::expected<void, Failure> read_route_options(const Request& request, Ask& ask) {
-  // Earlier releases ignored this name, so other values are no error.
+void read_route_options(const Request& request, Ask& ask) {
   ask.wants_records = request.parameter("trace") == "1";
   const auto text = request.parameter("priority");
-  if (!text || plain::read_number(*text, ask.priority)) return {};
-  return plain::invalid("'priority' must be a number from 0 to 7");
+  std::uint8_t priority = 0;
+  if (text && plain::read_number(*text, priority) && priority <= SLUICE_HIGHEST_PRIORITY)
+    ask.priority = priority;
 }
 
 std::expected<Ask, Failure> ask_of(Exchange& exchange, const Address& address) {

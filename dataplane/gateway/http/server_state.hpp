@@ -9,7 +9,7 @@
 #include <string>
 
 #include "config/gateway.hpp"
-#include "dataplane/gateway/agents/pool.hpp"
+#include "dataplane/gateway/agents/services.hpp"
 #include "dataplane/gateway/codec/codec.hpp"
 
 namespace sluice::gateway {
@@ -19,7 +19,8 @@ class Connection;
 // The settings may change.
 struct ServerState {
   const config::Gateway& settings;
-  AgentPool& pool;
+  Services& services;
+  AgentPool& pool = services.pool;
   Codec& codec;
   std::function<std::uint64_t()> log_lost = [] { return 0U; };
   std::function<std::uint64_t()> log_waits_ns = [] { return 0U; };

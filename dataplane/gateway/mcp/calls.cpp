@@ -58,6 +58,11 @@ class CallHandler final : public RequestHandler {
     call_.reset();
     answer(end_of_subscription(message_));
   }
+  // A greeting or a list is filtered by all of the caller's rights, so it has no single target.
+  std::optional<CallTarget> target() const override {
+    if (!call_ || is_about_server()) return std::nullopt;
+    return CallTarget{address_, !tool_.empty(), tool_};
+  }
 
  private:
   void work() override {
@@ -76,7 +81,7 @@ class CallHandler final : public RequestHandler {
         (message_.is_old && is_only_new)) {
       return refuse(kMethodNotFound, "this method is not supported");
     }
-    pass_on(place_.server, as_sent());
+    pass_on_to_named_server();
   }
 
   // ---- whom a request at /mcp means
@@ -195,7 +200,7 @@ class CallHandler final : public RequestHandler {
       return fail(refused(Refusal::kDenied, "the tool " + cited_text(name) + " is not allowed"));
     }
     tool_ = parts->name;
-    if (!place_.is_joined()) return pass_on(parts->server, as_sent());
+    if (!place_.is_joined()) return pass_on_to_named_server();
     pass_on_with(parts->server, "name", json_text(parts->name));
   }
 
@@ -250,8 +255,8 @@ class CallHandler final : public RequestHandler {
       if (CallRecord* record = exchange_.record()) record->end("invalid", SLUICE_NOT_DELIVERED);
       return answer(text_result("`to` and `text` must be strings", true));
     }
-    const std::string address = to->starts_with('@') ? *to : "@" + *to;
-    call({.to = address, .payload = *text, .joined = true}, [this](const Part& part) {
+    address_ = to->starts_with('@') ? *to : "@" + *to;
+    call({.to = address_, .payload = *text, .joined = true}, [this](const Part& part) {
       const bool fits = part.data.size() <= kMostAnswerBytes;
       answer(text_result(fits ? part.data : "The call has run; its reply exceeds 1 MiB.", !fits));
     });
@@ -264,6 +269,20 @@ class CallHandler final : public RequestHandler {
   }
   std::string as_sent() const {
     return in_fleets_form(message_, exchange_.request().body, exchange_.context());
+  }
+
+  // A client may use a link at /mcp/NAME that it has received at /mcp, with the server's mark.
+  void pass_on_to_named_server() {
+    const std::string& server = place_.server;
+    for (const std::string_view key : {"uri", "ref", "arguments"}) {
+      const auto plain = without_marks(server, message_.params[key]);
+      if (!plain) continue;
+      marks_links_ = key == "uri";  // the client looks for the URI that it has named
+      auto params = JsonWriter::object();
+      params.raw(key, *plain).fields(AllBut{message_.params, {key, "_meta"}});
+      return pass_on(server, request_with(message_.method, std::move(params)));
+    }
+    pass_on(server, as_sent());
   }
 
   // Passes a request at /mcp on, with this value in place of the client's.
@@ -285,8 +304,8 @@ class CallHandler final : public RequestHandler {
 
   void pass_on(const std::string& server, const std::string& request) {
     server_ = server;
-    const std::string address = "@mcp/" + server;
-    call({.to = address,
+    address_ = "@mcp/" + server;
+    call({.to = address_,
           .payload = request,
           .member = member_in(message_.params["requestState"]),
           .is_of_tools = message_.method == "tools/call" || is_about_server(),
@@ -298,8 +317,11 @@ class CallHandler final : public RequestHandler {
   void call(Ask ask, std::function<void(const Part&)> take) {
     ask.conversation = exchange_.caller().default_conversation();
     ask.context = exchange_.context();
-    if (CallRecord* record = exchange_.record()) record->to = for_record(ask.to);
-    if (const auto ok = read_route_options(exchange_.request(), ask); !ok) return fail(ok.error());
+    if (CallRecord* record = exchange_.record()) {
+      record->to = for_record(ask.to);
+      if (server_.empty()) record->read_payload(ask.payload);  // the text of the tool `ask`
+    }
+    read_route_options(exchange_.request(), ask);
     auto begun = exchange_.caller().ask(
         ask, [this, take = std::move(take)](const std::expected<Part, Failure>& part) {
           if (CallRecord* record = exchange_.record(); record != nullptr && part)
@@ -374,6 +396,7 @@ class CallHandler final : public RequestHandler {
     answer(changed ? std::string_view(*changed) : text);
   }
 
+  std::string address_;
   std::string server_;
   std::string tool_;  // as the server names it
   std::shared_ptr<AwaitedList> tools_;

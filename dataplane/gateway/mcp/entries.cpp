@@ -158,12 +158,13 @@ class Mender {
     const JsonObject members = members_of(value);
     const Json dialect = members["$schema"];
     if (!is_for_old_ && (!dialect || dialect.is_text())) return std::string(value.raw());
-    const std::string_view fault = members["type"].text() == "object"
-                                       ? fault_in_schema(value)
-                                       : "it does not describe an object";
-    if (fault.empty()) return schema(members, "outputSchema");
-    note(fmt::format("clients of older MCP revisions get no outputSchema: {}", fault));
-    return {};
+    if (members["type"].text() != "object") {
+      note("clients of older MCP revisions get no outputSchema: it does not describe an object");
+      return {};
+    }
+    const PortableSchema portable = portable_schema(value);
+    if (portable.is_changed) note("clients of older MCP revisions get a simplified outputSchema");
+    return schema(JsonObject::parse(portable.json).value_or(JsonObject()), "outputSchema");
   }
 
   std::string schema(const JsonObject& given, std::string_view which) {
@@ -171,8 +172,7 @@ class Mender {
     auto json = JsonWriter::object();
     json.member("type", "object");
     for (const auto& [name, value] : given.members()) {
-      // A client would take two schemas with one id for the same.
-      if (name == "type" || (name == "$id" && which == "outputSchema")) continue;
+      if (name == "type") continue;
       if ((name == "properties" && !value.object()) || (name == "$schema" && !value.is_text()) ||
           (name == "required" && !is_array_of_texts(value))) {
         note(fmt::format("{}.{} is malformed and was omitted", which, name));

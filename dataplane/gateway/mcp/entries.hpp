@@ -39,6 +39,7 @@ struct Entry {
   std::string mended = {};  // what was changed, for the operator
 
   std::size_t memory_bytes() const noexcept;
+  friend bool operator==(const Entry&, const Entry&) = default;
 };
 
 // The error says why the entry is left out.

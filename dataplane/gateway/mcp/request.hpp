@@ -52,6 +52,8 @@ struct Message {
 struct MirroredArgument {
   std::string header;             // in lower case
   std::vector<std::string> path;  // within the arguments
+
+  friend bool operator==(const MirroredArgument&, const MirroredArgument&) = default;
 };
 
 // Why a message is refused with status 400.

@@ -1,16 +1,20 @@
-// Old clients compile the outputSchema of each tool as soon as they get a list, and refuse the
-// whole list if one fails. The official one uses Ajv with draft 7, and JavaScript's patterns with
-// the flag u. Plain functions; any thread.
+// Older MCP clients compile the outputSchema of each tool as soon as they receive a list, and
+// reject the whole list if one schema fails. They therefore get only the keywords that all drafts
+// of JSON Schema and all validators agree on. Plain functions; any thread.
 #pragma once
 
-#include <string_view>
+#include <string>
 
 #include "dataplane/gateway/common/json.hpp"
 
 namespace sluice::gateway::mcp {
 
-// Returns why such a client may fail on this schema, or nothing. It errs on the side of doubt,
-// because a tool works without its outputSchema.
-std::string_view fault_in_schema(Json schema);
+struct PortableSchema {
+  std::string json;
+  bool is_changed = false;
+};
+
+// The result accepts every value that the given schema accepts, and possibly more.
+PortableSchema portable_schema(Json schema);
 
 }  // namespace sluice::gateway::mcp

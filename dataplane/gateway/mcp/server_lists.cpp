@@ -4,7 +4,6 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <numeric>
 #include <set>
 #include <tuple>
 
@@ -46,7 +45,8 @@ class ServerLists::Fetch {
         forget_(owner.clock_, [&owner, key] { owner.fetches_.erase(key); }) {}
   ~Fetch() {
     end_call();
-    release(draft_.memory_bytes + last_bytes_);
+    release_draft();
+    release_last();
   }
   Fetch(const Fetch&) = delete;
   Fetch& operator=(const Fetch&) = delete;
@@ -57,7 +57,7 @@ class ServerLists::Fetch {
     return need == Need::kAtAll || whole_->is_ready ? whole_ : soon_;
   }
   bool has_rested_for(std::uint64_t ns) const noexcept {
-    return whole_->is_ready && owner_.clock_.now_ns() >= ended_ns_ + ns;
+    return (!whole_ || whole_->is_ready) && owner_.clock_.now_ns() >= ended_ns_ + ns;
   }
 
   bool is_doubted = false;
@@ -196,14 +196,19 @@ class ServerLists::Fetch {
 
   void count(std::size_t bytes) {
     draft_.memory_bytes += bytes;
+    owner_.draft_bytes_ += bytes;
     all_bytes() += bytes;
   }
-  std::optional<Failure> charge() {
-    return owner_.caller_.charge_kept(std::reduce(owner_.bytes_.begin(), owner_.bytes_.end()));
-  }
-  void release(std::size_t bytes) {
-    all_bytes() -= bytes;
+  std::optional<Failure> charge() { return owner_.caller_.charge_kept(owner_.draft_bytes_); }
+  void release_draft() {
+    owner_.draft_bytes_ -= draft_.memory_bytes;
+    all_bytes() -= draft_.memory_bytes;
+    draft_ = {};
     std::ignore = charge();
+  }
+  void release_last() {
+    all_bytes() -= std::exchange(last_bytes_, 0);
+    last_.reset();
   }
 
   // ---- the end
@@ -219,16 +224,21 @@ class ServerLists::Fetch {
       failure.reset();
     }
     if (!failure) keep_draft();
+    const bool is_evicted =
+        !failure && last_.use_count() == 1 && owner_.caller_.list_cache().is_full();
     if (failure && is_expected && failure->reason == SLUICE_UNREACHABLE)
       owner_.caller_.count_unmade({.to = address_}, *failure);
-    release(draft_.memory_bytes);
-    draft_ = {};
+    release_draft();
     if (!soon_->is_ready) hand_out(*soon_, failure);
     hand_out(*whole_, failure);
     for (Timer* timer : {&late_, &give_up_, &again_})
       timer->stop();
     ended_ns_ = owner_.clock_.now_ns();
     forget_.after(last_ ? kKeptNs : 2 * watched_ns_);
+    if (is_evicted) {  // Only the requests that have waited for the list still hold it.
+      release_last();
+      soon_ = whole_ = nullptr;
+    }
     end_call();
   }
 
@@ -242,9 +252,9 @@ class ServerLists::Fetch {
     for (const Entry& entry : draft_.list.entries)
       digest += std::hash<std::string>()(entry.json);
     if (is_of_tools() && (!last_ || digest != last_digest_)) log_entries();
-    last_ = std::make_shared<const ServerList>(std::move(draft_.list));
+    last_ = owner_.caller_.list_cache().intern(std::move(draft_.list), digest, draft_.memory_bytes);
     last_digest_ = digest;
-    std::swap(draft_.memory_bytes, last_bytes_);
+    all_bytes() += draft_.memory_bytes - std::exchange(last_bytes_, draft_.memory_bytes);
   }
 
   void hand_out(AwaitedList& awaited, const std::optional<Failure>& failure) {
@@ -300,7 +310,7 @@ std::shared_ptr<ServerLists> ServerLists::of(Exchange& exchange) {
   if (!listings->of_mcp)
     listings->of_mcp =
         std::make_shared<ServerLists>(*listings, exchange.caller(), exchange.clock());
-  return std::static_pointer_cast<ServerLists>(listings->of_mcp);
+  return listings->of_mcp;
 }
 
 std::shared_ptr<AwaitedList> ServerLists::list(const std::string& server, ListKind kind,

@@ -1,7 +1,8 @@
 // What one agent remembers of MCP servers: their tools, prompts, resources and instructions. A list
 // is fetched once for all requests that want it. Hosts list only once, so while a server is slow,
 // busy or failing, its last list stands in for a new one. As the agent's only state of MCP, this
-// also has the open calls of its old clients. One thread.
+// also has the open calls of its old clients. A server may show each caller a different list, so
+// every agent fetches its own, but equal lists are stored once. One thread.
 #pragma once
 
 #include <array>
@@ -22,11 +23,15 @@ namespace sluice::gateway::mcp {
 struct LeftOut {
   std::string name;  // empty: not one entry, or it has none
   std::string why;
+
+  friend bool operator==(const LeftOut&, const LeftOut&) = default;
 };
 
 struct ServerList {
   std::vector<Entry> entries;
   std::vector<LeftOut> left_out;  // the first 100
+
+  friend bool operator==(const ServerList&, const ServerList&) = default;
 };
 using AwaitedList = Awaited<std::shared_ptr<const ServerList>>;  // null only with a failure
 
@@ -69,6 +74,7 @@ class ServerLists {
   Caller& caller_;
   Clock& clock_;
   std::array<std::size_t, kKinds> bytes_ = {};  // of memory
+  std::size_t draft_bytes_ = 0;                 // the part that is not in the shared cache
   std::size_t other_calls_ = 0;                 // those that are open, and not for tools
   std::vector<std::string> servers_;
   std::map<Key, std::shared_ptr<Fetch>> fetches_;

@@ -1,7 +1,6 @@
 #include "dataplane/gateway/sign_in/discovery.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <vector>
@@ -47,7 +46,6 @@ Result<std::string> find_keys_url(const std::string& issuer, const Download& dow
   std::string problems;
   for (const std::string& url : metadata_urls(issuer)) {
     auto body = download(url);
-    if (!body && body.error().code() != ErrorCode::kNotFound) return body;
     problems += problems.empty() ? "" : "; ";
     if (!body) {
       problems += body.error().message();
@@ -62,13 +60,22 @@ Result<std::string> find_keys_url(const std::string& issuer, const Download& dow
   return fail(ErrorCode::kUnavailable, std::move(problems));
 }
 
-// Returns /mcp or /mcp/NAME if the path is that, and otherwise nothing.
-std::string_view resource_in(std::string_view path) {
+bool is_mcp_endpoint(std::string_view path) {
   constexpr std::string_view kServers = "/mcp/";
   path = without_last_slash(path);
-  const bool is_server =
-      path.starts_with(kServers) && check_capability_name(path.substr(kServers.size()));
-  return path == "/mcp" || is_server ? path : std::string_view();
+  return path == "/mcp" ||
+         (path.starts_with(kServers) && check_capability_name(path.substr(kServers.size())));
+}
+
+// Returns what follows gateway.url in the resource's identifier. An MCP endpoint is named exactly
+// as the client has written it (RFC 9728, 3.3), unless its query does not fit into a header.
+std::string resource_suffix(std::string_view path, std::string_view query) {
+  constexpr std::size_t kMaxQueryBytes = 2048;
+  if (!is_mcp_endpoint(path)) return {};
+  const auto is_plain = [](char c) { return c > ' ' && c <= '~' && c != '"' && c != '\\'; };
+  if (query.empty() || query.size() > kMaxQueryBytes || !std::ranges::all_of(query, is_plain))
+    return std::string(path);
+  return fmt::format("{}?{}", path, query);
 }
 
 }  // namespace
@@ -84,28 +91,26 @@ Result<FetchedKeys> fetch_keys(const KeyRequest& request, const Download& downlo
 }
 
 std::optional<std::string> resource_metadata(const config::Gateway& settings,
-                                             std::string_view path) {
+                                             const Request& request) {
+  std::string_view path = request.path;
   if (settings.sign_in.issuer.empty() || !path.starts_with(kResourcePath)) return std::nullopt;
-  path = without_last_slash(path.substr(kResourcePath.size()));
+  path.remove_prefix(kResourcePath.size());
   // By the RFC, the path of gateway.url follows the well-known part.
   const std::string_view prefix = parts_of_url(settings.url).second;
-  if (path == prefix ||
-      (path.starts_with(prefix) && !resource_in(path.substr(prefix.size())).empty()))
+  if (without_last_slash(path) == prefix ||
+      (path.starts_with(prefix) && is_mcp_endpoint(path.substr(prefix.size()))))
     path.remove_prefix(prefix.size());
-  if (path != resource_in(path)) return std::nullopt;
+  if (!without_last_slash(path).empty() && !is_mcp_endpoint(path)) return std::nullopt;
   auto json = JsonWriter::object();
-  json.member("resource", settings.url + std::string(path))
+  json.member("resource", settings.url + resource_suffix(path, request.query))
       .raw("authorization_servers", json_array({json_text(settings.sign_in.issuer)}));
   if (!settings.sign_in.scopes.empty()) json.list("scopes_supported", settings.sign_in.scopes);
   return json.raw("bearer_methods_supported", R"(["header"])").take();
 }
 
-std::string sign_in_parameters(const config::Gateway& settings, std::string_view path) {
-  std::string text =
-      fmt::format(R"(resource_metadata="{}{}{}")", settings.url, kResourcePath, resource_in(path));
-  if (!settings.sign_in.scopes.empty())
-    text += fmt::format(R"(, scope="{}")", fmt::join(settings.sign_in.scopes, " "));
-  return text;
+std::string resource_metadata_url(const config::Gateway& settings, const Request& request) {
+  return fmt::format("{}{}{}", settings.url, kResourcePath,
+                     resource_suffix(request.path, request.query));
 }
 
 }  // namespace sluice::gateway

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "config/gateway.hpp"
+#include "dataplane/gateway/common/request.hpp"
 #include "dataplane/gateway/sign_in/keys.hpp"
 
 namespace sluice::gateway {
@@ -17,7 +18,7 @@ struct KeyRequest {
   std::uint64_t number = 0;  // rises
   std::string issuer;
   std::string ca_file = {};
-  std::string keys_url = {};  // empty: the issuer's metadata has it
+  std::string keys_url = {};  // or a file; empty: the issuer's metadata has it
 };
 
 struct FetchedKeys {
@@ -25,15 +26,15 @@ struct FetchedKeys {
   KeySet set;
 };
 
-// Returns the body at a URL. The error is kNotFound if the server has answered, but not with 200.
+// Returns the content of a URL or file.
 using Download = std::function<Result<std::string>(const std::string& url)>;
 
 Result<FetchedKeys> fetch_keys(const KeyRequest& request, const Download& download);
 
 // The document for a request's path; nothing if that is not the path of one.
 std::optional<std::string> resource_metadata(const config::Gateway& settings,
-                                             std::string_view path);
-// The parameters of WWW-Authenticate that lead a client from this path to the issuer.
-std::string sign_in_parameters(const config::Gateway& settings, std::string_view path);
+                                             const Request& request);
+// Returns the URL of the document that leads the client of this request to the issuer.
+std::string resource_metadata_url(const config::Gateway& settings, const Request& request);
 
 }  // namespace sluice::gateway

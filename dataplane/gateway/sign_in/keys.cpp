@@ -5,6 +5,7 @@
 #include <openssl/err.h>
 
 #include <algorithm>
+#include <array>
 #include <bit>
 
 #include "dataplane/gateway/common/json.hpp"
@@ -17,7 +18,14 @@ namespace {
 constexpr std::size_t kLeastRsaBits = 2048;
 constexpr std::size_t kMostRsaBits = 8192;  // bounds the time of a check
 constexpr std::size_t kMostExponentBytes = 4;
-constexpr std::size_t kCoordinateBytes = 32;
+
+struct Curve {
+  std::string_view name;
+  std::string_view algorithm;
+  std::size_t coordinate_bytes;
+};
+constexpr std::array kCurves{Curve{"P-256", "ES256", 32}, Curve{"P-384", "ES384", 48},
+                             Curve{"P-521", "ES512", 66}};
 
 // Some issuers pad their numbers, against RFC 7515.
 std::string bytes_of(Json value) {
@@ -50,15 +58,19 @@ std::string read_rsa(const JsonObject& given, IssuerKey& key, JsonWriter& json) 
 }
 
 std::string read_curve(const JsonObject& given, IssuerKey& key, JsonWriter& json) {
-  if (given["crv"].text() != "P-256") return "its curve is not P-256";
-  json.member("crv", "P-256");
+  const std::string curve_name = given["crv"].text().value_or("");
+  const auto curve = std::ranges::find(kCurves, std::string_view(curve_name), &Curve::name);
+  if (curve == kCurves.end()) return "its curve is not P-256, P-384 or P-521";
+  if (key.algorithm.empty()) key.algorithm = curve->algorithm;
+  if (key.algorithm != curve->algorithm) return "its alg does not match its curve";
+  json.member("crv", curve->name);
   for (const std::string_view name : {"x", "y"}) {
-    std::string number = bytes_of(given[name]);
-    if (number.empty() || number.size() > kCoordinateBytes) return "its x or y is not valid";
-    number.insert(0, kCoordinateBytes - number.size(), '\0');
+    std::string number = without_zeros(bytes_of(given[name]));
+    if (number.empty() || number.size() > curve->coordinate_bytes) return "its x or y is not valid";
+    number.insert(0, curve->coordinate_bytes - number.size(), '\0');
     json.member(name, agent::detail::to_base64url(number));
   }
-  key.signature_bytes = 2 * kCoordinateBytes;
+  key.signature_bytes = 2 * curve->coordinate_bytes;
   return {};
 }
 
@@ -76,6 +88,7 @@ IssuerKey key_in(const JsonObject& given) {
   auto json = JsonWriter::object();
   json.member("kty", key.type);
   key.flaw = key.type == "RSA" ? read_rsa(given, key, json) : read_curve(given, key, json);
+  if (!key.algorithm.empty() && !is_accepted(key.algorithm)) key.flaw = "its alg is not supported";
   if (!key.flaw.empty()) return key;
   const std::string text = json.take();
   key.digest = id_of_name(text);
@@ -92,7 +105,8 @@ IssuerKey key_in(const JsonObject& given) {
 }  // namespace
 
 bool IssuerKey::fits(std::string_view wanted) const noexcept {
-  return type == (wanted == "ES256" ? "EC" : "RSA") && (algorithm.empty() || algorithm == wanted);
+  return type == (wanted.starts_with("ES") ? "EC" : "RSA") &&
+         (algorithm.empty() || algorithm == wanted);
 }
 
 bool IssuerKey::has_signed(std::string_view token) const {

@@ -17,7 +17,7 @@ namespace sluice::gateway {
 struct IssuerKey {
   std::optional<std::string> id;
   std::string type;       // "RSA" or "EC"; a key of another is not kept
-  std::string algorithm;  // empty: any of its type
+  std::string algorithm;  // empty: any of its type. A curve has only one
   std::string flaw;       // not empty: why it cannot be used
   std::size_t signature_bytes = 0;
   std::shared_ptr<void> parsed;
@@ -40,7 +40,10 @@ struct KeySet {
 };
 
 constexpr bool is_accepted(std::string_view algorithm) noexcept {
-  return algorithm == "RS256" || algorithm == "PS256" || algorithm == "ES256";
+  return algorithm.size() == 5 &&
+         (algorithm.starts_with("RS") || algorithm.starts_with("PS") ||
+          algorithm.starts_with("ES")) &&
+         (algorithm.ends_with("256") || algorithm.ends_with("384") || algorithm.ends_with("512"));
 }
 
 }  // namespace sluice::gateway

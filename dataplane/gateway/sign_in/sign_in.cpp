@@ -3,6 +3,7 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "config/tool_passes.hpp"
@@ -119,10 +120,20 @@ std::expected<std::shared_ptr<const Token>, Failure> SignIn::check(
   const auto known = tokens_.find(digest);
   const bool is_new = known == tokens_.end();
   auto token = is_new ? read(text, from, again) : known->second;
-  if (!token || !*token) return token;
-  if (is_new) remember(digest, *token);
-  if (auto refusal = (*token)->refusal(now_s(), path)) return std::unexpected(*std::move(refusal));
+  if (token && *token) {
+    if (is_new) remember(digest, *token);
+    if (auto refusal = (*token)->refusal(now_s(), path))
+      token = std::unexpected(*std::move(refusal));
+  }
+  if (!token) log_refusal(token.error());
   return token;
+}
+
+// Clients show no more than the status, so the operator needs a lead.
+void SignIn::log_refusal(const Failure& refusal) {
+  if (!refusal_lines_.allow(clock_.now_ns())) return;
+  spdlog::warn("event=token_refused detail={} suppressed={}", json_text(refusal.detail),
+               refusal_lines_.take_refused());
 }
 
 std::expected<std::shared_ptr<const Token>, Failure> SignIn::read(
@@ -134,13 +145,8 @@ std::expected<std::shared_ptr<const Token>, Failure> SignIn::read(
       return std::unexpected(*std::move(busy));
     auto refusal = reader.check(check);
     if (!refusal) continue;
-    // Clients show no more than the status, so the operator needs a lead.
-    if (check != Check::kForm && check != Check::kTime && !reader.lacks_key() &&
-        refusal_lines_.allow(clock_.now_ns())) {
-      spdlog::warn("event=token_refused detail={} suppressed={}", json_text(refusal->detail),
-                   refusal_lines_.take_refused());
-    }
     if (check == Check::kUser) {  // the last one; remembered, it costs no further signature
+      log_refusal(*refusal);
       reader.token.user_refusal = std::move(refusal);
       break;
     }
@@ -153,27 +159,46 @@ std::expected<std::shared_ptr<const Token>, Failure> SignIn::read(
     return std::unexpected(*std::move(refusal));
   }
   reader.token.generation = generation_;
-  reader.token.pass_id = pass_.claims.id;
   return std::make_shared<const Token>(std::move(reader.token));
 }
 
 // The signature holds as long as the key is the same. Checking those of all connections at once
 // would stop the gateway for seconds.
-std::optional<Failure> SignIn::lapse_of(std::string_view text, const Token& token) const {
-  if (token.generation == generation_) return std::nullopt;
+std::expected<agent::PassClaims, Failure> SignIn::current_grants(std::string_view text,
+                                                                 const Token& token) const {
   const Trust held = trust();
   TokenReader reader(text, held);
   for (const Check check :
        {Check::kForm, Check::kIssuer, Check::kAudience, Check::kKey, Check::kUser})
-    if (auto refusal = reader.check(check)) return refusal;
+    if (auto refusal = reader.check(check)) return std::unexpected(*std::move(refusal));
   const Token& now = reader.token;
   if (now.key != token.key)
-    return refused(Refusal::kBadToken, "key: the issuer has replaced the token's key");
-  if (now.user != token.user || now.rights != token.rights || now.only_at != token.only_at)
-    return refused(Refusal::kClosing, "the user's rights have changed");
-  if (pass_.claims.id != token.pass_id)
-    return refused(Refusal::kClosing, "the gateway's pass for users has been replaced");
-  return std::nullopt;
+    return std::unexpected(
+        refused(Refusal::kBadToken, "key: the issuer has replaced the token's key"));
+  if (now.user != token.user || (!now.only_at.empty() && now.only_at != token.only_at))
+    return std::unexpected(rights_have_changed());
+  if (auto denial = now.denial()) return std::unexpected(*std::move(denial));
+  return now.rights;
+}
+
+std::vector<std::string> SignIn::scopes_for(const Token& token,
+                                            const std::optional<CallTarget>& target) const {
+  std::vector<std::string> missing;
+  for (const config::Grant& grant : settings_.grants) {
+    if (!tests_scope(grant) || std::ranges::count(token.scopes, grant.has) != 0) continue;
+    agent::PassClaims granted;
+    granted.call = grant.call;
+    granted.tools = grant.tools;
+    if (target ? !Rights(pass_.claims, &granted).denial_of(*target) : !token.has_rights())
+      missing.push_back(grant.has);
+  }
+  if (missing.empty()) return {};
+  // The new token replaces the old one, so it also needs the scopes that the user already has.
+  std::set<std::string> scopes(settings_.scopes.begin(), settings_.scopes.end());
+  scopes.insert(token.scopes.begin(), token.scopes.end());
+  if (std::ranges::none_of(missing, [&](const std::string& one) { return scopes.contains(one); }))
+    scopes.insert(missing.begin(), missing.end());
+  return {scopes.begin(), scopes.end()};
 }
 
 void SignIn::remember(const Id& digest, std::shared_ptr<const Token> token) {
@@ -195,6 +220,11 @@ void SignIn::forget_tokens() {
 
 // ---- Keys.
 
+bool SignIn::keys_are_unusable() const noexcept {
+  return keys_.digest != Id{} &&
+         std::ranges::none_of(keys_.keys, [](const IssuerKey& key) { return key.flaw.empty(); });
+}
+
 bool SignIn::waits_for_keys(const std::shared_ptr<Timer>& again) {
   const std::uint64_t now_ns = clock_.now_ns();
   if (!is_fetching_ && now_ns >= next_for_key_ns_) {
@@ -210,6 +240,7 @@ void SignIn::begin_fetch(std::string keys_url) {
   is_fetching_ = true;
   wait_until_ns_ = clock_.now_ns() + kKeyWaitNs;
   wait_timer_.at(wait_until_ns_);
+  if (!settings_.keys.empty()) keys_url = settings_.keys;
   fetch({++fetches_, settings_.issuer, settings_.ca_file, std::move(keys_url)});
 }
 
@@ -242,8 +273,7 @@ void SignIn::take_keys(std::uint64_t number, Result<FetchedKeys> fetched) {
     keys_ = std::move(fetched->set);
     forget_tokens();
   }
-  if (is_new &&
-      std::ranges::none_of(keys_.keys, [](const IssuerKey& key) { return key.flaw.empty(); })) {
+  if (is_new && keys_are_unusable()) {
     spdlog::warn("event=issuer_keys_unusable issuer={} error={}", settings_.issuer,
                  json_text(keys() == 0 ? "it has no RSA or EC key" : keys_.keys.front().flaw));
   }

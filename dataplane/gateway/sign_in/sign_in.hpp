@@ -3,6 +3,7 @@
 // thread.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -16,6 +17,7 @@
 #include <vector>
 
 #include "dataplane/gateway/common/check_limits.hpp"
+#include "dataplane/gateway/common/rights.hpp"
 #include "dataplane/gateway/sign_in/discovery.hpp"
 #include "dataplane/gateway/sign_in/token.hpp"
 #include "sluice/base/rate_limit.hpp"
@@ -45,7 +47,7 @@ class SignIn {
   std::function<void(const KeyRequest&)> fetch;
   void take_keys(std::uint64_t number, Result<FetchedKeys> fetched);
 
-  // Runs soon after a change of settings, pass or keys, to ask lapse_of() for the tokens in use.
+  // Runs soon after a change of settings, pass or keys, to review the tokens in use.
   std::function<void()> review;
 
   void configure(const config::Gateway& settings, UsersPass pass);
@@ -71,9 +73,21 @@ class SignIn {
   bool holds(const Token& token, std::string_view path) const {
     return token.generation == generation_ && !token.refusal(now_s(), path);
   }
-  // Why an accepted token no longer gives its user the same, whatever the time is.
-  std::optional<Failure> lapse_of(std::string_view text, const Token& token) const;
+  // This number increases with each change of the settings, the pass or the keys.
+  std::uint64_t generation() const noexcept { return generation_; }
+  // Returns what an accepted token is granted now, or why it is rejected. Its expiry is ignored.
+  std::expected<agent::PassClaims, Failure> current_grants(std::string_view text,
+                                                           const Token& token) const;
+  // Returns the scopes that a denied user should request, or none if no scope would help.
+  std::vector<std::string> scopes_for(const Token& token,
+                                      const std::optional<CallTarget>& target) const;
 
+  std::uint32_t pass_end_s() const noexcept { return pass_.claims.expires_s; }
+  std::uint32_t pass_lifetime_s() const noexcept {
+    return pass_end_s() - std::min(pass_.claims.issued_s, pass_end_s());
+  }
+  // Returns true if the issuer's key set has arrived, but no key in it can verify a token.
+  bool keys_are_unusable() const noexcept;
   bool issuer_is_away() const noexcept { return !problem_.empty(); }
   std::size_t keys() const noexcept { return keys_.keys.size(); }
   std::size_t tokens() const noexcept { return tokens_.size(); }
@@ -85,6 +99,7 @@ class SignIn {
   std::expected<std::shared_ptr<const Token>, Failure> read(std::string_view text,
                                                             const IpAddress& from,
                                                             const std::shared_ptr<Timer>& again);
+  void log_refusal(const Failure& refusal);
   bool waits_for_keys(const std::shared_ptr<Timer>& again);
   void begin_fetch(std::string keys_url);
   void wake();

@@ -52,6 +52,27 @@ void sort_out(std::vector<std::string>& texts) {
   texts.erase(std::ranges::unique(texts).begin(), texts.end());
 }
 
+// Returns one spelling for equivalent HTTP URLs (RFC 3986, 6.2). Any audience loses a final slash.
+std::string normalized(std::string_view audience) {
+  audience = without_last_slash(audience);
+  const std::size_t colon = audience.find("://");
+  const std::string scheme = lower_case(audience.substr(0, colon));
+  if (colon == std::string_view::npos || (scheme != "http" && scheme != "https"))
+    return std::string(audience);
+  auto [host, path] = parts_of_url(audience);
+  const std::string_view default_port = scheme == "http" ? ":80" : ":443";
+  if (host.ends_with(default_port)) host.remove_suffix(default_port.size());
+  return fmt::format("{}://{}{}", scheme, lower_case(host), path);
+}
+
+// Most issuers do not mark access tokens as RFC 9068 asks, but several mark their other tokens.
+bool names_other_token_type(Json value) {
+  constexpr std::array<std::string_view, 6> kTypes{"id",     "refresh",      "offline",
+                                                   "logout", "id_token+jwt", "logout+jwt"};
+  const std::string type = lower_case(value.text().value_or(""));
+  return std::ranges::count(kTypes, std::string_view(type)) != 0;
+}
+
 Failure failed(Check check, std::string_view why) {
   return refused(Refusal::kBadToken, fmt::format("{}: {}", name_of(check), why));
 }
@@ -67,6 +88,15 @@ std::string_view name_of(Check check) noexcept {
 Failure token_has_ended(const Token& token) {
   return refused(Refusal::kTokenEnded,
                  "time: the token expired at " + agent::pass_date_text(token.expires_s));
+}
+
+Failure rights_have_changed() {
+  return refused(Refusal::kClosing, "the user's rights have changed");
+}
+
+std::optional<Failure> Token::denial() const {
+  if (user_refusal || has_rights()) return user_refusal;
+  return refused(Refusal::kDenied, "no grant in the gateway's configuration matches this user");
 }
 
 bool Token::owns(std::string_view instance) const {
@@ -126,6 +156,8 @@ std::string TokenReader::finding_of(Check which) const {
     case Check::kIssuer:
       return shown(claims_["iss"]);
     case Check::kAudience:
+      if (!claims_["aud"])
+        return "there is no aud, and client_id is " + shown(claims_["client_id"]);
       return shown(claims_["aud"]) + (token.only_at.empty() ? "" : ", and only at that path");
     case Check::kKey:
       return header_["kid"] ? shown(header_["kid"]) : "the only matching key";
@@ -156,6 +188,10 @@ std::string TokenReader::check_form() {
   claims_ = *std::move(claims);
   if (header_["crit"]) return "its header has crit, and the gateway supports no JWT extensions";
   if (claims_["cnf"]) return "it is bound to a key by the claim cnf; only bearer tokens work";
+  for (const Json type : {header_["typ"], claims_["typ"], claims_["token_use"]}) {
+    if (names_other_token_type(type))
+      return fmt::format("its type is {}; the client must send its access token", shown(type));
+  }
   return {};
 }
 
@@ -177,14 +213,24 @@ std::string TokenReader::check_issuer() const {
 
 std::string TokenReader::check_audience() {
   const Json given = claims_["aud"];
+  const auto is_listed = [&](const std::string& audience) {
+    return std::ranges::count(trust_.settings.audiences, normalized(audience), normalized) != 0;
+  };
+  // Cognito's access tokens name only their client.
+  if (const auto client = claims_["client_id"].text(); client && !given) {
+    if (is_listed(*client)) return {};
+    return fmt::format("aud is missing, and the client_id {} is not in sign-in.audiences",
+                       cited_text(*client));
+  }
+  const std::string url = normalized(trust_.url);
   for (const Json one : given.is_array() ? elements_of(given) : std::vector{given}) {
     const auto text = one.text();
     if (!text) continue;
-    const std::string_view audience = without_last_slash(*text);
-    const bool is_below = audience.starts_with(trust_.url);
-    const std::string_view path = is_below ? audience.substr(trust_.url.size()) : "";
-    if ((is_below && (path.empty() || path == "/mcp")) ||
-        std::ranges::count(trust_.settings.audiences, audience, without_last_slash) != 0) {
+    // A query only selects among what the path offers.
+    const std::string audience = normalized(std::string_view(*text).substr(0, text->find('?')));
+    const bool is_below = audience.starts_with(url);
+    const std::string_view path = is_below ? std::string_view(audience).substr(url.size()) : "";
+    if ((is_below && (path.empty() || path == "/mcp")) || is_listed(*text)) {
       token.only_at.clear();
       return {};
     }
@@ -193,7 +239,8 @@ std::string TokenReader::check_audience() {
   if (!token.only_at.empty()) return {};
   return fmt::format("aud is {}, not '{}'{}", shown(given), trust_.url,
                      trust_.settings.audiences.empty()
-                         ? "; if that is right, add it to sign-in.audiences"
+                         ? "; add it to sign-in.audiences only if this is an access token for this "
+                           "gateway, not an ID token"
                          : " or one of sign-in.audiences");
 }
 
@@ -201,7 +248,8 @@ std::string TokenReader::check_audience() {
 std::string TokenReader::check_key() {
   const std::string algorithm = header_["alg"].text().value_or("");
   if (!is_accepted(algorithm))
-    return fmt::format("alg is {}, not RS256, PS256 or ES256", shown(header_["alg"]));
+    return fmt::format("alg is {}, not one of RS, PS or ES with 256, 384 or 512",
+                       shown(header_["alg"]));
   const auto id = header_["kid"].text();
   if (header_["kid"] && !id) return "kid is not a string";
   std::size_t named = 0;
@@ -225,8 +273,9 @@ std::string TokenReader::check_key() {
 
 std::string TokenReader::check_user() {
   const config::GatewaySignIn& settings = trust_.settings;
-  const auto client = claims_["client_id"].text();
-  token.client = client ? *client : claims_["azp"].text().value_or("");
+  for (const std::string_view name : {"client_id", "azp", "cid", "appid"}) {
+    if (token.client.empty()) token.client = claims_[name].text().value_or("");
+  }
   token.user = claim(settings.user_claim).text().value_or("");
   if (token.user.empty() || token.user.contains('\0')) {
     return fmt::format("{} must be a string, but is {}", settings.user_claim,
@@ -238,13 +287,19 @@ std::string TokenReader::check_user() {
     return fmt::format("{} is too long for the name of an agent, which has room for {} bytes",
                        settings.user_claim, room);
   }
-  if (std::ranges::count(settings.blocked, token.user) != 0)
+  if (is_unverified_address(settings.user_claim))
+    return "the issuer has not verified the email address " + cited_text(token.user);
+  const auto names_user = [&](const std::string& name) {
+    return name.contains('@') ? equal_ignoring_case(name, token.user) : name == token.user;
+  };
+  if (std::ranges::any_of(settings.blocked, names_user))
     return cited_text(token.user) + " is blocked";
   agent::PassClaims& rights = token.rights;
   for (std::size_t i = 0; i < settings.grants.size(); ++i) {
     const config::Grant& grant = settings.grants[i];
     if (!fits(grant)) continue;
     grants_.push_back(i);
+    if (tests_scope(grant)) token.scopes.push_back(grant.has);
     rights.call.insert(rights.call.end(), grant.call.begin(), grant.call.end());
     rights.tools.insert(rights.tools.end(), grant.tools.begin(), grant.tools.end());
   }
@@ -259,19 +314,33 @@ Json TokenReader::claim(std::string_view name) const {
 }
 
 std::string TokenReader::finding_of(const config::Grant& grant) const {
+  if (is_unverified_address(grant.claim)) return grant.claim + " is not verified";
   const Json value = claim(grant.claim);
   return value ? fmt::format("{} is {}", grant.claim, shown(value))
                : "the token has no claim " + grant.claim;
 }
 
+// Anybody can enter another person's address at an issuer, but nobody chooses `sub`.
+bool TokenReader::is_unverified_address(const std::string& name) const {
+  const auto is_false = [](Json value) {
+    return value.raw() == "false" || value.text() == "false";
+  };
+  const bool is_unverified = is_false(claims_["email_verified"]);
+  if (name.ends_with("email")) return is_unverified || is_false(claim(name + "_verified"));
+  const auto address = claims_["email"].text();
+  return is_unverified && name != "sub" && address &&
+         equal_ignoring_case(*address, claim(name).text().value_or(""));
+}
+
 bool TokenReader::fits(const config::Grant& grant) const {
   if (grant.claim.empty()) return true;
+  if (is_unverified_address(grant.claim)) return false;
   const auto is_wanted = [&](Json one) {
     return one.is_truth() || one.is_number() ? one.raw() == grant.has : one.text() == grant.has;
   };
   for (const Json value : values_at(claims_, grant.claim))
     if (is_wanted(value) || std::ranges::any_of(elements_of(value), is_wanted)) return true;
-  if (grant.claim != "scope" && grant.claim != "scp") return false;
+  if (!tests_scope(grant)) return false;
   const std::string words = claim(grant.claim).text().value_or("");
   for (std::string_view rest = words; !rest.empty();)
     if (cut(rest, ' ') == grant.has) return true;

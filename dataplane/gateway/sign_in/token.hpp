@@ -25,16 +25,18 @@ struct Token {
 
   std::string user;
   std::string client;
-  std::uint32_t expires_s = 0;       // since 1970
-  std::vector<std::string> only_at;  // paths; empty: it holds at all
-  agent::PassClaims rights;          // only `call` and `tools`, in order
-  std::uint64_t generation = 0;      // of the settings and keys that have accepted it
-  Id key = {};                       // the digest of the one that has signed it
-  std::uint64_t pass_id = 0;         // of the users' pass at that time
+  std::uint32_t expires_s = 0;           // since 1970
+  std::vector<std::string> only_at;      // paths; empty: it holds at all
+  agent::PassClaims rights;              // only `call` and `tools`, in order
+  std::uint64_t generation = 0;          // of the settings and keys that have accepted it
+  Id key = {};                           // the digest of the one that has signed it
+  std::vector<std::string> scopes = {};  // those that have matched a grant
   // Set if only the check of the user has failed. It then has no rights.
   std::optional<Failure> user_refusal = std::nullopt;
 
   bool has_rights() const noexcept { return agent::limits_calls(rights); }
+  // Returns why its user may call nothing at all.
+  std::optional<Failure> denial() const;
   std::uint64_t ends_s() const noexcept { return std::uint64_t{expires_s} + kLeewayS; }
   // Whether the gateway could have given this name to an instance of the user.
   bool owns(std::string_view instance) const;
@@ -43,6 +45,11 @@ struct Token {
 };
 
 Failure token_has_ended(const Token& token);
+Failure rights_have_changed();
+
+inline bool tests_scope(const config::Grant& grant) noexcept {
+  return grant.claim == "scope" || grant.claim == "scp";
+}
 
 enum class Check : std::uint8_t { kForm, kTime, kIssuer, kAudience, kKey, kSignature, kUser };
 inline constexpr std::array kChecks{Check::kForm,     Check::kTime, Check::kIssuer,
@@ -90,6 +97,7 @@ class TokenReader {
   std::string check_user();
 
   Json claim(std::string_view name) const;
+  bool is_unverified_address(const std::string& name) const;
   bool fits(const config::Grant& grant) const;
 
   std::string_view text_;

@@ -16,8 +16,8 @@ std::optional<Failure> FrameSocket::check(const Request& request, bool is_plain)
   return refused(Refusal::kInvalid, "/connect is a WebSocket with the subprotocol sluice.1");
 }
 
-FrameSocket::FrameSocket(AgentPool& pool, Transport& transport, const IpAddress& from)
-    : counters_(pool.counters()), transport_(transport), client_(pool, *this, from) {}
+FrameSocket::FrameSocket(Services& services, Transport& transport, const IpAddress& from)
+    : counters_(services.pool.counters()), transport_(transport), client_(services, *this, from) {}
 
 bool FrameSocket::accept(Codec& codec, const Request& request, std::string& output) {
   const auto value = [&](std::string_view name) { return request.header(name).value_or(""); };

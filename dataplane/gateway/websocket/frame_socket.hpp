@@ -37,7 +37,7 @@ class FrameSocket final : private WebSocket::Sink, private FrameSink {
   // Why a request for /connect is no handshake. `is_plain`: it is of HTTP/1.1 and has no body.
   static std::optional<Failure> check(const Request& request, bool is_plain);
 
-  FrameSocket(AgentPool& pool, Transport& transport, const IpAddress& from);
+  FrameSocket(Services& services, Transport& transport, const IpAddress& from);
   virtual ~FrameSocket() = default;
   FrameSocket(const FrameSocket&) = delete;
   FrameSocket& operator=(const FrameSocket&) = delete;

@@ -64,13 +64,13 @@ void write_sender(JsonWriter& json, const Id& from, const sluice_caller* caller)
 
 void FrameClient::send(Kind kind, std::uint32_t call, std::string_view json, bool is_last,
                        std::string_view payload) {
-  if (is_closed_) return;
+  if (is_closed()) return;
   sent_ns_ = pool_.clock().now_ns();
   sink_.send(frame_head(kind, is_last, call, json), payload);
 }
 
 void FrameClient::send_ready(std::uint32_t call) {
-  const agentlib::Identity& identity = binding_->agent().session().identity();
+  const agentlib::Identity& identity = authentication_.agent().session().identity();
   auto json = JsonWriter::object();
   json.member("name", identity.name).member("id", to_string(identity.id));
   if (is_revised_)
@@ -84,9 +84,9 @@ void FrameClient::refuse(std::uint32_t call, const Failure& failure) {
 }
 
 void FrameClient::close(const Failure& failure, CloseCode code) {
-  if (is_closed_) return;
-  refuse(is_ready_ ? 0 : last_odd_, failure);
-  is_closed_ = true;
+  if (is_closed()) return;
+  refuse(is_open() ? 0 : last_odd_, failure);
+  on_closed();
   sink_.close(code);
 }
 
@@ -127,7 +127,7 @@ void FrameClient::abandon(std::uint32_t call, Failure refusal) {
   if (served->second.request == 0) {
     done(served->second, true);
   } else {
-    binding_->agent().reply(served->second.request, refusal.detail, SLUICE_REFUSE);
+    authentication_.agent().reply(served->second.request, refusal.detail, SLUICE_REFUSE);
   }
   send(Kind::kCancel, call);
   served_by_request_.erase(served->second.request);
@@ -141,7 +141,7 @@ bool FrameClient::takes_number(std::uint32_t call) {
 }
 
 void FrameClient::take(std::string_view piece, bool is_text, bool ends_message) {
-  if (is_closed_) return;
+  if (is_closed()) return;
   heard_ns_ = pool_.clock().now_ns();
   if (is_text) return violate("frames must be binary messages");
   std::string whole;
@@ -164,14 +164,14 @@ void FrameClient::take_frame(const ClientFrame& frame) {
   const Kind kind = frame.kind;
   const bool is_odd = frame.call % 2 == 1;
   if (kind == Kind::kAlive) return take_signal(frame);
-  const bool is_renewal = kind == Kind::kHello && is_ready_ && is_revised_;
-  if (kind == Kind::kHello ? (binding_ || hello_) && !is_renewal : !is_ready_)
+  const bool is_renewal = kind == Kind::kHello && is_open() && is_revised_;
+  if (kind == Kind::kHello ? state_ != State::kAwaitingHello && !is_renewal : !is_open())
     return violate("a client must begin with one hello frame and wait for the answer");
   if (kind == Kind::kHello || kind == Kind::kOffer || kind == Kind::kCall) {
     if (!takes_number(frame.call)) return;
     if (is_renewal) return take_renewal(frame);
     return kind == Kind::kHello   ? take_hello(frame)
-           : kind == Kind::kOffer ? take_offer(frame)
+           : kind == Kind::kOffer ? offers_.take(frame.call, frame.json, parallel_)
                                   : take_call(frame);
   }
   if (kind == Kind::kReady || frame.call == 0 || frame.call > (is_odd ? last_odd_ : last_even_))

@@ -14,11 +14,11 @@
 #include <unordered_map>
 #include <vector>
 
+#include "dataplane/gateway/agents/authentication.hpp"
 #include "dataplane/gateway/agents/caller.hpp"
-#include "dataplane/gateway/agents/pool.hpp"
 #include "dataplane/gateway/common/json.hpp"
+#include "dataplane/gateway/websocket/offer_set.hpp"
 #include "dataplane/gateway/websocket/pacer.hpp"
-#include "sdk/core/engine/access.hpp"
 #include "sdk/core/engine/message.hpp"
 
 namespace sluice::gateway {
@@ -78,11 +78,11 @@ class FrameSink {
   ~FrameSink() = default;
 };
 
-class FrameClient final : private BindingOwner {
+class FrameClient final : private Authentication::Listener, private AgentOwner {
  public:
   static constexpr std::size_t kMostHelloBytes = 16 << 10;
 
-  FrameClient(AgentPool& pool, FrameSink& sink, const IpAddress& from);
+  FrameClient(Services& services, FrameSink& sink, const IpAddress& from);
   virtual ~FrameClient();
   FrameClient(const FrameClient&) = delete;
   FrameClient& operator=(const FrameClient&) = delete;
@@ -92,19 +92,22 @@ class FrameClient final : private BindingOwner {
   // Call this when the sink has room again.
   void on_room();
   // Call this when the client has closed.
-  void on_closed() noexcept { is_closed_ = true; }
+  void on_closed() noexcept {
+    state_ = State::kClosed;
+    authentication_.stop();
+  }
   // The gateway stops. Lets the client move, or else leaves all capabilities, and closes when no
   // call is open.
   void drain();
-  // Closes if its user's token has lapsed: see SignIn::review.
-  void review();
+  // Applies changed sign-in settings to the open calls; see SignIn::review.
+  void review() { authentication_.review(); }
   // Tells the client why, and closes.
   void close(const Failure& failure, CloseCode code);
 
  private:
   static constexpr std::int64_t kFirstCredit = 1 << 20;
-  // A client that drains by itself ends that by closing.
-  static constexpr std::uint64_t kOwnDrainNs = 86'400 * kNsPerSecond;
+
+  enum class State : std::uint8_t { kAwaitingHello, kAuthenticating, kOpen, kClosed };
 
   // The credit of one call, in both directions.
   struct Flow {
@@ -114,8 +117,9 @@ class FrameClient final : private BindingOwner {
   };
   struct Asked : Flow {
     std::unique_ptr<Call> call;
+    std::string to;  // as in Ask
     Mode mode = Mode::kRequest;
-    bool is_to_all = false;
+    bool is_logged = false;  // as a running call
     bool has_answer = false;
     bool is_whole = false;          // the client has sent the last part
     std::list<std::string> unsent;  // parts for which the engine has no room
@@ -131,28 +135,21 @@ class FrameClient final : private BindingOwner {
     bool is_whole = false;  // the client has got the last part
     bool has_answer = false;
   };
-  using Lists = std::vector<std::pair<std::uint64_t, agentlib::CallerList>>;  // see Access::allow()
-  struct Offer {
-    std::uint32_t call = 0;  // 0: the gateway's own, which has no answer
-    std::vector<std::string> capabilities;
-    std::vector<std::pair<std::string, std::uint32_t>> limits;
-    Lists callers;
-    bool drains = false;
-  };
 
-  struct Hello {
-    std::string credential;
-    std::string instance = {};
-    std::shared_ptr<Timer> key_timer = nullptr;
-  };
-
-  // BindingOwner
-  void on_ready() override;
+  // Authentication::Listener
+  void on_admitted() override;
+  void on_rejected(const Failure& failure) override { on_end(failure); }
   void on_end(const Failure& failure) override;
+  void on_access_changed() override;
+  void on_renewed(const std::optional<Failure>& refusal) override;
+  CallRecord attempt() override;
+  // AgentOwner
   bool has_room() const override { return sink_.has_room(); }
   void on_event(agentlib::Event& event) override;
   void on_turn() override;
-  void on_renewed(const std::optional<Failure>& refusal) override;
+
+  bool is_open() const noexcept { return state_ == State::kOpen; }
+  bool is_closed() const noexcept { return state_ == State::kClosed; }
 
   // frames.cpp
   void send(Kind kind, std::uint32_t call, std::string_view json = {}, bool is_last = false,
@@ -171,8 +168,6 @@ class FrameClient final : private BindingOwner {
 
   // frames_life.cpp
   void take_hello(const ClientFrame& frame);
-  void take_credential();
-  void bind(std::string_view pass, const std::shared_ptr<const Token>& token);
   std::uint32_t expires_s() const noexcept;
   void admit();
   void take_renewal(const ClientFrame& frame);
@@ -189,18 +184,9 @@ class FrameClient final : private BindingOwner {
   void upload(std::uint32_t call);
   void pass_on(std::uint32_t call, const std::expected<Part, Failure>& part);
   void forget(std::uint32_t call);
+  void log_running_calls();
   std::unique_ptr<CallRecord> record_of(const ClientFrame& frame, const Ask& ask,
                                         const CallTrace& trace) const;
-
-  // frames_offers.cpp
-  void take_offer(const ClientFrame& frame);
-  void deny_offer(std::uint32_t call, std::string_view capability, std::string why);
-  Status read_callers(Json value, Offer& wanted) const;
-  void add_offer(Offer&& wanted);
-  void begin_offer();
-  std::optional<Failure> offer(const std::vector<std::string>& capabilities, const Lists& callers);
-  void watch_offer();
-  std::string capability_of(const agentlib::Message& message) const;
 
   // frames_serving.cpp
   static Served served_of(const agentlib::Message& message) noexcept;
@@ -215,15 +201,16 @@ class FrameClient final : private BindingOwner {
   void give_up(const Served& served, bool has_begun, std::string_view why);
 
   AgentPool& pool_;
+  CallLog& call_log_;
   FrameSink& sink_;
   const IpAddress from_;
-  std::unique_ptr<Binding> binding_;
+  Authentication authentication_;
+  OfferSet offers_;
   std::optional<MemoryCharge> memory_;  // of message_ and the unsent parts
   std::size_t unsent_bytes_ = 0;
   std::string message_;               // while it is incomplete
   std::optional<Failure> no_memory_;  // for that message, of which only the header is kept
-  bool is_ready_ = false;
-  bool is_closed_ = false;
+  State state_ = State::kAwaitingHello;
   bool is_revised_ = false;  // the client knows kRevision
   bool has_moved_ = false;
   std::uint64_t calls_until_ns_ = kNever;  // set while the gateway drains
@@ -237,12 +224,7 @@ class FrameClient final : private BindingOwner {
   std::unordered_map<std::uint32_t, Served> served_;
   std::unordered_map<std::uint64_t, std::uint32_t> served_by_request_;
   std::vector<std::uint32_t> awaiting_room_;  // served calls whose parts wait for room in the sink
-  std::list<Offer> offers_;                   // the first one is with the router
-  std::vector<std::string> offered_;          // as confirmed
-  Lists allowed_;                             // the same
-  std::vector<std::string> limited_;          // the engine never forgets a limit
-  std::uint64_t offer_until_ns_ = 0;
-  Timer offer_timer_;
+  Timer long_call_timer_;
   Pacer pacer_;
   std::list<agentlib::MessagePtr> held_;  // until the pacer lets them go
   std::optional<MemoryCharge> held_memory_;
@@ -253,11 +235,6 @@ class FrameClient final : private BindingOwner {
   Timer ask_timer_;  // for the next request for a new pass
   std::uint64_t ask_pause_ns_ = 0;
   std::uint64_t told_dropped_ = 0;
-  std::unique_ptr<Hello> hello_;  // that has no answer yet
-  std::string token_text_;        // of a user
-  std::string next_token_text_;   // about which the router has not answered
-  Timer token_timer_;
-  bool has_token_ended_ = false;
 };
 
 // What a call or part costs of the credit.

@@ -1,4 +1,5 @@
 // The calls of a client.
+#include <algorithm>
 #include <limits>
 #include <type_traits>
 #include <utility>
@@ -90,7 +91,7 @@ std::optional<Failure> FrameClient::follow_parent(const ClientFrame& frame, Ask&
 // Null if the call gets neither a line in the log nor a span.
 std::unique_ptr<CallRecord> FrameClient::record_of(const ClientFrame& frame, const Ask& ask,
                                                    const CallTrace& trace) const {
-  if (!pool_.needs_record(*binding_, trace)) return nullptr;
+  if (!call_log_.needs_record(authentication_.is_user(), trace)) return nullptr;
   return std::make_unique<CallRecord>(CallRecord{.began_ns = pool_.clock().now_ns(),
                                                  .from = from_,
                                                  .to = is_about_selectors(ask.mode)
@@ -113,23 +114,26 @@ void FrameClient::take_call(const ClientFrame& frame) {
                         "a call needs the field 'to', and valid values for its mode and options"));
   }
   if (const auto failure = follow_parent(frame, *ask)) return refuse(number, *failure);
-  const CallTrace trace = pool_.spans().follow(ask->context);
+  const CallTrace trace = call_log_.spans.follow(ask->context);
   ask->context = trace.onward;
   auto record = record_of(frame, *ask, trace);
-  auto call = has_token_ended_ ? std::unexpected(token_has_ended(*binding_->token()))
-                               : binding_->agent().ask(*ask, [this, number](const auto& part) {
-                                   pass_on(number, part);
-                                 });
+  if (record) record->read_payload(frame.payload);
+  const Failure* lapse = authentication_.lapse();
+  auto call = lapse != nullptr
+                  ? std::unexpected(*lapse)
+                  : authentication_.agent().ask(
+                        *ask, [this, number](const auto& part) { pass_on(number, part); });
   if (!call && record) {
     record->end(call.error());
-    pool_.record(*binding_, std::move(*record));
+    call_log_.add_finished(authentication_.principal(), std::move(*record));
   }
   if (!call) return refuse(number, call.error());
+  if (record && long_call_timer_.due_ns == kNever) long_call_timer_.after(CallLog::kLongCallNs);
   Asked& asked = asked_[number];
   asked.record = std::move(record);
   asked.call = std::move(*call);
   asked.mode = ask->mode;
-  asked.is_to_all = to.starts_with('*');
+  asked.to = std::move(to);
   asked.is_whole = frame.is_last;
   if (!asked.is_whole && charge(asked, frame)) settle(asked, number);
 }
@@ -166,7 +170,7 @@ void FrameClient::pass_on(std::uint32_t call, const std::expected<Part, Failure>
     refuse(call, part.error());
   } else if (asked.mode != Mode::kPost) {
     auto json = JsonWriter::object();
-    const bool names = (asked.is_to_all || !asked.has_answer) && part->from != Id{};
+    const bool names = (asked.to.starts_with('*') || !asked.has_answer) && part->from != Id{};
     if (names) write_sender(json, part->from, part->caller);
     if (part->type != 0) json.member("type", part->type);
     send(Kind::kPart, call, names || part->type != 0 ? json.take() : "", part->is_last, part->data);
@@ -177,13 +181,31 @@ void FrameClient::pass_on(std::uint32_t call, const std::expected<Part, Failure>
   if (!part || part->is_last) forget(call);
 }
 
+void FrameClient::log_running_calls() {
+  constexpr std::uint64_t kMinPauseNs = 100 * kNsPerMs;  // because each run visits all open calls
+  const std::uint64_t now_ns = pool_.clock().now_ns();
+  std::uint64_t next_ns = kNever;
+  for (auto& [number, asked] : asked_) {
+    if (!asked.record || asked.is_logged) continue;
+    const std::uint64_t due_ns = asked.record->began_ns + CallLog::kLongCallNs;
+    asked.is_logged = due_ns <= now_ns;
+    if (asked.is_logged) {
+      call_log_.add_running(authentication_.principal(), *asked.record);
+    } else {
+      next_ns = std::min(next_ns, due_ns);
+    }
+  }
+  long_call_timer_.at(std::max(next_ns, now_ns + kMinPauseNs));
+}
+
 void FrameClient::forget(std::uint32_t call) {
   for (const std::string& part : asked_.at(call).unsent)
     unsent_bytes_ -= part.size();
   if (memory_) memory_->set(unsent_bytes_ + message_.size());
-  if (const auto& record = asked_.at(call).record) pool_.record(*binding_, std::move(*record));
+  if (const auto& record = asked_.at(call).record)
+    call_log_.add_finished(authentication_.principal(), std::move(*record));
   asked_.erase(call);
-  if (has_token_ended_) binding_->agent().touch();
+  if (authentication_.lapse() != nullptr) authentication_.agent().touch();
 }
 
 }  // namespace sluice::gateway

@@ -15,20 +15,22 @@ constexpr std::uint64_t kMovingNs = 5 * kNsPerSecond;   // for a client to find 
 
 }  // namespace
 
-FrameClient::FrameClient(AgentPool& pool, FrameSink& sink, const IpAddress& from)
-    : pool_(pool),
+FrameClient::FrameClient(Services& services, FrameSink& sink, const IpAddress& from)
+    : pool_(services.pool),
+      call_log_(services.calls),
       sink_(sink),
       from_(from),
-      alive_timer_(pool.clock(), [this] { keep_alive(); }),
-      offer_timer_(pool.clock(), [this] { binding_->agent().touch(); }),
-      stall_timer_(pool.clock(), [this] { stall(); }),
-      stop_timer_(pool.clock(), [this] { stop_waiting(); }),
-      renewal_timer_(pool.clock(), [this] { refuse(std::exchange(renewal_, 0), no_router()); }),
-      ask_timer_(pool.clock(), [this] { ask_for_pass({}); }),
-      token_timer_(pool.clock(), [this] {
-        has_token_ended_ = true;
-        binding_->agent().touch();
-      }) {}
+      authentication_(services, *this),
+      offers_(services, authentication_, from_,
+              [this](std::uint32_t call, const std::optional<Failure>& refusal) {
+                refusal ? refuse(call, *refusal) : send_ready(call);
+              }),
+      alive_timer_(pool_.clock(), [this] { keep_alive(); }),
+      long_call_timer_(pool_.clock(), [this] { log_running_calls(); }),
+      stall_timer_(pool_.clock(), [this] { stall(); }),
+      stop_timer_(pool_.clock(), [this] { stop_waiting(); }),
+      renewal_timer_(pool_.clock(), [this] { refuse(std::exchange(renewal_, 0), no_router()); }),
+      ask_timer_(pool_.clock(), [this] { ask_for_pass({}); }) {}
 
 FrameClient::~FrameClient() {
   while (!asked_.empty())
@@ -37,7 +39,7 @@ FrameClient::~FrameClient() {
     give_up(served, true, "the other agent's connection closed before it answered");
   for (const agentlib::MessagePtr& message : held_)
     give_up(served_of(*message), false, "the other agent has disconnected");
-  if (has_moved_ && offers_.empty()) binding_->agent().await_successor();
+  if (has_moved_ && !offers_.is_pending()) authentication_.agent().await_successor();
 }
 
 // ---- Hello and pass.
@@ -54,65 +56,42 @@ void FrameClient::take_hello(const ClientFrame& frame) {
                           "in a hello frame, 'instance' must be a string and 'parallel' a number"));
   parallel_ = *parallel == 0 ? kUsualParallel : static_cast<std::uint32_t>(*parallel);
   is_revised_ = frame.json["revision"].number().value_or(0) >= kRevision;
-  hello_ = std::make_unique<Hello>(Hello{*pass, *instance});
-  take_credential();
+  state_ = State::kAuthenticating;
+  authentication_.present(*pass, "/connect",
+                          {.from = from_, .own_agent = this, .instance = *instance});
 }
 
-// Of the first hello or of a later one. Runs again when a key has come.
-void FrameClient::take_credential() {
-  if (is_closed_) return;
-  std::expected<std::shared_ptr<const Token>, Failure> token;
-  if (pool_.sign_in().takes(hello_->credential)) {
-    hello_->key_timer = std::make_shared<Timer>(pool_.clock(), [this] { take_credential(); });
-    token = pool_.sign_in().check(hello_->credential, "/connect", from_, hello_->key_timer);
-    if (token && !*token) return;
-  }
-  if (!is_ready_) return token ? bind(hello_->credential, *token) : on_end(token.error());
-  if (const auto refusal =
-          token ? pool_.renew(*binding_, hello_->credential, *token) : token.error()) {
-    binding_->agent().touch();  // its token may have ended meanwhile
-    return refuse(std::exchange(renewal_, 0), *refusal);
-  }
-  next_token_text_ = *token ? hello_->credential : "";
-  renewal_timer_.after(kRenewalNs);
+CallRecord FrameClient::attempt() {
+  return {.began_ns = pool_.clock().now_ns(), .from = from_, .to = "connect"};
 }
 
-void FrameClient::bind(std::string_view pass, const std::shared_ptr<const Token>& token) {
-  auto binding = pool_.bind(
-      pass, {.from = from_, .own_agent = true, .instance = hello_->instance, .token = token},
-      *this);
-  if (!binding && token) {
-    pool_.record_refusal(*token,
-                         {.began_ns = pool_.clock().now_ns(), .from = from_, .to = "connect"},
-                         binding.error());
-  }
-  if (!binding) return on_end(binding.error());
-  binding_ = std::move(*binding);
-  if (token) token_text_ = pass;
-  hello_.reset();
-}
-
-// Of what the client has shown.
+// Returns when the credential that the client has presented expires.
 std::uint32_t FrameClient::expires_s() const noexcept {
-  const Token* token = binding_->token();
-  return token != nullptr ? token->expires_s : binding_->account()->pass.claims.expires_s;
+  const Token* token = authentication_.token();
+  return token != nullptr ? token->expires_s : authentication_.account()->pass.claims.expires_s;
 }
 
-void FrameClient::review() {
-  if (!binding_ || binding_->token() == nullptr) return;
-  const auto lapse = pool_.sign_in().lapse_of(token_text_, *binding_->token());
-  if (!lapse) return;
-  Failure failure = refused(Refusal::kClosing, lapse->detail + "; connect again");
-  failure.delivered = SLUICE_MAYBE_DELIVERED;
-  close(failure, CloseCode::kGoingAway);
+void FrameClient::on_access_changed() {
+  if (authentication_.is_revoked()) {
+    Failure failure =
+        refused(Refusal::kClosing, authentication_.lapse()->detail + "; connect again");
+    failure.delivered = SLUICE_MAYBE_DELIVERED;
+    return close(failure, CloseCode::kGoingAway);
+  }
+  for (auto next = asked_.begin(); next != asked_.end();) {
+    const auto& [number, asked] = *next++;
+    if (auto denial = authentication_.denial_of(CallTarget{asked.to}))
+      abandon(number, *std::move(denial));
+  }
+  authentication_.agent().touch();  // on_turn() closes the connection after an expiry
 }
 
-void FrameClient::on_ready() {
-  is_ready_ = true;
-  memory_.emplace(binding_->account());
-  held_memory_.emplace(binding_->account());
-  binding_->agent().set_parallel(parallel_);
-  binding_->agent().engine().options().warns = is_revised_;
+void FrameClient::on_admitted() {
+  state_ = State::kOpen;
+  memory_.emplace(authentication_.account());
+  held_memory_.emplace(authentication_.account());
+  authentication_.agent().set_parallel(parallel_);
+  authentication_.agent().engine().options().warns = is_revised_;
   admit();
   heard_ns_ = pool_.clock().now_ns();
   send_ready(last_odd_);
@@ -121,20 +100,16 @@ void FrameClient::on_ready() {
 
 // The binding has a good pass, which is new to this connection.
 void FrameClient::admit() {
-  sink_.admit(binding_->account(),
+  sink_.admit(authentication_.account(),
               kFrameHeaderBytes + UINT16_MAX + (std::size_t{pool_.limits().message_mb} << 20));
   const std::uint64_t epoch_ns = pool_.clock().epoch_ns();
-  const Token* token = binding_->token();
-  if (token != nullptr) {
-    has_token_ended_ = false;
-    token_timer_.after(std::max(token->ends_s() * kNsPerSecond, epoch_ns) - epoch_ns);
-  }
+  const Token* token = authentication_.token();
   if (!is_revised_) return;
   // The warnings of a pass that lasts only seconds begin too late to get another.
   constexpr std::uint32_t kLeastS = 5;
   const std::uint32_t issued_s = token != nullptr
                                      ? static_cast<std::uint32_t>(epoch_ns / kNsPerSecond)
-                                     : binding_->account()->pass.claims.issued_s;
+                                     : authentication_.account()->pass.claims.issued_s;
   const std::uint32_t lasts_s = expires_s() - std::min(issued_s, expires_s());
   const std::uint64_t due_ns =
       kNsPerSecond * std::min(agent::pass_warning_s(issued_s, expires_s()),
@@ -151,23 +126,21 @@ void FrameClient::take_renewal(const ClientFrame& frame) {
     return refuse(frame.call,
                   refused(Refusal::kNoPass, "the hello frame has no pass (credential)"));
   renewal_ = frame.call;
-  hello_ = std::make_unique<Hello>(Hello{*pass});
-  take_credential();
+  renewal_timer_.after(kRenewalNs);
+  authentication_.renew(*pass, "/connect", from_);
 }
 
 // The router's answer counts also if the client has been told that none has come.
 void FrameClient::on_renewed(const std::optional<Failure>& refusal) {
   renewal_timer_.stop();
-  hello_.reset();
   if (!refusal && memory_ && held_memory_) {
-    memory_->move_to(binding_->account());
-    held_memory_->move_to(binding_->account());
-    token_text_ = std::move(next_token_text_);
+    memory_->move_to(authentication_.account());
+    held_memory_->move_to(authentication_.account());
     admit();
   }
   if (const std::uint32_t call = std::exchange(renewal_, 0); call != 0)
     refusal ? refuse(call, *refusal) : send_ready(call);
-  review();  // the settings may have changed meanwhile
+  authentication_.agent().touch();  // the old token may have expired meanwhile
 }
 
 // Is repeated with growing pauses, but several times before the end.
@@ -187,12 +160,13 @@ void FrameClient::take_warning(const agentlib::Event& event) {
   const std::string text = detail_of({.detail = event.failure.text});
   if (text.empty()) return;
   if (event.failure.reason == SLUICE_DENIED) {
-    if (binding_->token() == nullptr) ask_for_pass(text);  // a user cannot replace the pass
+    if (authentication_.token() == nullptr) ask_for_pass(text);  // a user cannot replace the pass
     return;
   }
   auto json = JsonWriter::object();
   json.member("warning", text);
-  const std::uint64_t dropped = binding_->agent().engine().tally()[agentlib::Counter::kDroppedFull];
+  const std::uint64_t dropped =
+      authentication_.agent().engine().tally()[agentlib::Counter::kDroppedFull];
   if (dropped != told_dropped_) json.member("dropped", dropped - told_dropped_);
   told_dropped_ = dropped;
   send(Kind::kAlive, 0, json.take());
@@ -201,15 +175,15 @@ void FrameClient::take_warning(const agentlib::Event& event) {
 // ---- Signs of life, and the end.
 
 void FrameClient::take_signal(const ClientFrame& frame) {
-  if (!is_ready_ || !is_revised_) return;
+  if (!is_open() || !is_revised_) return;
   if (frame.json["pong"].is_true() && pacer_.take_pong(pool_.clock().now_ns(), !held_.empty())) {
     stall_timer_.stop();
-    binding_->agent().engine().set_stalled(false);
-    binding_->agent().touch();
+    authentication_.agent().engine().set_stalled(false);
+    authentication_.agent().touch();
   }
   if (!frame.json["moved"].is_true() || std::exchange(has_moved_, true)) return;
-  binding_->agent().session().remember_offers();
-  add_offer({});
+  authentication_.agent().session().remember_offers();
+  offers_.withdraw_all();
 }
 
 void FrameClient::on_end(const Failure& failure) {
@@ -218,7 +192,7 @@ void FrameClient::on_end(const Failure& failure) {
 
 void FrameClient::keep_alive() {
   const std::uint64_t now = pool_.clock().now_ns();
-  if (is_closed_) return;
+  if (is_closed()) return;
   if (now >= heard_ns_ + kSilentNs)
     return close(refused(Refusal::kSilent, "no frame was received for 30 s"), CloseCode::kPolicy);
   if (now >= sent_ns_ + kAliveNs) send(Kind::kAlive, 0);
@@ -226,12 +200,12 @@ void FrameClient::keep_alive() {
 }
 
 void FrameClient::drain() {
-  if (!is_ready_)
+  if (!is_open())
     return close(refused(Refusal::kClosing, "this gateway is stopping"), CloseCode::kGoingAway);
   const std::uint64_t ns = pool_.limits().drain_s * kNsPerSecond;
   // A client that always has a call open would otherwise be cut off in the middle of some.
   calls_until_ns_ = pool_.clock().now_ns() + ns / 2;
-  if (!is_revised_) return binding_->agent().drain(ns);
+  if (!is_revised_) return authentication_.agent().drain(ns);
   send(Kind::kAlive, 0, R"({"stopping":true})");
   stop_timer_.after(std::min(kMovingNs, ns / 2));
 }
@@ -240,28 +214,30 @@ void FrameClient::drain() {
 void FrameClient::stop_waiting() {
   if (has_moved_ && pool_.clock().now_ns() < calls_until_ns_)
     return stop_timer_.at(calls_until_ns_);
-  binding_->agent().drain(pool_.limits().drain_s * kNsPerSecond);
+  authentication_.agent().drain(pool_.limits().drain_s * kNsPerSecond);
 }
 
 void FrameClient::on_room() {
-  if (!is_ready_) return;
+  if (!is_open()) return;
   // A client that is behind is not read, so its frames may have waited.
   heard_ns_ = pool_.clock().now_ns();
-  binding_->agent().touch();
+  authentication_.agent().touch();
 }
 
 void FrameClient::on_turn() {
   if (!held_.empty()) release_held();
-  if (!offers_.empty()) watch_offer();
+  if (offers_.is_pending()) offers_.advance(served_.size(), has_moved_);
   if (!awaiting_room_.empty() && sink_.has_room()) {
     for (const std::uint32_t call : std::exchange(awaiting_room_, {}))
       download(call);
   }
-  if (has_token_ended_ && asked_.empty() && renewal_ == 0)
-    return close(token_has_ended(*binding_->token()), CloseCode::kGoingAway);
+  if (const Failure* lapse = authentication_.lapse();
+      lapse != nullptr && asked_.empty() && renewal_ == 0)
+    return close(*lapse, CloseCode::kGoingAway);
   if (calls_until_ns_ == kNever || (has_moved_ && pool_.clock().now_ns() < calls_until_ns_)) return;
-  if (!is_closed_ && asked_.empty() && served_.empty() && binding_->agent().engine().is_drained()) {
-    is_closed_ = true;
+  if (!is_closed() && asked_.empty() && served_.empty() &&
+      authentication_.agent().engine().is_drained()) {
+    on_closed();
     sink_.close(CloseCode::kGoingAway);
   }
 }

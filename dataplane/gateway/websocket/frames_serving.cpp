@@ -12,7 +12,7 @@ void FrameClient::on_event(agentlib::Event& event) {
   if (event.kind == SLUICE_EVENT_WARNING) return take_warning(event);
   if (event.kind == SLUICE_EVENT_MESSAGE) {
     const bool goes = !is_revised_ || (held_.empty() && pacer_.may_send(pool_.clock().now_ns()));
-    return goes || is_closed_ ? deliver(*event.message) : hold(std::move(event.message));
+    return goes || is_closed() ? deliver(*event.message) : hold(std::move(event.message));
   }
   const auto known = served_by_request_.find(event.id);
   if (known == served_by_request_.end()) return;
@@ -46,7 +46,7 @@ void FrameClient::hold(agentlib::MessagePtr message) {
 
 void FrameClient::release_held() {
   const std::uint64_t now = pool_.clock().now_ns();
-  const agentlib::Engine& engine = binding_->agent().engine();
+  const agentlib::Engine& engine = authentication_.agent().engine();
   while (!held_.empty()) {
     const bool is_wanted = held_.front()->id == 0 || engine.is_awaited(held_.front()->id);
     if (is_wanted && !(pacer_.may_send(now) && sink_.has_room())) break;
@@ -62,7 +62,7 @@ void FrameClient::release_held() {
 
 // The client begins nothing. Until its pong, it gets nothing, and other members get what they can.
 void FrameClient::stall() {
-  Agent& agent = binding_->agent();
+  Agent& agent = authentication_.agent();
   const std::uint64_t now = pool_.clock().now_ns();
   if (pacer_.begin_ping(now)) send(Kind::kAlive, 0, R"({"ping":true})");
   pacer_.stall();
@@ -79,22 +79,22 @@ void FrameClient::stall() {
 // ---- Messages that the client has.
 
 void FrameClient::deliver(agentlib::Message& message) {
-  Agent& agent = binding_->agent();
+  Agent& agent = authentication_.agent();
   const std::uint64_t now = pool_.clock().now_ns();
   if (agent.engine().drop_if_late(message, now)) return;
   Served served = served_of(message);
   if (last_even_ == UINT32_MAX - 1)
     close(refused(Refusal::kClosing, "the connection has run out of call ids"),
           CloseCode::kGoingAway);
-  if (is_closed_) {
+  if (is_closed()) {
     agent.drain(kOwnDrainNs);  // or the request would come again at once
     return give_up(served, false, "the other agent has disconnected");
   }
   const bool is_post = (message.flags & SLUICE_UNCONFIRMED) != 0;
   auto json = JsonWriter::object();
   write_sender(json, message.sender(), message.caller.get());
-  if (const std::string capability = capability_of(message); !capability.empty())
-    json.member("capability", capability);
+  if (const auto name = agent.session().capability_of(message.sent_to); name && !name->empty())
+    json.member("capability", *name);
   json.member("mode", served.wants_reply ? "request" : is_post ? "post" : "send");
   if (message.deadline_ns > now)
     json.member("timeout_ms", (message.deadline_ns - now - 1) / kNsPerMs + 1);
@@ -119,7 +119,7 @@ void FrameClient::download(std::uint32_t call) {
   const auto known = served_.find(call);
   if (known == served_.end()) return;
   Served& served = known->second;
-  Agent& agent = binding_->agent();
+  Agent& agent = authentication_.agent();
   while (!served.is_whole && served.ours > 0) {
     if (!sink_.has_room()) {
       if (std::ranges::find(awaiting_room_, call) == awaiting_room_.end())
@@ -137,7 +137,7 @@ void FrameClient::download(std::uint32_t call) {
 
 // Takes a part of the reply, or the failure.
 void FrameClient::take_answer(Served& served, const ClientFrame& frame) {
-  Agent& agent = binding_->agent();
+  Agent& agent = authentication_.agent();
   const bool has_failed = frame.kind == Kind::kFail;
   if (!has_failed && !charge(served, frame)) return;
   const bool is_last = has_failed || frame.is_last;
@@ -172,7 +172,7 @@ void FrameClient::take_answer(Served& served, const ClientFrame& frame) {
 
 void FrameClient::take_failure(const Served& served, const ClientFrame& frame) {
   if (served.request == 0) return done(served, true);
-  Agent& agent = binding_->agent();
+  Agent& agent = authentication_.agent();
   agent.touch();
   const bool is_returned =
       frame.json["reason"].text() == "busy" && frame.json["delivered"].text() == "no";
@@ -188,7 +188,7 @@ void FrameClient::done(const Served& served, bool has_failed) {
   agentlib::Message message{};
   message.place = served.place;
   message.size = served.size;
-  Agent& agent = binding_->agent();
+  Agent& agent = authentication_.agent();
   agent.engine().set_time(pool_.clock().now_ns());
   agent.engine().done(message, has_failed);
   agent.touch();
@@ -197,7 +197,7 @@ void FrameClient::done(const Served& served, bool has_failed) {
 // The client has gone without an answer.
 void FrameClient::give_up(const Served& served, bool has_begun, std::string_view why) {
   if (served.request == 0) return done(served, true);
-  Agent& agent = binding_->agent();
+  Agent& agent = authentication_.agent();
   agent.touch();
   if (has_begun || !agent.engine().turn_back(served.request)) agent.give_up(served.request, why);
 }

@@ -28,6 +28,8 @@ has_got() { [ "$(grep -c -- "$2" "$work/$1.input")" -ge "$3" ]; }
 is_calling() { logged clients '^calling' || ! alive clients; }
 
 start_replica old
+check "the older client compiles the simplified output schemas" "${node[@]}" \
+  "$(script_with_modules "$modules" mcp_schemas.mjs)" "$source_root/tests/golden/gateway/output_schemas.tsv"
 wait_for agrees r
 check "the gateway lists the server of the other router" wait_for listed
 start clients env PASS="$pass" "${node[@]}" "$(script_with_modules "$modules" mcp_clients.mjs)" "${url_of[g]}"

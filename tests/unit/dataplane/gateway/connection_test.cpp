@@ -99,11 +99,11 @@ TEST(GatewayCuts, HttpCalls) {
       {"codes of a handler, and options",
        {post_of("/any/web/a", "code 409"), post_of("/any/web/a", "code 200"),
         post_of("/any/web/a?priority=7&wait=9&silence=9", "options"),
-        post_of("/any/web/a?priority=8", "hi"), post_of("/any/web/a?lifetime=1", "hi"),
+        post_of("/any/web/a?priority=8&wait=true", "hi"), post_of("/any/web/a?lifetime=1", "hi"),
         post_of("/any/web/a?mode=want", "a=1"), post_of("/publish", "[")},
        R"(409 refused; 502 refused; 200 "mode":"request","priority":7}; )"
-       "400 invalid; 400 invalid; 400 invalid; 400 invalid",
-       "invalid invalid invalid invalid"},
+       "200 hi; 200 hi; 400 invalid; 400 invalid",
+       "invalid invalid"},
       {"pipelining, with a line end behind a body",
        {post_of("/any/web/a", "hi") +
         "\r\nHEAD /healthz HTTP/1.1\r\n\r\nGET /healthz HTTP/1.1\r\n\r\n"},

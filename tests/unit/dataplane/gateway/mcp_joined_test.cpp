@@ -2,10 +2,13 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include <fstream>
 #include <map>
 
 #include "dataplane/gateway/mcp/entries.hpp"
 #include "dataplane/gateway/mcp/schemas.hpp"
+#include "sluice/base/text.hpp"
+#include "tests/support/source_tree.hpp"
 #include "tests/unit/dataplane/gateway/mcp_messages.hpp"
 
 namespace sluice::gateway::scripted::mcp_joined_test {
@@ -86,7 +89,8 @@ TEST_F(GatewayJoined, AToolIsMendedOrLeftOutAlone) {
        R"("inputSchema":{"type":"object","properties":{"a":{},"b":{"not":{}}}})"},
       {plain + R"(,"outputSchema":{"type":"object","$id":"a","properties":{"a":true}})", "=",
        plain + R"(,"outputSchema":{"type":"object","properties":{"a":{}}})"},
-      {plain + R"(,"outputSchema":{"type":"object","items":{"$ref":"#/$defs/a"}})", "=", plain},
+      {plain + R"(,"outputSchema":{"type":"object","items":{"$ref":"#/$defs/a"}})", "=",
+       plain + R"(,"outputSchema":{"type":"object","items":{}})"},
       {plain + R"(,"outputSchema":{"type":"array"})", "=", plain},
       {R"("inputSchema":{"type":"string"})", "-", "="},
       {R"("inputSchema":[])", "-", "="},
@@ -109,36 +113,30 @@ TEST_F(GatewayJoined, AToolIsMendedOrLeftOutAlone) {
   }
 }
 
-TEST(GatewaySchemas, WhatOldClientsCannotCompileIsFound) {
-  const auto has_fault = [](std::string_view schema) {
-    const std::string text = fmt::format(R"({{"a":{}}})", schema);
-    const auto object = JsonObject::parse(text);
-    EXPECT_TRUE(object) << schema;
-    return !mcp::fault_in_schema(object.value_or(JsonObject())["a"]).empty();
+TEST(GatewaySchemas, OldClientsGetOnlyPortableKeywords) {
+  const auto root_with = [](std::string_view property) {
+    return fmt::format(R"({{"$defs":{{"word":{{}}}},"properties":{{"a":{}}}}})", property);
   };
-  for (const char* good :
-       {R"({"$defs":{"a/b c":{"items":{"$ref":"#"}}},"anyOf":[{"$ref":"#/$defs/a~1b%20c"}]})",
-        R"({"properties":{"id":true,"$ref":{"$ref":"#/properties/id"}},"default":{"$ref":"x"}})",
-        R"({"type":["string","null"],"format":"odd","dependencies":{"a":["b"]}})"}) {
-    EXPECT_FALSE(has_fault(good)) << good;
+  std::ifstream file(test::source_path("tests/golden/gateway/output_schemas.tsv"));
+  ASSERT_TRUE(file);
+  for (std::string line; std::getline(file, line);) {
+    if (line.starts_with('#')) continue;
+    std::string_view cells = line;
+    const std::string given = root_with(cut(cells, '\t'));
+    const std::string text = fmt::format(R"({{"schema":{}}})", given);
+    const auto portable = mcp::portable_schema(JsonObject::parse(text).value()["schema"]);
+    EXPECT_EQ(portable.json, root_with(cut(cells, '\t')));
+    EXPECT_EQ(portable.is_changed, portable.json != given) << given;
   }
-  for (const char* bad :
-       {R"({"not":{"$ref":"https://example.com/a"}})", R"({"$ref":"#"})", R"({"id":"a"})",
-        R"({"$defs":{"a":{"$ref":"#/$defs/b"},"b":{"$ref":"#/$defs/a"}}})", R"({"type":"int"})",
-        R"({"items":{"required":true}})", R"({"exclusiveMinimum":true})", R"({"nullable":true})",
-        R"({"enum":[]})", R"({"items":{"$id":"a"}})", R"({"patternProperties":{"(":{}}})"}) {
-    EXPECT_TRUE(has_fault(bad)) << bad;
-  }
-  const auto with = [](std::string_view pattern) {
-    return JsonWriter::object().member("pattern", pattern).take();
-  };
-  for (const char* good :
-       {R"(^(?!\.)([A-Za-z0-9_'+\-\.]*)[\w+-]@\p{L}{2,}$)", R"((?:\d{4}|ü)+?\b)"})
-    EXPECT_FALSE(has_fault(with(good))) << good;
-  for (const char* bad : {"(?i)a", "(?P<a>b)", R"(a\-b)", R"(\Aa\Z)", R"([\w-.])", "[z-a]", "a{",
-                          "a{2,1}", "a++", "a]", "(a", "a)", "[a", "\\", "(?=a)*"}) {
-    EXPECT_TRUE(has_fault(with(bad))) << bad;
-  }
+}
+
+TEST_F(GatewayJoined, AMarkedLinkAlsoWorksAtItsOwnServer) {
+  servers_["a"]["resources/read"] = R"({"result":{"contents":[{"uri":"file:///x"}]}})";
+  EXPECT_TRUE(ask(old_request("/mcp/a", "resources/read", R"({"uri":"sluice-mcp.a.file:///x"})"))
+                  .contains("sluice-mcp.a.file:///x"));
+  EXPECT_EQ(last_call({"params", "uri"}), R"(@mcp/a "file:///x")");
+  ask(old_request("/mcp/a", "tools/call", R"({"name":"t","arguments":{"u":"sluice-mcp.a.x:y"}})"));
+  EXPECT_EQ(last_call({"params", "arguments", "u"}), R"(@mcp/a "x:y")");
 }
 
 TEST_F(GatewayJoined, AnOperatorLearnsWhatIsMissingAndWhy) {

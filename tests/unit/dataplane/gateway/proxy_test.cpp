@@ -153,7 +153,7 @@ TEST(GatewayProxy, ARefusalNamesItsCause) {
            {bare("GET /" + pass_of(1)), "***'"},
            {bare("POST /register"), oauth},
            {bare("GET /.well-known/oauth-protected-resource/mcp"), oauth},
-           {bare("POST /mcp"), R"(WWW-Authenticate: Bearer error_description="send a pass)"},
+           {bare("POST /mcp"), R"(WWW-Authenticate: Bearer realm="sluice")"},
            {head_of("POST /mcp", {}, pass_of(1, {}, 1)),
             R"(Bearer error="invalid_token", error_description="the pass has expired: its)"}}) {
     const Peer& peer = client_of(server, request);

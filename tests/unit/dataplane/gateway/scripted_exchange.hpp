@@ -72,10 +72,11 @@ class ScriptedCaller final : public Caller {
     return std::make_unique<Handle>(lookups.emplace_back(
         Asked{.to = {}, .payload = std::move(resolve), .on_answer = std::move(on_answer)}));
   }
-  std::shared_ptr<void>& kept() override { return kept_; }
+  SharedCache<mcp::ServerList>& list_cache() override { return cache_; }
+  std::shared_ptr<Listings>& listings() override { return kept_; }
   std::optional<Failure> charge_kept(std::size_t bytes) override {
     if (bytes > most_kept_bytes) return refused(Refusal::kPassMemory, "too much");
-    kept_bytes = bytes;
+    kept_bytes += bytes - std::exchange(charged_bytes_, bytes);
     return std::nullopt;
   }
 
@@ -98,7 +99,10 @@ class ScriptedCaller final : public Caller {
     Asked& asked_;
   };
 
-  std::shared_ptr<void> kept_;
+  std::size_t charged_bytes_ = 0;
+  std::uint32_t memory_mb_ = 1024;
+  SharedCache<mcp::ServerList> cache_{kept_bytes, memory_mb_};
+  std::shared_ptr<Listings> kept_;
 };
 
 // One request. The fleet must outlive it.

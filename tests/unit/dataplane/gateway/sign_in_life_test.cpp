@@ -88,17 +88,6 @@ TEST(SignIn, AWithdrawnKeyEndsItsWebSockets) {
   }
 }
 
-TEST(SignIn, ANewPassForUsersEndsTheirWebSockets) {
-  Gateway gateway;
-  const Peer& user = open_socket(gateway, token_with());
-  const Peer& holder = open_socket(gateway, pass_of(1));
-  gateway.sign_in.use(users_pass(51));
-  gateway.run();
-  EXPECT_EQ(story_of(user), kClosed);
-  EXPECT_EQ(story_of(holder), "101; ready 1");
-  EXPECT_EQ(story_of(open_socket(gateway, token_with())), "101; ready 1");
-}
-
 TEST(SignIn, ASubscriptionEndsWithItsToken) {
   Gateway gateway;
   const Peer& peer = gateway.send(post_of(
@@ -149,7 +138,8 @@ TEST(SignIn, EachUserHasADefaultConversation) {
   Owner owner;
   const auto conversation_of = [&](std::string_view changes) {
     const auto token = gateway.sign_in.check(token_with(changes), "/mcp", {}, nullptr).value();
-    const auto binding = gateway.world.pool.bind("", {.from = {}, .token = token}, owner).value();
+    const auto binding =
+        gateway.world.pool.bind(users_pass().text, {.from = {}, .token = token}, owner).value();
     gateway.settle();
     return binding->agent().default_conversation();
   };
@@ -188,7 +178,7 @@ TEST(CallRecords, SayWhatWasDeniedOrHasFailed) {
   EXPECT_THAT(gateway.tool(token_with(kBob), "/mcp/b", "drop"), HasSubstr("this caller may not"));
   EXPECT_THAT(gateway.take_log(), HasSubstr("to=mcp/b method=tools/call tool=drop result=denied"));
 
-  gateway.world.pool.audit().cover("all");
+  gateway.world.services.calls.audit.cover("all");
   for (const std::string& bearer : {token_with(), pass_of(1)}) {
     gateway.send(std::string(kHandshake) + hello_of(bearer))
         .send(message_of(Kind::kOffer, 3, R"({"capabilities":["pay"]})"));

@@ -26,14 +26,13 @@ TEST(SignIn, ClientsAreLedToTheIssuer) {
   const auto get = [&](std::string_view path) {
     return gateway.ask(fmt::format("GET {} HTTP/1.1\r\nHost: gw\r\n\r\n", path));
   };
-  EXPECT_THAT(
-      std::string(get("/mcp/a?x=1").header("WWW-Authenticate")),
-      testing::StartsWith(R"(Bearer resource_metadata="http://gw/.well-known/oauth-protected-)"
-                          R"(resource/mcp/a", scope="fleet more", error_description=)"));
+  EXPECT_THAT(std::string(get("/mcp/a?x=1").header("WWW-Authenticate")),
+              testing::Eq(R"(Bearer resource_metadata="http://gw/.well-known/oauth-protected-)"
+                          R"(resource/mcp/a?x=1", scope="fleet more")"));
   EXPECT_THAT(std::string(gateway.ask(post_of("/any/a", "", {}, "x")).header("WWW-Authenticate")),
               HasSubstr(R"(-resource", scope="fleet more", error="invalid_token")"));
   EXPECT_EQ(get("/.well-known/oauth-protected-resource/mcp?servers=a").body,
-            R"({"resource":"http://gw/mcp","authorization_servers":["https://id"],)"
+            R"({"resource":"http://gw/mcp?servers=a","authorization_servers":["https://id"],)"
             R"("scopes_supported":["fleet","more"],"bearer_methods_supported":["header"]})");
   EXPECT_EQ(get("/.well-known/oauth-protected-resource/any").status, 404U);
   gateway.world.settings.url = "http://gw/in";
@@ -160,7 +159,7 @@ TEST(SignIn, NothingLeadsRoundAGrantOfTools) {
 
 TEST(SignIn, NothingLeadsRoundTheToolsOfAPass) {
   Gateway gateway;
-  gateway.world.pool.audit().cover("all");
+  gateway.world.services.calls.audit.cover("all");
   agent::PassClaims claims = agent::parse_pass(pass_of(1)).value().claims;
   claims.tools = gateway.settings.grants[1].tools;
   try_single_tools(gateway, agent::make_pass(std::array<std::uint8_t, 16>{}, claims).value());
@@ -311,14 +310,14 @@ TEST(CallRecords, HaveOneLineForEachCallAndNoSecret) {
   gateway.ask(head_of("GET /capabilities", {}, token));
   EXPECT_EQ(gateway.status(pass_of(1)), 200U);
   EXPECT_EQ(gateway.take_log(), "");
-  gateway.world.pool.audit().cover("all");
+  gateway.world.services.calls.audit.cover("all");
   Peer& socket = gateway.send(std::string(kHandshake) + hello_of());
   socket.send(message_of(kCall, 3, R"({"to":"@web/a"})", "hello"));
   gateway.run();
   EXPECT_THAT(gateway.take_log(), ContainsRegex("^event=call service=[a-z/]+ pass=0+1 "
                                                 "from=:: to=web/a member=[-0-9a-f]{36} result=ok "
                                                 "delivered=yes ms=0 in=5 out=5\n$"));
-  gateway.world.pool.audit().cover("off");
+  gateway.world.services.calls.audit.cover("off");
   EXPECT_EQ(gateway.status(token), 200U);
   EXPECT_EQ(gateway.take_log(), "");
 }

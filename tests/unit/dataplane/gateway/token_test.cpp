@@ -28,8 +28,8 @@ std::string verdict(SignInServer& server, const std::string& token,
 
 TEST(Tokens, FailAtTheFirstCheckThatDoesNotHold) {
   SignInServer server;
-  server.settings.audiences = {"api://fleet/"};
-  server.settings.blocked = {"eve"};
+  server.settings.audiences = {"api://fleet/", "cognito", "https://API.example:443"};
+  server.settings.blocked = {"eve", "Eve@example.com"};
   server.reload();
   const auto at = [](const char* claim, int seconds) {
     return token_with(fmt::format(R"({{"{}":{}}})", claim, std::int64_t{kNowS} + seconds));
@@ -89,6 +89,18 @@ TEST(Tokens, FailAtTheFirstCheckThatDoesNotHold) {
       {token_with(fmt::format(R"({{"sub":"{}"}})", std::string(75, '@'))),
        "bad_token user: sub is too long"},
       {token_with(R"({"sub":"eve"})"), "bad_token user: 'eve' is blocked"},
+      {token_with(R"({"aud":null,"client_id":"cognito","token_use":"access"})"), "user ann"},
+      {token_with(R"({"aud":"other","client_id":"cognito"})"), "bad_token audience"},
+      {token_with(R"({"aud":"cognito","token_use":"id"})"), "bad_token form: its type is 'id'"},
+      {token_with(R"({"typ":"ID"})"), "bad_token form: its type is 'ID'"},
+      {token_with(R"({"typ":"Bearer"})"), "user ann"},
+      {token_with(R"({"aud":"HTTP://GW:80/mcp/?servers=a"})"), "user ann"},
+      {token_with(R"({"aud":"https://api.example/"})"), "user ann"},
+      {token_with(R"({"aud":"http://gw:8080"})"), "bad_token audience"},
+      {token_with(R"({"aud":"http://gw/mcp/a?x=1"})"),
+       "bad_token audience: the token is valid only"},
+      {token_with(R"({"sub":"eve@EXAMPLE.com"})"), "bad_token user: 'eve@EXAMPLE.com' is blocked"},
+      {token_with(R"({"sub":"Eve"})"), "user Eve"},
   };
   for (const auto& [token, wanted] : rows)
     EXPECT_THAT(verdict(server, token), StartsWith(wanted));
@@ -138,6 +150,76 @@ TEST(Tokens, NeedAKeyThatFits) {
       StartsWith("bad_token key: alg is 'HS256'"));
   EXPECT_FALSE(KeySet::parse(key_set_of(std::vector<std::string>(65, "{}"))));
   EXPECT_FALSE(KeySet::parse(R"({"keys":7})"));
+}
+
+TEST(Tokens, MayUseAllNineAlgorithms) {
+  SignInServer server;
+  const SigningKey rsa(2048);
+  const std::map<int, SigningKey> curves{
+      {256, usual_key()}, {384, SigningKey(0, "P-384")}, {512, SigningKey(0, "P-521")}};
+  server.keys = {R"({"kty":"OKP","crv":"Ed25519"})", rsa.jwk(R"("alg":"RSA-OAEP",)")};
+  server.reload();
+  server.give_keys();
+  EXPECT_TRUE(server.sign_in.keys_are_unusable());
+  server.keys.push_back(rsa.jwk(""));
+  for (const auto& [bits, key] : curves)
+    server.keys.push_back(key.jwk(fmt::format(R"("kid":"{}",)", bits)));
+  server.reload();
+  server.give_keys();
+  EXPECT_FALSE(server.sign_in.keys_are_unusable());
+  for (const auto& [bits, key] : curves) {
+    for (const char kind : {'R', 'P', 'E'}) {
+      const std::string header = fmt::format(R"({{"alg":"{}S{}"}})", kind, bits);
+      EXPECT_EQ(verdict(server, (kind == 'E' ? key : rsa).sign(header, claims_with())), "user ann")
+          << header;
+    }
+  }
+  EXPECT_THAT(verdict(server, usual_key().sign(R"({"alg":"ES384","kid":"256"})", claims_with())),
+              HasSubstr("is not for ES384"));
+}
+
+TEST(Tokens, GainNothingFromAnUnverifiedAddress) {
+  SignInServer server;
+  const auto with = [](std::string_view verified) {
+    return token_with(
+        fmt::format(R"({{"email":"a@b","upn":"A@b","email_verified":{}}})", verified));
+  };
+  server.settings.grants = {{.claim = "email", .has = "a@b", .call = {"a"}}};
+  server.reload();
+  EXPECT_TRUE(server.sign_in.check(with("true"), "/mcp", {}, nullptr).value()->has_rights());
+  EXPECT_FALSE(server.sign_in.check(with("false"), "/mcp", {}, nullptr).value()->has_rights());
+  for (const char* claim : {"email", "upn"}) {
+    server.settings.user_claim = claim;
+    server.reload();
+    for (const char* verified : {"true", "null"})
+      EXPECT_THAT(verdict(server, with(verified)), StartsWith("user "));
+    for (const char* verified : {"false", R"("false")"})
+      EXPECT_THAT(verdict(server, with(verified)), HasSubstr("has not verified"));
+  }
+}
+
+TEST(IssuerKeys, ComeFromTheSettingOrFromAnyMetadataUrl) {
+  int requests = 0;
+  EXPECT_FALSE(
+      fetch_keys({.issuer = "https://id/r"}, [&](const std::string&) -> Result<std::string> {
+        ++requests;
+        return fail(ErrorCode::kUnavailable, "connection reset");
+      }));
+  EXPECT_EQ(requests, 3);
+  const auto requested = [](std::string_view keys) {
+    const auto read = config::parse_gateway(
+        fmt::format("gateway: {{sign-in: {{issuer: 'https://id', pass-file: p, keys: '{}'}}}}",
+                    keys),
+        "/etc/g.yaml");
+    if (!read) return read.error().message();
+    SignInServer server;
+    server.settings = read->sign_in;
+    server.reload();
+    return server.requests.back().keys_url;
+  };
+  EXPECT_EQ(requested("keys.json"), "/etc/keys.json");
+  EXPECT_EQ(requested("https://inner/keys?p=1"), "https://inner/keys?p=1");
+  EXPECT_THAT(requested("http://inner/keys"), HasSubstr("must be a file or an https URL"));
 }
 
 TEST(Tokens, GetAllGrantsThatFit) {

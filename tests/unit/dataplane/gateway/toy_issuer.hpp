@@ -21,11 +21,12 @@ using agent::detail::to_base64url;
 
 class SigningKey {
  public:
-  // `bits`: of RSA; 0: the curve P-256.
-  explicit SigningKey(std::size_t bits = 0)
+  // `bits`: of RSA; 0: a key on the curve.
+  explicit SigningKey(std::size_t bits = 0, const char* curve = "P-256")
       : is_rsa_(bits != 0),
+        curve_(curve),
         key_(is_rsa_ ? ::EVP_PKEY_Q_keygen(nullptr, nullptr, "RSA", bits)
-                     : ::EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"),
+                     : ::EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", curve),
              ::EVP_PKEY_free) {}
 
   // `more`: further members, each with a comma behind it.
@@ -34,7 +35,7 @@ class SigningKey {
       return fmt::format(R"({{{}"kty":"RSA","n":"{}","e":"AQAB"}})", more,
                          number(OSSL_PKEY_PARAM_RSA_N));
     }
-    return fmt::format(R"({{{}"kty":"EC","crv":"P-256","x":"{}","y":"{}"}})", more,
+    return fmt::format(R"({{{}"kty":"EC","crv":"{}","x":"{}","y":"{}"}})", more, curve_,
                        number(OSSL_PKEY_PARAM_EC_PUB_X), number(OSSL_PKEY_PARAM_EC_PUB_Y));
   }
 
@@ -43,8 +44,11 @@ class SigningKey {
     const std::unique_ptr<EVP_MD_CTX, decltype(&::EVP_MD_CTX_free)> context(::EVP_MD_CTX_new(),
                                                                             ::EVP_MD_CTX_free);
     EVP_PKEY_CTX* options = nullptr;
-    ::EVP_DigestSignInit(context.get(), &options, ::EVP_sha256(), nullptr, key_.get());
-    if (is_rsa_ && header.contains("PS256")) {
+    const EVP_MD* hash = header.contains("S384")   ? ::EVP_sha384()
+                         : header.contains("S512") ? ::EVP_sha512()
+                                                   : ::EVP_sha256();
+    ::EVP_DigestSignInit(context.get(), &options, hash, nullptr, key_.get());
+    if (is_rsa_ && header.contains("\"PS")) {
       ::EVP_PKEY_CTX_set_rsa_padding(options, RSA_PKCS1_PSS_PADDING);
       ::EVP_PKEY_CTX_set_rsa_pss_saltlen(options, RSA_PSS_SALTLEN_DIGEST);
     }
@@ -56,10 +60,11 @@ class SigningKey {
     if (is_rsa_) return text + '.' + to_base64url(signature.substr(0, size));
     const unsigned char* der = bytes;
     ECDSA_SIG* pair = ::d2i_ECDSA_SIG(nullptr, &der, static_cast<std::int64_t>(size));
-    ::BN_bn2binpad(::ECDSA_SIG_get0_r(pair), bytes, 32);
-    ::BN_bn2binpad(::ECDSA_SIG_get0_s(pair), bytes + 32, 32);
+    const int width = (::EVP_PKEY_get_bits(key_.get()) + 7) / 8;
+    ::BN_bn2binpad(::ECDSA_SIG_get0_r(pair), bytes, width);
+    ::BN_bn2binpad(::ECDSA_SIG_get0_s(pair), bytes + width, width);
     ::ECDSA_SIG_free(pair);
-    return text + '.' + to_base64url(signature.substr(0, 64));
+    return text + '.' + to_base64url(signature.substr(0, 2 * static_cast<std::size_t>(width)));
   }
 
  private:
@@ -73,6 +78,7 @@ class SigningKey {
   }
 
   bool is_rsa_;
+  std::string_view curve_;
   std::shared_ptr<EVP_PKEY> key_;
 };
 
@@ -130,16 +136,16 @@ struct SignInServer : Server {
       for (Peer& peer : peers)
         if (peer.connection) peer.connection->review();
     };
-    world.pool.audit().write = [this](std::string_view lines) { log += lines; };
+    world.services.calls.audit.write = [this](std::string_view lines) { log += lines; };
     reload();
     give_keys();
   }
-  ~SignInServer() { world.pool.audit().write = nullptr; }
+  ~SignInServer() { world.services.calls.audit.write = nullptr; }
   SignInServer(const SignInServer&) = delete;
   SignInServer& operator=(const SignInServer&) = delete;
 
   void reload(UsersPass pass = users_pass()) {
-    world.pool.audit().cover(world.settings.audit);
+    world.services.calls.audit.cover(world.settings.audit);
     sign_in.configure(world.settings, std::move(pass));
   }
   // These two answer the last request.
@@ -152,7 +158,7 @@ struct SignInServer : Server {
   }
 
   config::GatewaySignIn& settings = world.settings.sign_in;
-  SignIn& sign_in = world.pool.sign_in();
+  SignIn& sign_in = world.services.sign_in;
   std::vector<std::string> keys = {usual_key().jwk(R"("kid":"1",)")};
   std::vector<KeyRequest> requests;
   std::string log;  // the record of calls

@@ -37,7 +37,7 @@ inline std::string pass_of(std::uint64_t id, std::vector<std::string> call = {},
 
 class World final : public RouterLink {
  public:
-  explicit World(PortRange range = {}) : pool(limits, clock, *this, range) {}
+  explicit World(PortRange range = {}) : services(limits, clock, *this, range) {}
   virtual ~World() = default;
 
   bool is_lost() const override { return is_away; }
@@ -77,6 +77,7 @@ class World final : public RouterLink {
   config::GatewayLimits& limits = settings.limits;
   Clock clock{1000 * kNsPerSecond, kNowS* kNsPerSecond};
   std::set<std::uint64_t> bad_passes;
+  std::set<Id> revoked_agents;
   bool answers = true;     // its control plane
   bool knows_all = false;  // it answers lookups, and tells of unknown destinations
   bool is_away = false;
@@ -133,7 +134,7 @@ class World final : public RouterLink {
     ++registrations;
     ProtobufWriter reply;
     const auto claims = agent::read_claims(fields(request, 3).at(0));
-    if (!claims || bad_passes.contains(claims->id)) {
+    if (!claims || bad_passes.contains(claims->id) || revoked_agents.contains(id)) {
       reply.number(1, std::to_underlying(agent::Refusal::kBadToken)).bytes(2, "no").number(17, 1);
       return reply.take();
     }
@@ -182,7 +183,8 @@ class World final : public RouterLink {
   std::deque<std::pair<std::uint16_t, std::string>> on_way_;
 
  public:
-  AgentPool pool;
+  Services services;
+  AgentPool& pool = services.pool;
 };
 
 struct Got {
@@ -196,7 +198,7 @@ struct Got {
 class Client final : public FrameSink {
  public:
   explicit Client(World& world, const IpAddress& from = {})
-      : world_(world), frames(world.pool, *this, from) {}
+      : world_(world), frames(world.services, *this, from) {}
   virtual ~Client() = default;
 
   // Sends a frame, and lets the world settle.

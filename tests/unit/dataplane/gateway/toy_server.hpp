@@ -175,7 +175,7 @@ class Server {
   World world;
   const std::unique_ptr<Codec> codec = Codec::create();
   ServerState state{
-      .settings = world.settings, .pool = world.pool, .codec = *codec, .is_attached = true};
+      .settings = world.settings, .services = world.services, .codec = *codec, .is_attached = true};
   std::unique_ptr<Client> agent = std::make_unique<Client>(world);
 
  private:

@@ -93,7 +93,7 @@ class GatewayTraces : public testing::Test {
   }
 
   sign_in_test::Gateway gateway_{64};
-  Spans& spans_ = gateway_.world.pool.spans();
+  Spans& spans_ = gateway_.world.services.calls.spans;
   std::vector<std::vector<DecodedSpan>> posts_;
   std::uint32_t number_ = 3;
 };
@@ -233,7 +233,7 @@ TEST_F(GatewayTraces, ASpanSaysWhatHasHappenedAndHasNoSecret) {
                 "; enduser.id=ann; mcp.method.name=tools/call; gen_ai.tool.name=t; "
                 "gen_ai.operation.name=execute_tool; error.type=tool_error; sluice.delivered=yes; "
                 "status=2");
-  gateway_.world.pool.audit().cover("off");
+  gateway_.world.services.calls.audit.cover("off");
   relay(tool);
   EXPECT_THAT(take_spans().at(0).text, Not(HasSubstr("ann")));
 

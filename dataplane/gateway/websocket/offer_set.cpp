@@ -1,11 +1,11 @@
-// What a client offers.
+#include "dataplane/gateway/websocket/offer_set.hpp"
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>
 
 #include "dataplane/gateway/agents/agent.hpp"
-#include "dataplane/gateway/websocket/frames.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::gateway {
@@ -28,8 +28,16 @@ std::uint64_t key_of(const std::string& capability) {
 
 }  // namespace
 
+OfferSet::OfferSet(Services& services, Authentication& authentication, const IpAddress& from,
+                   Answer answer)
+    : services_(services),
+      authentication_(authentication),
+      from_(from),
+      answer_(std::move(answer)),
+      timer_(services.pool.clock(), [this] { authentication_.agent().touch(); }) {}
+
 // What cannot be read refuses the whole offer, which would otherwise be open to all.
-Status FrameClient::read_callers(Json value, Offer& wanted) const {
+Status OfferSet::read_callers(Json value, Offer& wanted) const {
   if (!value || value.is_null()) return {};
   const auto wrong = [] {
     return fail(
@@ -44,82 +52,81 @@ Status FrameClient::read_callers(Json value, Offer& wanted) const {
     std::vector<std::string> patterns;
     for (const Json& pattern : elements_of(list))
       patterns.push_back(pattern.text().value_or(""));
-    auto callers = agentlib::CallerList::parse(patterns, binding_->account()->pass.claims.tenant);
+    auto callers =
+        agentlib::CallerList::parse(patterns, authentication_.account()->pass.claims.tenant);
     if (!callers) return std::unexpected(std::move(callers.error()));
     wanted.callers.emplace_back(key_of(name), std::move(*callers));
   }
   return {};
 }
 
-void FrameClient::take_offer(const ClientFrame& frame) {
+void OfferSet::take(std::uint32_t call, const JsonObject& frame, std::uint32_t default_limit) {
   const auto wrong = [&](Refusal refusal, std::string text) {
-    refuse(frame.call, refused(refusal, std::move(text)));
+    answer_(call, refused(refusal, std::move(text)));
   };
-  const auto names = frame.json["capabilities"].elements();
+  const auto names = frame["capabilities"].elements();
   if (!names || names->size() > kMostOffered)
     return wrong(Refusal::kInvalid, "an offer frame must have a list of at most 32 capabilities");
-  if (binding_->token() != nullptr && !names->empty())
-    return deny_offer(frame.call, names->front().text().value_or(""),
-                      "users cannot offer capabilities");
+  if (authentication_.is_user() && !names->empty())
+    return deny(call, names->front().text().value_or(""), "users cannot offer capabilities");
   if (offers_.size() >= kMostOffers)
     return wrong(Refusal::kPassRequests, "too many offer frames (capability updates) at once");
-  Offer wanted{.call = frame.call, .drains = frame.json["draining"].is_true()};
-  const agent::PassClaims& claims = binding_->account()->pass.claims;
+  Offer wanted{.call = call, .drains = frame["draining"].is_true()};
+  const agent::PassClaims& claims = authentication_.account()->pass.claims;
   for (const Json& name : *names) {
     const std::string& text = wanted.capabilities.emplace_back(name.text().value_or(""));
     if (const auto ok = check_capability_name(text); !ok)
       return wrong(Refusal::kInvalid, ok.error().message());
     if (agent::lacks_for(claims, text) == agent::Lacks::kNothing) continue;
-    return deny_offer(
-        frame.call, text,
-        fmt::format("the pass does not allow '{}'; it may offer {}", text,
-                    claims.offer.empty() ? std::string("nothing")
-                                         : fmt::to_string(fmt::join(claims.offer, ", "))));
+    return deny(call, text,
+                fmt::format("the pass does not allow '{}'; it may offer {}", text,
+                            claims.offer.empty() ? std::string("nothing")
+                                                 : fmt::to_string(fmt::join(claims.offer, ", "))));
   }
-  if (const auto limits = frame.json["limits"].object()) {
+  if (const auto limits = frame["limits"].object()) {
     for (const auto& [name, value] : limits->members()) {
       const std::uint64_t count = std::min<std::uint64_t>(value.number().value_or(0), UINT32_MAX);
       if (name.empty() || has_name(wanted.capabilities, name))
-        wanted.limits.emplace_back(name, static_cast<std::uint32_t>(count));
+        wanted.limits.emplace_back(name,
+                                   count == 0 ? default_limit : static_cast<std::uint32_t>(count));
     }
   }
-  if (const auto ok = read_callers(frame.json["callers"], wanted); !ok)
+  if (const auto ok = read_callers(frame["callers"], wanted); !ok)
     return wrong(Refusal::kInvalid, ok.error().message());
-  if (const auto refusal = wanted.drains ? std::nullopt : pool_.count_request(*binding_->account()))
-    return refuse(frame.call, *refusal);
-  add_offer(std::move(wanted));
+  if (const auto refusal =
+          wanted.drains ? std::nullopt : services_.pool.count_request(*authentication_.account()))
+    return answer_(call, *refusal);
+  add(std::move(wanted));
 }
 
-void FrameClient::deny_offer(std::uint32_t call, std::string_view capability, std::string why) {
+void OfferSet::deny(std::uint32_t call, std::string_view capability, std::string why) {
   const Failure failure = refused(Refusal::kDenied, std::move(why));
-  if (pool_.audit().covers(binding_->token() != nullptr)) {
-    CallRecord record{.began_ns = pool_.clock().now_ns(),
-                      .from = from_,
-                      .to = for_record(capability),
-                      .method = "offer"};
-    record.end(failure);
-    pool_.audit().add(binding_->caller(), record);
-  }
-  refuse(call, failure);
+  CallRecord record{.began_ns = services_.pool.clock().now_ns(),
+                    .from = from_,
+                    .to = for_record(capability),
+                    .method = "offer"};
+  record.end(failure);
+  services_.calls.add_finished(authentication_.principal(), std::move(record));
+  answer_(call, failure);
 }
 
-void FrameClient::add_offer(Offer&& wanted) {
+void OfferSet::add(Offer&& wanted) {
   offers_.push_back(std::move(wanted));
-  if (offers_.size() == 1) begin_offer();
+  if (offers_.size() == 1) begin_next();
 }
 
 // Makes the agent offer these capabilities to these callers, in place of all others.
-std::optional<Failure> FrameClient::offer(const std::vector<std::string>& capabilities,
-                                          const Lists& callers) {
-  agentlib::Access& access = binding_->agent().engine().access();
+std::optional<Failure> OfferSet::offer(const std::vector<std::string>& capabilities,
+                                       const Lists& callers) {
+  agentlib::Access& access = authentication_.agent().engine().access();
   for (const Lists* lists : {&allowed_, &offers_.front().callers}) {
     for (const auto& [key, list] : *lists)
       access.allow(key, std::nullopt);
   }
   for (const auto& [key, list] : callers)
     access.allow(key, list);
-  agentlib::Session& session = binding_->agent().session();
-  const std::uint64_t now = pool_.clock().now_ns();
+  agentlib::Session& session = authentication_.agent().session();
+  const std::uint64_t now = services_.pool.clock().now_ns();
   session.forget_error();
   for (const auto* names : {&offered_, &offers_.front().capabilities}) {
     for (const std::string& name : *names)
@@ -132,57 +139,53 @@ std::optional<Failure> FrameClient::offer(const std::vector<std::string>& capabi
   return std::nullopt;
 }
 
-void FrameClient::begin_offer() {
-  Agent& agent = binding_->agent();
+void OfferSet::begin_next() {
+  Agent& agent = authentication_.agent();
   agent.touch();
   for (; !offers_.empty(); offers_.pop_front()) {
     const Offer& wanted = offers_.front();
     for (const auto& [name, count] : wanted.limits) {
       if (!has_name(limited_, name) && limited_.size() < kMostLimits) limited_.push_back(name);
       if (!has_name(limited_, name)) continue;
-      agent.engine().limit(key_of(name), count == 0 ? parallel_ : count);
+      agent.engine().limit(key_of(name), count);
     }
     if (wanted.drains) agent.drain(kOwnDrainNs);
     // A client that has moved still gets messages, so its lists stay.
     const Lists& callers = wanted.call == 0 ? allowed_ : wanted.callers;
     const auto refusal = wanted.drains ? std::nullopt : offer(wanted.capabilities, callers);
     if (!refusal) break;
-    refuse(wanted.call, *refusal);
+    answer_(wanted.call, *refusal);
     std::ignore = offer(offered_, allowed_);
   }
   agent.set_offering(!offers_.empty());
-  offer_until_ns_ = offers_.empty() ? kNever : pool_.clock().now_ns() + kOfferNs;
-  offer_timer_.at(offer_until_ns_);
+  deadline_ns_ = offers_.empty() ? kNever : services_.pool.clock().now_ns() + kOfferNs;
+  timer_.at(deadline_ns_);
 }
 
-void FrameClient::watch_offer() {
-  const agentlib::Session& session = binding_->agent().session();
+void OfferSet::advance(std::size_t serving, bool has_moved) {
+  const agentlib::Session& session = authentication_.agent().session();
   const Offer& wanted = offers_.front();
   const auto& error = session.error();
   const bool is_refused = error && !error->retryable();
-  if (!is_refused && !session.is_confirmed() && pool_.clock().now_ns() < offer_until_ns_) return;
+  if (!is_refused && !session.is_confirmed() && services_.pool.clock().now_ns() < deadline_ns_)
+    return;
   // The client takes no message after this answer.
-  if (wanted.drains && binding_->agent().engine().waiting() > served_.size()) return;
+  if (wanted.drains && authentication_.agent().engine().waiting() > serving) return;
   // Then it takes its name to another gateway, where no acknowledgement reaches this agent.
-  if (wanted.drains && has_moved_ && !(served_.empty() && binding_->agent().has_sent_all())) return;
+  if (wanted.drains && has_moved && !(serving == 0 && authentication_.agent().has_sent_all()))
+    return;
   if (wanted.call == 0) {
     offered_.clear();
   } else if (wanted.drains || (!is_refused && session.is_confirmed())) {
     if (!wanted.drains) offered_ = wanted.capabilities;
     if (!wanted.drains) allowed_ = wanted.callers;
-    send_ready(wanted.call);
+    answer_(wanted.call, std::nullopt);
   } else {
-    refuse(wanted.call, is_refused ? refused(Refusal::kDenied, error->message()) : no_router());
+    answer_(wanted.call, is_refused ? refused(Refusal::kDenied, error->message()) : no_router());
     std::ignore = offer(offered_, allowed_);
   }
   offers_.pop_front();
-  begin_offer();
-}
-
-// Empty for a message to the agent itself.
-std::string FrameClient::capability_of(const agentlib::Message& message) const {
-  const auto name = binding_->agent().session().capability_of(message.sent_to);
-  return name ? *name : std::string();
+  begin_next();
 }
 
 }  // namespace sluice::gateway

@@ -1,0 +1,129 @@
+// The credential of one connection, for both HTTP and WebSocket: a pass, or a user's OAuth token.
+// This class verifies it, binds the connection to an agent, records refusals, and tracks expiry,
+// renewal and changes of the settings. After a change, an open call ends if the current settings
+// would deny it, and otherwise continues. One thread.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "dataplane/gateway/agents/services.hpp"
+#include "dataplane/gateway/common/rights.hpp"
+
+namespace sluice::gateway {
+
+class Authentication final : private BindingOwner {
+ public:
+  // The connection. These functions may be called before present(), renew() or review() returns,
+  // and must not call present(), renew() or reset().
+  class Listener {
+   public:
+    virtual void on_admitted() = 0;
+    // The gateway has rejected the credential without asking the router.
+    virtual void on_rejected(const Failure& failure) = 0;
+    // The router has rejected the credential, or the agent has ended.
+    virtual void on_end(const Failure& failure) = 0;
+    // The result of lapse() or denial_of() may have changed.
+    virtual void on_access_changed() = 0;
+    virtual void on_renewed(const std::optional<Failure>& /*refusal*/) {}
+    // Describes what the client is attempting, for the audit line of a rejected user.
+    virtual CallRecord attempt() = 0;
+
+   protected:
+    ~Listener() = default;
+  };
+
+  Authentication(Services& services, Listener& listener);
+  virtual ~Authentication() = default;
+  Authentication(const Authentication&) = delete;
+  Authentication& operator=(const Authentication&) = delete;
+
+  // Starts again with this credential. `path` is compared with a token's audience.
+  void present(std::string_view credential, std::string_view path, BindOptions options);
+  // Replaces the credential of an admitted connection that has its own agent. The old credential
+  // applies until Listener::on_renewed() reports success.
+  void renew(std::string_view credential, std::string_view path, const IpAddress& from);
+  // Applies the current time, settings, issuer's keys and users' pass.
+  void review() {
+    if (is_user()) review_token();
+  }
+  // After this, the listener is not called again. The agent stays bound until reset().
+  void stop() noexcept;
+  void reset() noexcept;
+
+  // Returns true if presenting this credential would change nothing.
+  bool covers(std::string_view credential, std::string_view path) const;
+  // Returns why no new call may start, or null.
+  const Failure* lapse() const noexcept { return lapse_.get(); }
+  // Returns true if open calls must also end, for the reason in lapse().
+  bool is_revoked() const noexcept { return state_ == State::kRevoked; }
+  // Returns why an open request must end. If it has no single target, as with a listing, it ends
+  // whenever the user has lost a permission.
+  std::optional<Failure> denial_of(const std::optional<CallTarget>& target) const;
+  bool has_changed_rights() const { return rights_ != first_rights_ && *rights_ != *first_rights_; }
+
+  bool is_bound() const noexcept { return binding_ != nullptr; }
+  bool is_ready() const noexcept { return binding_ && binding_->is_ready(); }
+  bool is_user() const noexcept { return token() != nullptr; }
+  // The token is also available if its user has been rejected.
+  const Token* token() const noexcept { return current_.token.get(); }
+  // These require that the connection has been admitted.
+  Agent& agent() const noexcept { return binding_->agent(); }
+  const std::shared_ptr<Account>& account() const noexcept { return binding_->account(); }
+  const Principal& principal();
+
+ private:
+  enum class State : std::uint8_t {
+    kIdle,       // There is no credential, or the listener has finished with it.
+    kVerifying,  // The issuer's key or the router's answer is pending.
+    kAdmitted,
+    kExpired,  // Open calls may finish. A renewal leads back to kAdmitted.
+    kRevoked,
+  };
+  struct Credential {
+    std::string text;
+    std::shared_ptr<const Token> token;  // is null for a pass
+  };
+  // A credential that the gateway itself has not finished checking.
+  struct Candidate {
+    std::string text;
+    std::string path;
+    BindOptions options;
+    std::shared_ptr<Timer> key_timer = nullptr;
+  };
+
+  // BindingOwner
+  void on_ready() override;
+  void on_end(const Failure& failure) override;
+  void on_renewed(const std::optional<Failure>& refusal) override;
+
+  bool has_access() const noexcept {
+    return state_ == State::kAdmitted || state_ == State::kExpired;
+  }
+  void verify();
+  std::optional<Failure> submit(const Credential& credential, BindOptions options);
+  void reject(const Credential& credential, const Failure& failure);
+  void admit();
+  void review_token();
+  void apply_settings();
+  void enter(State state, Failure why);
+
+  Services& services_;
+  Listener& listener_;
+  State state_ = State::kIdle;
+  std::unique_ptr<Candidate> candidate_;
+  Credential current_;
+  std::unique_ptr<Credential> renewal_;  // awaits the router's answer
+  std::unique_ptr<Binding> binding_;
+  std::shared_ptr<const Rights> first_rights_;  // at the time of admission
+  std::shared_ptr<const Rights> rights_;
+  std::uint64_t generation_ = 0;    // SignIn::generation() at the last review; 0 forces a review
+  std::unique_ptr<Failure> lapse_;  // is set in kExpired and kRevoked
+  std::unique_ptr<Principal> principal_;  // is created on first use
+  Timer expiry_timer_;
+};
+
+}  // namespace sluice::gateway

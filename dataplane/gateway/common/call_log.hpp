@@ -1,0 +1,46 @@
+// Turns the record of a call into its lines in the audit log and its tracing span. Neither of them
+// delays the call. One thread.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "dataplane/gateway/common/audit.hpp"
+#include "dataplane/gateway/common/spans.hpp"
+
+namespace sluice::gateway {
+
+// The client on whose behalf a call is made.
+struct Principal {
+  std::string service;
+  std::string user;          // is empty for the holder of a pass
+  std::string audit_fields;  // the result of caller_fields()
+};
+
+struct CallLog {
+  // A call that runs for this long gets a first line, in case the gateway is killed before it ends.
+  static constexpr std::uint64_t kLongCallNs = kNsPerSecond;
+
+  explicit CallLog(Clock& clock) : audit(clock), spans(clock) {}
+
+  bool needs_record(bool is_user, const CallTrace& trace) const noexcept {
+    return trace.has_span || audit.covers(is_user);
+  }
+  void add_running(const Principal& who, CallRecord call) {
+    call.result = CallRecord::kBegun;
+    if (audit.covers(!who.user.empty())) audit.add(who.audit_fields, call);
+  }
+  void add_finished(const Principal& who, CallRecord&& call) {
+    const bool has_line = audit.covers(!who.user.empty());
+    if (has_line) audit.add(who.audit_fields, call);
+    if (!call.trace.has_span || !call.is_call) return;
+    // An operator who keeps users out of the log does not want them in traces either.
+    spans.add({.call = std::move(call), .service = who.service, .user = has_line ? who.user : ""});
+  }
+
+  Audit audit;
+  Spans spans;
+};
+
+}  // namespace sluice::gateway

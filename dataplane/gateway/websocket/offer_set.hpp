@@ -1,0 +1,71 @@
+// The capabilities that a WebSocket client offers, with their limits and access lists. Each offer
+// frame replaces the whole set. Frames go to the router one at a time, and a rejected frame
+// restores the last confirmed set. The frames are untrusted. One thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "dataplane/gateway/agents/authentication.hpp"
+#include "dataplane/gateway/common/json.hpp"
+#include "sdk/core/engine/access.hpp"
+
+namespace sluice::gateway {
+
+// A client that drains its agent ends the drain by closing, so it needs no real time limit.
+inline constexpr std::uint64_t kOwnDrainNs = 86'400 * kNsPerSecond;
+
+class OfferSet {
+ public:
+  // This is called once for each frame, possibly before take() returns.
+  using Answer = std::function<void(std::uint32_t call, const std::optional<Failure>& refusal)>;
+
+  // The first three arguments must outlive the set.
+  OfferSet(Services& services, Authentication& authentication, const IpAddress& from,
+           Answer answer);
+
+  // The client must have been admitted. `default_limit` replaces a concurrency limit of 0.
+  void take(std::uint32_t call, const JsonObject& frame, std::uint32_t default_limit);
+  // Withdraws all capabilities, but keeps the access lists for messages to the agent's name.
+  void withdraw_all() { add({}); }
+  bool is_pending() const noexcept { return !offers_.empty(); }
+  // Call this after each turn of the agent while is_pending(). `serving` counts the messages that
+  // the client is handling, and `has_moved` says whether it has connected to another gateway.
+  void advance(std::size_t serving, bool has_moved);
+
+ private:
+  using Lists = std::vector<std::pair<std::uint64_t, agentlib::CallerList>>;  // see Access::allow()
+  struct Offer {
+    std::uint32_t call = 0;  // is 0 for withdraw_all(), which gets no answer
+    std::vector<std::string> capabilities;
+    std::vector<std::pair<std::string, std::uint32_t>> limits;
+    Lists callers;
+    bool drains = false;
+  };
+
+  Status read_callers(Json value, Offer& wanted) const;
+  void deny(std::uint32_t call, std::string_view capability, std::string why);
+  void add(Offer&& wanted);
+  void begin_next();
+  std::optional<Failure> offer(const std::vector<std::string>& capabilities, const Lists& callers);
+
+  Services& services_;
+  Authentication& authentication_;
+  const IpAddress& from_;
+  Answer answer_;
+  std::list<Offer> offers_;           // The first one awaits the router's answer.
+  std::vector<std::string> offered_;  // The router has confirmed these capabilities.
+  Lists allowed_;                     // These lists belong to the confirmed capabilities.
+  std::vector<std::string> limited_;  // The engine never forgets a limit, so these are counted.
+  std::uint64_t deadline_ns_ = 0;
+  Timer timer_;
+};
+
+}  // namespace sluice::gateway
