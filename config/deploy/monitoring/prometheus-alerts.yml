@@ -515,8 +515,41 @@ groups:
           summary: >-
             {{ $labels.instance }}: The gateway's pass for signed-in users has expired, or the router rejects it
           description: >-
-            Run `sluice status` on the router. Remedy: write a new pass from `sluice pass create --users` to
-            gateway.sign-in.pass-file.
+            Run `sluice status` on the router. Remedy: run `sluice pass renew FILE` on gateway.sign-in.pass-file;
+            replace a revoked pass with one from `sluice pass create --users`.
+
+      - alert: SluiceUsersPassExpires
+        expr: sluice_health_problems{problem="users_pass_expires"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }}: The gateway's pass for users is in the last fifth of its lifetime and expires
+            within 14 days
+          description: >-
+            Run `sluice status` on the router. Remedy: run `sluice pass renew FILE` on gateway.sign-in.pass-file.
+
+      - alert: SluiceGatewayPassExpired
+        expr: sluice_health_problems{problem="gateway_pass_expired"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }}: The gateway has rejected an expired pass in the last 5 minutes
+          description: >-
+            Run `sluice status` on the router. Remedy: the gateway logs the pass with event=pass_expired; renew it
+            with `sluice pass renew FILE`.
+
+      - alert: SluiceIssuerKeysUnusable
+        expr: sluice_health_problems{problem="issuer_keys_unusable"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }}: The OAuth issuer has no signing key that the gateway supports
+          description: >-
+            Run `sluice status` on the router. Remedy: give the issuer an RSA or EC key; the gateway logs the cause
+            with event=issuer_keys_unusable.
 
       - alert: SluiceSpanReceiverAway
         expr: sluice_health_problems{problem="span_receiver_away"} > 0

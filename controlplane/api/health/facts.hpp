@@ -74,6 +74,11 @@ struct GatewayFacts {
   bool users_pass_is_refused = false;
   bool span_receiver_is_away = false;
   std::uint64_t issuer_keys = 0;
+  bool issuer_keys_are_unusable = false;
+  std::uint64_t expired_pass_services = 0;
+  std::uint32_t users_pass_ends_s = 0;  // 0: it has none
+  std::uint32_t users_pass_lasts_s = 0;
+  std::string users_pass_file = "FILE";
   std::uint64_t certificate_ends_s = 0;   // 0: it has none
   std::uint64_t certificate_lasts_s = 0;  // 0: not known
   bool certificate_is_foreign = false;

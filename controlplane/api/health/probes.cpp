@@ -77,7 +77,8 @@ Answer fetch_metrics(const Endpoint& listen, std::string& text) {
   return after(text, "sluice_gateway_attached ").empty() ? Answer::kUnknown : Answer::kGiven;
 }
 
-void read_metrics(std::string_view text, const config::GatewayLimits& limits, GatewayFacts& to) {
+void read_metrics(std::string_view text, const config::Gateway& settings, GatewayFacts& to) {
+  const config::GatewayLimits& limits = settings.limits;
   const auto value = [&](std::string_view name) {
     return number_in(after(text, fmt::format("sluice_gateway_{} ", name)));
   };
@@ -87,6 +88,11 @@ void read_metrics(std::string_view text, const config::GatewayLimits& limits, Ga
   to.users_pass_is_refused = value("users_pass_refused") != 0;
   to.span_receiver_is_away = value("span_receiver_away") != 0;
   to.issuer_keys = value("issuer_keys");
+  to.issuer_keys_are_unusable = value("issuer_keys_unusable") != 0;
+  to.expired_pass_services = value("expired_pass_services");
+  to.users_pass_ends_s = static_cast<std::uint32_t>(value("users_pass_end_seconds"));
+  to.users_pass_lasts_s = static_cast<std::uint32_t>(value("users_pass_lifetime_seconds"));
+  if (!settings.sign_in.pass_file.empty()) to.users_pass_file = settings.sign_in.pass_file;
   to.certificate_ends_s = value("certificate_end_seconds");
   to.certificate_lasts_s = value("certificate_lifetime_seconds");
   to.certificate_is_foreign = value("certificate_foreign") != 0;
@@ -211,7 +217,7 @@ GatewayLook look_at_gateway(const std::string& file,
   std::string metrics;
   look.facts.answer = probing::fetch_metrics(*listen, metrics);
   if (look.facts.answer == GatewayFacts::Answer::kGiven)
-    probing::read_metrics(metrics, settings->limits, look.facts);
+    probing::read_metrics(metrics, *settings, look.facts);
   return look;
 }
 

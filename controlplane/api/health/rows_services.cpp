@@ -99,6 +99,32 @@ void users_pass_refused(const Facts& facts, Found& found) {
               "the gateway's pass for users has expired or is rejected, so nobody can sign in");
 }
 
+void users_pass_expires(const Facts& facts, Found& found) {
+  const GatewayFacts& gateway = facts.gateway;
+  const std::uint64_t now_s = facts.status.now_ns() / kNsPerSecond;
+  const std::uint32_t ends_s = gateway.users_pass_ends_s;
+  if (gateway.users_pass_is_refused || now_s >= ends_s ||
+      now_s < agent::pass_warning_s(ends_s - gateway.users_pass_lasts_s, ends_s)) {
+    return;
+  }
+  found.add(
+      "gateway",
+      "the gateway's pass for users expires in " + duration_text((ends_s - now_s) * kNsPerSecond),
+      "sluice pass renew " + gateway.users_pass_file);
+}
+
+void gateway_pass_expired(const Facts& facts, Found& found) {
+  if (facts.gateway.expired_pass_services == 0) return;
+  found.add("gateway",
+            fmt::format("the gateway rejects clients of {} because their pass has expired",
+                        counted(facts.gateway.expired_pass_services, "service")));
+}
+
+void issuer_keys_unusable(const Facts& facts, Found& found) {
+  if (facts.gateway.issuer_keys_are_unusable)
+    found.add("gateway", "the OAuth issuer has no usable signing key, so nobody can sign in");
+}
+
 void issuer_away(const Facts& facts, Found& found) {
   if (!facts.gateway.issuer_is_away) return;
   found.add("gateway",
@@ -191,8 +217,19 @@ constexpr Row kRows[] = {
      "fix the error that the gateway logs with event=issuer_away", issuer_away},
     {"users_pass_refused", Severity::kStops, {"SluiceUsersPassRefused", "1m"},
      "The gateway's pass for signed-in users has expired, or the router rejects it",
-     "write a new pass from `sluice pass create --users` to gateway.sign-in.pass-file",
-     users_pass_refused},
+     "run `sluice pass renew FILE` on gateway.sign-in.pass-file; replace a revoked pass with one "
+     "from `sluice pass create --users`", users_pass_refused},
+    {"users_pass_expires", Severity::kHarms, {"SluiceUsersPassExpires", "10m"},
+     "The gateway's pass for users is in the last fifth of its lifetime and expires within 14 days",
+     "run `sluice pass renew FILE` on gateway.sign-in.pass-file", users_pass_expires},
+    {"gateway_pass_expired", Severity::kHarms, {"SluiceGatewayPassExpired", "1m"},
+     "The gateway has rejected an expired pass in the last 5 minutes",
+     "the gateway logs the pass with event=pass_expired; renew it with `sluice pass renew FILE`",
+     gateway_pass_expired},
+    {"issuer_keys_unusable", Severity::kHarms, {"SluiceIssuerKeysUnusable", "5m"},
+     "The OAuth issuer has no signing key that the gateway supports",
+     "give the issuer an RSA or EC key; the gateway logs the cause with event=issuer_keys_unusable",
+     issuer_keys_unusable},
     {"span_receiver_away", Severity::kHarms, {"SluiceSpanReceiverAway", "15m"},
      "The gateway cannot export its spans to gateway.traces.url",
      "fix the error that the gateway logs with event=span_receiver_away", span_receiver_away},

@@ -107,6 +107,22 @@ void warn_of_clock(Context& c, const api::RevokeReply& reply) {
   }
 }
 
+// Returns the first signed-in user whose agent is named. Call this before the revocation, which
+// removes the agent that an id refers to.
+std::string signed_in_user(Context& c, const std::vector<std::string>& all) {
+  int lookups = 0;
+  for (std::string name : all) {
+    if (parse_id(name) && lookups++ < kMostShown) {
+      api::ShowAgentRequest request;
+      request.set_agent(name);
+      if (const auto shown = c.client.call(request)) name = shown->name();
+    }
+    std::string user = agent::user_of_instance(std::string_view(name).substr(name.rfind('/') + 1));
+    if (!user.empty()) return user;
+  }
+  return {};
+}
+
 }  // namespace
 }  // namespace revoke_commands
 
@@ -139,6 +155,7 @@ Outcome revoke_credentials(Context& c) {
   if (wait > revoke_commands::kLongestWait) return wrong_usage("--wait may be at most 60 seconds");
   if (!c.args.has("timeout")) c.client.set_timeout(wait + revoke_commands::kForTheDisk);
   request.set_undo(c.args.has("undo"));
+  const std::string user = request.undo() ? "" : revoke_commands::signed_in_user(c, all);
 
   api::RevokeReply total;
   for (std::size_t first = 0; first < all.size(); first += revoke_commands::kPerRequest) {
@@ -160,6 +177,13 @@ Outcome revoke_credentials(Context& c) {
   }
   c.print(c.json ? JsonWriter().value(total).take() : revoke_commands::render(total, c.paint));
   revoke_commands::warn_of_clock(c, total);
+  if (!user.empty()) {
+    c.environment.err(
+        fmt::format("warning: the signed-in user '{}' keeps access, because the gateway registers "
+                    "the user again under a new name. Add the user to gateway.sign-in.blocked, and "
+                    "reload each gateway\n",
+                    printable(user)));
+  }
   return total.error().empty() && total.unconfirmed().empty() ? kDone : kFailed;
 }
 

@@ -93,6 +93,12 @@ is "the client for Python takes a token" "$(SLUICE_PASS=$ann /usr/bin/python3 -B
 with sluice.sync.Agent(routers='ws://127.0.0.1:7680') as agent: print(agent.name.split('.')[0])")" acme/prod/people/ann
 
 # ---- The pass of the users.
+check "revoking a user's agent points to the setting" grep "user 'bob' .*sign-in.blocked" \
+  <(ask revoke --tenant 1 "$(get 'first(.agents[] | select(.name | contains("/bob."))).id' agent list)" 2>&1)
+expired=$(make_pass late --lasts 1s)
+check "an expired pass is rejected" wait_for answers 401 "$expired"
+check "and reported" wait_for gets true 'any(.problems[]; .name == "gateway_pass_expired")' status
+check "and logged" logged g 'event=pass_expired .*e2e/test/late'
 ask revoke --file people.pass >/dev/null
 check "without a good pass, users get 503" wait_for answers 503 "$ann"
 check "which is a problem" wait_for gets true 'any(.problems[]; .name == "users_pass_refused")' status
@@ -110,6 +116,7 @@ check "they cause one request in 10 s at most" test "$(gateway_metric g sluice_g
   -le $((fetches + 1 + (SECONDS - began) / 10))
 is "each is counted once" "$(refusals g bad_token)" $((refused + 1000))
 check "1000 calls have 1000 lines" wait_for has_lines 1000 'user=ann .* tool=count .* result=ok'
+check "unknown keys are logged" logged g 'event=token_refused .*has no key'
 check "the log has no argument, token or pass" not grep -E 'private|eyJ|sluice-pass' g.log
 
 unknown=$(printf '{"alg":"RS256","kid":"x"}' | base64 | tr -d =).${ann#*.}

@@ -72,6 +72,8 @@ void ToyRouter::heal() {
   facts.gateway.is_attached = true;
   facts.gateway.certificate_ends_s = toy::kNowS + 2 * toy::kDayS;
   facts.gateway.certificate_lasts_s = 6 * toy::kDayS;
+  facts.gateway.users_pass_ends_s = toy::kNowS + 15 * toy::kDayS;
+  facts.gateway.users_pass_lasts_s = 90 * toy::kDayS;
   facts.gateway.limits = {{"agents", 89, 100}};
   facts.agent_units = {{"sluice-agent@files", true, "running", 9, 60 * kNsPerSecond},
                        {"sluice-agent@spare", false, "dead", 0, 0}};
@@ -207,6 +209,12 @@ const std::vector<Cause>& all_causes() {
        [](R& r) { r.facts.gateway.users_pass_is_refused = true; }},
       {"span_receiver_away", "calls are not affected",
        [](R& r) { r.facts.gateway.span_receiver_is_away = true; }},
+      {"users_pass_expires", "pass for users expires in",
+       [](R& r) { r.facts.gateway.users_pass_ends_s = kNowS + 13 * kDayS; }},
+      {"gateway_pass_expired", "clients of 2 services",
+       [](R& r) { r.facts.gateway.expired_pass_services = 2; }},
+      {"issuer_keys_unusable", "no usable signing key",
+       [](R& r) { r.facts.gateway.issuer_keys_are_unusable = true; }},
       {"issuer_away", "nobody can sign in", [](R& r) { r.facts.gateway.issuer_is_away = true; }},
       {"issuer_away", "for a day",
        [](R& r) {
