@@ -259,7 +259,6 @@ groups:
             `sluice service show NAME` on any router names the replica and shows its recent errors.
 
       # The rest is made from the code: SLUICE_UPDATE_GOLDEN=1 scripts/test metrics
-
       - alert: SluiceStoreIncomplete
         expr: sluice_health_problems{problem="store_incomplete"} > 0
         for: 1m
@@ -270,7 +269,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: `sluice peer list` and the log's lines with not_restored say
             why.
-
       - alert: SluiceDiskHangs
         expr: sluice_health_problems{problem="disk_hangs"} > 0
         for: 1m
@@ -280,7 +278,6 @@ groups:
             {{ $labels.instance }}: The disk of the store or the log has not answered for 5 s
           description: >-
             Run `sluice status` on the router. Remedy: repair the volume; `dmesg` may say why.
-
       - alert: SluiceDiskFull
         expr: sluice_health_problems{problem="disk_full"} > 0
         for: 1m
@@ -290,7 +287,6 @@ groups:
             {{ $labels.instance }}: The disk of the store or the log has less than 64 MiB and 2 % free
           description: >-
             Run `sluice status` on the router. Remedy: delete other files on the disk, or enlarge it.
-
       - alert: SluiceDiskNearlyFull
         expr: sluice_health_problems{problem="disk_nearly_full"} > 0
         for: 5m
@@ -300,7 +296,6 @@ groups:
             {{ $labels.instance }}: The disk of the store or the log has less than 1 GiB and 10 % free
           description: >-
             Run `sluice status` on the router. Remedy: delete other files on the disk, or enlarge it.
-
       - alert: SluiceFewInodes
         expr: sluice_health_problems{problem="few_inodes"} > 0
         for: 5m
@@ -311,7 +306,6 @@ groups:
             free
           description: >-
             Run `sluice status` on the router. Remedy: delete other files on the disk.
-
       - alert: SluiceClockStepped
         expr: sluice_health_problems{problem="clock_stepped"} > 0
         for: 1m
@@ -322,7 +316,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: set this machine's clock, and keep it synchronised:
             `timedatectl set-ntp true`.
-
       - alert: SluiceClocksDiffer
         expr: sluice_health_problems{problem="clocks_differ"} > 0
         for: 1m
@@ -333,7 +326,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: compare `date -u` here and on the agents' hosts, which the
             log names; synchronise all (NTP).
-
       - alert: SluiceConfigurationInvalid
         expr: sluice_health_problems{problem="configuration_invalid"} > 0
         for: 15m
@@ -344,7 +336,6 @@ groups:
             would not start
           description: >-
             Run `sluice status` on the router. Remedy: correct the file, then: sluice config reload.
-
       - alert: SluiceTrialOverdue
         expr: sluice_health_problems{problem="trial_overdue"} > 0
         for: 1m
@@ -356,7 +347,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: make the file's disk writable; the log shows the error
             (event=config_not_taken_back).
-
       - alert: SluiceInterfaceMissing
         expr: sluice_health_problems{problem="interface_missing"} > 0
         for: 1m
@@ -366,7 +356,6 @@ groups:
             {{ $labels.instance }}: The control plane does not see the host interface of a port
           description: >-
             Run `sluice status` on the router. Remedy: systemctl restart sluice-dataplane.
-
       - alert: SluiceInterfaceDown
         expr: sluice_health_problems{problem="interface_down"} > 0
         for: 1m
@@ -376,7 +365,6 @@ groups:
             {{ $labels.instance }}: The host interface of a port has been set down
           description: >-
             Run `sluice status` on the router. Remedy: bring the interface up with `ip link`.
-
       - alert: SluicePortStuck
         expr: sluice_health_problems{problem="port_stuck"} > 0
         for: 1m
@@ -388,7 +376,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: look for pause frames and errors in `sluice port show`; if
             there are none, restart the dataplane.
-
       - alert: SluiceNicUnresponsive
         expr: sluice_health_problems{problem="nic_unresponsive"} > 0
         for: 1m
@@ -399,7 +386,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: see the dataplane's log; for a virtual function, check its
             host.
-
       - alert: SluiceLinkSettingRefused
         expr: sluice_health_problems{problem="link_setting_refused"} > 0
         for: 5m
@@ -410,7 +396,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: remove the setting from the port, or choose a value that the
             driver supports.
-
       - alert: SluiceLocalPortFull
         expr: sluice_health_problems{problem="local_port_full"} > 0
         for: 5m
@@ -421,7 +406,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: give the port a larger network, for up to 64 programs, or add
             a local port.
-
       - alert: SluiceAddressMissing
         expr: sluice_health_problems{problem="address_missing"} > 0
         for: 1m
@@ -431,7 +415,6 @@ groups:
             {{ $labels.instance }}: The host interface of a port lacks a configured address
           description: >-
             Run `sluice status` on the router. Remedy: see the log for the reason (event=kernel_refused).
-
       - alert: SluiceNextHopDown
         expr: sluice_health_problems{problem="next_hop_down"} > 0
         for: 1m
@@ -442,7 +425,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: check that gateway and the cable to it; `sluice neighbor
             list` shows its state.
-
       - alert: SluiceLinkSilent
         expr: sluice_health_problems{problem="link_silent"} > 0
         for: 2m
@@ -453,7 +435,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: `sluice peer list` or `sluice node list` names the router;
             check it and the cables to it.
-
       - alert: SluiceGatewayDown
         expr: sluice_health_problems{problem="gateway_down"} > 0
         for: 1m
@@ -464,7 +445,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: fix the error that `sluice-gateway --check` or its log
             reports; if you need no gateway, remove the port; then: systemctl restart sluice-gateway.
-
       - alert: SluiceGatewayHangs
         expr: sluice_health_problems{problem="gateway_hangs"} > 0
         for: 1m
@@ -474,7 +454,6 @@ groups:
             {{ $labels.instance }}: The gateway has not answered for 4 s
           description: >-
             Run `sluice status` on the router. Remedy: systemctl restart sluice-gateway.
-
       - alert: SluiceGatewayNearlyFull
         expr: sluice_health_problems{problem="gateway_nearly_full"} > 0
         for: 5m
@@ -484,7 +463,6 @@ groups:
             {{ $labels.instance }}: The gateway is at 90 % of its limit of connections, agents or memory
           description: >-
             Run `sluice status` on the router. Remedy: raise the limit with `sluice gateway set`.
-
       - alert: SluiceGatewayFilesBad
         expr: sluice_health_problems{problem="gateway_files_bad"} > 0
         for: 15m
@@ -496,7 +474,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: fix the error that `sluice-gateway --check` or its log
             reports, then: systemctl reload sluice-gateway.
-
       - alert: SluiceIssuerAway
         expr: sluice_health_problems{problem="issuer_away"} > 0
         for: 5m
@@ -506,7 +483,6 @@ groups:
             {{ $labels.instance }}: The gateway cannot fetch the signing keys of the OAuth issuer
           description: >-
             Run `sluice status` on the router. Remedy: fix the error that the gateway logs with event=issuer_away.
-
       - alert: SluiceUsersPassRefused
         expr: sluice_health_problems{problem="users_pass_refused"} > 0
         for: 1m
@@ -517,7 +493,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: run `sluice pass renew FILE` on gateway.sign-in.pass-file;
             replace a revoked pass with one from `sluice pass create --users`.
-
       - alert: SluiceUsersPassExpires
         expr: sluice_health_problems{problem="users_pass_expires"} > 0
         for: 10m
@@ -528,7 +503,6 @@ groups:
             within 14 days
           description: >-
             Run `sluice status` on the router. Remedy: run `sluice pass renew FILE` on gateway.sign-in.pass-file.
-
       - alert: SluiceGatewayPassExpired
         expr: sluice_health_problems{problem="gateway_pass_expired"} > 0
         for: 1m
@@ -539,7 +513,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: the gateway logs the pass with event=pass_expired; renew it
             with `sluice pass renew FILE`.
-
       - alert: SluiceIssuerKeysUnusable
         expr: sluice_health_problems{problem="issuer_keys_unusable"} > 0
         for: 5m
@@ -550,7 +523,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: give the issuer an RSA or EC key; the gateway logs the cause
             with event=issuer_keys_unusable.
-
       - alert: SluiceSpanReceiverAway
         expr: sluice_health_problems{problem="span_receiver_away"} > 0
         for: 15m
@@ -561,7 +533,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: fix the error that the gateway logs with
             event=span_receiver_away.
-
       - alert: SluiceCertificateEnded
         expr: sluice_health_problems{problem="certificate_ended"} > 0
         for: 1m
@@ -572,7 +543,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: renew the certificate and its chain, then: systemctl reload
             sluice-gateway.
-
       - alert: SluiceCertificateRefused
         expr: sluice_health_problems{problem="certificate_refused"} > 0
         for: 1m
@@ -583,7 +553,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: fix the error that `sluice-gateway --check` or its log
             reports, then: systemctl reload sluice-gateway.
-
       - alert: SluiceAgentUnitDown
         expr: sluice_health_problems{problem="agent_unit_down"} > 0
         for: 2m
@@ -594,7 +563,6 @@ groups:
             exiting
           description: >-
             Run `sluice status` on the router. Remedy: check the unit's journal.
-
       - alert: SluicePassEnded
         expr: sluice_health_problems{problem="pass_ended"} > 0
         for: 1m
@@ -604,7 +572,6 @@ groups:
             {{ $labels.instance }}: Agents are rejected because their pass has expired
           description: >-
             Run `sluice status` on the router. Remedy: the log names the pass; replace it with `sluice pass create`.
-
       - alert: SluiceSealNeeded
         expr: sluice_health_problems{problem="seal_needed"} > 0
         for: 1m
@@ -616,7 +583,6 @@ groups:
           description: >-
             Run `sluice status` on the router. Remedy: the log names the agents in event=request_refused; give them
             a pass and the current library.
-
       - alert: SluiceWorkerHangs
         expr: sluice_health_problems{problem="worker_hangs"} > 0
         for: 1m

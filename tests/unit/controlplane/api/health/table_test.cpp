@@ -160,7 +160,7 @@ TEST(Problems, MakeTheirAlerts) {
   for (const Row& row : all_rows()) {
     if (row.alert.after.empty()) continue;
     rules += fmt::format(
-        "\n      - alert: {}\n        expr: sluice_health_problems{{problem=\"{}\"}} > 0\n"
+        "      - alert: {}\n        expr: sluice_health_problems{{problem=\"{}\"}} > 0\n"
         "        for: {}\n        labels: {{severity: {}}}\n        annotations:\n"
         "          summary: {}          description: {}",
         row.alert.name, row.name, row.alert.after,
