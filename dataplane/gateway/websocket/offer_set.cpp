@@ -95,7 +95,7 @@ void OfferSet::take(std::uint32_t call, const JsonObject& frame, std::uint32_t d
     return wrong(Refusal::kInvalid, ok.error().message());
   if (const auto refusal =
           wanted.drains ? std::nullopt : services_.pool.count_request(*authentication_.account()))
-    return answer_(call, *refusal);
+    return answer_(call, refusal);
   add(std::move(wanted));
 }
 
@@ -154,7 +154,7 @@ void OfferSet::begin_next() {
     const Lists& callers = wanted.call == 0 ? allowed_ : wanted.callers;
     const auto refusal = wanted.drains ? std::nullopt : offer(wanted.capabilities, callers);
     if (!refusal) break;
-    answer_(wanted.call, *refusal);
+    answer_(wanted.call, refusal);
     std::ignore = offer(offered_, allowed_);
   }
   agent.set_offering(!offers_.empty());
