@@ -92,6 +92,7 @@ void ControlPlane::Impl::tick() {
   events->tick(now_ns);
   images->manager().tick();
   rules->manager().tick(now_ns);
+  programmer.name_matches().tick(now_ns);
   if (now_ns >= next_expiry_ns) {
     const auto tell = [&](const Agent& agent) { expiry_log.add(agent, now_ns); };
     const JournalInfo journal = persistence->journal().info();

@@ -137,6 +137,7 @@ struct ControlPlane::Impl final : public Runtime {
   Result<std::unique_ptr<membership::Membership>> make_member(const config::Config& config);
   void enter_cluster(std::uint64_t keep_claims_until_ns, std::size_t routers_before);
   void connect_exchange(replication::Replication& replication);
+  void share_name_patterns(replication::PatternExchange& shared);
   void make_link_starter();
   bool settle_image();
   Result<Reload::Join> prepare_join(const config::Config& next);

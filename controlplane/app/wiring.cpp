@@ -261,6 +261,17 @@ void ControlPlane::Impl::connect_exchange(replication::Replication& replication)
   groups->set_routers(members);
   call_desk->set_routers(members);
   replication.expressions().connect(groups->shared());
+  share_name_patterns(replication.patterns());
+}
+
+void ControlPlane::Impl::share_name_patterns(replication::PatternExchange& shared) {
+  using replication::PatternExchange;
+  RuleManager& manager = rules->manager();
+  shared.connect({.table = &programmer.name_matches(),
+                  .find = std::bind_front(&AgentPatterns::find, &manager.patterns()),
+                  .watch = std::bind_front(&RuleManager::watch, &manager)});
+  manager.patterns().observe(std::bind_front(&PatternExchange::match_changed, &shared));
+  manager.on_destinations(std::bind_front(&PatternExchange::set_own, &shared));
 }
 
 void ControlPlane::Impl::make_link_starter() {

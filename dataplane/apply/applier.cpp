@@ -224,6 +224,8 @@ Applier::State::Refusal Applier::State::dispatch(const link::Command& command) {
       return end_sync();
     case CommandKind::kSweep:
       return start_sweep();
+    case CommandKind::kNameMatch:
+      return rules.set_match(body.name_match, sync_id);
     case CommandKind::kHashKey:
       return set_hash_key(body.hash_key);
     case CommandKind::kRouterId:

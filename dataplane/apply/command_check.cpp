@@ -120,6 +120,8 @@ bool well_formed(const link::Command& command, std::uint16_t ports) noexcept {
       return rest_is_zero(command, sizeof body.adjacency_probe) && good(body.adjacency_probe);
     case CommandKind::kAdjacencyPair:
       return rest_is_zero(command, sizeof body.adjacency_pair);
+    case CommandKind::kNameMatch:
+      return rest_is_zero(command, sizeof body.name_match) && body.name_match.matches <= 1;
     case CommandKind::kAdjacencyWays:
       return good(body.adjacency_ways, ports);
     case CommandKind::kGroupBegin:

@@ -214,7 +214,7 @@ struct LinkServer::Impl {
                        link::kMemberGroups | link::kDeadLetters | link::kContentRules |
                        link::kUnreadRules | link::kAdjacencyPairs | link::kLivePorts |
                        link::kHasGauges | link::kSeveralWays | link::kShortHeartbeats |
-                       link::kCallReports;
+                       link::kCallReports | link::kNameMatches;
     region->bytes = sizeof(link::Region);
     region->dataplane_instance = status.segment().instance;
     region->connection = ++connections;

@@ -64,8 +64,28 @@ void RuleIntake::refuse_until_loaded(int text) {
   put_in_force(std::make_shared<Rules>(link::ObjectId{}, RuleSet::refusing(tenants)), 0);
 }
 
+RuleIntake::Refusal RuleIntake::set_match(const link::NameMatch& match, std::uint8_t sync_id) {
+  if (match.matches == 0) {
+    names_.remove(match.agent, match.pattern);
+  } else if (!names_.add({match.agent, match.pattern, sync_id})) {
+    return link::RefusedReason::kTableFull;
+  }
+  return {};
+}
+
+void RuleIntake::tidy_names() {
+  // While the rules of an earlier control plane are in force, they still need its matches.
+  if (names_sweep_ != 0 && (!in_force_ || sync_id_ == names_sweep_))
+    names_.sweep(std::exchange(names_sweep_, 0));
+  if (auto retired = names_.take_retired(); !retired.empty())
+    retired_names_.emplace_back(tables_.readers.start(), std::move(retired));
+  while (!retired_names_.empty() && tables_.readers.passed(retired_names_.front().first))
+    retired_names_.pop_front();
+}
+
 void RuleIntake::turn() {
   objects_.turn();
+  tidy_names();
   if (!in_force_) {
     // The control plane that offered them is gone, and the next one has dropped them.
     if (!offered_ && objects_.is_pending()) objects_.forget();
@@ -92,10 +112,12 @@ void RuleIntake::turn() {
 }
 
 void RuleIntake::sweep(std::uint8_t sync_id) {
+  names_sweep_ = sync_id;
   if (in_force_ && sync_id_ != sync_id && !offered_) drop_at_ns_ = monotonic_ns() + kCommitWaitNs;
 }
 
 void RuleIntake::forget() {
+  names_sweep_ = 0;
   offered_ = false;
   drop_at_ns_ = 0;
   if (!refuses_all()) objects_.forget();
@@ -116,7 +138,7 @@ LoadResult RuleIntake::load(int file, const link::ObjectId& expected,
   if (!outcome) return refuse(ObjectRefusal::kNotCompiled, outcome.error().message());
   if (!outcome->faults.empty()) return refuse(ObjectRefusal::kNotCompiled, joined(outcome->faults));
   const auto* bytes = reinterpret_cast<const std::uint8_t*>(outcome->output.data());
-  auto rules = RuleSet::create({bytes, outcome->output.size()}, status_.workers);
+  auto rules = RuleSet::create({bytes, outcome->output.size()}, status_.workers, &names_);
   if (!rules) return refuse(ObjectRefusal::kNotCompiled, rules.error().message());
   return std::make_shared<Rules>(expected, std::move(*rules));
 }

@@ -5,12 +5,15 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "dataplane/apply/event_sender.hpp"
 #include "dataplane/apply/object_intake.hpp"
 #include "dataplane/pipeline/active_rules.hpp"
+#include "dataplane/rules/name_matches.hpp"
 #include "dataplane/table/tables.hpp"
 #include "sluice/base/rate_limit.hpp"
 #include "sluice/link/status.hpp"
@@ -26,6 +29,7 @@ class RuleIntake final : public ObjectKeeper {
 
   ObjectIntake& objects() noexcept { return objects_; }
   void offer(const link::ObjectId& id, UniqueFd text);
+  Refusal set_match(const link::NameMatch& match, std::uint8_t sync_id);
   // Processes compiled rules, and reports the counters once a second.
   void turn();
   // If the control plane has neither offered nor committed rules in this sync, removes the old ones
@@ -63,10 +67,14 @@ class RuleIntake final : public ObjectKeeper {
   bool refuses_all() const noexcept { return in_force_ && in_force_->active.set().refuses_all(); }
   void refuse_until_loaded(int text);
   void report(Rules& rules);
+  void tidy_names();
 
   Tables& tables_;
   const link::StatusRegion& status_;
   EventSender& events_;
+  NameMatches names_;
+  std::deque<std::pair<Readers::Token, NameMatches::Retired>> retired_names_;
+  std::uint8_t names_sweep_ = 0;  // the sync id of a sweep that is still due; 0: none
   std::shared_ptr<Rules> in_force_;
   std::uint8_t sync_id_ = 0;  // of the commit
   std::uint64_t next_report_ns_ = 0;

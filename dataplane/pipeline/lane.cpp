@@ -97,8 +97,7 @@ Burst begin_burst(Lane& lane, std::uint16_t port, std::uint64_t now_tsc, Arrival
   burst.waited = arrival == Arrival::kWaited;
   burst.metered = !burst.trunk && !burst.released && burst.state->tenants->limited();
   burst.extra_checks = burst.trunk || burst.metered;
-  if (!burst.trunk && !burst.released && !burst.waited)
-    burst.rules = tables.rules.load(std::memory_order_acquire);
+  if (!burst.trunk && !burst.waited) burst.rules = tables.rules.load(std::memory_order_acquire);
   burst.now_tsc = now_tsc;
   burst.now_ns = lane.clock.ns(now_tsc);
   burst.usable_ports = lane.egress.usable_ports();

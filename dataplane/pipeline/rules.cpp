@@ -10,6 +10,7 @@
 #include "dataplane/pipeline/police.hpp"
 #include "dataplane/pipeline/rewrite.hpp"
 #include "dataplane/pipeline/verdicts.hpp"
+#include "dataplane/rules/name_matches.hpp"
 #include "dataplane/rules/scan.hpp"
 #include "sluice/wire/content.hpp"
 
@@ -54,7 +55,8 @@ struct Group {
   std::array<std::uint32_t, kMaxBurst> matched;
 };
 
-void add_to_group(const Batch& batch, unsigned i, const TenantRules& rules, Group& group) noexcept {
+[[gnu::always_inline]] inline void add_to_group(const Batch& batch, unsigned i,
+                                                const TenantRules& rules, Group& group) noexcept {
   const std::uint8_t* envelope = batch.envelope[i];
   if (envelope[offsetof(Envelope, type)] != static_cast<std::uint8_t>(MessageType::kData)) return;
   const Content content = content_of(envelope);
@@ -108,7 +110,8 @@ void address_to(Envelope& envelope, const Id& capability, std::uint8_t kept_flag
 
 // Whether an agent sent the message and may send it from here. Only then do rules apply: another
 // router has already applied its own rules to the messages that it forwards.
-bool sent_by_agent(const Lane& lane, const Burst& burst, unsigned i) noexcept {
+[[gnu::always_inline]] inline bool sent_by_agent(const Lane& lane, const Burst& burst,
+                                                 unsigned i) noexcept {
   const Message message =
       read_message(frame_start(*lane.batch.frame[i]), lane.batch.parsed(i), burst.ingress);
   if (is_from_router(*burst.state, message)) return false;
@@ -223,6 +226,19 @@ class Matched {
   Bucket& bucket_;
 };
 
+[[gnu::always_inline]] inline void apply_match(Lane& lane, const Burst& burst, RuleWorker& own,
+                                               unsigned i, std::size_t number,
+                                               bool movable) noexcept {
+  const RuleEntry& rule = burst.rules->set().rules()[number];
+  link::add(own.matches[number].messages, 1);
+  link::add(own.matches[number].bytes, load<Envelope>(lane.batch.envelope[i]).payload_length.get());
+  trace_step(lane, i,
+             {.stage = link::TraceStage::kRules,
+              .verdict = link::Verdict::kForward,
+              .detail = rule.is.position});
+  Matched(lane, burst, i, number).act(movable);
+}
+
 void scan_tenant(Lane& lane, const Burst& burst, std::size_t tenant,
                  std::uint64_t messages) noexcept {
   const RuleSet& set = burst.rules->set();
@@ -250,15 +266,28 @@ void scan_tenant(Lane& lane, const Burst& burst, std::size_t tenant,
     const unsigned i = group.message[k];
     if (group.matched[k] == kNoRule) continue;
     const std::size_t number = rules.first + group.matched[k];
-    const RuleEntry& rule = set.rules()[number];
-    link::add(own.matches[number].messages, 1);
-    link::add(own.matches[number].bytes,
-              load<Envelope>(lane.batch.envelope[i]).payload_length.get());
-    trace_step(lane, i,
-               {.stage = link::TraceStage::kRules,
-                .verdict = link::Verdict::kForward,
-                .detail = rule.is.position});
-    Matched(lane, burst, i, number).act(group.movable[k]);
+    apply_match(lane, burst, own, i, number, group.movable[k]);
+  }
+}
+
+// A held message was scanned on arrival, possibly before its destination registered and matched a
+// name pattern. Only drop rules apply again, because any other action might happen twice.
+[[gnu::noinline]] void recheck_released(Lane& lane, const Burst& burst,
+                                        std::uint64_t messages) noexcept {
+  const RuleSet& set = burst.rules->set();
+  if (set.names() == nullptr) return;
+  RuleWorker& own = set.worker(lane.config.worker);
+  for (; messages != 0; messages &= messages - 1) {
+    const auto i = static_cast<unsigned>(std::countr_zero(messages));
+    const auto envelope = load<Envelope>(lane.batch.envelope[i]);
+    if (!set.names()->contains(envelope.destination) || !sent_by_agent(lane, burst, i)) continue;
+    const TenantRules& rules = set.tenants()[set.find(envelope.tenant.get())];
+    Group group;
+    add_to_group(lane.batch, i, rules, group);
+    std::uint32_t matched = kNoRule;
+    scan_one_by_one(set, rules, own.scratch.get(), {group.payload.data(), group.count}, &matched);
+    if (matched != kNoRule && set.rules()[rules.first + matched].is.action == RuleAction::kDrop)
+      apply_match(lane, burst, own, i, rules.first + matched, false);
   }
 }
 
@@ -267,6 +296,8 @@ void scan_tenant(Lane& lane, const Burst& burst, std::size_t tenant,
 void apply_rules(Lane& lane, const Burst& burst) noexcept {
   const RuleSet& set = burst.rules->set();
   std::uint64_t ruled = find_ruled(lane.batch, set);
+  if (burst.released) [[unlikely]]
+    return recheck_released(lane, burst, ruled);
   if (set.refuses_all()) [[unlikely]] {
     lane.batch.refused = ruled;
     lane.batch.refusal.fill(DropReason::kRulesLoading);

@@ -1,7 +1,7 @@
 # Content rules: what the dataplane scans with (the runtime of Hyperscan), and the restricted program that compiles.
 hs_runtime_dep = cpp.find_library('hs_runtime')
 hs_dep = dependency('libhs', include_type: 'system')
-rules_lib = static_library('rules', 'rule_set.cpp', 'scan.cpp', dependencies: contracts_dep,
+rules_lib = static_library('rules', 'name_matches.cpp', 'rule_set.cpp', 'scan.cpp', dependencies: contracts_dep,
   override_options: message_path)
 rules_dep = declare_dependency(link_with: rules_lib, dependencies: [contracts_dep, hs_runtime_dep])
 # The compiler's library contains the runtime, too.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "dataplane/rules/name_matches.hpp"
 #include "sluice/base/bytes.hpp"
 #include "sluice/route/limits.hpp"
 
@@ -36,19 +37,20 @@ bool in_range(const CompiledRule& rule) noexcept {
          (rule.action != link::RuleAction::kLimit || rule.rate != 0);
 }
 
-bool contains(std::span<const Id> ids, const Id& id) noexcept {
-  return std::binary_search(ids.begin(), ids.end(), id);
+bool contains(std::span<const Id> ids, const Id& id, const NameMatches* names) noexcept {
+  return std::binary_search(ids.begin(), ids.end(), id) ||
+         (names != nullptr && names->matches_any(id, ids));
 }
 
 }  // namespace
 
 bool RuleEntry::applies(const Id& source, const Id& destination) const noexcept {
-  return (is.from.count == kNoIndex || contains(from, source)) &&
-         (is.to.count == kNoIndex || contains(to, destination));
+  return (is.from.count == kNoIndex || contains(from, source, names)) &&
+         (is.to.count == kNoIndex || contains(to, destination, names));
 }
 
 Result<std::unique_ptr<const RuleSet>> RuleSet::create(std::span<const std::uint8_t> compiled,
-                                                       unsigned workers) {
+                                                       unsigned workers, const NameMatches* names) {
   CompiledHeader header{};
   if (!Reader(compiled).take(header) || header.magic != kCompiledMagic) {
     return damaged("they have no header");
@@ -59,6 +61,9 @@ Result<std::unique_ptr<const RuleSet>> RuleSet::create(std::span<const std::uint
   }
   std::unique_ptr<RuleSet> set(new RuleSet);
   if (auto ok = set->read_rules(compiled, header); !ok) return std::unexpected(ok.error());
+  set->names_ = names;
+  for (RuleEntry& rule : set->rules_)
+    rule.names = names;
   if (auto ok = set->make_workers(workers); !ok) return std::unexpected(ok.error());
   return set;
 }

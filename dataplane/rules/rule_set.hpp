@@ -18,6 +18,8 @@
 
 namespace sluice::dataplane {
 
+class NameMatches;
+
 struct RuleDatabase {
   struct Free {
     void operator()(hs_database_t* database) const noexcept { ::hs_free_database(database); }
@@ -31,6 +33,7 @@ struct RuleEntry {
   CompiledRule is;
   std::span<const Id> from;
   std::span<const Id> to;
+  const NameMatches* names = nullptr;  // resolves the ids of name patterns in `from` and `to`
 
   // Whether the rule applies to messages between these agents.
   bool applies(const Id& source, const Id& destination) const noexcept;
@@ -66,9 +69,11 @@ struct RuleWorker {
 class RuleSet {
  public:
   // Checks what sluice-rules has written, and copies it. `workers`: number of workers. Fails with
-  // kCorrupt, kExhausted, or kUnsupported if a database was made for another processor.
+  // kCorrupt, kExhausted, or kUnsupported if a database was made for another processor. `names`
+  // must outlive the set; without it, name patterns match no agent.
   static Result<std::unique_ptr<const RuleSet>> create(std::span<const std::uint8_t> compiled,
-                                                       unsigned workers);
+                                                       unsigned workers,
+                                                       const NameMatches* names = nullptr);
   // Creates a set without patterns, for the time until the rules are compiled: all messages of
   // these tenants are refused.
   static std::unique_ptr<const RuleSet> refusing(std::span<const std::uint16_t> tenants);
@@ -84,6 +89,7 @@ class RuleSet {
 
   const std::vector<TenantRules>& tenants() const noexcept { return tenants_; }
   const std::vector<RuleEntry>& rules() const noexcept { return rules_; }
+  const NameMatches* names() const noexcept { return names_; }
   RuleWorker& worker(unsigned index) const noexcept { return *workers_[index]; }
   unsigned workers() const noexcept { return static_cast<unsigned>(workers_.size()); }
   std::size_t memory_bytes() const noexcept { return memory_bytes_; }
@@ -99,6 +105,7 @@ class RuleSet {
   std::vector<TenantRules> tenants_;  // ascending
   std::vector<RuleEntry> rules_;
   std::vector<Id> ids_;
+  const NameMatches* names_ = nullptr;
   std::vector<std::unique_ptr<RuleWorker>> workers_;
   std::size_t memory_bytes_ = 0;
   bool refuses_all_ = false;

@@ -22,7 +22,7 @@ with_rules() { write_router r <<<"$two_ports"$'\nrules:\n'"$1"; }
 secret="  - {name: no-secrets, tenant: 1, match: 'password\\s*=', action: drop}"
 write_router r <<<"$two_ports"
 start_router r 1 2
-# A pattern includes an agent that comes later only after some seconds, so ida is there first, and stays.
+# ida is static, so that she can send while the control plane is stopped.
 ask agent add "$(agent ida)" 10.77.1.2:7700 --tenant 1 >"$work/out"
 with_rules "$secret
   - {name: orders, tenant: 1, literal: order, action: count}

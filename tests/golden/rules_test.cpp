@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "dataplane/pipeline/active_rules.hpp"
+#include "dataplane/rules/name_matches.hpp"
 #include "sluice/wire/content.hpp"
 #include "sluice/wire/terms.hpp"
 #include "tests/golden/row.hpp"
@@ -41,8 +42,8 @@ class Rules : public testing::Test {
   void use(std::vector<RuleLine> rules) {
     for (RuleLine& rule : rules)
       rule.tenant = kTenant;
-    auto set =
-        dataplane::load_rules(dataplane::compile({.cycles = 1000, .rules = std::move(rules)}));
+    auto set = dataplane::load_rules(
+        dataplane::compile({.cycles = 1000, .rules = std::move(rules)}), 1, &names_);
     ASSERT_TRUE(set) << set.error().message();
     active_ = std::make_unique<ActiveRules>(std::move(*set));
     world_.tables().rules.store(active_.get());
@@ -61,6 +62,7 @@ class Rules : public testing::Test {
   std::uint64_t scans() const { return active_->set().worker(0).scans[0].messages; }
 
   World world_;
+  dataplane::NameMatches names_;
   std::unique_ptr<ActiveRules> active_;
 };
 
@@ -270,6 +272,32 @@ TEST_F(Rules, SpoofedMessagesHaveNoEffect) {
   packet.from_port += 1;
   EXPECT_TRUE(send(packet).empty());
   EXPECT_EQ(matches(0), 0u);
+}
+
+TEST_F(Rules, ANamePatternCoversAnAgentWithoutNewRules) {
+  const Id pattern{{1}};
+  const Id sender = World::agent_id(kSender);
+  use({{.from = std::vector{pattern}}});
+  names_.add({sender, Id{{2}}, 1});
+  EXPECT_EQ(send(saying("hello")).size(), 1u);
+  names_.add({sender, pattern, 1});
+  EXPECT_TRUE(send(saying("hello")).empty());
+  names_.add({sender, pattern, 2});
+  names_.sweep(2);
+  EXPECT_TRUE(send(saying("hello")).empty());
+  names_.remove(sender, pattern);
+  EXPECT_EQ(send(saying("hello")).size(), 1u);
+  EXPECT_FALSE(names_.contains(sender));
+}
+
+TEST_F(Rules, AHeldMessageIsDroppedIfItsDestinationTurnsOutToMatch) {
+  const Id pattern{{1}};
+  use({{.pattern = "allowed", .action = RuleAction::kCount}, {.to = std::vector{pattern}}});
+  names_.add({World::agent_id(kReceiver), pattern, 1});
+  world_.release(0, {build(saying("hello")), build(saying("allowed"))});
+  EXPECT_EQ(world_.outputs(), delivered(saying("allowed")));
+  EXPECT_EQ(matches(0), 0u) << "it was counted on arrival";
+  EXPECT_EQ(matches(1), 1u);
 }
 
 TEST_F(Rules, TenantWaitsForItsRules) {

@@ -59,6 +59,7 @@ Replication::Replication(asio::io_context& io, controlplane::Registry& registry,
       log_(registry.agents(), SipKey::of(options.replica.sum_key), options.ring_bytes),
       replica_(options.replica, log_, claims_, *this),
       expressions_(replica_),
+      patterns_([this](std::uint32_t number) { has_frames(number); }),
       handover_(registry, claims_, options.replica.router,
                 [this](std::uint32_t router, const Frame& frame) {
                   return replica_.send(router, frame);
@@ -303,6 +304,11 @@ void Replication::fitting(std::uint32_t number, const Fitting& fitting) {
   asio::post(io_, [this, number, fitting] { expressions_.receive(number, fitting); });
 }
 
+// Runs immediately, because the matches must reach the dataplane before the claims that follow.
+void Replication::matched(std::uint32_t number, const NamePatterns& patterns) {
+  patterns_.receive(number, patterns);
+}
+
 bool Replication::is_settled(std::uint64_t now_ns) {
   if (settled_ || now_ns >= settle_by_ns_) return settled_ = true;
   if (now_ns + kSettleNs < settle_by_ns_ + kFindMembersNs) return false;
@@ -331,6 +337,7 @@ bool Replication::forget_lost(std::uint64_t now_ns) {
         replica_.forget(peer.number, kForgottenPerTurn);
     more = more || !is_empty;
     if (!is_empty) continue;
+    patterns_.forget(peer.number);
     handover_.resume(peer.number);  // nothing is left to ask the router for
     if (is_gone(peer)) routes_->set_ways(peer.number, {});
   }
@@ -343,6 +350,7 @@ void Replication::connected(const Id& id) {
   Peer& peer = peers_.at(id);
   peer.number = replica_.open(id);
   revocations_.open(peer.number);
+  patterns_.reset(peer.number);
   peer.connected = true;
   peer.removed = false;
   peer.unsent.reset();
@@ -449,6 +457,12 @@ void Replication::send_ready() {
 }
 
 void Replication::send(Peer& peer) {
+  if (replica_.peer(peer.number).greeted) {
+    for (const Frame& frame : patterns_.take_frames(peer.number))
+      replica_.send(peer.number, frame);
+  } else {
+    patterns_.reset(peer.number);
+  }
   for (int i = 0; i < kFramesPerTurn; ++i) {
     if (!peer.connected) return;
     FrameBytes frame = std::exchange(peer.unsent, nullptr);

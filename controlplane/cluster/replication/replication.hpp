@@ -21,6 +21,7 @@
 #include "controlplane/cluster/replication/protocol/finder.hpp"
 #include "controlplane/cluster/replication/protocol/fleet_status.hpp"
 #include "controlplane/cluster/replication/protocol/handover.hpp"
+#include "controlplane/cluster/replication/protocol/pattern_exchange.hpp"
 #include "controlplane/cluster/replication/protocol/replica.hpp"
 #include "controlplane/cluster/replication/protocol/revocation_exchange.hpp"
 #include "controlplane/cluster/replication/remote_members.hpp"
@@ -99,6 +100,7 @@ class Replication final : public controlplane::OtherRouters,
   RemoteRoutes& routes() { return *routes_; }
   Finder& finder() { return finder_; }
   Expressions& expressions() { return expressions_; }
+  PatternExchange& patterns() { return patterns_; }
   RemoteMembers& members() { return *members_; }
   // Returns the name of the router that receives messages at this address; empty: none.
   std::string router_at(const IpAddress& address) const;
@@ -147,6 +149,7 @@ class Replication final : public controlplane::OtherRouters,
   void fitting(std::uint32_t number, const Fitting& fitting) override;
   void revocations(std::uint32_t number, const Frame& frame) override;
   void told(std::uint32_t number, const Settings& settings) override;
+  void matched(std::uint32_t number, const NamePatterns& patterns) override;
   void leaving(std::uint32_t number) override;
   // These functions implement the interface RegistryObserver, which describes them.
   void agent_added(std::uint32_t slot) override { agent_changed(slot); }
@@ -202,6 +205,7 @@ class Replication final : public controlplane::OtherRouters,
   std::unique_ptr<ClaimGate> gate_;
   Replica replica_;
   Expressions expressions_;
+  PatternExchange patterns_;
   std::unique_ptr<RemoteMembers> members_;
   Handover handover_;
   Evacuation evacuation_;

@@ -16,10 +16,14 @@ bool fits_pattern(std::string_view name, std::string_view pattern) {
 }
 
 void AgentPatterns::set(const std::set<std::string>& patterns) {
-  const auto key = [](const auto& entry) -> const std::string& { return entry.first; };
   const bool is_first = !std::exchange(was_set_, true);
-  if (std::ranges::equal(found_, patterns, {}, key)) return;
-  found_.clear();
+  std::erase_if(found_, [&](const auto& entry) {
+    if (patterns.contains(entry.first)) return false;
+    for (const Id& agent : entry.second)
+      notify(entry.first, agent, false);
+    return true;
+  });
+  if (found_.size() == patterns.size()) return;
   for (const std::string& pattern : patterns)
     found_[pattern];
   searched_ = 0;
@@ -46,13 +50,22 @@ std::vector<Id> AgentPatterns::find(std::string_view pattern) const {
 
 void AgentPatterns::agent_added(std::uint32_t slot) {
   const Agent& agent = agents_.at(slot);
-  for (auto& [pattern, ids] : found_)
-    if (fits_pattern(agent.name_view(), pattern)) changed_ |= ids.insert(agent.id).second;
+  for (auto& [pattern, ids] : found_) {
+    if (!fits_pattern(agent.name_view(), pattern) || !ids.insert(agent.id).second) continue;
+    changed_ = true;
+    notify(pattern, agent.id, true);
+  }
 }
 
 void AgentPatterns::agent_removed(std::uint32_t slot) {
+  const Id& agent = agents_.at(slot).id;
   for (auto& [pattern, ids] : found_)
-    ids.erase(agents_.at(slot).id);
+    if (ids.erase(agent) != 0) notify(pattern, agent, false);
+}
+
+void AgentPatterns::notify(const std::string& pattern, const Id& agent, bool matches) const {
+  for (const Observer& observer : observers_)
+    observer(pattern, agent, matches);
 }
 
 }  // namespace sluice::controlplane

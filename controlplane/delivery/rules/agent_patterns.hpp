@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "controlplane/registry/registry.hpp"
@@ -21,7 +22,11 @@ class AgentPatterns final : public RegistryObserver {
  public:
   explicit AgentPatterns(const AgentTable& agents) : agents_(agents) {}
 
-  // Sets the patterns, and searches the agents for them unless they are unchanged. The first call
+  // Adds a function that is called whenever an agent begins or ceases to match a pattern.
+  using Observer = std::function<void(const std::string& pattern, const Id& agent, bool matches)>;
+  void observe(Observer observer) { observers_.push_back(std::move(observer)); }
+
+  // Sets the patterns, and searches the agents if any of the patterns is new. The first call
   // searches all. Later ones search for a few milliseconds, and leave the rest to search_on().
   void set(const std::set<std::string>& patterns);
   bool is_searching() const { return searched_ != kNoIndex; }
@@ -35,7 +40,10 @@ class AgentPatterns final : public RegistryObserver {
   void agent_removed(std::uint32_t slot) override;
 
  private:
+  void notify(const std::string& pattern, const Id& agent, bool matches) const;
+
   const AgentTable& agents_;
+  std::vector<Observer> observers_;
   std::map<std::string, std::set<Id>, std::less<>> found_;  // by pattern
   std::uint32_t searched_ = kNoIndex;                       // the slot at which the search goes on
   bool was_set_ = false;

@@ -18,8 +18,8 @@ namespace {
 // Factor for the limit that the dataplane gets, because it measures the cost again, with higher
 // results on a busy machine.
 constexpr std::uint32_t kTolerance = 4;
-// Agents that are added or removed change the rules that contain name patterns. The dataplane
-// spends at most a tenth of its time on recompiling these rules.
+// A dataplane without link::kNameMatches needs the ids of all matching agents in the rules' text.
+// It spends at most a tenth of its time on recompiling the rules for new agents.
 constexpr std::uint64_t kRestFactor = 10;
 constexpr std::uint64_t kLeastRestNs = kNsPerSecond;
 constexpr std::size_t kKnownSets = 8;
@@ -28,13 +28,9 @@ constexpr std::size_t kKnownSets = 8;
 constexpr std::uint64_t kFirstPauseNs = 60 * kNsPerSecond;
 constexpr std::uint64_t kLongestPauseNs = 3600 * kNsPerSecond;
 
-std::set<std::string> patterns_of(const config::Config& config) {
-  std::set<std::string> patterns;
-  for (std::size_t i = 0; const auto* rule = config::rule_at(config, i); ++i)
-    for (const auto* agents : {&rule->from, &rule->to})
-      for (const std::string& agent : *agents)
-        if (agent.find('*') != std::string::npos) patterns.insert(agent);
-  return patterns;
+void add_name_patterns(const std::vector<std::string>& agents, std::set<std::string>& patterns) {
+  for (const std::string& agent : agents)
+    if (agent.contains('*') && !agent.starts_with('@')) patterns.insert(agent);
 }
 
 std::uint64_t short_of(const link::ObjectId& set) {
@@ -45,11 +41,40 @@ std::uint64_t short_of(const link::ObjectId& set) {
 
 }  // namespace
 
+void RuleManager::on_destinations(std::function<void(const std::set<std::string>&)> changed) {
+  on_destinations_ = std::move(changed);
+  track_patterns();
+}
+
+void RuleManager::watch(std::set<std::string> patterns) {
+  watched_ = std::move(patterns);
+  track_patterns();
+}
+
+void RuleManager::track_patterns() {
+  for (std::size_t i = 0; const auto* rule = config::rule_at(config_, i); ++i) {
+    add_name_patterns(rule->from, needed_.all);
+    add_name_patterns(rule->to, needed_.all);
+    add_name_patterns(rule->to, needed_.destinations);
+  }
+  std::set<std::string> tracked = watched_;
+  tracked.insert(needed_.all.begin(), needed_.all.end());
+  patterns_.set(tracked);
+  if (on_destinations_) on_destinations_(needed_.destinations);
+}
+
+// Call this when the dataplane no longer uses earlier rules.
+void RuleManager::retire_patterns() {
+  if (patterns_.is_searching()) return;  // the configured rules have not been offered yet
+  needed_ = {};
+  track_patterns();
+}
+
 void RuleManager::set(const config::Config& config) {
   config_.rules = config.rules;
   config_.file_rules = config.file_rules;
   config_.limits = config.limits;
-  patterns_.set(patterns_of(config_));
+  track_patterns();
   if (patterns_.is_searching())
     return;  // the earlier rules apply until tick() has found all agents
   patterns_.take_change();
@@ -59,13 +84,15 @@ void RuleManager::set(const config::Config& config) {
 // Creates the text of the rules and its id. Equal texts have the same id, so that the dataplane
 // does not compile the same rules again.
 void RuleManager::make_text() {
-  link::RuleText lines =
-      config::rule_lines(config_, [this](auto pattern) { return patterns_.find(pattern); });
+  link::RuleText lines = config::rule_lines(config_, [this](auto pattern) {
+    return has_name_table_ ? std::vector{name_pattern_id(pattern)} : patterns_.find(pattern);
+  });
   if (lines.rules.empty()) {
     text_ = UniqueFd();
     set_ = {};
     if (link_.state() >= LinkState::kSyncing) in_use_ = link::ObjectId{};
     settings_.use_rules(std::nullopt);
+    retire_patterns();
     return enter(RulesState::kNone);
   }
   lines.cycles *= kTolerance;
@@ -124,6 +151,7 @@ void RuleManager::use_set() {
   in_use_ = set_;
   pause_ns_ = 0;
   settings_.use_rules(set_);
+  retire_patterns();
   enter(RulesState::kInUse);
 }
 
@@ -187,7 +215,10 @@ void RuleManager::on_state(LinkState state) {
       settings_.use_rules(std::nullopt);
       in_use_ = link::ObjectId{};
     }
-    offer();
+    has_name_table_ = (link_.features() & link::kNameMatches) != 0;
+    const link::ObjectId offered = set_;
+    if (text_ && !patterns_.is_searching()) make_text();  // offers the text if it has changed
+    if (set_ == offered) offer();
   }
 }
 
@@ -230,7 +261,7 @@ void RuleManager::tick(std::uint64_t now_ns) {
   const std::uint64_t rest_ns = std::max(kLeastRestNs, kRestFactor * compile_ns_);
   if (state_ == RulesState::kNone || state_ == RulesState::kCompiling) return;
   if (now_ns < offered_ns_ + (text_ ? rest_ns : kFirstPauseNs)) return;
-  if (patterns_.take_change() || !text_) return make_text();
+  if ((patterns_.take_change() && !has_name_table_) || !text_) return make_text();
   if (state_ == RulesState::kWaiting && link_.state() >= LinkState::kSyncing) offer();
   if (state_ == RulesState::kRefused && now_ns >= offered_ns_ + pause_ns_) offer();
 }

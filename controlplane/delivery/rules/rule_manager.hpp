@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -53,6 +54,12 @@ class RuleManager {
   void on_log(std::function<void(const std::string&, bool warn)> log) { log_ = std::move(log); }
   AgentPatterns& patterns() noexcept { return patterns_; }  // must observe the registry
 
+  // Calls `changed` with the name patterns in the rules' `to`, now and whenever they may have
+  // changed. Other routers must be asked for these. `from` concerns only this router's agents.
+  void on_destinations(std::function<void(const std::set<std::string>&)> changed);
+  // Also tracks the agents that match these patterns, for the rules of other routers.
+  void watch(std::set<std::string> patterns);
+
   void set(const config::Config& config);  // at the start and after each reload
   void on_state(LinkState state);
   void on_event(const link::Event& event);
@@ -81,6 +88,13 @@ class RuleManager {
     std::vector<std::string> names;
   };
 
+  struct NamePatterns {
+    std::set<std::string> all;
+    std::set<std::string> destinations;
+  };
+
+  void track_patterns();
+  void retire_patterns();
   void make_text();
   void remember_set(const link::RuleText& text);
   void end_set(std::uint64_t set);
@@ -98,6 +112,10 @@ class RuleManager {
   RuleLink& link_;
   std::function<void(const std::string&, bool)> log_;
   config::Config config_;  // only the rules and their limit
+  NamePatterns needed_;    // by the configured rules, and by earlier ones that may still be in use
+  std::set<std::string> watched_;
+  std::function<void(const std::set<std::string>&)> on_destinations_;
+  bool has_name_table_ = false;  // the dataplane has link::kNameMatches
   link::ObjectId set_{};
   // The set that the dataplane uses; zeros: none. Unknown until this process has sent it one.
   std::optional<link::ObjectId> in_use_;

@@ -15,6 +15,7 @@ void Feed::start_replay(std::uint8_t sync_id, std::uint32_t features) {
   replay_ = true;
   stage_.begin(sync_id);
   stage_.add(link::CommandKind::kBeginSync);
+  tables_.name_matches.queue_all();
   tables_.router.queue_all();
   tables_.ports.queue_all();
   tables_.tenants.queue_all();
@@ -30,6 +31,7 @@ void Feed::stop() {
   replay_ = end_staged_ = sweep_wanted_ = false;
   stage_.clear();
   checkpoints_.clear();
+  tables_.name_matches.drop_queue();
   tables_.router.drop_queue();
   tables_.ports.drop_queue();
   tables_.tenants.drop_queue();
@@ -96,10 +98,10 @@ void Feed::fill(std::uint64_t now_ns) {
 
 bool Feed::stage_small() {
   // Sends the states of members first, so that a member that has left gets no more messages.
-  return tables_.members.stage_state(stage_) || tables_.router.stage_next(stage_) ||
-         tables_.ports.stage_next(stage_) || tables_.tenants.stage_next(stage_) ||
-         tables_.adjacencies.stage_next(stage_) || tables_.members.stage_next(stage_) ||
-         tables_.groups.stage_next(stage_);
+  return tables_.members.stage_state(stage_) || tables_.name_matches.stage_next(stage_) ||
+         tables_.router.stage_next(stage_) || tables_.ports.stage_next(stage_) ||
+         tables_.tenants.stage_next(stage_) || tables_.adjacencies.stage_next(stage_) ||
+         tables_.members.stage_next(stage_) || tables_.groups.stage_next(stage_);
 }
 
 bool Feed::stage_routes() {
@@ -130,7 +132,8 @@ void Feed::pass_checkpoints() {
 std::uint64_t Feed::mark() {
   const bool small = replay_ || tables_.router.waiting() > 0 || tables_.ports.waiting() > 0 ||
                      tables_.tenants.waiting() > 0 || tables_.adjacencies.has_changes() ||
-                     tables_.members.has_changes() || tables_.groups.has_changes();
+                     tables_.members.has_changes() || tables_.groups.has_changes() ||
+                     tables_.name_matches.waiting() > 0;
   checkpoints_.push_back({.mark = ++last_mark_,
                           .small_rounds = small_rounds_ + (small ? 1 : 0),
                           .routes = tables_.store.pushed()});
@@ -142,7 +145,8 @@ std::uint64_t Feed::waiting() const {
   const std::uint64_t replayed = replay_ ? tables_.routes.to_replay() : 0;
   return replayed + (tables_.store.pushed() - tables_.store.popped()) + tables_.router.waiting() +
          tables_.ports.waiting() + tables_.tenants.waiting() + tables_.adjacencies.waiting() +
-         tables_.members.waiting() + tables_.groups.waiting() + stage_.waiting();
+         tables_.members.waiting() + tables_.groups.waiting() + tables_.name_matches.waiting() +
+         stage_.waiting();
 }
 
 std::optional<std::uint64_t> Feed::sweep_due_ns() const {

@@ -9,6 +9,7 @@
 
 #include "controlplane/routing/tables/image_in_use.hpp"
 #include "controlplane/routing/tables/member_table.hpp"
+#include "controlplane/routing/tables/name_match_table.hpp"
 #include "controlplane/routing/tables/settings.hpp"
 
 namespace sluice::controlplane {
@@ -16,6 +17,7 @@ namespace sluice::controlplane {
 // The state that the dataplane should have, in the order in which it is sent.
 struct ForwardingTables {
   Connection connection;
+  NameMatchTable name_matches{connection};
   RouterSettings router{connection};
   PortSettings ports{connection};
   TenantSettings tenants{connection};

@@ -2,4 +2,4 @@
 core_sources += files(
   'adjacency_table.cpp', 'feed.cpp', 'forwarding.cpp', 'group_table.cpp', 'image_in_use.cpp', 'kept_commands.cpp',
   'member_table.cpp', 'next_hop_table.cpp', 'next_image.cpp', 'peers.cpp', 'route_images.cpp', 'route_table.cpp',
-  'settings.cpp', 'slot_list.cpp')
+  'settings.cpp', 'slot_list.cpp', 'name_match_table.cpp')

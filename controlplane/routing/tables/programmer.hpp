@@ -25,6 +25,7 @@ class Programmer {
   AdjacencyTable& adjacencies() noexcept { return tables_.adjacencies; }
   MemberTable& members() noexcept { return tables_.members; }
   GroupTable& groups() noexcept { return tables_.groups; }
+  NameMatchTable& name_matches() noexcept { return tables_.name_matches; }
   RouteTable& routes() noexcept { return tables_.routes; }
   const RouteTable& routes() const noexcept { return tables_.routes; }
 

@@ -71,8 +71,9 @@ enum class CommandKind : std::uint8_t {
   kAdjacencyPair = 37,  // requires kAdjacencyPairs
   kReadGauges = 38,     // answered by the event kGauges; requires kHasGauges
   kAdjacencyWays = 39,  // requires kSeveralWays
+  kNameMatch = 40,      // requires kNameMatches
 };
-inline constexpr std::uint8_t kMaxCommandKind = 39;
+inline constexpr std::uint8_t kMaxCommandKind = 40;
 
 struct CommandHeader {
   CommandKind kind;
@@ -279,6 +280,7 @@ struct alignas(8) Command {
     GroupCount group_count;
     Explain explain;
     ReadGauges read_gauges;
+    NameMatch name_match;
   } body;
 };
 static_assert(sizeof(Command) == 64 && std::is_trivially_copyable_v<Command>);

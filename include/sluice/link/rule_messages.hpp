@@ -27,6 +27,18 @@ inline constexpr std::size_t kMaxPatternBytes = 512;
 inline constexpr std::size_t kMinMatchBytes = 3;        // a shorter match would fit most messages
 inline constexpr std::uint32_t kMaxScannedBytes = 256;  // of each message
 
+// A bit of Region::features: the dataplane accepts CommandKind::kNameMatch.
+inline constexpr std::uint32_t kNameMatches = 1U << 18;
+
+// States whether an agent's name matches a pattern such as acme/prod/*/*. A rule that lists the
+// pattern's id in `from` or `to` applies to all matching agents, without being compiled again.
+struct NameMatch {
+  Id agent;
+  Id pattern;
+  std::uint32_t matches;  // 0 or 1
+};
+static_assert(sizeof(NameMatch) == 36);
+
 // The counters of one rule, or of all scans for one tenant, since the rule set came into use. Sent
 // about once a second if they have changed.
 struct RuleCounts {

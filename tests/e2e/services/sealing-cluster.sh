@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Sealed calls of every kind cross a cluster: from IPv6 to IPv6 and to IPv4, and over a trunk with a VLAN tag, on which
-# a capture has no payload. One router's voucher holds at another.
+# a capture has no payload. One router's voucher holds at another. Wildcard rules cover an agent's first call.
 # shellcheck source=tests/e2e/cluster.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../cluster.sh"
 needs root
@@ -37,4 +37,24 @@ stop trunk
 frames=$(tcpdump -n -r "$work/trunk.pcap" 'vlan 42 and udp port 7600 and greater 1000' 2>/dev/null | wc -l)
 check "the trunk has carried the long messages with its tag ($frames frames)" test "$frames" -ge 40
 check "but no payload in clear" not grep -qa secret- "$work/trunk.pcap"
+
+# Only the caller's router has the rule, and both agents are newer than the rule.
+echo "rules: [{name: apart, tenant: 1, from: ['e2e/*/client/*'], to: ['e2e/*/vault/*'], action: drop}]" >>"$work/r.yaml"
+ask config reload >"$work/out"
+wait_for gets 'in use' .state rule list
+calls() { in_host h1 "$sluice" ask "$1" --file "$work/client.agent" --data x; }
+for number in 1 2; do
+  vault=e2e/test/vault/$number
+  ask pass create "${vault%/*}" --tenant 1 --offer open --router "10.77.$number.1" --file "$work/v$number" >"$work/out"
+  echo "name: $vault" >>"$work/v$number"
+  start_in "h$number" "vault$number" "$sluice" answer open --file "$work/v$number"
+  wait_for logged "vault$number" answering
+  check "a rule refuses the first call to a new agent at router $number" refused 'by a rule' calls "$vault"
+done
+is "but not a call to another agent" "$(calls @echo)" x
+kill9 r-cp
+: >"$work/r-cp.log"
+start_controlplane r
+wait_for logged r-cp event=sweep_done
+check "the rule still applies after a restart" refused 'by a rule' calls "$vault"
 finish

@@ -98,6 +98,14 @@ Result<Frame> decode(std::string_view bytes) {
   return frame;
 }
 
+Status check(const NamePatterns& patterns) {
+  if (patterns.added().size() % sizeof(Id) != 0 || patterns.removed().size() % sizeof(Id) != 0)
+    return bad("received an incomplete id among the matches of a name pattern");
+  if (static_cast<std::size_t>(patterns.wanted_size()) > kMostOffers)
+    return bad("received {} name patterns, which is too many", patterns.wanted_size());
+  return {};
+}
+
 Status check(const Hello& hello) {
   if (hello.oldest() > hello.newest() || hello.oldest() > kProtocol ||
       hello.newest() < kOldestProtocol) {

@@ -130,6 +130,10 @@ Status Replica::handle(std::uint32_t number, const Frame& frame) {
     case Frame::kSettings:
       events_.told(number, frame.settings());
       return {};
+    case Frame::kNamePatterns:
+      if (auto ok = check(frame.name_patterns()); !ok) return ok;
+      events_.matched(number, frame.name_patterns());
+      return {};
     case Frame::kLeaving:
       events_.leaving(number);
       return {};

@@ -54,6 +54,7 @@ class ReplicaEvents {
   // A checked frame of one of the kinds that concern revocations.
   virtual void revocations(std::uint32_t /*peer*/, const Frame& /*frame*/) {}
   virtual void told(std::uint32_t /*peer*/, const Settings& /*settings*/) {}
+  virtual void matched(std::uint32_t /*peer*/, const NamePatterns& /*patterns*/) {}
   // The peer is leaving the cluster: its claims are no longer needed.
   virtual void leaving(std::uint32_t /*peer*/) {}
 };

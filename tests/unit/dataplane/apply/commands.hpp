@@ -80,6 +80,9 @@ inline link::Command valid(link::CommandKind kind) {
     case CommandKind::kAdjacencyPair:
       body.adjacency_pair = {.handle = 3, .first = 0, .standby = 1, .backup = 1};
       break;
+    case CommandKind::kNameMatch:
+      body.name_match = {.agent = some_id(1), .pattern = some_id(2), .matches = 1};
+      break;
     case CommandKind::kAdjacencyWays:
       body.adjacency_ways = {.handle = 0,
                              .ports = 3,

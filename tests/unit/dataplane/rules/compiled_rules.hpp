@@ -27,9 +27,10 @@ inline std::string compile(const link::RuleText& text, bool keep_joined = true) 
 }
 
 inline Result<std::unique_ptr<const RuleSet>> load_rules(const std::string& compiled,
-                                                         unsigned workers = 1) {
+                                                         unsigned workers = 1,
+                                                         const NameMatches* names = nullptr) {
   const auto* bytes = reinterpret_cast<const std::uint8_t*>(compiled.data());
-  return RuleSet::create({bytes, compiled.size()}, workers);
+  return RuleSet::create({bytes, compiled.size()}, workers, names);
 }
 
 }  // namespace sluice::dataplane

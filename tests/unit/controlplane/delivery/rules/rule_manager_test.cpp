@@ -39,6 +39,9 @@ class Commands final : public CommandWriter {
       const auto kind = commands[i].header.kind;
       if (kind == link::CommandKind::kObjectCommit) text += "commit ";
       if (kind == link::CommandKind::kObjectDrop) text += "drop ";
+      if (kind == link::CommandKind::kRouteSet) text += "route ";
+      if (kind == link::CommandKind::kNameMatch)
+        text += commands[i].body.name_match.matches != 0 ? "match " : "unmatch ";
     }
     return n;
   }
@@ -280,6 +283,49 @@ TEST_F(RuleManagerTest, PatternsForNamesFollowTheAgents) {
   manager.tick(monotonic_ns() + 2 * kNsPerSecond);
   ASSERT_EQ(link.texts.size(), 2u);
   EXPECT_EQ(link.texts[1].rules[0].from->size(), 3u);
+}
+
+TEST_F(RuleManagerTest, ANewAgentNeedsNoCompilationIfTheDataplaneHasANameTable) {
+  config::ContentRule rule = drop("a");
+  rule.from = {"acme/*/*/*"};
+  manager.set(with({rule}));
+  connect(link::kContentRules | link::kNameMatches);
+  answer(link::EventKind::kObjectLoaded);
+  add("acme/prod/a/1");
+  manager.tick(monotonic_ns() + 2 * kNsPerSecond);
+  ASSERT_EQ(link.texts.size(), 1u);
+  EXPECT_EQ(link.texts[0].rules[0].from, std::vector{name_pattern_id("acme/*/*/*")});
+  disconnect();
+  connect();
+  EXPECT_EQ(link.texts.back().rules[0].from, std::vector{id_of_name("acme/prod/a/1")});
+
+  manager.set(with({drop("b")}));
+  EXPECT_EQ(manager.patterns().find("acme/*/*/*").size(), 1u) << "the old rules are still in use";
+  answer(link::EventKind::kObjectLoaded);
+  EXPECT_TRUE(manager.patterns().find("acme/*/*/*").empty());
+}
+
+TEST_F(RuleManagerTest, AMatchPrecedesTheRouteAndOutlastsItsLastHolder) {
+  NameMatchTable& table = programmer.name_matches();
+  const Id pattern = name_pattern_id("a/*/*/*");
+  const Id id = id_of_name("a/b/c/d");
+  connect(link::kNameMatches);
+  EXPECT_EQ(commands(), "");
+  ASSERT_TRUE(programmer.routes().set(id, {ActionKind::kLocal, kNoIndex, 0, 0}));
+  table.hold(pattern, id);
+  table.hold(pattern, id);
+  EXPECT_EQ(commands(), "match route ");
+  connect(0);
+  EXPECT_EQ(commands(), "route ") << "an older dataplane would refuse the command";
+  connect(link::kNameMatches);
+  EXPECT_EQ(commands(), "match route ");
+  table.release(pattern, id);
+  table.tick(NameMatchTable::kLingerNs);
+  table.release(pattern, id);
+  table.tick(2 * NameMatchTable::kLingerNs - 1);
+  EXPECT_EQ(commands(), "");
+  table.tick(2 * NameMatchTable::kLingerNs);
+  EXPECT_EQ(commands(), "unmatch ");
 }
 
 TEST(AgentPatterns, ALongSearchGoesOnInSteps) {
