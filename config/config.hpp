@@ -197,6 +197,10 @@ struct Tenant {
   bool tokens = true;  // false: only passes are accepted
   Seal seal = Seal::kOff;
   bool seal_readable = false;  // sealed payloads are proven, but not encrypted
+  // Not a setting: with `seal: offered`, a rule with a payload pattern has the same effect.
+  bool readable_for_rules = false;
+
+  bool has_readable_payloads() const noexcept { return seal_readable || readable_for_rules; }
 
   friend bool operator==(const Tenant&, const Tenant&) = default;
 };

@@ -14,14 +14,17 @@ namespace {
 
 class SealChecks {
  public:
-  SealChecks(const Node& document, const Config& config, Seal at_least, Report& report)
+  SealChecks(const Node& document, Config& config, Seal at_least, Report& report)
       : document_(document), config_(config), at_least_(at_least), report_(report) {
-    for (const Tenant& tenant : config.tenants)
+    for (Tenant& tenant : config.tenants)
       tenants_.emplace(tenant.id, &tenant);
   }
 
   void run(const std::vector<RuleSource>& sources) {
     find_static_agents(sources);
+    for (const RuleSource& source : sources)
+      for (const ContentRule& rule : source.rules)
+        make_readable_for(rule);
     for (std::size_t i = 0; i < config_.tenants.size(); ++i) {
       if (seal_of(config_.tenants[i]) == Seal::kRequired) check_required(i);
       check_allowed(i);
@@ -48,7 +51,7 @@ class SealChecks {
   bool seals(const Tenant& tenant) const {
     return seal_of(tenant) != Seal::kOff && has_key(tenant);
   }
-  const Tenant* find(std::uint16_t id) const {
+  Tenant* find(std::uint16_t id) const {
     const auto known = tenants_.find(id);
     return known == tenants_.end() ? nullptr : known->second;
   }
@@ -135,11 +138,29 @@ class SealChecks {
     return all_static(rule.from) || all_static(rule.to);
   }
 
+  static bool reads_payloads(const ContentRule& rule) {
+    return !rule.match.empty() || !rule.literal.empty();
+  }
+
+  // `offered` does not promise encryption, so a rule takes precedence there.
+  void make_readable_for(const ContentRule& rule) {
+    Tenant* tenant = find(rule.tenant);
+    if (tenant == nullptr || !seals(*tenant) || seal_of(*tenant) != Seal::kOffered) return;
+    if (tenant->has_readable_payloads() || !reads_payloads(rule) || is_about_static_agents(rule))
+      return;
+    tenant->readable_for_rules = true;
+    report_.warn({}, "rules",
+                 fmt::format("the rule {0} reads payloads, so all payloads of tenant {1} are "
+                             "authenticated but not encrypted; remove the rule, or confirm this by "
+                             "setting tenants.{1}.seal-readable to true",
+                             cited(rule.name), tenant->name));
+  }
+
   // A channel is readable only if the tenants of both ends say so.
   const Tenant* unreadable_partner(const Tenant& tenant) const {
     for (const Allowed& allowed : tenant.allow) {
       const Tenant* other = find(allowed.tenant);
-      if (other != nullptr && seals(*other) && !other->seal_readable) return other;
+      if (other != nullptr && seals(*other) && !other->has_readable_payloads()) return other;
     }
     return nullptr;
   }
@@ -149,24 +170,25 @@ class SealChecks {
     const Tenant* tenant = find(rule.tenant);
     if (tenant == nullptr || !seals(*tenant) || is_about_static_agents(rule)) return;
     const std::string about = fmt::format("{}, the rule {}", with_seal(*tenant), cited(rule.name));
-    const bool has_pattern = !rule.match.empty() || !rule.literal.empty();
+    const bool has_pattern = reads_payloads(rule);
     if (rule.action == RuleAction::kSteer || rule.action == RuleAction::kMirror) {
       report_rule(report_, source, index, "action",
                   fmt::format("{} cannot {} sealed calls, which only their receiver can decrypt; "
                               "remove it, or set tenants.{}.seal to off",
                               about, to_string(rule.action), tenant->name));
-    } else if (has_pattern && !tenant->seal_readable) {
+    } else if (has_pattern && !tenant->has_readable_payloads()) {
       report_rule(
           report_, source, index, rule.match.empty() ? "literal" : "match",
           fmt::format("{} cannot read payloads, which are encrypted; set tenants.{}.seal-readable "
                       "to true, so that payloads are authenticated but not encrypted",
                       about, tenant->name));
     } else if (const Tenant* other = has_pattern ? unreadable_partner(*tenant) : nullptr) {
-      report_.warn({}, std::string(),
+      report_.warn({}, "rules",
                    fmt::format("{} cannot read calls to tenant {}; set tenants.{}.seal-readable to "
                                "true",
                                about, other->name, other->name));
-    } else if (rule.unreadable && !tenant->seal_readable && rule.action != RuleAction::kCount) {
+    } else if (rule.unreadable && !tenant->has_readable_payloads() &&
+               rule.action != RuleAction::kCount) {
       report_.warn({}, std::string(),
                    fmt::format("{} applies its action '{}' to sealed calls, too, because they are "
                                "encrypted; remove it, or set tenants.{}.seal-readable to true",
@@ -178,14 +200,14 @@ class SealChecks {
   const Config& config_;
   Seal at_least_;
   Report& report_;
-  std::map<std::uint16_t, const Tenant*> tenants_;
+  std::map<std::uint16_t, Tenant*> tenants_;
   std::map<std::uint16_t, StaticAgents> static_of_;  // by tenant
   std::set<Id> static_in_rules_;
 };
 
 }  // namespace
 
-void check_seal(const Node& document, const std::vector<RuleSource>& sources, const Config& config,
+void check_seal(const Node& document, const std::vector<RuleSource>& sources, Config& config,
                 Seal at_least, Report& report) {
   SealChecks(document, config, at_least, report).run(sources);
 }

@@ -9,8 +9,8 @@
 
 namespace sluice::config {
 
-// Takes each tenant's seal to be `at_least`, if it is lower.
-void check_seal(const Node& document, const std::vector<RuleSource>& sources, const Config& config,
+// Takes each tenant's seal to be `at_least`, if it is lower. Sets Tenant::readable_for_rules.
+void check_seal(const Node& document, const std::vector<RuleSource>& sources, Config& config,
                 Seal at_least, Report& report);
 
 }  // namespace sluice::config

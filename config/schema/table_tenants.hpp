@@ -64,7 +64,7 @@ inline constexpr std::tuple kTenantKeys{
     Key{"seal-readable",
         &Tenant::seal_readable,
         {.help = "Sealed payloads are authenticated but not encrypted, so that the patterns of "
-                 "content rules can read them.",
+                 "content rules can read them. With 'seal: offered', such a rule implies this.",
          .change = Change::kLive}},
     Key{"allow",
         &Tenant::allow,

@@ -297,7 +297,7 @@ void AgentExchange::introduce(const config::Config& config) {
     tenants.back().set_previous_key_check(key_check(tenant.id, tenant.previous_token_key));
     tenants.back().set_only_passes(!tenant.tokens);
     tenants.back().set_seal(static_cast<std::uint32_t>(tenant.seal));
-    tenants.back().set_seal_readable(tenant.seal != Seal::kOff && tenant.seal_readable);
+    tenants.back().set_seal_readable(tenant.seal != Seal::kOff && tenant.has_readable_payloads());
   }
   replication_->introduce(ways, std::move(tenants));
   told_ways_ = std::move(ways);

@@ -136,7 +136,7 @@ Tenants tenants_of(const config::Config& config) {
     tenants[tenant.id].previous_token_key = tenant.previous_token_key;
     tenants[tenant.id].tokens = tenant.tokens;
     tenants[tenant.id].seal = tenant.seal;
-    tenants[tenant.id].seal_readable = tenant.seal_readable;
+    tenants[tenant.id].seal_readable = tenant.has_readable_payloads();
   }
   return tenants;
 }

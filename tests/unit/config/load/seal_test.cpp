@@ -48,7 +48,7 @@ TEST(SealChecks, TheKeysAreReadAndLive) {
 
 TEST(SealChecks, APatternNeedsReadablePayloads) {
   const std::string pattern = rule("match: secret, action: drop");
-  EXPECT_THAT(only_mistake(with("seal: offered", pattern)),
+  EXPECT_THAT(only_mistake(with("seal: required", pattern)),
               testing::AllOf(HasSubstr("rules[0].match"),
                              HasSubstr("set tenants.one.seal-readable to true")));
   EXPECT_THAT(warnings(with("seal: offered, seal-readable: true", pattern)), IsEmpty());
@@ -57,6 +57,18 @@ TEST(SealChecks, APatternNeedsReadablePayloads) {
                             "capabilities: [pay]}]",
                             "  - {id: 2, name: two, seal: offered, " + kKey + "}\n" + pattern)),
               ElementsAre(HasSubstr("cannot read calls to tenant two")));
+}
+
+TEST(SealChecks, APatternMakesPayloadsReadableIfSealingIsOnlyOffered) {
+  const auto is_readable = [](const std::string& more) {
+    return good(with("seal: offered", more)).tenants.at(0).has_readable_payloads();
+  };
+  EXPECT_TRUE(is_readable(rule("match: secret, action: drop")));
+  EXPECT_TRUE(is_readable(rule("literal: secret, action: count")));
+  EXPECT_FALSE(is_readable(rule("from: ['a/*/*/*'], action: drop")));
+  EXPECT_FALSE(is_readable(kStatic + rule("from: [a/b/c/old], match: secret, action: drop")));
+  EXPECT_THAT(warnings(with("seal: offered", rule("match: secret, action: drop"))),
+              ElementsAre(HasSubstr("tenant one are authenticated but not encrypted")));
 }
 
 TEST(SealChecks, CallsCannotBeSteeredOrMirrored) {
@@ -78,9 +90,9 @@ TEST(SealChecks, OfferedLeavesAloneWhatStillWorks) {
         << keys;
   }
   EXPECT_THAT(
-      only_mistake(with("seal: offered",
-                        kStatic + rule("from: [a/b/c/old, a/b/c/new], match: abc, action: drop"))),
-      HasSubstr("cannot read payloads"));
+      warnings(with("seal: offered",
+                    kStatic + rule("from: [a/b/c/old, a/b/c/new], match: abc, action: drop"))),
+      ElementsAre(HasSubstr("reads payloads")));
 }
 
 TEST(SealChecks, RequiredNamesWhatItEnds) {
