@@ -39,9 +39,16 @@ void add_services(const Facts& facts, api::ServiceHealth health, std::string_vie
                   fmt::format("{}: `{}`", remedy, show_command(service)));
     finding.service = service.name();
     finding.tenant = service.tenant();
+    // A caller's typo says nothing about the health of the router or of any service.
+    if (service.never_served()) finding.severity = Severity::kNote;
   }
-  if (facts.troubled_services.more() && !services.empty() && services.rbegin()->health() == health)
-    found.add("services", "more services have problems", "sluice service list").service = "(other)";
+  if (facts.troubled_services.more() && !services.empty() &&
+      services.rbegin()->health() == health) {
+    Finding& more = found.add("services", "more services have problems", "sluice service list");
+    more.service = "(other)";
+    if (std::ranges::all_of(services, &api::ServiceRow::never_served))
+      more.severity = Severity::kNote;
+  }
 }
 
 void service_missing(const Facts& facts, Found& found) {
@@ -61,7 +68,7 @@ void service_degraded(const Facts& facts, Found& found) {
 // clang-format off
 constexpr Row kRows[] = {
     {"service_missing", Severity::kHarms, {"SluiceServiceMissing"},
-     "A service is being called but has no replica",
+     "A service is being called but has no replica. If it never had one, the level is note",
      "start the service; `sluice service list` names it and its callers", service_missing},
     {"service_failing", Severity::kHarms, {"SluiceServiceFailing"},
      "Most calls to a service fail",

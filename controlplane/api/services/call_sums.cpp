@@ -117,6 +117,8 @@ bool ServiceSums::add(const sheet::Service& from) {
       calls::add(member.tally(), *to);
   }
   reached_ += from.reached();
+  never_served_ =
+      never_served_ && from.never_served() && from.members() == 0 && from.served_by().empty();
   tool_count_ = std::max(tool_count_, from.tool_count());
   add_depth(from);
   return true;
@@ -221,6 +223,7 @@ bool ServiceSums::describe(const KnownAgents& known, api::ServiceRow& to) const 
   to.set_kind(static_cast<api::ServiceKind>(key_.kind));
   to.set_health(verdict.health);
   to.set_problem(verdict.problem);
+  if (verdict.health == api::HEALTH_MISSING) to.set_never_served(never_served_);
   if (member_count_) to.set_members(*member_count_);
   to.mutable_served_by()->Add(served_by_.begin(), served_by_.end());
   if (key_.kind == ServiceKind::kName) to.add_served_by(key_.name);

@@ -80,6 +80,7 @@ class ServiceSums {
   std::map<std::string, Standing> callers_;
   std::map<Id, Standing> members_;
   std::uint64_t reached_ = 0;
+  bool never_served_ = true;
   std::uint32_t tool_count_ = 0;
   std::map<std::string, Tool> tools_;
   std::vector<sheet::Service::Error> errors_;  // latest first

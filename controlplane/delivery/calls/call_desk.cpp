@@ -1,6 +1,7 @@
 #include "controlplane/delivery/calls/call_desk.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <set>
 #include <utility>
@@ -25,6 +26,12 @@ constexpr std::size_t kMostMembersSeen = 256;  // of each service
 constexpr std::uint32_t kMostSlotsSeen = 131'072;
 constexpr std::size_t kMostQuietSeen = 4096;
 
+constexpr std::size_t kServedBits = std::size_t{1} << 22;
+
+std::size_t served_bit(std::string_view name) {
+  return std::hash<std::string_view>()(name) % kServedBits;
+}
+
 std::string_view service_of(const Agent& agent) {
   const std::string_view name = agent.name_view();
   return name.empty() ? kUnnamed : name.substr(0, name.rfind('/'));
@@ -47,7 +54,8 @@ CallDesk::CallDesk(const Parts& parts, controlplane::Time start)
               .interval_s =
                   [this](std::uint16_t tenant) { return parts_.reports.interval_s(tenant); }},
              start),
-      departed_(kMostDeparted) {
+      departed_(kMostDeparted),
+      served_(kServedBits) {
   parts_.registry.directory.observe(*this);
   parts_.reports.observe(&table_);
 }
@@ -56,6 +64,14 @@ void CallDesk::tick(std::uint64_t now_ns) {
   if (now_ns < next_review_ns_) return;
   next_review_ns_ = now_ns + kNsPerSecond;
   table_.review(now_ns);
+}
+
+void CallDesk::agent_added(std::uint32_t slot) {
+  served_[served_bit(service_of(parts_.registry.agents().at(slot)))] = true;
+}
+
+void CallDesk::member_added(std::uint32_t capability, std::uint32_t /*slot*/) {
+  served_[served_bit(parts_.registry.agents().capabilities().at(capability).name)] = true;
 }
 
 void CallDesk::member_removed(std::uint32_t /*capability*/, std::uint32_t slot) {
@@ -106,8 +122,10 @@ std::string CallDesk::answer(const std::string& question, std::uint64_t now_ns) 
     if (!key) continue;
     if (const auto tenant = parts_.tenants.find(key->tenant); tenant != parts_.tenants.end())
       service.set_tenant_name(tenant->second.name);
-    if (const ServiceCalls* calls = table_.find(key->tenant, key->kind, key->name))
-      write(*calls, now_s, asked.deep(), service);
+    const ServiceCalls* calls = table_.find(key->tenant, key->kind, key->name);
+    if (calls != nullptr) write(*calls, now_s, asked.deep(), service);
+    service.set_never_served(!served_[served_bit(key->name)] &&
+                             (calls == nullptr || !calls->was_served));
     if (key->kind == ServiceKind::kCapability) describe_members(*key, asked.deep(), service, sheet);
   }
   name_agents(asked, sheet);

@@ -60,6 +60,8 @@ class CallDesk final : private controlplane::RegistryObserver {
     std::string name;
   };
 
+  void agent_added(std::uint32_t slot) override;
+  void member_added(std::uint32_t capability, std::uint32_t slot) override;
   void member_removed(std::uint32_t capability, std::uint32_t slot) override;
   std::uint64_t count_members(std::uint16_t tenant, std::string_view name, const Id& id) const;
   void rank(const sheet::Question_Ranking& wanted, std::uint32_t now_s, sheet::Sheet& to) const;
@@ -77,6 +79,9 @@ class CallDesk final : private controlplane::RegistryObserver {
   // Members that have left, because callers know only their ids. A ring.
   std::vector<Departed> departed_;
   std::size_t last_departed_ = 0;
+  // A bit for the hash of each capability and service that has had an agent here. After a
+  // collision, a mistyped name is reported as an outage, which is the safer mistake.
+  std::vector<bool> served_;
 };
 
 }  // namespace sluice::calls

@@ -58,6 +58,7 @@ void ServiceCalls::add(const CallRow& row, std::string_view caller, Arrival at) 
       entry->tally.add(member.calls, member.failed, at.now_s);
   }
   reached_.add(reached_in(row), 0, at.now_s);
+  was_served = was_served || (reached_in(row) != 0 && absences_in(row) < row.calls);
   add_error(row, caller, at.now_s);
 }
 
@@ -127,6 +128,7 @@ void ServiceCalls::add_error(const CallRow& row, std::string_view caller, std::u
 
 void ServiceCalls::set_has_members(bool has_members, std::uint32_t now_s) {
   constexpr std::uint32_t kCallsWaitS = 3;  // for a first member, before they fail
+  was_served = was_served || has_members;
   if (!has_members) {
     if (absent_s_ == 0) absent_s_ = now_s;
   } else if (absent_s_ != 0) {

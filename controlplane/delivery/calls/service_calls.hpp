@@ -107,6 +107,7 @@ class ServiceCalls {
   std::uint32_t looked_s = 0;  // when a report last made it look for members
   bool is_exported = false;
   bool is_spare = false;
+  bool was_served = false;  // it has had a replica, possibly at a router that has failed since
 
  private:
   static constexpr std::uint32_t kLongestSpreadS = 30;

@@ -123,6 +123,16 @@ TEST(Problems, AStepThatCorrectsTheClockIsNone) {
   EXPECT_EQ(names_of(find_problems(router.facts)), "");
 }
 
+TEST(Problems, AServiceThatNeverHadAReplicaIsOnlyANote) {
+  Facts facts;
+  facts.status.mutable_dataplane();
+  api::ServiceRow& service = *facts.troubled_services.add_services();
+  service.set_health(api::HEALTH_MISSING);
+  EXPECT_EQ(find_problems(facts).at(0).severity, Severity::kHarms);
+  service.set_never_served(true);
+  EXPECT_EQ(find_problems(facts).at(0).severity, Severity::kNote);
+}
+
 TEST(Problems, ARemedyIsSafeToPaste) {
   Facts facts;
   facts.status.mutable_dataplane();

@@ -137,6 +137,16 @@ TEST_F(CallSurvey, AShortListHasWholeSumsAndEveryTenant) {
   EXPECT_FALSE(list().more());
 }
 
+TEST_F(CallSurvey, ATypoDiffersFromAServiceThatHasLeftAnotherRouter) {
+  b_.offer("a/b/orders/1", "price");
+  b_.remove("a/b/orders/1");
+  a_.report(to_nobody("price", 9));
+  a_.report(to_nobody("pirce", 9));
+  EXPECT_EQ(show("price").service().health(), api::HEALTH_MISSING);
+  EXPECT_FALSE(show("price").service().never_served());
+  EXPECT_TRUE(show("pirce").service().never_served());
+}
+
 TEST_F(CallSurvey, AMissingServiceIsOneProblemUntilItIsBack) {
   a_.offer("a/b/orders/1", "price");
   a_.report({.to = "price", .calls = 5000, .member = "a/b/orders/1"});
