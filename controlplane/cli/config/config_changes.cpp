@@ -11,12 +11,19 @@
 #include "sluice/base/clock.hpp"
 
 namespace sluice::cli {
+namespace {
+
+// Both processes use this key, but only the control plane reloads it.
+constexpr std::string_view kLogLevelKey = "log.level";
+
+}  // namespace
 
 std::string text_of(const std::vector<ShownChange>& changes, const Paint& paint) {
   Table table({"KEY", "BEFORE", "AFTER", "TAKES EFFECT"});
   for (const ShownChange& change : changes) {
+    const char* live = change.key == kLogLevelKey ? "at once in the control plane" : "at once";
     table.row({printable(change.key), printable(change.before), printable(change.after),
-               change.restart.empty() ? "at once" : "after a restart of " + change.restart});
+               change.restart.empty() ? live : "after a restart of " + change.restart});
   }
   return table.text(paint);
 }
@@ -50,6 +57,10 @@ std::string difference_lines(const Differences& differences, const std::string& 
   std::string text;
   for (const auto& difference : differences) {
     const std::string key = printable(named_key(difference.key(), file));
+    if (key == kLogLevelKey) {
+      text += "  log.level: in effect in the control plane; the dataplane needs a restart for it\n";
+      continue;
+    }
     text += difference.live()
                 ? fmt::format("  {}: no restart needed\n", key)
                 : fmt::format("  {}: {} {}\n", key,
