@@ -93,6 +93,7 @@ void ControlPlane::Impl::tick() {
   images->manager().tick();
   rules->manager().tick(now_ns);
   programmer.name_matches().tick(now_ns);
+  pass_history->tick(now_ns);
   if (now_ns >= next_expiry_ns) {
     const auto tell = [&](const Agent& agent) { expiry_log.add(agent, now_ns); };
     const JournalInfo journal = persistence->journal().info();
@@ -251,6 +252,7 @@ Status ControlPlane::run() {
   while (self.io.run_one() != 0)
     self.pauses.turn(monotonic_ns(), thread_used_ns);
   self.dead_letters->letters.finish();
+  self.pass_history->save();
   self.persistence->close();
   spdlog::info("event=stopped uptime_s={}", (monotonic_ns() - self.started) / kNsPerSecond);
   spdlog::default_logger()->flush();

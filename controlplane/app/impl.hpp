@@ -36,6 +36,7 @@
 #include "controlplane/routing/link/link_starter.hpp"
 #include "controlplane/routing/link/linked_renewals.hpp"
 #include "controlplane/state/records/lock_file.hpp"
+#include "controlplane/state/records/pass_history_file.hpp"
 #include "controlplane/state/records/persistence.hpp"
 #include "controlplane/state/reload/committer.hpp"
 #include "controlplane/state/reload/config_log.hpp"
@@ -75,6 +76,7 @@ struct ControlPlane::Impl final : public Runtime {
   Tenants tenants;
   Registry registry{sip_key};
   std::unique_ptr<RevokedLeases> revoked;
+  std::unique_ptr<PassHistoryFile> pass_history;
   std::unique_ptr<Netlink> netlink;  // one of these two, by router.kernel
   std::unique_ptr<LocalNetwork> local_network;
   std::unique_ptr<Host> host;

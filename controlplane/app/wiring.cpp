@@ -62,6 +62,8 @@ Status ControlPlane::Impl::wire() {
   groups->configure(addresses_of(config_now));
   config::release_files(config_now);
   rules->manager().set(config_now);
+  pass_history = std::make_unique<PassHistoryFile>(config_now.router.state_dir,
+                                                   registry.leases.credentials().history());
   registry.leases.expect(config_now.store.agents);
   if (auto ok = persistence->restore(registry, *peers, tenants, now()); !ok) return ok;
   programmer.routes().reserve(registry.agents().size());

@@ -331,6 +331,8 @@ constexpr Command kCommands[] = {
      agent_token},
     {"pass", "create", "create a pass: an expiring credential shared by all instances of a service",
      kPassService, kPassCreateOptions, pass_create},
+    {"pass", "renew", "replace the pass in each file with a new one that has the same permissions",
+     kPassFiles, kPassRenewOptions, pass_renew},
     {"pass", "show", "show what a pass allows and when it expires; needs no router", kPassFile,
      kNoOptions, pass_show},
     {"pass", "list", "list the passes with which agents are registered at this router",

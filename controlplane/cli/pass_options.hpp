@@ -46,9 +46,18 @@ inline constexpr Parameter kPassFile[] = {{"FILE", Kind::kFile,
                                            "an agent's credentials file, or a file with only the "
                                            "pass; default: the environment variable SLUICE_PASS",
                                            true}};
+inline constexpr Parameter kPassFiles[] = {
+    {"FILE", Kind::kFile, "an agent's credentials file, or a file with only the pass", false,
+     true}};
+inline constexpr Option kPassRenewOptions[] = {
+    {"days", "N", Form::kValue, Kind::kCount,
+     "the new pass expires after this many days; default: the lifetime of the old pass"},
+    {"lasts", "SECONDS", Form::kValue, Kind::kDuration,
+     "instead of --days: the new pass expires after this time, such as 8h"}};
 inline constexpr Option kPassListOptions[] = {
     {"tenant", "N", Form::kValue, Kind::kTenant, "only passes of this tenant"},
-    {"ending", "", Form::kFlag, Kind::kText, "only passes that expire soon"}};
+    {"ending", "", Form::kFlag, Kind::kText,
+     "only passes that expire soon, including idle ones that were used at this router"}};
 
 inline constexpr Parameter kGatewayValues[] = {
     {"KEY=VALUE", Kind::kText,

@@ -153,13 +153,15 @@ groups:
             Run `sluice cluster check` on the router; it says what is wrong and what to do.
 
       - alert: SluicePassEnds
-        expr: sluice_registry_ending_pass_agents > 0
+        expr: >-
+          sluice_registry_ending_pass_agents > 0
+          or sum without (problem, level) (sluice_health_problems{problem="pass_ends"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The pass of {{ $value }} agents at {{ $labels.instance }} expires soon"
+          summary: "A pass that is used at {{ $labels.instance }} expires soon"
           description: >-
-            `sluice pass list --ending` on the router names it. Replace it with `sluice pass create`.
+            `sluice pass list --ending` on the router names it. Renew it with `sluice pass renew FILE`.
 
       - alert: SluiceRulesNotInUse
         expr: sluice_rules_in_use == 0
@@ -570,7 +572,8 @@ groups:
           summary: >-
             {{ $labels.instance }}: Agents are rejected because their pass has expired
           description: >-
-            Run `sluice status` on the router. Remedy: the log names the pass; replace it with `sluice pass create`.
+            Run `sluice status` on the router. Remedy: the log names the pass; renew it with `sluice pass renew
+            FILE`.
 
       - alert: SluiceSealNeeded
         expr: sluice_health_problems{problem="seal_needed"} > 0

@@ -121,8 +121,9 @@ struct Facts {
 
   // The dataplane.
   Use members;
-  std::vector<DropKind> drop_kinds;  // those that are not intended
-  std::string rules_fault;           // why the content rules are not in use
+  std::vector<DropKind> drop_kinds;             // those that are not intended
+  std::vector<std::string> readable_for_rules;  // names of tenants; see config::Tenant
+  std::string rules_fault;                      // why the content rules are not in use
 
   // Agents, and the programs beside the router.
   api::ListPassesReply ending_passes;

@@ -6,6 +6,7 @@
 #include "controlplane/api/health/facts.hpp"
 #include "controlplane/api/health/table.hpp"
 #include "sluice/agent/pass.hpp"
+#include "sluice/base/clock.hpp"
 #include "sluice/base/quantities.hpp"
 
 namespace sluice::health {
@@ -58,19 +59,45 @@ void overload(const Facts& facts, Found& found) {
                         with_commas(dropped)));
 }
 
-void pass_ends(const Facts& facts, Found& found) {
+// Whether a pass without agents is unlikely to be needed again: even a monthly job would have used
+// it by now, or it was issued for a single short task.
+bool seems_abandoned(const api::PassInUse& pass) {
+  constexpr std::uint64_t kDayS = 86'400;
+  return pass.has_idle_s() &&
+         (pass.idle_s() > 35 * kDayS || pass.expires_s() - pass.issued_s() <= kDayS);
+}
+
+void add_expiring_passes(const Facts& facts, bool abandoned, Found& found) {
+  constexpr unsigned kMostNamed = 10;
+  unsigned named = 0;
   for (const auto& pass : facts.ending_passes.passes()) {
-    found.add("passes",
-              fmt::format("pass {} of {} expires at {}, and so do the leases of {}", pass.id(),
-                          pass.service(),
-                          agent::pass_date_text(static_cast<std::uint32_t>(pass.expires_s())),
-                          counted(pass.agents(), "agent")),
-              fmt::format("sluice pass create {} --tenant {} --file FILE, with the --offer values "
-                          "that `sluice pass show FILE` lists",
-                          pass.service(), pass.tenant()));
+    if (seems_abandoned(pass) != abandoned) continue;
+    if (named++ == kMostNamed) {
+      found.add("passes", "more passes expire soon", "sluice pass list --ending");
+      return;
+    }
+    std::string message =
+        fmt::format("pass {} of {} expires at {}", pass.id(), pass.service(),
+                    agent::pass_date_text(static_cast<std::uint32_t>(pass.expires_s())));
+    std::string remedy = "sluice pass renew FILE";
+    if (pass.has_idle_s()) {
+      message += fmt::format("; it was last used {} ago",
+                             quantities::duration_text(pass.idle_s() * kNsPerSecond));
+      remedy += fmt::format("; if the pass is no longer needed: sluice revoke --tenant {} {}",
+                            pass.tenant(), pass.id());
+    } else {
+      message += ", and so do the leases of " + counted(pass.agents(), "agent");
+    }
+    found.add("passes", std::move(message), std::move(remedy));
   }
-  if (facts.ending_passes.more())
-    found.add("passes", "more passes expire soon", "sluice pass list --ending");
+}
+
+void pass_ends(const Facts& facts, Found& found) {
+  add_expiring_passes(facts, false, found);
+}
+
+void unused_pass_expires(const Facts& facts, Found& found) {
+  add_expiring_passes(facts, true, found);
 }
 
 // With a wrong clock, good passes seem to have ended.
@@ -82,6 +109,18 @@ void pass_ended(const Facts& facts, Found& found) {
 void seal_needed(const Facts& facts, Found& found) {
   if (facts.recent["unsealed"].growth != 0)
     found.add("sealing", "agents are rejected because they cannot seal (encrypt) their calls");
+}
+
+void payloads_readable(const Facts& facts, Found& found) {
+  for (const std::string& tenant : facts.readable_for_rules) {
+    found.add("sealing",
+              fmt::format("tenant {}: its payloads are authenticated but not encrypted, because a "
+                          "content rule reads them",
+                          tenant),
+              fmt::format("remove the rules with a payload pattern, or confirm this with: sluice "
+                          "config set tenants.{}.seal-readable true",
+                          tenant));
+  }
 }
 
 // Names the next step of the first tenant that has one.
@@ -143,15 +182,22 @@ constexpr Row kRows[] = {
      "port, and `sluice status` the limit that is reached", overload},
     {"pass_ends", Severity::kHarms, {"SluicePassEnds"},
      "A pass in use is in the last fifth of its lifetime and expires within 14 days",
-     "replace it with `sluice pass create`", pass_ends},
+     "renew it with `sluice pass renew FILE`", pass_ends},
+    {"unused_pass_expires", Severity::kNote, {},
+     "A pass without agents expires soon, and either has been idle for 35 days or was issued for "
+     "at most one day",
+     "if it is still needed, renew it with `sluice pass renew FILE`", unused_pass_expires},
     {"pass_ended", Severity::kHarms, {"SluicePassEnded", "1m"},
      "Agents are rejected because their pass has expired",
-     "the log names the pass; replace it with `sluice pass create`", pass_ended},
+     "the log names the pass; renew it with `sluice pass renew FILE`", pass_ended},
     {"seal_needed", Severity::kHarms, {"SluiceSealNeeded", "1m"},
      "Agents are rejected because their tenant or pass requires sealing (end-to-end encryption), "
      "which they do not support",
      "the log names the agents in event=request_refused; give them a pass and the current library",
      seal_needed},
+    {"payloads_readable", Severity::kNote, {},
+     "A tenant's payloads are authenticated but not encrypted, because a content rule reads them",
+     "remove the rule, or set tenants[].seal-readable to confirm this", payloads_readable},
     {"calls_in_clear", Severity::kNote, {},
      "A tenant with agents does not require sealed (encrypted) calls, or leaves payloads "
      "readable; only `sluice doctor` reports this",

@@ -153,6 +153,7 @@ struct Passes final : Front<api::Passes> {
   using Front::Front;
   SLUICE_CALL(List, kObserves, "")
   SLUICE_CALL(Create, kSecret, "service tenant lasts_s offer weight instances users tools reply.id")
+  SLUICE_CALL(Renew, kSecret, "reply.service reply.tenant lasts_s reply.id")
 };
 struct LoadTest final : Front<api::LoadTest> {
   using Front::Front;

@@ -180,8 +180,9 @@ void fill_facts(const Subsystems& subsystems, health::Facts& facts) {
   facts.logs.push_back({"control plane", subsystems.runtime.log_waits_ns()});
   api::ListPassesRequest ending;
   ending.set_ending(true);
-  ending.set_limit(10);
-  list_passes(subsystems.registry.leases.credentials(), ending, facts.ending_passes);
+  list_passes(subsystems, ending, facts.ending_passes);
+  for (const config::Tenant& tenant : subsystems.runtime.config().tenants)
+    if (tenant.readable_for_rules) facts.readable_for_rules.push_back(tenant.name);
   // Without a dataplane, all that follows is only an effect of that.
   const link::StatusRegion* status = facts_of::live_status(subsystems);
   if (status == nullptr) return;

@@ -3,20 +3,24 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <span>
+#include <vector>
 
+#include "config/pass_renewal.hpp"
 #include "config/tool_passes.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/registry/registry.hpp"
 #include "controlplane/registry/tenants.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/base/names.hpp"
 #include "sluice/base/selector.hpp"
 
 namespace sluice::controlplane {
 namespace pass_calls {
 namespace {
 
-constexpr std::uint64_t kLongestDays = 3650;
+constexpr std::uint64_t kLongestS = std::uint64_t{config::kLongestPassDays} * 86'400;
 constexpr std::uint32_t kInstancesOfUsers = 10'000;
 
 std::unexpected<Error> wrong(std::string why) {
@@ -36,12 +40,19 @@ Status check_want(const std::string& pattern) {
   return check_selector(pattern.contains('=') ? pattern : pattern + "=VALUE");
 }
 
+Status check_lifetime(std::uint64_t lasts_s) {
+  if (lasts_s != 0 && lasts_s <= kLongestS) return {};
+  return wrong(fmt::format("the lifetime of a pass must be at least one second and at most {} days",
+                           config::kLongestPassDays));
+}
+
+std::span<const std::uint8_t> key_bytes(const std::string& key) {
+  return {reinterpret_cast<const std::uint8_t*>(key.data()), key.size()};
+}
+
 // Returns the claims without their dates.
 Result<agent::PassClaims> claims_of(const api::CreatePassRequest& request) {
-  if (request.lasts_s() == 0 || request.lasts_s() > kLongestDays * 86'400) {
-    return wrong(fmt::format(
-        "the lifetime of a pass must be at least one second and at most {} days", kLongestDays));
-  }
+  if (auto ok = check_lifetime(request.lasts_s()); !ok) return std::unexpected(ok.error());
   for (const std::string& offer : request.offer()) {
     if (offer.starts_with("weight:"))
       return wrong("--offer does not accept a weight; use --weight");
@@ -64,94 +75,220 @@ Result<agent::PassClaims> claims_of(const api::CreatePassRequest& request) {
       .tools = {request.tools().begin(), request.tools().end()}};
 }
 
-Result<std::string> create(const Subsystems& subsystems, const api::CreatePassRequest& request) {
-  auto claims = claims_of(request);
-  if (!claims) return std::unexpected(claims.error());
-  const auto tenant = subsystems.tenants.find(claims->tenant);
-  if (tenant == subsystems.tenants.end() || tenant->first != request.tenant()) {
+Result<const TenantInfo*> issuing_tenant(const Tenants& tenants, std::uint32_t number) {
+  const auto tenant = tenants.find(static_cast<std::uint16_t>(number));
+  if (tenant == tenants.end() || tenant->first != number) {
     return fail(ErrorCode::kNotFound,
-                fmt::format("there is no tenant {}; see 'sluice tenant list'", request.tenant()));
+                fmt::format("there is no tenant {}; see 'sluice tenant list'", number));
   }
-  const std::string& key = tenant->second.token_key;
-  if (key.empty()) {
-    return wrong(fmt::format("tenant {} has no token-key in the configuration", tenant->first));
-  }
-  if (!claims->tools.empty() && claims->call.empty()) claims->call.emplace_back(config::kNoCall);
-  claims->sealed = tenant->second.seal == Seal::kRequired;
-  claims->issued_s = static_cast<std::uint32_t>(
-      subsystems.registry.revocations.issue_time_s(claims->tenant, realtime_ns() / kNsPerSecond));
-  claims->expires_s = static_cast<std::uint32_t>(
-      std::min<std::uint64_t>(claims->issued_s + request.lasts_s(), UINT32_MAX));
-  if (auto ok = agent::check_claims(*claims); !ok) return std::unexpected(ok.error());
-  const std::string sample = claims->service + "/*";
-  const auto voided = subsystems.registry.revocations.check({.tenant = claims->tenant,
-                                                             .id = {},
-                                                             .name = sample,
-                                                             .pass = claims->id,
-                                                             .issued_s = claims->issued_s});
-  if (voided.record != nullptr) {
+  if (tenant->second.token_key.empty())
+    return wrong(fmt::format("tenant {} has no token-key in the configuration", number));
+  return &tenant->second;
+}
+
+// Returns the revocation that applies to the holder with this name, or else to all holders.
+const Revocations::Record* revocation_of(const Registry& registry, const agent::PassClaims& claims,
+                                         const std::string& holder = {}) {
+  const std::string name = holder.empty() ? claims.service + "/*" : holder;
+  const Presented presented{.tenant = claims.tenant,
+                            .id = holder.empty() ? Id{} : id_of_name(holder),
+                            .name = name,
+                            .pass = claims.id,
+                            .issued_s = claims.issued_s};
+  return registry.revocations.check(presented).record;
+}
+
+// Sets the dates of a new pass, and checks that agents could register with it.
+Status date_and_check(Registry& registry, agent::PassClaims& claims, std::uint64_t lasts_s) {
+  claims.issued_s = static_cast<std::uint32_t>(
+      registry.revocations.issue_time_s(claims.tenant, realtime_ns() / kNsPerSecond));
+  claims.expires_s =
+      static_cast<std::uint32_t>(std::min<std::uint64_t>(claims.issued_s + lasts_s, UINT32_MAX));
+  if (auto ok = agent::check_claims(claims); !ok) return ok;
+  if (const auto* revocation = revocation_of(registry, claims)) {
     return wrong(
         fmt::format("the revocation of {0} was made with a clock that was ahead, and would "
                     "invalidate this pass. Run `sluice revoke --undo --tenant {1} '{0}'`, revoke "
                     "it again, and then create the pass",
-                    voided.record->first.what, claims->tenant));
+                    revocation->first.what, claims.tenant));
   }
-  const Admission& admission = subsystems.registry.directory.admission();
-  if (auto ok = admission.check_name(claims->tenant, claims->service + "/INSTANCE"); !ok) {
+  const Admission& admission = registry.directory.admission();
+  if (auto ok = admission.check_name(claims.tenant, claims.service + "/INSTANCE"); !ok) {
     return wrong("no agent could register with this pass: " + ok.error().message());
   }
-  if (const std::uint32_t most = tenant->second.agents; most != 0 && claims->instances > most) {
+  return {};
+}
+
+Result<std::string> create(const Subsystems& subsystems, const api::CreatePassRequest& request) {
+  auto claims = claims_of(request);
+  if (!claims) return std::unexpected(claims.error());
+  const auto found = issuing_tenant(subsystems.tenants, request.tenant());
+  if (!found) return std::unexpected(found.error());
+  const TenantInfo& tenant = **found;
+  if (!claims->tools.empty() && claims->call.empty()) claims->call.emplace_back(config::kNoCall);
+  if (request.any_selector()) claims->want.reset();
+  claims->sealed = tenant.seal == Seal::kRequired;
+  if (auto ok = date_and_check(subsystems.registry, *claims, request.lasts_s()); !ok)
+    return std::unexpected(ok.error());
+  if (const std::uint32_t most = tenant.agents; most != 0 && claims->instances > most) {
     if (request.instances() != 0) {
       return wrong(fmt::format("tenant {} may have only {} agents at a router (tenants[].agents)",
-                               tenant->first, most));
+                               claims->tenant, most));
     }
     claims->instances = most;
   }
-  return agent::make_pass({reinterpret_cast<const std::uint8_t*>(key.data()), key.size()},
-                          std::move(*claims));
+  return agent::make_pass(key_bytes(tenant.token_key), std::move(*claims));
+}
+
+// The file may come from an agent's host, so its claims count only if the signature is valid.
+Status check_renewable(const Registry& registry, const TenantInfo& tenant, const agent::Pass& pass,
+                       const std::string& holder) {
+  if (!config::is_signed_by(pass, key_bytes(tenant.token_key)) &&
+      !config::is_signed_by(pass, key_bytes(tenant.previous_token_key))) {
+    return wrong(
+        fmt::format("the pass was altered, or signed with a key that tenant {} does not have at "
+                    "this router; use 'sluice pass create'",
+                    pass.claims.tenant));
+  }
+  if (pass.claims.has_unknown)
+    return wrong("the pass has a claim that this router's release does not know");
+  const auto* revocation = revocation_of(registry, pass.claims);
+  if (revocation == nullptr) revocation = revocation_of(registry, pass.claims, holder);
+  if (revocation == nullptr) return {};
+  return wrong(
+      fmt::format("the pass is revoked (see {} in 'sluice revoked'); to grant access again, use "
+                  "'sluice pass create'",
+                  revocation->first.what));
+}
+
+Result<std::string> renew(const Subsystems& subsystems, const api::RenewPassRequest& request) {
+  const auto old = agent::parse_pass(request.pass());
+  if (!old) return std::unexpected(old.error());
+  agent::PassClaims claims = old->claims;
+  const auto tenant = issuing_tenant(subsystems.tenants, claims.tenant);
+  if (!tenant) return std::unexpected(tenant.error());
+  const std::uint64_t lasts_s =
+      request.lasts_s() != 0 ? request.lasts_s() : claims.expires_s - claims.issued_s;
+  Status ok = check_renewable(subsystems.registry, **tenant, *old, request.name());
+  if (ok) ok = check_lifetime(lasts_s);
+  if (ok) ok = date_and_check(subsystems.registry, claims, lasts_s);
+  if (!ok) return std::unexpected(ok.error());
+  auto text = config::renewed_pass(*old, key_bytes((*tenant)->token_key), claims.issued_s,
+                                   claims.expires_s);
+  if (text) {
+    subsystems.registry.leases.credentials().history().forget(
+        {claims.tenant, claims.service, old->claims.expires_s, claims.id});
+  }
+  return text;
+}
+
+grpc::Status reply_with(const Result<std::string>& text, api::CreatePassReply& reply) {
+  if (!text) return to_grpc(text.error());
+  reply.set_pass(*text);
+  if (const auto pass = agent::parse_pass(*text)) {
+    reply.set_id(agent::pass_id_text(pass->claims.id));
+    reply.set_service(pass->claims.service);
+    reply.set_tenant(pass->claims.tenant);
+  }
+  return grpc::Status::OK;
+}
+
+struct Listed {
+  Credential pass;
+  std::uint32_t agents = 0;
+  std::uint64_t idle_s = 0;
+};
+
+bool is_ending(const Credential& pass, std::uint64_t now_s) {
+  return now_s >= agent::pass_warning_s(pass.issued_s, pass.expires_s);
+}
+
+// Whether the pass is neither revoked nor signed with a key that has been removed.
+bool is_accepted(const Subsystems& subsystems, const Credential& pass) {
+  const auto tenant = subsystems.tenants.find(pass.tenant);
+  const auto has_signed = [&](const std::string& key) {
+    return !key.empty() && agent::key_id(key_bytes(key)) == pass.key;
+  };
+  const agent::PassClaims claims{.tenant = pass.tenant,
+                                 .service = std::string(pass.service),
+                                 .id = pass.pass_id,
+                                 .issued_s = pass.issued_s};
+  return tenant != subsystems.tenants.end() &&
+         (has_signed(tenant->second.token_key) || has_signed(tenant->second.previous_token_key)) &&
+         revocation_of(subsystems.registry, claims) == nullptr;
+}
+
+// Adds the passes that expire soon and have no agent at the moment. Tenant 0 means all tenants.
+void add_idle(const Subsystems& subsystems, std::uint32_t tenant, std::uint64_t now_s,
+              std::vector<Listed>& listed) {
+  const CredentialTable& table = subsystems.registry.leases.credentials();
+  for (const auto& [key, entry] : table.history().entries()) {
+    const Credential pass{.kind = CredentialKind::kPass,
+                          .tenant = key.tenant,
+                          .key = entry.tenant_key,
+                          .pass_id = key.id,
+                          .issued_s = entry.issued_s,
+                          .expires_s = key.expires_s,
+                          .service = key.service};
+    if (tenant != 0 && pass.tenant != tenant) continue;
+    if (!is_ending(pass, now_s) || now_s >= pass.expires_s) continue;
+    if (table.leases_of(pass) == 0 && is_accepted(subsystems, pass))
+      listed.push_back({pass, 0, now_s - std::min(now_s, entry.used_s)});
+  }
 }
 
 }  // namespace
 }  // namespace pass_calls
 
-void list_passes(const CredentialTable& table, const api::ListPassesRequest& request,
+void list_passes(const Subsystems& subsystems, const api::ListPassesRequest& request,
                  api::ListPassesReply& reply) {
   constexpr std::uint32_t kMostListed = 1000;
+  const CredentialTable& table = subsystems.registry.leases.credentials();
   const std::uint64_t now_s = realtime_ns() / kNsPerSecond;
-  const auto most =
-      static_cast<int>(request.limit() == 0 ? kMostListed : std::min(request.limit(), kMostListed));
+  const std::size_t most =
+      request.limit() == 0 ? kMostListed : std::min(request.limit(), kMostListed);
+  std::vector<pass_calls::Listed> listed;
   for (const auto& [expires_s, number] : table.passes()) {
     if (request.ending() && expires_s > now_s + agent::kLongestPassWarningS) break;
     const Credential& pass = table.at(number);
-    const bool is_ending = now_s >= agent::pass_warning_s(pass.issued_s, expires_s);
     if (request.tenant() != 0 && pass.tenant != request.tenant()) continue;
-    if (request.ending() && !is_ending) continue;
-    if (reply.passes_size() == most) return reply.set_more(true);
+    if (request.ending() && !pass_calls::is_ending(pass, now_s)) continue;
+    listed.push_back({pass, table.leases(number), 0});
+    if (listed.size() > most) break;
+  }
+  if (request.ending()) pass_calls::add_idle(subsystems, request.tenant(), now_s, listed);
+  std::ranges::stable_sort(listed, {}, [](const auto& each) { return each.pass.expires_s; });
+  reply.set_more(listed.size() > most);
+  listed.resize(std::min(listed.size(), most));
+  for (const auto& [pass, agents, idle_s] : listed) {
     api::PassInUse& row = *reply.add_passes();
     row.set_id(agent::pass_id_text(pass.pass_id));
     row.set_tenant(pass.tenant);
     row.set_service(std::string(pass.service));
     row.set_issued_s(pass.issued_s);
-    row.set_expires_s(expires_s);
+    row.set_expires_s(pass.expires_s);
     row.set_key(agent::key_id_text(pass.key));
-    row.set_agents(table.leases(number));
-    row.set_ending(is_ending);
+    row.set_agents(agents);
+    row.set_ending(pass_calls::is_ending(pass, now_s));
+    if (agents == 0) row.set_idle_s(idle_s);
   }
 }
 
 grpc::Status PassesService::Create(grpc::ServerContext*, const api::CreatePassRequest* request,
                                    api::CreatePassReply* reply) {
   const auto text = control_.run([&] { return pass_calls::create(subsystems_, *request); });
-  if (!text) return to_grpc(text.error());
-  reply->set_pass(*text);
-  if (const auto pass = agent::parse_pass(*text))
-    reply->set_id(agent::pass_id_text(pass->claims.id));
-  return grpc::Status::OK;
+  return pass_calls::reply_with(text, *reply);
+}
+
+grpc::Status PassesService::Renew(grpc::ServerContext*, const api::RenewPassRequest* request,
+                                  api::CreatePassReply* reply) {
+  const auto text = control_.run([&] { return pass_calls::renew(subsystems_, *request); });
+  return pass_calls::reply_with(text, *reply);
 }
 
 grpc::Status PassesService::List(grpc::ServerContext*, const api::ListPassesRequest* request,
                                  api::ListPassesReply* reply) {
-  control_.run([&] { list_passes(subsystems_.registry.leases.credentials(), *request, *reply); });
+  control_.run([&] { list_passes(subsystems_, *request, *reply); });
   return grpc::Status::OK;
 }
 

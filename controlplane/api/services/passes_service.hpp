@@ -1,16 +1,15 @@
-// The gRPC service that makes passes, and lists those with which agents are registered. Its methods
+// The gRPC service that creates and renews passes, and lists those that are in use. Its methods
 // run on gRPC threads.
 #pragma once
 
 #include "controlplane/api/services/control_thread.hpp"
 #include "controlplane/api/services/subsystems.hpp"
-#include "controlplane/registry/credentials/credential_table.hpp"
 #include "passes.grpc.pb.h"
 
 namespace sluice::controlplane {
 
 // Control thread.
-void list_passes(const CredentialTable& table, const api::ListPassesRequest& request,
+void list_passes(const Subsystems& subsystems, const api::ListPassesRequest& request,
                  api::ListPassesReply& reply);
 
 class PassesService final : public api::Passes::Service {
@@ -20,6 +19,8 @@ class PassesService final : public api::Passes::Service {
 
   grpc::Status Create(grpc::ServerContext*, const api::CreatePassRequest*,
                       api::CreatePassReply*) override;
+  grpc::Status Renew(grpc::ServerContext*, const api::RenewPassRequest*,
+                     api::CreatePassReply*) override;
   grpc::Status List(grpc::ServerContext*, const api::ListPassesRequest*,
                     api::ListPassesReply*) override;
 

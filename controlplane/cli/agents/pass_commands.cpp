@@ -1,4 +1,4 @@
-// pass create, show, list
+// pass create, renew, show, list
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <unistd.h>
@@ -6,6 +6,9 @@
 #include <algorithm>
 #include <array>
 #include <cstdlib>
+#include <filesystem>
+#include <map>
+#include <set>
 
 #include "config/os/whole_file.hpp"
 #include "config/tool_passes.hpp"
@@ -17,27 +20,28 @@
 #include "sluice/base/clock.hpp"
 #include "sluice/base/selector.hpp"
 #include "sluice/base/text.hpp"
+#include "sluice/base/text_file.hpp"
 
 namespace sluice::cli {
 namespace passes {
 namespace {
 
+using Lines = std::vector<agentlib::AgentLine>;
+
 // Returns the lines of the agent's file besides the pass. Of a file that exists, all stay that do
 // not contradict the new pass.
-Result<std::string> other_lines(const Context& c) {
-  const std::string path = c.args.text("file");
+Result<std::string> other_lines(const Context& c, const Lines& lines) {
   std::string text;
   bool has_routers = c.args.has("router");
   if (has_routers) text = fmt::format("routers: {}\n", fmt::join(c.args.all("router"), ", "));
-  const auto lines = agentlib::read_agent_lines(path).value_or(std::vector<agentlib::AgentLine>());
   for (const agentlib::AgentLine& line : lines) {
-    const bool is_router = line.key == "routers" && !c.args.has("router");
-    const bool stays =
-        line.key == "payload-keys" || line.key == "compress" || line.text.starts_with('#') ||
-        is_router ||
-        (line.key == "name" && !agent::instance_of(c.args.text("SERVICE"), line.value).empty());
-    if (stays) text += line.text + '\n';
-    has_routers = has_routers || is_router;
+    const bool is_replaced =
+        line.key == "pass" || line.key == "token" || line.key == "tenant" ||
+        (line.key == "routers" && c.args.has("router")) ||
+        (line.key == "name" && agent::instance_of(c.args.text("SERVICE"), line.value).empty());
+    const bool is_invalid = line.key.empty() && !line.value.empty();
+    if (!is_replaced && !is_invalid) text += line.text + '\n';
+    has_routers = has_routers || line.key == "routers";
   }
   if (has_routers) return text;
   return wrong_usage(
@@ -63,10 +67,18 @@ bool is_gateway_url(std::string_view text) {
          text.find_first_of(" ,") == std::string_view::npos;
 }
 
+// Returns the seconds that --days or --lasts asks for.
+Result<std::uint64_t> lifetime_s(const Context& c) {
+  if (!c.args.has("lasts"))
+    return std::min<std::uint64_t>(c.args.number("days"), UINT32_MAX) * 86'400;
+  if (c.args.has("days")) return wrong_usage("--days and --lasts cannot be combined");
+  return static_cast<std::uint64_t>(
+      std::chrono::ceil<std::chrono::seconds>(c.args.duration("lasts")).count());
+}
+
 Result<api::CreatePassRequest> request_of(const Context& c) {
-  if (c.args.has("days") && c.args.has("lasts")) {
-    return wrong_usage("--days and --lasts cannot be combined");
-  }
+  const auto lasts_s = lifetime_s(c);
+  if (!lasts_s) return std::unexpected(lasts_s.error());
   if (c.args.has("router") && !c.args.has("file")) return wrong_usage("--router needs --file");
   for (const std::string& router : c.args.all("router")) {
     const auto ok = is_gateway_url(router) ? Status() : check_value(Kind::kAnyRouter, router);
@@ -78,11 +90,7 @@ Result<api::CreatePassRequest> request_of(const Context& c) {
   api::CreatePassRequest request;
   request.set_service(c.args.text("SERVICE"));
   request.set_tenant(number("tenant"));
-  request.set_lasts_s(
-      c.args.has("lasts")
-          ? static_cast<std::uint64_t>(
-                std::chrono::ceil<std::chrono::seconds>(c.args.duration("lasts")).count())
-          : std::uint64_t{number("days")} * 86'400);
+  request.set_lasts_s(*lasts_s);
   for (const std::string& offer : c.args.all("offer"))
     request.add_offer(offer);
   for (const std::string& call : c.args.all("call"))
@@ -97,6 +105,22 @@ Result<api::CreatePassRequest> request_of(const Context& c) {
   return request;
 }
 
+Result<agent::Pass> pass_in_file(const std::string& path, const Lines& lines) {
+  const std::string text = agentlib::pass_in(lines);
+  if (text.empty()) return fail(ErrorCode::kNotFound, path + " has no pass (credential)");
+  auto pass = agent::parse_pass(text);
+  if (!pass) return fail(ErrorCode::kCorrupt, path + ": " + pass.error().message());
+  return pass;
+}
+
+// The passes of release 0.3.0 allow all selectors, and scripts for that release never give --want.
+void keep_selectors(const agent::PassClaims& old, api::CreatePassRequest& request) {
+  if (old.want || !request.want().empty()) return;
+  if (old.service != request.service() || old.tenant != request.tenant()) return;
+  request.set_any_selector(true);
+  request.add_want("*");  // has the same effect at a router of release 0.4.0
+}
+
 Result<agent::Pass> pass_to_show(const Context& c) {
   if (!c.args.has("FILE")) {
     const char* text = std::getenv(agent::kPassVariable);
@@ -107,11 +131,7 @@ Result<agent::Pass> pass_to_show(const Context& c) {
   const std::string path = c.args.text("FILE");
   const auto lines = agentlib::read_agent_lines(path);
   if (!lines) return std::unexpected(lines.error());
-  const std::string text = agentlib::pass_in(*lines);
-  if (text.empty()) return fail(ErrorCode::kNotFound, path + " has no pass (credential)");
-  auto pass = agent::parse_pass(text);
-  if (!pass) return fail(ErrorCode::kCorrupt, path + ": " + pass.error().message());
-  return pass;
+  return pass_in_file(path, *lines);
 }
 
 std::string end_text(std::uint64_t expires_s, bool is_ending, const Paint& paint) {
@@ -173,6 +193,90 @@ std::string claims_text(const agent::PassClaims& claims, const Paint& paint) {
   return fields.text(paint);
 }
 
+// Returns labelled texts that are equal for two passes with the same permissions.
+std::vector<std::pair<std::string_view, std::string>> permissions_of(agent::PassClaims claims) {
+  config::drop_no_call(claims);
+  const auto list = [](const std::vector<std::string>& entries, std::string_view if_empty) {
+    const std::set<std::string> sorted(entries.begin(), entries.end());
+    return sorted.empty() ? std::string(if_empty) : fmt::format("{}", fmt::join(sorted, " "));
+  };
+  return {{"service", claims.service},
+          {"tenant", std::to_string(claims.tenant)},
+          {"may offer", list(claims.offer, "nothing")},
+          {"may call", list(claims.call, claims.tools.empty() ? "everything" : "only its tools")},
+          {"tools", list(claims.tools, "those of the servers that it may call")},
+          {"may want", list(wants_of(claims), "nothing")},
+          {"highest weight", std::to_string(claims.weight)},
+          {"instances", with_commas(claims.instances)},
+          {"users", claims.users ? "yes" : "no"},
+          {"sealed", claims.sealed ? "yes" : "no"}};
+}
+
+void warn_of_differences(const Context& c, const agent::PassClaims& old,
+                         const agent::PassClaims& next) {
+  const auto before = permissions_of(old);
+  const auto after = permissions_of(next);
+  if (before == after) return;
+  std::string text = fmt::format(
+      "warning: the new pass in {} has different permissions ('sluice pass renew' keeps them):\n",
+      printable(c.args.text("file")));
+  for (std::size_t i = 0; i < before.size(); ++i) {
+    if (before[i] == after[i]) continue;
+    text += fmt::format("  {}: {} -> {}\n", before[i].first, printable(before[i].second),
+                        printable(after[i].second));
+  }
+  c.environment.err(text);
+}
+
+// Returns the file's text with another pass. A file in UTF-16 becomes UTF-8; in any other file,
+// all remaining bytes stay the same.
+Result<std::string> with_pass(const std::string& path, const std::string& old,
+                              const std::string& next) {
+  auto text = read_data(path, kMaxSecretFileBytes);
+  if (text && !text->contains(old)) text = read_text(path, kMaxSecretFileBytes);
+  if (!text) return text;
+  if (!text->contains(old))
+    return fail(ErrorCode::kUnavailable, path + " has just changed; try again");
+  for (std::size_t at = 0; (at = text->find(old, at)) != std::string::npos; at += next.size())
+    text->replace(at, old.size(), next);
+  return text;
+}
+
+// New passes by old pass and holder. Copies of a file keep sharing one pass and its instance limit.
+using Successors = std::map<std::pair<std::string, std::string>, std::string>;
+
+Result<agent::Pass> renew_file(const Context& c, const std::string& path, std::uint64_t lasts_s,
+                               Successors& successors) {
+  if (std::error_code ignored; path == "-" || std::filesystem::is_other(path, ignored))
+    return wrong_usage(path + " is not a regular file, so its pass cannot be replaced");
+  const auto lines = agentlib::read_agent_lines(path);
+  if (!lines) return std::unexpected(lines.error());
+  if (auto old = pass_in_file(path, *lines); !old) return old;
+  // The router stops warning about a renewed pass, so first make sure that the file can be written.
+  auto file = config::WholeFile::create(path);
+  if (!file) return std::unexpected(file.error());
+  if (auto ok = file->take_attributes_of(path); !ok) return std::unexpected(ok.error());
+  api::RenewPassRequest request;
+  request.set_pass(agentlib::pass_in(*lines));
+  request.set_lasts_s(lasts_s);
+  if (const std::string name = agentlib::value_of(*lines, "name"); check_agent_name(name))
+    request.set_name(name);
+  std::string& next = successors[{request.pass(), request.name()}];
+  if (next.empty()) {
+    const auto reply = c.client.call(request);
+    if (!reply) return fail(reply.error(), path);
+    next = reply->pass();
+  }
+  auto pass = agent::parse_pass(next);
+  if (!pass) return fail(pass.error(), "invalid response from the router");
+  const auto text = with_pass(path, request.pass(), next);
+  if (!text) return std::unexpected(text.error());
+  if (auto ok = file->write(*text); !ok) return std::unexpected(ok.error());
+  if (auto ok = file->commit(); !ok) return std::unexpected(ok.error());
+  config::drop_no_call(pass->claims);
+  return pass;
+}
+
 std::string render_list(const api::ListPassesReply& reply, const Paint& paint) {
   if (reply.passes().empty()) return "no agent is registered at this router with a matching pass\n";
   Table table({"ID", ">TENANT", "SERVICE", ">AGENTS", "KEY", "ENDS"});
@@ -188,11 +292,15 @@ std::string render_list(const api::ListPassesReply& reply, const Paint& paint) {
 }  // namespace passes
 
 Outcome pass_create(Context& c) {
-  const auto request = passes::request_of(c);
+  auto request = passes::request_of(c);
   if (!request) return std::unexpected(request.error());
   const bool to_file = c.args.has("file");
-  const auto lines = to_file ? passes::other_lines(c) : std::string();
+  passes::Lines old_lines;
+  if (to_file) old_lines = agentlib::read_agent_lines(c.args.text("file")).value_or(old_lines);
+  const auto lines = to_file ? passes::other_lines(c, old_lines) : std::string();
   if (!lines) return std::unexpected(lines.error());
+  const auto old = agent::parse_pass(agentlib::pass_in(old_lines));
+  if (old) passes::keep_selectors(old->claims, *request);
   const auto reply = c.client.call(*request);
   if (!reply) return std::unexpected(reply.error());
   auto pass = agent::parse_pass(reply->pass());
@@ -216,6 +324,7 @@ Outcome pass_create(Context& c) {
     if (auto ok = passes::write_agent_file(c.args.text("file"), text); !ok) {
       return std::unexpected(ok.error());
     }
+    if (old) passes::warn_of_differences(c, old->claims, pass->claims);
   }
   if (!c.json) {
     c.print(to_file ? passes::claims_text(pass->claims, c.paint) : reply->pass() + '\n');
@@ -226,6 +335,39 @@ Outcome pass_create(Context& c) {
   if (!to_file) json.member("pass", reply->pass());
   c.print(json.end_object().take());
   return kDone;
+}
+
+// One file that cannot be renewed does not stop the others.
+Outcome pass_renew(Context& c) {
+  const auto lasts_s = passes::lifetime_s(c);
+  if (!lasts_s) return std::unexpected(lasts_s.error());
+  if (*lasts_s == 0 && (c.args.has("days") || c.args.has("lasts")))
+    return wrong_usage("the lifetime of a pass must be at least one second");
+  passes::Successors successors;
+  bool has_failed = false;
+  JsonWriter json;
+  json.begin_object().key("files").begin_array();
+  for (const std::string& path : c.args.all("FILE")) {
+    const auto pass = passes::renew_file(c, path, *lasts_s, successors);
+    json.begin_object().member("file", agent::without_passes(path));
+    if (pass) {
+      const agent::PassClaims& claims = pass->claims;
+      passes::write_claims(json, claims);
+      if (!c.json) {
+        c.print(fmt::format("{}: the new pass {} of {} expires at {}\n", printable(path),
+                            agent::pass_id_text(claims.id), claims.service,
+                            passes::end_text(claims.expires_s, false, c.paint)));
+      }
+    } else {
+      has_failed = true;
+      const std::string error = agent::without_passes(pass.error().message());
+      json.member("error", error);
+      if (!c.json) c.environment.err(fmt::format("sluice: {}\n", printable(error)));
+    }
+    json.end_object();
+  }
+  if (c.json) c.print(json.end_array().end_object().take());
+  return has_failed ? kFailed : kDone;
 }
 
 Outcome pass_show(Context& c) {

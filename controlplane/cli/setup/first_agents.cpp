@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "config/os/read_file.hpp"
+#include "config/pass_renewal.hpp"
 #include "config/schema/value.hpp"
 #include "controlplane/cli/setup/configuration.hpp"
 #include "sluice/agent.h"
@@ -22,6 +23,7 @@ namespace {
 
 using OpenAgent = std::unique_ptr<sluice_agent, decltype(&sluice_close)>;
 constexpr std::uint32_t kPatienceMs = 20'000;
+constexpr std::uint32_t kLastsS = config::kLongestPassDays * 86'400;
 
 // Has the router's name, because the routers of a cluster must not have the same agents.
 std::string agent_name(const config::Config& config, std::string_view service,
@@ -57,7 +59,6 @@ std::uint32_t now_s() {
 // Adds the claims that `sluice pass create` would.
 Result<std::string> pass_of(const System& system, agent::PassClaims claims,
                             const config::Tenant& tenant, const std::string& file) {
-  constexpr std::uint32_t kLastsS = 90 * 86'400;
   const auto key = key_of(system, tenant, file);
   if (!key) return std::unexpected(key.error());
   claims.tenant = tenant.id;
@@ -145,6 +146,28 @@ Result<std::string> first_pass(const System& system, const config::Config& confi
                              .want = std::vector<std::string>()},
                             tenant, file);
   return pass ? *pass + '\n' : pass;
+}
+
+std::optional<std::string> renewed_text(const System& system, const std::string& path,
+                                        const config::Tenant& tenant, const std::string& file) {
+  const auto key = key_of(system, tenant, file);
+  if (!key) return std::nullopt;
+  std::string text = system.machine().read(path);
+  std::string secret;
+  for (const auto& line : value_lines(text))
+    if (const auto at = line.text.find(agent::kPassPrefix); at != std::string::npos)
+      secret = line.text.substr(at, line.text.find_first_of(" \t\"'", at) - at);
+  const auto old = agent::parse_pass(secret);
+  if (!old || old->claims.tenant != tenant.id || !config::is_signed_by(*old, *key))
+    return std::nullopt;
+  const agent::PassClaims& claims = old->claims;
+  const std::uint32_t issued_s = now_s();
+  if (issued_s < claims.expires_s - (claims.expires_s - claims.issued_s) / 5) return std::nullopt;
+  const auto next = config::renewed_pass(*old, *key, issued_s, issued_s + kLastsS);
+  if (!next) return std::nullopt;
+  for (std::size_t at = 0; (at = text.find(secret, at)) != std::string::npos; at += next->size())
+    text.replace(at, secret.size(), *next);
+  return text;
 }
 
 bool needs_renewal(const System& system, const std::string& path, const config::Tenant& tenant,

@@ -2,6 +2,7 @@
 // itself. One thread.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,6 +29,10 @@ Result<std::string> agent_text(const System& system, const FirstAgent& agent,
 // The text of a file with only a pass of the first tenant, which may call all and offer nothing.
 Result<std::string> first_pass(const System& system, const config::Config& config,
                                const std::string& file);
+// If the file has a pass of the tenant's current key that has expired or is in the last fifth of
+// its lifetime, returns the file's text with a renewed pass. All claims and other lines stay.
+std::optional<std::string> renewed_text(const System& system, const std::string& path,
+                                        const config::Tenant& tenant, const std::string& file);
 // Whether the router would refuse the token or pass in one of these files: it has ended, the tenant
 // takes no tokens, or it has another key, as after `sluice cluster join --replace-tenants`.
 bool needs_renewal(const System& system, const std::string& path, const config::Tenant& tenant,

@@ -213,12 +213,29 @@ class Planner {
     return needs_renewal(system_, path, next_.config.tenants.front(), wishes_.file);
   }
 
+  // Returns whether the file has a pass that is due for renewal.
+  bool add_renewal(const std::string& path) {
+    auto text = renewed_text(system_, path, next_.config.tenants.front(), wishes_.file);
+    if (!text) return false;
+    const auto writing = [&system = system_, path](std::string content) {
+      return [&system, path, content = std::move(content)] {
+        return system.rewrite_file(path, content);
+      };
+    };
+    add({"renew the pass in " + path,
+         {},
+         writing(std::move(*text)),
+         writing(system_.machine().read(path))});
+    return true;
+  }
+
   // A configuration that setup has not touched gets no new files, and neither does a router in
   // service whose files somebody has deleted.
   void add_agents() {
     for (auto& agent : first_agents(next_.config, wishes_.file)) {
       const bool exists = system_.machine().exists(agent.file);
-      if (next_.is_changed() || is_outdated(agent.file) ||
+      const bool is_renewed = !next_.is_changed() && add_renewal(agent.file);
+      if (next_.is_changed() || (!is_renewed && is_outdated(agent.file)) ||
           (!exists && running_ == 0 && next_.is_from_setup())) {
         add(secret_change(
             system_, agent.file, "the agent " + agent.name,
@@ -300,8 +317,8 @@ class Planner {
     if (!old) add(file_change(system_, file, *text));
     plan_.gateway_url = gateway->url;
     const std::string pass = beside(wishes_.file, "first/gateway.pass");
-    const bool gets_pass =
-        !first_agents(config, wishes_.file).empty() && (!old || is_outdated(pass));
+    const bool gets_pass = !first_agents(config, wishes_.file).empty() &&
+                           (!old || (!add_renewal(pass) && is_outdated(pass)));
     if (gets_pass) {
       add(secret_change(system_, pass, "a pass that may call every service in the first tenant",
                         [&system = system_, config, path = wishes_.file] {

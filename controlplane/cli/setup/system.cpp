@@ -38,6 +38,15 @@ Status System::write_file(const std::string& path, const std::string& text, mode
               fmt::format("cannot set the mode of {}: {}", path, std::strerror(errno)));
 }
 
+Status System::rewrite_file(const std::string& path, const std::string& text) const {
+  const std::string real = machine().path(path);
+  auto file = config::WholeFile::create(real);
+  if (!file) return std::unexpected(file.error());
+  if (auto ok = file->take_attributes_of(real); !ok) return ok;
+  if (auto ok = file->write(text); !ok) return ok;
+  return file->commit();
+}
+
 Status System::hide_file(const std::string& path) const {
   const std::string real = machine().path(path);
   struct stat about{};

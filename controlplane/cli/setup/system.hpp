@@ -49,6 +49,8 @@ class System {
   Status must_run(const Words& words, std::chrono::seconds limit = std::chrono::seconds(120));
   // Writes an ordinary file completely or not at all, and creates its directory.
   Status write_file(const std::string& path, const std::string& text, mode_t mode) const;
+  // Replaces the text of a file, and keeps its owner and permissions.
+  Status rewrite_file(const std::string& path, const std::string& text) const;
   // Lets only root and the group `sluice` read a file, or its own group if it has another one.
   Status hide_file(const std::string& path) const;
   bool all_can_read(const std::string& path) const;

@@ -65,6 +65,7 @@ Outcome gateway_set(Context& c);
 Outcome gateway_unset(Context& c);
 // pass_commands.cpp
 Outcome pass_create(Context& c);
+Outcome pass_renew(Context& c);
 Outcome pass_show(Context& c);
 Outcome pass_list(Context& c);
 // tenant_limits.cpp

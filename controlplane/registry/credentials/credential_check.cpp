@@ -445,6 +445,7 @@ void CredentialCheck::end_unsealed() {
 void CredentialCheck::tick(std::uint64_t realtime_ns) {
   state_->now_s = realtime_ns / kNsPerSecond;
   CredentialTable& table = registry_.leases.credentials();
+  table.history().tick(state_->now_s);
   if (table.take_restored()) review();
   if (table.passes().empty() || table.passes().begin()->first > state_->now_s ||
       registry_.sweep.is_running(Denial::kPassEnded)) {

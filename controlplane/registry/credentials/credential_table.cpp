@@ -25,6 +25,7 @@ void CredentialTable::release(std::uint32_t number) {
   Entry& entry = entries_[number];
   if (--*entry.of_key == 0) by_key_.erase({entry.credential.tenant, entry.credential.key});
   if (--entry.leases != 0) return;
+  if (entry.credential.is_pass()) history_.end_use(entry.credential);
   passes_.erase({entry.credential.expires_s, number});
   numbers_.erase(entry.credential);
   entries_.release(number);

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "controlplane/registry/credentials/credential.hpp"
+#include "controlplane/registry/credentials/pass_history.hpp"
 #include "controlplane/registry/slot_array.hpp"
 
 namespace sluice::controlplane {
@@ -31,6 +32,7 @@ class CredentialTable {
   bool assign(std::uint32_t& number, const Credential& credential) {
     if (number != kNoNumber && at(number) == credential) return false;
     release(std::exchange(number, hold(credential)));
+    if (credential.is_pass() && leases(number) == 1) history_.begin_use(credential);
     return true;
   }
 
@@ -45,6 +47,8 @@ class CredentialTable {
   // The passes as pairs of expires_s and number: the one that ends first is the first.
   using Passes = std::set<std::pair<std::uint32_t, std::uint32_t>>;
   const Passes& passes() const { return passes_; }
+  PassHistory& history() { return history_; }
+  const PassHistory& history() const { return history_; }
   // Whether hold_restored() was called since the last call.
   bool take_restored() { return std::exchange(has_restored_, false); }
 
@@ -66,6 +70,7 @@ class CredentialTable {
   std::map<Credential, std::uint32_t, Before> numbers_;
   std::map<std::pair<std::uint16_t, std::uint32_t>, std::uint64_t> by_key_;
   Passes passes_;
+  PassHistory history_;
   bool has_restored_ = false;
 };
 

@@ -37,6 +37,9 @@ inline constexpr std::size_t kMaxServiceBytes = 200;  // leaves room for an inst
 inline constexpr std::uint32_t kMaxPassWeight = 1000;
 inline constexpr std::uint32_t kDefaultInstances = 1000;
 inline constexpr std::uint32_t kLongestPassWarningS = 14 * 86'400;
+// The field numbers of claims that a reader may ignore if it does not know them: see agent.proto.
+inline constexpr std::uint32_t kFirstOptionalClaim = 1024;
+inline constexpr std::uint32_t kLastOptionalClaim = 2047;
 
 // The message Claims of agent.proto.
 struct PassClaims {
@@ -49,7 +52,7 @@ struct PassClaims {
   std::uint32_t weight = 1;
   std::uint32_t instances = kDefaultInstances;
   std::uint32_t key = 0;               // key_id() of the tenant's key; 0: not stated
-  bool has_unknown = false;            // it has a claim of a later release
+  bool has_unknown = false;            // it has a mandatory claim of a later release
   std::vector<std::string> call = {};  // empty: all that its tenant may call, or only `tools`
   // The selectors that it may name: see fits_want(). nullopt: all, as with passes of release 0.3.0.
   std::optional<std::vector<std::string>> want = std::nullopt;
@@ -105,7 +108,7 @@ inline std::string pass_warning(const PassClaims& claims, std::uint64_t epoch_s)
   if (epoch_s < pass_warning_s(claims.issued_s, claims.expires_s)) return {};
   return "pass " + pass_id_text(claims.id) + " of " + claims.service +
          (epoch_s < claims.expires_s ? " expires at " : " expired at ") +
-         pass_date_text(claims.expires_s) + "; replace it with one from 'sluice pass create'";
+         pass_date_text(claims.expires_s) + "; renew it with 'sluice pass renew FILE'";
 }
 
 // Returns what a program should be told after RegisterReply.previous_key.
@@ -302,7 +305,8 @@ inline Result<PassClaims> read_claims(std::string_view bytes) {
         claims.tools.emplace_back(field->bytes);
         break;
       default:
-        claims.has_unknown = true;
+        if (field->number < kFirstOptionalClaim || field->number > kLastOptionalClaim)
+          claims.has_unknown = true;
     }
   }
   if (reader.is_damaged() || !fits || !check_claims(claims)) {

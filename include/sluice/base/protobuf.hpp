@@ -92,6 +92,7 @@ class ProtobufReader {
     return field;
   }
   bool is_damaged() const noexcept { return is_damaged_; }
+  std::string_view rest() const noexcept { return rest_; }  // the fields that are still unread
 
  private:
   std::optional<ProtobufField> damaged() {

@@ -94,10 +94,8 @@ check "the router notices a killed program at its next message" before_expiry is
 
 commit() { s config add "$@" && s config commit; }
 rule=(rules.no-secrets tenant=1 literal=secret action=drop)
-check "a pattern cannot read sealed calls" says 'set tenants.dev.seal-readable to true' commit "${rule[@]}"
-s config discard >/dev/null
-s config set tenants.dev.seal-readable true >/dev/null
-check "a content rule is added" commit "${rule[@]}"
+check "a content rule makes payloads readable" says 'authenticated but not encrypted' commit "${rule[@]}"
+check "status says so too" says 'authenticated but not encrypted' s status
 check "and refuses a request" wait_for says 'refused by a rule' s ask @dev/echo --data secret
 check "a port is added" commit ports.more device=local_more addresses=169.254.3.1/24 descriptors=256
 is "and carries requests" \

@@ -106,6 +106,36 @@ check "so is the operator" says 'pass 3132333435363738 of acme/prod/old expires 
   ask --config "$work/r.yaml" doctor --timeout 60
 becomes "and the monitoring" 1 metric sluice_registry_ending_pass_agents
 
+# The pass now belongs to a job that is not running.
+stop old
+warning() { get '[.problems[] | select(.name == "pass_ends") | .message] | join(",")' status; }
+wait_for says 'acme/prod/old expires .* last used' warning
+stop r-cp
+start_controlplane r
+check "an idle pass is remembered over a restart" says 'acme/prod/old expires .* last used' warning
+
+printf '\r\nrekey-s: 60  # mine\r\n' >>"$work/old.agent"
+chmod 640 "$work/old.agent"
+unchanging() {
+  get '.lasts_s = .expires_s - .issued_s | del(.id, .issued_s, .expires_s, .key, .ending)' pass show "$1"
+  sed 's/sluice-pass1.*//' "$1"
+  stat -c %a "$1"
+}
+before=$(unchanging "$work/old.agent")
+ask revoke --file "$work/shop.agent" >"$work/out"
+check "a revoked pass is not renewed" refused 'shop.agent: the pass is revoked' \
+  ask pass renew "$work"/{shop,old}.agent
+is "the next file is, which ends the warning" "$(get .ending pass show "$work/old.agent")$(warning)" false
+is "its claims, lines and mode stay" "$(unchanging "$work/old.agent")" "$before"
+check "an expired pass can be renewed" ask pass renew --days 1 "$work/brief.agent"
+is "and works again" "$(in_host h2 "$sluice" ask @echo --file "$work/brief.agent" --data hello)" hello
+sed "s/[^.]*\$/$(sed -n 's/^pass: .*\.//p' "$web")/" "$work/client.pass" >"$work/altered.pass"
+check "a pass with a wrong signature cannot" refused 'was altered' ask pass renew "$work/altered.pass"
+is "replacing a pass prints the difference, and one of release 0.3.0 keeps its selectors" \
+  "$(ask pass create acme/prod/old --tenant 1 --file "$work/old.agent" 2>&1 >"$work/out" | tail -n +2)" \
+  '  may offer: old -> nothing'
+check "the file keeps its settings" grep -q '^rekey-s: 60' "$work/old.agent"
+
 pass=$(<"$work/client.pass")
 { ask pass show "$pass" || ask ask @echo --data x --file "$pass" || true; } >"$work/mistakes.log" 2>&1
 check "a pass in place of a file is an error" logged mistakes 'sluice-pass1\.\*\*\* cannot be read'

@@ -500,7 +500,7 @@ TEST(CommandTable, EveryCommandHasATest) {
       // console_test.cpp and tests/e2e/console/
       "console",
       // tests/e2e/tenants/passes.sh
-      "pass create", "pass show", "pass list",
+      "pass create", "pass renew", "pass show", "pass list",
       // tests/e2e/operating/backup.sh
       "backup", "restore",
       // tests/e2e/tenant-data.sh

@@ -3,9 +3,12 @@
 
 #include <fstream>
 
+#include "config/schema/value.hpp"
 #include "controlplane/cli/setup/kernel.hpp"
 #include "controlplane/cli/setup/sizing.hpp"
 #include "fake_system.hpp"
+#include "sluice/agent/pass.hpp"
+#include "sluice/base/clock.hpp"
 
 namespace sluice::cli::setup {
 namespace {
@@ -284,6 +287,31 @@ TEST_F(SetupPlan, RenewsItsCredentialsWhenTheKeyWasReplaced) {
     ASSERT_TRUE(system_.write_file("/etc/sluice/main.key", key, 0600));
     ASSERT_EQ(set_up(wish({})), "");
     EXPECT_NE(system_.machine().read(file), before);
+  }
+}
+
+TEST_F(SetupPlan, RenewsAPassInItsLastFifthForTenYearsWithoutWideningIt) {
+  constexpr std::uint32_t kDayS = 86'400;
+  const char* file = "/etc/sluice/first/echo.agent";
+  ASSERT_EQ(set_up(one_port_), "");
+  const std::string key = config::decode_key(system_.line("/etc/sluice/main.key")).value();
+  for (const auto& [age_days, lasts_days] : {std::pair(71U, 90U), {73, 3650}, {91, 3650}}) {
+    const auto issued_s =
+        static_cast<std::uint32_t>(realtime_ns() / kNsPerSecond) - age_days * kDayS;
+    const auto old = agent::make_pass(std::vector<std::uint8_t>(key.begin(), key.end()),
+                                      {.tenant = 1,
+                                       .service = "a/b/c",
+                                       .id = 1,
+                                       .issued_s = issued_s,
+                                       .expires_s = issued_s + 90 * kDayS,
+                                       .offer = {"echo"}});
+    ASSERT_TRUE(system_.write_file(file, old.value() + "\n# mine\n", 0600));
+    ASSERT_EQ(set_up(wish({})), "");
+    const std::string text = system_.machine().read(file);
+    const auto claims = agent::parse_pass(text.substr(0, text.find('\n'))).value().claims;
+    EXPECT_EQ(claims.expires_s - claims.issued_s, lasts_days * kDayS);
+    EXPECT_THAT(claims.offer, ElementsAre("echo"));
+    EXPECT_THAT(text, HasSubstr("# mine"));
   }
 }
 
