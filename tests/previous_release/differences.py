@@ -1,0 +1,44 @@
+"""Compares the TAP output of a scenario with the differences that are expected of it."""
+
+import dataclasses
+import re
+
+
+@dataclasses.dataclass(frozen=True)
+class Expected:
+    """An entry of differences.toml, which describes the fields."""
+
+    check: str
+    reason: str
+    output: str = ""
+    limit_s: int = 0
+
+
+@dataclasses.dataclass
+class Failure:
+    check: str
+    output: str = ""
+
+
+def failures_in(tap: str) -> list[Failure]:
+    """Returns the failed checks with their diagnostics. A scenario that stops early has one more failure."""
+    failures = []
+    for match in re.finditer(r"^not ok \d+ - (.*)\n((?:#.*\n)*)", tap, re.MULTILINE):
+        failures.append(Failure(match[1], match[2]))
+    if not re.search(r"^1\.\.\d+", tap, re.MULTILINE):
+        parts = re.split(r"^(?:not )?ok \d+ .*\n", tap, flags=re.MULTILINE)
+        failures.append(Failure(f"stops after check {len(parts) - 1}", parts[-1]))
+    return failures
+
+
+def surprises(tap: str, expected: list[Expected]) -> list[str]:
+    """Describes the failures that are not listed, and the entries that match none. An entry excuses one failure."""
+    unused = list(expected)
+    found = []
+    for failure in failures_in(tap):
+        entry = next((each for each in unused if each.check == failure.check and each.output in failure.output), None)
+        if entry:
+            unused.remove(entry)
+        else:
+            found.append("\n".join([f"unlisted difference: {failure.check}", *failure.output.splitlines()[:8]]))
+    return found + [f"listed difference that did not occur: {entry.check}" for entry in unused]

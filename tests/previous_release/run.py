@@ -1,0 +1,111 @@
+"""Runs the previous release's scenarios against a build, and compares their results with differences.toml.
+
+Fails if a check fails that is not listed there, or if a listed difference no longer occurs. The old scenarios have
+short time limits, so a scenario with an unexpected result runs once more, alone."""
+
+import argparse
+import concurrent.futures
+import dataclasses
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tomllib
+from pathlib import Path
+
+import mixed_tree
+from differences import Expected, surprises
+
+OUTPUT = mixed_tree.ROOT / "build-previous-release"
+TREE = OUTPUT / "tree"
+
+
+@dataclasses.dataclass(frozen=True)
+class Scenario:
+    name: str
+    programs: str
+    limit_s: int
+    runs_alone: bool
+
+    @property
+    def log(self) -> Path:
+        return OUTPUT / f"{Path(self.name).name}.tap"
+
+    def run(self, limit_s: int) -> str:
+        """Returns the output. The scenario's PID namespace ends all its processes when it is killed."""
+        with self.log.open("wb") as log:
+            subprocess.run(["timeout", "--foreground", "--signal=KILL", str(limit_s), "bash",
+                            TREE / f"tests/e2e/{self.name}.sh"],
+                           cwd=TREE / "build", env=os.environ | {"SLUICE_BUILD": str(TREE / "build")},
+                           stdin=subprocess.DEVNULL, stdout=log, stderr=log, check=False)
+        return self.log.read_text(errors="replace")
+
+
+def scenarios_of(commit: str) -> list[Scenario]:
+    """Returns the rows of the suite e2e in that commit, the longest first."""
+    table = mixed_tree.output_of("git", "show", f"{commit}:tests/e2e/meson.build").decode()
+    rows = table.partition("'e2e': [\n")[2].partition("\n  ],")[0].splitlines()
+    scenarios = []
+    for row in rows:
+        match = re.fullmatch(r" *\['(.+?)', \[(.*)\], (\d+)(, '.*')?\],", row)
+        if not match:
+            sys.exit(f"cannot read this row of tests/e2e/meson.build in {commit}: {row}")
+        scenarios.append(Scenario(match[1], match[2], int(match[3]), bool(match[4])))
+    return sorted(scenarios, key=lambda scenario: -scenario.limit_s)
+
+
+def select(scenarios: list[Scenario], names: list[str]) -> list[Scenario]:
+    by_name = {name: each for each in scenarios for name in (each.name, Path(each.name).name)}
+    if unknown := [name for name in names if name not in by_name]:
+        sys.exit(f"the previous release has no scenario {', '.join(unknown)}")
+    return list(dict.fromkeys(by_name[name] for name in names))
+
+
+def run_all(scenarios: list[Scenario], expected: dict[Scenario, list[Expected]], jobs: int, retry: bool) -> int:
+    """Returns the number of scenarios with unexpected results."""
+    def passes(scenario: Scenario, verdict: str = "retry" if retry else "not ok") -> bool:
+        listed = expected.get(scenario, [])
+        limit_s = min([2 * scenario.limit_s, *(entry.limit_s for entry in listed if entry.limit_s)])
+        found = surprises(scenario.run(limit_s), listed)
+        line = f"{verdict} {scenario.name}: see {scenario.log}" if found else f"ok {scenario.name}"
+        print("\n  ".join([line + (f" (listed differences: {len(listed)})" if listed else ""), *found]), flush=True)
+        return not found
+
+    together = [each for each in scenarios if not each.runs_alone]
+    with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
+        failed = [each for each, passed in zip(together, pool.map(passes, together)) if not passed]
+    failed += [each for each in scenarios if each.runs_alone and not passes(each)]
+    return sum(not (retry and passes(each, "not ok")) for each in failed)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="scripts/test-previous-release", description=__doc__)
+    parser.add_argument("names", nargs="*", metavar="NAME", help="run only these scenarios")
+    parser.add_argument("--build", type=Path, default=mixed_tree.ROOT / "build", help="use this build as it is")
+    parser.add_argument("--jobs", type=int, default=1, help="the number of scenarios that run at the same time")
+    parser.add_argument("--no-retry", action="store_true", help="run each scenario only once")
+    options = parser.parse_args()
+
+    listing = tomllib.loads(Path(__file__).with_name("differences.toml").read_text())
+    commit = listing.pop("commit")
+    scenarios = scenarios_of(commit)
+    expected = {select(scenarios, [name])[0]: [Expected(**entry) for entry in entries]
+                for name, entries in listing.items()}
+    chosen = select(scenarios, options.names) or scenarios
+
+    shutil.rmtree(TREE, ignore_errors=True)
+    mixed_tree.add_sources(TREE, commit)
+    mixed_tree.add_programs(TREE, options.build.resolve())
+    if any("contract_in_cxx" in each.programs for each in chosen):
+        mixed_tree.compile_contract_program(TREE)
+    failed = run_all(chosen, expected, options.jobs, not options.no_retry)
+    print(f"{len(chosen) - failed} passed, {failed} failed")
+    return 1 if failed or not chosen else 0
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except subprocess.CalledProcessError as error:
+        sys.exit(f"this command failed: {' '.join(map(str, error.cmd))}")

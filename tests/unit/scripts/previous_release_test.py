@@ -1,0 +1,29 @@
+"""Tests how scripts/test-previous-release compares a scenario's output with the listed differences."""
+
+import pathlib
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "previous_release"))
+from differences import Expected, surprises  # noqa: E402
+
+FAILED = "not ok 1 - it warns\n# got: the pass expires\n"
+LISTED = [Expected("it warns", reason="reworded", output="expires")]
+
+
+class Differences(unittest.TestCase):
+    def test_only_the_listed_failure_is_accepted(self):
+        unlisted, stale = "unlisted difference: ", "listed difference that did not occur: it warns"
+        for tap, wanted in [
+                (FAILED + "1..1\n", []),
+                ("ok 1 - it warns\n1..1\n", [stale]),
+                ("not ok 1 - it warns\n# got: a crash\n1..1\n", [unlisted + "it warns", stale]),
+                (FAILED + FAILED + "1..2\n", [unlisted + "it warns"]),
+                (FAILED + "not ok 2 - it works\n1..2\n", [unlisted + "it works"]),
+                (FAILED + "Bail out! at x.sh:3\n", [unlisted + "stops after check 1"]),
+                (FAILED, [unlisted + "stops after check 1"])]:
+            with self.subTest(tap):
+                self.assertEqual([each.splitlines()[0] for each in surprises(tap, LISTED)], wanted)
+
+
+unittest.main()
