@@ -25,7 +25,7 @@ PassHistoryFile::PassHistoryFile(const std::string& state_dir, PassHistory& hist
     std::istringstream fields(line);
     fields >> key.tenant >> key.service >> entry.issued_s >> key.expires_s >> entry.used_s;
     fields >> std::hex >> key.id >> entry.tenant_key;
-    if (fields && check_agent_name(key.service + "/1")) history.restore(std::move(key), entry);
+    if (fields && check_agent_name(key.service + "/1")) history.restore(key, entry);
   }
 }
 
