@@ -62,6 +62,8 @@ Status ControlPlane::Impl::wire() {
   groups->configure(addresses_of(config_now));
   config::release_files(config_now);
   rules->manager().set(config_now);
+  pass_history = std::make_unique<PassHistoryFile>(config_now.router.state_dir,
+                                                   registry.leases.credentials().history());
   registry.leases.expect(config_now.store.agents);
   if (auto ok = persistence->restore(registry, *peers, tenants, now()); !ok) return ok;
   programmer.routes().reserve(registry.agents().size());
@@ -261,6 +263,17 @@ void ControlPlane::Impl::connect_exchange(replication::Replication& replication)
   groups->set_routers(members);
   call_desk->set_routers(members);
   replication.expressions().connect(groups->shared());
+  share_name_patterns(replication.patterns());
+}
+
+void ControlPlane::Impl::share_name_patterns(replication::PatternExchange& shared) {
+  using replication::PatternExchange;
+  RuleManager& manager = rules->manager();
+  shared.connect({.table = &programmer.name_matches(),
+                  .find = std::bind_front(&AgentPatterns::find, &manager.patterns()),
+                  .watch = std::bind_front(&RuleManager::watch, &manager)});
+  manager.patterns().observe(std::bind_front(&PatternExchange::match_changed, &shared));
+  manager.on_destinations(std::bind_front(&PatternExchange::set_own, &shared));
 }
 
 void ControlPlane::Impl::make_link_starter() {
