@@ -16,6 +16,7 @@ constexpr std::uint64_t kMebibyte = 1 << 20;
 constexpr std::uint32_t kHeadroom = 128;  // RTE_PKTMBUF_HEADROOM
 // struct rte_mbuf, the mempool's object header, and the buffer's share of the mempool's ring.
 constexpr std::uint64_t kMbufOverheadBytes = 128 + 64 + 64;
+// DPDK's own structures, and the small rings that ring_bytes() omits (92 KiB for each worker).
 constexpr std::uint64_t kDpdkBytes = 32 * kMebibyte;
 
 constexpr std::uint64_t next_multiple(std::uint64_t value, std::uint64_t step) noexcept {

@@ -25,6 +25,7 @@ constexpr std::array kSoftwareDrivers = {
                    .equal_queues = true,
                    .neighbour_mac = true,
                    .max_descriptors = 64,
+                   .max_mtu = 1504,
                    .shares_wire = true},
     SoftwareDriver{.name = "net_af_xdp",
                    .library = "librte_net_af_xdp.so",
@@ -223,8 +224,8 @@ std::string why_unusable(std::string_view text, std::uint32_t mtu) {
                        device->name, key);
   }
   if (driver.max_mtu == 0 || mtu <= driver.max_mtu) return {};
-  auto why = fmt::format("{} truncates longer frames, so its mtu must not exceed {}", driver.name,
-                         driver.max_mtu);
+  auto why = fmt::format("{} cannot carry longer frames, so its mtu must not exceed {}",
+                         driver.name, driver.max_mtu);
   if (driver.name != "net_af_packet") return why;
   // A slot of its ring has a header and the frame, and four slots fill whole pages.
   const std::uint32_t slot_bytes = (mtu + 84 + 1023) / 1024 * 1024;

@@ -179,6 +179,12 @@ const std::vector<Row>& rows() {
          c.ports[0].mtu = 1501;
        },
        "port p0", Level::kFail, "its mtu must not exceed 1500", "ports[].device"},
+      {"jumbo frames on a TAP port",
+       [](M, C c) {
+         use_device(c, "net_tap0,iface=wire0");
+         c.ports[0].mtu = 9000;
+       },
+       "port p0", Level::kFail, "its mtu must not exceed 1504", "ports[].device"},
       {"interface with the default route",
        [](M m, C c) {
          m.write("/sys/class/net/eth9/address", "x");
