@@ -78,6 +78,24 @@ check "a link that goes down is noticed" wait_for link_is p1 false
 monitor "set_link card1 on"
 check "a link that comes back is noticed" wait_for link_is p1 true
 
+commit() { ask config "$@" >"$work/out" && ask config commit; }
+rejects() { refused "$1" commit "${@:2}" && ask config discard; }
+check "the Intel driver sets pause frames" commit set ports.p1.pause off
+becomes "and reports them" off get '.ports[0].nics[0].pause' port show p1
+check "it lacks FEC" rejects "$driver does not support 'fec: rs'" set ports.p1.fec rs
+check "virtio lacks pause frames" rejects "net_virtio does not support 'pause: on'" set ports.p2.pause on
+for n in 1 2; do
+  check "p$n has driver counters" grep -E 'rx_good_packets +[1-9]' <(ask port show "p$n")
+  check "p$n is disabled" ask port disable "p$n"
+  # lint: allow limit: no reply is expected
+  check "and does not answer" not in_host "h$n" ping -c 1 -W 1 "10.77.$n.1"
+  check "p$n is enabled" ask port enable "p$n"
+  start_in "h$n" pings ping -q -i 0.2 "10.77.$n.1"
+  is "and a capture records its replies" \
+    "$(get .captured port capture "p$n" 'icmp[0] = 0' -c 3 -w /run/replies.pcapng)" 3
+  stop pings
+done
+
 # The new dataplane opens the cards when the old one has closed them. Both need huge pages meanwhile.
 guest 'echo 448 >/proc/sys/vm/nr_hugepages'
 before=$(get .dataplane.pid status)
