@@ -77,7 +77,7 @@ void add_expiring_passes(const Facts& facts, bool abandoned, Found& found) {
       return;
     }
     std::string message =
-        fmt::format("pass {} of {} expires at {}", pass.id(), pass.service(),
+        fmt::format("the validity of pass {} of {} ends at {}", pass.id(), pass.service(),
                     agent::pass_date_text(static_cast<std::uint32_t>(pass.expires_s())));
     std::string remedy = "sluice pass renew FILE";
     if (pass.has_idle_s()) {

@@ -102,17 +102,17 @@ print(f"pass: sluice-pass1.{digits(claims)}.{digits(secret)}\nrouters: 10.77.2.1
 PY
 start_in h2 old "$sluice" answer old --file "$work/old.agent"
 check "a program is warned before its pass ends" wait_for logged old 'warning: pass 3132333435363738 .* expires at'
-check "so is the operator" says 'pass 3132333435363738 of acme/prod/old expires at' \
+check "so is the operator" says 'pass 3132333435363738 of acme/prod/old ends at' \
   ask --config "$work/r.yaml" doctor --timeout 60
 becomes "and the monitoring" 1 metric sluice_registry_ending_pass_agents
 
 # The pass now belongs to a job that is not running.
 stop old
 warning() { get '[.problems[] | select(.name == "pass_ends") | .message] | join(",")' status; }
-wait_for says 'acme/prod/old expires .* last used' warning
+wait_for says 'acme/prod/old ends .* last used' warning
 stop r-cp
 start_controlplane r
-check "an idle pass is remembered over a restart" says 'acme/prod/old expires .* last used' warning
+check "an idle pass is remembered over a restart" says 'acme/prod/old ends .* last used' warning
 
 printf '\r\nrekey-s: 60  # mine\r\n' >>"$work/old.agent"
 chmod 640 "$work/old.agent"

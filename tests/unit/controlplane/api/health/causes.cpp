@@ -236,7 +236,7 @@ const std::vector<Cause>& all_causes() {
        [](R& r) { r.facts.status.mutable_registry()->set_agents(100); }},
       {"near_limit", "95 of 100", [](R& r) { r.facts.status.mutable_registry()->set_agents(95); }},
       {"overload", "3 requests", [](R& r) { r.facts.status.mutable_renewals()->set_dropped(3); }},
-      {"pass_ends", "of a/b/c expires",
+      {"pass_ends", "of a/b/c ends",
        [](R& r) { r.facts.ending_passes.add_passes()->set_service("a/b/c"); }},
       {"unused_pass_expires", "last used 40 d",
        [](R& r) { r.facts.ending_passes.add_passes()->set_idle_s(40 * 86'400); }},
