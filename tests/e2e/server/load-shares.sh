@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # From `sluice setup` to a load test of all workers, without manual sizing. To try another number of workers:
-# SLUICE_LOADED=64 bash tests/e2e/server/loadtest.sh
+# SLUICE_LOADED=64 bash tests/e2e/server/load-shares.sh
 # shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../router.sh"
 needs root tun
