@@ -95,16 +95,18 @@ class HandlerTable {
     std::shared_ptr<AnyHandler> handler;
     FunctionId function;
   };
+  using NamedOffer = std::pair<const std::string, Offer>;
   struct Route {
     std::shared_ptr<AnyHandler> handler;
     std::vector<Patterns> lists;  // A caller must be on each of them.
   };
 
   static bool is_label(const std::string& name) { return name.find(':') != std::string::npos; }
-  // A label is assumed to belong to a function from which its own cannot be told apart.
-  static bool shares_function(const std::string& name, const Offer& offer, const Offer& other) {
-    return is_label(name) ? offer.function.may_be(other.function)
-                          : offer.function.is(other.function);
+  // A label is assumed to belong to a capability whose function cannot be told apart from its own.
+  static bool shares_function(const NamedOffer& one, const NamedOffer& other) {
+    return is_label(one.first) && !is_label(other.first)
+               ? one.second.function.may_be(other.second.function)
+               : one.second.function.is(other.second.function);
   }
   static Patterns patterns_of(const Callers& callers) {
     Patterns patterns;
@@ -122,44 +124,41 @@ class HandlerTable {
   }
 
   // Returns the default list and the lists of the offer's function.
-  std::vector<Patterns> inherited_lists(const std::string& capability, const Offer& offer) const {
+  std::vector<Patterns> inherited_lists(const NamedOffer& offer) const {
     std::vector<Patterns> lists;
     for (const auto& [name, callers] : callers_) {
       const auto other = offers_.find(name);
-      if (name.empty() ||
-          (other != offers_.end() && (shares_function(capability, offer, other->second) ||
-                                      shares_function(name, other->second, offer)))) {
+      if (name.empty() || (other != offers_.end() && shares_function(offer, *other)))
         lists.push_back(patterns_of(callers));
-      }
     }
     return lists;
   }
 
   // Returns nullptr unless all offers have the same function.
-  const Offer* only_handler() const {
+  const NamedOffer* only_handler() const {
     if (offers_.empty()) return nullptr;
     auto first = std::find_if(offers_.begin(), offers_.end(),
                               [](const auto& one) { return !is_label(one.first); });
     if (first == offers_.end()) first = offers_.begin();
-    for (const auto& [name, offer] : offers_)
-      if (!shares_function(name, offer, first->second)) return nullptr;
-    return &first->second;
+    for (const NamedOffer& offer : offers_)
+      if (!shares_function(offer, *first)) return nullptr;
+    return &*first;
   }
 
   void update(sluice_agent* agent) {
     routes_.clear();
     bool has_public = false;
-    for (const auto& [name, offer] : offers_) {
-      const auto own = callers_.find(name);
-      auto lists = own == callers_.end() ? inherited_lists(name, offer)
+    for (const NamedOffer& offer : offers_) {
+      const auto own = callers_.find(offer.first);
+      auto lists = own == callers_.end() ? inherited_lists(offer)
                                          : std::vector<Patterns>{patterns_of(own->second)};
       has_public = has_public || lists.empty();
-      routes_[name] = {offer.handler, std::move(lists)};
+      routes_[offer.first] = {offer.second.handler, std::move(lists)};
     }
-    const Offer* only = only_handler();
+    const NamedOffer* only = only_handler();
     has_one_handler_ = only != nullptr;
-    routes_.emplace("",
-                    only != nullptr ? Route{only->handler, inherited_lists("", *only)} : Route{});
+    routes_.emplace(
+        "", only != nullptr ? Route{only->second.handler, inherited_lists(*only)} : Route{});
     if (!callers_.empty()) announce_inherited(agent, has_public);
   }
 

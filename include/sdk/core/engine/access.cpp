@@ -103,12 +103,14 @@ bool Access::is_listed(const Caller* caller, std::uint64_t sent_to) const {
   const auto own = std::ranges::find(lists_, sent_to >> 8, &List::capability);
   if (own != lists_.end() && lists_.size() == 1) return admits(*own);
   const auto others = std::ranges::find(lists_, 0U, &List::capability);
-  if (others == lists_.end() && !guards_aliases_) return own == lists_.end() || admits(*own);
+  if (own != lists_.end() && others == lists_.end() && !guards_aliases_) return admits(*own);
   // The program gets a message for a capability that it does not serve like one to its name.
   const auto name = registry_->capability_of(sent_to);
   if (name && own != lists_.end()) return admits(*own);
-  if (others != lists_.end()) return admits(*others);
-  const bool is_alias = !name || name->contains(':');
+  // A weight describes the whole agent, and the program may have attached it to any handler.
+  const bool is_weight = name && name->starts_with("weight:");
+  if (others != lists_.end() && !is_weight) return admits(*others);
+  const bool is_alias = is_weight || (guards_aliases_ && (!name || name->contains(':')));
   return !is_alias || std::ranges::all_of(lists_, admits);
 }
 

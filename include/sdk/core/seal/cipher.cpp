@@ -17,7 +17,7 @@ namespace {
 std::atomic<int> libcrypto_users = 0;
 std::atomic<bool> libcrypto_is_gone = false;
 
-void end_libcrypto() {
+[[maybe_unused]] void end_libcrypto() {
   constexpr int kMostMs = 1000;  // a child of fork() may count a thread that it does not have
   libcrypto_is_gone = true;
   for (int waited_ms = 0; libcrypto_users != 0 && waited_ms < kMostMs; ++waited_ms)
@@ -44,7 +44,9 @@ void free_key(EVP_PKEY* key) noexcept {
 }  // namespace
 
 LibcryptoUse::LibcryptoUse() noexcept {
+#if OPENSSL_VERSION_MAJOR < 4  // Later releases do not free their state at exit.
   [[maybe_unused]] static const int watches = OPENSSL_atexit(end_libcrypto);
+#endif
   ++libcrypto_users;
 }
 

@@ -38,7 +38,7 @@ class Handler:
 
     def shares_function(self, other: Handler) -> bool:
         if self.revision == other.revision:  # Other decorators may stand between the two.
-            return bool(inspect.unwrap(self.function) == inspect.unwrap(other.function))
+            return self.is_label or other.is_label or inspect.unwrap(self.function) == inspect.unwrap(other.function)
         return self.function == other.function
 
     def was_public_before(self, other: Handler) -> bool:

@@ -103,6 +103,21 @@ TEST_F(LibraryCallers, OtherFunctionsStayPublic) {
   EXPECT_EQ(asker_.request(kServer, "").text(), "hello");
 }
 
+TEST_F(LibraryCallers, AListForANameWithAColonLeavesOtherErasedFunctionsPublic) {
+  using Erased = std::function<void(const sluice::Message&)>;
+  server_.serve("tool:pay", Erased(ignore), {"a/b/c"});
+  for (const std::string name : {"status", "tool:search"}) {
+    server_.serve(name, Erased([](const sluice::Message&) {}));
+    EXPECT_EQ(outcome_of_send("@" + name), SLUICE_OK) << name;
+  }
+}
+
+TEST_F(LibraryCallers, AWeightIsProtectedWhateverItsFunction) {
+  server_.serve("pay", ignore, {"a/b/c"});
+  server_.serve("weight:1", [](const sluice::Message& message) { ignore(message); });
+  EXPECT_EQ(outcome_of_send("@weight:1"), SLUICE_DENIED);
+}
+
 #if defined(__x86_64__) && defined(__GLIBCXX__) && !defined(_GLIBCXX_DEBUG)
 TEST(LibraryLayout, BelongsToItsInlineNamespace) {
   namespace api = sluice::agent_5;

@@ -92,8 +92,9 @@ class CallersTest(Case):
         agent, peer = await self.open(**READY)
 
         @agent.serve("weight:5")
-        @lambda function: functools.wraps(function)(lambda message: function(message))
+        @lambda function: lambda message: function(message)
         @agent.serve("pay", callers=["a/b/x", "a/b/y"])
+        @lambda function: functools.wraps(function)(lambda message: function(message))
         @agent.serve("refund", callers=["a/b/y", "a/b/z"])
         @agent.serve("gpu")
         def pay(_):
