@@ -457,15 +457,16 @@ void Replication::send_ready() {
 }
 
 void Replication::send(Peer& peer) {
-  if (replica_.peer(peer.number).greeted) {
-    for (const Frame& frame : patterns_.take_frames(peer.number))
-      replica_.send(peer.number, frame);
-  } else {
-    patterns_.reset(peer.number);
-  }
+  const bool is_greeted = replica_.peer(peer.number).greeted;
+  if (!is_greeted) patterns_.reset(peer.number);
   for (int i = 0; i < kFramesPerTurn; ++i) {
     if (!peer.connected) return;
     FrameBytes frame = std::exchange(peer.unsent, nullptr);
+    // A frame that is queued with send() precedes all claims.
+    if (frame == nullptr && is_greeted) {
+      if (const auto matches = patterns_.take_frame(peer.number))
+        replica_.send(peer.number, *matches);
+    }
     if (frame == nullptr) frame = replica_.next(peer.number, now());
     if (frame == nullptr) return;
     if (streams_->send(peer.router.id, frame) == Sent::kFull) {

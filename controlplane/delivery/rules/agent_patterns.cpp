@@ -42,10 +42,16 @@ void AgentPatterns::search_on() {
   searched_ = kNoIndex;
 }
 
-std::vector<Id> AgentPatterns::find(std::string_view pattern) const {
+std::vector<Id> AgentPatterns::find(std::string_view pattern, std::optional<Id> after,
+                                    std::size_t limit) const {
   const auto found = found_.find(pattern);
   if (found == found_.end()) return {};
-  return {found->second.begin(), found->second.end()};
+  const std::set<Id>& all = found->second;
+  std::vector<Id> ids;
+  for (auto at = after ? all.upper_bound(*after) : all.begin();
+       at != all.end() && ids.size() < limit; ++at)
+    ids.push_back(*at);
+  return ids;
 }
 
 void AgentPatterns::agent_added(std::uint32_t slot) {

@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -31,7 +32,9 @@ class AgentPatterns final : public RegistryObserver {
   void set(const std::set<std::string>& patterns);
   bool is_searching() const { return searched_ != kNoIndex; }
   void search_on();
-  std::vector<Id> find(std::string_view pattern) const;
+  // Returns at most `limit` matching agents in ascending order, beginning behind `after`.
+  std::vector<Id> find(std::string_view pattern, std::optional<Id> after = {},
+                       std::size_t limit = SIZE_MAX) const;
   // Returns whether there are new agents since the last call. Removed agents do no harm, and
   // disappear from the rules with their next change.
   bool take_change() { return std::exchange(changed_, false); }

@@ -1,5 +1,6 @@
 #include "controlplane/cluster/replication/protocol/pattern_exchange.hpp"
 
+#include <algorithm>
 #include <cstddef>
 
 namespace sluice::replication {
@@ -34,31 +35,49 @@ Frame PatternExchange::begin_list(Peer& peer) const {
   head.set_first(true);
   for (const std::string& pattern : own_)
     if (static_cast<std::size_t>(head.wanted_size()) < kMostOffers) head.add_wanted(pattern);
-  Patterns listed = own_;
-  listed.insert(peer.wanted.begin(), peer.wanted.end());
-  for (const std::string& pattern : listed) {
-    auto& unsent = peer.unsent[pattern];
-    for (const Id& agent : rules_.find(pattern))
-      unsent.emplace_hint(unsent.end(), agent, true);
+  peer.unlisted = own_;
+  peer.unlisted.insert(peer.wanted.begin(), peer.wanted.end());
+  peer.last_listed.reset();
+  return frame;
+}
+
+Frame PatternExchange::continue_list(Peer& peer) const {
+  Frame frame;
+  NamePatterns& part = *frame.mutable_name_patterns();
+  part.set_pattern(*peer.unlisted.begin());
+  const std::vector<Id> agents = rules_.find(part.pattern(), peer.last_listed, kMostClaims);
+  for (const Id& agent : agents)
+    part.mutable_added()->append(as_text(agent));
+  if (agents.size() == kMostClaims) {
+    peer.last_listed = agents.back();
+  } else {
+    peer.unlisted.erase(peer.unlisted.begin());
+    peer.last_listed.reset();
   }
   return frame;
 }
 
-std::vector<Frame> PatternExchange::take_frames(std::uint32_t number) {
-  std::vector<Frame> frames;
-  if (rules_.table == nullptr) return frames;
-  Peer& peer = peers_[number];
-  if (std::exchange(peer.needs_list, false)) frames.push_back(begin_list(peer));
-  for (const auto& [pattern, agents] : std::exchange(peer.unsent, {})) {
-    std::size_t count = 0;
-    for (const auto& [agent, matches] : agents) {
-      if (count++ % kMostClaims == 0)
-        frames.emplace_back().mutable_name_patterns()->set_pattern(pattern);
-      NamePatterns& part = *frames.back().mutable_name_patterns();
-      (matches ? part.mutable_added() : part.mutable_removed())->append(as_text(agent));
-    }
+Frame PatternExchange::take_changes(Peer& peer) {
+  Frame frame;
+  NamePatterns& part = *frame.mutable_name_patterns();
+  auto& [pattern, agents] = *peer.unsent.begin();
+  part.set_pattern(pattern);
+  for (std::size_t count = 0; count < kMostClaims && !agents.empty(); ++count) {
+    const auto change = agents.extract(agents.begin());
+    (change.mapped() ? part.mutable_added() : part.mutable_removed())
+        ->append(as_text(change.key()));
   }
-  return frames;
+  if (agents.empty()) peer.unsent.erase(peer.unsent.begin());
+  return frame;
+}
+
+std::optional<Frame> PatternExchange::take_frame(std::uint32_t number) {
+  if (rules_.table == nullptr) return std::nullopt;
+  Peer& peer = peers_[number];
+  if (std::exchange(peer.needs_list, false)) return begin_list(peer);
+  if (!peer.unlisted.empty()) return continue_list(peer);
+  if (!peer.unsent.empty()) return take_changes(peer);
+  return std::nullopt;
 }
 
 void PatternExchange::receive(std::uint32_t number, const NamePatterns& frame) {
@@ -67,8 +86,10 @@ void PatternExchange::receive(std::uint32_t number, const NamePatterns& frame) {
   if (frame.first()) {
     release_received(peer);
     if (Patterns wanted(frame.wanted().begin(), frame.wanted().end()); wanted != peer.wanted) {
+      // The peer already gets the matches of this router's own patterns.
+      if (!std::ranges::includes(own_, wanted) || !std::ranges::includes(own_, peer.wanted))
+        reset(number);
       peer.wanted = std::move(wanted);
-      reset(number);
       watch_wanted();
       wake_(number);
     }

@@ -4,9 +4,11 @@
 // rules, and for the patterns that a peer has requested. Control thread only.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -22,13 +24,13 @@ class PatternExchange {
   using Patterns = std::set<std::string>;
   struct Rules {
     controlplane::NameMatchTable* table = nullptr;
-    // Returns this router's agents that match a pattern.
-    std::function<std::vector<Id>(const std::string&)> find;
+    // Returns this router's agents that match a pattern, like AgentPatterns::find().
+    std::function<std::vector<Id>(const std::string&, std::optional<Id>, std::size_t)> find;
     // Receives the patterns of all peers, for which match_changed() must be called too.
     std::function<void(Patterns)> watch;
   };
 
-  // `wake` is called when take_frames() has frames for a peer.
+  // `wake` is called when take_frame() has frames for a peer.
   explicit PatternExchange(std::function<void(std::uint32_t peer)> wake) : wake_(std::move(wake)) {}
   // Nothing is exchanged before this call.
   void connect(Rules rules) { rules_ = std::move(rules); }
@@ -38,8 +40,8 @@ class PatternExchange {
 
   // Starts again with a complete list. Call this for a new connection, and for one that is closed.
   void reset(std::uint32_t number);
-  // The caller must send these frames before any further claim.
-  std::vector<Frame> take_frames(std::uint32_t number);
+  // The caller must send no further claim until this function returns nothing.
+  std::optional<Frame> take_frame(std::uint32_t number);
   void receive(std::uint32_t number, const NamePatterns& frame);
   void forget(std::uint32_t number);
 
@@ -47,11 +49,15 @@ class PatternExchange {
   struct Peer {
     Patterns wanted;
     bool needs_list = true;
+    Patterns unlisted;                                 // the rest of the list
+    std::optional<Id> last_listed;                     // of the first of these patterns
     std::map<std::string, std::map<Id, bool>> unsent;  // by pattern and agent: whether it matches
     std::set<std::pair<Id, Id>> received;              // pattern and agent
   };
 
   Frame begin_list(Peer& peer) const;
+  Frame continue_list(Peer& peer) const;
+  static Frame take_changes(Peer& peer);
   void release_received(Peer& peer) const;
   void watch_wanted() const;
 
