@@ -36,7 +36,12 @@ Revocations::Order after_known_passes(Revocations::Order order, const Credential
 RevokedLeases::RevokedLeases(Registry& registry, std::function<void()> wake)
     : registry_(registry), wake_(std::move(wake)) {
   registry.revocations.observe([this](const RevocationKey& key, const Revocation* record) {
-    if (record == nullptr || !record->in_force) return;
+    if (record == nullptr) return;
+    if (const auto what = Revoked::parse(key.what); what && what->kind == Revoked::Kind::kPass) {
+      registry_.leases.credentials().history().note_revocation(
+          {record->time_ns, key.tenant, what->pass, record->in_force});
+    }
+    if (!record->in_force) return;
     note(key);
     this->wake();
   });

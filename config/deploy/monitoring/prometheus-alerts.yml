@@ -573,7 +573,8 @@ groups:
           summary: >-
             {{ $labels.instance }}: Agents are rejected because their pass has expired
           description: >-
-            Run `sluice status` on the router. Remedy: the log names the pass; replace it with `sluice pass create`.
+            Run `sluice status` on the router. Remedy: the log names the pass; renew it with `sluice pass renew
+            FILE`.
       - alert: SluiceSealNeeded
         expr: sluice_health_problems{problem="seal_needed"} > 0
         for: 1m

@@ -83,8 +83,9 @@ void add_expiring_passes(const Facts& facts, bool abandoned, Found& found) {
     if (pass.has_idle_s()) {
       message += fmt::format("; it was last used {} ago",
                              quantities::duration_text(pass.idle_s() * kNsPerSecond));
-      remedy += fmt::format("; if the pass is no longer needed: sluice revoke --tenant {} {}",
-                            pass.tenant(), pass.id());
+      remedy += fmt::format(
+          "; if the pass has been replaced or is no longer needed: sluice revoke --tenant {} {}",
+          pass.tenant(), pass.id());
     } else {
       message += ", and so do the leases of " + counted(pass.agents(), "agent");
     }

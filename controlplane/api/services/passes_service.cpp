@@ -154,7 +154,11 @@ Status check_renewable(const Registry& registry, const TenantInfo& tenant, const
     return wrong("the pass has a claim that this router's release does not know");
   const auto* revocation = revocation_of(registry, pass.claims);
   if (revocation == nullptr) revocation = revocation_of(registry, pass.claims, holder);
-  if (revocation == nullptr) return {};
+  if (revocation == nullptr) {
+    const PassHistory& history = registry.leases.credentials().history();
+    if (!history.was_revoked(pass.claims.tenant, pass.claims.id)) return {};
+    return wrong("the pass was revoked; to grant access again, use 'sluice pass create'");
+  }
   return wrong(
       fmt::format("the pass is revoked (see {} in 'sluice revoked'); to grant access again, use "
                   "'sluice pass create'",

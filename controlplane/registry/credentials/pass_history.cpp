@@ -1,5 +1,6 @@
 #include "controlplane/registry/credentials/pass_history.hpp"
 
+#include <algorithm>
 #include <iterator>
 
 namespace sluice::controlplane {
@@ -43,6 +44,18 @@ void PassHistory::forget(const Key& key) {
 
 void PassHistory::restore(Key key, const Entry& entry) {
   if (entries_.size() < kCapacity) entries_.emplace(std::move(key), entry);
+}
+
+void PassHistory::note_revocation(const RevocationEvent& event) {
+  if (revocations_.insert(event).second) has_changed_ = true;
+  if (revocations_.size() > kCapacity) revocations_.erase(revocations_.begin());
+}
+
+bool PassHistory::was_revoked(std::uint16_t tenant, std::uint64_t id) const {
+  const auto latest =
+      std::find_if(revocations_.rbegin(), revocations_.rend(),
+                   [&](const auto& one) { return one.tenant == tenant && one.id == id; });
+  return latest != revocations_.rend() && latest->in_force;
 }
 
 }  // namespace sluice::controlplane

@@ -1,12 +1,15 @@
 // Remembers the passes with which agents have registered, so that the router can warn before the
 // pass of a periodic job or an idle gateway client expires. It holds no secrets. A pass stays until
-// it expires, is renewed here, or its service starts to use a newer one. Control thread only.
+// it expires, is renewed here, or its service starts to use a newer one. The latest revocations
+// are remembered too, because their records expire with their passes, which must still not be
+// renewed. Control thread only.
 #pragma once
 
 #include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -32,6 +35,14 @@ class PassHistory {
     std::uint64_t used_s = 0;
   };
   using Entries = std::map<Key, Entry>;
+  struct RevocationEvent {
+    std::uint64_t time_ns = 0;
+    std::uint16_t tenant = 0;
+    std::uint64_t id = 0;
+    bool in_force = false;  // false if the revocation was undone
+
+    friend auto operator<=>(const RevocationEvent&, const RevocationEvent&) = default;
+  };
 
   // Sets the time for the other functions, and removes expired passes.
   void tick(std::uint64_t now_s);
@@ -40,7 +51,10 @@ class PassHistory {
   void end_use(const Credential& pass);
   void forget(const Key& key);
   void restore(Key key, const Entry& entry);
+  void note_revocation(const RevocationEvent& event);
 
+  bool was_revoked(std::uint16_t tenant, std::uint64_t id) const;
+  const std::set<RevocationEvent>& revocations() const noexcept { return revocations_; }
   const Entries& entries() const noexcept { return entries_; }
   // Returns whether the entries need to be saved again.
   bool take_change() noexcept { return std::exchange(has_changed_, false); }
@@ -50,6 +64,7 @@ class PassHistory {
   bool touch(const Key& key);
 
   Entries entries_;
+  std::set<RevocationEvent> revocations_;
   std::uint64_t now_s_ = 0;
   bool has_changed_ = false;
 };

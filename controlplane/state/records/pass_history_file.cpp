@@ -20,9 +20,15 @@ PassHistoryFile::PassHistoryFile(const std::string& state_dir, PassHistory& hist
   constexpr std::size_t kMaxBytes = PassHistory::kCapacity * 512;
   std::istringstream lines(config::read_bytes(path_, kMaxBytes).value_or(""));
   for (std::string line; std::getline(lines, line);) {
+    std::istringstream fields(line);
+    if (line.starts_with("revoked ")) {
+      PassHistory::RevocationEvent event;
+      fields >> line >> event.time_ns >> event.tenant >> std::hex >> event.id >> event.in_force;
+      if (fields) history.note_revocation(event);
+      continue;
+    }
     PassHistory::Key key;
     PassHistory::Entry entry;
-    std::istringstream fields(line);
     fields >> key.tenant >> key.service >> entry.issued_s >> key.expires_s >> entry.used_s;
     fields >> std::hex >> key.id >> entry.tenant_key;
     if (fields && check_agent_name(key.service + "/1")) history.restore(key, entry);
@@ -39,6 +45,10 @@ bool PassHistoryFile::save() {
   for (const auto& [key, entry] : history_.entries()) {
     text += fmt::format("{} {} {} {} {} {:016x} {:08x}\n", key.tenant, key.service, entry.issued_s,
                         key.expires_s, entry.used_s, key.id, entry.tenant_key);
+  }
+  for (const auto& event : history_.revocations()) {
+    text += fmt::format("revoked {} {} {:016x} {:d}\n", event.time_ns, event.tenant, event.id,
+                        event.in_force);
   }
   writer_.post(path_, [this, text = std::move(text)] { write(text); });
   return true;

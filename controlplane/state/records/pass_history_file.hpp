@@ -1,5 +1,5 @@
 // Saves the PassHistory in the state directory, so that expiry warnings survive a restart. The file
-// is separate from the store, so earlier releases ignore it, and losing it loses only warnings.
+// is separate from the store, so earlier releases ignore it, and no agent depends on it.
 // Control thread only; another thread writes the file.
 #pragma once
 

@@ -110,8 +110,12 @@ becomes "and the monitoring" 1 metric sluice_registry_ending_pass_agents
 stop old
 warning() { get '[.problems[] | select(.name == "pass_ends") | .message] | join(",")' status; }
 wait_for says 'acme/prod/old ends .* last used' warning
+ask pass create acme/prod/gone --tenant 1 --lasts 1s >"$work/gone.pass"
+ask revoke --file "$work/gone.pass" >"$work/out"
+sleep 1
 stop r-cp
 start_controlplane r
+check "a revoked pass is not renewed after its expiry" refused 'revoked' ask pass renew "$work/gone.pass"
 check "an idle pass is remembered over a restart" says 'acme/prod/old ends .* last used' warning
 
 printf '\r\nrekey-s: 60  # mine\r\n' >>"$work/old.agent"

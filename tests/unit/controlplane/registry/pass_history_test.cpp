@@ -47,6 +47,17 @@ TEST(PassHistory, AForgottenCopyStaysUntilItExpires) {
   EXPECT_EQ(ids_in(history), Ids{2});
 }
 
+TEST(PassHistory, TheLatestRevocationOfAPassCounts) {
+  PassHistory history;
+  history.note_revocation({.time_ns = 20, .tenant = 1, .id = 7, .in_force = true});
+  history.note_revocation({.time_ns = 10, .tenant = 1, .id = 7, .in_force = false});
+  history.tick(UINT32_MAX);
+  EXPECT_TRUE(history.was_revoked(1, 7));
+  EXPECT_FALSE(history.was_revoked(2, 7));
+  history.note_revocation({.time_ns = 30, .tenant = 1, .id = 7, .in_force = false});
+  EXPECT_FALSE(history.was_revoked(1, 7));
+}
+
 TEST(PassRenewal, KeepsEveryClaimIncludingUnknownOptionalOnes) {
   const std::array<std::uint8_t, 16> old_key{1};
   const std::array<std::uint8_t, 16> new_key{2};
