@@ -97,6 +97,12 @@ Status WholeFile::take_readers_of(const std::string& path) {
   const int fd = ::fileno(file_.get());
   struct stat about{};
   if (::stat(path.c_str(), &about) != 0) return broken("cannot read the attributes of", path);
+  // With an ACL, the mode's group bits are the ACL's mask, and must not be granted to the group.
+  constexpr const char* kAcl = "system.posix_acl_access";
+  std::array<char, 65536> acl;
+  const ssize_t bytes = ::getxattr(path.c_str(), kAcl, acl.data(), acl.size());
+  if (bytes > 0 && ::fsetxattr(fd, kAcl, acl.data(), static_cast<std::size_t>(bytes), 0) != 0)
+    return broken("cannot preserve the ACL of", path);
   if (::fchown(fd, about.st_uid, about.st_gid) != 0)
     return broken("cannot preserve the owner of", path);
   if (::fchmod(fd, S_IRUSR | S_IWUSR | (about.st_mode & S_IRGRP)) != 0)

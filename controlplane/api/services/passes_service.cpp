@@ -177,13 +177,8 @@ Result<std::string> renew(const Subsystems& subsystems, const api::RenewPassRequ
   if (ok) ok = check_lifetime(lasts_s);
   if (ok) ok = date_and_check(subsystems.registry, claims, lasts_s);
   if (!ok) return std::unexpected(ok.error());
-  auto text = config::renewed_pass(*old, key_bytes((*tenant)->token_key), claims.issued_s,
-                                   claims.expires_s);
-  if (text) {
-    subsystems.registry.leases.credentials().history().forget(
-        {claims.tenant, claims.service, old->claims.expires_s, claims.id});
-  }
-  return text;
+  return config::renewed_pass(*old, key_bytes((*tenant)->token_key), claims.issued_s,
+                              claims.expires_s);
 }
 
 grpc::Status reply_with(const Result<std::string>& text, api::CreatePassReply& reply) {
@@ -288,6 +283,18 @@ grpc::Status PassesService::Renew(grpc::ServerContext*, const api::RenewPassRequ
                                   api::CreatePassReply* reply) {
   const auto text = control_.run([&] { return pass_calls::renew(subsystems_, *request); });
   return pass_calls::reply_with(text, *reply);
+}
+
+grpc::Status PassesService::Retire(grpc::ServerContext*, const api::RetirePassRequest* request,
+                                   api::RetirePassReply*) {
+  const auto pass = agent::parse_pass(request->pass());
+  if (!pass) return to_grpc(pass.error());
+  const agent::PassClaims& claims = pass->claims;
+  control_.run([&] {
+    subsystems_.registry.leases.credentials().history().forget(
+        {claims.tenant, claims.service, claims.expires_s, claims.id});
+  });
+  return grpc::Status::OK;
 }
 
 grpc::Status PassesService::List(grpc::ServerContext*, const api::ListPassesRequest* request,

@@ -21,6 +21,8 @@ class PassesService final : public api::Passes::Service {
                       api::CreatePassReply*) override;
   grpc::Status Renew(grpc::ServerContext*, const api::RenewPassRequest*,
                      api::CreatePassReply*) override;
+  grpc::Status Retire(grpc::ServerContext*, const api::RetirePassRequest*,
+                      api::RetirePassReply*) override;
   grpc::Status List(grpc::ServerContext*, const api::ListPassesRequest*,
                     api::ListPassesReply*) override;
 

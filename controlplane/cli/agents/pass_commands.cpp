@@ -28,6 +28,18 @@ namespace {
 
 using Lines = std::vector<agentlib::AgentLine>;
 
+bool is_invalid(const agentlib::AgentLine& line) {
+  return line.key.empty() && !line.value.empty();
+}
+
+// Such a file serves as a bearer token, and must not get further text.
+bool has_only_pass(const Lines& lines) {
+  const std::string pass = agentlib::pass_in(lines);
+  return !pass.empty() && std::ranges::all_of(lines, [&](const agentlib::AgentLine& line) {
+    return line.text.empty() || line.text.starts_with(pass);
+  });
+}
+
 // Returns the lines of the agent's file besides the pass. Of a file that exists, all stay that do
 // not contradict the new pass.
 Result<std::string> other_lines(const Context& c, const Lines& lines) {
@@ -39,8 +51,7 @@ Result<std::string> other_lines(const Context& c, const Lines& lines) {
         line.key == "pass" || line.key == "token" || line.key == "tenant" ||
         (line.key == "routers" && c.args.has("router")) ||
         (line.key == "name" && agent::instance_of(c.args.text("SERVICE"), line.value).empty());
-    const bool is_invalid = line.key.empty() && !line.value.empty();
-    if (!is_replaced && !is_invalid) text += line.text + '\n';
+    if (!is_replaced && !is_invalid(line)) text += line.text + '\n';
     has_routers = has_routers || line.key == "routers";
   }
   if (has_routers) return text;
@@ -107,7 +118,12 @@ Result<api::CreatePassRequest> request_of(const Context& c) {
 
 Result<agent::Pass> pass_in_file(const std::string& path, const Lines& lines) {
   const std::string text = agentlib::pass_in(lines);
-  if (text.empty()) return fail(ErrorCode::kNotFound, path + " has no pass (credential)");
+  if (text.empty()) {
+    const char* hint = std::ranges::any_of(lines, is_invalid)
+                           ? "; expected a line with only the pass, or 'pass: PASS'"
+                           : "";
+    return fail(ErrorCode::kNotFound, path + " has no pass (credential)" + hint);
+  }
   auto pass = agent::parse_pass(text);
   if (!pass) return fail(ErrorCode::kCorrupt, path + ": " + pass.error().message());
   return pass;
@@ -252,7 +268,6 @@ Result<agent::Pass> renew_file(const Context& c, const std::string& path, std::u
   const auto lines = agentlib::read_agent_lines(path);
   if (!lines) return std::unexpected(lines.error());
   if (auto old = pass_in_file(path, *lines); !old) return old;
-  // The router stops warning about a renewed pass, so first make sure that the file can be written.
   auto file = config::WholeFile::create(path);
   if (!file) return std::unexpected(file.error());
   if (auto ok = file->take_attributes_of(path); !ok) return std::unexpected(ok.error());
@@ -273,6 +288,9 @@ Result<agent::Pass> renew_file(const Context& c, const std::string& path, std::u
   if (!text) return std::unexpected(text.error());
   if (auto ok = file->write(*text); !ok) return std::unexpected(ok.error());
   if (auto ok = file->commit(); !ok) return std::unexpected(ok.error());
+  api::RetirePassRequest retired;
+  retired.set_pass(request.pass());
+  (void)c.client.call(retired);  // If this fails, only the expiry warning stays.
   config::drop_no_call(pass->claims);
   return pass;
 }
@@ -297,7 +315,8 @@ Outcome pass_create(Context& c) {
   const bool to_file = c.args.has("file");
   passes::Lines old_lines;
   if (to_file) old_lines = agentlib::read_agent_lines(c.args.text("file")).value_or(old_lines);
-  const auto lines = to_file ? passes::other_lines(c, old_lines) : std::string();
+  const bool is_bare = !c.args.has("router") && passes::has_only_pass(old_lines);
+  const auto lines = to_file && !is_bare ? passes::other_lines(c, old_lines) : std::string();
   if (!lines) return std::unexpected(lines.error());
   const auto old = agent::parse_pass(agentlib::pass_in(old_lines));
   if (old) passes::keep_selectors(old->claims, *request);
@@ -320,10 +339,13 @@ Outcome pass_create(Context& c) {
                 "the router's release does not support --want; upgrade it");
   }
   if (to_file) {
-    const std::string text = fmt::format("pass: {}\n{}", reply->pass(), *lines);
+    const std::string text =
+        fmt::format("{}{}\n{}", is_bare ? "" : "pass: ", reply->pass(), *lines);
     if (auto ok = passes::write_agent_file(c.args.text("file"), text); !ok) {
       return std::unexpected(ok.error());
     }
+    if (std::ranges::any_of(old_lines, passes::is_invalid))
+      c.environment.err("warning: lines that are not 'key: value' were removed from the file\n");
     if (old) passes::warn_of_differences(c, old->claims, pass->claims);
   }
   if (!c.json) {

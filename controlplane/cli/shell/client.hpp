@@ -70,6 +70,7 @@
   X(Calls, List, ListServicesRequest, ListServicesReply)                     \
   X(Calls, Show, ShowServiceRequest, ShowServiceReply)                       \
   X(Revocations, Revoke, RevokeRequest, RevokeReply)                         \
+  X(Passes, Retire, RetirePassRequest, RetirePassReply)                      \
   X(Passes, Renew, RenewPassRequest, CreatePassReply)                        \
   X(Passes, Create, CreatePassRequest, CreatePassReply)                      \
   X(Passes, List, ListPassesRequest, ListPassesReply)                        \

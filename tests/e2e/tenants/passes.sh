@@ -117,6 +117,10 @@ stop r-cp
 start_controlplane r
 check "a revoked pass is not renewed after its expiry" refused 'revoked' ask pass renew "$work/gone.pass"
 check "an idle pass is remembered over a restart" says 'acme/prod/old ends .* last used' warning
+mount --bind "$work/old.agent" "$work/old.agent"
+check "a mounted file cannot be renewed" not ask pass renew "$work/old.agent"
+check "so the warning stays" says 'acme/prod/old ends' warning
+umount "$work/old.agent"
 
 printf '\r\nrekey-s: 60  # mine\r\n' >>"$work/old.agent"
 chmod 640 "$work/old.agent"
@@ -138,7 +142,9 @@ check "a pass with a wrong signature cannot" refused 'was altered' ask pass rene
 is "replacing a pass prints the difference, and one of release 0.3.0 keeps its selectors" \
   "$(ask pass create acme/prod/old --tenant 1 --file "$work/old.agent" 2>&1 >"$work/out" | tail -n +2)" \
   '  may offer: old -> nothing'
-check "the file keeps its settings" grep -q '^rekey-s: 60' "$work/old.agent"
+ask pass create acme/prod/gone --tenant 1 --file "$work/gone.pass" >"$work/out"
+is "a file with only a pass keeps that form" "$(cut -d . -f 1 "$work/gone.pass")" sluice-pass1
+check "a credentials file keeps its settings" grep -q '^rekey-s: 60' "$work/old.agent"
 
 pass=$(<"$work/client.pass")
 { ask pass show "$pass" || ask ask @echo --data x --file "$pass" || true; } >"$work/mistakes.log" 2>&1

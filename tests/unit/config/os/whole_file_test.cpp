@@ -3,9 +3,11 @@
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -46,6 +48,21 @@ TEST_F(WholeFileTest, ReplacesAFile) {
   ASSERT_TRUE(save(folder_ / "one", "after"));
   EXPECT_EQ(text_of(folder_ / "one"), "after");
   EXPECT_EQ(files(), 1U);
+}
+
+TEST_F(WholeFileTest, KeepsTheReadersOfAnAcl) {
+  // In the kernel's format: user::rw-, user:SELF:r--, group::---, mask::r--, other::---
+  using Acl = std::array<std::uint32_t, 11>;
+  const Acl acl = {2, 0x60001, ~0U, 0x40002, ::getuid(), 0x4, ~0U, 0x40010, ~0U, 0x20, ~0U};
+  const char* name = "system.posix_acl_access";
+  const std::string path = folder_ / "one";
+  std::ofstream(path) << "before";
+  const bool has_acls = ::setxattr(path.c_str(), name, acl.data(), sizeof acl, 0) == 0;
+  auto file = WholeFile::create(path);
+  ASSERT_TRUE(file && file->take_readers_of(path) && file->commit());
+  Acl kept{};
+  ::getxattr(path.c_str(), name, kept.data(), sizeof kept);
+  EXPECT_EQ(kept, has_acls ? acl : Acl{});
 }
 
 TEST_F(WholeFileTest, KeepsALinkAndReplacesItsFile) {
