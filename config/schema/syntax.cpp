@@ -156,10 +156,12 @@ const Syntax kAgentPattern{
     agent_pattern, "an agent's name, in which * stands for any part and ** for the rest (acme/**)"};
 const Syntax kRulePattern{rule_pattern, "text of 3 to 512 bytes"};
 const Syntax kRuleSender{
-    rule_sender, "an agent's name, in which * stands for any part (acme/prod/*/*), or an id"};
-const Syntax kRuleDestination{rule_destination,
-                              "an agent's name, in which * stands for any part (acme/prod/*/*), an "
-                              "id, or a capability (@translate/de)"};
+    rule_sender,
+    "an agent's name of four parts, in which * stands for any part (acme/prod/*/*), or an id"};
+const Syntax kRuleDestination{
+    rule_destination,
+    "an agent's name of four parts, in which * stands for any part (acme/prod/*/*), an "
+    "id, or a capability (@translate/de)"};
 
 std::optional<std::string> decode_key(std::string_view hex) {
   if (hex.size() < 32 || hex.size() > 128 || hex.size() % 2 != 0) return std::nullopt;

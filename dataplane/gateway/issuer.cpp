@@ -7,14 +7,18 @@
 
 namespace sluice::gateway {
 
+constexpr std::size_t kMaxKeySetBytes = 1 << 20;
+
 Result<FetchedKeys> download_keys(const KeyRequest& request,
                                   const std::function<bool()>& is_needless) {
   return fetch_keys(request, [&](const std::string& url) -> Result<std::string> {
-    if (!url.contains("://")) return config::read_file(url, 1 << 20);
+    if (!url.contains("://")) return config::read_file(url, kMaxKeySetBytes);
     const std::uint64_t until_ns = monotonic_ns() + 10 * kNsPerSecond;
-    return WebClient().ask(
-        {.url = url, .ca_file = request.ca_file, .until_ns = until_ns, .most_kib = 1024},
-        is_needless);
+    return WebClient().ask({.url = url,
+                            .ca_file = request.ca_file,
+                            .until_ns = until_ns,
+                            .most_kib = kMaxKeySetBytes >> 10},
+                           is_needless);
   });
 }
 
@@ -25,8 +29,10 @@ Result<UsersPass> read_users_pass(const config::GatewaySignIn& settings) {
       return fail(file.error(), "gateway.sign-in.ca-file");
   }
   if (settings.has_keys_file()) {
-    if (const auto file = InputFile::open(settings.keys, UINT64_MAX); !file)
-      return fail(file.error(), "gateway.sign-in.keys");
+    const auto json = config::read_file(settings.keys, kMaxKeySetBytes);
+    if (!json) return fail(json.error(), "gateway.sign-in.keys");
+    if (const auto keys = KeySet::parse(*json); !keys)
+      return fail(keys.error(), "gateway.sign-in.keys: " + settings.keys + " is not a JWKS");
   }
   auto text = config::read_file(settings.pass_file, kMaxSecretFileBytes);
   if (!text) {  // a pass may stand in place of its file

@@ -24,14 +24,15 @@ void extend_search_path(Variables& variables, const char* name, const Words& dir
 
 std::string find_command(const std::string& name) {
   std::string found = find_program(name);
-  const bool is_ours = name == "sluice" || name == kBridge || name == "sluice-a2a";
+  const bool is_ours =
+      name == "sluice" || name == kBridge || name == "sluice-a2a" || name == "sluice-gateway";
   return found.empty() && is_ours ? find_program(config::path_of_program(name)) : found;
 }
 
 Variables with_search_paths(Variables variables) {
   namespace fs = std::filesystem;
   Words programs;
-  for (const char* name : {"sluice", kBridge}) {
+  for (const char* name : {"sluice", kBridge, "sluice-gateway"}) {
     const fs::path command = find_command(name);
     if (command != find_program(name)) programs.push_back(command.parent_path());
   }

@@ -27,9 +27,11 @@ struct Curve {
 constexpr std::array kCurves{Curve{"P-256", "ES256", 32}, Curve{"P-384", "ES384", 48},
                              Curve{"P-521", "ES512", 66}};
 
-// Some issuers pad their numbers, against RFC 7515.
+// Some issuers pad their numbers or use standard base64, against RFC 7515.
 std::string bytes_of(Json value) {
-  const std::string text = value.text().value_or("");
+  std::string text = value.text().value_or("");
+  std::ranges::replace(text, '+', '-');
+  std::ranges::replace(text, '/', '_');
   return agent::detail::from_base64url(std::string_view(text).substr(0, text.find('=')))
       .value_or("");
 }

@@ -63,6 +63,8 @@ set_up() {
     s|^sluice-gateway .*|\"\$gateway\" --config g.yaml --check >/dev/null|")"
 }
 set_up reload
+sed "s|^\( *\)issuer: .*|&\n\1keys: $work/g.yaml|" g.yaml >keys.yaml
+check "--check reads a file of keys" refused 'is not a JWKS' "$gateway" --config keys.yaml --check
 check "the gateway gets the issuer's keys" logged g 'event=issuer_keys .* keys=1'
 
 start clients "${people[@]}" clients

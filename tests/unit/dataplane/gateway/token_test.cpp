@@ -267,6 +267,7 @@ TEST(Tokens, MayHaveANewKeyUnderTheOldIdOrOneThatIsPadded) {
   EXPECT_EQ(server.sign_in.check(token, "/mcp", {}, again).value(), nullptr);
   server.keys = {next.jwk(""), SigningKey(1024).jwk("")};
   server.keys[0].insert(server.keys[0].find(R"(","e")"), "==");
+  std::ranges::replace(server.keys[0], '-', '+');  // standard base64
   server.give_keys();
   EXPECT_EQ(verdict(server, token), "user ann");
 }
