@@ -109,6 +109,13 @@ bool only_stuck_ports_are_congested(const Facts& facts) {
   return !stuck.empty() && std::ranges::none_of(facts.status.dataplane().ports(), is_overloaded);
 }
 
+// Whether calls to services that never had a replica explain the drops for this reason.
+bool is_caused_by_typos(const Facts& facts, std::string_view reason) {
+  const auto& services = facts.troubled_services.services();
+  return (reason == "unknown_destination" || reason == "hold_expired") && !services.empty() &&
+         std::ranges::all_of(services, &api::ServiceRow::never_served);
+}
+
 // Every agent that ends or moves costs a few messages, so only a steady loss counts.
 void messages_dropped(const Facts& facts, Found& found) {
   const std::uint64_t messages = facts.recent["messages"].growth;
@@ -117,10 +124,12 @@ void messages_dropped(const Facts& facts, Found& found) {
     if (!dropped.keeps_growing() || dropped.growth <= kTrendSeconds) continue;
     if (dropped.growth * 100 <= messages) continue;
     if (kind.reason == "egress_full" && only_stuck_ports_are_congested(facts)) continue;
-    found.add("drops " + kind.reason,
-              fmt::format("{}: {} of {} dropped in {} s", kind.text, with_commas(dropped.growth),
-                          counted(std::max(messages, dropped.growth), "message"), kTrendSeconds),
-              kind.remedy);
+    Finding& finding = found.add(
+        "drops " + kind.reason,
+        fmt::format("{}: {} of {} dropped in {} s", kind.text, with_commas(dropped.growth),
+                    counted(std::max(messages, dropped.growth), "message"), kTrendSeconds),
+        kind.remedy);
+    if (is_caused_by_typos(facts, kind.reason)) finding.severity = Severity::kNote;
   }
 }
 

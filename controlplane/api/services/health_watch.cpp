@@ -89,6 +89,7 @@ struct HealthWatch::History {
   // The clock when requests were last accepted, and whether any were refused for their time since.
   std::int64_t trusted_base_ns = watching::clock_base_ns();
   bool has_refused = false;
+  std::int64_t sampled_base_ns = trusted_base_ns;
 };
 
 HealthWatch::HealthWatch(asio::io_context& io, const Subsystems& subsystems)
@@ -122,11 +123,15 @@ void HealthWatch::sample() {
   History& history = *history_;
   const auto before = [&](const char* key) { return history.trends[key].value; };
   auto now = sample_health(subsystems_);
+  // If the clock has jumped since the last sample, the accepted requests may have come before that.
+  const std::int64_t base_ns = watching::clock_base_ns();
+  const bool has_jumped = std::abs(base_ns - history.sampled_base_ns) > watching::kStepNs;
+  history.sampled_base_ns = base_ns;
   if (now["wrong_times"] > before("wrong_times")) {
     history.has_refused = true;
   } else if (now["accepted"] > before("accepted")) {
     history.has_refused = false;
-    history.trusted_base_ns = watching::clock_base_ns();
+    if (!has_jumped) history.trusted_base_ns = base_ns;
   }
   const health::GatewayFacts gateway = probes_->gateway.latest().answer.facts;
   if (gateway.answer == health::GatewayFacts::Answer::kGiven)

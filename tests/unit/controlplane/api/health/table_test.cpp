@@ -133,6 +133,16 @@ TEST(Problems, AServiceThatNeverHadAReplicaIsOnlyANote) {
   EXPECT_EQ(find_problems(facts).at(0).severity, Severity::kNote);
 }
 
+TEST(Problems, TheDropsOfARepeatedTypoAreOnlyANote) {
+  ToyRouter router;
+  router.facts.drop_kinds = {{"hold_expired", "held", "wait"}};
+  router.rates["dropped/hold_expired"] = 500;
+  router.pass(kSeconds);
+  EXPECT_EQ(find_problems(router.facts).at(0).severity, Severity::kHarms);
+  router.facts.troubled_services.add_services()->set_never_served(true);
+  EXPECT_EQ(find_problems(router.facts).at(0).severity, Severity::kNote);
+}
+
 TEST(Problems, ARemedyIsSafeToPaste) {
   Facts facts;
   facts.status.mutable_dataplane();
