@@ -5,6 +5,7 @@
 needs tun
 
 # Files of the inner scenarios. Not under /run, because they have their own /run.
+unset SLUICE_WORKERS # The inner scenarios have only the programs of the router.
 inner_build=$build/meson-logs/e2e/harness-inner
 rm -rf "$inner_build"
 mkdir -p "$inner_build"

@@ -17,7 +17,7 @@ start_router r
 ask loadtest agents --agents 500 --output "$work/agents" >"$work/out"
 ask loadtest pcap --agents 500 --output "$work/good.pcap" >"$work/out"
 check "the agents are loaded" ask config reload
-check "the router has them" gets 501 '.registry.agents' status
+check "the router has them" gets $((500 + load_senders)) '.registry.agents' status
 
 # generate CAPTURE [options]: one second of messages; the result is in $work/result.json.
 generate() {

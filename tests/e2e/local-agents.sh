@@ -43,7 +43,12 @@ check "programs that have gone are no longer registered" before_expiry gets "$(a
 kill9 echo
 request - alice @echo waiting >"$work/waiting" &
 waiting=$!
-left_out() { ask capability explain echo --tenant 1 | grep -q 'no program receives messages at its endpoint'; }
+left_out() {
+  ask capability explain echo --tenant 1 | grep -q 'no program receives messages at its endpoint' && return
+  # With several workers, the first request may have gone to the other replica.
+  [ ! -s "$work/waiting" ] || request - alice @echo again
+  return 1
+}
 check "a program that was killed is left out of its capability" wait_for left_out
 start echo "$echo_agent" "$work/echo.agent"
 check "a request that waited for it is answered" wait "$waiting"

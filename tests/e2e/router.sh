@@ -24,11 +24,14 @@ wire_tool=$source_root/tests/e2e/wire.py
 # The last core that may be used, for the worker. Idle workers sleep, so several routers can share it.
 core=$(taskset -cp $$ | sed 's/.*[ ,-]//')
 default_workers=$core
+load_senders=1 # of a load test
 default_sizes=('memory-mb: 192' 'mbufs: 16384')
 # With SLUICE_WORKERS=16, each router of write_router has that many workers on a simulated server.
 if [ -n "${SLUICE_WORKERS:-}" ]; then
   simulate_cores $((core + SLUICE_WORKERS)) 1
   default_workers=$(seq -s ', ' "$core" $((core + SLUICE_WORKERS - 1)))
+  # shellcheck disable=SC2034  # for scenarios
+  load_senders=$((128 * SLUICE_WORKERS))
   default_sizes=('memory-mb: auto' 'mbufs: auto')
 fi
 # A real worker has a core of its own. In a test it must not use up its share of one by spinning, and it goes before
@@ -66,6 +69,8 @@ declare -a given=()
 write_router() {
   local name=$1 line own
   shift
+  [ -z "${SLUICE_WORKERS:-}" ] || set -- "${@/#mbufs: */mbufs: auto}"
+  [ -z "${SLUICE_WORKERS:-}" ] || set -- "${@/#memory-mb: */memory-mb: auto}"
   {
     echo "router: {name: $name, run-dir: /run/$name, state-dir: /run/$name/state}"
     printf 'dataplane:\n'

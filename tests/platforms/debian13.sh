@@ -32,7 +32,7 @@ use_current_dpdk() {
   ln -sf "$LD_LIBRARY_PATH"/dpdk/pmds-* /usr/lib/x86_64-linux-gnu/dpdk/
   build='build-current-dpdk'
   options+=(--pkg-config-path "$LD_LIBRARY_PATH/pkgconfig")
-  label="DPDK $(pkg-config --with-path "$LD_LIBRARY_PATH/pkgconfig" --modversion 'libdpdk >= 25.11')"
+  label="DPDK $(PKG_CONFIG_PATH=$LD_LIBRARY_PATH/pkgconfig pkg-config --modversion 'libdpdk >= 25.11')"
 }
 
 # Succeeds if all DPDK headers and libraries of the dataplane come from the prefix, and prints those that do not.

@@ -143,10 +143,12 @@ host() {
   ip -n "$1" link set dev lo up
 }
 
+host_wrapper=() # A command that prepares a host's mounts, and then executes its arguments.
+
 in_host() {
   local where=$1
   shift
-  if [ "$where" = - ]; then "$@"; else ip netns exec "$where" "$@"; fi
+  if [ "$where" = - ]; then "$@"; else ip netns exec "$where" "${host_wrapper[@]}" "$@"; fi
 }
 
 # configure_link HOST INTERFACE [ADDRESS/LENGTH...]: brings it up; IPv6 addresses can be used at once.
@@ -192,7 +194,7 @@ start_in() {
     "$@" >>"$work/$name.log" 2>&1 </dev/null &
   else
     # ip execs the command: the process id is the command's.
-    ip netns exec "$where" "$@" >>"$work/$name.log" 2>&1 </dev/null &
+    ip netns exec "$where" "${host_wrapper[@]}" "$@" >>"$work/$name.log" 2>&1 </dev/null &
   fi
   pid_of[$name]=$!
 }

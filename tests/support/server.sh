@@ -34,6 +34,10 @@ simulate_cores() {
     done
     echo "${distances[*]}" >"$at/distance"
   done
+  # `ip netns exec` mounts a new sysfs, which would show the real cores again.
+  mount --mkdir --bind "$top" /run/simulated-system
+  # shellcheck disable=SC2034  # netns.sh reads it
+  host_wrapper=(sh -c "mount --bind /run/simulated-system $top && exec \"\$@\"" -)
   export LD_PRELOAD=$build/tests/support/libunpinned.so
 }
 

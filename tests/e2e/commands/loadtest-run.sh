@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # One command from a running router to the page of a load test. However it ends, the router has its own agents again.
-# shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
+# shellcheck disable=SC2317  # functions are called by name
+unset SLUICE_WORKERS # This scenario needs the real cores; server/load-shares.sh has many workers.
+# shellcheck source=tests/e2e/router.sh
 . "$(dirname "$0")/../router.sh"
 
 write_router r <<YAML
