@@ -27,15 +27,17 @@ std::uint64_t bytes_per_mbuf(const Config& config) {
   return mbuf_data_room(config) + kMbufOverheadBytes;
 }
 
-std::uint64_t descriptor_count(const Port& port, std::uint64_t workers) {
+std::uint64_t descriptor_count(const Port& port, const std::string& text, std::uint64_t workers) {
   std::uint64_t queues = port.queue_count() + workers;
   std::uint64_t per_queue = port.descriptors;
-  if (const auto device = parse_device(port.device); device && !device->is_pci()) {
-    if (device->driver->is_local) queues = 2;
-    if (const std::uint64_t limit = device->driver->max_descriptors; limit != 0)
+  if (const auto device = parse_device(text); device && !device->is_pci()) {
+    const SoftwareDriver& driver = *device->driver;
+    if (driver.is_local || (driver.name == "net_af_packet" && !device->argument("qpairs")))
+      queues = 2;
+    if (const std::uint64_t limit = driver.max_descriptors; limit != 0)
       per_queue = std::min(per_queue, limit);
   }
-  return queues * per_queue * devices_of(port).size();
+  return queues * per_queue;
 }
 
 std::uint64_t ring_bytes(const Config& config) {
@@ -75,7 +77,8 @@ MemoryNeed memory_need(const Config& config) {
                      dataplane.adjacencies * kBytesPerAdjacency + dataplane.groups * kBytesPerGroup;
   need.other_bytes = ring_bytes(config) + kDpdkBytes;
   for (const Port& port : config.ports) {
-    need.queued_mbufs += descriptor_count(port, workers);
+    for (const std::string& device : devices_of(port))
+      need.queued_mbufs += descriptor_count(port, device, workers);
     need.other_bytes += port.members.size() * port.descriptors * workers * kLacpBufferBytes;
   }
   return need;

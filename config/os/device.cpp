@@ -224,7 +224,7 @@ std::string why_unusable(std::string_view text, std::uint32_t mtu) {
                        device->name, key);
   }
   if (driver.max_mtu == 0 || mtu <= driver.max_mtu) return {};
-  auto why = fmt::format("{} cannot carry longer frames, so its mtu must not exceed {}",
+  auto why = fmt::format("{} truncates or drops longer frames, so its mtu must not exceed {}",
                          driver.name, driver.max_mtu);
   if (driver.name != "net_af_packet") return why;
   // A slot of its ring has a header and the frame, and four slots fill whole pages.

@@ -222,7 +222,8 @@ constexpr Option kStatsOptions[] = {
     kSamples,
     {"queues", "", Form::kFlag, Kind::kText,
      "show how each port's traffic is spread over its receive queues and the workers"},
-    {"clear", "", Form::kFlag, Kind::kText, "set all counters to zero"}};
+    {"clear", "", Form::kFlag, Kind::kText,
+     "set all counters to zero, except those that NICs keep"}};
 constexpr Option kDropsOptions[] = {kOnPort, kWatch, kSamples};
 constexpr Option kTraceOptions[] = {
     {"source", "AGENT", Form::kValue, Kind::kAgent, "only messages from this agent"},

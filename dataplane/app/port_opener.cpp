@@ -91,16 +91,14 @@ Status check_machine(const std::vector<config::Port>& added, const Machine& mach
               ErrorSource::kConfig);
 }
 
-// A new speed waits for a restart, but one that the driver lacks is rejected immediately.
-Status check_speeds(const std::vector<config::Port>& wanted, const Ports& ports) {
+// Some changes wait for a restart, but those that the device cannot take are rejected immediately.
+Status check_restart(const std::vector<config::Port>& wanted, const Ports& ports) {
   for (std::uint16_t index = 0; index < ports.count(); ++index) {
     const OpenPort* port = ports.at(index);
     if (port == nullptr) continue;
     const auto next = std::ranges::find(wanted, port->wanted.name, &config::Port::name);
-    if (next == wanted.end() || next->speed_mbps == port->wanted.speed_mbps) continue;
-    if (devices_text(*next) != devices_text(port->wanted)) continue;
-    if (auto ok = port->check_speed(next->speed_mbps); !ok)
-      return fail(ok.error(), "port " + next->name);
+    if (next == wanted.end() || devices_text(*next) != devices_text(port->wanted)) continue;
+    if (auto ok = port->check_restart(*next); !ok) return fail(ok.error(), "port " + next->name);
   }
   return {};
 }
@@ -128,7 +126,7 @@ Result<PortPlan> open_ports(const std::string& text, const Ports& ports, const M
   const config::Config& running = *ports.options().config;
   config::Config& wanted = request->config;
   config::resolve_devices(wanted.ports, machine);
-  if (auto ok = check_speeds(wanted.ports, ports); !ok) return std::unexpected(ok.error());
+  if (auto ok = check_restart(wanted.ports, ports); !ok) return std::unexpected(ok.error());
   const Status enough = check_buffers(wanted);
   std::vector<const config::Port*> now;
   for (std::uint16_t index = 0; index < ports.count(); ++index)

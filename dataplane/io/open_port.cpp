@@ -525,7 +525,7 @@ Status OpenPort::set_mtu(std::uint32_t mtu) {
   if (!reservations) return std::unexpected(reservations.error());
   const int code = tell_mtu(mtu);
   // The kernel's end of a TAP device can be in another namespace, where its host sets the MTU.
-  const bool elsewhere = code == -ENODEV && driver == "net_tap";
+  const bool elsewhere = driver == "net_tap" && ::if_nametoindex(tap_interface.c_str()) == 0;
   if (!refused(code) || elsewhere) return {};
   const bool later = code == -EBUSY;
   return fail(later ? ErrorCode::kUnsupported : ErrorCode::kInvalidArgument,

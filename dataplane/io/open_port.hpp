@@ -64,8 +64,8 @@ struct OpenPort {
   // Applies link settings and multicast groups to the devices. It can block, so it runs beside the
   // manager like set_mtu(). After a failure, call it with `wanted` to undo a partial change.
   Status change(const config::Port& next);
-  // Fails if the devices could not be opened with this speed.
-  Status check_speed(std::optional<std::uint32_t> mbps) const;
+  // Fails if the devices could not be opened with the speed and the queues of `next`.
+  Status check_restart(const config::Port& next) const;
   // Fails if the port has started without one of its link settings.
   Status check_settings() const;
   struct PlacedNic {

@@ -13,9 +13,17 @@
 
 namespace sluice::dataplane {
 
-Status OpenPort::check_speed(std::optional<std::uint32_t> mbps) const {
-  const auto speeds = link_speeds_for(mbps, settable_speeds_, device_driver_);
-  return speeds || dark ? Status() : std::unexpected(speeds.error());
+Status OpenPort::check_restart(const config::Port& next) const {
+  if (dark) return {};
+  if (next.speed_mbps != wanted.speed_mbps) {
+    const auto speeds = link_speeds_for(next.speed_mbps, settable_speeds_, device_driver_);
+    if (!speeds) return std::unexpected(speeds.error());
+  }
+  if (next.rx_queues == wanted.rx_queues) return {};
+  DeviceWish wish = wish_;
+  wish.queues.rx_queues = next.rx_queues;
+  const auto planned = plan_device(device_info_, wish);
+  return planned ? Status() : std::unexpected(planned.error());
 }
 
 void OpenPort::choose_speed(const rte_eth_dev_info& info) {

@@ -535,7 +535,7 @@ function sluice.dissector(tvb, pinfo, root)
     local is_cut = tvb:reported_len() >= ENVELOPE_BYTES
     tree:add_proto_expert_info(is_cut and cut or malformed, "The envelope has 64 bytes, here are "
       .. tvb:captured_len())
-    pinfo.cols.info = "short message"
+    pinfo.cols.info = is_cut and "short message (truncated by the capture)" or "short message"
     return
   end
   show_envelope(tvb, 0, tree)

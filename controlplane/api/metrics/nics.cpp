@@ -69,7 +69,7 @@ void add_drivers(const std::vector<Device>& devices, Families& families) {
               "Always 1; member is the position in ports[].members, or 0 without a bond",
               Kind::kGauge);
   Family counters(
-      "sluice_nic_driver_counter_total",
+      "sluice_nic_xstats_total",
       "The driver's extended statistics (xstats); their names and units depend on the driver",
       Kind::kCounter);
   for (const Device& device : devices) {

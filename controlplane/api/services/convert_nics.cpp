@@ -89,6 +89,7 @@ void fill_nics(const link::NicRegion& region, const config::Port& configured, bo
 }
 
 void fill_nic_stats(const link::NicPortInfo& port, std::size_t queues, api::PortStats& to) {
+  if (link::read(port.disabled) != 0) to.set_disabled(true);
   fill_losses(port, *to.mutable_losses());
   for (std::size_t i = 0; i < std::min(queues, port.queue.size()); ++i) {
     api::ReceiveQueue& queue = *to.add_queues();

@@ -56,7 +56,7 @@ std::string_view remedy_for(DropReason reason) noexcept {
       return "`sluice neighbor list` shows the host that is not responding, `sluice cluster check` "
              "the router";
     case DropReason::kPortDown:
-      return "restore the link; `sluice port list` shows the port";
+      return "restore the link or enable the port; `sluice port list` shows the port";
     case DropReason::kEmptyGroup:
       return "start a replica; `sluice service list` names the address, and `sluice capability "
              "explain ADDRESS` says why none can be chosen";

@@ -162,6 +162,8 @@ Outcome port_capture(Context& c) {
   const std::string path = c.args.text("write");
   std::optional<Result<OutputStream>> stream;
   if (is_output_stream(path)) {
+    if (std::error_code ignored; !c.json && std::filesystem::is_fifo(path, ignored))
+      c.environment.err(fmt::format("waiting for a reader of {}\n", printable(path)));
     auto opened = OutputStream::open(path);
     if (!opened) return std::unexpected(opened.error());
     stream = std::move(opened);

@@ -46,8 +46,8 @@ Result<std::vector<link::FilterInstruction>> compile_capture_filter(const std::s
   if (!filter) return invalid(filter.error().message());
   if (!text.contains("vlan")) {
     // This form is invalid for an empty filter and after keywords such as 'mpls'.
-    auto both = compile_with_libpcap(
-        fmt::format("(ether[12:2] != 0x8100 and ({0})) or (vlan and ({0}))", text));
+    auto both = compile_with_libpcap(fmt::format(
+        "(not ether proto (0x8100 or 0x88a8 or 0x9100) and ({0})) or (vlan and ({0}))", text));
     if (both) filter = std::move(both);
   }
   if (std::ranges::any_of(*filter, reads_kernel_metadata))

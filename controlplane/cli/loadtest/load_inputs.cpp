@@ -124,6 +124,11 @@ Result<Tested> describe(Context& c, const LoadPlan& plan) {
     if (port.host_interface() == plan.from_interface) router.in = port;
     if (port.host_interface() == plan.to_interface) router.out = port;
   }
+  for (const api::Port* port : {&router.in, &router.out}) {
+    if (!port->disabled()) continue;
+    return fail(ErrorCode::kInvalidArgument,
+                fmt::format("port {0} is disabled; run: sluice port enable {0}", port->name()));
+  }
   for (const api::Tenant& tenant : tenants->tenants())
     if (tenant.id() == plan.link.tenant) router.tenant = tenant;
   return router;

@@ -183,6 +183,13 @@ Words warnings_of(const Context& c, const Tested& router, const GeneratorCores& 
         "the generator shares core {} or its hyperthread with a worker, which slows both",
         config::to_string(cores.shared)));
   }
+  for (const api::Port* port : {&router.in, &router.out}) {
+    if (port->driver() != "net_vhost" || port->tx_queues() == 1 || c.args.has("in")) continue;
+    warnings.push_back(
+        fmt::format("the generator uses one queue of the vhost port {}, so messages on the others "
+                    "are lost; remove queues= from the port's device",
+                    port->name()));
+  }
   if (router.status.dataplane().adaptive()) {
     warnings.emplace_back(
         "the router has 'idle: adaptive', so a queue can overflow while its worker sleeps; set "

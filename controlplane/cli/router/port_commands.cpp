@@ -54,7 +54,8 @@ std::string render_port(const api::ListPortsReply& r, const Paint& paint) {
   for (const auto& p : r.ports()) {
     Fields fields;
     fields.add("port", fmt::format("{} ({}), index {}", printable(p.name()), p.role(), p.index()));
-    fields.add("link", fmt::format("{}, {}", link_text(p, paint), speed_text(p.speed_mbps())));
+    fields.add("link",
+               link_text(p, paint) + (p.disabled() ? "" : ", " + speed_text(p.speed_mbps())));
     fields.add("device", fmt::format("{}, driver {}", device_text(p), printable(p.driver())));
     if (!p.bond().lacp_rate().empty()) fields.add("LACP rate", printable(p.bond().lacp_rate()));
     fields.add("mac", p.mac());

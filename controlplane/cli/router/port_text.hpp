@@ -16,7 +16,7 @@ inline bool is_usable(const api::BondMember& member) {
   return member.state() == "active" || member.state() == "standby";
 }
 
-inline std::string link_text(const api::Port& port, const Paint& paint) {
+std::string link_text(const auto& port, const Paint& paint) {
   if (port.disabled()) return paint.warn("disabled");
   return port.link_up() ? paint.good("up") : paint.bad("down");
 }

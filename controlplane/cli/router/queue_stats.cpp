@@ -17,8 +17,8 @@ const api::PortCounters* counters_at(const api::WorkerStats& worker, const std::
 std::string queue_tables(const api::StatsReply& totals, const Rates* rates, const Paint& paint) {
   const api::StatsReply& shown = rates == nullptr ? totals : rates->growth();
   Table queues({"PORT", ">RX QUEUE", ">WORKER", ">FRAMES", ">SHARE"});
-  Table workers({"PORT", ">WORKER", ">CORE", ">FRAMES", ">SHARE", ">FORWARDED", ">DROPPED", ">SENT",
-                 ">QUEUED"});
+  Table workers({"PORT", ">WORKER", ">CORE", ">FRAMES", ">MESSAGES", ">SHARE", ">FORWARDED",
+                 ">DROPPED", ">SENT", ">QUEUED"});
   for (const auto& port : shown.ports()) {
     const std::string name = printable(port.port());
     std::uint64_t received = 0;
@@ -31,11 +31,11 @@ std::string queue_tables(const api::StatsReply& totals, const Rates* rates, cons
     for (const auto& worker : shown.workers()) {
       const api::PortCounters* own = counters_at(worker, port.port());
       if (own == nullptr) continue;
-      const std::uint64_t all = std::max(own->frames(), port.counters().frames());
+      const std::uint64_t all = std::max(own->messages(), port.counters().messages());
       workers.row({name, std::to_string(worker.index()), std::to_string(worker.core()),
-                   count_text(own->frames(), rates), percent_text(own->frames(), all),
-                   count_text(own->forwarded(), rates), count_text(own->dropped(), rates),
-                   count_text(own->egress_frames(), rates),
+                   count_text(own->frames(), rates), count_text(own->messages(), rates),
+                   percent_text(own->messages(), all), count_text(own->forwarded(), rates),
+                   count_text(own->dropped(), rates), count_text(own->egress_frames(), rates),
                    count_text(own->egress_queued(), rates)});
     }
   }
@@ -54,6 +54,7 @@ void write_queue_rates(JsonWriter& json, const api::PortStats& port, const Rates
     if (own == nullptr) continue;
     json.begin_object().member("worker", worker.index());
     json.member("frames", rates.per_second(own->frames()));
+    json.member("messages", rates.per_second(own->messages()));
     json.member("forwarded", rates.per_second(own->forwarded()));
     json.member("dropped", rates.per_second(own->dropped()));
     json.member("sent", rates.per_second(own->egress_frames()));

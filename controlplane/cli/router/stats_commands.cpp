@@ -49,8 +49,7 @@ std::string port_table(const api::StatsReply& s, const Rates* rates, const Paint
   if (has_errors) headings.insert(headings.end(), {">RX ERRORS", ">TX ERRORS"});
   Table table(std::move(headings));
   for (const auto& p : s.ports()) {
-    std::vector<std::string> cells = {printable(p.port()),
-                                      p.link_up() ? paint.good("up") : paint.bad("down")};
+    std::vector<std::string> cells = {printable(p.port()), link_text(p, paint)};
     const api::PortStats* const grown = rates == nullptr ? &p : rates->port(p.port());
     const auto* from = grown == nullptr ? nullptr : &grown->counters();
     for (const auto& column : kColumns)

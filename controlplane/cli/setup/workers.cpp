@@ -61,11 +61,13 @@ void note_unknown_speeds(const PortNics& nics, WorkerPlan& plan) {
 // Each port gets the workers on its NICs' sockets, and those that would otherwise serve no NIC.
 void assign_ports(const config::Machine& machine, const PortNics& nics, WorkerPlan& plan) {
   config::CoreSet remote = plan.cores;
+  config::CoreSet near;
   for (const PortNic& nic : nics) {
     const int node = nic.card->node();
     for (const auto core : node < 0 ? plan.cores : machine.cores_of_socket(node)) {
       if (plan.cores.contains(core)) plan.of_port[nic.port].insert(core);
       remote.erase(core);
+      near.insert(core);
     }
   }
   for (auto& [port, cores] : plan.of_port)
@@ -73,8 +75,9 @@ void assign_ports(const config::Machine& machine, const PortNics& nics, WorkerPl
   std::erase_if(plan.of_port, [&](const auto& port) { return port.second == plan.cores; });
   if (remote.empty()) return;
   plan.notes.push_back(
-      fmt::format("The workers on cores {} are not on a NIC's socket, so they forward more slowly.",
-                  config::to_string(remote)));
+      fmt::format("The workers on cores {} are not on a NIC's socket, so they forward more slowly. "
+                  "Prefer cores {}.",
+                  config::to_string(remote), config::to_string(near)));
 }
 
 // A sleep of 500 us overflows a queue of 1024 descriptors at 2 million frames per second.
@@ -106,6 +109,11 @@ WorkerPlan plan_workers(const System& system, const Cards& cards, const Wishes& 
         plan = {.cores = std::move(cores),
                 .polls = old->dataplane.idle == config::IdlePolicy::kPoll};
     }
+  }
+  if (wishes.workers.size() == 1 && choose_workers(system, mbit).size() > 1) {
+    plan.notes.emplace_back(
+        "One worker may be too slow for these NICs. --workers takes a list of cores, such as 2-9, "
+        "not a count.");
   }
   assign_ports(machine, nics, plan);
   const bool isolates = can_isolate(system, plan.cores);

@@ -85,7 +85,7 @@ std::string help_of(const Command& command, std::size_t columns) {
 
 std::string heading_of(const Option& option) {
   std::string text = fmt::format("--{}", option.name);
-  if (option.letter != 0) text = fmt::format("-{}, {}", option.letter, text);
+  if (option.letter != 0) text = fmt::format("{}, -{}", text, option.letter);
   if (option.form == Form::kOptionalValue) return text + fmt::format(" [{}]", option.value);
   if (!option.value.empty()) text += fmt::format(" {}", option.value);
   if (!option.fallback.empty()) text += fmt::format(" (default {})", option.fallback);

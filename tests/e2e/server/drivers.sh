@@ -36,7 +36,7 @@ is "a bond sums its members" "$(shown both "$losses")" '240 200 40 6'
 check "the driver's counters are shown" shows p1 'rx_phy_crc_errors +20$'
 check "so are the optical levels" wait_for shows p1 'lane 1 +receives -3.01 dBm'
 becomes "and each member's firmware" '22.36.1010 22.36.1010' shown both '[.nics[].firmware] | join(" ")'
-is "the counters are metrics" "$(metric_total nic_driver_counter)" '20 100 20 100 20 100 20 100'
+is "the counters are metrics" "$(metric_total nic_xstats)" '20 100 20 100 20 100 20 100'
 
 is "a setting that the driver lacks at startup is a problem" "$(problem link_setting_refused)" 'port p1'
 check "but the port works" wait_handled h1 10.77.1.1
@@ -49,6 +49,7 @@ check "a commit names what the driver lacks" rejects "p2: .*net_af_packet does n
   set ports.p2.pause on
 becomes "and changes no other port" off shown p1 "$fec"
 check "a speed is checked before the restart" rejects "support 'speed-mbps: 25000'" set ports.p2.speed-mbps 25G
+check "so are the queues" rejects "the device has only 1" set ports.p2.rx-queues 2
 check "a new port is checked too" rejects "support 'fec: auto'" add ports.p5 device=net_null5 fec=auto
 
 for name in p2 both; do check "$name is disabled" ask port disable "$name"; done
@@ -69,7 +70,8 @@ check "the dataplane is then replaced" ask dataplane replace
 wait_ready r
 pid_of[r-dp]=$(get .dataplane.pid status)
 is "the port stays disabled" "$(shown p2 '"\(.disabled) \(.link_up)"')" 'true false'
-is "which is not a problem" "$(problem port_down)$(problem member_unusable)" ''
+check "its statistics say so" grep -E '^p2 +disabled' <(ask stats)
+is "this is not a problem" "$(problem port_down)$(problem member_unusable)" ''
 check "it does not answer" not in_host h2 ping -c 1 -W 0.3 10.77.2.1
 is "and receives nothing" "$(get '.ports[0].counters.frames' stats --port p2)" 0
 for name in p2 both; do check "$name is enabled" ask port enable "$name"; done

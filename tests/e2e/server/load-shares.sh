@@ -19,6 +19,8 @@ run --json --rate 2k --seconds $(((workers + 7) / 8)) >"$work/result.json" 2>"$w
 echo "# range, in % of an even share: $(result "[.workers[].share * $workers * 100 | round] | min, max" | xargs)"
 is "every worker has a fair share" "$(result '"\(.workers | length) \(.workers_even)"')" "$workers true"
 is "each sender's messages stay in order" "$(result '.latencies[0].classes[0].reordered')" 0
+is "the statistics show every worker, although the port has one queue" \
+  "$(ask stats --queues --port in | awk 'NF > 8 && $5 + 0 > 0' | wc -l)" "$workers"
 
 run --rate 1k --seconds 0.1 --senders 1 >"$work/one.log" 2>&1
 check "a single sender causes a warning" logged one "Warning: .* 0 to ${workers}00 % of an even share.*--senders"

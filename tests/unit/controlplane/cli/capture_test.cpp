@@ -18,9 +18,9 @@
 namespace sluice::cli::capture_test {
 namespace {
 
-bool matches_arp(const std::string& text, bool is_tagged) {
+bool matches_arp(const std::string& text, const std::vector<std::uint8_t>& tag) {
   std::vector<std::uint8_t> frame(12);
-  if (is_tagged) frame.insert(frame.end(), {0x81, 0, 0, 7});
+  frame.insert(frame.end(), tag.begin(), tag.end());
   frame.insert(frame.end(), {8, 6});
   frame.resize(60);
   const auto filter = compile_capture_filter(text).value();
@@ -28,11 +28,12 @@ bool matches_arp(const std::string& text, bool is_tagged) {
 }
 
 TEST(PortCapture, AFilterIgnoresVlanTagsUnlessItMentionsThem) {
-  for (const bool is_tagged : {false, true}) {
-    EXPECT_TRUE(matches_arp("", is_tagged));
-    EXPECT_TRUE(matches_arp("udp or arp", is_tagged));
-    EXPECT_FALSE(matches_arp("not arp", is_tagged));
-    EXPECT_EQ(matches_arp("vlan 7 and arp", is_tagged), is_tagged);
+  using Tag = std::vector<std::uint8_t>;
+  for (const Tag& tag : {Tag{}, Tag{0x81, 0, 0, 7}, Tag{0x88, 0xa8, 0, 7}}) {
+    EXPECT_TRUE(matches_arp("", tag));
+    EXPECT_TRUE(matches_arp("udp or arp", tag));
+    EXPECT_FALSE(matches_arp("not arp", tag));
+    EXPECT_EQ(matches_arp("vlan 7 and arp", tag), !tag.empty());
   }
 }
 
