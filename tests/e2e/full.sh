@@ -2,7 +2,9 @@
 # Full queues and tables in real processes: an egress port whose other side does not read, the command ring of a stopped
 # dataplane, and the route table. Each case must have a defined effect, be counted and reported, and end as soon as
 # there is room again.
-# shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
+# shellcheck disable=SC2317  # functions are called by name
+unset SLUICE_WORKERS # Each worker has its own egress queue, and all senders must fill the same one.
+# shellcheck source=tests/e2e/router.sh
 . "$(dirname "$0")/router.sh"
 
 # agents_of FIRST COUNT [CAPABILITY]: lines of an agents file; every second agent has a capability of its own.

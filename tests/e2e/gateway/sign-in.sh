@@ -98,7 +98,8 @@ with sluice.sync.Agent(routers='ws://127.0.0.1:7680') as agent: print(agent.name
 check "revoking a user's agent points to the setting" grep "user 'bob' .*sign-in.blocked" \
   <(ask revoke --tenant 1 "$(get 'first(.agents[] | select(.name | contains("/bob."))).id' agent list)" 2>&1)
 expired=$(make_pass late --lasts 1s)
-check "an expired pass is rejected" wait_for answers 401 "$expired"
+wait_for answers 401 "$expired" # The pass may have expired during this call.
+check "an expired pass is rejected" answers 401 "$expired"
 check "and reported" wait_for gets true 'any(.problems[]; .name == "gateway_pass_expired")' status
 check "and logged" logged g 'event=pass_expired .*e2e/test/late'
 ask revoke --file people.pass >/dev/null
