@@ -39,7 +39,9 @@ tells() { { "$gateway" --config g.yaml --check-token || true; } | tee /dev/stder
 offered() { curl -fsS -H "Authorization: Bearer $pass" "$url/capabilities" | jq -e '.capabilities | length == 2'; }
 
 # The first token of the user "brief" is nearly beyond the gateway's 30 s for the issuer's clock.
-block js | sed "/^new Provider/a formats: { customizers: { jwt({ oidc }, token, { payload }) {\\
+# A client can refresh for two requests at once, which would end its grant if refresh tokens were rotated.
+block js | sed "/^new Provider/a rotateRefreshToken: false,\\
+  formats: { customizers: { jwt({ oidc }, token, { payload }) {\\
   if (payload.sub === 'brief' && oidc.params.code) payload.exp = payload.iat - 30 + $BRIEF_S; } } }," >issuer.mjs
 start_issuer
 tenants=${tenants/name: one,/name: one, seal: required,}
