@@ -123,12 +123,14 @@ class HandlerTable {
     return sluice_allow(agent, name_or_null(capability), list.data(), list.size() - 1, error) == 0;
   }
 
-  // Returns the default list and the lists of the offer's function.
-  std::vector<Patterns> inherited_lists(const NamedOffer& offer) const {
+  // Returns the default list and the lists of the offer's function. A path such as "shop/prices" is
+  // not a label, so a function may serve it publicly beside restricted capabilities.
+  std::vector<Patterns> inherited_lists(const std::string& address, const NamedOffer& offer) const {
+    const bool is_path = address.find('/') != std::string::npos && !is_label(address);
     std::vector<Patterns> lists;
     for (const auto& [name, callers] : callers_) {
       const auto other = offers_.find(name);
-      if (name.empty() || (other != offers_.end() && shares_function(offer, *other)))
+      if (name.empty() || (!is_path && other != offers_.end() && shares_function(offer, *other)))
         lists.push_back(patterns_of(callers));
     }
     return lists;
@@ -150,7 +152,7 @@ class HandlerTable {
     bool has_public = false;
     for (const NamedOffer& offer : offers_) {
       const auto own = callers_.find(offer.first);
-      auto lists = own == callers_.end() ? inherited_lists(offer)
+      auto lists = own == callers_.end() ? inherited_lists(offer.first, offer)
                                          : std::vector<Patterns>{patterns_of(own->second)};
       has_public = has_public || lists.empty();
       routes_[offer.first] = {offer.second.handler, std::move(lists)};
@@ -158,7 +160,7 @@ class HandlerTable {
     const NamedOffer* only = only_handler();
     has_one_handler_ = only != nullptr;
     routes_.emplace(
-        "", only != nullptr ? Route{only->second.handler, inherited_lists(*only)} : Route{});
+        "", only != nullptr ? Route{only->second.handler, inherited_lists("", *only)} : Route{});
     if (!callers_.empty()) announce_inherited(agent, has_public);
   }
 

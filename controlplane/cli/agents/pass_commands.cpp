@@ -290,7 +290,8 @@ Result<agent::Pass> renew_file(const Context& c, const std::string& path, std::u
   if (auto ok = file->commit(); !ok) return std::unexpected(ok.error());
   api::RetirePassRequest retired;
   retired.set_pass(request.pass());
-  (void)c.client.call(retired);  // If this fails, only the expiry warning stays.
+  if (!c.client.call(retired))
+    c.environment.err("warning: the router may keep warning about the old pass\n");
   config::drop_no_call(pass->claims);
   return pass;
 }

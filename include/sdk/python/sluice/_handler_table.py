@@ -41,9 +41,11 @@ class Handler:
             return self.is_label or other.is_label or inspect.unwrap(self.function) == inspect.unwrap(other.function)
         return self.function == other.function
 
-    def was_public_before(self, other: Handler) -> bool:
-        """Programs for release 0.4.0 serve a public capability, and later a restricted one with the same function."""
-        return self.revision < other.revision and not (self.has_inherited or self.is_label or self.capability is None)
+    def stays_public(self, other: Handler) -> bool:
+        """Programs for release 0.4.0 serve public and restricted capabilities with one function, in separate calls."""
+        if self.has_inherited or self.is_label or self.capability is None or self.revision == other.revision:
+            return False
+        return "/" in self.capability or self.revision < other.revision
 
 
 class HandlerTable:
@@ -65,16 +67,17 @@ class HandlerTable:
             if None not in routes and all(map(main.shares_function, handlers)):
                 routes[None] = main, [one.callers for one in handlers if one.callers]
             self._routes = routes
-        for name, (other, lists) in routes.items():
-            if handler.callers and not lists and other.shares_function(handler):
-                log.warning("any service can still call '%s', because it was served before its function got a "
-                            "'callers' list; give it a list or a function of its own", without_secrets(str(name)))
+            restricted = [one for one in handlers if one.callers]
+        for name, (public, lists) in routes.items():
+            if not lists and any(handler in (one, public) and one.shares_function(public) for one in restricted):
+                log.warning("any service can still call '%s', although its function has a 'callers' list for another "
+                            "capability; give it a list or a function of its own", without_secrets(str(name)))
 
     def _inherit_lists(self, handler: Handler) -> list[tuple[str, ...]]:
         if handler.callers:
             return [handler.callers]
         lists = [other.callers for other in self.by_capability.values()
-                 if other.callers and handler.shares_function(other) and not handler.was_public_before(other)]
+                 if other.callers and handler.shares_function(other) and not handler.stays_public(other)]
         handler.has_inherited |= bool(lists)
         default = self._default_list()
         return [*lists, default] if default else lists

@@ -30,7 +30,12 @@ export class HandlerTable<Entry extends Terms & {handler: unknown}> {
 
   /** A caller must be on each of these lists to reach the entry through this capability. */
   listsOf(entry: Entry, capability = ''): string[][] {
-    return entry.callers && this.get(capability) === entry ? [entry.callers] : this.#inherited.get(entry) ?? [];
+    const isOwnName = this.get(capability) === entry;
+    // A path such as 'shop/prices' is not a label, so a function may serve it publicly beside restricted capabilities.
+    const isPath = capability.includes('/') && !capability.includes(':');
+    if (!isOwnName || !(entry.callers || isPath)) return this.#inherited.get(entry) ?? [];
+    const callers = entry.callers ?? this.get('')?.callers;
+    return callers ? [callers] : [];
   }
 
   /** Returns what the gateway should enforce. It takes one list for each capability. */

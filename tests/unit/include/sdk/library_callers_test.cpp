@@ -33,11 +33,13 @@ class LibraryCallers : public sluice::agentlib::LibraryFixture {
   }
   template <class Function>
   void expect_one_handler(const std::string& name, const Function& function) {
-    server_.serve(name + "/before", function);
+    server_.serve(name + "-before", function);
     server_.serve(name, function, {"a/b/c"});
-    server_.serve(name + "/after", function);
-    EXPECT_EQ(outcome_of_send("@" + name + "/before"), SLUICE_DENIED) << name;
-    EXPECT_EQ(outcome_of_send("@" + name + "/after"), SLUICE_DENIED) << name;
+    server_.serve(name + "-after", function);
+    EXPECT_EQ(outcome_of_send("@" + name + "-before"), SLUICE_DENIED) << name;
+    EXPECT_EQ(outcome_of_send("@" + name + "-after"), SLUICE_DENIED) << name;
+    server_.serve(name + "/public", function);
+    EXPECT_EQ(outcome_of_send("@" + name + "/public"), SLUICE_OK) << name;
   }
   static void ignore(const sluice::Message& /*message*/) {}
 

@@ -102,15 +102,16 @@ class CallersTest(Case):
         await peer.confirm_until(["gpu", "refund", "pay", "weight:5"])
         self.assertEqual(await self.admitted(peer, "pay", "refund", "gpu", "weight:5", None), ["xy", "yz", *"yyy"])
 
-    async def test_only_a_capability_that_was_public_before_the_list_stays_public(self):
+    async def test_only_a_path_or_a_capability_that_precedes_the_list_stays_public(self):
         agent, peer = await self.open(**READY)
         with self.assertLogs("sluice") as logs:
-            for name in None, "zone:eu", "status", "pay", "later":
+            for name in None, "zone:eu", "status", "pay", "later", "pay/rates":
                 agent.serve(name, callers=["a/b/x"] if name == "pay" else None)(bytes)
         self.assertIn("any service can still call 'status'", "".join(logs.output))
-        offer = await peer.confirm_until(["zone:eu", "status", "pay", "later"])
+        offer = await peer.confirm_until(["zone:eu", "status", "pay", "later", "pay/rates"])
         self.assertEqual(offer["callers"].keys(), {"zone:eu", "pay", "later"})
         self.assertEqual(await self.admitted(peer, "status", None, "zone:eu", "later"), ["xyz", *"xxx"])
+        self.assertEqual(await self.admitted(peer, "pay/rates"), ["xyz"])
         with self.assertLogs("sluice"):
             agent.serve("pay", callers=["a/b/y"])(bytes)
         self.assertEqual(await self.admitted(peer, "later"), ["y"])

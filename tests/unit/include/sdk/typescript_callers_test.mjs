@@ -76,7 +76,9 @@ it('an address without a list needs all lists of its function', async (t) => {
   await serve('gpu', String);
   await serve('pay', String, {callers: ['a/b/x', 'a/b/y']});
   await serve('refund', String, {callers: ['a/b/y', 'a/b/z']});
-  for (const [capability, admitted] of [['pay', 'xy'], ['refund', 'yz'], ['gpu', 'y'], [undefined, 'y']]) {
+  await serve('pay/rates', String);
+  const expected = [['pay', 'xy'], ['refund', 'yz'], ['gpu', 'y'], [undefined, 'y'], ['pay/rates', 'xyz']];
+  for (const [capability, admitted] of expected) {
     for (const service of 'xyz') {
       assert.equal(await isHandled(peer, caller(`a/b/${service}`), capability), admitted.includes(service));
     }
