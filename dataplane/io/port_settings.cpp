@@ -102,6 +102,8 @@ Result<std::vector<Nic::Reservation>> OpenPort::reserve_drivers() const {
 Status OpenPort::change(const config::Port& next) {
   if (gate_ && !gate_->set_open(next.enabled))
     return fail(ErrorCode::kExhausted, "there is not enough memory to disable the port");
+  // The other settings are meant for the device that will replace a stand-in.
+  if (first_device_ == stand_in(wanted.name)) return {};
   for (const auto& [device, position] : nics()) {
     auto ok = device->apply(next);
     if (!ok && bond) return fail(ok.error(), "member " + wanted.members[position]);

@@ -19,11 +19,12 @@ cluster: {dead-after-ms: 3000}
 peers:
   - {name: r, address: 192.0.2.1}
 YAML
+# A link setting must not be applied to the null device that takes the place of the memif during a replacement.
 write_router r <<YAML
 ports:
 $(port 1)
   - {name: own, device: local, addresses: [10.77.9.1/24]}
-  - {name: core, device: "$memif,role=client", role: trunk, addresses: [192.0.2.1/30]}
+  - {name: core, device: "$memif,role=client", role: trunk, addresses: [192.0.2.1/30], pause: on}
 $tenants
 cluster: {dead-after-ms: 3000}
 peers:
