@@ -48,10 +48,14 @@ bool asks_for_physical_addresses(const std::vector<std::string>& eal_args) {
 // Whether root without its privileges lacks `access` (bits for others) to a path, or to the folder
 // in which it would be made.
 bool is_closed_to_root(std::filesystem::path path, mode_t access, const Machine& machine) {
+  struct stat top{};  // A simulated machine belongs to the user who runs the test.
+  ::stat(machine.path("/").c_str(), &top);
   for (; path.has_relative_path(); path = path.parent_path()) {
     struct stat about{};
     if (::stat(machine.path(path.string()).c_str(), &about) != 0) continue;
-    const unsigned shift = about.st_uid == 0 ? 6 : about.st_gid == 0 ? 3 : 0;
+    const unsigned shift = about.st_uid == 0 || about.st_uid == top.st_uid ? 6
+                           : about.st_gid == 0                             ? 3
+                                                                           : 0;
     if ((about.st_mode >> shift & access) != access) return true;
     access = S_IXOTH;
   }
