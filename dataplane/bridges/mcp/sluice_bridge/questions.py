@@ -290,7 +290,7 @@ class Questions:
     def _settle(self, key: str) -> None:
         question = self._open[key]
         if not any(kind_of(question.message) in call.kinds for call in question.calls):
-            self._dismiss(key)
+            self._refuse(key, METHOD_NOT_FOUND, "the client does not support this method")
         elif len(question.calls) == 1 and question.expiry:
             question.expiry.cancel()
             (call,) = question.calls
@@ -316,14 +316,6 @@ class Questions:
         if question.expiry:
             question.expiry.cancel()
         return question.message
-
-    def _dismiss(self, key: str) -> None:
-        """Answers for a caller who cannot. A server that was told that it may show a form does not expect an error, but
-        must handle a form that is closed without a choice."""
-        if kind_of(self._open[key].message) == "form" and "form" in self._kinds:
-            self._link.tell(Message.of(id=self._drop(key).get("id"), result={"action": "cancel"}))
-        else:
-            self._refuse(key, METHOD_NOT_FOUND, "the client does not support this method")
 
     def _refuse(self, key: str, code: int, text: str) -> None:
         self._link.tell(error_for(self._drop(key).get("id"), code, text))

@@ -152,9 +152,7 @@ class QuestionTest(McpRig):
         for question, able, unable in ((self.FORM, can(elicitation={}), can(elicitation={"url": {}}, sampling={})),
                                        (url, can(elicitation={"url": {}}), can(elicitation={})),
                                        (sample, can(sampling={}), can())):
-            got = (await self.call(question, unable))["got"]
-            self.assertEqual(got.get("result") or got["error"]["code"],
-                             {"action": "cancel"} if question is self.FORM else -32601)
+            self.assertEqual((await self.call(question, unable))["got"]["error"]["code"], -32601)
             asked = await self.call(question, able)
             self.assertEqual((asked["resultType"], *asked["inputRequests"].values()), ("input_required", question))
             again = await self.call(requestState=asked["requestState"])
