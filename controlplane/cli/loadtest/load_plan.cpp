@@ -138,8 +138,8 @@ Result<LoadFamilies> families_of(const Context& c) {
   return wrong_usage("--family: must be ipv4, ipv6, both, ipv4-to-ipv6 or ipv6-to-ipv4");
 }
 
-std::uint64_t usual_senders(const PortFacts& port, const LoadFamilies& families) {
-  if (port.workers > 1) return port.workers * kSendersPerWorker;
+std::uint64_t usual_senders(const PortFacts& port, const LoadFamilies& families, Spread spread) {
+  if (spread == Spread::kAllWorkers && port.workers > 1) return port.workers * kSendersPerWorker;
   return std::max<std::size_t>(families.senders.size(), 1);
 }
 
@@ -203,7 +203,7 @@ Result<loadtest::Places> places_of(const Context& c, const PortFacts& port,
 
 }  // namespace
 
-Result<LoadPlan> load_plan(Context& c) {
+Result<LoadPlan> load_plan(Context& c, Spread spread) {
   const auto facts = c.args.has("mac") ? read_configuration(c) : ask_router(c);
   if (!facts) return std::unexpected(facts.error());
   const auto from = find_port(c, *facts, "from", 0);
@@ -215,7 +215,7 @@ Result<LoadPlan> load_plan(Context& c) {
   const std::uint64_t agents = c.args.number("agents");
   const bool has_senders = c.args.has("senders");
   const std::uint64_t senders =
-      has_senders ? c.args.number("senders") : usual_senders(**from, *families);
+      has_senders ? c.args.number("senders") : usual_senders(**from, *families, spread);
   const std::uint64_t sender_hosts =
       has_senders ? senders : std::min<std::uint64_t>(senders, kUsualHosts);
   using loadtest::Places;

@@ -33,8 +33,11 @@ struct LoadPlan {
   }
 };
 
+// Decides the number of senders if the command has no --senders.
+enum class Spread : std::uint8_t { kAllWorkers, kOneFlowPerFamily };
+
 // Reads the options that all commands of `loadtest` have in common.
-Result<LoadPlan> load_plan(Context& c);
+Result<LoadPlan> load_plan(Context& c, Spread spread = Spread::kAllWorkers);
 
 // Returns the capabilities that the agents offer, in turn; none without --capabilities.
 std::vector<std::string> load_capabilities(const Context& c);

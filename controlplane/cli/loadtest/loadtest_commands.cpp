@@ -79,6 +79,23 @@ std::string fault_lines(const std::vector<Fault>& faults, std::uint64_t count, b
   return text;
 }
 
+// The router drops the messages of unknown senders, so a capture follows an agent list that is
+// already loaded and has too few senders, as those of release 0.4.0 do.
+Result<LoadPlan> capture_plan(Context& c) {
+  auto plan = load_plan(c);
+  if (!plan || plan->senders <= 2 || c.args.has("senders") || c.args.has("mac")) return plan;
+  const auto has_sender = [&](std::uint32_t number) {
+    api::ShowAgentRequest request;
+    request.set_agent(to_string(loadtest::sender_id(number)));
+    return c.client.call(request).has_value();
+  };
+  if (!has_sender(0) || has_sender(plan->senders - 1)) return plan;
+  c.environment.err(
+      "warning: the router's agent list has too few senders to load every worker; load a new list "
+      "from 'sluice loadtest agents', and then generate the capture again\n");
+  return load_plan(c, Spread::kOneFlowPerFamily);
+}
+
 }  // namespace
 
 Outcome loadtest_agents(Context& c) {
@@ -120,7 +137,7 @@ Outcome loadtest_neighbors(Context& c) {
 }
 
 Outcome loadtest_pcap(Context& c) {
-  auto plan = load_plan(c);
+  auto plan = capture_plan(c);
   if (!plan) return std::unexpected(plan.error());
   const auto mixture = load_mixture(c, *plan);
   if (!mixture) return std::unexpected(mixture.error());

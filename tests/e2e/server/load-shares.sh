@@ -28,5 +28,15 @@ is "adaptive idling causes exactly one" "$(grep -c 'idle: adaptive' "$work/one.l
 
 ask loadtest agents --output "$work/agents" >"$work/files.log"
 check "files for other generators have as many senders" test "$(wc -l <"$work/agents")" = $((1024 + 128 * workers))
+
+ask loadtest agents --senders 1 --output "$work/agents" >>"$work/files.log"
+echo "agents-file: $work/agents" >>"$work/sluice.yaml"
+{
+  ask config reload
+  ask loadtest pcap --senders 1 --output "$work/one.pcap"
+  ask loadtest pcap --output "$work/default.pcap"
+} >>"$work/files.log" 2>&1
+check "a capture fits a loaded list with one sender" cmp "$work/one.pcap" "$work/default.pcap"
+check "and a warning says how to load every worker" logged files 'too few senders'
 check "the router stops" ask setup --undo
 finish
