@@ -97,8 +97,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
                  .max_waiting = 8,
                  .max_peers = 16});
   engine.options().epoch_ns = kEpochNs;
-  engine.options().runs_until_ns = engine.options().shares_until_ns = UINT64_MAX;
-  engine.options().jumbo_bytes = 8952;
+  engine.router().runs_until_ns = engine.router().shares_until_ns = UINT64_MAX;
+  engine.router().jumbo_bytes = 8952;
   std::uint64_t now = sluice::kNsPerSecond;
   std::size_t open = 0;
   std::uint64_t request = 0;

@@ -51,7 +51,7 @@ class Participant {
   // Why messages may not reach the agent: its router refuses it, or cannot be reached.
   std::optional<Error> lease_error() const;
   // Whether its tenant or pass allows no data in clear.
-  bool must_seal() noexcept { return driver_.engine().options().seal == Seal::kRequired; }
+  bool must_seal() noexcept { return driver_.engine().sealing().mode == Seal::kRequired; }
   // What has become of the data that send() had to seal.
   struct Sealed {
     std::uint64_t open = 0;

@@ -63,7 +63,7 @@ Status Driver::post(const Target& to, Bytes payload, std::uint16_t type, std::ui
                     " bytes; for longer messages, use 'send' or 'request' instead of 'post'");
   }
   engine_.count_post(options, now_ns);
-  if (engine_.options().seal == Seal::kRequired) {
+  if (engine_.sealing().mode == Seal::kRequired) {
     const std::uint64_t lifetime_ns = options.lifetime_ms * kNsPerMs;
     engine_.submit_post({.to = to,
                          .payload = Payload::copy(payload),
@@ -98,7 +98,7 @@ Status Driver::allow(const char* capability,
       warn({.reason = SLUICE_DENIED,
             .text = "this agent restricts its callers, so it rejects all calls while it does not "
                     "seal (encrypt): " +
-                    engine_.options().seal_problem});
+                    engine_.sealing().problem});
     }
   }
   engine_.access().allow(id_begin, std::move(list));
@@ -113,13 +113,12 @@ void Driver::drain(std::uint64_t now_ns) {
 }
 
 bool Driver::finish_reports(std::uint64_t now_ns) {
-  const EngineOptions& options = engine_.options();
-  return reporter_.finish(options.router_round_trip_ns, now_ns) && !options.is_router_silent;
+  return reporter_.finish(engine_.router().round_trip_ns, now_ns) && !engine_.router().is_silent;
 }
 
 void Driver::report_calls(std::uint64_t now_ns) {
   const EngineOptions& options = engine_.options();
-  if (auto report = reporter_.next(options.datagram_bytes, options.router_round_trip_ns, now_ns))
+  if (auto report = reporter_.next(options.datagram_bytes, engine_.router().round_trip_ns, now_ns))
     send_request({session_.router(), std::move(*report)});
 }
 
@@ -251,7 +250,7 @@ void Driver::take_data(std::size_t router, Bytes datagram, std::uint64_t now_ns)
 void Driver::take(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
   routers_[router].watch.heard(now_ns);
   silence_ = {};
-  if (router == router_) engine_.options().is_router_silent = false;
+  if (router == router_) engine_.router().is_silent = false;
   if (datagram.size() >= kEnvelopeBytes && datagram[offsetof(Envelope, type)] == std::byte{0})
     return take_data(router, datagram, now_ns);
   if (engine_.input(datagram, now_ns) && router != router_) routers_[router_].watch.suspect(now_ns);
@@ -358,7 +357,7 @@ void Driver::measure(std::size_t index, const Envelope& answer, std::uint64_t no
     if (sent_ns < now_ns) router.watch.measured(now_ns - sent_ns);
     if (index == router_ && sent_ns <= now_ns) take_terms(answer.sequence.get(), sent_ns);
   }
-  engine_.options().router_round_trip_ns = routers_[router_].watch.round_trip_ns();
+  engine_.router().round_trip_ns = routers_[router_].watch.round_trip_ns();
 }
 
 void Driver::take_terms(std::uint32_t given, std::uint64_t asked_ns) {
@@ -366,13 +365,13 @@ void Driver::take_terms(std::uint32_t given, std::uint64_t asked_ns) {
   const auto until_ns = [&](std::uint32_t needed) {
     return (given & needed) == needed ? asked_ns + kTermsNs : 0;
   };
-  EngineOptions& options = engine_.options();
-  options.runs_until_ns = until_ns(terms::kNoRules);
-  options.shares_until_ns = until_ns(terms::kNoRules | terms::kNoRate);
+  RouterState& router = engine_.router();
+  router.runs_until_ns = until_ns(terms::kNoRules);
+  router.shares_until_ns = until_ns(terms::kNoRules | terms::kNoRate);
   const std::uint32_t mtu = std::max(given & terms::kMtu, kHeaderBytes);
   const std::uint32_t bytes =
-      std::max(options.datagram_bytes, std::min(interface_bytes_, mtu - kHeaderBytes));
-  options.jumbo_bytes = bytes > PathSize::kUsualMtu ? bytes : 0;
+      std::max(engine_.options().datagram_bytes, std::min(interface_bytes_, mtu - kHeaderBytes));
+  router.jumbo_bytes = bytes > PathSize::kUsualMtu ? bytes : 0;
   if (given != 0) mtu_questions_ = 0;
 }
 
@@ -397,7 +396,7 @@ void Driver::watch_router(std::uint64_t now_ns) {
   if (step == RouterWatch::Step::kProbe) {
     send_echo(router_, now_ns);
   } else if (step == RouterWatch::Step::kGiveUp) {
-    engine_.options().is_router_silent = true;
+    engine_.router().is_silent = true;
     routers_.size() > 1 ? session_.leave_router(now_ns) : session_.suspect(now_ns);
   }
 }
@@ -421,7 +420,7 @@ void Driver::look_after_routers(std::uint64_t now_ns) {
   }
   if (std::exchange(router_, session_.router()) == session_.router()) return;
   routers_[router_].watch.heard(now_ns);
-  engine_.options().is_router_silent = false;
+  engine_.router().is_silent = false;
   engine_.options().datagram_bytes = network_.datagram_bytes(router_);
   forget_terms();
   engine_.repeat_all(now_ns);

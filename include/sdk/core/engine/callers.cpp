@@ -79,6 +79,7 @@ bool Engine::follow_parent(Call& call, std::uint64_t now_ns) {
   if (!call.wants_reply()) return true;
   if (parent == nullptr || parent->peer == nullptr) {
     call.is_orphan = true;
+    call.options.deadline_ns = now_ns;
     advance(call, now_ns);
     return false;
   }

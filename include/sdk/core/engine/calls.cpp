@@ -1,5 +1,6 @@
 // The steps of a call: sending, acknowledgement, reply.
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 #include "sdk/core/engine/engine.hpp"
@@ -17,7 +18,7 @@ std::uint64_t Engine::submit(CallOptions&& options, std::uint64_t now_ns) {
   if (std::uint64_t& ns = call->options.silence_ns; ns != 0) {
     ns = std::clamp(ns, kAskNs + kNsPerSecond, kMostSilenceNs);
   }
-  call->first_offer_ns = now_ns;
+  call->attempts.first_ns = now_ns;
   // Time limit for collecting the replies of all members.
   std::uint64_t& deadline_ns = call->options.deadline_ns;
   if (call->options.to.all && call->options.is_post) {
@@ -36,8 +37,8 @@ std::uint64_t Engine::submit(CallOptions&& options, std::uint64_t now_ns) {
   } else if (added.options.expression.empty()) {
     begin(added, now_ns);  // may end it
   } else {
-    added.state = Call::State::kResolving;
-    added.started_ns = now_ns;
+    added.state.emplace<Resolving>();
+    added.attempts.started_ns = now_ns;
     set_timer(added, now_ns);
   }
   return id;
@@ -55,7 +56,7 @@ void Engine::set_denial(std::optional<Failure> denial, std::uint64_t now_ns) {
 
 bool Engine::resolved(std::uint64_t id, const Result<Id>& meant, std::uint64_t now_ns) {
   Call* call = calls_.find(id);
-  if (call == nullptr || call->state != Call::State::kResolving) return false;
+  if (call == nullptr || !call->is<Resolving>()) return false;
   if (!meant) {
     fail(*call, failure_of(meant.error()), now_ns);
   } else {
@@ -66,53 +67,46 @@ bool Engine::resolved(std::uint64_t id, const Result<Id>& meant, std::uint64_t n
 }
 
 void Engine::begin(Call& call, std::uint64_t now_ns) {
-  call.started_ns = now_ns;
-  call.sign_ns = 0;
-  call.offers = 0;
-  call.shortest = {};
-  call.hindrance = nullptr;
-  if (call.options.to.capability && continues_run(call, now_ns)) return;
-  const bool is_to_one = !call.options.to.capability;
-  Peer* peer = is_to_one ? add_peer(call.options.to.id, now_ns) : nullptr;
-  if (is_to_one && peer == nullptr) {
+  const CallOptions& given = call.options;
+  call.attempts.started_ns = now_ns;
+  if (given.to.all) {
+    if (!call.is<FanOut>()) call.state.emplace<FanOut>();
+  } else if (given.to.capability) {
+    if (continues_run(call, now_ns)) return;
+    call.state.emplace<ReplicaSelection>(given.conversation != 0);
+  } else if (Peer* peer = add_peer(given.to.id, now_ns)) {
+    // The other agent states in its answer to an offer whether it accepts messages in parts.
+    // A certain member may be ending, and only after an offer is it certain that it has not begun.
+    const bool asks_first =
+        given.handler || (call.upload && (peer->features & agent_feature::kParts) == 0);
+    if (!asks_first && is_settled(*peer, now_ns)) return send_to(call, *peer, now_ns);
+    call.state.emplace<Connecting>().first_contact = asks_first ? 0 : ++first_contacts_;
+    peer->has_first_calls |= !asks_first;
+  } else {
     return fail(call,
                 {.reason = SLUICE_SYSTEM,
                  .text = "this agent is already connected to too many other agents"},
                 now_ns);
   }
-  // The other agent states in its answer to an offer whether it accepts messages in parts.
-  // A certain member may be ending, and only after an offer is it certain that it has not begun.
-  const bool asks_first = call.options.handler || (call.upload && is_to_one &&
-                                                   (peer->features & agent_feature::kParts) == 0);
-  const bool lacks_channel = is_to_one && !asks_first && !is_settled(*peer, now_ns);
-  call.first_contact = lacks_channel ? ++first_contacts_ : 0;
-  if (lacks_channel) peer->has_first_calls = true;
-  if (!is_to_one || asks_first || lacks_channel) {
-    call.state = Call::State::kOffering;
-    const std::uint32_t size = call.options.payload.size();
-    const bool fits = size <= piece_bytes();
-    call.is_direct =
-        options_.seal == Seal::kOff && !call.upload &&
-        (call.options.to.all || (call.has(SLUICE_REPEATABLE) && fits_offer(call, now_ns)));
-    if (call.is_direct && !fits) {
-      return fail(call,
-                  {.reason = SLUICE_TOO_LARGE,
-                   .text = "on this network path, a message to all replicas can have at most " +
-                           std::to_string(piece_bytes()) + " bytes"},
-                  now_ns);
-    }
-    offered_.add(call);
-    return offer(call, now_ns);
-  }
-  send_to(call, *peer, now_ns);
+  Offer& first = *call.offer() = {};
+  first.is_direct = sealing_.mode == Seal::kOff && !call.upload &&
+                    (given.to.all || (call.has(SLUICE_REPEATABLE) && fits_offer(call, now_ns)));
+  offered_.add(call);
+  if (!first.is_direct || given.payload.size() <= piece_bytes()) return offer(call, now_ns);
+  fail(call,
+       {.reason = SLUICE_TOO_LARGE,
+        .text = "on this network path, a message to all replicas can have at most " +
+                std::to_string(piece_bytes()) + " bytes"},
+       now_ns);
 }
 
 void Engine::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   if (call.upload && (peer.features & agent_feature::kParts) == 0) return collect(call, now_ns);
+  const std::uint32_t offers = call.offer() != nullptr ? call.offer()->unanswered : 0;
   auto message = std::make_unique_for_overwrite<Outgoing>();
   message->flags = call.wants_reply() ? frame_flag::kAnswerWanted : 0;
   // With the policy hash, a member that stands in for another one gets no more than this request.
-  if (call.run.left != 0 && call.members == 0 && call.offers <= 1)
+  if (call.run.left != 0 && call.attempts.rejections == 0 && offers <= 1)
     message->flags |= frame_flag::kAgain;
   if (call.options.is_post) message->flags |= frame_flag::kPost;
   message->type = call.options.type;
@@ -138,11 +132,8 @@ void Engine::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   }
   peer.probe_now |= options_.compresses && !peer.knows_features;
   ask_for_patience(call, peer);
-  call.state = Call::State::kSending;
-  call.peer = &peer;
-  call.message = message.get();
-  call.transfer = 0;
-  call.started_ns = now_ns;
+  call.state.emplace<Sending>(Sending{{.peer = &peer}, message.get(), offers});
+  call.attempts.started_ns = now_ns;
   peer.sender.add(std::move(message));
   set_timer(call, now_ns);
   schedule(peer);
@@ -161,10 +152,7 @@ void Engine::ask_for_patience(const Call& call, Peer& peer) noexcept {
 
 // Called when the other agent has received a whole message or reply.
 void Engine::arrived(Peer& peer, Outgoing& message, std::uint64_t now_ns) {
-  if (message.call != nullptr) {
-    message.call->message = nullptr;
-    return delivered(*message.call, now_ns);
-  }
+  if (message.call != nullptr) return delivered(*message.call, peer, message.transfer, now_ns);
   if (message.is_own_part()) return part_arrived(peer, message);
   if ((message.flags & frame_flag::kPart) == 0) return;
   Request* request = peer.requests.find(message.transfer);
@@ -176,11 +164,11 @@ void Engine::arrived(Peer& peer, Outgoing& message, std::uint64_t now_ns) {
   push_event({.kind = SLUICE_EVENT_ROOM, .id = request->id});
 }
 
-void Engine::delivered(Call& call, std::uint64_t now_ns) {
-  call.sign_ns = now_ns;
-  call.missing_ns = 0;
+void Engine::delivered(Call& call, Peer& peer, std::uint64_t transfer, std::uint64_t now_ns) {
+  Receiver& receiver = call.state.emplace<AwaitingReply>();
+  receiver = {&peer, transfer, now_ns};
+  call.attempts.missing_ns = 0;
   if (call.wants_reply() || call.upload) {
-    call.state = Call::State::kWaiting;
     set_timer(call, now_ns);
     if (call.upload) send_parts(call, now_ns);
     return;
@@ -189,106 +177,108 @@ void Engine::delivered(Call& call, std::uint64_t now_ns) {
   end(call);
 }
 
+// It is inlined so that set_timer() does not pay for finding the cause.
+[[gnu::always_inline]] inline Deadline Engine::next_deadline(const Call& call,
+                                                             std::uint64_t now_ns) const noexcept {
+  const CallOptions& given = call.options;
+  Deadline next{call.is_orphan ? Deadline::kOrphaned : Deadline::kTimeLimit, given.deadline_ns,
+                given.deadline_ns};
+  const auto add = [&](Deadline::Cause cause, std::uint64_t due_ns,
+                       std::optional<std::uint64_t> timer_ns = {}) {
+    if (next.due_ns > now_ns && due_ns < next.due_ns) next = {cause, due_ns, next.timer_ns};
+    next.timer_ns = std::min(next.timer_ns, timer_ns.value_or(due_ns));
+  };
+  if (const auto* sending = call.as<Sending>())
+    add(Deadline::kRestarted, sending->message->doubt_ns);
+  if (call.attempts.missing_ns != 0 && !call.is<FanOut>()) {
+    // Packets in transit may still arrive. That is never ruled out for the offers of a repeatable
+    // request, so it waits as long as for any answer, unless it has its own limit.
+    const bool is_certain =
+        was_delivered(call) == SLUICE_NOT_DELIVERED ||
+        (call.is<ReplicaSelection>() && given.wait_ns != 0 && call.attempts.rejections == 0);
+    const std::uint64_t until_ns = missing_until_ns(call);
+    add(Deadline::kNotAccepted, is_certain ? until_ns : kNever,
+        std::max(until_ns, now_ns + 100 * kNsPerMs));
+  }
+  if (const Receiver* receiver = call.receiver(); receiver != nullptr && receiver->heard_ns != 0) {
+    add(Deadline::kLostContact, patience_ns(call, receiver->heard_ns, silence_ns(call)));
+    const std::uint64_t probe_ns = receiver->heard_ns + kAskNs;
+    add(Deadline::kProbe, probe_ns, now_ns < probe_ns ? probe_ns : now_ns + kAskNs / 2);
+  } else if (call.is<Resolving>()) {
+    add(Deadline::kNotAccepted, call.attempts.started_ns + options_.accept_timeout_ns);
+  } else if (!call.is<FanOut>() && !call.is<Buffering>()) {
+    add(Deadline::kNotAccepted, accept_ns(call));
+  }
+  if (const Offer* offer = call.offer()) add(Deadline::kRepeatOffer, offer->due_ns);
+  return next;
+}
+
+// Every transition ends here, so this also checks the invariants of the states.
 void Engine::set_timer(Call& call, std::uint64_t now_ns) {
-  std::uint64_t due = call.options.deadline_ns;
-  if (call.message != nullptr) due = std::min(due, call.message->doubt_ns);
-  if (call.state == Call::State::kResolving) {
-    due = std::min(due, call.started_ns + options_.accept_timeout_ns);
-  } else if (call.state == Call::State::kCollecting) {
-    // Only the call's own time limit applies: the program may need long to add all parts.
-  } else if (call.options.to.all) {
-    due = std::min(due, call.offer_ns);
-  } else if (call.state == Call::State::kOffering) {
-    due = std::min({due, call.offer_ns, accept_ns(call)});
-  } else if (call.sign_ns == 0) {
-    due = std::min(due, accept_ns(call));
-  } else {
-    const std::uint64_t silent = now_ns - std::min(now_ns, call.sign_ns);
-    const std::uint64_t probe_ns = silent < kAskNs ? call.sign_ns + kAskNs : now_ns + kAskNs / 2;
-    due = std::min({due, probe_ns, lost_ns(call)});
-  }
-  if (call.missing_ns != 0 && !call.options.to.all) {
-    due = std::min(due, std::max(missing_until_ns(call), now_ns + 100 * kNsPerMs));
-  }
-  call_timers_.set(call, std::max(due, now_ns + 1), now_ns);  // advance() must come to an end
+  [[maybe_unused]] const Receiver* to = call.receiver();
+  assert(!call.is<Starting>());
+  assert(!call.is<Buffering>() || call.upload);
+  assert(!call.is<Connecting>() || !(call.options.to.capability || call.offer()->is_direct));
+  assert(call.is<Resolving>() || call.is<FanOut>() == call.options.to.all);
+  assert(!call.offer() || offered_.find(call.offer()->transfer, call.options.to.id) == &call);
+  assert(!call.is<Sending>() || call.as<Sending>()->message->call == &call);
+  assert(!to ||
+         (to->transfer == 0 ? call.is<Sending>() : to->peer->calls.find(to->transfer) == &call));
+  // advance() must come to an end.
+  call_timers_.set(call, std::max(next_deadline(call, now_ns).timer_ns, now_ns + 1), now_ns);
 }
 
 void Engine::advance(Call& call, std::uint64_t now_ns) {
-  if (call.is_orphan) {
-    return fail(call,
-                {.reason = SLUICE_CANCELLED,
-                 .delivered = was_delivered(call),
-                 .text = "nobody is waiting for the parent request of this call any more"},
-                now_ns);
+  if (auto* sending = call.as<Sending>()) sending->heard_ns = sending->message->heard_ns;
+  const Deadline next = next_deadline(call, now_ns);
+  if (now_ns < next.due_ns) return set_timer(call, now_ns);
+  switch (next.cause) {
+    case Deadline::kOrphaned:
+      return fail(call,
+                  {.reason = SLUICE_CANCELLED,
+                   .delivered = was_delivered(call),
+                   .text = "nobody is waiting for the parent request of this call any more"},
+                  now_ns);
+    case Deadline::kTimeLimit:
+      if (call.is<FanOut>() && call.as<FanOut>()->has_replicas())
+        return end_collection(call, now_ns);
+      return fail(call, timeout_of(call), now_ns);
+    case Deadline::kRestarted:
+      return fail_or_ask_next(call, restart_failure("the other agent's program has restarted"),
+                              now_ns);
+    case Deadline::kNotAccepted:
+      return call.is<Sending>() ? fail_or_ask_next(call, timeout_of(call), now_ns)
+                                : fail(call, timeout_of(call), now_ns);
+    case Deadline::kRepeatOffer:
+      return offer(call, now_ns);
+    case Deadline::kLostContact:
+      return fail_or_ask_next(
+          call,
+          {.reason = SLUICE_LOST_CONTACT,
+           .delivered = was_delivered(call),
+           .retryable = true,
+           .text = with_cause(call, "nothing was received from the other agent for " +
+                                        std::to_string(silence_ns(call) / kNsPerSecond) + " s")},
+          now_ns);
+    case Deadline::kProbe:
+      probe(call.peer()->id, now_ns);
+      return set_timer(call, now_ns);
   }
-  const bool is_late = now_ns >= call.options.deadline_ns;
-  if (is_late && call.options.to.all && !call.replies.empty()) return end_collection(call, now_ns);
-  const bool is_resolving = call.state == Call::State::kResolving;
-  if (!is_late && call.state == Call::State::kCollecting) return set_timer(call, now_ns);
-  if (!is_late && call.options.to.all && !is_resolving)
-    return offer(call, now_ns);  // see next_offer_to_all_ns(), and note_undelivered()
-  if (!is_late && call.message != nullptr && now_ns >= call.message->doubt_ns) {
-    return fail_or_ask_next(call,
-                            {.reason = SLUICE_RESTARTED,
-                             .delivered = SLUICE_MAYBE_DELIVERED,
-                             .retryable = true,
-                             .text = "the other agent's program has restarted"},
-                            now_ns);
-  }
-  if (call.message != nullptr) call.sign_ns = call.message->heard_ns;
-  const bool has_sign = call.sign_ns != 0;
-  // Waits for packets that are still on their way, because they may arrive. Of the offers of a
-  // repeatable request that is never known, so it waits as long as for any answer, unless it says.
-  const bool awaits_first_member = call.has(SLUICE_REPEATABLE) && call.options.wait_ns != 0 &&
-                                   call.state == Call::State::kOffering && call.members == 0;
-  const bool is_missing = call.missing_ns != 0 && now_ns >= missing_until_ns(call) &&
-                          (awaits_first_member || was_delivered(call) == SLUICE_NOT_DELIVERED);
-  const std::uint64_t accepted_ns =
-      is_resolving ? call.started_ns + options_.accept_timeout_ns : accept_ns(call);
-  if (is_late || is_missing || (!has_sign && now_ns >= accepted_ns)) {
-    Failure failure = timeout_of(call);
-    const bool may_ask_next = !is_late && call.state == Call::State::kSending;
-    return may_ask_next ? fail_or_ask_next(call, std::move(failure), now_ns)
-                        : fail(call, std::move(failure), now_ns);
-  }
-  if (call.state == Call::State::kOffering) {
-    if (now_ns >= call.offer_ns) return offer(call, now_ns);
-  } else if (has_sign && now_ns >= lost_ns(call)) {
-    const std::uint64_t seconds =
-        (call.options.silence_ns != 0 ? call.options.silence_ns : kSilenceNs) / kNsPerSecond;
-    return fail_or_ask_next(
-        call,
-        {.reason = SLUICE_LOST_CONTACT,
-         .delivered = was_delivered(call),
-         .retryable = true,
-         .text = with_cause(call, "nothing was received from the other agent for " +
-                                      std::to_string(seconds) + " s")},
-        now_ns);
-  } else if (has_sign && now_ns >= call.sign_ns + kAskNs && call.peer != nullptr) {
-    call.peer->probe_now = true;
-    schedule(*call.peer);
-  }
-  set_timer(call, now_ns);
 }
 
-sluice_delivered Engine::was_delivered(const Call& call) const noexcept {
-  if (call.state == Call::State::kResolving || call.state == Call::State::kCollecting) {
-    return SLUICE_NOT_DELIVERED;
-  }
-  if (call.state == Call::State::kWaiting) {
+sluice_delivered Engine::was_delivered(const Call& call) noexcept {
+  if (call.is<AwaitingReply>()) {
     const bool is_whole =
         !call.upload || (call.upload->has_ended && call.upload->parts_on_way == 0);
     return is_whole ? SLUICE_DELIVERED : SLUICE_MAYBE_DELIVERED;
   }
-  if (call.started_ns == 0) return SLUICE_NOT_DELIVERED;  // it has not begun
-  if (call.message != nullptr) {
-    return call.message->is_certainly_missing() ? SLUICE_NOT_DELIVERED : SLUICE_MAYBE_DELIVERED;
-  }
   // A member does not handle a message that was only offered, but calls of these kinds send the
   // whole message with the offer.
-  const bool may_be = call.is_direct || call.has(SLUICE_REPEATABLE);
-  return call.state == Call::State::kOffering && !may_be ? SLUICE_NOT_DELIVERED
-                                                         : SLUICE_MAYBE_DELIVERED;
+  const bool may_be =
+      call.offer() != nullptr
+          ? call.offer()->is_direct || call.has(SLUICE_REPEATABLE)
+          : call.is<Sending>() && !call.as<Sending>()->message->is_certainly_missing();
+  return may_be ? SLUICE_MAYBE_DELIVERED : SLUICE_NOT_DELIVERED;
 }
 
 void Engine::cancel(std::uint64_t id, std::uint64_t now_ns) {
@@ -300,11 +290,8 @@ void Engine::cancel(std::uint64_t id, std::uint64_t now_ns) {
 }
 
 void Engine::fail(Call& call, Failure failure, std::uint64_t now_ns) {
-  const bool other_knows = failure.reason != SLUICE_REFUSED && failure.reason != SLUICE_RESTARTED;
-  if (other_knows && call.peer != nullptr && call.transfer != 0) {
-    send_cancel(*call.peer, call.transfer);
-  }
-  if (call.may_have_run && failure.delivered == SLUICE_NOT_DELIVERED) {
+  if (failure.reason != SLUICE_REFUSED && failure.reason != SLUICE_RESTARTED) send_cancel(call);
+  if (call.attempts.may_have_run && failure.delivered == SLUICE_NOT_DELIVERED) {
     failure.delivered = SLUICE_MAYBE_DELIVERED;
   }
   if (failure.delivered != SLUICE_NOT_DELIVERED && !call.is_idempotent) failure.retryable = false;
@@ -321,20 +308,25 @@ void Engine::fail_or_ask_next(Call& call, Failure failure, std::uint64_t now_ns)
   // Another member does not continue the reply of this one. A request that kills its member must
   // not kill them all.
   const bool is_second_loss =
-      failure.delivered == SLUICE_DELIVERED && std::exchange(call.was_lost, true);
+      failure.delivered == SLUICE_DELIVERED && std::exchange(call.attempts.was_lost, true);
   const bool may_repeat =
       !call.has_parts && !is_second_loss &&
       (failure.delivered == SLUICE_NOT_DELIVERED || call.has(SLUICE_REPEATABLE));
-  if (!call.options.to.capability || !may_repeat || ++call.members > kMostMembers ||
+  if (!call.options.to.capability || !may_repeat || ++call.attempts.rejections > kMostMembers ||
       now_ns >= call.options.deadline_ns) {
     return fail(call, std::move(failure), now_ns);
   }
-  call.may_have_run = call.may_have_run || failure.delivered != SLUICE_NOT_DELIVERED;
-  if (failure.reason != SLUICE_RESTARTED && call.peer != nullptr && call.transfer != 0) {
-    send_cancel(*call.peer, call.transfer);  // it may have received pieces
-  }
+  call.attempts.may_have_run =
+      call.attempts.may_have_run || failure.delivered != SLUICE_NOT_DELIVERED;
+  if (failure.reason != SLUICE_RESTARTED) send_cancel(call);  // it may have received pieces
   detach(call);
   begin(call, now_ns);
+}
+
+void Engine::send_cancel(const Call& call) {
+  const Receiver* receiver = call.receiver();
+  if (receiver != nullptr && receiver->transfer != 0)
+    send_cancel(*receiver->peer, receiver->transfer);
 }
 
 void Engine::send_cancel(Peer& peer, std::uint64_t transfer) {
@@ -345,29 +337,34 @@ void Engine::send_cancel(Peer& peer, std::uint64_t transfer) {
   schedule(peer);
 }
 
-// Cancels a call at the agent that it was sent or offered to, so that another one can get it.
+// Releases everything that the call's state holds.
 void Engine::detach(Call& call) {
-  end_offer(call, nullptr);
-  for (Reply& reply : call.replies) {
-    drop(reply);
-    if (reply.call != 0 && !call.options.is_post) release_child(reply.call, true);
+  if (const Receiver* receiver = call.receiver()) {
+    Peer& peer = *receiver->peer;
+    const std::uint64_t transfer = receiver->transfer;
+    if (auto* awaiting = call.as<AwaitingReply>()) {
+      drop(awaiting->reply);
+    } else if (Outgoing* message = call.as<Sending>()->message) {
+      peer.sender.remove(message);
+    }
+    for (std::size_t i = peer.sender.messages().size(); call.upload && i-- > 0;) {
+      Outgoing* part = peer.sender.messages()[i].get();
+      if (part->is_own_part() && part->transfer == transfer) peer.sender.remove(part);
+    }
+    peer.calls.remove(transfer);
+    drop_incoming(peer,
+                  [&](const Incoming& one) { return one.is_reply && one.transfer == transfer; });
+    schedule(peer);
+  } else if (call.offer() != nullptr) {
+    end_offer(call, nullptr);
   }
-  call.replies.clear();
-  if (call.peer == nullptr) return;
-  Peer& peer = *std::exchange(call.peer, nullptr);
-  if (call.message != nullptr) peer.sender.remove(std::exchange(call.message, nullptr));
-  for (std::size_t i = peer.sender.messages().size(); call.upload && i-- > 0;) {
-    Outgoing* part = peer.sender.messages()[i].get();
-    if (part->is_own_part() && part->transfer == call.transfer) peer.sender.remove(part);
+  if (auto* fan_out = call.as<FanOut>()) {
+    for (FanOut::Reply& reply : fan_out->replies()) {
+      drop(reply);
+      if (reply.child != 0 && !call.options.is_post) release_child(reply.child, true);
+    }
   }
-  peer.calls.remove(call.transfer);
-  std::erase_if(peer.incoming, [&](const Incoming& incoming) {
-    if (!incoming.is_reply || incoming.transfer != call.transfer) return false;
-    memory_ -= incoming.message->size;
-    return true;
-  });
-  call.transfer = 0;
-  schedule(peer);
+  call.state.emplace<Starting>();
 }
 
 void Engine::end(Call& call) {

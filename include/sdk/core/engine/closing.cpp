@@ -61,7 +61,7 @@ bool Engine::finish(std::uint64_t now_ns) {
   std::vector<std::uint64_t> useless;
   calls_.for_each([&](const Call& call) {
     const bool is_whole = !call.upload || call.upload->has_ended;
-    if (is_late || call.wants_reply() || !is_whole || call.missing_ns != 0)
+    if (is_late || call.wants_reply() || !is_whole || call.attempts.missing_ns != 0)
       useless.push_back(call.id);
   });
   for (const std::uint64_t id : useless)

@@ -82,14 +82,16 @@ void Engine::take_refused_offer(Peer& peer, const Frame& frame, RefuseReason rea
   }
   if (!may_take(*call, peer)) return;
   const bool is_busy = reason == RefuseReason::kBusy;
-  if (!call->options.to.all) {
+  auto* fan_out = call->as<FanOut>();
+  if (fan_out == nullptr) {
     return is_busy ? take_busy(*call, peer, frame, now_ns)
                    : fail(*call, failure_by(*call, frame), now_ns);
   }
   if (is_busy && frame.message_type.get() == busy_type::kLeaving) return;
-  if (is_busy && !call->is_direct) return ask_member(*call, peer, now_ns);  // which waits for room
-  Reply& reply = reply_of(*call, peer.id);
-  if (reply.has_ended || reply.next_part != 0 || reply.call != 0) return;
+  if (is_busy && !fan_out->is_direct)
+    return ask_member(*call, peer, now_ns);  // which waits for room
+  FanOut::Reply& reply = fan_out->reply_of(peer.id);
+  if (reply.has_ended || reply.next_part != 0 || reply.child != 0) return;
   Failure failure = failure_by(*call, frame);
   reply.reason = failure.reason;
   reply.problem = std::move(failure.text);
@@ -126,9 +128,9 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
   }
   if (waits) peer.sender.hold(*message, wait_ns, now_ns);
   Call& call = *message->call;
-  call.was_busy = waits;
+  call.attempts.was_busy = waits;
   if (waits && frame.size.get() == kAtWorkSize) {
-    call.started_ns = now_ns;
+    call.attempts.started_ns = now_ns;
     // The member had begun nothing of the message, and now refuses all earlier packets, too.
     if (frame.offset.get() == message->last_packet) {
       message->denied = message->sent;
@@ -138,10 +140,10 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
   if (waits && frame.message_type.get() == busy_type::kLeaving && !call.options.to.capability &&
       message->is_certainly_missing()) {
     // Waits for the next program with offers. A copy that meets silence could not be sent again.
-    send_cancel(peer, call.transfer);
+    const std::uint32_t offers = call.as<Sending>()->offers;
+    send_cancel(call);
     detach(call);
-    call.state = Call::State::kOffering;
-    call.sign_ns = 0;
+    call.state.emplace<Connecting>().unanswered = offers;
     offered_.add(call);
     return offer(call, now_ns);
   }
@@ -191,11 +193,8 @@ void Engine::take_cancel(Peer& peer, const Frame& frame) {
   if (frame.packet.get() != 0) peer.packets.add(frame.packet.get());
   peer.ack_now = true;
   admission_.withdraw(peer.id, transfer);
-  std::erase_if(peer.incoming, [&](const Incoming& incoming) {
-    if (incoming.is_reply || incoming.transfer != transfer) return false;
-    memory_ -= incoming.message->size;
-    return true;
-  });
+  drop_incoming(peer,
+                [&](const Incoming& one) { return !one.is_reply && one.transfer == transfer; });
   // The cancelled message may still arrive, and must then be ignored.
   peer.finished_like(transfer).add(transfer & ~kCallTransfer);
   end_request(peer, transfer);
@@ -229,9 +228,10 @@ void Engine::take_list(Peer& peer, Bytes list, std::uint64_t now_ns) {
   for (; list.size() >= sizeof(Big64); list = list.subspan(sizeof(Big64))) {
     const std::uint64_t transfer = load<Big64>(list.data()).get();
     if (Call* call = peer.calls.find(transfer)) {
-      call->sign_ns = now_ns;
+      call->receiver()->heard_ns = now_ns;
     } else if (Call* offered = offered_.find(transfer, peer.id)) {
-      if (offered->options.to.all) reply_of(*offered, peer.id);  // its reply is awaited
+      if (auto* fan_out = offered->as<FanOut>())
+        fan_out->reply_of(peer.id);  // its reply is awaited
     } else if (may_cancel(peer.sender, transfer)) {
       send_cancel(peer, transfer);  // the first cancellation has not reached this program
     }
@@ -242,7 +242,7 @@ void Engine::take_list(Peer& peer, Bytes list, std::uint64_t now_ns) {
 std::vector<Call*> Engine::offered_to(const Id& agent) const {
   std::vector<Call*> calls;
   for (const auto& [sequence, call] : offered_)
-    if (!call->options.to.capability && call->options.to.id == agent) calls.push_back(call);
+    if (call->is<Connecting>() && call->options.to.id == agent) calls.push_back(call);
   return calls;
 }
 
@@ -323,22 +323,24 @@ void Engine::take_too_big(std::size_t bytes, std::uint64_t now_ns) {
 }
 
 void Engine::note_undelivered(Call& call, NoticeReason reason, std::uint64_t now_ns) {
-  if (reason == NoticeReason::kCongested && call.missing_ns != 0) return;  // see is_quiet()
-  call.notice = reason;
+  if (reason == NoticeReason::kCongested && call.attempts.missing_ns != 0)
+    return;  // see is_quiet()
+  call.attempts.notice = reason;
   switch (reason) {
     case NoticeReason::kUnknownDestination:
     case NoticeReason::kUnreachable:
       // No router has chosen the member of a run for this request, so it now makes its offer.
-      if (call.options.to.capability && call.peer != nullptr && call.offers + call.members == 0 &&
+      if (call.options.to.capability && call.is<Sending>() &&
+          call.as<Sending>()->offers + call.attempts.rejections == 0 &&
           was_delivered(call) == SLUICE_NOT_DELIVERED) {
         Failure failure = timeout_of(call);
-        call.notice = NoticeReason::kNone;
+        call.attempts.notice = NoticeReason::kNone;
         return fail_or_ask_next(call, std::move(failure), now_ns);
       }
       // The agent may still register, or another router may reach it, so the call goes on: see
       // advance().
-      if (call.missing_ns == 0) call.missing_ns = now_ns;
-      call.was_busy = false;
+      if (call.attempts.missing_ns == 0) call.attempts.missing_ns = now_ns;
+      call.attempts.was_busy = false;
       return set_timer(call, now_ns);
     case NoticeReason::kTenantDenied:
     case NoticeReason::kTooManyMembers:
@@ -353,11 +355,13 @@ void Engine::note_undelivered(Call& call, NoticeReason reason, std::uint64_t now
     case NoticeReason::kSourceDenied:
       // The first router has dropped it, so this says nothing about the member or the path, and
       // even an offer to all members can be repeated.
-      if (call.state != Call::State::kOffering) return;
-      if (reason == NoticeReason::kRateLimited && !call.is_queued && call.offers != 0)
-        --call.offers;
-      call.offer_ns = std::min(call.offer_ns, now_ns + offer_wait_ns(call, now_ns));
-      return set_timer(call, now_ns);
+      if (Offer* offer = call.offer()) {
+        if (reason == NoticeReason::kRateLimited && !call.is_queued && offer->unanswered != 0)
+          --offer->unanswered;
+        offer->due_ns = std::min(offer->due_ns, now_ns + offer_wait_ns(call, now_ns));
+        set_timer(call, now_ns);
+      }
+      return;
     default:
       return;  // the message is sent again
   }
@@ -374,7 +378,7 @@ void Engine::take_echo(const Envelope& envelope, std::uint64_t now_ns) {
   for (Call* call : calls) {
     fail(*call,
          {.reason = SLUICE_REFUSED,
-          .delivered = call->first_contact != 0 ? SLUICE_NOT_DELIVERED : SLUICE_MAYBE_DELIVERED,
+          .delivered = call->first_contact() != 0 ? SLUICE_NOT_DELIVERED : SLUICE_MAYBE_DELIVERED,
           .text = "the other agent does not acknowledge messages; it accepts only single "
                   "datagrams, such as those from the library's 'post' or 'sluice send'"},
          now_ns);

@@ -63,7 +63,8 @@ void Engine::count(const Call& call, const Failure* failure, std::uint64_t now_n
   constexpr std::uint64_t kNsPerUs = 1000;
   const CallOptions& given = call.options;
   if (!call_counts_.is_on() || !given.is_counted || call.collector != 0 || given.is_post) return;
-  const bool is_missing = given.to.capability && call.missing_ns != 0 && call.peer == nullptr;
+  const Peer* peer = call.peer();
+  const bool is_missing = given.to.capability && call.attempts.missing_ns != 0 && peer == nullptr;
   // A bridge greets before the call itself, which is not made if the greeting finds nobody.
   if (is_greeting(call) && !(failure != nullptr && is_missing)) return;
   CallKey key = key_of(given.to.all         ? CallKind::kToAll
@@ -74,22 +75,24 @@ void Engine::count(const Call& call, const Failure* failure, std::uint64_t now_n
   CountedCalls& row = call_counts_.row(key, now_ns);
   ++row.calls;
   // An agent that was called by name is no member if nothing was ever heard of it.
-  const Id* member = call.peer != nullptr && call.peer->incarnation != 0 ? &call.peer->id : nullptr;
+  const Id* member = peer != nullptr && peer->incarnation != 0 ? &peer->id : nullptr;
   if (member != nullptr) {
     MemberCalls* one = row.member(*member);
     ++(one != nullptr ? one->calls : row.calls_at_other_members);
   }
   if (!given.to.all) {
-    const std::uint64_t begin_ns = call.first_offer_ns;
+    const std::uint64_t begin_ns = call.attempts.first_ns;
     const std::uint64_t taken_ns = now_ns - std::min(now_ns, begin_ns);
-    const std::uint64_t waited_ns = call.started_ns - std::min(call.started_ns, begin_ns);
+    const std::uint64_t waited_ns =
+        call.attempts.started_ns - std::min(call.attempts.started_ns, begin_ns);
     row.waited.add((member != nullptr ? waited_ns : taken_ns) / kNsPerUs);
     row.taken.add(taken_ns / kNsPerUs);
   }
   // A reader that leaves a stream has had its answer.
   if (failure == nullptr || (failure->reason == SLUICE_CANCELLED && call.has_parts)) return;
   // Routers must not learn from a report what they cannot read in a reply.
-  const bool has_replies = call.peer != nullptr || call.members != 0 || !call.replies.empty();
+  const bool has_replies = peer != nullptr || call.attempts.rejections != 0 ||
+                           (call.is<FanOut>() && call.as<FanOut>()->has_replicas());
   const bool is_hidden = options_.sealed_bytes != 0 && has_replies;
   call_counts_.fail(row, counted_as(failure->reason, is_missing), failure->code, member,
                     is_hidden ? std::string_view() : failure->text, now_ns);

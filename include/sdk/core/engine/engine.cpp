@@ -151,10 +151,10 @@ void Engine::repeat_all(std::uint64_t now_ns) {
     schedule(*peer);
   }
   calls_.for_each([&](Call& call) {
-    call.missing_ns = 0;
-    if (call.state == Call::State::kOffering) {
-      call.offer_ns = now_ns;
-      call.offers = 0;  // the member may need a moment to change its router, too
+    call.attempts.missing_ns = 0;
+    if (Offer* offer = call.offer()) {
+      offer->due_ns = now_ns;
+      offer->unanswered = 0;  // the member may need a moment to change its router, too
     }
     set_timer(call, now_ns);
   });
@@ -169,7 +169,7 @@ std::uint64_t Engine::next_ns() const noexcept {
 void Engine::advance(std::uint64_t now_ns) {
   now_ns_ = now_ns;
   shared_.clear();
-  if (options_.is_router_silent) outage_ns_ = now_ns;
+  if (router_.is_silent) outage_ns_ = now_ns;
   if (admission_.is_watch_due(now_ns)) return_stalled(now_ns);
   if (now_ns >= closing_.look_ns) watch_drain(now_ns);
   if (options_.warns && now_ns >= tally_.warning_ns()) {
@@ -202,7 +202,7 @@ Peer* Engine::add_peer(const Id& id, std::uint64_t now_ns) {
   auto& peer = peers_[id];
   peer = std::make_unique<Peer>(id, first_transfer_, first_packet_,
                                 sizeof(Datagram::Head) + options_.sealed_bytes);
-  peer->sender.path().guess(options_.router_round_trip_ns);
+  peer->sender.path().guess(router_.round_trip_ns);
   peer->heard_ns = now_ns;
   set_timer(*peer);  // so that the peer is forgotten in any case
   return peer.get();
@@ -292,9 +292,8 @@ void Engine::drop_replies(Peer& peer, std::uint64_t now_ns) {
 
 void Engine::drop_old_pieces(Peer& peer, std::uint64_t now_ns) {
   std::vector<std::uint64_t> abandoned;
-  std::erase_if(peer.incoming, [&](const Incoming& incoming) {
+  drop_incoming(peer, [&](const Incoming& incoming) {
     if (now_ns < incoming.last_ns + std::max(kPiecesNs, peer.borne_ns)) return false;
-    memory_ -= incoming.message->size;
     if (!incoming.is_reply) {
       // Its sender must learn that the message was not delivered, although some pieces were
       // acknowledged.
@@ -327,43 +326,33 @@ void Engine::restarted(Peer& peer, std::uint32_t first_new, std::uint64_t now_ns
 void Engine::end_transfers(Peer& peer, std::uint32_t first_new, const char* why,
                            std::uint64_t now_ns) {
   peer.accepted.clear();
-  for (const Incoming& incoming : peer.incoming)
-    memory_ -= incoming.message->size;
-  peer.incoming.clear();
+  drop_incoming(peer, [](const Incoming&) { return true; });
   while (!peer.requests.empty())
     end_request(peer, peer.requests.begin()->first);
   const std::uint64_t doubt_ns = now_ns + std::max(kNsPerSecond, peer.sender.path().timeout_ns());
   const Sender::Arrived old = peer.sender.restart(first_new, doubt_ns);
   for (const auto& message : peer.sender.messages())
     if (message->doubt_ns != kNever) set_timer(*message->call, now_ns);
-  const Failure failure{.reason = SLUICE_RESTARTED,
-                        .delivered = SLUICE_MAYBE_DELIVERED,
-                        .retryable = true,
-                        .text = why};
   for (const auto& message : old) {
-    if (message->call == nullptr) continue;
-    Call& call = *message->call;
-    Failure of_call = failure;
-    if (message->is_certainly_missing()) of_call.delivered = SLUICE_NOT_DELIVERED;
-    call.message = nullptr;
-    fail_or_ask_next(call, std::move(of_call), now_ns);
+    Call* call = message->call;
+    if (call == nullptr) continue;
+    const sluice_delivered delivered = was_delivered(*call);
+    call->as<Sending>()->message = nullptr;  // The sender has already removed it.
+    fail_or_ask_next(*call, restart_failure(why, delivered), now_ns);
   }
-  for (const auto& [sequence, call] : offered_) {  // those to all members, that is
-    const auto reply = std::ranges::find(call->replies, peer.id, &Reply::from);
-    if (reply == call->replies.end() || reply->has_ended || reply->call != 0) continue;
-    drop(*reply);
-    reply->reason = SLUICE_RESTARTED;
-    reply->problem = why;
-    reply->has_ended = true;
+  for (const auto& [sequence, call] : offered_) {
+    if (!call->is<FanOut>()) continue;
+    for (FanOut::Reply& reply : call->as<FanOut>()->replies()) {
+      if (reply.from != peer.id || reply.has_ended || reply.child != 0) continue;
+      drop(reply);
+      reply.fail(SLUICE_RESTARTED, why);
+    }
   }
   std::vector<Call*> waiting;
   for (const auto& [transfer, call] : peer.calls)
-    if (call->state == Call::State::kWaiting) waiting.push_back(call);
-  for (Call* call : waiting) {
-    Failure of_call = failure;
-    of_call.delivered = was_delivered(*call);
-    fail_or_ask_next(*call, std::move(of_call), now_ns);
-  }
+    if (call->is<AwaitingReply>()) waiting.push_back(call);
+  for (Call* call : waiting)
+    fail_or_ask_next(*call, restart_failure(why, was_delivered(*call)), now_ns);
 }
 
 }  // namespace sluice::agentlib

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "sdk/core/engine/admission.hpp"
+#include "sdk/core/engine/call.hpp"
 #include "sdk/core/engine/call_counts.hpp"
 #include "sdk/core/engine/counters.hpp"
 #include "sdk/core/engine/datagram.hpp"
@@ -23,47 +24,13 @@
 #include "sdk/core/engine/fifo.hpp"
 #include "sdk/core/engine/intake.hpp"
 #include "sdk/core/engine/offers.hpp"
-#include "sdk/core/engine/peer.hpp"
+#include "sdk/core/engine/options.hpp"
 #include "sdk/core/engine/slots.hpp"
 #include "sdk/core/engine/throttle.hpp"
 #include "sdk/core/engine/timers.hpp"
-#include "sluice/agent/seal.hpp"
 #include "sluice/base/result.hpp"
 
 namespace sluice::agentlib {
-
-struct EngineOptions {
-  Id self;
-  std::uint16_t tenant = 0;
-  std::uint64_t incarnation = 0;        // see Frame::incarnation
-  std::uint32_t datagram_bytes = 1472;  // the largest to be sent, envelope included
-  std::uint32_t sealed_bytes = 0;       // bytes that encryption adds to each datagram
-  std::uint64_t max_memory = 256 << 20;
-  std::uint32_t max_waiting = 1000;
-  std::uint64_t accept_timeout_ns = 10 * kNsPerSecond;
-  std::uint32_t socket_bytes = 128 << 10;  // size of the socket's receive buffer
-  std::uint32_t max_peers = 200'000;
-  std::uint32_t features = agent_feature::kCompression | agent_feature::kParts |
-                           agent_feature::kReturns | agent_feature::kTurns | agent_feature::kRuns |
-                           agent_feature::kShared;
-  bool hands_out_parts = false;  // of messages, to be read by read(); otherwise they are joined
-  std::uint64_t epoch_ns = 0;    // Unix time when the engine's clock was 0
-  SipKey secret{};               // random; for numbers that other agents must not guess
-  bool compresses = false;       // so the engine asks other agents whether they can expand
-  std::uint64_t router_round_trip_ns = 0;  // 0: not known
-  bool is_router_silent = false;           // such time is not the other agent's
-  std::uint64_t close_timeout_ns = SLUICE_CLOSE_TIMEOUT_MS * kNsPerMs;
-  bool warns = false;         // by SLUICE_EVENT_WARNING
-  bool sends_options = true;  // not with payload-keys, whose readers assume 64 bytes of header
-  // The router's terms (sluice/wire/terms.hpp).
-  std::uint32_t jumbo_bytes = 0;  // the largest datagram to and from it; 0: no jumbo frames
-  std::uint64_t runs_until_ns = 0;
-  std::uint64_t shares_until_ns = 0;
-  Seal seal = Seal::kOff;    // see Engine::set_seal()
-  bool is_readable = false;  // the tenant's payloads are only proven, so offers may have them
-  std::string service;       // of the agent's pass, for errors
-  std::string seal_problem;  // why the agent cannot seal, for errors
-};
 
 // For a program that starts at this time. A later start always has a higher one, also within the
 // same millisecond.
@@ -225,7 +192,7 @@ class Engine {
   void refuse_if_clocks_differ(const Datagram::Head& offer, std::uint64_t now_ns);
   // Where encryption is required, an agent that keeps sending plaintext for so long is denied.
   std::uint64_t seal_patience_ns() const noexcept {
-    return 1500 * kNsPerMs + 4 * options_.router_round_trip_ns;
+    return 1500 * kNsPerMs + 4 * router_.round_trip_ns;
   }
   // Like input(), for frames that the channels have judged.
   void take_judged(const Received& in, std::uint64_t now_ns);
@@ -244,6 +211,8 @@ class Engine {
 
   // All options except the agent's identity may be changed at any time.
   EngineOptions& options() noexcept { return options_; }
+  RouterState& router() noexcept { return router_; }
+  SealState& sealing() noexcept { return sealing_; }
   EngineStatus status() const noexcept;
   Counters& tally() noexcept { return tally_; }
   // All that sluice_counters() returns.
@@ -264,8 +233,6 @@ class Engine {
   static constexpr std::size_t kMostRefusals = 1024;          // that wait to be sent
   static constexpr std::uint32_t kMostParts = 64;             // parts of a message in flight
   static constexpr std::uint64_t kMostBytes = 4 << 20;        // bytes of these parts
-  static constexpr char kCannotSeal[] =
-      "the other agent cannot seal (encrypt) calls, which this agent's tenant or pass requires";
 
   // Limits for the use of the memory, in eighths: a message or part is accepted only if the total
   // then stays below the limit for its kind. What the program is waiting for has the highest limit,
@@ -309,6 +276,13 @@ class Engine {
   void advance(Peer& peer, std::uint64_t now_ns);
   bool forget(Peer& peer, std::uint64_t now_ns);
   void drop_replies(Peer& peer, std::uint64_t now_ns);
+  void drop_incoming(Peer& peer, const auto& is_meant) {
+    std::erase_if(peer.incoming, [&](const Incoming& incoming) {
+      if (!is_meant(incoming)) return false;
+      memory_ -= incoming.message->size;
+      return true;
+    });
+  }
   void drop_old_pieces(Peer& peer, std::uint64_t now_ns);
   void restarted(Peer& peer, std::uint32_t first_new, std::uint64_t now_ns);
   void end_transfers(Peer& peer, std::uint32_t first_new, const char* why, std::uint64_t now_ns);
@@ -323,7 +297,9 @@ class Engine {
   std::uint64_t patience_ns(const Call& call, std::uint64_t from_ns,
                             std::uint64_t wait_ns) const noexcept;
   std::uint64_t accept_ns(const Call& call) const noexcept;
-  std::uint64_t lost_ns(const Call& call) const noexcept;
+  static std::uint64_t silence_ns(const Call& call) noexcept {
+    return call.options.silence_ns != 0 ? call.options.silence_ns : kSilenceNs;
+  }
   std::uint64_t missing_until_ns(const Call& call) const noexcept;
   Failure timeout_of(const Call& call) const;
   std::string why_missing(const Call& call) const;
@@ -336,14 +312,16 @@ class Engine {
   void send_to(Call& call, Peer& peer, std::uint64_t now_ns);
   static void ask_for_patience(const Call& call, Peer& peer) noexcept;
   void arrived(Peer& peer, Outgoing& message, std::uint64_t now_ns);
-  void delivered(Call& call, std::uint64_t now_ns);
+  void delivered(Call& call, Peer& peer, std::uint64_t transfer, std::uint64_t now_ns);
+  Deadline next_deadline(const Call& call, std::uint64_t now_ns) const noexcept;
   void advance(Call& call, std::uint64_t now_ns);
   void set_timer(Call& call, std::uint64_t now_ns);
   void fail(Call& call, Failure failure, std::uint64_t now_ns);
   void fail_or_ask_next(Call& call, Failure failure, std::uint64_t now_ns);
   void detach(Call& call);
   void end(Call& call);
-  sluice_delivered was_delivered(const Call& call) const noexcept;
+  static sluice_delivered was_delivered(const Call& call) noexcept;
+  void send_cancel(const Call& call);
   void send_cancel(Peer& peer, std::uint64_t transfer);
 
   // offering.cpp: how a call finds its member
@@ -359,8 +337,6 @@ class Engine {
   void end_offer(Call& call, const Peer* chosen);
   void return_ticket(const Peer& peer, std::uint64_t transfer);
   void take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns);
-  void find_queue(Call& call, Peer& peer, std::uint32_t length, bool was_asked,
-                  std::uint64_t now_ns);
   void take_returned(Call& call, std::string why, std::uint64_t now_ns);
   static constexpr std::uint64_t busy_wait_ns(std::uint32_t times) noexcept {
     return (10 * kNsPerMs) << std::min(times, 6U);
@@ -374,7 +350,7 @@ class Engine {
   Failure denial_of(const Call& call, std::uint16_t why) const;
 
   // fan_out.cpp: sealed posts and calls to all members
-  std::uint64_t next_offer_to_all_ns(const Call& call, std::uint64_t now_ns) const noexcept;
+  void end_collection(Call& call, std::uint64_t now_ns);
   void ask_member(Call& call, Peer& member, std::uint64_t now_ns);
   void tell_collector(sluice_event_kind kind, const Call& call, MessagePtr message,
                       Failure&& failure);
@@ -411,13 +387,12 @@ class Engine {
   static bool is_sending(const Peer& peer, std::uint64_t now_ns);
 
   // replies.cpp
-  void take_reply(Call& call, Reply& reply, const Frame& frame, MessagePtr message,
+  void take_reply(Call& call, PartsIn& reply, const Frame& frame, MessagePtr message,
                   std::uint64_t now_ns);
-  void take_error(Call& call, Reply& reply, const Message& error, std::uint64_t now_ns);
-  static Reply& reply_of(Call& call, const Id& member);
-  void end_collection(Call& call, std::uint64_t now_ns);
-  void hand_over_parts(Call& call, Reply& reply, std::uint64_t now_ns);
-  void hand_over_last(Call& call, Reply& reply, MessagePtr message);
+  void take_error(Call& call, PartsIn& reply, const Message& error, std::uint64_t now_ns);
+  void hand_over_parts(Call& call, PartsIn& reply, std::uint64_t now_ns);
+  void hand_over_last(Call& call, PartsIn& reply, MessagePtr message);
+  void tell_part(Call& call, MessagePtr message);
   MessagePtr joined(PartsIn& message);
   void drop(PartsIn& message);
 
@@ -494,6 +469,8 @@ class Engine {
 
   KeepsBlocks keeps_blocks_;
   EngineOptions options_;
+  RouterState router_;
+  SealState sealing_;
   std::uint64_t memory_ = 0;  // must outlive the messages, which subtract their sizes from it
   std::unordered_map<Id, std::unique_ptr<Peer>, IdHash> peers_;
   mutable Peer* last_peer_ = nullptr;  // the last result of find_peer()
@@ -504,7 +481,7 @@ class Engine {
   Offers offered_{options_.secret};
   Runs runs_;
   Access access_;
-  std::uint64_t first_contacts_ = 0;  // the last Call::first_contact
+  std::uint64_t first_contacts_ = 0;  // the last Connecting::first_contact
   std::vector<Block> shared_;  // bodies with several frames or an option, until the next input
   std::uint32_t chances_ = 0;  // to share one, which the terms did not allow
   bool needs_terms_ = false;

@@ -22,6 +22,11 @@ struct Failure {
   std::string text;
 };
 
+inline Failure restart_failure(const char* text,
+                               sluice_delivered delivered = SLUICE_MAYBE_DELIVERED) {
+  return {.reason = SLUICE_RESTARTED, .delivered = delivered, .retryable = true, .text = text};
+}
+
 // Converts an error to the form that the program gets.
 Failure failure_of(const Error& error);
 

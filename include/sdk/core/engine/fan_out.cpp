@@ -1,6 +1,6 @@
-// Messages that go in clear as one datagram, and with sealing as calls: a channel has two ends. A
-// call to all members is offered to them, and each one that answers gets a call of its own, whose
-// replies are parts of the first. A post is a call whose outcome is only counted.
+// Calls to all replicas (fan_out.hpp). An encrypted post is a call whose outcome is only counted.
+#include "sdk/core/engine/fan_out.hpp"
+
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -8,6 +8,59 @@
 #include "sdk/core/engine/engine.hpp"
 
 namespace sluice::agentlib {
+
+void FanOut::Reply::fail(sluice_reason why, std::string text) {
+  has_ended = true;
+  reason = why;
+  problem = text.empty() ? "refused" : std::move(text);
+}
+
+FanOut::Reply& FanOut::reply_of(const Id& replica) {
+  const auto known = std::ranges::find(replies_, replica, &Reply::from);
+  return known != replies_.end() ? *known : replies_.emplace_back(replica);
+}
+
+// An empty offer can be repeated for the members that have missed it. A whole message cannot,
+// because the others would get it twice.
+void FanOut::schedule_offer(std::uint64_t now_ns, std::uint64_t round_trip_ns,
+                            std::uint64_t duration_ns) noexcept {
+  constexpr std::uint32_t kOffers = 4;
+  due_ns = kNever;
+  if (is_direct || unanswered >= kOffers) return;
+  const std::uint64_t wait_ns = std::max((10 * kNsPerMs) << 2 * unanswered, 4 * round_trip_ns);
+  due_ns = now_ns + std::min(wait_ns, duration_ns / kOffers);
+}
+
+std::optional<Failure> FanOut::conclude() {
+  constexpr std::size_t kMostEach = 500;
+  Failure failure;
+  std::size_t failed = 0;
+  for (Reply& reply : replies_) {
+    if (reply.reason == SLUICE_OK && reply.has_ended) continue;
+    if (reply.reason == SLUICE_OK)
+      reply.fail(SLUICE_TIMEOUT, "its reply was not finished within the time limit");
+    if (failed++ == 0 || reply.reason == SLUICE_REFUSED) failure.reason = reply.reason;
+    if (failure.text.size() > SLUICE_MAX_ERROR_BYTES) continue;
+    std::string line = shortened(reply.problem, kMostEach);
+    std::ranges::replace_if(line, [](char one) { return one == '\n' || one == '\r'; }, ' ');
+    failure.text += '\n' + to_string(reply.from) + ": " + line;
+  }
+  if (failed == 0) return std::nullopt;
+  failure.retryable = failure.reason != SLUICE_REFUSED;
+  failure.text = shortened(std::to_string(failed) + " of " + std::to_string(replies_.size()) +
+                               " replicas sent no complete reply:" + failure.text,
+                           SLUICE_MAX_ERROR_BYTES);
+  return failure;
+}
+
+void Engine::end_collection(Call& call, std::uint64_t now_ns) {
+  if (auto failure = call.as<FanOut>()->conclude()) {
+    failure->delivered = was_delivered(call);
+    return fail(call, *std::move(failure), now_ns);
+  }
+  tell(SLUICE_EVENT_REPLY, call, nullptr, {});  // no more replies
+  end(call);
+}
 
 void Engine::submit_post(CallOptions&& options, std::uint64_t now_ns) {
   constexpr std::size_t kMostCalls = 20'000;  // nothing makes a program that posts wait
@@ -18,19 +71,9 @@ void Engine::submit_post(CallOptions&& options, std::uint64_t now_ns) {
   submit(std::move(options), now_ns);
 }
 
-// An empty offer can be repeated for the members that have missed it. A whole message cannot,
-// because the others would get it twice.
-std::uint64_t Engine::next_offer_to_all_ns(const Call& call, std::uint64_t now_ns) const noexcept {
-  constexpr std::uint32_t kOffers = 4;
-  if (call.is_direct || call.offers >= kOffers) return kNever;
-  const std::uint64_t wait_ns =
-      std::max((10 * kNsPerMs) << 2 * call.offers, 4 * options_.router_round_trip_ns);
-  return now_ns + std::min(wait_ns, (call.options.deadline_ns - call.started_ns) / kOffers);
-}
-
 void Engine::ask_member(Call& call, Peer& member, std::uint64_t now_ns) {
-  Reply& reply = reply_of(call, member.id);
-  if (reply.call != 0) return;
+  FanOut::Reply& reply = call.as<FanOut>()->reply_of(member.id);
+  if (reply.child != 0) return;
   const CallOptions& given = call.options;
   Call& one = calls_.add(std::make_unique<Call>(
       CallOptions{.to = {.id = member.id},
@@ -45,11 +88,11 @@ void Engine::ask_member(Call& call, Peer& member, std::uint64_t now_ns) {
                   .capability = given.capability,
                   .trace = given.trace}));
   one.collector = given.is_post ? 0 : call.id;
-  one.first_offer_ns = now_ns;
-  reply.call = one.id;
+  one.attempts.first_ns = now_ns;
+  reply.child = one.id;
   reply.reason = SLUICE_OK;  // it may have refused an earlier offer
   reply.has_ended = given.is_post;
-  call.may_have_run = true;
+  call.attempts.may_have_run = true;
   send_to(one, member, now_ns);
 }
 
@@ -62,18 +105,15 @@ void Engine::tell_collector(sluice_event_kind kind, const Call& call, MessagePtr
     if (message) memory_ -= message->size;
     return;
   }
-  Reply& reply = reply_of(*collector, call.options.to.id);
+  FanOut::Reply& reply = collector->as<FanOut>()->reply_of(call.options.to.id);
   if (message) {
     reply.has_ended = kind == SLUICE_EVENT_REPLY;
-    collector->has_parts = true;
-    ++collector->unread_parts;
-    return tell(SLUICE_EVENT_PART, *collector, std::move(message), {});
+    return tell_part(*collector, std::move(message));
   }
   if (now_ns_ >= collector->options.deadline_ns) return;  // end_collection() says so
   reply.has_ended = true;
-  if (failure.reason == SLUICE_UNREACHABLE && failure.delivered == SLUICE_NOT_DELIVERED) return;
-  reply.reason = failure.reason;
-  reply.problem = failure.text.empty() ? "refused" : std::move(failure.text);
+  if (failure.reason != SLUICE_UNREACHABLE || failure.delivered != SLUICE_NOT_DELIVERED)
+    reply.fail(failure.reason, std::move(failure.text));
 }
 
 // The call whose parts the program reads.

@@ -75,15 +75,9 @@ bool Engine::take_new_incarnation(std::uint64_t known, std::uint64_t now_ns) {
   constexpr const char* kWhy = "another program has used this agent's file";
   std::vector<Call*> to_all;  // members would handle them again
   for (const auto& [sequence, call] : offered_)
-    if (call->options.to.all) to_all.push_back(call);
-  for (Call* call : to_all) {
-    fail(*call,
-         {.reason = SLUICE_RESTARTED,
-          .delivered = SLUICE_MAYBE_DELIVERED,
-          .retryable = true,
-          .text = kWhy},
-         now_ns);
-  }
+    if (call->is<FanOut>()) to_all.push_back(call);
+  for (Call* call : to_all)
+    fail(*call, restart_failure(kWhy), now_ns);
   std::vector<Peer*> peers;
   peers.reserve(peers_.size());
   for (const auto& [id, peer] : peers_)

@@ -12,7 +12,6 @@ namespace {
 constexpr std::uint64_t kFirstOfferNs = 50 * kNsPerMs;  // until an offer is repeated
 constexpr std::uint64_t kMostOfferNs = 500 * kNsPerMs;
 constexpr std::uint32_t kOffersToOne = 3;
-constexpr std::uint32_t kMembersTried = 8;  // in quick succession
 
 }  // namespace
 
@@ -21,13 +20,13 @@ constexpr std::uint32_t kMembersTried = 8;  // in quick succession
 bool Engine::continues_run(Call& call, std::uint64_t now_ns) {
   const CallOptions& given = call.options;
   call.run = {};
-  if (call.members != 0 || given.to.all || !call.wants_reply() || call.upload ||
+  if (call.attempts.rejections != 0 || !call.wants_reply() || call.upload ||
       call.has(SLUICE_REPEATABLE)) {
     return false;
   }
   const auto [run, member] = runs_.next(given.to.id, given.conversation, now_ns);
   if (run.left != 0) needs_terms_ = true;
-  if (now_ns >= options_.runs_until_ns) return false;
+  if (now_ns >= router_.runs_until_ns) return false;
   call.run = run;
   Peer* peer = member ? find_peer(*member) : nullptr;
   if (peer != nullptr) send_to(call, *peer, now_ns);
@@ -35,23 +34,29 @@ bool Engine::continues_run(Call& call, std::uint64_t now_ns) {
 }
 
 void Engine::offer(Call& call, std::uint64_t now_ns) {
-  if (call.options.to.all && call.is_direct && call.options.payload.size() > piece_bytes()) {
-    offered_.remove(call);  // the path now only accepts smaller datagrams
+  Offer& offer = *call.offer();
+  auto* fan_out = call.as<FanOut>();
+  if (fan_out != nullptr && offer.is_direct && call.options.payload.size() > piece_bytes()) {
+    offered_.remove(offer);  // the path now only accepts smaller datagrams
     return begin(call, now_ns);
   }
   if (!std::exchange(call.is_queued, true)) {
     offers_.push(call.id);
-    ++call.offers;
+    ++offer.unanswered;
   }
-  if (call.is_direct && !call.options.to.all &&
-      (options_.seal != Seal::kOff || !fits_offer(call, now_ns))) {
+  if (fan_out != nullptr) {
+    fan_out->schedule_offer(now_ns, router_.round_trip_ns,
+                            call.options.deadline_ns - call.attempts.started_ns);
+    return set_timer(call, now_ns);
+  }
+  if (offer.is_direct && (sealing_.mode != Seal::kOff || !fits_offer(call, now_ns))) {
     end_offer(call, nullptr);  // only an ordinary offer can be shorter
-    call.may_have_run = true;
-    call.is_direct = false;
+    call.attempts.may_have_run = true;
+    offer.is_direct = false;
     offered_.add(call);
   }
-  call.offer_ns = now_ns + offer_wait_ns(call, now_ns);
-  if (call.offers > kOffersToOne && !call.options.to.capability) {
+  offer.due_ns = now_ns + offer_wait_ns(call, now_ns);
+  if (offer.unanswered > kOffersToOne && call.is<Connecting>()) {
     // The agent may be a program that does not use this library and never acknowledges a message.
     // Such programs reply to an echo request.
     if (Peer* peer = find_peer(call.options.to.id)) {
@@ -59,7 +64,6 @@ void Engine::offer(Call& call, std::uint64_t now_ns) {
       schedule(*peer);
     }
   }
-  if (call.options.to.all) call.offer_ns = next_offer_to_all_ns(call, now_ns);
   set_timer(call, now_ns);
 }
 
@@ -68,13 +72,15 @@ void Engine::offer(Call& call, std::uint64_t now_ns) {
 std::uint64_t Engine::offer_wait_ns(const Call& call, std::uint64_t now_ns) const noexcept {
   constexpr std::size_t kFewCalls = 32;
   constexpr std::uint64_t kQuickNs = 5 * kNsPerMs;
-  const std::uint64_t round_trip_ns =
-      std::max(member_round_trip_ns_, options_.router_round_trip_ns);
+  const std::uint64_t round_trip_ns = std::max(member_round_trip_ns_, router_.round_trip_ns);
   const bool tries_others = call.options.to.capability && call.options.conversation == 0 &&
-                            call.notice == NoticeReason::kNone && offered_.size() <= kFewCalls;
-  const std::uint32_t level = tries_others ? kMembersTried : 1;
-  std::uint64_t ns = kFirstOfferNs << std::min(call.offers - std::min(call.offers, level), 7U);
-  if (tries_others && call.offers < level && !call.is_direct && now_ns < silent_member_until_ns_)
+                            call.attempts.notice == NoticeReason::kNone &&
+                            offered_.size() <= kFewCalls;
+  const std::uint32_t level = tries_others ? ReplicaSelection::kReplicasTried : 1;
+  const std::uint32_t offers = call.offer()->unanswered;
+  std::uint64_t ns = kFirstOfferNs << std::min(offers - std::min(offers, level), 7U);
+  if (tries_others && offers < level && !call.offer()->is_direct &&
+      now_ns < silent_member_until_ns_)
     ns = std::min(ns, kQuickNs + 4 * round_trip_ns);
   return std::max(std::min(ns, kMostOfferNs), std::min(2 * round_trip_ns, kAskNs));
 }
@@ -83,9 +89,10 @@ std::uint64_t Engine::offer_wait_ns(const Call& call, std::uint64_t now_ns) cons
 // path may be narrow. But rules of routers choose members by this piece, so it is very short only
 // now and then.
 std::uint32_t Engine::offer_bytes(const Call& call, std::uint64_t now_ns) const noexcept {
-  if (options_.seal != Seal::kOff && !options_.is_readable) return 0;
-  if (call.options.to.all || (call.offers <= 2 && now_ns >= narrow_until_ns_)) return piece_bytes();
-  const bool is_least = call.offers >= 6 && call.offers % 2 == 0;
+  if (sealing_.mode != Seal::kOff && !sealing_.is_readable) return 0;
+  const std::uint32_t offers = call.offer()->unanswered;
+  if (call.is<FanOut>() || (offers <= 2 && now_ns >= narrow_until_ns_)) return piece_bytes();
+  const bool is_least = offers >= 6 && offers % 2 == 0;
   const std::uint32_t head = sizeof(Datagram::Head) + options_.sealed_bytes;
   return std::min(piece_bytes(), (is_least ? PathSize::kLeast : PathSize::kNarrow) - head);
 }
@@ -99,41 +106,41 @@ void Engine::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   constexpr std::uint64_t kRememberNs = 10 * kNsPerSecond;
   const bool is_invitation = frame.size.get() == kInvitationSize;
   Call* call = offered_.find(frame.transfer.get(), peer.id);
-  if (call != nullptr && call->first_contact != 0) return end_first_contact(peer, now_ns);
+  if (call != nullptr && call->first_contact() != 0) return end_first_contact(peer, now_ns);
   if (call != nullptr && !may_take(*call, peer)) return;
-  if (call != nullptr && call->options.to.all && !call->is_direct) ask_member(*call, peer, now_ns);
-  // A conversation belongs to the member that the router has chosen last.
-  const bool is_wanted = call != nullptr && !call->options.to.all &&
-                         (!is_invitation || call->options.conversation == 0 ||
-                          call->asked.empty() || call->asked.back() == peer.id);
+  if (call != nullptr && call->is<FanOut>() && !call->offer()->is_direct)
+    ask_member(*call, peer, now_ns);
+  const bool is_wanted = call != nullptr && !call->is<FanOut>() &&
+                         (!is_invitation || call->is<Connecting>() ||
+                          call->as<ReplicaSelection>()->accepts_invitation_of(peer.id));
   if (!is_wanted) {
     if (is_invitation && !follows(peer, frame.transfer.get()))
       return_ticket(peer, frame.transfer.get());
     return;
   }
+  const Offer& offer = *call->offer();
   if (is_invitation) {
-    peer.followed_offer = call->transfer;
+    peer.followed_offer = offer.transfer;
     peer.followed_call = call->id;
   }
   member_round_trip_ns_ = peer.sender.path().round_trip_ns();
-  if (call->offers > 1 && now_ns >= call->started_ns + kFirstOfferNs && !is_invitation)
+  if (offer.unanswered > 1 && now_ns >= call->attempts.started_ns + kFirstOfferNs && !is_invitation)
     silent_member_until_ns_ = now_ns + kRememberNs;
-  call->is_direct && !is_invitation ? bind(*call, peer, now_ns) : choose(*call, peer, now_ns);
+  offer.is_direct && !is_invitation ? bind(*call, peer, now_ns) : choose(*call, peer, now_ns);
 }
 
 // Whether a call is on its way for this invitation, which has come again. If its ticket were
 // returned, the member would invite the next request, and this one would take that place.
 bool Engine::follows(const Peer& peer, std::uint64_t offer) const noexcept {
   const Call* call = offer == peer.followed_offer ? calls_.find(peer.followed_call) : nullptr;
-  return call != nullptr && call->peer == &peer;
+  return call != nullptr && call->peer() == &peer;
 }
 
 // Sends the message to a member that does not have it yet.
 void Engine::choose(Call& call, Peer& peer, std::uint64_t now_ns) {
   end_offer(call, &peer);
-  call.may_have_run = call.may_have_run || call.is_direct;
-  call.is_direct = false;
-  call.was_busy = false;
+  call.attempts.may_have_run |= call.offer()->is_direct;
+  call.attempts.was_busy = false;
   send_to(call, peer, now_ns);
 }
 
@@ -141,22 +148,23 @@ void Engine::choose(Call& call, Peer& peer, std::uint64_t now_ns) {
 // this one's reply counts.
 void Engine::bind(Call& call, Peer& peer, std::uint64_t now_ns) {
   end_offer(call, &peer);
-  call.was_busy = false;
-  call.peer = &peer;
+  call.attempts.was_busy = false;
   ask_for_patience(call, peer);
-  peer.calls.add(call.transfer, call);
-  delivered(call, now_ns);
+  peer.calls.add(call.offer()->transfer, call);
+  delivered(call, peer, call.offer()->transfer, now_ns);
 }
 
 // Returns the call's tickets, except to the member that takes it.
 void Engine::end_offer(Call& call, const Peer* chosen) {
-  offered_.remove(call);
-  if (call.asked.empty()) return;
-  for (const Id& member : std::exchange(call.asked, {})) {
+  offered_.remove(*call.offer());
+  auto* selection = call.as<ReplicaSelection>();
+  if (selection == nullptr) return;
+  for (const Id& member : selection->occupied()) {
     const Peer* peer = find_peer(member);
     if (peer != nullptr && peer != chosen && call.takes_turns())
-      return_ticket(*peer, call.transfer);
+      return_ticket(*peer, selection->transfer);
   }
+  selection->forget_tickets();
 }
 
 void Engine::return_ticket(const Peer& peer, std::uint64_t transfer) {
@@ -169,7 +177,6 @@ void Engine::return_ticket(const Peer& peer, std::uint64_t transfer) {
 
 // A member has refused the offer as busy.
 void Engine::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns) {
-  constexpr std::size_t kMostAsked = 16;  // members forget older ones
   if (call.options.handler && frame.message_type.get() == busy_type::kLeaving) {
     return fail(call,
                 {.reason = SLUICE_UNREACHABLE,
@@ -177,40 +184,28 @@ void Engine::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t
                  .text = "not delivered: this replica no longer serves the capability"},
                 now_ns);
   }
-  call.was_busy = true;
-  call.offers = 0;
-  call.offer_ns = now_ns + busy_wait_ns(call.members++);
+  call.attempts.was_busy = true;
+  call.offer()->unanswered = 0;
+  call.offer()->due_ns = now_ns + busy_wait_ns(call.attempts.rejections++);
   if (frame.size.get() == kAtWorkSize) {
     // The call waits for its turn, as it would in the member's queue.
-    call.started_ns = now_ns;
-    call.missing_ns = 0;
-    if (call.members >= 64) call.members = 32;  // only failures may use up the members
+    call.attempts.started_ns = now_ns;
+    call.attempts.missing_ns = 0;
+    if (call.attempts.rejections >= 64)
+      call.attempts.rejections = 32;  // only failures may use up the members
   }
-  if (frame.message_type.get() == busy_type::kKeepsTurn) {
-    const bool was_asked = std::erase(call.asked, peer.id) != 0;
-    if (call.asked.size() == kMostAsked) call.asked.erase(call.asked.begin());
-    call.asked.push_back(peer.id);
-    if (!call.takes_turns()) return find_queue(call, peer, frame.next.get(), was_asked, now_ns);
-  }
-  set_timer(call, now_ns);
-}
-
-// A message without a reply does not wait for a place. When it has seen all members, or enough of
-// them, it joins the shortest queue.
-void Engine::find_queue(Call& call, Peer& peer, std::uint32_t length, bool was_asked,
-                        std::uint64_t now_ns) {
-  Call::Queue& best = call.shortest;
-  if (best.tries++ == 0 || length < best.length || call.options.conversation != 0) {
-    best.member = peer.id;
-    best.length = length;
-  }
-  const bool is_stalled = best.length == kStalledQueue;
-  if (best.tries >= kMembersTried || (was_asked && !is_stalled)) {
-    Peer* member = find_peer(best.member);
+  auto* selection = call.as<ReplicaSelection>();
+  if (selection == nullptr || frame.message_type.get() != busy_type::kKeepsTurn)
+    return set_timer(call, now_ns);
+  const bool has_seen_enough = selection->note_occupied(peer.id, frame.next.get());
+  if (call.takes_turns()) return set_timer(call, now_ns);
+  if (has_seen_enough) {
+    Peer* member = find_peer(selection->least_busy());
     return choose(call, member != nullptr ? *member : peer, now_ns);
   }
   // Calls that offer in step would each meet the same member again and again.
-  call.offer_ns = now_ns + (is_stalled ? offered_.random() % (2 * kNsPerMs) : 0);
+  selection->due_ns =
+      now_ns + (selection->are_all_stalled() ? offered_.random() % (2 * kNsPerMs) : 0);
   set_timer(call, now_ns);
 }
 
@@ -223,7 +218,7 @@ void Engine::take_returned(Call& call, std::string why, std::uint64_t now_ns) {
         {.reason = SLUICE_BUSY, .delivered = delivered, .retryable = true, .text = std::move(why)},
         now_ns);
   }
-  ++call.members;
+  ++call.attempts.rejections;
   detach(call);
   begin(call, now_ns);
 }

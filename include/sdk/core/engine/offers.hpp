@@ -7,7 +7,7 @@
 #include <span>
 #include <unordered_map>
 
-#include "sdk/core/engine/peer.hpp"
+#include "sdk/core/engine/call.hpp"
 #include "sluice/hash/siphash.hpp"
 
 namespace sluice::agentlib {
@@ -19,15 +19,12 @@ class Offers {
   // Adds a call and sets its number. Members remember the numbers of direct calls in a window, so
   // these rise from a random beginning. The low 32 bits, which notices repeat, are unique.
   void add(Call& call) {
+    Offer& offer = *call.offer();
     do {
-      call.transfer = kCallTransfer | (call.is_direct ? ++next_direct_ : random());
-    } while (!calls_.emplace(static_cast<std::uint32_t>(call.transfer), &call).second);
+      offer.transfer = kCallTransfer | (offer.is_direct ? ++next_direct_ : random());
+    } while (!calls_.emplace(static_cast<std::uint32_t>(offer.transfer), &call).second);
   }
-  void remove(const Call& call) {
-    if (calls_.empty()) return;
-    const auto at = calls_.find(static_cast<std::uint32_t>(call.transfer));
-    if (at != calls_.end() && at->second == &call) calls_.erase(at);
-  }
+  void remove(const Offer& offer) { calls_.erase(static_cast<std::uint32_t>(offer.transfer)); }
   Call* find_by_sequence(std::uint32_t sequence) const {
     const auto at = calls_.find(sequence);
     return at == calls_.end() ? nullptr : at->second;
@@ -35,7 +32,7 @@ class Offers {
   // Returns the call with this number, if `agent` may answer it.
   Call* find(std::uint64_t transfer, const Id& agent) const {
     Call* call = find_by_sequence(static_cast<std::uint32_t>(transfer));
-    if (call == nullptr || call->transfer != transfer) return nullptr;
+    if (call == nullptr || call->offer()->transfer != transfer) return nullptr;
     return call->options.to.capability || call->options.to.id == agent ? call : nullptr;
   }
   auto begin() const noexcept { return calls_.begin(); }

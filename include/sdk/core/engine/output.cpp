@@ -67,7 +67,7 @@ void Engine::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* peer,
   f.credit.set(credit());
   const std::uint32_t features =
       options_.features |
-      options_.jumbo_bytes / agent_feature::kJumboUnit << agent_feature::kJumboShift |
+      router_.jumbo_bytes / agent_feature::kJumboUnit << agent_feature::kJumboShift |
       (peer == nullptr ? 0 : peer->patience_s << agent_feature::kPatienceShift);
   if (kind == FrameKind::kAck || kind == FrameKind::kAccept) f.extra.set(features);
   if (peer == nullptr || peer->incarnation == 0) f.map.set(features);
@@ -128,33 +128,34 @@ bool Engine::write_offer(Datagram& out, std::uint64_t now_ns) {
   Call* call = calls_.find(offers_.pop());
   if (call == nullptr) return false;
   call->is_queued = false;
-  if (call->state != Call::State::kOffering) return false;
+  Offer* offer = call->offer();
+  if (offer == nullptr) return false;
   if (throttle_.is_on()) {
     throttle_.sent(offers_throttled_ns_, now_ns);
-    if (!call->options.to.all) call->offer_ns = now_ns + offer_wait_ns(*call, now_ns);
+    if (!call->is<FanOut>()) offer->due_ns = now_ns + offer_wait_ns(*call, now_ns);
   }
-  write_head(out, call->options.to.id, call->is_direct ? FrameKind::kPiece : FrameKind::kOffer,
+  write_head(out, call->options.to.id, offer->is_direct ? FrameKind::kPiece : FrameKind::kOffer,
              nullptr, now_ns);
-  if (call->offers > 1) tally_.count(Counter::kResent);
+  if (offer->unanswered > 1) tally_.count(Counter::kResent);
   const Bytes payload = call->options.payload.bytes();
-  out.body = call->is_direct
+  out.body = offer->is_direct
                  ? payload
                  : payload.first(std::min<std::size_t>(payload.size(), offer_bytes(*call, now_ns)));
   Envelope& e = out.head.envelope;
   e.set_class_and_lifetime(call->priority(), 0);
   e.flags = message_flag::kNotify;
   if (call->options.to.capability) e.flags |= message_flag::kCapability;
-  if (call->options.to.all) e.flags |= message_flag::kAllMembers;
+  if (call->is<FanOut>()) e.flags |= message_flag::kAllMembers;
   e.payload_length.set(static_cast<std::uint16_t>(sizeof(Frame) + out.body.size()));
   // In messages to one agent, this field is the packet number, and an offer has none.
-  if (call->options.to.capability) e.sequence.set(static_cast<std::uint32_t>(call->transfer));
+  if (call->options.to.capability) e.sequence.set(static_cast<std::uint32_t>(offer->transfer));
   // The key of a conversation never changes: only its owner may get the message. Other messages of
   // an agent share one key, which changes to reach another member if one is busy or silent.
   constexpr std::uint64_t kSpread = 0x9e3779b97f4a7c15;
   constexpr std::uint64_t kFaithfulNs = 350 * kNsPerMs;
-  const bool is_silent = now_ns >= call->started_ns + kFaithfulNs;
+  const bool is_silent = now_ns >= call->attempts.started_ns + kFaithfulNs;
   const std::uint32_t changes =
-      call->members + (is_silent ? (std::max(call->offers, 1u) - 1) / 3 : 0);
+      call->attempts.rejections + (is_silent ? (std::max(offer->unanswered, 1u) - 1) / 3 : 0);
   e.routing_key.set(call->options.conversation != 0
                         ? call->options.conversation
                         : load<Big64>(options_.self.bytes.data()).get() + kSpread * changes);
@@ -162,13 +163,13 @@ bool Engine::write_offer(Datagram& out, std::uint64_t now_ns) {
   f.flags = call->wants_reply() ? frame_flag::kAnswerWanted : 0;
   if (call->upload) f.flags |= frame_flag::kMore;
   f.message_type.set(call->options.type);
-  f.next.set(static_cast<std::uint32_t>((now_ns - call->first_offer_ns) / kNsPerMs) + 1);
-  f.transfer.set(call->transfer);
+  f.next.set(static_cast<std::uint32_t>((now_ns - call->attempts.first_ns) / kNsPerMs) + 1);
+  f.transfer.set(offer->transfer);
   f.size.set(static_cast<std::uint32_t>(payload.size()));
   f.extra.set(left_ms(call->options.deadline_ns, now_ns));
   if (call->has(SLUICE_TRACE)) e.flags |= message_flag::kTrace;
   // A message to all members cannot be cut, so on a narrow path it goes without its context.
-  if (call->is_direct && call->options.trace &&
+  if (offer->is_direct && call->options.trace &&
       payload.size() + call->option_bytes() <= piece_bytes())
     add_trace(out, *call->options.trace);
   return true;
@@ -221,7 +222,7 @@ std::optional<Sender::Piece> Engine::next_piece(Peer& peer, std::uint64_t now_ns
   peer.is_throttled = now_ns < peer.throttled_ns;
   if (peer.is_throttled) return std::nullopt;
   auto piece =
-      peer.sender.next(piece_bytes(std::min(options_.jumbo_bytes, peer.jumbo_bytes())), now_ns);
+      peer.sender.next(piece_bytes(std::min(router_.jumbo_bytes, peer.jumbo_bytes())), now_ns);
   if (piece && throttle_.is_on() && (piece->message->flags & frame_flag::kReply) == 0) {
     throttle_.sent(peer.throttled_ns, now_ns);
   }
@@ -268,11 +269,9 @@ void Engine::add_trace(Datagram& out, const TraceContext& context) {
 Bytes Engine::fill_frame(Peer& peer, const Sender::Piece& piece, Frame& f, std::uint64_t now_ns) {
   const Outgoing& message = *piece.message;
   Call* call = message.call;
-  if (call != nullptr && call->transfer == 0) {
-    call->transfer = message.transfer;
-    peer.calls.add(call->transfer, *call);
-  }
-  if (call != nullptr && !piece.is_repeated) call->turn_ns = peer.sender.progress_ns();
+  if (call != nullptr && std::exchange(call->as<Sending>()->transfer, message.transfer) == 0)
+    peer.calls.add(message.transfer, *call);
+  if (call != nullptr && !piece.is_repeated) call->attempts.queued_ns = peer.sender.progress_ns();
   f.flags = message.flags;
   // The agent may have restarted with an older release.
   if ((peer.features & agent_feature::kRuns) == 0)

@@ -18,7 +18,7 @@ bool Engine::takes_part(const Call& call) const noexcept {
   const Upload& upload = *call.upload;
   // Collected parts stay in memory until the program has added the last one, so waiting would not
   // free any: see write().
-  if (upload.parts_on_way == 0 || call.state == Call::State::kCollecting) return true;
+  if (upload.parts_on_way == 0 || call.is<Buffering>()) return true;
   return fits(1, kWhole) && upload.parts_on_way < kMostParts && upload.bytes_on_way < kMostBytes;
 }
 
@@ -39,7 +39,7 @@ ReplyOutcome Engine::write(std::uint64_t id, Payload& payload, std::uint32_t fla
     upload.wants_room = (flags & SLUICE_DONT_WAIT) != 0;
     return ReplyOutcome::kFull;
   }
-  if (call->state == Call::State::kCollecting && !is_last && !fits(payload.size(), kWhole)) {
+  if (call->is<Buffering>() && !is_last && !fits(payload.size(), kWhole)) {
     fail(*call,
          {.reason = SLUICE_BUSY,
           .retryable = true,
@@ -67,29 +67,28 @@ ReplyOutcome Engine::write(std::uint64_t id, Payload& payload, std::uint32_t fla
 // impossible with compressed ones.
 bool Engine::expands_parts(std::uint64_t id) const noexcept {
   const Call* call = calls_.find(id);
-  return call != nullptr && call->upload && call->state == Call::State::kWaiting &&
-         expands(call->peer->id);
+  return call != nullptr && call->upload && call->is<AwaitingReply>() && expands(call->peer()->id);
 }
 
 void Engine::send_parts(Call& call, std::uint64_t now_ns) {
-  if (call.state == Call::State::kCollecting) return collect(call, now_ns);
+  if (call.is<Buffering>()) return collect(call, now_ns);
   // The first part must arrive before the others are sent.
-  if (call.state != Call::State::kWaiting) return;
+  if (!call.is<AwaitingReply>()) return;
   Upload& upload = *call.upload;
   while (!upload.waiting.empty()) {
     std::unique_ptr<Outgoing> part = upload.waiting.pop();
-    part->transfer = call.transfer;
+    part->transfer = call.receiver()->transfer;
     part->key = upload.key;
-    call.peer->sender.add(std::move(part));
+    call.peer()->sender.add(std::move(part));
   }
-  schedule(*call.peer);
+  schedule(*call.peer());
 }
 
 // The other agent's library only knows whole messages, so it gets one when all parts are here.
 void Engine::collect(Call& call, std::uint64_t now_ns) {
   Upload& upload = *call.upload;
-  call.state = Call::State::kCollecting;
-  call.missing_ns = 0;
+  call.state.emplace<Buffering>();
+  call.attempts.missing_ns = 0;
   const std::uint64_t size = call.options.payload.size() + upload.bytes_on_way;
   if (size > SLUICE_MAX_MESSAGE_BYTES) {
     return fail(call,
@@ -120,8 +119,7 @@ void Engine::part_arrived(const Peer& peer, const Outgoing& part) {
 
 void Engine::tell_room(Call& call) {
   Upload& upload = *call.upload;
-  const bool is_enough =
-      call.state == Call::State::kCollecting || upload.parts_on_way <= kMostParts / 2;
+  const bool is_enough = call.is<Buffering>() || upload.parts_on_way <= kMostParts / 2;
   if (!upload.wants_room || !is_enough || !takes_part(call)) return;
   upload.wants_room = false;
   push_event({.kind = SLUICE_EVENT_WRITABLE, .id = call.id, .user = call.options.user});
@@ -177,7 +175,7 @@ void Engine::take_message_part(Peer& peer, const Received& in, const Frame& fram
     return acknowledge_later(peer, frame, true, now_ns);
   }
   if (request->is_sealed && in.caller == nullptr &&
-      (options_.seal != Seal::kOff || access_.has_lists()))
+      (sealing_.mode != Seal::kOff || access_.has_lists()))
     return deny(peer.id, frame, denied_type::kClear);
   Input& input = *request->input;
   const std::uint64_t most_joined =
@@ -310,11 +308,8 @@ void Engine::close_input(Peer& peer, Request& request) {
   request.input->parts.clear();
   drop(*request.input);
   request.input.reset();
-  std::erase_if(peer.incoming, [&](const Incoming& incoming) {
-    if (incoming.is_reply || incoming.part == 0 || incoming.transfer != request.transfer)
-      return false;
-    memory_ -= incoming.message->size;
-    return true;
+  drop_incoming(peer, [&](const Incoming& one) {
+    return !one.is_reply && one.part != 0 && one.transfer == request.transfer;
   });
 }
 

@@ -1,13 +1,11 @@
-// The state that an agent keeps for another agent, for its own calls, and for the requests that it
-// is working on. Plain data of the Engine; one thread.
+// The state that an agent keeps for another agent, and for the requests that it is working on.
+// Plain data of the Engine; one thread.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -16,7 +14,6 @@
 #include "sdk/core/engine/intake.hpp"
 #include "sdk/core/engine/message.hpp"
 #include "sdk/core/engine/ranges.hpp"
-#include "sdk/core/engine/runs.hpp"
 #include "sdk/core/engine/sender.hpp"
 #include "sdk/core/engine/timers.hpp"
 #include "sdk/core/engine/windows.hpp"
@@ -69,57 +66,6 @@ class ByTransfer {
   std::ptrdiff_t first_ = 0;  // those before it were removed
 };
 
-// The destination of a call.
-struct Target {
-  Id id;
-  bool capability = false;
-  bool all = false;  // with `capability`: to all members
-};
-
-struct CallOptions {
-  Target to;
-  Payload payload;
-  Payload compressed;       // for agents that support this; may be empty
-  std::uint32_t flags = 0;  // sluice_flag
-  std::uint16_t type = 0;
-  std::uint64_t deadline_ns = kNever;
-  std::uint64_t conversation = 0;
-  void* user = nullptr;
-  bool own = false;        // its events are for the library: see Engine::take_event()
-  std::string expression;  // not empty: Engine::resolved() sets the id in `to`
-  // For a call to one agent: the capability whose handler gets it.
-  std::optional<Id> handler = std::nullopt;
-  std::optional<std::uint8_t> priority = std::nullopt;  // default: the parent's, or the normal one
-  std::uint64_t parent = 0;      // the unanswered request on whose behalf it is made; 0: none
-  std::uint64_t wait_ns = 0;     // for an agent that is not there; 0: the default
-  std::uint64_t silence_ns = 0;  // that either side bears; 0: the default
-  bool is_member = false;        // this agent offers the capability itself
-  bool is_post = false;          // nobody is told what becomes of it
-  // The name of `to` or `handler`, if that is a plain capability. A member's pass must allow it.
-  std::shared_ptr<const std::string> capability = nullptr;
-  // These two only name the row in which the call is counted. For a call by name: service_of() it.
-  std::shared_ptr<const std::string> service = nullptr;
-  std::shared_ptr<const std::string> tool = nullptr;  // of an MCP server
-  // Default: the parent's. The flag SLUICE_TRACE asks for the routers' own records.
-  std::optional<TraceContext> trace = std::nullopt;
-  bool is_counted = true;  // not the gateway's own questions, which no caller has made
-};
-
-// Returns organisation/namespace/service of an agent's name; nullptr for an id.
-std::shared_ptr<const std::string> service_of(std::string_view agent);
-
-struct PostOptions {
-  std::uint64_t conversation = 0;
-  std::uint8_t priority = SLUICE_NORMAL_PRIORITY;
-  std::uint32_t lifetime_ms = 0;  // 0: none
-  std::shared_ptr<const std::string> capability =
-      nullptr;  // with the next three: as in CallOptions
-  std::shared_ptr<const std::string> service = nullptr;
-  std::string_view expression = {};                  // only for counting: the Target has its id
-  std::optional<TraceContext> trace = std::nullopt;  // is left out if there is no room
-  bool is_recorded = false;                          // by routers, as with SLUICE_TRACE
-};
-
 // A message whose parts may arrive in any order.
 struct PartsIn {
   static constexpr std::uint32_t kMostAhead = 64;  // parts that the program has not fetched
@@ -152,89 +98,6 @@ struct PartsIn {
     ++next_part;
     return message;
   }
-};
-
-// The reply of one agent to a call.
-struct Reply : PartsIn {
-  explicit Reply(const Id& id) : from(id) {}
-  Id from;
-  // Of a call to all members: why this one's reply is missing or cut.
-  sluice_reason reason = SLUICE_OK;
-  std::string problem;
-  std::uint64_t call = 0;  // that goes to this member alone: see fan_out.cpp
-};
-
-// The further parts of a message that the program hands over one by one.
-struct Upload {
-  Fifo<std::unique_ptr<Outgoing>> waiting;  // until the other agent has the first part
-  std::uint32_t next_part = 1;
-  std::uint32_t parts_on_way = 0;  // including those that wait
-  std::uint64_t bytes_on_way = 0;
-  std::uint64_t key = 0;    // routing key
-  bool has_ended = false;   // the program has given the last one
-  bool wants_room = false;  // write() refused a part: report free room
-};
-
-// A message that the program sends, until its outcome is known.
-struct Call : Timed, InBlock {
-  enum class State : std::uint8_t {
-    kResolving,  // the router has not resolved its expression yet
-    kOffering,   // no member of the capability has accepted it yet
-    kSending,
-    kWaiting,     // for the reply, or until the program has given all parts
-    kCollecting,  // parts, because the other agent only takes whole messages
-  };
-
-  // The member with the fewest waiting messages so far.
-  struct Queue {
-    Id member;
-    std::uint32_t length = 0;
-    std::uint32_t tries = 0;
-  };
-
-  explicit Call(CallOptions&& given) : options(std::move(given)) {}
-
-  CallOptions options;
-  std::uint64_t id = 0;
-  State state = State::kSending;
-  Peer* peer = nullptr;          // the receiver; nullptr: not known yet
-  Outgoing* message = nullptr;   // until it is acknowledged
-  std::uint64_t transfer = 0;    // 0: has no number yet
-  std::uint64_t started_ns = 0;  // begin of the present attempt
-  std::uint64_t sign_ns = 0;     // last sign that the receiver has the message; 0: none
-  std::uint64_t missing_ns = 0;  // first report of a router that it was not delivered; 0: none
-  NoticeReason notice = NoticeReason::kNone;  // the last report
-  bool was_busy = false;                      // the last agent had no room
-  std::uint32_t offers = 0;                   // since the last answer
-  std::uint32_t members = 0;                  // that were asked and did not take it
-  std::uint64_t offer_ns = 0;                 // when the next offer is due
-  std::uint64_t first_offer_ns = 0;           // of all attempts, so that it keeps its turn
-  std::uint64_t turn_ns = 0;  // until then, its latest piece waited behind other messages
-  std::uint64_t own_deadline_ns = kNever;  // without that of its parent
-  std::vector<Id> asked;                   // members that keep its turn, the latest last
-  Queue shortest;
-  Run run;
-  std::uint64_t collector = 0;      // the call to all members that gets its events; 0: none
-  std::uint64_t first_contact = 0;  // its place among the calls that wait for a channel; 0: none
-  const char* hindrance = nullptr;  // why its offer has not led to a channel
-  bool is_idempotent = false;
-  bool may_have_run = false;       // in an earlier attempt
-  bool was_lost = false;           // with a member that had it
-  bool is_orphan = false;          // nobody waits for its parent
-  bool is_queued = false;          // in Engine::offers_
-  bool is_direct = false;          // the offer contains the whole message
-  std::vector<Reply> replies;      // several only with `all`
-  std::uint32_t unread_parts = 0;  // that the program has not fetched yet
-  bool has_parts = false;          // the program has received parts
-  std::unique_ptr<Upload> upload;  // of a message in parts
-
-  bool wants_reply() const noexcept { return (options.flags & SLUICE_ANSWER_WANTED) != 0; }
-  bool takes_turns() const noexcept { return wants_reply() || upload; }
-  std::uint8_t priority() const noexcept {
-    return options.priority.value_or(SLUICE_NORMAL_PRIORITY);
-  }
-  std::uint32_t option_bytes() const noexcept { return options.trace ? sizeof(TraceOption) : 0; }
-  bool has(std::uint32_t flag) const noexcept { return (options.flags & flag) != 0; }
 };
 
 // The further parts of a message that this agent receives.
@@ -319,7 +182,7 @@ struct Peer : Timed {
   std::uint32_t patience_s = 0;        // that this agent asks of it
   Fifo<PacketWindow> overdue;          // acknowledgements of packets that `packets` cannot tell of
   std::uint32_t first_unacknowledged = 0;  // packet; 0: none
-  bool has_first_calls = false;            // see Call::first_contact
+  bool has_first_calls = false;            // see Connecting::first_contact
   bool tells_patience = false;
   bool ack_now = false;
   bool list_now = false;

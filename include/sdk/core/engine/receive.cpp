@@ -469,8 +469,8 @@ Call* Engine::find_asked(Peer& peer, std::uint64_t transfer, std::uint64_t now_n
   Call* call = peer.calls.find(transfer);
   if (call == nullptr) {
     call = offered_.find(transfer, peer.id);
-    if (call == nullptr || !call->is_direct) return nullptr;
-    if (call->wants_reply() && !call->options.to.all) bind(*call, peer, now_ns);
+    if (call == nullptr || !call->offer()->is_direct) return nullptr;
+    if (call->wants_reply() && !call->is<FanOut>()) bind(*call, peer, now_ns);
   }
   return call->wants_reply() || call->upload ? call : nullptr;
 }
@@ -479,15 +479,20 @@ void Engine::take_reply_piece(Peer& peer, const Received& in, const Frame& frame
                               std::uint64_t now_ns) {
   Call* call = find_asked(peer, frame.transfer.get(), now_ns);
   if (call == nullptr) return acknowledge_later(peer, frame, true, now_ns);
-  Reply* reply = &reply_of(*call, peer.id);
+  if (const auto* sending = call->as<Sending>()) {  // the reply acknowledges the request, too
+    peer.sender.remove(sending->message);
+    delivered(*call, peer, sending->transfer, now_ns);
+  }
+  auto* awaiting = call->as<AwaitingReply>();
+  FanOut::Reply* of_member = awaiting != nullptr ? nullptr : &call->as<FanOut>()->reply_of(peer.id);
+  PartsIn* reply = awaiting != nullptr ? &awaiting->reply : of_member;
   const std::uint32_t part = (frame.flags & frame_flag::kPart) != 0 ? frame.extra.get() : 0;
   if (reply->has(part)) return acknowledge_later(peer, frame, true, now_ns);
-  if (call->message != nullptr) {  // the reply acknowledges the request, too
-    peer.sender.remove(std::exchange(call->message, nullptr));
-    delivered(*call, now_ns);
+  if (awaiting != nullptr) {
+    awaiting->heard_ns = now_ns;
+  } else {
+    of_member->reason = SLUICE_OK;  // it may have refused another copy of the request
   }
-  call->sign_ns = now_ns;
-  reply->reason = SLUICE_OK;  // it may have refused another copy of the request
   const std::uint32_t unread_parts = reader_of(*call).unread_parts;
   const bool is_next = part == reply->next_part && unread_parts == 0;
   const bool has_room = part - reply->next_part < PartsIn::kMostAhead &&

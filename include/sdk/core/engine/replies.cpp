@@ -1,5 +1,4 @@
-// Handles replies: puts their parts in order, joins them if the program wants a whole reply, and
-// collects the replies of all members for a call to all of them.
+// Handles replies: puts their parts in order, and joins them if the program wants a whole reply.
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -8,7 +7,7 @@
 
 namespace sluice::agentlib {
 
-void Engine::take_reply(Call& call, Reply& reply, const Frame& frame, MessagePtr message,
+void Engine::take_reply(Call& call, PartsIn& reply, const Frame& frame, MessagePtr message,
                         std::uint64_t now_ns) {
   const bool is_part = (frame.flags & frame_flag::kPart) != 0;
   const bool is_last = !is_part || (frame.flags & frame_flag::kLastPart) != 0;
@@ -26,7 +25,7 @@ void Engine::take_reply(Call& call, Reply& reply, const Frame& frame, MessagePtr
   hand_over_parts(call, reply, now_ns);
 }
 
-void Engine::take_error(Call& call, Reply& reply, const Message& error, std::uint64_t now_ns) {
+void Engine::take_error(Call& call, PartsIn& reply, const Message& error, std::uint64_t now_ns) {
   memory_ -= error.size;
   // The other agent's library refuses requests whose time is over. The call's timer ends those.
   if (error.size == 0 && now_ns >= call.options.deadline_ns) return;
@@ -35,12 +34,9 @@ void Engine::take_error(Call& call, Reply& reply, const Message& error, std::uin
   std::ranges::replace(text, '\0', '?');  // it would end the text in C
   const bool is_gone = error.type == error_type::kGone;
   const sluice_reason reason = is_gone ? SLUICE_LOST_CONTACT : SLUICE_REFUSED;
-  if (call.options.to.all) {  // the call goes on with the other members' replies
+  if (auto* fan_out = call.as<FanOut>()) {  // the call goes on with the other members' replies
     drop(reply);
-    reply.has_ended = true;
-    reply.reason = reason;
-    reply.problem = text.empty() ? "refused" : std::move(text);
-    return;
+    return fan_out->reply_of(error.sender()).fail(reason, std::move(text));
   }
   if (error.type == error_type::kReturned) return take_returned(call, std::move(text), now_ns);
   const bool has_code = (error.type & error_type::kCode) != 0;
@@ -53,41 +49,8 @@ void Engine::take_error(Call& call, Reply& reply, const Message& error, std::uin
           : fail(call, std::move(failure), now_ns);
 }
 
-Reply& Engine::reply_of(Call& call, const Id& member) {
-  const auto known = std::ranges::find(call.replies, member, &Reply::from);
-  return known != call.replies.end() ? *known : call.replies.emplace_back(member);
-}
-
-// Ends a call to all members at its deadline, with an error if a reply is missing or cut.
-void Engine::end_collection(Call& call, std::uint64_t now_ns) {
-  constexpr std::size_t kMostEach = 500;
-  Failure failure{.delivered = was_delivered(call)};
-  std::size_t failed = 0;
-  for (Reply& reply : call.replies) {
-    if (reply.reason == SLUICE_OK && reply.has_ended) continue;
-    if (reply.reason == SLUICE_OK) {
-      reply.reason = SLUICE_TIMEOUT;
-      reply.problem = "its reply was not finished within the time limit";
-    }
-    if (failed++ == 0 || reply.reason == SLUICE_REFUSED) failure.reason = reply.reason;
-    if (failure.text.size() > SLUICE_MAX_ERROR_BYTES) continue;
-    std::string line = shortened(reply.problem, kMostEach);
-    std::ranges::replace_if(line, [](char one) { return one == '\n' || one == '\r'; }, ' ');
-    failure.text += '\n' + to_string(reply.from) + ": " + line;
-  }
-  if (failed == 0) {
-    tell(SLUICE_EVENT_REPLY, call, nullptr, {});  // no more replies
-    return end(call);
-  }
-  failure.retryable = failure.reason != SLUICE_REFUSED;
-  failure.text = shortened(std::to_string(failed) + " of " + std::to_string(call.replies.size()) +
-                               " replicas sent no complete reply:" + failure.text,
-                           SLUICE_MAX_ERROR_BYTES);
-  fail(call, std::move(failure), now_ns);
-}
-
 // Passes the parts to the program in order, up to the first missing one.
-void Engine::hand_over_parts(Call& call, Reply& reply, std::uint64_t now_ns) {
+void Engine::hand_over_parts(Call& call, PartsIn& reply, std::uint64_t now_ns) {
   while (MessagePtr message = reply.take_next()) {
     if ((message->flags & SLUICE_REFUSE) != 0) return take_error(call, reply, *message, now_ns);
     const bool is_last = (message->flags & SLUICE_LAST) != 0;
@@ -115,24 +78,26 @@ void Engine::hand_over_parts(Call& call, Reply& reply, std::uint64_t now_ns) {
       collected_ -= message->size;
     }
     if (is_last) return hand_over_last(call, reply, std::move(message));
-    call.has_parts = true;
-    ++call.unread_parts;
-    tell(SLUICE_EVENT_PART, call, std::move(message), {});
+    tell_part(call, std::move(message));
   }
 }
 
 // The last message of an agent's reply ends the call, unless others may answer, too.
-void Engine::hand_over_last(Call& call, Reply& reply, MessagePtr message) {
+void Engine::hand_over_last(Call& call, PartsIn& reply, MessagePtr message) {
   if (!call.wants_reply()) {  // a message in parts: all of it was read
     memory_ -= message->size;
     tell(SLUICE_EVENT_DELIVERED, call, nullptr, {});
     return end(call);
   }
-  if (!call.options.to.all) {
+  if (!call.is<FanOut>()) {
     tell(SLUICE_EVENT_REPLY, call, std::move(message), {});
     return end(call);
   }
   reply.has_ended = true;
+  tell_part(call, std::move(message));
+}
+
+void Engine::tell_part(Call& call, MessagePtr message) {
   call.has_parts = true;
   ++call.unread_parts;
   tell(SLUICE_EVENT_PART, call, std::move(message), {});

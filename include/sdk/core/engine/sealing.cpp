@@ -13,7 +13,7 @@
 namespace sluice::agentlib {
 
 void Engine::set_seal(Seal seal) {
-  if (std::exchange(options_.seal, seal) == seal) return;
+  if (std::exchange(sealing_.mode, seal) == seal) return;
   options_.features &= ~agent_feature::kSeals;
   if (seal != Seal::kOff) options_.features |= agent_feature::kSeals;
   options_.sealed_bytes = seal == Seal::kOff ? 0 : sizeof(SealOption);
@@ -33,13 +33,13 @@ std::optional<bool> Engine::peer_seals(const Id& agent) const noexcept {
 
 // Whether it is known how pieces go to this agent: through a channel, or in clear.
 bool Engine::is_settled(const Peer& peer, std::uint64_t now_ns) const noexcept {
-  if (options_.seal == Seal::kOff) return true;
+  if (sealing_.mode == Seal::kOff) return true;
   // The other agent must still have the channel when the piece arrives.
   if (peer.caller) {
     return now_ns < peer.heard_ns + kForgetNs - 40 * kNsPerSecond &&
            (options_.epoch_ns + now_ns) / kNsPerSecond + 1 < peer.caller->until_s();
   }
-  return options_.seal == Seal::kOffered && peer.knows_features &&
+  return sealing_.mode == Seal::kOffered && peer.knows_features &&
          (peer.features & agent_feature::kSeals) == 0;
 }
 
@@ -48,12 +48,10 @@ bool Engine::is_settled(const Peer& peer, std::uint64_t now_ns) const noexcept {
 void Engine::end_first_contact(Peer& peer, std::uint64_t now_ns) {
   peer.has_first_calls = false;
   std::vector<Call*> calls = offered_to(peer.id);
-  std::erase_if(calls, [](const Call* call) { return call->first_contact == 0; });
+  std::erase_if(calls, [](const Call* call) { return call->first_contact() == 0; });
   std::ranges::sort(calls, {}, &Call::first_contact);
-  for (Call* call : calls) {
-    call->first_contact = 0;
+  for (Call* call : calls)
     choose(*call, peer, now_ns);
-  }
 }
 
 // A message may have arrived before the program gave its list. A request goes back, and is then
@@ -78,9 +76,9 @@ bool Engine::may_take(Call& call, const Peer& member) {
   const auto& name = call.options.capability;
   if (!member.caller || !name || access_.may_serve(*member.caller, *name)) return true;
   tally_.count(Counter::kRefusedMember);
-  ++call.members;
-  call.hindrance =
-      "the agent that answered may not offer the capability; its pass or tenant does not allow it";
+  ++call.attempts.rejections;
+  call.offer()->hindrance = {
+      "the agent that answered may not offer the capability; its pass or tenant does not allow it"};
   return false;
 }
 
@@ -89,9 +87,12 @@ void Engine::take_clear_answer(const Id& from, const Frame& frame, std::uint64_t
   Call* call = offered_.find(frame.transfer.get(), from);
   if (call == nullptr) return;
   tally_.count(Counter::kRefusedMember);
-  ++call->members;
-  call->hindrance = kCannotSeal;
-  if (!call->options.to.capability && now_ns >= call->started_ns + seal_patience_ns())
+  ++call->attempts.rejections;
+  call->offer()->hindrance = {
+      .text =
+          "the other agent cannot seal (encrypt) calls, which this agent's tenant or pass requires",
+      .is_denial = true};
+  if (call->is<Connecting>() && now_ns >= call->attempts.started_ns + seal_patience_ns())
     fail(*call, timeout_of(*call), now_ns);
 }
 
@@ -99,7 +100,7 @@ bool Engine::note_hello(const Id& from, std::uint64_t offer, const char* hindran
   Peer* peer = find_peer(from);
   if (peer != nullptr) peer->echoes = 0;  // it has this library
   Call* call = offered_.find(offer, from);
-  if (call != nullptr) call->hindrance = hindrance;
+  if (call != nullptr) call->offer()->hindrance = {hindrance};
   return peer != nullptr || call != nullptr;
 }
 
@@ -128,14 +129,14 @@ void Engine::probe(const Id& agent, std::uint64_t now_ns) {
 Failure Engine::denial_of(const Call& call, std::uint16_t why) const {
   const std::string callee =
       call.options.capability ? " '" + *call.options.capability + "'" : name_of(call);
-  const std::string begin = "the service " + options_.service + " may not call" +
+  const std::string begin = "the service " + sealing_.service + " may not call" +
                             (callee.empty() ? " this agent" : callee);
   Failure failure{.reason = SLUICE_DENIED, .delivered = SLUICE_NOT_DELIVERED};
   if (why == denied_type::kClear) {
     failure.text = "the other agent accepts only sealed messages (end-to-end encryption)" +
                    (callee.empty() ? callee : " for" + callee) +
                    ", and this message was plaintext" +
-                   (options_.seal_problem.empty() ? "" : ": " + options_.seal_problem);
+                   (sealing_.problem.empty() ? "" : ": " + sealing_.problem);
   } else if (why == denied_type::kPass) {
     failure.text =
         begin +

@@ -18,11 +18,11 @@ void Engine::share(Peer& peer, const Sender::Piece& first, Datagram& out, std::u
   // At a local port, pieces may be longer than the other host takes; nothing small should become
   // so.
   const std::uint32_t head = sizeof(Datagram::Head) + options_.sealed_bytes;
-  const std::uint32_t most = std::min(piece_bytes(options_.jumbo_bytes),
+  const std::uint32_t most = std::min(piece_bytes(router_.jumbo_bytes),
                                       std::max(peer.jumbo_bytes(), PathSize::kEthernet) - head);
   auto used = static_cast<std::uint32_t>(out.body.size());
   if (!peer.sender.has_follower(first, used, most, now_ns)) return;
-  const bool may_share = now_ns < options_.shares_until_ns;
+  const bool may_share = now_ns < router_.shares_until_ns;
   if (may_share || ++chances_ % kWorthAsking == 0) needs_terms_ = true;
   if (!may_share) return;
   std::byte* body = shared_.emplace_back(make_block(most)).get();

@@ -227,7 +227,7 @@ Status Core::post(const Target& to, Bytes payload, std::uint16_t type, const Pos
   if (batched_ != 0) go_on(monotonic_ns());
   const std::uint64_t now = monotonic_ns();
   const Status sent = driver_.post(to, payload, type, now, options);
-  engine_.options().seal == Seal::kRequired ? go_on(now) : follow_timers();
+  engine_.sealing().mode == Seal::kRequired ? go_on(now) : follow_timers();
   return sent;
 }
 

@@ -35,7 +35,7 @@ Channels::Channels(Engine& engine, Session& session)
       session_(session),
       vouchers_(session.trust(), session.identity().tenant, session.identity().name) {
   const std::string& name = session.identity().name;
-  engine.options().service = name.substr(0, name.rfind('/'));
+  engine.sealing().service = name.substr(0, name.rfind('/'));
   engine.access().consult(*this);
   follow(0);
 }
@@ -81,8 +81,8 @@ void Channels::follow(std::uint64_t now_ns) {
   const Trust* own = trust.find(session_.identity().tenant);
   options.features &= ~agent_feature::kMustSeal;
   if (own != nullptr && own->seal == Seal::kRequired) options.features |= agent_feature::kMustSeal;
-  options.is_readable = vouchers_.is_readable();
-  options.seal_problem =
+  engine_.sealing().is_readable = vouchers_.is_readable();
+  engine_.sealing().problem =
       !session_.seals()
           ? "only agents with a pass and without payload-keys can seal (encrypt) calls"
       : !is_on() && !lacks_voucher ? "its tenant has 'seal: off'"

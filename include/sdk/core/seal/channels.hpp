@@ -30,7 +30,7 @@ class Channels final : Access::Registry {
     if (followed_ != session_.trust().changes() || now_ns >= next_ns()) follow(now_ns);
   }
   std::uint64_t next_ns() const noexcept { return std::min(follow_ns_, links_.next_ns()); }
-  bool is_on() const noexcept { return engine_.options().seal != Seal::kOff; }
+  bool is_on() const noexcept { return engine_.sealing().mode != Seal::kOff; }
   std::size_t links() const noexcept { return links_.size(); }
 
   // Takes a data message. Returns false if the engine may have it as it is.
@@ -52,7 +52,7 @@ class Channels final : Access::Registry {
   std::shared_ptr<const std::string> capability_of(std::uint64_t id_begin) const override;
   bool may_answer(std::uint16_t tenant, std::string_view capability) const override;
   void follow(std::uint64_t now_ns);
-  bool is_required() const noexcept { return engine_.options().seal == Seal::kRequired; }
+  bool is_required() const noexcept { return engine_.sealing().mode == Seal::kRequired; }
   std::uint64_t epoch_s(std::uint64_t now_ns) const noexcept;
   std::uint64_t time_of(std::uint64_t epoch_s) const noexcept;
   bool sends_plaintext(const Datagram& datagram, std::uint64_t now_ns);

@@ -59,9 +59,9 @@ TEST_F(PatienceTest, ACallWithATimeoutSurvivesAnOutageOfItsRouter) {
     ask(name(slow), SLUICE_ANSWER_WANTED, 1, 60 * kNsPerSecond);
     run(2900 * kNsPerMs);
     world_.cut(10 * kNsPerSecond);
-    world_[asker_].options().is_router_silent = true;
+    world_[asker_].router().is_silent = true;
     run(10 * kNsPerSecond);
-    world_[asker_].options().is_router_silent = false;
+    world_[asker_].router().is_silent = false;
     run(3 * kNsPerSecond);
   }
   EXPECT_EQ(succeeded_, 2u);

@@ -10,7 +10,7 @@ namespace {
 
 class RunsTest : public ServiceFixture {
  protected:
-  RunsTest() { world_[asker_].options().runs_until_ns = kNever; }
+  RunsTest() { world_[asker_].router().runs_until_ns = kNever; }
 
   // Makes so many requests, `at_once` at a time, each when an earlier one has ended.
   void call(std::size_t count, std::size_t at_once = 1, std::uint64_t conversations = 0) {
@@ -61,7 +61,7 @@ TEST_F(RunsTest, EachCallIsOfferedWithoutTheRoutersWordOrToAnOlderMember) {
   member(0);
   call(1000);
   EXPECT_LT(datagrams_per_call(), 3);
-  world_[asker_].options().runs_until_ns = world_.now_ns;
+  world_[asker_].router().runs_until_ns = world_.now_ns;
   EXPECT_GE(datagrams_per_call(), 4);
   EXPECT_TRUE(world_[asker_].needs_terms());
 }

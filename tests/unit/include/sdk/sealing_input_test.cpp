@@ -88,7 +88,6 @@ TEST_F(SealedInput, ACopiedHelloOpensNothing) {
 
 TEST_F(SealedInput, ASecondHostWithTheAgentsAddress) {
   EngineOptions options = web_.driver.engine().options();
-  options.seal = Seal::kOff;
   options.incarnation += 1;
   Engine forger(options);
   for (const std::uint32_t flags : {+SLUICE_REPEATABLE, 0})
@@ -184,7 +183,7 @@ TEST_F(SealedInput, ForgedAnswersOfTheRouterTurnNothingOff) {
   Agent& strict = start("acme/prod/web/2", {}, agent::PassClaims{.sealed = true});
   run(60'000);
   for (Agent* agent : {&pay_, &web_, &strict})
-    EXPECT_EQ(agent->driver.engine().options().seal, Seal::kRequired);
+    EXPECT_EQ(agent->driver.engine().sealing().mode, Seal::kRequired);
   vouching.seal = Seal::kRequired;
   on_answer = [](std::string&) {};
 }

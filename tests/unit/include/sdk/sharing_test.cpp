@@ -16,9 +16,7 @@ class SharingTest : public ServiceFixture {
   static constexpr std::uint32_t kJumbo = 8952;
 
   SharingTest() {
-    EngineOptions& options = world_[asker_].options();
-    options.shares_until_ns = kNever;
-    options.jumbo_bytes = kJumbo;
+    world_[asker_].router() = {.jumbo_bytes = kJumbo, .shares_until_ns = kNever};
     world_.weather().most_bytes = kJumbo;
     world_.watch = [this](const std::string& bytes) {
       longest_ = std::max(longest_, bytes.size());
@@ -26,8 +24,10 @@ class SharingTest : public ServiceFixture {
   }
 
   // A member that the asker has heard.
-  Member& known(const EngineOptions& options = {.jumbo_bytes = kJumbo}) {
+  Member& known() { return known({}, kJumbo); }
+  Member& known(const EngineOptions& options, std::uint32_t jumbo_bytes = 0) {
     Member& added = member(0, 0, options);
+    world_[added.agent].router().jumbo_bytes = jumbo_bytes;
     ask(name(added), 0);
     run(5 * kNsPerMs);
     added.types.clear();
@@ -67,7 +67,7 @@ TEST_F(SharingTest, MessagesShareADatagramAsFarAsBothAgentsAndTheRouterAllow) {
   EXPECT_EQ(send(known({.features = kOldFeatures}), 8, 100), 8U);
   world_[asker_].options().datagram_bytes = kJumbo;
   EXPECT_EQ(send(known({}), 8, 600), 4U) << "also from a local port";
-  world_[asker_].options().shares_until_ns = 0;
+  world_[asker_].router().shares_until_ns = 0;
   EXPECT_EQ(send(known(), 8, 100), 8U);
   run(kNsPerSecond);
   for (Member& one : members_)
@@ -75,7 +75,7 @@ TEST_F(SharingTest, MessagesShareADatagramAsFarAsBothAgentsAndTheRouterAllow) {
 }
 
 TEST_F(SharingTest, ABusySenderAsksForTheTerms) {
-  world_[asker_].options().shares_until_ns = 0;
+  world_[asker_].router().shares_until_ns = 0;
   send(known({}), 200, 1000);
   run(kNsPerSecond);
   EXPECT_FALSE(world_[asker_].needs_terms()) << "no two of them fit";
@@ -94,7 +94,7 @@ TEST_F(SharingTest, LongMessagesUseJumboFramesOnlyIfBothHostsAndTheRouterHaveThe
   };
   EXPECT_EQ(longest_to(known({})), 1472U);
   EXPECT_GT(longest_to(known()), 8800U);
-  world_[asker_].options().jumbo_bytes = 0;
+  world_[asker_].router().jumbo_bytes = 0;
   EXPECT_EQ(longest_to(known()), 1472U);
 }
 
@@ -140,7 +140,7 @@ TEST_F(SharingTest, ALateNoticeIsAboutThemAllToo) {
 }
 
 TEST_F(SharingTest, MorePacketsThanOneAcknowledgementTellsOfAreNotSentAgain) {
-  Member& to = known({.socket_bytes = 1 << 20, .jumbo_bytes = kJumbo});
+  Member& to = known({.socket_bytes = 1 << 20}, kJumbo);
   send(to, 900, 100);
   run(kNsPerSecond);  // the window grows
   std::vector<std::string> held;

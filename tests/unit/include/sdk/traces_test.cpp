@@ -124,7 +124,8 @@ TEST_F(Traces, RoutersAreAskedToRecordTheOfferAndTheFirstPiece) {
 
 TEST(TracedMessages, ShareNoDatagramAndSurviveTheSmallestMtu) {
   World world(1, {.most_bytes = PathSize::kLeast});
-  const std::size_t from = world.add({.shares_until_ns = kNever});
+  const std::size_t from = world.add();
+  world[from].router().shares_until_ns = kNever;
   const std::size_t to = world.add();
   for (std::uint16_t i = 0; i < 60; ++i) {
     world[from].submit({.to = {.id = world.id(to)},

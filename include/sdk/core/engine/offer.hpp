@@ -1,0 +1,23 @@
+// The state of a call that has no receiver yet, and asks for one with offers. Plain data of the
+// Engine; one thread.
+#pragma once
+
+#include <cstdint>
+
+namespace sluice::agentlib {
+
+// Explains why the answer to an offer has not led to an encrypted channel.
+struct Hindrance {
+  const char* text = nullptr;
+  bool is_denial = false;  // The call fails as denied, because repeating it would not help.
+};
+
+struct Offer {
+  std::uint64_t transfer = 0;  // Offers::add() assigns this number.
+  std::uint64_t due_ns = 0;    // The offer is repeated at this time.
+  std::uint32_t unanswered = 0;
+  bool is_direct = false;  // The offer contains the whole message.
+  Hindrance hindrance = {};
+};
+
+}  // namespace sluice::agentlib

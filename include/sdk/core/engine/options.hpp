@@ -1,0 +1,57 @@
+// The inputs of an Engine, grouped by their owners. Plain data; one thread.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "sluice/agent.h"
+#include "sluice/agent/seal.hpp"
+#include "sluice/base/clock.hpp"
+#include "sluice/base/ids.hpp"
+#include "sluice/hash/siphash.hpp"
+#include "sluice/wire/frame.hpp"
+
+namespace sluice::agentlib {
+
+struct EngineOptions {
+  Id self;
+  std::uint16_t tenant = 0;
+  std::uint64_t incarnation = 0;        // see Frame::incarnation
+  std::uint32_t datagram_bytes = 1472;  // the largest to be sent, envelope included
+  std::uint32_t sealed_bytes = 0;       // bytes that encryption adds to each datagram
+  std::uint64_t max_memory = 256 << 20;
+  std::uint32_t max_waiting = 1000;
+  std::uint64_t accept_timeout_ns = 10 * kNsPerSecond;
+  std::uint32_t socket_bytes = 128 << 10;  // size of the socket's receive buffer
+  std::uint32_t max_peers = 200'000;
+  std::uint32_t features = agent_feature::kCompression | agent_feature::kParts |
+                           agent_feature::kReturns | agent_feature::kTurns | agent_feature::kRuns |
+                           agent_feature::kShared;
+  bool hands_out_parts = false;  // of messages, to be read by read(); otherwise they are joined
+  std::uint64_t epoch_ns = 0;    // Unix time when the engine's clock was 0
+  SipKey secret{};               // random; for numbers that other agents must not guess
+  bool compresses = false;       // so the engine asks other agents whether they can expand
+  std::uint64_t close_timeout_ns = SLUICE_CLOSE_TIMEOUT_MS * kNsPerMs;
+  bool warns = false;         // by SLUICE_EVENT_WARNING
+  bool sends_options = true;  // not with payload-keys, whose readers assume 64 bytes of header
+};
+
+// What the Driver knows about the router through which the agent sends.
+struct RouterState {
+  std::uint64_t round_trip_ns = 0;  // 0: not known
+  bool is_silent = false;           // such time is not the other agent's
+  // The router's terms (sluice/wire/terms.hpp).
+  std::uint32_t jumbo_bytes = 0;  // the largest datagram to and from it; 0: no jumbo frames
+  std::uint64_t runs_until_ns = 0;
+  std::uint64_t shares_until_ns = 0;
+};
+
+// What the Channels know about the agent's encryption.
+struct SealState {
+  Seal mode = Seal::kOff;    // see Engine::set_seal()
+  bool is_readable = false;  // the tenant's payloads are only proven, so offers may have them
+  std::string service;       // of the agent's pass, for errors
+  std::string problem;       // why the agent cannot seal, for errors
+};
+
+}  // namespace sluice::agentlib
