@@ -20,10 +20,6 @@ std::uint64_t deadline_after(std::chrono::nanoseconds timeout) {
   return monotonic_ns() + static_cast<std::uint64_t>(std::max<std::int64_t>(timeout.count(), 0));
 }
 
-std::string_view chars_of(agentlib::Bytes bytes) {
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-}
-
 // The library's own echo requests have the sequence number 0, and those of the commands never do.
 bool is_about_probe(const agentlib::Received& in) {
   const auto type = static_cast<MessageType>(in.envelope.type);
@@ -125,7 +121,7 @@ void Participant::unregister() {
   std::uint64_t again_ns = 0;
   for (std::uint64_t now_ns = monotonic_ns(); now_ns < end_ns; now_ns = monotonic_ns()) {
     if (now_ns >= again_ns) {
-      driver_.engine().options().epoch_ns = realtime_ns() - now_ns;
+      driver_.set_unix_time(realtime_ns(), now_ns);
       driver_.unregister(now_ns);
       again_ns = now_ns + kAskAgainNs;
     }
@@ -228,20 +224,14 @@ Status Participant::prepare(const Destination& to) {
 std::string Participant::name_of(const Id& id, std::chrono::nanoseconds timeout) {
   agent::Resolve what;
   what.set_id(id.bytes.data(), id.bytes.size());
-  const std::string resolve = what.SerializeAsString();
-  const std::uint64_t end_ns = deadline_after(timeout);
-  Question& asked = question_.emplace(Question{session_.new_question(), {}});
-  for (std::uint64_t now_ns = monotonic_ns(); !asked.answer && now_ns < end_ns;
-       now_ns = monotonic_ns()) {
-    const std::string bytes = session_.question(asked.number, resolve, {now_ns, realtime_ns()});
-    const agentlib::Datagram out{.head_bytes = 0, .body = std::as_bytes(std::span(bytes))};
-    std::ignore = links_.send(session_.router(), std::span(&out, 1));
-    const auto is_answered = [&] { return asked.answer.has_value(); };
-    if (!wait_until(std::min(now_ns + kAskAgainNs, end_ns), is_answered)) break;
-  }
+  std::optional<std::string> answer;
+  const std::uint32_t lookup = driver_.resolve(
+      {what.SerializeAsString(), [&](const auto& reply) { answer = reply.value_or(""); }},
+      monotonic_ns());
+  std::ignore = wait_until(deadline_after(timeout), [&] { return answer.has_value(); });
+  driver_.cancel_lookup(lookup);
   agent::ResolveReply reply;
-  const bool is_known =
-      asked.answer && reply.ParseFromString(*asked.answer) && reply.members_size() != 0;
+  const bool is_known = answer && reply.ParseFromString(*answer) && reply.members_size() != 0;
   return is_known ? reply.members(0).name() : std::string();
 }
 
@@ -414,7 +404,7 @@ void Participant::follow_sealed() {
 // Follows the clock and the host's addresses, and keeps the expression in use.
 void Participant::look_around(std::uint64_t now_ns) {
   looked_ns_ = now_ns;
-  driver_.engine().options().epoch_ns = realtime_ns() - monotonic_ns();
+  driver_.set_unix_time(realtime_ns(), monotonic_ns());
   if (links_.follow_addresses()) session_.renew(now_ns);
   if (!expression_.empty()) std::ignore = session_.address_of(expression_, now_ns);
 }
@@ -437,8 +427,6 @@ void Participant::take(std::size_t router, agentlib::Bytes datagram, std::uint64
       if (in->envelope.source == id() && sequence != 0) driver_.answer_echo(router, *in);
       break;
     case MessageType::kResolveReply:
-      if (question_ && question_->number == sequence) question_->answer = chars_of(in->payload);
-      break;
     case MessageType::kRegisterReply:
     case MessageType::kHeartbeatReply:
       break;

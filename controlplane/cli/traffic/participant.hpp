@@ -92,10 +92,6 @@ class Participant {
     std::vector<std::byte> datagram;
     std::size_t router;
   };
-  struct Question {
-    std::uint32_t number = 0;
-    std::optional<std::string> answer;  // a ResolveReply
-  };
 
   Participant(const Context& c, Role role, agentlib::Identity identity,
               agentlib::RouterFinder finder, agentlib::Links links,
@@ -126,8 +122,7 @@ class Participant {
   std::uint32_t sequence_;
   std::string expression_;                         // that the messages go to
   std::shared_ptr<const std::string> capability_;  // or this name
-  std::optional<Question> question_;
-  std::vector<Message> messages_;  // of the last step
+  std::vector<Message> messages_;                  // of the last step
   // Data that arrives while the agent waits for an answer, such as what the router has held for it.
   std::deque<Kept> kept_;
   std::size_t kept_bytes_ = 0;

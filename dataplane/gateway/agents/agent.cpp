@@ -111,7 +111,7 @@ void Agent::remove(Binding& binding) {
 
 void Agent::take(agentlib::Bytes datagram) {
   touch();
-  if (lookups_.empty() || !take_answer(datagram)) driver_.take(0, datagram, now_ns());
+  driver_.take(0, datagram, now_ns());
   if (renewal_) watch_renewal();  // before the client can offer yet another pass
 }
 
@@ -255,7 +255,7 @@ bool Agent::finish() {
 bool Agent::turn() {
   is_touched_ = false;
   const std::uint64_t now = now_ns();
-  engine().options().epoch_ns = pool_.clock().epoch_ns() - now;
+  driver_.set_unix_time(pool_.clock().epoch_ns(), now);
   driver_.advance(now);
   if (state_ <= State::kOpen) watch_session();
   if (auto& event = driver_.router_event()) {

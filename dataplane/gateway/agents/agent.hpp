@@ -60,6 +60,7 @@ class Agent final : public Caller, private agentlib::Network {
   // For the owner of an own agent.
   agentlib::Engine& engine() noexcept { return driver_.engine(); }
   agentlib::Session& session() noexcept { return driver_.session(); }
+  agentlib::Driver& driver() noexcept { return driver_; }
   void touch();
   // These rights replace those of the account until the next renewal.
   void set_rights(std::shared_ptr<const Rights> rights) noexcept { rights_ = std::move(rights); }
@@ -159,9 +160,6 @@ class Agent final : public Caller, private agentlib::Network {
                      CallFailure failure, const std::optional<Id>& member, std::string_view why);
   void end_concluded();
 
-  // lookups.cpp
-  bool take_answer(agentlib::Bytes datagram);
-
   std::shared_ptr<Account> account_;
   std::shared_ptr<Account> renewal_;  // that the router has not answered yet
   std::shared_ptr<const Rights> rights_ = account_->rights;
@@ -190,7 +188,6 @@ class Agent final : public Caller, private agentlib::Network {
   std::vector<OpenCall*> due_;                          // have work that no event announces
   std::vector<std::pair<std::uint64_t, std::uint64_t>> concluded_;  // calls, and until when
   OpenCall* called_ = nullptr;  // null once its callback has destroyed it
-  std::unordered_map<std::uint32_t, OpenLookup*> lookups_;
   std::map<std::pair<Id, std::string>, Membership> members_;  // by agent and capability
   std::unique_ptr<SelectorJobs> selectors_;                   // from their first use
   std::shared_ptr<Listings> listings_;                        // may have calls

@@ -18,11 +18,12 @@ class SelectorJobs::JobCall final : public Call {
   JobCall(Agent& agent, const std::shared_ptr<Account>& account, std::uint64_t deadline_ns,
           OnReply on_reply)
       : agent_(agent),
-        deadline_ns_(deadline_ns),
+        options_{.deadline_ns = deadline_ns},
         on_reply_(std::move(on_reply)),
         memory_(account) {}
   ~JobCall() override {
     if (job != nullptr) job->call = nullptr;
+    if (publication_) agent_.touch();  // Its open calls are cancelled.
   }
   JobCall(const JobCall&) = delete;
   JobCall& operator=(const JobCall&) = delete;
@@ -35,100 +36,68 @@ class SelectorJobs::JobCall final : public Call {
     const std::string_view message = ask.payload.substr(ask.record_bytes.value_or(0));
     if (auto refusal = memory_.try_set(message.size())) return refusal;
     message_ = message;
-    priority_ = ask.priority;
-    context_ = ask.context;
-    wants_records_ = ask.wants_records;
+    options_.payload = bytes_in(message_);
+    options_.priority = ask.priority;
+    options_.trace = ask.context;
+    if (ask.wants_records) options_.flags = SLUICE_TRACE;
     return std::nullopt;
   }
+
+  // Each message counts as a call of the pass.
+  void publish(std::span<const Id> agents) {
+    options_.agents = agents;
+    options_.has_quota = [this] { return !agent_.refusal_of_call(); };
+    options_.count = [&account = memory_.account()](int step) {
+      account.usage->calls += static_cast<std::size_t>(step);
+      account.pool.counters().open_calls += static_cast<std::size_t>(step);
+      if (step > 0) ++account.pool.counters().calls;
+    };
+    publication_ = agent_.driver().publish(options_);
+    agent_.touch();
+  }
+  bool is_publishing() const noexcept { return publication_ && !publication_->is_done(); }
 
   // These may destroy this.
   void end(const std::expected<Part, Failure>& outcome) {
     std::exchange(on_reply_, nullptr)(outcome);
   }
-  void take(agent::Affected&& found, bool sends) {
-    found_ = std::move(found);
-    for (const Id& id : found_.unreachable) {
-      failed_[id] = to_json({.reason = SLUICE_UNREACHABLE,
-                             .retryable = true,
-                             .detail = "the router cannot reach this agent at the moment"});
+  void answer(const agent::Affected& found) {
+    std::map<Id, std::string> failed;  // as JSON
+    for (const Id& id : found.unreachable) {
+      failed[id] = to_json({.reason = SLUICE_UNREACHABLE,
+                            .retryable = true,
+                            .detail = "the router cannot reach this agent at the moment"});
     }
-    next_ = sends ? 0 : found_.agents.size();
-    go_on();
-  }
-
-  Job* job = nullptr;
-
- private:
-  void go_on() {
-    constexpr std::size_t kMostSends = 256;  // as in the library
-    // Each of them counts as a call of the pass, and makes room for the next.
-    while (next_ < found_.agents.size() && sends_.size() < kMostSends &&
-           (sends_.empty() || !agent_.refusal_of_call())) {
-      send_to(found_.agents[next_++]);
+    for (std::size_t i = 0; publication_ && i < found.agents.size(); ++i) {
+      const agentlib::Failure& outcome = publication_->outcomes()[i];
+      if (outcome.reason == SLUICE_OK) continue;
+      ++agent_.account().pool.counters().failed_calls;
+      failed[found.agents[i]] = to_json(failure_from(outcome));
     }
-    if (sends_.empty()) answer();
-  }
-
-  void send_to(const Id& id) {
-    const std::uint64_t now_ns = agent_.account().pool.clock().now_ns();
-    if (now_ns >= deadline_ns_) {
-      failed_[id] =
-          to_json({.reason = SLUICE_TIMEOUT,
-                   .retryable = true,
-                   .detail = "the call timed out before the record could be sent to this agent"});
-      return;
-    }
-    const std::string to = to_string(id);
-    const std::uint64_t left_ms =
-        deadline_ns_ == kNever ? 0 : (deadline_ns_ - now_ns - 1) / kNsPerMs + 1;
-    auto call = agent_.ask({.to = to,
-                            .payload = message_,
-                            .mode = Mode::kSend,
-                            .timeout_ms = static_cast<std::uint32_t>(left_ms),
-                            .borrows = true,
-                            .priority = priority_,
-                            .context = context_,
-                            .wants_records = wants_records_},
-                           [this, id](const std::expected<Part, Failure>& part) {
-                             if (!part) failed_[id] = to_json(part.error());
-                             sends_.erase(id);
-                             go_on();
-                           });
-    if (call) {
-      sends_.emplace(id, std::move(*call));
-    } else {
-      agent_.account().pool.counters().count(call.error());
-      failed_[id] = to_json(call.error());
-    }
-  }
-
-  void answer() {
+    publication_.reset();
     auto json = JsonWriter::object();
     json.key("agents").begin_array();
-    for (const Id& id : found_.agents)
-      if (!failed_.contains(id)) json.value(to_string(id));
+    for (const Id& id : found.agents)
+      if (!failed.contains(id)) json.value(to_string(id));
     json.end_array().key("failed").begin_object();
-    for (const auto& [id, failure] : failed_)
+    for (const auto& [id, failure] : failed)
       json.raw(to_string(id), failure);
-    const std::string text = json.end_object().list("silent_routers", found_.silent_routers).take();
+    const std::string text = json.end_object().list("silent_routers", found.silent_routers).take();
     if (text.size() <= SLUICE_MAX_MESSAGE_BYTES) return end(Part{.data = text, .is_last = true});
     end(std::unexpected(Failure{.reason = SLUICE_TOO_LARGE,
                                 .delivered = SLUICE_MAYBE_DELIVERED,
                                 .detail = "the list of the recipients has more than 16 MiB"}));
   }
 
+  Job* job = nullptr;
+
+ private:
   Agent& agent_;
-  const std::uint64_t deadline_ns_;
+  agentlib::Publication::Options options_;
   OnReply on_reply_;
   MemoryCharge memory_;
   std::string message_;
-  std::uint8_t priority_ = SLUICE_NORMAL_PRIORITY;
-  std::optional<TraceContext> context_;
-  bool wants_records_ = false;
-  agent::Affected found_;
-  std::size_t next_ = 0;                       // of its agents
-  std::map<Id, std::string> failed_;           // as JSON
-  std::map<Id, std::unique_ptr<Call>> sends_;  // they borrow the message
+  std::shared_ptr<agentlib::Publication> publication_;  // borrows the message and the job's agents
 };
 
 std::expected<std::unique_ptr<Call>, Failure> SelectorJobs::begin(const Ask& ask,
@@ -216,15 +185,18 @@ void SelectorJobs::note_change(const Job& job) {
 
 void SelectorJobs::hand_out() {
   agentlib::Selectors& selectors = agent_.session().selectors();
-  for (auto job = jobs_.begin(); job != jobs_.end() && selectors.has_outcomes();) {
-    auto outcome = selectors.take_outcome(job->id);
-    if (!outcome) {
+  for (auto job = jobs_.begin(); job != jobs_.end();) {
+    JobCall* call = job->call;
+    const Mode mode = job->mode;
+    if (!job->outcome && (job->outcome = selectors.take_outcome(job->id)) && *job->outcome) {
+      note_change(*job);
+      if (call != nullptr && mode == Mode::kPublish) call->publish((*job->outcome)->agents);
+    }
+    if (!job->outcome || (call != nullptr && call->is_publishing())) {
       ++job;
       continue;
     }
-    if (*outcome) note_change(*job);
-    JobCall* call = job->call;
-    const Mode mode = job->mode;
+    const auto outcome = std::move(job->outcome);
     job = jobs_.erase(job);
     if (call == nullptr) continue;
     call->job = nullptr;
@@ -234,7 +206,8 @@ void SelectorJobs::hand_out() {
     } else if (mode == Mode::kWant || mode == Mode::kUnwant) {
       call->end(Part{.is_last = true});
     } else {
-      call->take(std::move(**outcome), mode == Mode::kPublish);
+      call->answer(**outcome);
+      agent_.touch();  // A publication ends late in the agent's turn.
     }
   }
 }

@@ -15,6 +15,7 @@
 
 #include "dataplane/gateway/agents/caller.hpp"
 #include "dataplane/gateway/agents/pool.hpp"
+#include "sdk/core/session/selectors.hpp"
 
 namespace sluice::gateway {
 
@@ -43,6 +44,7 @@ class SelectorJobs {
     std::vector<std::pair<Id, std::size_t>> selectors;  // that it changes, with their memory
     MemoryCharge memory;
     JobCall* call = nullptr;
+    std::optional<agentlib::Selectors::Outcome> outcome;
   };
 
   std::optional<Failure> begin_change(Job& job, const Ask& ask, std::uint64_t deadline_ns);

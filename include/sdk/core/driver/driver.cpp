@@ -82,6 +82,22 @@ Status Driver::post(const Target& to, Bytes payload, std::uint16_t type, std::ui
   return network_.send(router_, std::span(&out, 1));
 }
 
+std::shared_ptr<Publication> Driver::publish(Publication::Options options) {
+  auto publication = std::make_shared<Publication>(engine_, std::move(options));
+  publications_.push_back(publication);
+  return publication;
+}
+
+void Driver::advance_publications(std::uint64_t now_ns) {
+  std::erase_if(publications_, [&](const auto& weak) {
+    const auto publication = weak.lock();
+    if (!publication) return true;
+    publication->advance(now_ns);
+    has_answer_ |= publication->is_done();
+    return publication->is_done();
+  });
+}
+
 Status Driver::allow(const char* capability,
                      const std::optional<std::vector<std::string>>& callers) {
   std::uint64_t id_begin = 0;
@@ -150,7 +166,8 @@ void Driver::set_routers(const RouterList& list, std::uint64_t now_ns) {
 
 std::uint64_t Driver::next_ns() const noexcept {
   return std::min({engine_.next_ns(), session_.next_ns(), routers_[router_].watch.next_ns(),
-                   load_due_ns_, silence_.long_ns(), channels_.next_ns(), reporter_.next_ns()});
+                   load_due_ns_, silence_.long_ns(), channels_.next_ns(), reporter_.next_ns(),
+                   lookups_due_ns_});
 }
 
 void Driver::advance(std::uint64_t now_ns) {
@@ -170,6 +187,8 @@ void Driver::advance(std::uint64_t now_ns) {
 void Driver::send(std::uint64_t now_ns) {
   constexpr std::size_t kMost = Network::kMostDatagrams;
   if (!unresolved_.empty()) resolve_calls(now_ns);
+  if (!publications_.empty()) advance_publications(now_ns);
+  if (now_ns >= lookups_due_ns_) repeat_lookups(now_ns);
   send_requests(now_ns);
   if (sealer_) sealer_->follow(now_ns);
   for (std::size_t count = kMost; count == kMost;) {
@@ -258,6 +277,7 @@ void Driver::take(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
   if (!in || is_for_another(in->envelope, engine_.options().self)) return;
   const auto type = static_cast<MessageType>(in->envelope.type);
   if (type == MessageType::kHeartbeatReply && reporter_.take_answer(in->envelope, now_ns)) return;
+  if (type == MessageType::kResolveReply && take_lookup_reply(*in)) return;
   measure(router, in->envelope, now_ns);
   if (type == MessageType::kEcho && in->envelope.source != engine_.options().self) {
     return answer_echo(router, *in);

@@ -6,13 +6,18 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "sdk/core/driver/call_reporter.hpp"
 #include "sdk/core/driver/network.hpp"
+#include "sdk/core/driver/publication.hpp"
 #include "sdk/core/driver/router_watch.hpp"
 #include "sdk/core/driver/sealer.hpp"
 #include "sdk/core/engine/engine.hpp"
@@ -37,6 +42,21 @@ class Driver {
   std::uint64_t submit(CallOptions&& options, std::uint64_t now_ns);
   Status post(const Target& to, Bytes payload, std::uint16_t type, std::uint64_t now_ns,
               const PostOptions& options = {});
+  // The publication advances in send(), and must not outlive the driver.
+  std::shared_ptr<Publication> publish(Publication::Options options);
+  struct Lookup {
+    std::string query;  // a serialised Resolve message (agent.proto)
+    // take() calls this once, with a serialised ResolveReply or the router's refusal.
+    std::function<void(const Result<std::string_view>&)> on_reply;
+    std::function<bool()> may_send = [] { return true; };  // A rate limit can skip an attempt.
+  };
+  // Asks the router until it answers, or until cancel_lookup() gets the returned number.
+  std::uint32_t resolve(Lookup lookup, std::uint64_t now_ns);
+  void cancel_lookup(std::uint32_t number) noexcept { lookups_.erase(number); }
+  // Call this from time to time, because the system clock can be adjusted.
+  void set_unix_time(std::uint64_t unix_ns, std::uint64_t now_ns) noexcept {
+    engine_.options().epoch_ns = unix_ns - now_ns;
+  }
   // As sluice_allow(). `callers` nullopt removes the list.
   Status allow(const char* capability, const std::optional<std::vector<std::string>>& callers);
   // Begins the orderly end: leaves all capabilities, and see Engine::drain().
@@ -52,8 +72,8 @@ class Driver {
   void warn(Failure warning);
   // Why no router has the agent; nullopt if one has. Only what nothing can mend is not retryable.
   std::optional<Failure> why_unregistered() const;
-  // Whether a router has answered a request since the last call, or a job about selectors has
-  // ended.
+  // Whether a router has answered a request since the last call, or a publication or a job about
+  // selectors has ended.
   bool take_answered() noexcept {
     return std::exchange(has_answer_, false) || session_.selectors().has_outcomes();
   }
@@ -87,6 +107,10 @@ class Driver {
     RouterWatch watch;
   };
 
+  struct OpenLookup : Lookup {
+    std::uint64_t due_ns = 0;
+  };
+
   // Requests since any router was last heard.
   struct Silence {
     std::uint32_t requests = 0;
@@ -106,6 +130,10 @@ class Driver {
   void take_data(std::size_t router, Bytes datagram, std::uint64_t now_ns);
   bool seal(std::size_t index, std::uint64_t now_ns);
   void resolve_calls(std::uint64_t now_ns);
+  void advance_publications(std::uint64_t now_ns);
+  void send_lookup(std::uint32_t number, OpenLookup& open, std::uint64_t now_ns);
+  void repeat_lookups(std::uint64_t now_ns);
+  bool take_lookup_reply(const Received& in);
   void send_requests(std::uint64_t now_ns);
   void send_request(const Session::Request& request);
   void report_calls(std::uint64_t now_ns);
@@ -135,6 +163,9 @@ class Driver {
   std::vector<std::vector<std::byte>> sealed_;  // the bodies of these
   // Calls whose expression the router has not resolved yet.
   std::vector<std::pair<std::uint64_t, std::string>> unresolved_;
+  std::vector<std::weak_ptr<Publication>> publications_;
+  std::map<std::uint32_t, OpenLookup> lookups_;
+  std::uint64_t lookups_due_ns_ = kNever;
   agent::LoadReport load_;
   std::uint64_t load_due_ns_ = kNever;  // of the next measurement
   bool was_busy_ = false;               // at the last measurement

@@ -18,6 +18,8 @@
 
 namespace sluice::agentlib {
 
+struct Event;
+
 // The destination of a call.
 struct Target {
   Id id;
@@ -51,7 +53,8 @@ struct CallOptions {
   std::shared_ptr<const std::string> tool = nullptr;  // of an MCP server
   // Default: the parent's. The flag SLUICE_TRACE asks for the routers' own records.
   std::optional<TraceContext> trace = std::nullopt;
-  bool is_counted = true;  // not the gateway's own questions, which no caller has made
+  bool is_counted = true;         // not the gateway's own questions, which no caller has made
+  Fifo<Event>* events = nullptr;  // If set, this queue gets the events. It must outlive the call.
 };
 
 // Returns organisation/namespace/service of an agent's name; nullptr for an id.

@@ -383,6 +383,7 @@ void Engine::tell(sluice_event_kind kind, const Call& call, MessagePtr message, 
               .user = call.options.user,
               .message = std::move(message),
               .failure = std::move(failure)};
+  if (call.options.events != nullptr) return call.options.events->push(std::move(event));
   call.options.own ? own_events_.push(std::move(event)) : push_event(std::move(event));
 }
 

@@ -120,7 +120,6 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
     Fifo<Event> events;
     Waiter* waiter = nullptr;  // nullptr: nobody waits at present
   };
-  class Spread;
   // So that a text is found without being copied.
   struct TextHash : std::hash<std::string_view> {
     using is_transparent = void;

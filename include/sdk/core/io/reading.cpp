@@ -33,7 +33,7 @@ void Core::step(std::uint64_t now_ns) {
     looked_ns_ = now_ns;
     free_spare_blocks(now_ns);
     count_overflows();
-    engine_.options().epoch_ns = realtime_ns() - now_ns;
+    driver_.set_unix_time(realtime_ns(), now_ns);
     if (links_.follow_addresses()) session_.renew(now_ns);
   }
   for (std::size_t router = 0; router < links_.size(); ++router)

@@ -1,0 +1,51 @@
+// Queries to the router's control plane, which are repeated until it answers them.
+#include <algorithm>
+#include <utility>
+
+#include "sdk/core/driver/driver.hpp"
+#include "sluice/agent/refusal.hpp"
+
+namespace sluice::agentlib {
+
+std::uint32_t Driver::resolve(Lookup lookup, std::uint64_t now_ns) {
+  const std::uint32_t number = session_.new_question();
+  send_lookup(number, lookups_[number] = {std::move(lookup)}, now_ns);
+  return number;
+}
+
+void Driver::send_lookup(std::uint32_t number, OpenLookup& open, std::uint64_t now_ns) {
+  constexpr std::uint64_t kRepeatNs = 200 * kNsPerMs;
+  if (now_ns >= open.due_ns) {
+    open.due_ns = now_ns + kRepeatNs;
+    if (open.may_send())
+      send_request({session_.router(), session_.question(number, open.query, time_at(now_ns))});
+  }
+  lookups_due_ns_ = std::min(lookups_due_ns_, open.due_ns);
+}
+
+void Driver::repeat_lookups(std::uint64_t now_ns) {
+  lookups_due_ns_ = kNever;
+  for (auto& [number, open] : lookups_)
+    send_lookup(number, open, now_ns);
+}
+
+// Returns whether the reply belongs to a lookup.
+bool Driver::take_lookup_reply(const Received& in) {
+  const auto open = lookups_.find(in.envelope.sequence.get());
+  if (open == lookups_.end()) return false;
+  const std::string_view payload(reinterpret_cast<const char*>(in.payload.data()),
+                                 in.payload.size());
+  const auto reply = read_resolve_reply(payload);
+  if (!reply) return true;
+  using enum agent::Refusal;
+  const auto is = [status = reply->status](agent::Refusal one) {
+    return status == std::to_underlying(one);
+  };
+  if (is(kNotReady) || is(kBadTime)) return true;
+  Result<std::string_view> outcome = payload;
+  if (!is(kNone) && !is(kNotFound)) outcome = std::unexpected(reply->error());
+  lookups_.extract(open).mapped().on_reply(outcome);
+  return true;
+}
+
+}  // namespace sluice::agentlib
