@@ -58,7 +58,8 @@ Failure failure_from(agentlib::Failure failure) {
           .delivered = failure.delivered,
           .retryable = failure.retryable,
           .detail = std::move(failure.text),
-          .code = failure.code};
+          .code = failure.code,
+          .members = std::move(failure.members)};
 }
 
 Agent::Agent(std::shared_ptr<Account> account, std::uint16_t port, const BindOptions& options)

@@ -1,12 +1,30 @@
 #include "dataplane/gateway/common/refusals.hpp"
 
 #include <algorithm>
+#include <span>
 
 #include "dataplane/gateway/common/json.hpp"
-#include "sdk/core/engine/failure.hpp"
 #include "sluice/agent/pass.hpp"
 
 namespace sluice::gateway {
+namespace {
+
+// Shortens the texts until the object fits. Replicas are omitted only if their ids alone do not.
+std::string members_json(std::span<const agentlib::MemberFailure> members, std::size_t max_bytes) {
+  constexpr std::size_t kShortestText = 4;
+  constexpr std::size_t kShortestEntry = 42 + 6 * kShortestText;  // Each byte may need an escape.
+  members = members.first(std::min(members.size(), max_bytes / kShortestEntry));
+  for (std::size_t text_bytes = 512;; text_bytes /= 2) {
+    auto json = JsonWriter::object();
+    for (const agentlib::MemberFailure& member : members)
+      json.member(to_string(member.id),
+                  agentlib::shortened(agent::without_passes(member.text), text_bytes));
+    std::string text = json.take();
+    if (text.size() <= max_bytes || text_bytes == kShortestText) return text;
+  }
+}
+
+}  // namespace
 
 unsigned status_of(const Failure& failure) noexcept {
   if (failure.refusal) return row_of(*failure.refusal).status;
@@ -78,6 +96,11 @@ std::string to_json(const Failure& failure) {
       .member("delivered", name_of(failure.delivered))
       .member("retryable", failure.may_retry());
   if (failure.code != 0) json.member("code", std::uint32_t{failure.code});
+  if (failure.members) {
+    constexpr std::size_t kMaxBytes = 65'000;  // A WebSocket frame holds 64 KiB of JSON.
+    json.raw("members",
+             members_json(*failure.members, kMaxBytes - json_text(detail_of(failure)).size()));
+  }
   return json.take();
 }
 

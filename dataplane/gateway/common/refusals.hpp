@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include "sdk/core/engine/failure.hpp"
 #include "sluice/agent.h"
 
 namespace sluice::gateway {
@@ -85,6 +86,7 @@ struct Failure {
   // Set if it is the gateway that refuses. Whoever tells the client counts it.
   std::optional<Refusal> refusal = std::nullopt;
   std::uint16_t code = 0;  // the handler's own
+  agentlib::MemberFailures members = nullptr;
 
   // The gateway's own refusals do not know whether a call that may have run is idempotent.
   bool may_retry() const noexcept {

@@ -183,6 +183,8 @@ void FrameClient::take_frame(const ClientFrame& frame) {
   if (const auto served = served_.find(frame.call); served != served_.end()) {
     if (kind == Kind::kCancel) return violate("only its caller can cancel a call");
     take_answer(served->second, frame);
+  } else if (kind == Kind::kFail || frame.is_last) {
+    if (const auto cancelled = cancelled_.extract(frame.call)) release_slot(cancelled.mapped());
   }
 }
 

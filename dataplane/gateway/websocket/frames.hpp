@@ -189,6 +189,7 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
                                         const CallTrace& trace) const;
 
   // frames_serving.cpp
+  void release_slot(std::uint64_t request);
   static Served served_of(const agentlib::Message& message) noexcept;
   void hold(agentlib::MessagePtr message);
   void release_held();
@@ -212,6 +213,7 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   std::optional<Failure> no_memory_;  // for that message, of which only the header is kept
   State state_ = State::kAwaitingHello;
   bool is_revised_ = false;  // the client knows kRevision
+  bool confirms_cancel_ = false;
   bool has_moved_ = false;
   std::uint64_t calls_until_ns_ = kNever;  // set while the gateway drains
   std::uint32_t parallel_ = 0;
@@ -223,6 +225,8 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   std::unordered_map<std::uint32_t, Asked> asked_;
   std::unordered_map<std::uint32_t, Served> served_;
   std::unordered_map<std::uint64_t, std::uint32_t> served_by_request_;
+  // Maps each cancelled call whose handler is still running to its request.
+  std::unordered_map<std::uint32_t, std::uint64_t> cancelled_;
   std::vector<std::uint32_t> awaiting_room_;  // served calls whose parts wait for room in the sink
   Timer long_call_timer_;
   Pacer pacer_;

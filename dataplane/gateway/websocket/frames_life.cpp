@@ -56,6 +56,7 @@ void FrameClient::take_hello(const ClientFrame& frame) {
                           "in a hello frame, 'instance' must be a string and 'parallel' a number"));
   parallel_ = *parallel == 0 ? kUsualParallel : static_cast<std::uint32_t>(*parallel);
   is_revised_ = frame.json["revision"].number().value_or(0) >= kRevision;
+  confirms_cancel_ = frame.json["confirms_cancel"].is_true();
   state_ = State::kAuthenticating;
   authentication_.present(*pass, "/connect",
                           {.from = from_, .own_agent = this, .instance = *instance});
@@ -92,6 +93,7 @@ void FrameClient::on_admitted() {
   held_memory_.emplace(authentication_.account());
   authentication_.agent().set_parallel(parallel_);
   authentication_.agent().engine().options().warns = is_revised_;
+  authentication_.agent().engine().options().holds_cancelled_slots = confirms_cancel_;
   admit();
   heard_ns_ = pool_.clock().now_ns();
   send_ready(last_odd_);

@@ -15,7 +15,10 @@ void FrameClient::on_event(agentlib::Event& event) {
     return goes || is_closed() ? deliver(*event.message) : hold(std::move(event.message));
   }
   const auto known = served_by_request_.find(event.id);
-  if (known == served_by_request_.end()) return;
+  if (known == served_by_request_.end()) {
+    if (event.kind == SLUICE_EVENT_CANCELLED) release_slot(event.id);
+    return;
+  }
   const std::uint32_t call = known->second;
   if (event.kind == SLUICE_EVENT_READABLE) download(call);
   if (event.kind == SLUICE_EVENT_ROOM) settle(served_.at(call), call);
@@ -23,6 +26,14 @@ void FrameClient::on_event(agentlib::Event& event) {
   send(Kind::kCancel, call);
   served_.erase(call);
   served_by_request_.erase(known);
+  if (confirms_cancel_) cancelled_.emplace(call, event.id);
+}
+
+void FrameClient::release_slot(std::uint64_t request) {
+  Agent& agent = authentication_.agent();
+  agent.engine().set_time(pool_.clock().now_ns());
+  agent.engine().release_slot(request);
+  agent.touch();
 }
 
 FrameClient::Served FrameClient::served_of(const agentlib::Message& message) noexcept {

@@ -34,6 +34,8 @@ static_assert(std::has_unique_object_representations_v<sluice_options> &&
 
 // Fills in the error's text, and keeps what does not fit for sluice_error_text().
 void tell_text(sluice_error& to, std::string_view text) noexcept;
+// Keeps the failed replicas of this error for sluice_error_members().
+void keep_members(const sluice_error& error, const MemberFailures& members) noexcept;
 
 inline int tell(sluice_error* to, const Failure& failure) noexcept {
   if (to == nullptr) return kFailed;
@@ -44,6 +46,7 @@ inline int tell(sluice_error* to, const Failure& failure) noexcept {
   to->router_reason = std::to_underlying(failure.notice);
   to->code = failure.code;
   tell_text(*to, failure.text);
+  if (failure.members) keep_members(*to, failure.members);
   return kFailed;
 }
 

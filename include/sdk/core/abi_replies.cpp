@@ -6,6 +6,7 @@
 #include <cstring>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "sdk/core/abi.hpp"
 #include "sdk/core/abi_testing.hpp"
@@ -19,6 +20,24 @@ constexpr std::string_view kCutSign = "...";
 // Of the last error of this thread that did not fit. It has no destructor, because errors also
 // occur while a program ends.
 thread_local std::array<char, SLUICE_MAX_ERROR_BYTES + 1> whole_text;
+
+thread_local bool thread_is_exiting = false;
+
+// This thread's latest error that has failed replicas.
+struct KeptMembers {
+  ~KeptMembers() { thread_is_exiting = true; }
+
+  sluice_error error{};
+  MemberFailures members;
+  std::vector<sluice_member_error> views;
+};
+
+// Returns null once the thread has destroyed the object.
+KeptMembers* kept_members() noexcept {
+  if (thread_is_exiting) return nullptr;
+  thread_local KeptMembers kept;
+  return &kept;
+}
 
 // Returns whether the text was cut.
 bool copy_text(std::string_view text, char* to, std::size_t most_bytes) noexcept {
@@ -69,8 +88,33 @@ void tell_text(sluice_error& to, std::string_view text) noexcept {
     copy_text(text, whole_text.data(), whole_text.size() - 1);
 }
 
+void keep_members(const sluice_error& error, const MemberFailures& members) noexcept {
+  if (KeptMembers* kept = kept_members()) {
+    kept->error = error;
+    kept->members = members;
+  }
+}
+
 #pragma GCC visibility push(default)
 extern "C" {
+
+const sluice_member_error* sluice_error_members(const sluice_error* error, size_t* count) {
+  if (count == nullptr) return nullptr;
+  *count = 0;
+  KeptMembers* kept = kept_members();
+  if (error == nullptr || kept == nullptr || !kept->members ||
+      std::memcmp(error, &kept->error, sizeof *error) != 0)
+    return nullptr;
+  return guarded<const sluice_member_error*>(nullptr, nullptr, [&] {
+    kept->views.resize(kept->members->size());
+    for (const MemberFailure& member : *kept->members) {
+      sluice_member_error& view = kept->views[(*count)++];
+      view = {.id = {}, .reason = member.reason, .spare = 0, .text = member.text.c_str()};
+      std::ranges::copy(member.id.bytes, view.id);
+    }
+    return kept->views.data();
+  });
+}
 
 const char* sluice_error_text(const sluice_error* error) {
   if (error == nullptr) return "";
@@ -111,7 +155,10 @@ int sluice_is_cancelled(const sluice_message* request) {
 }
 
 void sluice_done(const sluice_message* message, uint32_t flags) {
-  if (message == nullptr || message_of(message).place == 0) return;
+  if (message == nullptr) return;
+  const bool is_unanswered =
+      message->id != 0 && !message_of(message).is_answered.load(std::memory_order_relaxed);
+  if (message_of(message).place == 0 && !is_unanswered) return;
   if (const auto owner = message_of(message).owner.lock()) {
     owner->done(message_of(message), (flags & SLUICE_REFUSE) != 0);
   }

@@ -115,7 +115,8 @@ struct Attempts {
   std::uint64_t started_ns = 0;  // of the current attempt
   std::uint64_t queued_ns = 0;   // Until then, the latest piece waited behind other messages.
   std::uint64_t missing_ns = 0;  // is 0 until a router reports that it cannot deliver the call
-  std::uint32_t rejections = 0;
+  std::uint32_t rejections = 0;  // Each one lengthens the back-off and changes the routing key.
+  std::uint32_t excused = 0;     // rejections up to the latest one that kept the call's turn
   NoticeReason notice = NoticeReason::kNone;  // the latest report of a router
   bool was_busy = false;                      // The latest agent had no capacity.
   bool may_have_run = false;                  // in an earlier attempt

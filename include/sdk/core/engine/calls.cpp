@@ -312,7 +312,8 @@ void Engine::fail_or_ask_next(Call& call, Failure failure, std::uint64_t now_ns)
   const bool may_repeat =
       !call.has_parts && !is_second_loss &&
       (failure.delivered == SLUICE_NOT_DELIVERED || call.has(SLUICE_REPEATABLE));
-  if (!call.options.to.capability || !may_repeat || ++call.attempts.rejections > kMostMembers ||
+  if (!call.options.to.capability || !may_repeat ||
+      ++call.attempts.rejections - call.attempts.excused > kMostMembers ||
       now_ns >= call.options.deadline_ns) {
     return fail(call, std::move(failure), now_ns);
   }

@@ -55,9 +55,12 @@ void Engine::fetched(const Event& event) noexcept {
 ReplyOutcome Engine::reply(std::uint64_t id, Payload& payload, std::uint32_t flags,
                            std::uint16_t code) {
   Request* request = requests_.find(id);
-  if (request == nullptr || request->peer == nullptr) return ReplyOutcome::kNobodyWaits;
   const bool is_part = (flags & (SLUICE_PART | SLUICE_LAST)) != 0;
   const bool is_last = (flags & SLUICE_LAST) != 0 || !is_part || (flags & SLUICE_REFUSE) != 0;
+  if (request == nullptr || request->peer == nullptr) {
+    if (is_last) release_slot(id);
+    return ReplyOutcome::kNobodyWaits;
+  }
   const bool is_full = request->parts_on_way >= kMostParts || request->bytes_on_way >= kMostBytes ||
                        (request->parts_on_way != 0 && !fits(1, kWhole));
   if (is_part && !is_last && is_full) {

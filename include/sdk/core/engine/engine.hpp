@@ -93,6 +93,9 @@ class Engine {
     admission_.limit(capability, count, now_ns_);
   }
   void done(Message& message, bool has_failed);
+  // With holds_cancelled_slots, a fetched request that is cancelled keeps its place, because its
+  // handler may still be running. This frees the place, as do done() and a final reply().
+  void release_slot(std::uint64_t request);
   // Call this before reply() and done(), so that the engine knows how long handlers take.
   void set_time(std::uint64_t now_ns) noexcept { now_ns_ = now_ns; }
   // Ends a fetched request or post in place of a handler, if its time has run out.
@@ -258,6 +261,10 @@ class Engine {
     std::uint64_t look_ns = kNever;    // next check whether the work is done
     std::uint64_t finish_ns = kNever;  // first call of finish()
     bool is_drained = false;
+  };
+  struct HeldSlot {
+    std::uint32_t place = 0;
+    std::uint64_t bytes = 0;
   };
   struct Assembled {
     MessagePtr message;
@@ -478,6 +485,7 @@ class Engine {
   Timers<Call> call_timers_;
   Slots<Call> calls_;
   Slots<Request> requests_;
+  std::unordered_map<std::uint64_t, HeldSlot> cancelled_slots_;  // by request
   Offers offered_{options_.secret};
   Runs runs_;
   Access access_;

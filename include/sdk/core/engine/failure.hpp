@@ -4,14 +4,24 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "sluice/agent.h"
 #include "sluice/base/error.hpp"
 #include "sluice/wire/envelope.hpp"
 
 namespace sluice::agentlib {
+
+// Why one replica has sent no complete reply to a request to all.
+struct MemberFailure {
+  Id id;
+  sluice_reason reason = SLUICE_OK;
+  std::string text;
+};
+using MemberFailures = std::shared_ptr<const std::vector<MemberFailure>>;
 
 struct Failure {
   sluice_reason reason = SLUICE_OK;
@@ -20,6 +30,7 @@ struct Failure {
   NoticeReason notice = NoticeReason::kNone;
   std::uint16_t code = 0;  // the handler's own
   std::string text;
+  MemberFailures members = nullptr;
 };
 
 inline Failure restart_failure(const char* text,

@@ -34,22 +34,24 @@ void FanOut::schedule_offer(std::uint64_t now_ns, std::uint64_t round_trip_ns,
 std::optional<Failure> FanOut::conclude() {
   constexpr std::size_t kMostEach = 500;
   Failure failure;
-  std::size_t failed = 0;
+  std::vector<MemberFailure> failed;
   for (Reply& reply : replies_) {
     if (reply.reason == SLUICE_OK && reply.has_ended) continue;
     if (reply.reason == SLUICE_OK)
       reply.fail(SLUICE_TIMEOUT, "its reply was not finished within the time limit");
-    if (failed++ == 0 || reply.reason == SLUICE_REFUSED) failure.reason = reply.reason;
-    if (failure.text.size() > SLUICE_MAX_ERROR_BYTES) continue;
+    if (failed.empty() || reply.reason == SLUICE_REFUSED) failure.reason = reply.reason;
     std::string line = shortened(reply.problem, kMostEach);
     std::ranges::replace_if(line, [](char one) { return one == '\n' || one == '\r'; }, ' ');
     failure.text += '\n' + to_string(reply.from) + ": " + line;
+    failed.push_back({reply.from, reply.reason, std::move(line)});
   }
-  if (failed == 0) return std::nullopt;
+  if (failed.empty()) return std::nullopt;
   failure.retryable = failure.reason != SLUICE_REFUSED;
-  failure.text = shortened(std::to_string(failed) + " of " + std::to_string(replies_.size()) +
-                               " replicas sent no complete reply:" + failure.text,
-                           SLUICE_MAX_ERROR_BYTES);
+  failure.text =
+      shortened(std::to_string(failed.size()) + " of " + std::to_string(replies_.size()) +
+                    " replicas sent no complete reply:" + failure.text,
+                SLUICE_MAX_ERROR_BYTES);
+  failure.members = std::make_shared<const std::vector<MemberFailure>>(std::move(failed));
   return failure;
 }
 

@@ -191,8 +191,7 @@ void Engine::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t
     // The call waits for its turn, as it would in the member's queue.
     call.attempts.started_ns = now_ns;
     call.attempts.missing_ns = 0;
-    if (call.attempts.rejections >= 64)
-      call.attempts.rejections = 32;  // only failures may use up the members
+    call.attempts.excused = call.attempts.rejections;  // only failures may use up the members
   }
   auto* selection = call.as<ReplicaSelection>();
   if (selection == nullptr || frame.message_type.get() != busy_type::kKeepsTurn)

@@ -32,7 +32,8 @@ struct EngineOptions {
   SipKey secret{};               // random; for numbers that other agents must not guess
   bool compresses = false;       // so the engine asks other agents whether they can expand
   std::uint64_t close_timeout_ns = SLUICE_CLOSE_TIMEOUT_MS * kNsPerMs;
-  bool warns = false;         // by SLUICE_EVENT_WARNING
+  bool holds_cancelled_slots = false;  // see Engine::release_slot()
+  bool warns = false;                  // by SLUICE_EVENT_WARNING
   bool sends_options = true;  // not with payload-keys, whose readers assume 64 bytes of header
 };
 

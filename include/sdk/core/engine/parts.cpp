@@ -251,6 +251,7 @@ void Engine::hand_over_whole(Request& request) {
 bool Engine::join(MessagePtr& first) {
   Request* request = requests_.find(first->id);
   if (request == nullptr || request->peer == nullptr) {  // was cancelled meanwhile
+    release_slot(first->id);
     first.reset();
     return true;
   }

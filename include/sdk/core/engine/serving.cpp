@@ -29,7 +29,8 @@ bool is_request(const Frame& frame) noexcept {
 // Messages in handlers keep only new messages out. Replies must pass, because a handler may wait
 // for one.
 bool Engine::has_room_for_message(std::uint64_t size) const noexcept {
-  return waiting() < options_.max_waiting && fits(size, kWhole, admission_.handled_bytes());
+  return waiting() + cancelled_slots_.size() < options_.max_waiting &&
+         fits(size, kWhole, admission_.handled_bytes());
 }
 
 // Whether another member could take the message in place of this one: see send_to().
@@ -176,7 +177,13 @@ void Engine::erase(Request& request) {
   requests_.erase(request.id);
 }
 
+void Engine::release_slot(std::uint64_t request) {
+  if (auto held = cancelled_slots_.extract(request))
+    admission_.leave(held.mapped().place, held.mapped().bytes, now_ns_);
+}
+
 void Engine::done(Message& message, bool has_failed) {
+  if (message.id != 0) return release_slot(message.id);
   if (message.place == 0) return;
   --posts_waiting_;
   note_outcome(has_failed);
@@ -226,8 +233,8 @@ void Engine::give_up(std::uint64_t id, std::string_view why) {
 
 std::uint8_t Engine::busy(std::uint64_t now_ns) noexcept {
   if (admission_.is_stalled()) return UINT8_MAX;
-  return static_cast<std::uint8_t>(
-      std::min<std::size_t>(waiting() + failures_.load(now_ns), UINT8_MAX));
+  return static_cast<std::uint8_t>(std::min<std::size_t>(
+      waiting() + cancelled_slots_.size() + failures_.load(now_ns), UINT8_MAX));
 }
 
 // ---- Returning.

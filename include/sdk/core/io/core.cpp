@@ -58,6 +58,7 @@ Result<std::shared_ptr<Core>> Core::open(Identity identity, CoreOptions options)
   if (!opened) return std::unexpected(opened.error());
   EngineOptions& engine = options.engine;
   engine.self = identity.id;
+  engine.holds_cancelled_slots = true;
   engine.tenant = identity.tenant;
   engine.secret = SipKey::of(random_bytes<16>());
   engine.compresses = identity.compress != 0 && identity.payload_keys.empty();

@@ -133,6 +133,32 @@ TEST_F(GatewayPair, FailuresAndCancellingReachTheOtherSide) {
               HasSubstr(R"("lost contact","detail":"the other agent's connection closed)"));
 }
 
+TEST_F(GatewayPair, ACancelledCallKeepsItsSlotUntilTheClientConfirms) {
+  server_ = std::make_unique<Client>(world_);
+  wait(2);
+  server_->hello(pass_of(1), R"(,"confirms_cancel":true)");
+  server_->say(kOffer, 3, R"({"capabilities":["web/a"],"limits":{"web/a":1}})");
+  server_->got.clear();
+  const Got first = ask(3);
+  asker_->say(kCancel, 3);
+  ASSERT_EQ(server_->next().kind, kCancel);
+  EXPECT_NE(ask(5).kind, kCall);
+  world_.pass(500);
+  EXPECT_TRUE(server_->got.empty());
+  server_->say(kFail, first.call, "{}");
+  EXPECT_EQ(server_->next().kind, kCall);
+}
+
+TEST(GatewayFrames, AllFailedReplicasFitIntoAFrame) {
+  std::vector<agentlib::MemberFailure> members(256, {{}, SLUICE_REFUSED, std::string(500, '"')});
+  for (std::uint8_t number = 0; agentlib::MemberFailure & member : members)
+    member.id.bytes[0] = number++;
+  const std::string json = to_json(
+      {.detail = std::string(9000, '"'), .members = std::make_shared<decltype(members)>(members)});
+  EXPECT_LE(json.size(), UINT16_MAX);
+  EXPECT_THAT(json, HasSubstr(to_string(members.back().id)));
+}
+
 TEST_F(GatewayPair, ABusyClientGivesTheRequestBack) {
   server_->say(kFail, ask(3).call, R"({"reason":"busy","delivered":"no"})");
   EXPECT_EQ(server_->next().payload, "hello");

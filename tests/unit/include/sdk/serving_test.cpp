@@ -185,6 +185,36 @@ TEST_F(ServingTest, DroppedMessagesAreCountedAndToldEveryFewSeconds) {
   EXPECT_EQ(count(full, Counter::kDroppedFull), 43u);
 }
 
+TEST_F(ServingTest, ACancelledRequestKeepsItsSlotUntilItsHandlerReturns) {
+  Member& slow = member(2 * kNsPerSecond, 1, {.holds_cancelled_slots = true});
+  ask(name(slow), SLUICE_ANSWER_WANTED, 1, 100 * kNsPerMs);
+  run(500 * kNsPerMs);
+  ASSERT_EQ(slow.cancelled_ns.size(), 1U);
+  member(kNsPerMs, 1);
+  for (int request = 0; request < 8; ++request) {
+    ask(capability_);
+    run(100 * kNsPerMs);
+  }
+  EXPECT_EQ(succeeded_, 8U);
+  ask(name(slow));
+  run(100 * kNsPerMs);
+  EXPECT_EQ(slow.begun, 1U);
+  run(kNsPerSecond);
+  EXPECT_EQ(slow.begun, 2U);
+}
+
+TEST_F(ServingTest, TheFailureOfARequestToAllListsEveryFailedReplica) {
+  for (int replica = 0; replica < 250; ++replica)
+    member(0).fails = replica != 0;
+  ask({.id = capability_.id, .capability = true, .all = true}, SLUICE_ANSWER_WANTED, 1,
+      50 * kNsPerMs);
+  run(60 * kNsPerMs);
+  ASSERT_EQ(failures_.size(), 1U);
+  ASSERT_TRUE(failures_[0].members);
+  ASSERT_EQ(failures_[0].members->size(), 249U);
+  EXPECT_EQ(failures_[0].members->back().text, "done");
+}
+
 TEST_F(ServingTest, AReplyToARequesterThatIsGoneIsCounted) {
   const Member& late = member(100 * kNsPerMs);
   ask(capability_);
