@@ -28,6 +28,8 @@ class Handler:
     # The table's revision when serve() was called. Stacked decorators share it, because Python evaluates all of them
     # before it applies the first.
     revision: int = 0
+    in_thread: bool = False
+    has_warned: bool = False  # The log already says that it blocks the event loop.
     places: Any = None  # The semaphore or the threads that enforce `parallel`.
     announced: Callers = None  # The list that the link was last given.
     has_inherited: bool = False  # It has had a list of its function, so replacing that list must not make it public.

@@ -21,15 +21,15 @@ class Input(Incoming):
     """A message for a handler with parts=True. `for part in message` yields its parts as they arrive, beginning with
     the first, whose content is also that of this object."""
 
-    __slots__ = ("_handlers",)
-    _handlers: Handlers
+    __slots__ = ("_read",)
+    _read: Callable[[Input], Message]
 
     def __iter__(self) -> Iterator[Message]:
         self._is_begun = True
         yield self
         more = self._is_in_parts
         while more:
-            part = self._handlers.read_part(self)
+            part = self._read(self)
             more = not part._is_last
             if more or len(part):
                 yield part
@@ -153,7 +153,7 @@ class Handlers(HandlerTable):
         handler = self.select(link, message)
         if handler is None:
             return
-        message._handlers = self
+        message._read = self.read_part
         if handler.places is None:
             answer(link, handler.function, message, self._shared.write, self._telemetry)
             return

@@ -1,0 +1,63 @@
+"""Encodes payloads as JSON. Pydantic and NumPy values are recognised without importing those packages."""
+
+from __future__ import annotations
+
+import collections
+import dataclasses
+import datetime
+import decimal
+import enum
+import json
+import pathlib
+import uuid
+from collections.abc import Mapping, Set
+from typing import Any
+
+
+def _simplify(value: Any) -> Any:
+    """Converts one level of a value that the json module does not support."""
+    kind = type(value)
+    if hasattr(kind, "model_dump"):
+        return value.model_dump(mode="json", by_alias=True)
+    if hasattr(kind, "__fields__") and hasattr(kind, "json"):  # Pydantic 1
+        return json.loads(value.json(by_alias=True))
+    if dataclasses.is_dataclass(kind):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    if isinstance(value, enum.Enum):
+        return value.value
+    if isinstance(value, (datetime.date, datetime.time)):
+        return value.isoformat()
+    if isinstance(value, datetime.timedelta):
+        return value.total_seconds()
+    if isinstance(value, (uuid.UUID, decimal.Decimal, pathlib.PurePath)):
+        return str(value)
+    if isinstance(value, Mapping):
+        return dict(value)
+    if isinstance(value, (Set, collections.deque)):
+        return list(value)
+    if hasattr(kind, "tolist") and hasattr(kind, "dtype"):
+        return value.tolist()
+    raise TypeError(f"Object of type {kind.__name__} is not JSON serializable")
+
+
+def _simplify_with_keys(value: Any) -> Any:
+    if value is None or isinstance(value, (str, int, float)):
+        return value
+    if isinstance(value, dict):
+        return {_simplify_with_keys(key): _simplify_with_keys(item) for key, item in value.items()}
+    if isinstance(value, (list, tuple)):
+        return tuple(map(_simplify_with_keys, value))
+    return _simplify_with_keys(_simplify(value))
+
+
+_ENCODER = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, default=_simplify)
+
+
+def to_json(value: Any) -> bytes:
+    if isinstance(value, pathlib.PurePath):
+        raise TypeError("a path is not a payload: pass path.open('rb') for the file, or str(path) for its name")
+    try:
+        return _ENCODER.encode(value).encode()
+    except TypeError:  # The encoder does not convert dictionary keys, such as dates.
+        pass
+    return _ENCODER.encode(_simplify_with_keys(value)).encode()
