@@ -28,7 +28,8 @@ def main(pyproject: pathlib.Path, header: pathlib.Path, library: pathlib.Path, w
     _, version, *tags = wheel.stem.split("-")
     if version != project["version"]:
         sys.exit(f"{pyproject} has version {project['version']}, but the library has {version}")
-    modules = sorted(path for path in (pyproject.parent / "sluice").iterdir() if path.suffix in (".py", ".typed"))
+    package = pyproject.parent / "sluice"
+    modules = sorted(path for path in package.iterdir() if path.suffix in (".py", ".pyi", ".typed"))
     files = {f"sluice/{path.name}": path.read_bytes() for path in [*modules, header, library]}
     info = f"{project['name'].replace('-', '_')}-{version}.dist-info"
     readme = (pyproject.parent / project["readme"]).read_text(encoding="utf-8")

@@ -278,6 +278,22 @@ async def the_caller_cancels(s):
     await caller.echo().done()
 
 
+@row(6, 11, lasts_s=2)
+async def a_cancelled_handler_keeps_its_slot(s):
+    caller, server = await s.both(parallel=1)
+    call = caller.request(name="lingering")
+    job = await server.begins(call)
+    call.cancel()
+    await job.cancelled()
+    other = await s.other_member()
+    for _ in range(6):
+        await caller.echo(timeout=LONG_S).done(sender=other.id)
+    other.tell("drain")
+    await other.says("ended")
+    job.reply()
+    await caller.echo(timeout=LONG_S).done(sender=server.id)
+
+
 @row(11, lasts_s=16)
 async def the_caller_is_killed(s):
     caller, server = await s.both(parallel=2)

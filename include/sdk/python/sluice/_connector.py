@@ -169,7 +169,7 @@ class Connector:
 
     async def _connect(self, url: str, is_stand_in: bool) -> Connection:
         """Raises Error."""
-        hello: dict[str, Any] = {"parallel": self._parallel}
+        hello: dict[str, Any] = {"parallel": self._parallel, "confirms_cancel": True}
         if self.name and not is_stand_in:  # also the one that the first gateway has chosen: the agent keeps its id
             hello["instance"] = self.name.rpartition("/")[2]
         refusals = []

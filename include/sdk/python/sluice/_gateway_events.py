@@ -14,7 +14,7 @@ from typing import Any
 from . import _frames as frames
 from ._calls import Call
 from ._connector import Connector
-from ._message import DONT_WAIT, EVENT_DELIVERED, EVENT_ROOM, EVENT_WRITABLE, LAST, Error, log
+from ._message import DONT_WAIT, EVENT_DELIVERED, EVENT_ROOM, EVENT_WRITABLE, LAST, forked, log
 
 _COUNTERS = ("sent", "received", "received_unconfirmed", "handler_failed", "refused_closing", "dropped_full",
              "dropped_unsent", "dropped_expired", "reconnects",
@@ -48,7 +48,7 @@ class Events:
 
     def check(self) -> None:
         if not self.is_ours():
-            raise Error("the agent belongs to the process that opened it before fork()", "closed")
+            raise forked()
 
     def _signal(self) -> None:
         self._lock.notify_all()

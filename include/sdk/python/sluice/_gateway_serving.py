@@ -86,6 +86,7 @@ class Serving(Events):
         with self._lock:
             call = message._message.call
             call.joined = bytearray(message.data)
+            self._release(call)
             while call.inbox and call.error is None:
                 self._take_part(call, *call.inbox.popleft())
 
@@ -119,6 +120,7 @@ class Serving(Events):
             if message._message.id in self._accepted:
                 self._counters["handler_failed"] += 1
                 self._fail(message._message.call, Error(text, "refused", "yes", code=code))
+            self._release(message._message.call)
 
     def done(self, call: Call) -> None:
         if self.is_ours():
@@ -128,6 +130,18 @@ class Serving(Events):
                 else:
                     self._end(call, frames.PART)
                     self._fail(call, Error("the handler has already returned", "cancelled"))
+                self._release(call)
+
+    def _release(self, call: Call) -> None:
+        """Notes that no handler runs for the call."""
+        call.is_held = False
+        self._confirm_cancel(call)
+
+    def _confirm_cancel(self, call: Call) -> None:
+        """Frees the slot of a cancelled call at the gateway, once its handler has returned or can no longer start."""
+        if call.unconfirmed and call.error is not None and not call.is_held:
+            call.connection.send(frames.encode(frames.FAIL, call.unconfirmed, {"reason": "cancelled"}))
+            call.unconfirmed = 0
 
     def _fail(self, call: Call, error: Error) -> None:
         """The end of a call to this agent. Tells the sender, if it still waits."""
@@ -138,6 +152,7 @@ class Serving(Events):
         self._unfetched.pop(call.id, None)
         call.error = call.error or error
         call.inbox.clear()
+        self._confirm_cancel(call)
         if self._accepted.pop(call.id, None) is not None and self._until is not None:
             self._signal()
 
@@ -180,6 +195,7 @@ class Serving(Events):
             self._counters["dropped_expired"] += 1
             self.done(call)
             return False
+        call.is_held = True
         return True
 
     def _answer_pings(self) -> None:

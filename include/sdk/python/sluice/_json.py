@@ -1,17 +1,22 @@
-"""Encodes payloads as JSON. Pydantic and NumPy values are recognised without importing those packages."""
+"""Converts payloads to and from JSON. Pydantic and NumPy values are recognised without importing them."""
 
 from __future__ import annotations
 
 import collections
+import contextlib
 import dataclasses
 import datetime
 import decimal
 import enum
 import json
 import pathlib
+import re
 import uuid
 from collections.abc import Mapping, Set
 from typing import Any
+
+_DECODER = json.JSONDecoder()
+_NOT_SPACE = re.compile(r"[^ \t\r\n]")
 
 
 def _simplify(value: Any) -> Any:
@@ -56,8 +61,30 @@ _ENCODER = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, default=_
 def to_json(value: Any) -> bytes:
     if isinstance(value, pathlib.PurePath):
         raise TypeError("a path is not a payload: pass path.open('rb') for the file, or str(path) for its name")
+    if isinstance(value, set):  # {"key", value} is usually a mistyped dictionary.
+        raise TypeError("a set is not JSON serializable as a whole payload: pass a list or a dict")
     try:
         return _ENCODER.encode(value).encode()
     except TypeError:  # The encoder does not convert dictionary keys, such as dates.
         pass
     return _ENCODER.encode(_simplify_with_keys(value)).encode()
+
+
+def values_of(text: str) -> list[Any]:
+    """Parses JSON values that follow each other, with or without white space between them."""
+    values, end = [], 0
+    while start := _NOT_SPACE.search(text, end):
+        value, end = _DECODER.raw_decode(text, start.start())
+        values.append(value)
+    return values
+
+
+def from_reply(data: bytes) -> Any:
+    """Like json.loads(), but the joined objects or arrays of a streamed reply become a list."""
+    try:
+        return json.loads(data)
+    except json.JSONDecodeError as error:
+        with contextlib.suppress(ValueError):
+            if (values := values_of(error.doc)) and all(isinstance(value, (dict, list)) for value in values):
+                return values
+        raise

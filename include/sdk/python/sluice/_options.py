@@ -12,12 +12,13 @@ class Handling:
     """A handler's work on one message. Tasks that the handler starts share it with their context. `message` is None
     once their calls are independent; they stay in its trace."""
 
-    __slots__ = ("link", "message", "traceparent", "is_in_thread")
+    __slots__ = ("link", "message", "traceparent", "has_started", "is_in_thread")
 
     def __init__(self, link: Any, message: Message) -> None:
         self.link = link
         self.message: Message | None = message
         self.traceparent: str | None = message._message.traceparent
+        self.has_started = False
         self.is_in_thread = False  # A task of the asyncio agent is waiting for the handler's thread.
 
 

@@ -98,6 +98,9 @@ class Handlers(HandlerTable):
             if handler.capability is not None:
                 link.serve(handler.capability)
 
+    def unfinished(self) -> int:
+        return self._handed_on
+
     def wait(self) -> None:
         """Returns when no thread is in run()."""
         with self._changed:
@@ -164,7 +167,7 @@ class Handlers(HandlerTable):
     def _answer_in_thread(self, handler: Handler, message: Input) -> None:
         try:
             with self._counted() as link:
-                if message.cancelled:  # while it waited for a thread that a cancelled handler still had
+                if message.cancelled:  # while it waited for a thread
                     link.refuse(message, "the handler was cancelled")
                 else:
                     answer(link, handler.function, message, self._shared.write, self._telemetry)

@@ -127,10 +127,10 @@ def message(payload: Any = b"", *, capability: str | None = None, sender: str = 
 
 
 async def handle(handler: Callable[[Any], Any], request: Request) -> Reply:
-    """Runs a handler as sluice.Agent does."""
+    """Runs a handler as sluice.Agent does. Use handle_sync() for one that is served with thread=True."""
     requester, handlers = _Requester(), Handlers(Telemetry())
     handlers.agent = requester
-    handlers.add(Handler(None, handler, 1, True))
+    handlers.add(Handler(None, handler, 1, True, has_warned=True))
     loop, left = asyncio.get_running_loop(), request.time_left
     work = Handling(requester, request)
     task = loop.create_task(handlers.run(request, handlers.by_capability[None], work))

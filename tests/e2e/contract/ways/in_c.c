@@ -154,7 +154,7 @@ static int begin_call(Order* order, const sluice_message* parent) {
 
 // ---- Handlers.
 
-// Returns NULL if nobody waits for the reply any longer.
+// Returns NULL if nobody waits for the reply any longer. Without a message, it ignores cancellation.
 static Order* next_order(const char* job, const sluice_message* message) {
   Order* order = NULL;
   pthread_mutex_lock(&mutex);
@@ -210,6 +210,7 @@ static void handle(const char* job, const sluice_message* message) {
     }
   }
   begin("cancelled", "job", job), end();
+  if (strncmp(job, "lingering", 9) == 0) next_order(job, NULL);
 }
 
 static void* run(void* unused) {

@@ -268,6 +268,10 @@ class Program {
       }
     }
     say("cancelled", {{"job", job}});
+    if (job.compare(0, 9, "lingering") == 0) {
+      std::unique_lock lock(mutex_);
+      added_.wait(lock, [&] { return !jobs_[job].empty(); });
+    }
     return {};
   }
 

@@ -84,6 +84,7 @@ async function* inParts(message) {
     }
   } finally {
     if (message.cancelled) say('cancelled', {job});
+    if (message.cancelled && job.startsWith('lingering')) await new Promise((resolve) => orders.wake = resolve);
   }
 }
 

@@ -50,6 +50,8 @@ class Program:
         except asyncio.CancelledError:
             if message.cancelled:
                 say("cancelled", job=job)
+                if job.startswith("lingering"):
+                    await self.jobs[job].get()
             raise
         yield order["text"]
 

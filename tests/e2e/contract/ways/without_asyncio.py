@@ -64,6 +64,8 @@ class Program:
         finally:
             if message.cancelled:
                 say("cancelled", job=job)
+                if job.startswith("lingering"):
+                    self.orders_of(job).get()
 
     def whole(self, message):
         return "".join(self.in_parts(message))

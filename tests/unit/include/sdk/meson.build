@@ -44,6 +44,9 @@ if get_option('b_sanitize') == 'none'  # Python itself is not instrumented
   test('agent_python_service', python,
     args: [files('python_service_test.py'), meson.project_source_root(), meson.project_build_root()],
     depends: [agent_shared, toy_router], suite: 'unit', timeout: 90)
+  test('agent_python_application', python,
+    args: ['-B', files('python_application_test.py'), meson.project_source_root(), meson.project_build_root()],
+    depends: [agent_shared, toy_router], suite: 'unit', timeout: 180)
   test('agent_wheel', find_program('wheel.sh'), args: [meson.project_source_root(), python_wheel, toy_router],
     suite: 'unit', timeout: 60)
   if agents_run_anywhere and host_machine.cpu_family() == 'x86_64'

@@ -265,7 +265,7 @@ class AgentTest(Case):
         file = pathlib.Path(folder.name) / "web.agent"
         file.write_text(f"# a comment\r\n{PASS}\r\n", encoding="utf-16")
         agent, peer = await self.open(f", {url}", file)
-        self.assertEqual(self.hello, {"pass": PASS, "parallel": 1000, "revision": 2})
+        self.assertEqual(self.hello, {"pass": PASS, "parallel": 1000, "revision": 2, "confirms_cancel": True})
         handlers = asyncio.Queue()
 
         @agent.serve("a")
@@ -286,7 +286,8 @@ class AgentTest(Case):
         waited = asyncio.create_task(agent.request("@a", iter(["later"])))
         peer = await peers.get()
         self.assertEqual(await peer.confirm(HELLO),
-                         {"pass": "sluice-pass1.new", "instance": "chosen", "parallel": 1000, "revision": 2})
+                         {"pass": "sluice-pass1.new", "instance": "chosen", "parallel": 1000, "revision": 2,
+                          "confirms_cancel": True})
         self.assertEqual((await peer.confirm())["capabilities"], ["a"])
         call = await peer.expect(CALL)
         self.assertTrue((await peer.expect(PART)).last)
@@ -377,6 +378,43 @@ class RevisionTest(Case):
         await peer.expect(CANCEL)
         self.assertEqual(await answer("@clean-up"), {"mode": "request"})
         self.assertEqual([(one.priority, one.cancelled) for one in kept], [(6, False), (3, True)])
+
+    async def test_a_cancellation_is_confirmed_when_no_handler_runs(self):
+        agent, peer = await self.open(revision=2)
+        go_on = threading.Event()
+
+        @agent.serve("a", parallel=1, thread=True)
+        def work(_):
+            yield "begun"
+            go_on.wait(60)
+
+        await peer.confirm_until(["a"])
+        await peer.ask(2)
+        await peer.expect(PART)
+        await peer.send(CANCEL, 2)
+        for number, is_whole in (4, True), (6, False):  # One waits for the slot, and one for its other chunks.
+            await peer.ask(number, last=is_whole)
+            await peer.send(CANCEL, number)
+            self.assertEqual((await peer.expect(FAIL)).call, number)
+        go_on.set()
+        self.assertEqual((await peer.expect(FAIL)).call, 2)
+
+    async def test_failed_replicas_come_from_the_text_only_without_data(self):
+        agent, peer = await self.open(revision=2)
+        for fields, expected in ({"members": {FROM: "data"}}, "data"), ({}, "text"):
+            first = asyncio.ensure_future(anext(agent.stream("*a")))
+            await peer.send(FAIL, (await peer.expect(CALL)).call,
+                            {"reason": "refused", "detail": f"failed:\n{FROM}: text", **fields})
+            await self.fails(first, "refused")
+            self.assertEqual(first.exception().members, {FROM: expected})
+
+    async def test_the_first_argument_can_be_a_url(self):
+        url, peers = await self.gateway()
+        opening = asyncio.create_task(sluice.connect(url, pass_=PASS, open_timeout_ms=60000))
+        await (await peers.get()).confirm(HELLO)
+        agent = await opening
+        self.addAsyncCleanup(agent.close, 0)
+        self.assertEqual(agent.id, FROM)
 
     async def test_a_stuck_program_hands_back_what_is_movable_and_holds_its_pong(self):
         url, peers = await self.gateway()

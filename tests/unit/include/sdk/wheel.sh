@@ -28,6 +28,7 @@ fi
 cd "$work"
 found=$("${python[@]}" -c 'import sluice; print(sluice.__file__)')
 [[ $found == "$work"/* ]] || { echo "Python took $found"; exit 1; }
+[ -f "${found%/*}/sync.pyi" ] || { echo "the wheel has no type stubs"; exit 1; }
 
 mkfifo "$work/open"
 "${toy_router[@]}" <"$work/open" >"$work/address" &
