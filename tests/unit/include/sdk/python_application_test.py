@@ -101,12 +101,13 @@ class AgentTest(WithRouter, unittest.IsolatedAsyncioTestCase):
 
     async def occupy_a_thread(self):
         """Returns the stream of a request whose handler runs until `go_on` is set."""
-        @self.server.serve(parallel=1, thread=True)
+        @self.server.serve("work", parallel=1, thread=True)
         def work(message):
             yield message
             self.go_on.wait(60)
 
-        stream = self.asker.stream(SERVER, "begun")
+        await self.server.ready()
+        stream = self.asker.stream("@work", "begun", wait=60)
         await anext(stream)
         return stream
 
@@ -127,10 +128,10 @@ class AgentTest(WithRouter, unittest.IsolatedAsyncioTestCase):
     async def test_a_cancelled_thread_keeps_its_slot(self):
         await (await self.occupy_a_thread()).aclose()
         with self.assertRaises(sluice.Error) as caught:
-            await self.asker.request(SERVER, timeout=1)
+            await self.asker.request("@work", timeout=1)
         self.assertNotEqual(caught.exception.delivered, "yes")
         self.go_on.set()
-        self.assertEqual((await self.asker.request(SERVER, "next", timeout=60)).text, "next")
+        self.assertEqual((await self.asker.request("@work", "next", timeout=60)).text, "next")
 
     async def test_cancellation_closes_a_generator_in_its_thread(self):
         @self.server.serve(thread=True)

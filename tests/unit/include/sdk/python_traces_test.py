@@ -172,6 +172,7 @@ class SpansTest(Case):
         await self.has_failed("process", "cancelled")
         await self.has_failed("send inner", "cancelled")
         await peer.expect(CANCEL)
+        await peer.expect(FAIL)  # It confirms the cancellation.
 
     async def test_a_trace_that_is_not_sampled_goes_on_without_spans(self):
         agent, peer = await self.open(revision=2)
