@@ -1,0 +1,114 @@
+"""Typed services: functions that are declared at import time, and served by one Agent."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Callable, Collection
+from typing import Any, TypeVar
+
+from ._agent import Agent
+from ._callers import checked_callers
+from ._message import Error
+from ._service import Declaration, Service
+from ._signature import innermost
+from ._tools import ToolServer, tool_names
+
+_Function = TypeVar("_Function", bound=Callable[..., Any])
+
+
+class App:
+    """A set of typed functions, which `sluice run MODULE:APP` or `async with app` serves.
+
+        app = sluice.App()
+
+        @app.serve("orders/price", parallel=4, tool=True)
+        def price(order: Order) -> Quote: ...
+
+    `file` and `options` are those of Agent. Creating an App does not connect to a router."""
+
+    def __init__(self, file: str | os.PathLike[str] | None = None, **options: Any) -> None:
+        self.file = file
+        self.options = options
+        self._declared: dict[str, Declaration] = {}
+        self._agent: Agent | None = None
+
+    @property
+    def agent(self) -> Agent:
+        """The open agent, with which async functions can call other services."""
+        if self._agent is None:
+            raise RuntimeError("the app is not running: use 'sluice run MODULE:APP' or 'async with app'")
+        return self._agent
+
+    @property
+    def capabilities(self) -> list[str]:
+        """The capabilities of the functions, followed by those of their MCP servers."""
+        servers = {f"mcp/{tool_names(name)[0]}" for name, one in self._declared.items() if one.is_tool}
+        return [*self._declared, *sorted(servers)]
+
+    def serve(self, capability: str, parallel: int = 100, *, tool: bool = False,
+              callers: Collection[str] | None = None) -> Callable[[_Function], _Function]:
+        """Declares the function of a capability, and returns it unchanged.
+
+        A single parameter receives the whole payload, and several receive the members of a JSON object. Invalid input
+        fails with code 400. A parameter of the type Message receives the message. Plain functions run in threads, and
+        generators stream their items. With `tool`, "orders/price" is also the tool "price" of the MCP server "orders".
+        `parallel` and `callers` are those of Agent.serve(), and also apply to tool calls."""
+        if not isinstance(capability, str) or callable(parallel):
+            raise TypeError('write @app.serve("CAPABILITY") above the function')
+        if not isinstance(parallel, int) or parallel < 1:
+            raise ValueError("'parallel' must be a positive integer")
+        if tool:
+            tool_names(capability)
+        allowed = checked_callers(callers)
+        frame = sys._getframe(1)
+        scope = {} if frame.f_locals is frame.f_globals else dict(frame.f_locals)
+
+        def declare(function: _Function) -> _Function:
+            if self._agent is not None:
+                raise RuntimeError("declare all functions before the app starts")
+            if capability in self._declared:
+                raise ValueError(f"the app already has a function for '{capability}'")
+            self._declared[capability] = Declaration(capability, function, parallel, allowed, tool, scope)
+            return function
+        return declare
+
+    def _add_handlers(self, agent: Any) -> None:
+        """Annotations are evaluated only now, so that they can name classes that are defined after the function."""
+        servers: dict[str, ToolServer] = {}
+        for capability, declared in self._declared.items():
+            try:
+                service = Service(declared, agent._handlers)
+                if declared.is_tool:
+                    name, tool = tool_names(capability)
+                    if f"mcp/{name}" in self._declared:
+                        raise ValueError(f"the app already has a function for 'mcp/{name}'")
+                    servers.setdefault(name, ToolServer(name)).add(tool, service)
+            except Exception as error:  # Evaluating an annotation can raise any exception.
+                function = innermost(declared.function).__name__
+                raise Error(f"cannot serve '{capability}' with {function}(): {error}") from error
+            agent.serve(capability, declared.parallel, callers=declared.callers)(service.answer)
+        for name, server in servers.items():
+            agent.serve(f"mcp/{name}", server.parallel)(server.answer)
+
+    async def __aenter__(self) -> App:
+        """Returns when the router has accepted all capabilities."""
+        if self._agent is not None:
+            raise RuntimeError("the app is already running")
+        agent = Agent(self.file, **self.options)
+        self._add_handlers(agent)
+        self._agent = agent
+        try:
+            await agent.__aenter__()
+            await agent.ready()
+        except BaseException:
+            await self.__aexit__()
+            raise
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        """Finishes the calls in progress, and closes the agent."""
+        try:
+            await self.agent.close()
+        finally:
+            self._agent = None

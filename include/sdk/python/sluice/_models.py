@@ -1,0 +1,152 @@
+"""Validates, serialises and describes annotated values with Pydantic, which is imported only when it is needed.
+
+Both major versions are supported, because Debian 12 has Pydantic 1 and Debian 13 has Pydantic 2."""
+
+from __future__ import annotations
+
+import importlib
+import json
+from typing import Any, Union
+
+from ._json import to_json
+
+Schema = dict[str, Any]
+Fields = dict[str, tuple[Any, Any]]  # The annotation and the default of each field; an ellipsis means required.
+
+_MOST_ERRORS = 10
+
+
+class Invalid(ValueError):
+    """A value does not match its annotation. The text names the fields, but does not quote their values."""
+
+
+class PydanticMissing(TypeError):
+    """An annotation cannot be used without Pydantic."""
+
+
+def _pydantic() -> Any:
+    try:
+        return importlib.import_module("pydantic")
+    except ImportError:
+        raise PydanticMissing("typed arguments and tools need Pydantic: run 'pip install pydantic'") from None
+
+
+def _is_version_1() -> bool:
+    return str(_pydantic().VERSION).startswith("1.")
+
+
+def _invalid(error: Any) -> Invalid:
+    found, lines = error.errors(), []
+    for one in found[:_MOST_ERRORS]:
+        path = ".".join(str(step) for step in one["loc"] if step != "__root__")
+        lines.append(f"{path}: {one['msg']}" if path else one["msg"])
+    if len(found) > _MOST_ERRORS:
+        lines.append(f"and {len(found) - _MOST_ERRORS} more errors")
+    return Invalid("; ".join(lines))
+
+
+def parse_json(data: bytes) -> Any:
+    try:
+        return json.loads(data.decode())
+    except (ValueError, RecursionError) as error:
+        raise Invalid(f"Invalid JSON: {error}") from None
+
+
+class _Adapter2:
+    def __init__(self, annotation: Any) -> None:
+        self._adapter = _pydantic().TypeAdapter(annotation)
+        self._error = _pydantic().ValidationError
+
+    def decode(self, data: bytes) -> Any:
+        try:
+            return self._adapter.validate_json(data)
+        except self._error as error:
+            raise _invalid(error) from None
+
+    def validate(self, value: Any) -> Any:
+        try:
+            return self._adapter.validate_python(value, from_attributes=True)
+        except self._error as error:
+            raise _invalid(error) from None
+
+    def encode(self, value: Any) -> bytes:
+        data: bytes = self._adapter.dump_json(value, by_alias=True)
+        return data
+
+    def input_schema(self) -> Schema:
+        return dict(self._adapter.json_schema())
+
+    def output_schema(self) -> Schema | None:
+        return dict(self._adapter.json_schema(mode="serialization"))
+
+
+class _Adapter1:
+    def __init__(self, annotation: Any) -> None:
+        pydantic = _pydantic()
+        self._error = pydantic.ValidationError
+        self._is_model = isinstance(annotation, type(pydantic.BaseModel))
+        self._model = annotation if self._is_model else pydantic.create_model("Value", __root__=(annotation, ...))
+
+    def decode(self, data: bytes) -> Any:
+        return self.validate(parse_json(data))
+
+    def validate(self, value: Any) -> Any:
+        try:
+            if not self._is_model:
+                return self._model(__root__=value).__root__
+            # Rebuilding another model, such as a subclass, drops the fields that the annotation does not declare.
+            return self._model.parse_obj(value.dict(by_alias=True) if hasattr(value, "__fields__") else value)
+        except self._error as error:
+            raise _invalid(error) from None
+        except RecursionError:
+            raise Invalid("the value is nested too deeply") from None
+
+    def encode(self, value: Any) -> bytes:
+        if not self._is_model:
+            return to_json(value)
+        text: str = value.json(by_alias=True, separators=(",", ":"), ensure_ascii=False)
+        return text.encode()
+
+    def input_schema(self) -> Schema:
+        schema: Schema = json.loads(self._model.schema_json(ref_template="#/$defs/{model}"))
+        if "definitions" in schema:
+            schema["$defs"] = schema.pop("definitions")
+        return schema
+
+    def output_schema(self) -> Schema | None:
+        """These schemas do not allow null in optional fields, so clients would reject correct results."""
+        return None
+
+
+Adapter = Union[_Adapter1, _Adapter2]
+
+
+def adapter_for(annotation: Any) -> Adapter:
+    return _Adapter1(annotation) if _is_version_1() else _Adapter2(annotation)
+
+
+def model_of(fields: Fields) -> Any:
+    """Returns a model whose attributes are in the order of `fields`. The given names are only aliases, because a model
+    cannot have attributes such as 'json' or '_id'."""
+    names = {f"argument_{index}": name for index, name in enumerate(fields)}
+    settings = {"alias_generator": lambda name: names.get(name, name)}
+    config = type("Config", (), settings) if _is_version_1() else settings
+    return _pydantic().create_model("Arguments", __config__=config, **dict(zip(names, fields.values())))
+
+
+def resolved(schema: Schema, root: Schema) -> Schema:
+    """Replaces a reference at the top of a schema, such as that of a recursive model, with its definition."""
+    rest = dict(schema)
+    if len(rest.get("allOf", ())) == 1:
+        rest.update(rest.pop("allOf")[0])
+    if "$ref" not in rest:
+        return rest
+    definition = root["$defs"][rest.pop("$ref").rpartition("/")[2]]
+    return {**resolved(definition, root), **rest}
+
+
+def alternatives(schema: Schema, root: Schema) -> list[Schema]:
+    """Returns the members of a union, or else the schema itself."""
+    schema = resolved(schema, root)
+    members = schema.get("anyOf") or schema.get("oneOf")
+    return [one for member in members for one in alternatives(member, root)] if members else [schema]

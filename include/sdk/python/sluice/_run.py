@@ -1,0 +1,107 @@
+"""Implements `sluice run MODULE:APP`, which serves an App until it receives SIGTERM or SIGINT."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import importlib
+import logging
+import os
+import signal
+import sys
+import traceback
+from collections.abc import Sequence
+from types import ModuleType
+
+from ._app import App
+from ._message import CLOSE_TIMEOUT_MS, Error, milliseconds
+
+_SIGNALS = (signal.SIGTERM, signal.SIGINT)
+
+
+def _say(text: str) -> None:
+    print(f"sluice: {text}", file=sys.stderr, flush=True)
+
+
+def _import(name: str) -> ModuleType:
+    """Imports a module by its name or path. A failure in the module's own code is shown with its traceback."""
+    sys.path.insert(0, os.getcwd())
+    if name.endswith(".py") or os.sep in name:
+        folder, name = os.path.split(os.path.abspath(name.removesuffix(".py")))
+        sys.path.insert(0, folder)
+    if not all(name.split(".")):
+        raise Error("name the application as MODULE:APP, such as shop:app")
+    try:
+        return importlib.import_module(name)
+    except Exception as error:
+        if isinstance(error, ModuleNotFoundError) and f"{name}.".startswith(f"{error.name}."):
+            raise Error(f"there is no module '{name}' in {sys.path[0]} or on Python's search path") from None
+        frames = error.__traceback__
+        while frames is not None and frames.tb_frame.f_code.co_name != "<module>":
+            frames = frames.tb_next
+        traceback.print_exception(type(error), error, frames)
+        raise Error(f"importing '{name}' with {sys.executable} failed") from None
+
+
+def _load(target: str) -> App:
+    name, _, variable = target.partition(":")
+    module, variable = _import(name), variable or "app"
+    app = getattr(module, variable, None)
+    if not isinstance(app, App):
+        found = " or ".join(f"{name}:{key}" for key, value in vars(module).items() if isinstance(value, App))
+        problem = "does not exist" if app is None else f"has the type {type(app).__name__}, not sluice.App"
+        raise Error(f"'{variable}' in {getattr(module, '__file__', None) or name} {problem}; "
+                    + (f"try {found}" if found else "create an application with sluice.App()"))
+    if not app.capabilities:
+        raise Error(f'{target} has no functions; declare one with @{variable}.serve("CAPABILITY")')
+    return app
+
+
+async def _serve(app: App) -> None:
+    loop, task = asyncio.get_running_loop(), asyncio.current_task()
+    is_serving = False
+
+    def stop() -> None:
+        for number in _SIGNALS:
+            signal.signal(number, signal.SIG_DFL)
+        if is_serving:
+            app.agent.drain()
+            _say("draining; a second signal exits immediately")
+        elif task is not None:
+            task.cancel()
+
+    for number in _SIGNALS:
+        try:
+            loop.add_signal_handler(number, stop)
+        except NotImplementedError:  # Event loops on Windows do not handle signals.
+            signal.signal(number, lambda *_: loop.call_soon_threadsafe(stop))
+    async with app:
+        is_serving = True
+        _say(f"serving {', '.join(app.capabilities)} as {app.agent.name}")
+        await app.agent.run()
+
+
+def main(arguments: Sequence[str]) -> int:
+    parser = argparse.ArgumentParser(prog="sluice run", allow_abbrev=False, description=(
+        "Serves the functions of a sluice.App. On SIGTERM or Ctrl-C, it finishes the calls in progress and exits."))
+    parser.add_argument("target", metavar="MODULE:APP", help="such as shop:app, for the variable 'app' in shop.py")
+    parser.add_argument("--file", help="the credentials file; default: that of the App, or else the environment")
+    parser.add_argument("--drain-timeout", metavar="SECONDS", type=float,
+                        help=f"how long calls may run after the signal; default: {CLOSE_TIMEOUT_MS // 1000}")
+    options = parser.parse_args(arguments)
+    if options.drain_timeout is not None and not options.drain_timeout >= 0:
+        parser.error("--drain-timeout must not be negative")
+    try:
+        app = _load(options.target)
+        logging.basicConfig(format="%(name)s: %(message)s")  # This does nothing if the module has set up logging.
+        if options.file is not None:
+            app.file = options.file
+        if options.drain_timeout is not None:
+            app.options["close_timeout_ms"] = milliseconds(options.drain_timeout)
+        asyncio.run(_serve(app))
+    except Error as error:
+        _say(str(error))
+        return 1
+    except (asyncio.CancelledError, KeyboardInterrupt):
+        _say("stopped before the application was ready")
+    return 0

@@ -1,0 +1,107 @@
+"""Runs one function of an App. Requests and tool calls take the same path, and share its concurrency limit."""
+
+from __future__ import annotations
+
+import asyncio
+import dataclasses
+import inspect
+from collections.abc import Awaitable, Callable, Iterator
+from typing import Any
+
+from ._blocking import ThreadedCall
+from ._callers import Callers
+from ._handlers import Handlers
+from ._message import HandlerError, Message, has_parts, parts_of
+from ._models import Invalid
+from ._options import handling
+from ._signature import Arguments, Result, innermost, signature_of
+from ._threads import Threads
+from ._upload import async_parts_of
+
+STREAMED = object()  # Service.call() returns this after it has written the items of a stream.
+
+
+@dataclasses.dataclass(frozen=True)
+class Declaration:
+    """The arguments of App.serve(). `scope` has the local names that postponed annotations may refer to."""
+
+    capability: str
+    function: Callable[..., Any]
+    parallel: int
+    callers: Callers
+    is_tool: bool
+    scope: dict[str, Any]
+
+
+def _converted(items: Any, convert: Callable[[Any], Any]) -> Iterator[Any]:
+    try:
+        yield from map(convert, parts_of(items))
+    finally:
+        if inspect.isgenerator(items):
+            items.close()
+
+
+class Service:
+    """A declared function with its evaluated annotations. It belongs to the event loop in which it is created."""
+
+    def __init__(self, declared: Declaration, handlers: Handlers) -> None:
+        self.declared = declared
+        signature = signature_of(declared.function, declared.scope)
+        self.arguments, self.result = Arguments(signature), Result(signature)
+        self._is_async = any(inspect.iscoroutinefunction(one) or inspect.isasyncgenfunction(one)
+                             for one in (declared.function, innermost(declared.function)))
+        self._handlers = handlers
+        self._slots = asyncio.Semaphore(declared.parallel)
+        self._threads = Threads(declared.parallel)
+
+    def allows(self, message: Message) -> bool:
+        return self.declared.callers is None or bool(self._handlers.agent.is_from(message, self.declared.callers))
+
+    async def answer(self, message: Message) -> Any:
+        """Handles a message to the function's capability."""
+        try:
+            values = self.arguments.from_payload(bytes(message))
+        except Invalid as error:
+            raise HandlerError(400, str(error)) from None
+        reply = await self.call(message, values, self.result.to_payload, self._handlers._write)
+        return iter(()) if reply is STREAMED else reply  # The agent ends a stream when its iterator is exhausted.
+
+    async def call(self, message: Message, values: list[Any], convert: Callable[[Any], Any],
+                   write: Callable[[Message, Any], Awaitable[None]]) -> Any:
+        """Returns the converted result, or passes each converted item to `write`."""
+        await self._slots.acquire()
+        try:
+            if self._is_async:
+                result = self.arguments.apply(self.declared.function, values, message)
+            else:
+                thread, work = ThreadedCall(message, self._handlers.read_part, write), handling.get()
+                assert work is not None
+                result = await thread.run(self._threads, lambda own: self._in_thread(own, values, convert), work)
+                if thread.has_streamed:
+                    return STREAMED
+                if isinstance(result, (bytes, str)):
+                    return result
+            if inspect.isawaitable(result):
+                result = await result
+            if not self._is_stream(result):
+                return convert(result)
+            items = result if inspect.isasyncgen(result) else async_parts_of(result)
+            try:
+                async for item in items:
+                    if message.wants_reply:
+                        await write(message, convert(item))
+            finally:
+                await items.aclose()
+            return STREAMED
+        finally:
+            self._slots.release()
+
+    def _in_thread(self, message: Message, values: list[Any], convert: Callable[[Any], Any]) -> Any:
+        """The result is converted here too, because reading the attributes of a database object can block."""
+        result = self.arguments.apply(self.declared.function, values, message)
+        if hasattr(result, "__await__") or hasattr(result, "__aiter__"):
+            return result
+        return _converted(result, convert) if self._is_stream(result) else convert(result)
+
+    def _is_stream(self, result: Any) -> bool:
+        return self.result.is_stream or has_parts(result)

@@ -1,0 +1,152 @@
+"""Serves functions as the tools of an MCP server. Each message is one JSON-RPC request of the stateless revision
+2026-07-28; the gateway translates for clients of earlier revisions."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import re
+from typing import Any
+
+from ._link import version
+from ._message import Message, failure_of, note_failure
+from ._models import Invalid, Schema, parse_json
+from ._service import STREAMED, Service
+from ._signature import innermost
+
+Json = dict[str, Any]
+
+_REVISION = "2026-07-28"
+_PARSE_ERROR, _INVALID_REQUEST, _METHOD_NOT_FOUND, _INVALID_PARAMS = -32700, -32600, -32601, -32602
+_NOT_CACHED = {"ttlMs": 0, "cacheScope": "private"}
+_MOST_STREAMED_BYTES = 4 << 20  # A result holds its items twice, and must fit into one message.
+
+
+def tool_names(capability: str) -> tuple[str, str]:
+    """Returns the names of the server and the tool."""
+    server, _, tool = capability.partition("/")
+    if not re.fullmatch("[a-z0-9-]{1,24}", server):
+        raise ValueError(f"'{capability}' cannot be a tool: its first part names the MCP server, and must have 1 to 24 "
+                         "lower-case letters, digits or hyphens")
+    return server, tool.replace("/", "_") or server
+
+
+def _without_formats(schema: Any) -> Any:
+    """Clients check formats more strictly than Pydantic does, and would reject a datetime without a time zone."""
+    if isinstance(schema, list):
+        return [_without_formats(one) for one in schema]
+    if not isinstance(schema, dict):
+        return schema
+    return {key: _without_formats(value) for key, value in schema.items()
+            if key != "format" or schema.get("type") != "string"}
+
+
+def _text_result(text: str, **more: Any) -> Json:
+    return {"content": [{"type": "text", "text": text}], **more}
+
+
+def _refuse_constant(name: str) -> None:
+    raise ValueError(f"the result contains {name}, which JSON cannot represent")
+
+
+class Tool:
+    """MCP requires a structured result to be an object, so any other value becomes the member 'result' of one."""
+
+    def __init__(self, name: str, service: Service) -> None:
+        self._service = service
+        self.definition: Json = {"name": name, "inputSchema": service.arguments.tool_schema()}
+        if description := inspect.getdoc(innermost(service.declared.function)):
+            self.definition["description"] = description
+        schema = service.result.schema()
+        self._wraps = schema is not None and (service.result.is_stream or schema.get("type") != "object")
+        if schema is not None:
+            self.definition["outputSchema"] = _without_formats(self._wrapped(schema) if self._wraps else schema)
+        # A default such as infinity would make the whole list unreadable.
+        self.definition = json.loads(json.dumps(self.definition), parse_constant=lambda _: None)
+
+    def _wrapped(self, schema: Schema) -> Schema:
+        definitions = {"$defs": schema.pop("$defs")} if "$defs" in schema else {}
+        result = {"type": "array", "items": schema} if self._service.result.is_stream else schema
+        return {"type": "object", "properties": {"result": result}, "required": ["result"], **definitions}
+
+    async def call(self, message: Message, arguments: Any) -> Json:
+        """Failures are results and not protocol errors, so that the model can read them and correct its call."""
+        if not self._service.allows(message):
+            who = "unauthenticated callers" if message.caller is None else message.caller.service
+            return _text_result(f"this tool does not accept calls from {who}", isError=True)
+        try:
+            return await self._run(message, self._service.arguments.from_tool(arguments))
+        except Invalid as error:
+            return _text_result(str(error), isError=True)
+        except Exception as exception:
+            note_failure(message, exception)
+            return _text_result(failure_of(exception)[0], isError=True)
+
+    async def _run(self, message: Message, values: list[Any]) -> Json:
+        items: list[Any] = []
+        size = 0
+
+        async def collect(_: Message, item: str | bytes) -> None:
+            nonlocal size
+            size += len(item) + 1
+            if size > _MOST_STREAMED_BYTES:
+                raise ValueError(f"a tool can yield at most {_MOST_STREAMED_BYTES >> 20} MiB")
+            items.append(item)
+
+        result = await self._service.call(message, values, self._service.result.to_tool, collect)
+        if result is STREAMED and not self._wraps and all(isinstance(item, str) for item in items):
+            result = "".join(items)
+        elif result is STREAMED:
+            result = b"[%s]" % b",".join(json.dumps(item).encode() if isinstance(item, str) else item for item in items)
+        if isinstance(result, str):
+            return _text_result(result)
+        value = json.loads(result, parse_constant=_refuse_constant)
+        structured = {"result": value} if self._wraps or not isinstance(value, dict) else value
+        return _text_result(value if isinstance(value, str) else result.decode(), structuredContent=structured)
+
+
+class _ProtocolError(Exception):
+    """Its arguments are the JSON-RPC error code and the text."""
+
+
+class ToolServer:
+    """The handler of the capability mcp/NAME."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+        self._tools: dict[str, Tool] = {}
+        self.parallel = 100  # These extra slots keep busy tools from delaying list requests.
+
+    def add(self, name: str, service: Service) -> None:
+        if name in self._tools:
+            raise ValueError(f"the MCP server '{self._name}' already has a tool '{name}'")
+        self._tools[name] = Tool(name, service)
+        self.parallel += service.declared.parallel
+
+    async def answer(self, message: Message) -> str:
+        response: Json = {"jsonrpc": "2.0", "id": None}
+        try:
+            request = parse_json(bytes(message))
+            if not isinstance(request, dict) or not isinstance(request.get("params", {}), dict):
+                raise _ProtocolError(_INVALID_REQUEST, "the message is not a JSON-RPC request")
+            response["id"] = request.get("id")
+            result = await self._result(message, request.get("method"), request.get("params", {}))
+            response["result"] = {"resultType": "complete", **result}
+        except Invalid as error:
+            response["error"] = {"code": _PARSE_ERROR, "message": str(error)}
+        except _ProtocolError as error:
+            response["error"] = {"code": error.args[0], "message": error.args[1]}
+        return json.dumps(response, separators=(",", ":"))
+
+    async def _result(self, message: Message, method: Any, params: Json) -> Json:
+        if method == "server/discover":
+            about = {"io.modelcontextprotocol/serverInfo": {"name": self._name, "version": version()}}
+            return {"supportedVersions": [_REVISION], "capabilities": {"tools": {}}, "_meta": about, **_NOT_CACHED}
+        if method == "tools/list":
+            return {"tools": [tool.definition for tool in self._tools.values()], **_NOT_CACHED}
+        if method != "tools/call":
+            raise _ProtocolError(_METHOD_NOT_FOUND, f"this server does not support the method {method!r}")
+        tool = self._tools.get(str(params.get("name")))
+        if tool is None:
+            raise _ProtocolError(_INVALID_PARAMS, f"this server has no tool {params.get('name')!r}")
+        return await tool.call(message, params.get("arguments") or {})
