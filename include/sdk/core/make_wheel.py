@@ -15,6 +15,9 @@ def metadata(project: dict, readme: str) -> str:
              f"Requires-Python: {project['requires-python']}", "Description-Content-Type: text/markdown"]
     # Who has the library needs aiohttp only on request.
     needs = [needed + "; extra == 'gateway'" * needed.startswith("aiohttp") for needed in project["dependencies"]]
+    for extra, packages in project["optional-dependencies"].items():
+        lines.append(f"Provides-Extra: {extra}")
+        needs += [f"{package}; extra == '{extra}'" for package in packages]
     return "\n".join([*lines, "Provides-Extra: gateway", *(f"Requires-Dist: {needed}" for needed in needs), "", readme])
 
 

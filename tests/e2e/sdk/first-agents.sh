@@ -51,7 +51,7 @@ is "and ends after SIGTERM" "$exit_status" 0
 
 take_blocks README.md "$source_root/README.md"
 save "$work"/README.md/*.python
-start greet bash -c "exec $(line_of README.md '^python3 ' | sed 's/&.*//')"
+start greet bash -c "exec $(line_of README.md '^sluice run ' | sed 's/&.*//')"
 wait_for sluice agent resolve greet
 is "the README's agent answers the command" "$(eval "$(line_of README.md '^sluice ask')")" 'Hello, Ada'
 finish

@@ -1,13 +1,22 @@
 #!/usr/bin/env bash
 # Every block of code in config/manual/tutorial.md, in order and in one shell, with the output that the page shows.
-# shellcheck source=tests/e2e/sdk/user.sh disable=SC2317  # functions are called by name
+# The examples of apps.md and recipes.md, the official MCP clients and the runner's signals then use the same router.
+# shellcheck disable=SC2317  # functions are called by name
+modules=$("$(dirname "$0")/../../../scripts/npm-modules" "$(dirname "$0")/../../support/npm") || exit 1
+# shellcheck source=tests/e2e/sdk/user.sh
 . "$(dirname "$0")/user.sh"
 
-library=$(dirname "$(program libsluice-agent.so.0)")
-export LD_LIBRARY_PATH=$library PYTHONPATH=$source_root/include/sdk/python
+# The package is installed outside the checkout, so mypy sees only the types that it ships.
+cp -r "$source_root/include/sdk/python" "$work/package"
+cp "$source_root/include/sluice/agent.h" "$(program libsluice-agent.so.0)" "$work/package/sluice"
+python3 -m venv --system-site-packages --without-pip "$work/venv"
+export VIRTUAL_ENV=$work/venv PATH=$work/venv/bin:$PATH PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
+check "pip installs the package" python3 -m pip install --no-index --no-build-isolation --no-deps "$work/package"
+mkdir node_modules
+ln -s "$modules"/{express,@modelcontextprotocol} "$sdk_modules/sluice-agent" node_modules
 
 # shellcheck source=/dev/null
-run_commands() { . "$commands" >"$commands.out"; }
+run_commands() { . "$commands" >"$commands.out" || { cat "$commands.out" && false; }; }
 
 # Rates and times differ from run to run, and with them the order of the rows.
 services_in() { awk 'NR == 1 {$1 = $1; print} $1 ~ /^shop\/[a-z]+$/ {print $1, $2, $4, $NF}' "$1" | sort; }
@@ -21,12 +30,71 @@ for block in "${blocks[@]}"; do
   elif [[ $block == *.sh ]]; then
     commands=$block
     check "$name succeeds" run_commands
+    ! grep -q pytest "$block" || check "its tests pass" grep '^2 passed' "$commands.out"
   elif grep -q '^SERVICE ' "$block"; then
     check "$name has the columns and services of the real list" wait_for lists_services "$block"
   else
-    is "$name is the real output" "$(cat "$commands.out")" "$(cat "$block")"
+    # Pydantic 1 does not capitalise its messages.
+    is "$name is the real output" "$(sed 's/field required/Field required/' "$commands.out")" "$(cat "$block")"
   fi
 done
+
+sed 's/reply.text/reply.txet/; s/shop.Order(item="tea", count=3)/"tea"/' test_shop.py >mistakes.py
+python3 -m mypy --strict mistakes.py >mistakes.out || true
+check "mypy finds a misspelled attribute" grep 'has no attribute "txet"' mistakes.out
+check "and a wrong argument of a decorated function" grep '"price" has incompatible type "str"' mistakes.out
+
+for page in apps.md recipes.md; do
+  take_blocks "$page"
+  for commands in "${blocks[@]}"; do
+    if [[ $commands == *.sh ]]; then
+      check "block ${commands##*/} of $page succeeds" run_commands
+    else
+      save "$commands" || cat "$commands" >>cells
+    fi
+  done
+done
+is "named arguments are decoded" "$(cat "$work"/apps.md/*.out)" 5
+cp "$source_root/tests/e2e/sdk/tutorial_tools.mjs" .
+check "the official MCP clients list and call the tools at both URLs" timeout 60 node tutorial_tools.mjs
+for site in Flask:8001 Django:8002 Express:8003; do
+  url=http://127.0.0.1:${site#*:}/price
+  wait_for curl -s "$url/tea"
+  is "${site%:*} gets a price" "$(curl -s "$url/tea" | jq -c .)" '{"total":4}'
+  is "and passes an error code on" "$(curl -so /dev/null -w '%{http_code}' "$url/soup")" 404
+done
+is "the notebook's cells get a price" "$(python3 -c 'import ast, asyncio
+asyncio.run(eval(compile(open("cells").read(), "cells", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)))')" '{"total":4}'
+
+cat >held.py <<'END'
+import sluice
+app = sluice.App()
+
+@app.serve("held")
+def held() -> str:
+    print("started", flush=True)
+    return open("release").read()
+END
+mkfifo release
+# drain NAME [OPTION...]: sends SIGTERM to a runner while one of its threads waits for the pipe.
+drain() {
+  start "$1" sluice run held:app "${@:2}"
+  wait_for logged "$1" 'serving held'
+  start "$1-caller" sluice ask @held --data '' --wait 60
+  wait_for logged "$1" started
+  kill "${pid_of[$1]}"
+  wait_for logged "$1" draining
+}
+drain patient --drain-timeout 60
+echo finished >release
+check "a call in progress finishes after SIGTERM" wait_for logged patient-caller finished
+stop patient 0
+is "and the runner succeeds" "$exit_status" 0
+drain limited --drain-timeout 0.1
+check "a blocked thread does not outlast the drain timeout" wait_for not alive limited
+drain impatient --drain-timeout 600
+stop impatient
+is "a second signal ends the runner" "$exit_status" 143
 
 # shellcheck disable=SC2046  # one word for each job
 kill $(jobs -pr)

@@ -126,12 +126,18 @@ def adapter_for(annotation: Any) -> Adapter:
 
 
 def model_of(fields: Fields) -> Any:
-    """Returns a model whose attributes are in the order of `fields`. The given names are only aliases, because a model
-    cannot have attributes such as 'json' or '_id'."""
+    """Returns a model with numbered attributes, which values_of() reads. The given names are only aliases, because a
+    model cannot have attributes such as 'json' or '_id'."""
     names = {f"argument_{index}": name for index, name in enumerate(fields)}
     settings = {"alias_generator": lambda name: names.get(name, name)}
     config = type("Config", (), settings) if _is_version_1() else settings
     return _pydantic().create_model("Arguments", __config__=config, **dict(zip(names, fields.values())))
+
+
+def values_of(adapter: Adapter, data: bytes) -> list[Any]:
+    """Decodes a JSON object with the adapter of such a model, and returns the values in the order of its fields."""
+    values = vars(adapter.decode(data or b"{}"))
+    return [values[f"argument_{index}"] for index in range(len(values))]
 
 
 def resolved(schema: Schema, root: Schema) -> Schema:

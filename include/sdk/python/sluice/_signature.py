@@ -15,7 +15,7 @@ from typing import Any
 from ._json import to_json
 from ._message import Message, encode
 from ._models import (Adapter, Invalid, PydanticMissing, Schema, adapter_for, alternatives, model_of, parse_json,
-                      resolved)
+                      resolved, values_of)
 
 _STREAMS = (collections.abc.Iterator, collections.abc.Iterable, collections.abc.Generator,
             collections.abc.AsyncIterator, collections.abc.AsyncIterable, collections.abc.AsyncGenerator)
@@ -80,7 +80,7 @@ class Arguments:
             return lambda data: []
         name, (annotation, default) = next(iter(self._fields.items()))
         if len(self._fields) > 1 or name not in self._positional:
-            return functools.partial(self._from_members, self._named)
+            return functools.partial(values_of, self._named)
         if annotation in (str, bytes) and (default in (..., None) or isinstance(default, annotation)):
             return lambda data: [default if not data and default is not ... else
                                  data if annotation is bytes else _text(data, name)]
@@ -97,12 +97,8 @@ class Arguments:
         kinds = {one.get("type", "string" if "enum" in one else "object") for one in choices}
         return functools.partial(self._from_value, member, kinds)
 
-    @staticmethod
-    def _from_members(adapter: Adapter, data: bytes) -> list[Any]:
-        return list(vars(adapter.decode(data or b"{}")).values())
-
     def _from_object(self, members: Any) -> list[Any]:
-        return self._from_members(self._named, json.dumps(members).encode())
+        return values_of(self._named, json.dumps(members).encode())
 
     def _from_value(self, member: str, kinds: set[str], data: bytes) -> list[Any]:
         """The SDKs send strings without quotes, so a date or a literal can arrive as JSON or as text."""
