@@ -80,7 +80,7 @@ mkfifo release
 drain() {
   start "$1" sluice run held:app "${@:2}"
   wait_for logged "$1" 'serving held'
-  start "$1-caller" sluice ask @held --data '' --wait 60
+  sluice ask @held --data '' --wait 60 >"$work/$1-caller.log" 2>&1 &
   wait_for logged "$1" started
   kill "${pid_of[$1]}"
   wait_for logged "$1" draining
@@ -91,12 +91,13 @@ check "a call in progress finishes after SIGTERM" wait_for logged patient-caller
 stop patient 0
 is "and the runner succeeds" "$exit_status" 0
 drain limited --drain-timeout 0.1
-check "a blocked thread does not outlast the drain timeout" wait_for not alive limited
+stop limited 0
+is "a blocked thread does not outlast the drain timeout" "$exit_status" 0
 drain impatient --drain-timeout 600
 stop impatient
 is "a second signal ends the runner" "$exit_status" 143
 
 # shellcheck disable=SC2046  # one word for each job
-kill $(jobs -pr)
+kill $(jobs -pr) || true  # The last caller may just have ended.
 check "stopping the jobs leaves no router" wait_for not pgrep -f 'sluice-(dataplane|controlplane|gateway)'
 finish

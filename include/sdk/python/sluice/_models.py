@@ -14,6 +14,7 @@ Schema = dict[str, Any]
 Fields = dict[str, tuple[Any, Any]]  # The annotation and the default of each field; an ellipsis means required.
 
 _MOST_ERRORS = 10
+_SCALARS = frozenset({str, int, float, bool, type(None)})
 
 
 class Invalid(ValueError):
@@ -80,12 +81,20 @@ class _Adapter2:
         return dict(self._adapter.json_schema(mode="serialization"))
 
 
+def _has_default_encoding(model: Any, base: Any) -> bool:
+    """Whether a model of Pydantic 1 serialises exactly its attributes, under their own names."""
+    return (model.json is base.json and model.__config__.json_dumps is json.dumps
+            and not (model.__custom_root_type__ or model.__exclude_fields__ or model.__include_fields__)
+            and not any(field.alt_alias for field in model.__fields__.values()))
+
+
 class _Adapter1:
     def __init__(self, annotation: Any) -> None:
         pydantic = _pydantic()
         self._error = pydantic.ValidationError
         self._is_model = isinstance(annotation, type(pydantic.BaseModel))
         self._model = annotation if self._is_model else pydantic.create_model("Value", __root__=(annotation, ...))
+        self._is_plain = self._is_model and _has_default_encoding(annotation, pydantic.BaseModel)
 
     def decode(self, data: bytes) -> Any:
         return self.validate(parse_json(data))
@@ -94,6 +103,8 @@ class _Adapter1:
         try:
             if not self._is_model:
                 return self._model(__root__=value).__root__
+            if self._is_plain and type(value) is dict:
+                return self._model(**value)
             # Rebuilding another model, such as a subclass, drops the fields that the annotation does not declare.
             return self._model.parse_obj(value.dict(by_alias=True) if hasattr(value, "__fields__") else value)
         except self._error as error:
@@ -104,6 +115,8 @@ class _Adapter1:
     def encode(self, value: Any) -> bytes:
         if not self._is_model:
             return to_json(value)
+        if self._is_plain and _SCALARS.issuperset(map(type, vars(value).values())):
+            return to_json(vars(value))  # This is more than twice as fast as json().
         text: str = value.json(by_alias=True, separators=(",", ":"), ensure_ascii=False)
         return text.encode()
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import dataclasses
+import functools
 import inspect
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
@@ -51,7 +52,8 @@ class Service:
         self._is_async = any(inspect.iscoroutinefunction(one) or inspect.isasyncgenfunction(one)
                              for one in (declared.function, innermost(declared.function)))
         self._handlers = handlers
-        self._slots = asyncio.Semaphore(declared.parallel)
+        # The agent limits each capability, but a tool is called through two.
+        self._slots = asyncio.Semaphore(declared.parallel) if declared.is_tool else None
         self._threads = Threads(declared.parallel)
 
     def allows(self, message: Message) -> bool:
@@ -69,21 +71,22 @@ class Service:
     async def call(self, message: Message, values: list[Any], convert: Callable[[Any], Any],
                    write: Callable[[Message, Any], Awaitable[None]]) -> Any:
         """Returns the converted result, or passes each converted item to `write`."""
-        await self._slots.acquire()
+        if self._slots is not None:
+            await self._slots.acquire()
         try:
             if self._is_async:
                 result = self.arguments.apply(self.declared.function, values, message)
             else:
                 thread, work = ThreadedCall(message, self._handlers.read_part, write), handling.get()
                 assert work is not None
-                result = await thread.run(self._threads, lambda own: self._in_thread(own, values, convert), work)
+                result = await thread.run(self._threads, functools.partial(self._in_thread, values, convert), work)
                 if thread.has_streamed:
                     return STREAMED
                 if isinstance(result, (bytes, str)):
                     return result
-            if inspect.isawaitable(result):
+            if hasattr(result, "__await__"):
                 result = await result
-            if not self._is_stream(result):
+            if self.result.is_complete(result) or not self._is_stream(result):
                 return convert(result)
             items = result if inspect.isasyncgen(result) else async_parts_of(result)
             try:
@@ -94,14 +97,18 @@ class Service:
                 await items.aclose()
             return STREAMED
         finally:
-            self._slots.release()
+            if self._slots is not None:
+                self._slots.release()
 
-    def _in_thread(self, message: Message, values: list[Any], convert: Callable[[Any], Any]) -> Any:
+    def _in_thread(self, values: list[Any], convert: Callable[[Any], Any], message: Message) -> Any:
         """The result is converted here too, because reading the attributes of a database object can block."""
         result = self.arguments.apply(self.declared.function, values, message)
-        if hasattr(result, "__await__") or hasattr(result, "__aiter__"):
-            return result
-        return _converted(result, convert) if self._is_stream(result) else convert(result)
+        if not self.result.is_complete(result):
+            if hasattr(result, "__await__") or hasattr(result, "__aiter__"):
+                return result
+            if self._is_stream(result):
+                return _converted(result, convert)
+        return convert(result)
 
     def _is_stream(self, result: Any) -> bool:
         return self.result.is_stream or has_parts(result)

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ._json import to_json
-from ._message import Message, encode
+from ._message import WHOLE, Message, encode
 from ._models import (Adapter, Invalid, PydanticMissing, Schema, adapter_for, alternatives, model_of, parse_json,
                       resolved, values_of)
 
@@ -145,6 +145,10 @@ class Result:
         if annotation not in (_EMPTY, Any, object, type(None), typing.NoReturn, str, bytes, Message, typing.BinaryIO):
             with contextlib.suppress(PydanticMissing):
                 self._adapter = adapter_for(annotation)
+
+    def is_complete(self, value: Any) -> bool:
+        """Recognises the usual results quickly. Probing a model for the methods of an iterator is slow."""
+        return not self.is_stream and (type(value) is self._annotation or type(value) in WHOLE)
 
     def to_payload(self, value: Any) -> Any:
         if self._adapter is None:

@@ -189,6 +189,11 @@ class AppTest(unittest.IsolatedAsyncioTestCase):
                 reply = await Served(function).ask(index)
             self.assertEqual((reply.code, "item" in reply.error), (0, True))
 
+    async def test_excluded_fields_are_not_sent(self):
+        class Account(BaseModel):
+            password: str = Field(exclude=True)
+        self.assertEqual((await echo(Account).ask({"password": "a"})).text, "{}")
+
     async def test_streams(self):
         def plain(count: int) -> Iterator[Point]:
             assert threading.current_thread() is not threading.main_thread()
