@@ -90,7 +90,7 @@ echo finished >release
 check "a call in progress finishes after SIGTERM" wait_for logged patient-caller finished
 stop patient 0
 is "and the runner succeeds" "$exit_status" 0
-drain limited --drain-timeout 0.1
+drain limited --drain-timeout 0.1  # lint: allow limit: the timeout is the subject
 stop limited 0
 is "a blocked thread does not outlast the drain timeout" "$exit_status" 0
 drain impatient --drain-timeout 600

@@ -23,7 +23,7 @@ _MOST_STREAMED_BYTES = 4 << 20  # A result holds its items twice, and must fit i
 
 
 def tool_names(capability: str) -> tuple[str, str]:
-    """Returns the names of the server and the tool."""
+    """Returns the names of the server and the tool, such as "orders" and "eu_price" for "orders/eu/price"."""
     server, _, tool = capability.partition("/")
     if not re.fullmatch("[a-z0-9-]{1,24}", server):
         raise ValueError(f"'{capability}' cannot be a tool: its first part names the MCP server, and must have 1 to 24 "
