@@ -49,7 +49,7 @@ for page in apps.md recipes.md; do
   for commands in "${blocks[@]}"; do
     if [[ $commands == *.sh ]]; then
       check "block ${commands##*/} of $page succeeds" run_commands
-    else
+    elif [[ $commands != *.console ]]; then
       save "$commands" || cat "$commands" >>cells
     fi
   done
