@@ -22,6 +22,17 @@ build_by_cmake() {
   cmake -S "$examples" -B "$work/cmake" -DCMAKE_PREFIX_PATH="$prefix" && cmake --build "$work/cmake"
 }
 build_by_cmake >"$work/log" 2>&1 || { cat "$work/log"; exit 1; }
+# The package also works from the build directory.
+mkdir "$work/uninstalled"
+cat >"$work/uninstalled/CMakeLists.txt" <<END
+cmake_minimum_required(VERSION 3.16)
+project(ask C)
+find_package(SluiceAgent REQUIRED)
+add_executable(ask "$examples/ask.c")
+target_link_libraries(ask sluice::agent)
+END
+(cd "$work/uninstalled" && cmake . -DCMAKE_PREFIX_PATH="$build" && cmake --build .) >"$work/log" 2>&1 ||
+  { cat "$work/log"; exit 1; }
 
 library=$(find "$work/root" -name 'libsluice-agent.so.0')
 export LD_LIBRARY_PATH=${library%/*}
