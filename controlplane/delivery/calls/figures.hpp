@@ -184,14 +184,17 @@ struct Standing {
 
 class Tally {
  public:
-  void add(std::uint64_t calls, std::uint64_t failed, std::uint32_t now_s) {
+  // `excused` of the failures are counted, but do not contribute to Standing::mostly_fails().
+  void add(std::uint64_t calls, std::uint64_t failed, std::uint32_t now_s,
+           std::uint64_t excused = 0) {
     if (calls == 0 && failed == 0) return;
     Counts& step = steps_.at(now_s / kStepS);
     step.calls += calls;
     step.failed += failed;
     const double weight = weight_at(now_s);
     latest_calls_ = latest_calls_ * weight + static_cast<double>(calls);
-    latest_failed_ = latest_failed_ * weight + static_cast<double>(failed);
+    latest_failed_ =
+        latest_failed_ * weight + static_cast<double>(failed - std::min(failed, excused));
     added_s_ = now_s;
     if (failed != 0 && failed_s_ != now_s) {
       gap_s_ = has_failed(now_s, kWindowS) ? now_s - failed_s_ : 0;

@@ -32,6 +32,15 @@ std::uint64_t reached_in(const CallRow& row) {
   return reached;
 }
 
+// Returns the handler errors that blame the request. A row has only the code of its last error,
+// which serves as a sample of the others.
+std::uint64_t client_errors_in(const CallRow& row) {
+  const bool is_client_error = row.last_error &&
+                               row.last_error->reason == CallFailure::kHandlerError &&
+                               row.last_error->code / 100 == 4;
+  return is_client_error ? row.failed[static_cast<std::size_t>(CallFailure::kHandlerError)] : 0;
+}
+
 }  // namespace
 
 std::uint64_t absences_in(const CallRow& row) {
@@ -49,13 +58,14 @@ void ServiceCalls::add(const CallRow& row, std::string_view caller, Arrival at) 
   const std::uint64_t faults = faults_in(row.failed);
   ledger_.add(row, at.now_s);
   spread(row, faults, at);
-  judge(row, faults, at);
+  const std::uint64_t client_errors = client_errors_in(row);
+  judge(row, faults - client_errors, at);
   if (auto* entry = place_in(callers_, kMostCallers, &Caller::name, caller, faults != 0, at.now_s))
     entry->tally.add(row.calls, faults, at.now_s);
   for (const MemberCalls& member : row.members) {
     const bool fails = std::uint64_t{member.failed} * 2 > member.calls;
     if (auto* entry = place_in(members_, kMostMembers, &Member::id, member.id, fails, at.now_s))
-      entry->tally.add(member.calls, member.failed, at.now_s);
+      entry->tally.add(member.calls, member.failed, at.now_s, client_errors);
   }
   reached_.add(reached_in(row), 0, at.now_s);
   was_served = was_served || (reached_in(row) != 0 && absences_in(row) < row.calls);

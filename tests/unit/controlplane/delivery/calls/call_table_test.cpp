@@ -44,6 +44,17 @@ TEST(CallTable, ASteadyCallerHasALevelRateFromItsFirstReportOn) {
   EXPECT_EQ(calls.ledger().total.all_calls(), 12U * 700);
 }
 
+TEST(CallTable, ClientErrorsAreCountedButDoNotAffectHealth) {
+  for (const std::uint16_t code : {0, 399, 400, 422, 499, 500}) {
+    ReportingRouter router;
+    router.report({.to = "price", .calls = 8, .failed = 8, .member = "a/b/c/1", .code = code});
+    const ServiceCalls& calls = *router.row("price");
+    EXPECT_EQ(calls.is_suspect(router.now_s()), code < 400 || code > 499) << code;
+    EXPECT_EQ(faults_in(calls.ledger().total.failed), 8U);
+    EXPECT_EQ(calls.standing(calls.members().at(0).tally, router.now_s()).failed, 8U);
+  }
+}
+
 TEST(CallTable, AFloodOfNamesIsCountedAndLeavesOtherTenantsTheirRows) {
   constexpr std::uint32_t kNames = 100'000;
   ReportingRouter router;

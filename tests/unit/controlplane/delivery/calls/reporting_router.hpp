@@ -27,6 +27,7 @@ struct Made {
   std::uint16_t tenant = 1;
   CallKind kind = CallKind::kRequest;
   CallTarget target = CallTarget::kCapability;
+  std::uint16_t code = 500;
 };
 
 inline Made to_nobody(std::string to, std::uint32_t calls) {
@@ -47,7 +48,8 @@ struct ReportingRouter {
     row.waited = row.taken = {{&time, 1}, made.took_us * made.calls};
     if (!made.member.empty()) row.members = {&member, 1};
     if (made.failed != 0)
-      row.last_error = {made.reason, 500, made.member.empty() ? Id() : member.id, "<b>no</b>"};
+      row.last_error = {made.reason, made.code, made.member.empty() ? Id() : member.id,
+                        "<b>no</b>"};
     desk.table().calls_reported({{}, made.tenant, made.caller}, {&row, 1}, {now_ns, now_ns});
   }
   void offer(const std::string& name, const std::string& capability, std::uint16_t tenant = 1) {
