@@ -8,6 +8,7 @@
 #include "config/change/history.hpp"
 #include "config/config.hpp"
 #include "config/process/arguments.hpp"
+#include "config/process/check_record.hpp"
 #include "config/process/hangup.hpp"
 #include "controlplane/app/controlplane.hpp"
 #include "controlplane/state/reload/config_log.hpp"
@@ -55,7 +56,17 @@ int parse_and_run(int argc, char** argv) {
   auto checked = config::check(arguments.config, config::Files::kStart);
   const Warnings warnings = std::move(checked.warnings);
   auto config = config::as_result(std::move(checked));
+  if (!config && arguments.tsv) {
+    print_check_records(CheckRecord::Level::kFail, "configuration", config.error().message());
+    return kExitFailed;
+  }
   if (!config) return complain(kProgram, config.error().message());
+  if (arguments.tsv) {
+    for (const auto& warning : warnings)
+      print_check_records(CheckRecord::Level::kNote, "configuration", to_string(warning), "; run ");
+    print_check_records(CheckRecord::Level::kPass, "configuration", arguments.config + ": ok");
+    return kExitOk;
+  }
   if (arguments.action == Arguments::Action::kCheck) {
     for (const auto& warning : warnings)
       fmt::print("warning: {}\n", to_string(warning));

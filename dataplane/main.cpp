@@ -12,6 +12,7 @@
 #include "config/config.hpp"
 #include "config/load/device_names.hpp"
 #include "config/process/arguments.hpp"
+#include "config/process/check_record.hpp"
 #include "config/process/hangup.hpp"
 #include "config/process/log.hpp"
 #include "dataplane/app/footprint.hpp"
@@ -39,10 +40,17 @@ int complain(std::string_view message) {
   return sluice::complain(kProgram, message);
 }
 
-int check(const config::Config& config, const Machine& machine) {
+CheckRecord record_of(const Finding& finding) {
+  const auto level = finding.level == Level::kPass   ? CheckRecord::Level::kPass
+                     : finding.level == Level::kWarn ? CheckRecord::Level::kWarn
+                                                     : CheckRecord::Level::kFail;
+  return {level, finding.check, finding.message, finding.remedy, finding.cause};
+}
+
+int check(const config::Config& config, const Machine& machine, bool tsv) {
   const auto report = preflight(config, machine);
   for (const auto& finding : report.findings)
-    fmt::print("{}\n", to_string(finding));
+    tsv ? record_of(finding).print() : fmt::print("{}\n", to_string(finding));
   return report.ok() ? kExitOk : kExitFailed;
 }
 
@@ -109,6 +117,10 @@ int run_program(int argc, char** argv) {
   auto predecessor = Predecessor::find();
   // Skips the other files that a configuration names, because the dataplane does not need them.
   auto config = config::load(arguments.config, config::Files::kSkip);
+  if (!config && arguments.tsv) {
+    print_check_records(CheckRecord::Level::kFail, "configuration", config.error().message());
+    return kExitFailed;
+  }
   if (!config) {
     if (predecessor) predecessor->fail(config.error().message());
     return complain(config.error().message());
@@ -117,7 +129,7 @@ int run_program(int argc, char** argv) {
   if (arguments.action == Arguments::Action::kClean) return clean(std::move(*config), machine);
   config::resolve_devices(config->ports, machine);
   return arguments.action == Arguments::Action::kCheck
-             ? check(*config, machine)
+             ? check(*config, machine, arguments.tsv)
              : run(*config, machine, arguments.config, std::move(predecessor));
 }
 

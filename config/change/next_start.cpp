@@ -10,42 +10,31 @@
 
 #include "config/config.hpp"
 #include "config/os/check_run.hpp"
+#include "config/process/check_record.hpp"
 #include "sluice/base/unique_fd.hpp"
 
 namespace sluice::config {
 namespace {
 
 constexpr std::chrono::seconds kCheckTakes{3};
-constexpr std::string_view kFail = "FAIL  ";
 
 // Whether a failed check is caused by the configuration. The check runs as a child of this process,
 // which can have fewer privileges, devices and cores than the dataplane will have, so failures that
 // can be caused by these are ignored.
-bool depends_on_configuration(std::string_view check, std::string_view message) {
-  if (check == "cores") return !message.starts_with("this process may not");
-  if (check == "memory") return message.contains("dataplane.memory-mb is");
-  if (check.starts_with("port "))
-    return !message.contains("CAP_") && !message.contains("/dev/vfio/vfio");
-  if (check == "interfaces") return message.contains("cannot be taken over");
-  return check == "manager" || check == "buffers";
+bool depends_on_configuration(std::string_view check, std::string_view cause) {
+  if (!cause.empty()) return cause == "configuration";
+  return check == "cores" || check.starts_with("port ") || check == "manager" || check == "buffers";
 }
 
-// Converts a line such as "FAIL  cores: this machine has no core 9; remedy: choose ..." to "this
-// machine has no core 9; choose ...". Returns an empty text for other lines.
+// Returns an empty text unless the line reports a failure that the configuration causes.
 std::string obstacle_in(std::string_view line) {
-  constexpr std::string_view kRemedy = "; remedy: ";
-  if (!line.starts_with(kFail)) return {};
-  line.remove_prefix(kFail.size());
-  const auto colon = line.find(": ");
-  if (colon == std::string_view::npos) return {};
-  const auto check = line.substr(0, colon);
-  const auto text = line.substr(colon + 2);
-  if (!depends_on_configuration(check, text)) return {};
-  const auto remedy = text.find(kRemedy);
-  const std::string place = check.starts_with("port ") ? fmt::format("{}: ", check) : "";
-  if (remedy == std::string_view::npos) return place + std::string(text);
-  return fmt::format("{}{}; {}", place, text.substr(0, remedy),
-                     text.substr(remedy + kRemedy.size()));
+  const auto record = CheckRecord::parse(line);
+  if (!record || record->level != CheckRecord::Level::kFail ||
+      !depends_on_configuration(record->check, record->cause))
+    return {};
+  const std::string place =
+      record->check.starts_with("port ") ? fmt::format("{}: ", record->check) : "";
+  return place + record->message_and_remedy();
 }
 
 bool same_for_dataplane(const std::string& before, const std::string& after) {
@@ -75,8 +64,8 @@ std::vector<std::string> obstacles_to_start(const std::string& text) {
   if (!file || ::write(file.get(), text.data(), text.size()) != static_cast<ssize_t>(text.size())) {
     return {};
   }
-  auto run = CheckRun::start(program,
-                             {"--check", "--config", fmt::format("/proc/self/fd/{}", file.get())});
+  auto run = CheckRun::start(
+      program, {"--check", "--tsv", "--config", fmt::format("/proc/self/fd/{}", file.get())});
   if (!run) return {};
   return obstacles_in(run->finish(std::chrono::steady_clock::now() + kCheckTakes).text);
 }

@@ -16,7 +16,7 @@ namespace sluice::config {
 // each with its remedy. Leaves out problems that do not depend on the configuration: missing
 // privileges, too little free memory, a running dataplane.
 std::vector<std::string> obstacles_to_start(const std::string& text);
-// Returns these problems from the output of the dataplane's --check.
+// Returns these problems from the output of the dataplane's --check --tsv.
 std::vector<std::string> obstacles_in(std::string_view output);
 
 // Fails if the dataplane would start with the text `before`, but not with `after`.

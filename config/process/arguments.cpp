@@ -14,10 +14,13 @@
 namespace sluice {
 
 Arguments parse_arguments(int argc, char** argv) {
-  static constexpr option kOptions[] = {
-      {"config", required_argument, nullptr, 'c'}, {"check", no_argument, nullptr, 'k'},
-      {"clean", no_argument, nullptr, 'l'},        {"version", no_argument, nullptr, 'V'},
-      {"help", no_argument, nullptr, 'h'},         {nullptr, 0, nullptr, 0}};
+  static constexpr option kOptions[] = {{"config", required_argument, nullptr, 'c'},
+                                        {"check", no_argument, nullptr, 'k'},
+                                        {"clean", no_argument, nullptr, 'l'},
+                                        {"version", no_argument, nullptr, 'V'},
+                                        {"help", no_argument, nullptr, 'h'},
+                                        {"tsv", no_argument, nullptr, 's'},
+                                        {nullptr, 0, nullptr, 0}};
   Arguments arguments{
       .action = Arguments::Action::kRun, .config = std::string(config::kDefaultPath), .error = {}};
   const auto wrong = [&](std::string why) {
@@ -35,6 +38,9 @@ Arguments parse_arguments(int argc, char** argv) {
       case 'k':
         arguments.action = Arguments::Action::kCheck;
         break;
+      case 's':
+        arguments.tsv = true;
+        break;
       case 'l':
         arguments.action = Arguments::Action::kClean;
         break;
@@ -51,6 +57,8 @@ Arguments parse_arguments(int argc, char** argv) {
     }
   }
   if (::optind < argc) return wrong(fmt::format("unexpected argument {}", argv[::optind]));
+  if (arguments.tsv && arguments.action != Arguments::Action::kCheck)
+    return wrong("--tsv needs --check");
   return arguments;
 }
 
@@ -60,6 +68,7 @@ std::string usage(const Program& program) {
       "\n"
       "  -c, --config FILE  configuration file, default {}\n"
       "      --check        {}, and exit\n"
+      "      --tsv          with --check: print tab-separated records for programs\n"
       "{}"
       "  -V, --version      print the version\n"
       "  -h, --help         print this help\n"

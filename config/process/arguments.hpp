@@ -15,6 +15,7 @@ struct Arguments {
   Action action = Action::kRun;
   std::string config;  // path
   std::string error;   // for kUsage: describes the error
+  bool tsv = false;    // for kCheck: print the records of check_record.hpp
 };
 
 // The texts that differ between the two daemons.

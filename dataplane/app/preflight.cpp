@@ -22,8 +22,10 @@ void PreflightContext::pass(std::string check, std::string message) const {
 void PreflightContext::warn(std::string check, std::string message, std::string remedy) const {
   findings.push_back({Level::kWarn, std::move(check), std::move(message), std::move(remedy)});
 }
-void PreflightContext::fail(std::string check, std::string message, std::string remedy) const {
-  findings.push_back({Level::kFail, std::move(check), std::move(message), std::move(remedy)});
+void PreflightContext::fail(std::string check, std::string message, std::string remedy,
+                            std::string cause) const {
+  findings.push_back(
+      {Level::kFail, std::move(check), std::move(message), std::move(remedy), std::move(cause)});
 }
 
 }  // namespace detail
@@ -53,7 +55,8 @@ bool check_core(const PreflightContext& context, std::uint32_t core, std::string
                              core, allowed),
                  fmt::format("extend AllowedCPUs= in its systemd unit or the cpuset of its "
                              "container, or choose {} from {}",
-                             key, allowed));
+                             key, allowed),
+                 "environment");
     return false;
   }
   return true;
@@ -127,7 +130,7 @@ bool check_installed_memory(const PreflightContext& context, const MemoryPlan& p
       fmt::format(
           "dataplane.memory-mb is auto and needs {} MiB in total, but this machine has only {} MiB",
           needed_mb, installed_mb),
-      "use fewer workers, or lower ports[].descriptors or ports[].mtu");
+      "use fewer workers, or lower ports[].descriptors or ports[].mtu", "configuration");
   return false;
 }
 
@@ -142,7 +145,7 @@ void check_memory(const PreflightContext& context) {
                              "dataplane.memory-mb is {}",
                              mib(plan.need_bytes), dataplane.mbufs, dataplane.routes,
                              dataplane.adjacencies, dataplane.memory_mb),
-                 size_advice(context.config));
+                 size_advice(context.config), "configuration");
     return;
   }
   if (plan.huge_pages && !plan.huge_shortage.empty()) {  // huge pages are required

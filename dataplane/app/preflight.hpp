@@ -23,6 +23,8 @@ struct Finding {
   std::string check;    // name of the check: "cores", "port p0", ...
   std::string message;  // what was found
   std::string remedy;   // what to do; empty when passed
+  // "configuration" or "environment", for a failure whose cause is unusual for its check.
+  std::string cause = {};
 };
 
 struct PreflightReport {
@@ -64,7 +66,8 @@ struct PreflightContext {
 
   void pass(std::string check, std::string message) const;
   void warn(std::string check, std::string message, std::string remedy) const;
-  void fail(std::string check, std::string message, std::string remedy) const;
+  void fail(std::string check, std::string message, std::string remedy,
+            std::string cause = {}) const;
 };
 
 // Returns the name of the first port whose device can only use memory with known physical

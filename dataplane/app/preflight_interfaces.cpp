@@ -48,7 +48,8 @@ bool check_interface(const PreflightContext& context, const Wanted& wanted) {
                              : wanted.many_queues ? "a single-queue TAP interface"
                                                   : "a multi-queue TAP interface"),
                  fmt::format("{}, or delete the existing interface: ip link delete dev {}",
-                             wanted.elsewhere, wanted.name));
+                             wanted.elsewhere, wanted.name),
+                 "configuration");
     return false;
   }
   if (!context.machine.has_carrier(wanted.name)) return true;

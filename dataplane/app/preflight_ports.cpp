@@ -168,7 +168,7 @@ bool check_pci(const PreflightContext& context, const std::string& check, const 
     return false;
   }
   if (device->driver == kVfio && !context.machine.exists("/dev/vfio/vfio")) {
-    context.fail(check, "/dev/vfio/vfio is missing", "modprobe vfio-pci");
+    context.fail(check, "/dev/vfio/vfio is missing", "modprobe vfio-pci", "environment");
     return false;
   }
   return check_iommu(context, check, *device) && check_firmware(context, check, *device, wanted);
@@ -205,14 +205,16 @@ bool check_software(const PreflightContext& context, const std::string& check,
   }
   if (driver.needs_net_raw && !machine.has_privilege(Privilege::kNetRaw)) {
     context.fail(check, fmt::format("CAP_NET_RAW is missing, which {} needs", driver.name),
-                 "run the dataplane as root, or add CAP_NET_RAW to its capabilities");
+                 "run the dataplane as root, or add CAP_NET_RAW to its capabilities",
+                 "environment");
     return false;
   }
   if (driver.needs_bpf && !machine.has_privilege(Privilege::kSysAdmin)) {
     context.fail(
         check,
         fmt::format("CAP_SYS_ADMIN is missing, which {} needs to load a BPF program", driver.name),
-        fmt::format("run the dataplane as root; under systemd: {}", config::kInstallDropIns));
+        fmt::format("run the dataplane as root; under systemd: {}", config::kInstallDropIns),
+        "environment");
     return false;
   }
   return check_interface(context, check, wanted);
@@ -227,14 +229,15 @@ bool check_privileges_of_pci(const PreflightContext& context, const std::string&
                              std::string_view text) {
   if (!context.machine.has_privilege(Privilege::kIpcLock)) {
     context.fail(check, "CAP_IPC_LOCK is missing: the device's memory cannot be locked",
-                 "run the dataplane as root, or add CAP_IPC_LOCK to its capabilities");
+                 "run the dataplane as root, or add CAP_IPC_LOCK to its capabilities",
+                 "environment");
     return false;
   }
   if (!lacks_iommu(context, text) || context.machine.has_privilege(Privilege::kSysAdmin))
     return true;
-  context.fail(
-      check, "CAP_SYS_ADMIN is missing, which a NIC without an IOMMU needs",
-      fmt::format("run the dataplane as root; under systemd: {}", config::kInstallDropIns));
+  context.fail(check, "CAP_SYS_ADMIN is missing, which a NIC without an IOMMU needs",
+               fmt::format("run the dataplane as root; under systemd: {}", config::kInstallDropIns),
+               "environment");
   return false;
 }
 

@@ -11,6 +11,7 @@
 #include <cstring>
 
 #include "config/process/arguments.hpp"
+#include "config/process/check_record.hpp"
 #include "config/process/hangup.hpp"
 #include "config/process/log.hpp"
 #include "dataplane/gateway/certificate.hpp"
@@ -33,6 +34,7 @@ constexpr std::string_view kUsage =
     "\n"
     "  -c, --config FILE    configuration file, default /etc/sluice/gateway.yaml\n"
     "      --check          check the configuration and the certificate, and exit\n"
+    "      --tsv            with --check: print tab-separated records for programs\n"
     "      --check-token    say how the token on standard input would be treated, and exit\n"
     "      --user NAME      without systemd: become this user once the ports are open\n"
     "      --pid-file FILE  without systemd: lock this file, and write the process id into it\n"
@@ -44,6 +46,7 @@ constexpr std::string_view kUsage =
 struct Options {
   std::string file{config::kDefaultGatewayPath};
   bool only_checks = false;
+  bool tsv = false;
   bool checks_token = false;
   std::string user;
   std::string pid_file;
@@ -51,11 +54,15 @@ struct Options {
 
 // Returns the exit status if there is nothing more to do.
 std::optional<int> read_options(int argc, char** argv, Options& options) {
-  static constexpr option kOptions[] = {
-      {"config", required_argument, nullptr, 'c'},   {"check", no_argument, nullptr, 'k'},
-      {"check-token", no_argument, nullptr, 't'},    {"user", required_argument, nullptr, 'u'},
-      {"pid-file", required_argument, nullptr, 'p'}, {"version", no_argument, nullptr, 'V'},
-      {"help", no_argument, nullptr, 'h'},           {nullptr, 0, nullptr, 0}};
+  static constexpr option kOptions[] = {{"config", required_argument, nullptr, 'c'},
+                                        {"check", no_argument, nullptr, 'k'},
+                                        {"check-token", no_argument, nullptr, 't'},
+                                        {"user", required_argument, nullptr, 'u'},
+                                        {"pid-file", required_argument, nullptr, 'p'},
+                                        {"version", no_argument, nullptr, 'V'},
+                                        {"help", no_argument, nullptr, 'h'},
+                                        {"tsv", no_argument, nullptr, 's'},
+                                        {nullptr, 0, nullptr, 0}};
   const auto wrong = [](const std::string& why) {
     fmt::print(stderr, "sluice-gateway: {}\n{}", why, kUsage);
     return kExitUsage;
@@ -69,6 +76,7 @@ std::optional<int> read_options(int argc, char** argv, Options& options) {
     if (letter == 'h' || letter == 'V') return kExitOk;
     if (letter == 'c') options.file = ::optarg;
     if (letter == 'k') options.only_checks = true;
+    if (letter == 's') options.tsv = true;
     if (letter == 't') options.checks_token = true;
     if (letter == 'u') options.user = ::optarg;
     if (letter == 'p') options.pid_file = ::optarg;
@@ -76,6 +84,7 @@ std::optional<int> read_options(int argc, char** argv, Options& options) {
   if (::optind < argc && options.checks_token)
     return wrong("--check-token reads the token from standard input");
   if (::optind < argc) return wrong(fmt::format("unexpected argument {}", argv[::optind]));
+  if (options.tsv && !options.only_checks) return wrong("--tsv needs --check");
   return std::nullopt;
 }
 
@@ -154,10 +163,21 @@ Result<CertificateVerdict> check_files(const Options& options) {
 int check(const Options& options) {
   constexpr int kExitExpired = 3;  // it would start, but serve nobody
   const auto verdict = check_files(options);
-  if (!verdict) return complain({.name = "sluice-gateway"}, verdict.error().message());
-  if (!verdict->wrong_dates.empty()) {
-    complain({.name = "sluice-gateway"}, verdict->wrong_dates);
-    return kExitExpired;
+  if (!verdict || !verdict->wrong_dates.empty()) {
+    const std::string why = verdict ? verdict->wrong_dates : verdict.error().message();
+    if (options.tsv) {
+      print_check_records(CheckRecord::Level::kFail, "gateway", why, "; ");
+    } else {
+      complain({.name = "sluice-gateway"}, why);
+    }
+    return verdict ? kExitExpired : kExitFailed;
+  }
+  if (options.tsv) {
+    for (const std::string& warning : verdict->warnings)
+      print_check_records(CheckRecord::Level::kWarn, "gateway", warning, "; ");
+    if (verdict->warnings.empty())
+      print_check_records(CheckRecord::Level::kPass, "gateway", "its files are valid");
+    return kExitOk;
   }
   for (const std::string& warning : verdict->warnings)
     fmt::print(stderr, "warning: {}\n", warning);

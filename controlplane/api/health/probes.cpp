@@ -18,6 +18,7 @@
 #include "config/gateway.hpp"
 #include "config/os/check_run.hpp"
 #include "config/os/read_file.hpp"
+#include "config/process/check_record.hpp"
 #include "sluice/agent/udp_socket.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/names.hpp"
@@ -132,7 +133,6 @@ bool can_be_loaded(const std::vector<std::string>& files) {
 // sight, the gateway has another view of the files, as in a container.
 void check_tls_files(const config::Gateway& settings, const GatewayLook& before,
                      GatewayLook& look) {
-  constexpr std::string_view kFault = "sluice-gateway: ";
   std::vector<std::string> files = settings.files();
   if (std::ranges::none_of(files, [](const auto& one) { return ::access(one.c_str(), F_OK) == 0; }))
     return;
@@ -143,12 +143,16 @@ void check_tls_files(const config::Gateway& settings, const GatewayLook& before,
     return;
   }
   auto run = config::CheckRun::start(config::path_of_program("sluice-gateway"),
-                                     {"--check", "--config", look.facts.file});
+                                     {"--check", "--tsv", "--config", look.facts.file});
   if (!run) return;
   const auto checked =
       run->finish(std::chrono::steady_clock::now() + std::chrono::seconds(kAnswerSeconds));
   if (!checked.status) look.tls_stamp.clear();
-  if (checked.status == 1) look.facts.tls_error = after(checked.text, kFault);
+  if (checked.status != 1) return;
+  for (std::string_view rest = checked.text; !rest.empty() && look.facts.tls_error.empty();) {
+    if (const auto record = CheckRecord::parse(cut(rest, '\n')))
+      look.facts.tls_error = record->message_and_remedy();
+  }
 }
 
 }  // namespace

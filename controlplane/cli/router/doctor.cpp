@@ -80,7 +80,8 @@ void add_gateway_check(Findings& found, Findings checked) {
 // Returns nothing unless this router has a gateway.
 std::optional<CheckRun> start_gateway_check(const std::string& file) {
   if (::access(file.c_str(), F_OK) != 0) return std::nullopt;
-  auto run = CheckRun::start(path_of_program("sluice-gateway"), {"--check", "--config", file});
+  auto run =
+      CheckRun::start(path_of_program("sluice-gateway"), {"--check", "--tsv", "--config", file});
   if (!run) return std::nullopt;
   return std::move(*run);
 }
@@ -108,7 +109,7 @@ Findings examine(const Context& c) {
              file == config::kDefaultPath ? "sluice setup" : "sluice setup --config " + file}};
   }
   const auto deadline = Clock::now() + kChecksTake;
-  const std::vector<std::string> arguments{"--check", "--config", file};
+  const std::vector<std::string> arguments{"--check", "--tsv", "--config", file};
   const auto start = [&](std::string_view program) {
     const RouterNetwork network(c.client.socket());
     return CheckRun::start(path_of_program(program), arguments);
@@ -148,7 +149,9 @@ Findings examine(const Context& c) {
     found.push_back(store ? no_answer(status.error(), runs, state, host)
                           : Finding{Severity::kStops, "store", store.error().message(), {}});
   }
-  if (gateway) add_gateway_check(found, gateway_findings_in(gateway->finish(deadline)));
+  if (gateway)
+    add_gateway_check(found,
+                      findings_in(gateway->finish(deadline), "sluice-gateway", gateway_file));
   append(found, check_plain_http(gateway_file));
   if (config && !config->router.kernel) advise_for_development(found);
   std::ranges::stable_sort(found, {}, &Finding::severity);

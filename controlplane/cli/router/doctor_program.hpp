@@ -1,4 +1,4 @@
-// Converts the output of a daemon's --check to findings. There is also a finding if the daemon did
+// Converts the records of a daemon's --check to findings. There is also a finding if the daemon did
 // not finish in time. One thread.
 #pragma once
 
@@ -15,9 +15,6 @@ using config::path_of_program;
 
 // `program` and `file` (the configuration that it has checked) appear in the findings' texts.
 Findings findings_in(const CheckOutput& output, std::string_view program, std::string_view file);
-
-// The same for sluice-gateway, whose lines have a remedy behind their last semicolon.
-Findings gateway_findings_in(const CheckOutput& output);
 
 // Whether a dataplane is already running, according to the findings of the dataplane's --check.
 bool dataplane_runs(const Findings& of_dataplane) noexcept;

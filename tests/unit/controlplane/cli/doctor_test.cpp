@@ -221,8 +221,8 @@ Findings checked(const std::string& script) {
 
 TEST(DoctorProgram, TakesTheLinesOfTheDataplaneOver) {
   const auto found = checked(
-      "echo 'PASS  cores: workers on 1'; echo 'WARN  memory: slower: 5 MiB; remedy: sysctl x';"
-      "echo 'FAIL  port a: no driver; remedy: modprobe b; bind c'; exit 1");
+      "echo 'pass\tcores\tworkers on 1'; echo 'warn\tmemory\tslower: 5 MiB\tsysctl x';"
+      "echo 'fail\tport a\tno driver\tmodprobe b; bind c'; exit 1");
   const Findings wanted = {{Severity::kGood, "cores", "workers on 1", ""},
                            {Severity::kHarms, "memory", "slower: 5 MiB", "sysctl x"},
                            {Severity::kStops, "port a", "no driver", "modprobe b; bind c"}};
@@ -231,12 +231,12 @@ TEST(DoctorProgram, TakesTheLinesOfTheDataplaneOver) {
 
 TEST(DoctorProgram, TakesMistakesAndWarningsOfTheConfigurationOver) {
   const auto wrong =
-      checked("printf 'sluice-dataplane: a.yaml:1:1: x\\na.yaml:2:1: y\\n' >&2; exit 1");
+      checked("printf 'fail\tconfiguration\ta.yaml:1:1: x\\nnot a record\\n' >&2; exit 1");
   ASSERT_EQ(wrong.size(), 2u);
   EXPECT_EQ(wrong[0].message, "a.yaml:1:1: x");
   EXPECT_EQ(wrong[1].severity, Severity::kStops);
   const auto warned =
-      checked("echo 'warning: a.yaml:3:1: secret; run chmod 600 a'; echo a.yaml: ok");
+      checked("echo 'note\tconfiguration\ta.yaml:3:1: secret\tchmod 600 a'; echo 'pass\ta\tok'");
   ASSERT_EQ(warned.size(), 2u);
   EXPECT_EQ(warned[0],
             (Finding{Severity::kNote, "configuration", "a.yaml:3:1: secret", "chmod 600 a"}));
@@ -251,13 +251,6 @@ TEST(DoctorProgram, SaysHowACheckFailed) {
   EXPECT_EQ(late.at(0).message, "its --check did not finish in time");
   EXPECT_FALSE(is_wrong(late));
   EXPECT_FALSE(CheckRun::start("/nowhere/sluice-dataplane", {}));
-}
-
-TEST(DoctorProgram, TakesTheLinesOfTheGatewayOver) {
-  EXPECT_EQ(gateway_findings_in({"warning: it ends; renew it\nsluice-gateway: no key\n", 1}),
-            (Findings{{Severity::kHarms, "gateway", "it ends", "renew it"},
-                      {Severity::kStops, "gateway", "no key", ""}}));
-  EXPECT_FALSE(is_wrong(gateway_findings_in({"g.yaml is valid\n", 0})));
 }
 
 TEST(DoctorProgram, ARunningDataplaneIsNoFault) {
