@@ -118,7 +118,8 @@ void complete(const Node& document, Report& report, Gateway& gateway) {
     gateway.url.pop_back();
   if (!path_of(gateway.url, false)) wrong("url", "must be like https://agents.example.com");
   for (const std::string& origin : gateway.origins) {
-    if (path_of(origin, true) == "") continue;
+    const std::size_t wildcard = origin.ends_with(":*") ? 2 : 0;
+    if (path_of(std::string_view(origin).substr(0, origin.size() - wildcard), true) == "") continue;
     wrong("origins",
           config::cited(origin) + " must be like https://app.example.com, without a path");
   }

@@ -253,6 +253,7 @@ void Loop::watch_attachment() {
     spdlog::info("event=attached router={}", quoted_value(settings_.router));
     told_.clear();
     pool_.attached();
+    ::sd_notify(0, "X_SLUICE_ATTACHED=1");  // READY=1 does not wait for the router
   }
   if (was_attached && !is_attached) detached_ns_ = clock_.now_ns();
   if (!is_lost()) return;

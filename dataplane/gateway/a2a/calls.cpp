@@ -188,7 +188,9 @@ class CallHandler final : public Handler {
       take_event({.data = response, .from = {}, .is_last = true});
     } else {
       note_error(response);
-      exchange_.respond(200, "application/json", response, headers());
+      exchange_.respond(200,
+                        is_json_value(response) ? "application/json" : "application/octet-stream",
+                        response, headers());
     }
     call_.reset();
   }

@@ -76,6 +76,7 @@ class CardHandler final : public Handler {
          .joined = true,
          .wait_ms = wait_ms,
          .context = exchange_.context(),
+         .is_reported = is_call_,
          .may_move = true},
         [this, member](const std::expected<Part, Failure>& part) {
           if (part) return take(*part);

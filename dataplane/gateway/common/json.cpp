@@ -264,6 +264,12 @@ bool is_array_of_texts(Json value) {
   return elements && std::ranges::all_of(*elements, &Json::is_text);
 }
 
+bool is_json_value(std::string_view text) {
+  const std::string array = std::string("[").append(text).append("]");
+  const auto elements = JsonReader::read(array, false);
+  return elements && elements->size() == 1;
+}
+
 void write_fields(JsonWriter& json, const AllBut& members) {
   for (const auto& [name, value] : members.object.members())
     if (std::ranges::find(members.names, name) == members.names.end()) json.raw(name, value.raw());

@@ -76,6 +76,8 @@ inline std::vector<Json> elements_of(Json value) {
   return value.elements().value_or(std::vector<Json>());
 }
 bool is_array_of_texts(Json value);
+// Returns whether the text is exactly one JSON value of any type.
+bool is_json_value(std::string_view text);
 
 // Returns the beginning of a text in UTF-8, without a part of a character.
 std::string_view first_bytes(std::string_view text, std::size_t most) noexcept;

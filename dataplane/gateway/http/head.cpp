@@ -27,6 +27,16 @@ bool is_of_oauth(std::string_view path) noexcept {
          path.starts_with("/.well-known/oauth-") || path.starts_with("/.well-known/openid-");
 }
 
+// An allowed origin that ends with ":*" matches every port, including the default one.
+bool matches_origin(std::string_view allowed, std::string_view origin) {
+  if (allowed.ends_with(":*")) {
+    allowed.remove_suffix(2);
+    const std::size_t colon = origin.find_last_not_of("0123456789");
+    if (colon != std::string_view::npos && origin[colon] == ':') origin = origin.substr(0, colon);
+  }
+  return equal_ignoring_case(allowed, origin);
+}
+
 }  // namespace
 
 // The name keeps web pages out whose own name leads here. The port adds nothing to that, and
@@ -114,10 +124,9 @@ void Connection::answer_other_path() {
 bool Connection::answers_by_itself() {
   using Header = std::pair<std::string_view, std::string_view>;
   const auto origin = request_.header("origin");
-  has_origin_ =
-      origin && std::ranges::any_of(server_.settings.origins, [&](const std::string& one) {
-        return equal_ignoring_case(one, *origin);
-      });
+  has_origin_ = origin && std::ranges::any_of(
+                              server_.settings.origins,
+                              [&](const std::string& one) { return matches_origin(one, *origin); });
   const bool looks = request_.method == "GET" || request_.method == "HEAD";
   const std::string_view host = target_host_ ? *target_host_ : request_.header("host").value_or("");
   if (origin && !has_origin_) {

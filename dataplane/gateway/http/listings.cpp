@@ -19,8 +19,6 @@ constexpr std::size_t kMostCapabilityLists = 16;  // of one agent
 constexpr std::size_t kEnoughCapabilities = 1000;
 constexpr std::size_t kEnoughLookups = 32;  // for one list
 constexpr std::size_t kMostLookups = 500;   // while it has no name
-// By this one, bridges report to operators. It is no MCP server, and is listed only on demand.
-constexpr std::string_view kBridgeReports = "mcp/_bridges";
 
 // Returns the last field of this number, as agent.proto has it.
 ProtobufField field_in(std::string_view message, std::uint64_t number) {

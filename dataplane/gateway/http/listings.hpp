@@ -19,6 +19,10 @@
 
 namespace sluice::gateway {
 
+// Bridges report their status through this capability. It is not a service, so it is listed only on
+// demand, and calls to it are left out of the statistics.
+inline constexpr std::string_view kBridgeReports = "mcp/_bridges";
+
 namespace mcp {
 class ServerLists;
 }

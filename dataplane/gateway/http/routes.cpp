@@ -3,6 +3,8 @@
 #include <cmath>
 
 #include "dataplane/gateway/http/exchange.hpp"
+#include "dataplane/gateway/http/listings.hpp"
+#include "dataplane/gateway/http/reply_body.hpp"
 #include "dataplane/gateway/http/routes.hpp"
 #include "sluice/agent/conversation.hpp"
 #include "sluice/base/text.hpp"
@@ -60,7 +62,7 @@ std::expected<void, Failure> read_query(const Request& request, Ask& ask) {
 class PlainCall final : public Handler {
  public:
   explicit PlainCall(Exchange& exchange)
-      : exchange_(exchange), quiet_(exchange.clock(), [this] { begin({}); }) {}
+      : exchange_(exchange), quiet_(exchange.clock(), [this] { exchange_.begin_events({}); }) {}
 
   std::expected<void, Failure> start() {
     const Request& request = exchange_.request();
@@ -81,41 +83,36 @@ class PlainCall final : public Handler {
   void on_room() override { call_->resume(); }
 
  private:
-  std::string_view type() const {
-    const auto given = exchange_.request().header("content-type");
-    return given && is_of_type(*given, kJsonType) ? kJsonType : "application/octet-stream";
-  }
-  void begin(Headers headers) {
-    if (std::exchange(has_begun_, true)) return;
-    has_events_ ? exchange_.begin_events(headers) : exchange_.begin(type(), headers);
-  }
   void take(const std::expected<Part, Failure>& part) {
+    if (!part && body_) body_->flush();
     if (!part) return exchange_.fail(part.error());
     if (is_about_selectors(mode_)) return exchange_.respond(200, kJsonType, part->data, {});
     if (mode_ != Mode::kRequest)
       return exchange_.respond(mode_ == Mode::kSend ? 204 : 202, {}, {}, {});
-    const std::string from = to_string(part->from);
-    const std::pair<std::string_view, std::string_view> header{"Sluice-From", from};
-    const Headers headers(&header, is_to_all_ ? 0 : 1);
-    if (!has_begun_ && !has_events_ && part->is_last)
-      return exchange_.respond(200, type(), part->data, headers);
-    begin(headers);
-    if (!has_events_) {
-      exchange_.write(part->data);
-    } else if (!part->is_last || !part->data.empty()) {
-      exchange_.event({}, part->data, is_to_all_ ? std::string_view(from) : "");
+    if (has_events_) {
+      write_event(*part);
+    } else {
+      if (!body_) body_ = ReplyBody::create(exchange_, *part);
+      body_->add(*part);
     }
-    if (part->is_last) return exchange_.end();
-    if (!exchange_.has_room()) call_->pause();
+    if (!part->is_last && !exchange_.has_room()) call_->pause();
+  }
+  void write_event(const Part& part) {
+    const std::string from = to_string(part.from);
+    const std::pair<std::string_view, std::string_view> header{"Sluice-From", from};
+    exchange_.begin_events(Headers(&header, is_to_all_ ? 0 : 1));  // only the first call counts
+    if (!part.is_last || !part.data.empty())
+      exchange_.event({}, part.data, is_to_all_ ? std::string_view(from) : "");
+    if (part.is_last) exchange_.end();
   }
 
   Exchange& exchange_;
   Timer quiet_;
+  std::unique_ptr<ReplyBody> body_;
   std::unique_ptr<Call> call_;
   Mode mode_ = Mode::kRequest;
   bool is_to_all_ = false;
   bool has_events_ = false;
-  bool has_begun_ = false;
 };
 
 std::unique_ptr<Handler> serve(Exchange& exchange) {
@@ -180,7 +177,9 @@ std::expected<Ask, Failure> ask_of(Exchange& exchange, const Address& address) {
       .type = a2a_version_of(request),
       .joined = address.to.starts_with('*'),
       .borrows = true,
-      .context = exchange.context()};
+      .context = exchange.context(),
+      .is_reported =
+          std::string_view(address.to).substr(address.to.empty() ? 0 : 1) != kBridgeReports};
   if (request.query.empty()) return ask;
   if (auto ok = plain::read_query(request, ask); !ok) return std::unexpected(std::move(ok.error()));
   return ask;

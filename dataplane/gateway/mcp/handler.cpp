@@ -55,7 +55,9 @@ bool RequestHandler::gather(std::initializer_list<ListKind> kinds, ServerLists::
         if (is_of_tools(kind) || exchange_.caller().may_call("mcp/" + server))
           gathered_.push_back({server, kind, lists->list(server, kind, need)});
       }
-      if (!place_.chosen.empty()) lists->expect(server);
+      // A client that asks for explanations is only inspecting the servers.
+      if (!place_.chosen.empty() && !message_.meta["sluice/explain"].is_true())
+        lists->expect(server);
     }
     has_asked_all_ = true;
   }

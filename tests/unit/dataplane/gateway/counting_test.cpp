@@ -136,6 +136,17 @@ TEST_F(GatewayCounting, AServerWithoutAMemberIsNamedOnceForEachCall) {
   EXPECT_EQ(reported_soon(), "web/a calls=1");
 }
 
+TEST_F(GatewayCounting, InspectionIsNotCounted) {
+  for (const std::string& request :
+       {post_of("/all/mcp/_bridges?timeout=3", ""),
+        post_of("/mcp?servers=gone", rpc_of("tools/list", R"("_meta":{"sluice/explain":true})")),
+        post_of("/any/web/gone/.well-known/agent-card.json", "").replace(0, 4, "GET")}) {
+    gateway_.accept().send(request);
+  }
+  gateway_.pass(12'000);
+  EXPECT_EQ(reported_soon(), "");
+}
+
 TEST_F(GatewayCounting, AnAgentReportsBeforeItEnds) {
   const auto client_with_call = [this] {
     auto client = std::make_unique<Client>(gateway_.world);

@@ -128,7 +128,9 @@ class Client final : public Exchange {
     context_ = of_caller;
     if (context_ && context_->is_sampled()) context_->parent_id.fill(0x11);
   }
-  void respond(unsigned given, std::string_view, std::string_view bytes, Headers all) override {
+  void respond(unsigned given, std::string_view its_type, std::string_view bytes,
+               Headers all) override {
+    type = its_type;
     status = given;
     headers.assign(all.begin(), all.end());
     body = bytes;
@@ -140,8 +142,8 @@ class Client final : public Exchange {
   }
   void count(Refusal refusal) override { counted.push_back(refusal); }
   std::optional<Failure> charge(std::size_t) override { return std::nullopt; }
-  void begin(std::string_view, Headers) override {}
-  void write(std::string_view) override {}
+  void begin(std::string_view its_type, Headers) override { type = its_type; }
+  void write(std::string_view bytes) override { body += bytes; }
   void begin_events(Headers) override { status = 200; }
   void event(std::string_view, std::string_view data, std::string_view) override {
     events.emplace_back(data);
@@ -153,6 +155,7 @@ class Client final : public Exchange {
   int ends = 0;
   bool is_reading = true;
   std::vector<std::pair<std::string, std::string>> headers;
+  std::string type;
   std::string body;
   std::vector<std::string> events;
   std::vector<Refusal> counted;

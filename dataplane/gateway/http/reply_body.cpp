@@ -1,0 +1,164 @@
+#include "dataplane/gateway/http/reply_body.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "dataplane/gateway/common/json.hpp"
+#include "sluice/base/clock.hpp"
+#include "sluice/base/names.hpp"
+#include "sluice/base/text.hpp"
+#include "sluice/base/utf8.hpp"
+
+namespace sluice::gateway {
+namespace reply_body {
+namespace {
+
+constexpr std::string_view kJson = "application/json";
+constexpr std::string_view kNdjson = "application/x-ndjson";
+constexpr std::string_view kBytes = "application/octet-stream";
+
+bool starts_container(std::string_view text) {
+  text = trimmed(text);
+  return text.starts_with('{') || text.starts_with('[');
+}
+
+bool is_container(std::string_view text) {
+  return starts_container(text) && is_json_value(text);
+}
+
+// Passes the reply on unchanged.
+class RawBody : public ReplyBody {
+ public:
+  RawBody(Exchange& exchange, const Part& first, std::string_view type)
+      : exchange_(exchange), type_(type), from_(to_string(first.from)) {}
+
+  void add(const Part& part) override { write(part.data, part.is_last); }
+
+ protected:
+  void write(std::string_view bytes, bool is_last) {
+    if (!std::exchange(has_begun_, true)) {
+      const std::pair<std::string_view, std::string_view> header{"Sluice-From", from_};
+      if (is_last) return exchange_.respond(200, type_, bytes, {&header, 1});
+      exchange_.begin(type_, {&header, 1});
+    }
+    exchange_.write(bytes);
+    if (is_last) exchange_.end();
+  }
+  bool has_begun() const noexcept { return has_begun_; }
+
+  Exchange& exchange_;
+  std::string_view type_;
+
+ private:
+  std::string from_;
+  bool has_begun_ = false;
+};
+
+// Writes one line for each chunk, or for each line if the handler produces NDJSON itself.
+class NdjsonBody final : public RawBody {
+ public:
+  NdjsonBody(Exchange& exchange, const Part& first)
+      : RawBody(exchange, first, kNdjson), has_own_lines_(starts_lines(first.data)) {}
+
+  void add(const Part& part) override {
+    if (!has_own_lines_) return write(line_of(part.data), part.is_last);
+    std::string lines;
+    std::string_view rest = part.data;
+    while (rest.contains('\n'))
+      lines += line_of(trimmed(std::exchange(unfinished_, {}).append(cut(rest, '\n'))));
+    unfinished_ += rest;
+    if (const auto refusal = exchange_.charge(unfinished_.size())) return exchange_.fail(*refusal);
+    if (part.is_last) lines += line_of(trimmed(unfinished_));
+    write(lines, part.is_last);
+  }
+
+ private:
+  static bool starts_lines(std::string_view chunk) {
+    if (chunk.contains('\n')) return is_container(cut(chunk, '\n'));
+    return chunk.starts_with('{') && !is_json_value(chunk);
+  }
+  static std::string line_of(std::string_view item) {
+    if (item.empty()) return {};
+    std::string line = is_json_value(item) ? std::string(item) : json_text(item);
+    // Valid JSON has line breaks only between its tokens.
+    std::erase_if(line, [](char c) { return c == '\n' || c == '\r'; });
+    return line + '\n';
+  }
+
+  const bool has_own_lines_;
+  std::string unfinished_;
+};
+
+// Handles a stream that starts like JSON. It may be one document, which only its end can prove, so
+// the start is buffered briefly. It may also be a series of documents, which get line breaks
+// between them.
+class JsonStreamBody final : public RawBody {
+ public:
+  JsonStreamBody(Exchange& exchange, const Part& first)
+      : RawBody(exchange, first, kBytes),
+        is_series_(is_json_value(first.data)),
+        deadline_(exchange.clock(), [this] { flush(); }) {
+    deadline_.after(is_series_ ? kWaitForEndNs : kWaitForRestNs);
+  }
+
+  void add(const Part& part) override {
+    if (may_buffer(part.data)) {
+      buffer_ += part.data;
+      if (part.is_last && is_json_value(buffer_)) type_ = kJson;
+      if (part.is_last) write(buffer_, true);
+    } else {
+      flush();
+      if (!part.data.empty()) is_series_ = is_series_ && is_container(part.data);
+      const bool needs_break =
+          is_series_ && is_in_line_ && !part.data.empty() && !part.data.starts_with('\n');
+      if (needs_break) {
+        write(std::string("\n").append(part.data), part.is_last);
+      } else {
+        write(part.data, part.is_last);
+      }
+    }
+    if (!part.data.empty()) is_in_line_ = !part.data.ends_with('\n');
+  }
+  void flush() override {
+    if (!has_begun()) write(std::exchange(buffer_, {}), false);
+  }
+
+ private:
+  static constexpr std::uint64_t kWaitForEndNs = 20 * kNsPerMs;
+  static constexpr std::uint64_t kWaitForRestNs = 500 * kNsPerMs;
+  static constexpr std::size_t kMaxBufferBytes = 256 << 10;  // as much as may wait for any client
+
+  bool may_buffer(std::string_view chunk) const {
+    if (has_begun() || buffer_.size() + chunk.size() > kMaxBufferBytes) return false;
+    return !is_series_ || buffer_.empty() || chunk.empty();
+  }
+
+  bool is_series_;  // every chunk so far was a complete object or array
+  bool is_in_line_ = false;
+  std::string buffer_;
+  Timer deadline_;
+};
+
+std::unique_ptr<ReplyBody> choose(Exchange& exchange, const Part& first) {
+  const Request& request = exchange.request();
+  if (request.accepts(kNdjson) && !(first.is_last && request.accepts(kJson)) &&
+      find_bad_utf8(first.data) == first.data.size())
+    return std::make_unique<NdjsonBody>(exchange, first);
+  const bool expects_json = is_of_type(request.header("content-type").value_or(""), kJson);
+  if (expects_json && !first.is_last && starts_container(first.data) && !request.accepts(kBytes))
+    return std::make_unique<JsonStreamBody>(exchange, first);
+  const bool is_json = expects_json && first.is_last && is_json_value(first.data);
+  return std::make_unique<RawBody>(exchange, first, is_json ? kJson : kBytes);
+}
+
+}  // namespace
+}  // namespace reply_body
+
+std::unique_ptr<ReplyBody> ReplyBody::create(Exchange& exchange, const Part& first) {
+  return reply_body::choose(exchange, first);
+}
+
+}  // namespace sluice::gateway

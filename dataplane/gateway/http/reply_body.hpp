@@ -1,0 +1,25 @@
+// Writes the reply to a plain call as an HTTP body, and chooses its content type. Replies carry no
+// type of their own, so a body is labelled as JSON or NDJSON only if it is known to parse. One
+// thread.
+#pragma once
+
+#include <memory>
+
+#include "dataplane/gateway/http/exchange.hpp"
+
+namespace sluice::gateway {
+
+class ReplyBody {
+ public:
+  // Chooses the format from the request's Accept and Content-Type headers and the reply's first
+  // part, which must then be passed to add().
+  static std::unique_ptr<ReplyBody> create(Exchange& exchange, const Part& first);
+  virtual ~ReplyBody() = default;
+
+  // The last part ends the response.
+  virtual void add(const Part& part) = 0;
+  // Writes any buffered chunks. Call this before failing the response.
+  virtual void flush() {}
+};
+
+}  // namespace sluice::gateway
