@@ -289,6 +289,10 @@ constexpr Command kCommands[] = {
      "run an unprivileged development router with gateway and console, until Ctrl-C or for the "
      "duration of one command, as in 'sluice dev -- pytest'",
      kDevParameters, kDevOptions, run_for_development},
+    {"run", "",
+     "serve a Python application (sluice.App) until Ctrl-C or SIGTERM, using python3 from the "
+     "active virtual environment or PATH",
+     kRunParameters, kNoOptions, run_application},
     {"status", "",
      "show problems and the state of the router: processes, link, tables, ports, workers",
      kNoParameters, kStatusOptions, status},

@@ -50,6 +50,15 @@ inline constexpr Option kSetupOptions[] = {
      "only bind the same NICs and reserve the huge pages again; sluice-machine.service runs this "
      "at boot"}};
 
+inline constexpr Parameter kRunParameters[] = {
+    {"MODULE:APP", Kind::kText,
+     "the Python module and the name of its sluice.App, such as shop:app"},
+    {.name = "ARGUMENT",
+     .kind = Kind::kAnyText,
+     .help = "options for the Python runner; 'sluice run MODULE:APP --help' lists them",
+     .optional = true,
+     .repeated = true,
+     .takes_options = true}};
 inline constexpr Parameter kDevParameters[] = {
     {"COMMAND", Kind::kAnyText,
      "after --: a program and its arguments; it gets the variables that --env prints, and its exit "
@@ -59,6 +68,9 @@ inline constexpr Option kDevOptions[] = {
     {"dir", "DIR", Form::kValue, Kind::kFile,
      "directory for configuration, key, data and logs; default: ~/.local/state/sluice/dev, and "
      "with COMMAND a temporary one"},
+    {"name", "SERVICE", Form::kValue, Kind::kText,
+     "with --env: print a pass for this service, such as shop or acme/prod/shop, so that "
+     "statistics and handlers can tell callers apart"},
     {"listen", "ADDRESS", Form::kValue, Kind::kText,
      "listen address of the gateway; port 0 picks a free port; HTTP is unencrypted, even on "
      "addresses other than loopback; default: 127.0.0.1:7680, and with COMMAND a free port"},

@@ -19,6 +19,7 @@ constexpr Topic kTopics[] = {
     {"Debug", "dead", "inspect and replay dead letters (undelivered messages)"},
     {"Debug", "trace", "trace messages through the routers"},
     {"Debug", "report", "write a diagnostic report for support"},
+    {"Agents", "run", "serve a Python application"},
     {"Agents", "agent", "list, add, drain and delete agents"},
     {"Agents", "capability", "inspect and configure load balancing across replicas"},
     {"Agents", "selector", "manage content-based subscriptions, and publish"},

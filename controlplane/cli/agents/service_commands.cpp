@@ -212,7 +212,14 @@ std::string render_shown(const api::ShowServiceReply& reply, const Paint& paint)
                              tool_table(reply), error_table(reply)}) {
     if (!table.empty()) text += "\n" + table.text(paint);
   }
-  const std::string left_out = what_is_left_out(reply.coverage(), paint);
+  std::string left_out = what_is_left_out(reply.coverage(), paint);
+  const auto lacks_text = [](const auto& error) {
+    return error.reason() == "handler_error" && error.text().empty();
+  };
+  if (std::ranges::any_of(reply.errors(), lacks_text))
+    left_out +=
+        "encrypted calls report no error texts; in development, 'sluice dev --seal off' shows "
+        "them\n";
   return left_out.empty() ? text : text + "\n" + left_out;
 }
 

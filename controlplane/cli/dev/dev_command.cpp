@@ -14,6 +14,7 @@
 #include "config/os/private_file.hpp"
 #include "config/os/read_file.hpp"
 #include "controlplane/cli/dev/build_tree.hpp"
+#include "controlplane/cli/dev/files.hpp"
 #include "controlplane/cli/dev/mcp_servers.hpp"
 #include "controlplane/cli/dev/router.hpp"
 #include "controlplane/cli/setup/system.hpp"
@@ -74,12 +75,23 @@ Result<std::string> folder_to_ask(const Context& c) {
   return state_of(named) != State::kStopped ? named : usual_folder();
 }
 
+Status replace_pass(Variables& variables, const std::string& folder, const std::string& service) {
+  const auto config = config::load(fmt::format("{}/{}", folder, kRouterFile), config::Files::kSkip);
+  if (!config) return std::unexpected(config.error());
+  const auto pass = create_pass(*config, service);
+  if (!pass) return std::unexpected(pass.error());
+  for (auto& [name, value] : variables)
+    if (name == "SLUICE_PASS") value = *pass;
+  return {};
+}
+
 Outcome print_variables(Context& c) {
   using namespace std::chrono_literals;
   if (c.args.has("COMMAND") || c.args.has("listen") || c.args.has("share") || c.args.has("mcp") ||
       c.args.has("seal"))
     return wrong_usage(
-        "--env only prints environment variables, so it can be combined only with --dir");
+        "--env only prints environment variables, so it can be combined only with --dir and "
+        "--name");
   const auto folder = folder_to_ask(c);
   if (!folder) return std::unexpected(folder.error());
   // A script may ask before its `sluice dev &` has begun.
@@ -97,6 +109,10 @@ Outcome print_variables(Context& c) {
     const std::size_t sign = line.find('=');
     if (sign != std::string::npos)
       variables.emplace_back(line.substr(0, sign), line.substr(sign + 1));
+  }
+  if (c.args.has("name")) {
+    if (auto ok = replace_pass(variables, *folder, c.args.text("name")); !ok)
+      return std::unexpected(ok.error());
   }
   // The JSON describes only the router, because programs pass it on to other environments.
   c.print(variables_text(c, c.json ? variables : with_search_paths(variables)));
@@ -189,9 +205,9 @@ Outcome run_command(Context& c, Processes& processes, const std::string& program
   return kCannotRun;
 }
 
-std::function<void()> printer_of(Context& c, BridgeLog& log) {
-  return [&c, &log] {
-    for (const std::string& text : log.news())
+std::function<void()> printer_of(Context& c, Processes& processes) {
+  return [&c, &processes] {
+    for (const std::string& text : take_bridge_messages(processes))
       c.environment.err(fmt::format("{}: {}\n", kBridge, printable(text)));
   };
 }
@@ -229,7 +245,7 @@ Outcome run_router(Context& c, const std::string& program, bool& was_interrupted
   folder.set_ready(true);
   if (program.empty())
     c.print(c.json ? variables_text(c, *variables) : welcome(c, folder, *variables, *servers));
-  const auto meanwhile = c.args.has("mcp") ? printer_of(c, servers->log) : nullptr;
+  const auto meanwhile = c.args.has("mcp") ? printer_of(c, processes) : nullptr;
   Outcome outcome = program.empty() ? processes.wait_for_end(meanwhile)
                                     : run_command(c, processes, program, *variables, meanwhile);
   folder.set_ready(false);
@@ -262,6 +278,7 @@ Outcome run_for_development(Context& c) {
     return wrong_usage(
         "this command keeps its configuration in a directory; specify the directory with --dir");
   if (c.args.has("env")) return dev::print_variables(c);
+  if (c.args.has("name")) return wrong_usage("--name can be used only with --env");
   for (const char* program : {"sluice-dataplane", "sluice-controlplane", "sluice-rules"})
     if (auto ok = dev::check_installed(program, "sluice"); !ok) return std::unexpected(ok.error());
   if (c.args.has("mcp")) {

@@ -3,19 +3,18 @@
 #include <fmt/format.h>
 
 #include <filesystem>
-#include <fstream>
-#include <map>
+#include <utility>
 
 #include "config/os/check_run.hpp"
 #include "controlplane/cli/dev/router.hpp"
-#include "controlplane/cli/setup/system.hpp"
 
 namespace sluice::cli::dev {
 namespace {
 
 constexpr const char* kBridgeDaemon = "bridge";
-constexpr std::string_view kBridgeSays = "sluice-bridge: ";
-constexpr std::string_view kReady = "ready: ";
+// The bridge sends these variables from notify.py.
+constexpr std::string_view kMessageVariable = "X_SLUICE_MESSAGE";
+constexpr std::string_view kIncompleteVariable = "X_SLUICE_INCOMPLETE";
 
 // The one that belongs to this command comes first.
 std::string path_of_bridge() {
@@ -23,43 +22,25 @@ std::string path_of_bridge() {
   return beside.empty() ? find_program(kBridge) : beside;
 }
 
-McpServers servers_in_log(const std::string& path) {
+McpServers servers_at_start(Processes& processes) {
   McpServers servers;
-  servers.log = BridgeLog(path);
-  std::map<std::string, std::string> problems;  // the last one of each server
-  for (const std::string& text : servers.log.news()) {
-    const std::string server = text.substr(0, text.find(' '));
-    if (text.starts_with(kReady)) {
-      servers.summary = text.substr(kReady.size());
-    } else if (text.starts_with("serving mcp/")) {
-      problems.erase(setup::split(text, ' ').at(1));
-    } else if (text.starts_with(server + " is not offered: ")) {
-      problems[server] = text;
-    } else {
-      servers.problems.push_back(text);
-    }
+  for (const auto& [name, value] : processes.take_notifications(kBridgeDaemon)) {
+    if (name == "STATUS") servers.summary = value;
+    if (name == kMessageVariable) servers.problems.push_back(value);
+    if (name == kIncompleteVariable && value == "1")
+      servers.problems.push_back(
+          fmt::format("{}; see {}", servers.summary, processes.log_of(kBridgeDaemon)));
   }
-  for (const auto& [server, text] : problems)
-    servers.problems.push_back(text);
-  if (servers.summary.contains(';'))
-    servers.problems.push_back(fmt::format("{}; see {}", servers.summary, path));
   return servers;
 }
 
 }  // namespace
 
-Words BridgeLog::news() {
-  Words found;
-  std::ifstream file(path_);
-  file.seekg(static_cast<std::streamoff>(offset_));
-  for (std::string line; std::getline(file, line) && !file.eof();) {
-    offset_ += line.size() + 1;
-    if (!line.starts_with(kBridgeSays)) continue;
-    std::string text = line.substr(kBridgeSays.size());
-    const bool is_servers = text.starts_with("mcp/") && text.find(':') < text.find(' ');
-    if (!is_servers) found.push_back(std::move(text));
-  }
-  return found;
+Words take_bridge_messages(Processes& processes) {
+  Words messages;
+  for (const auto& [name, value] : processes.take_notifications(kBridgeDaemon))
+    if (name == kMessageVariable) messages.push_back(value);
+  return messages;
 }
 
 Status check_mcp_list(const std::string& file) {
@@ -82,13 +63,9 @@ Result<McpServers> start_mcp_servers(Processes& processes, Variables variables,
                                .words = {path_of_bridge(), "--config", list},
                                .end_signal = SIGINT,
                                .variables = std::move(variables)});
-  if (ok) {
-    const std::string ready = fmt::format("{}{}", kBridgeSays, kReady);
-    ok = processes.wait_until(kBridgeDaemon,
-                              [&] { return processes.has_said(kBridgeDaemon, ready); });
-  }
+  if (ok) ok = processes.wait_until_all_ready();
   if (!ok) return std::unexpected(ok.error());
-  return servers_in_log(processes.log_of(kBridgeDaemon));
+  return servers_at_start(processes);
 }
 
 }  // namespace sluice::cli::dev

@@ -80,7 +80,7 @@ std::string find_program(const std::string& name) {
 
 Processes::Processes(const Folder& folder) : folder_(folder), inherited_(children_in_session()) {
   ::sigemptyset(&signals_);
-  for (const int signal : {SIGCHLD, SIGINT, SIGTERM, SIGQUIT, SIGUSR1, SIGUSR2})
+  for (const int signal : {SIGCHLD, SIGIO, SIGINT, SIGTERM, SIGQUIT, SIGUSR1, SIGUSR2})
     ::sigaddset(&signals_, signal);
   struct sigaction hangup{};
   ::sigaction(SIGHUP, nullptr, &hangup);
@@ -114,9 +114,12 @@ Status Processes::start(Daemon daemon) {
                 fmt::format("cannot write {}: {}; specify another directory with --dir", path,
                             std::strerror(errno)));
   }
+  auto socket = NotifySocket::create();
+  if (!socket) return std::unexpected(socket.error());
   // Under systemd they would speak for the unit. The others are those of another router.
   Variables variables = {
       {"NOTIFY_SOCKET", ""}, {"WATCHDOG_USEC", ""}, {"SLUICE_PASS", ""}, {"SLUICE_ROUTERS", ""}};
+  if (!daemon.ready_variable.empty()) variables.emplace_back("NOTIFY_SOCKET", socket->address());
   variables.insert(variables.end(), daemon.variables.begin(), daemon.variables.end());
   const auto pid = config::spawn(
       daemon.words[0], daemon.words,
@@ -127,7 +130,7 @@ Status Processes::start(Daemon daemon) {
        .signal_at_parents_end = SIGKILL,
        .resets_signals = true});
   if (!pid) return std::unexpected(pid.error());
-  children_.push_back({std::move(daemon), *pid});
+  children_.push_back({std::move(daemon), *pid, std::move(*socket)});
   return {};
 }
 
@@ -144,10 +147,10 @@ Status Processes::start_command(const std::string& path, const Words& words,
   return {};
 }
 
-bool Processes::has_said(const std::string& name, std::string_view text) const {
-  const auto runs = [&](const Child& child) { return child.daemon.name == name && child.pid != 0; };
-  return std::ranges::none_of(children_, runs) ||
-         config::Machine().read(log_of(name)).contains(text);
+Variables Processes::take_notifications(std::string_view name) {
+  for (Child& child : children_)
+    if (child.daemon.name == name) return std::exchange(child.notifications, {});
+  return {};
 }
 
 Error Processes::failure_of(const Child& child, const std::string& what) const {
@@ -163,6 +166,15 @@ Error Processes::failure_of(const Child& child, const std::string& what) const {
   return {ErrorCode::kUnavailable,
           fmt::format("the {} {}; its log ends with:\n{}", child.daemon.name, what,
                       setup::last_lines(log, kLines))};
+}
+
+Status Processes::wait_until_all_ready() {
+  for (const Child& child : children_) {
+    if (child.daemon.ready_variable.empty()) continue;
+    auto ok = wait_until(child.daemon.name, [&] { return child.is_ready || child.pid == 0; });
+    if (!ok) return ok;
+  }
+  return {};
 }
 
 Status Processes::wait_until(std::string_view what, const std::function<bool()>& is_done) {
@@ -181,7 +193,7 @@ Status Processes::wait_until(std::string_view what, const std::function<bool()>&
 Result<int> Processes::wait_for_end(const std::function<void()>& meanwhile) {
   while (!failure_ && !command_status_ && (command_ != 0 || stop_signal_ == 0)) {
     if (meanwhile) meanwhile();
-    wait(meanwhile ? 250ms : 1h);
+    wait(1h);
   }
   if (failure_) return std::unexpected(*failure_);
   return command_status_.value_or(0);
@@ -195,9 +207,14 @@ void Processes::wait(std::chrono::milliseconds longest) {
   was_interrupted_ = was_interrupted_ || signal == SIGINT;
   // The keys of a terminal have reached the command, too, which may go on.
   const bool is_commands = command_ != 0 && info.si_code == SI_KERNEL && signal != SIGHUP;
-  if (signal > 0 && signal != SIGCHLD && !is_commands) {
+  if (signal > 0 && signal != SIGCHLD && signal != SIGIO && !is_commands) {
     if (signal != SIGUSR1 && signal != SIGUSR2) stop_signal_ = signal;
     if (command_ != 0) ::kill(command_, signal);
+  }
+  for (Child& child : children_) {
+    child.socket.receive(child.notifications);
+    for (const auto& [name, value] : child.notifications)
+      if (name == child.daemon.ready_variable && value == "1") child.is_ready = true;
   }
   reap();
 }

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "controlplane/cli/dev/folder.hpp"
+#include "controlplane/cli/dev/notify_socket.hpp"
 #include "sluice/base/result.hpp"
 
 namespace sluice::cli::dev {
@@ -27,6 +28,9 @@ struct Daemon {
   bool is_needed = true;  // its end is a failure of the router
   int end_signal = SIGTERM;
   Variables variables = {};
+  // The daemon is ready when it sets this sd_notify variable to 1. If the name is empty, the daemon
+  // gets no notification socket.
+  std::string ready_variable = "READY";
 };
 
 // Searches PATH, as a shell does; empty if there is no such program.
@@ -41,14 +45,15 @@ class Processes {
 
   Status start(Daemon daemon);
   Status start_command(const std::string& path, const Words& words, const Variables& variables);
-  // Whether this daemon has logged the text, or has ended.
-  bool has_said(const std::string& name, std::string_view text) const;
+  // Returns what this daemon has sent with sd_notify since the last call, in order.
+  Variables take_notifications(std::string_view name);
   std::string log_of(const std::string& name) const;  // its path
 
-  // Both fail if a daemon ends that is needed. This one returns early after a signal to stop.
+  // These three fail if a needed daemon ends. The first two return early after a signal to stop.
+  Status wait_until_all_ready();
   Status wait_until(std::string_view what, const std::function<bool()>& is_done);
   // Returns the command's exit status, as a shell would; without a command 0, after a signal.
-  // `meanwhile`, if there is one, is called a few times a second.
+  // `meanwhile`, if there is one, is called after each notification.
   Result<int> wait_for_end(const std::function<void()>& meanwhile);
   int stop_signal() const noexcept { return stop_signal_; }  // 0: none has come
   bool was_interrupted() const noexcept { return was_interrupted_; }
@@ -57,6 +62,9 @@ class Processes {
   struct Child {
     Daemon daemon;
     pid_t pid = 0;  // 0: it has ended
+    NotifySocket socket;
+    Variables notifications = {};
+    bool is_ready = false;
   };
 
   Error failure_of(const Child& child, const std::string& what) const;

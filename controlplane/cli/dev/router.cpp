@@ -37,10 +37,15 @@ class Starter {
   }
 
  private:
+  // These two take a notification socket as a promise that they will be restarted, so they get
+  // none. The API reports their readiness instead.
   Status start_daemons() {
     for (const std::string name : {"dataplane", "controlplane"}) {
       const auto path = config::path_of_program("sluice-" + name);
-      if (auto ok = processes_.start({name, {path, "--config", file_}}); !ok) return ok;
+      if (auto ok = processes_.start(
+              {.name = name, .words = {path, "--config", file_}, .ready_variable = {}});
+          !ok)
+        return ok;
     }
     // The link is ready once the dataplane has its addresses.
     return processes_.wait_until("controlplane", [this] {
@@ -50,18 +55,9 @@ class Starter {
   }
 
   Status make_pass() {
-    constexpr std::uint64_t kLastsS = 365 * 86'400ULL;
-    api::CreatePassRequest request;
-    request.set_service("dev/dev/agent");
-    request.set_tenant(config_.tenants.front().id);
-    request.set_lasts_s(kLastsS);
-    request.add_offer("**");
-    request.add_offer(std::string(agent::kAllShards));
-    request.add_want("*");
-    request.set_weight(agent::kMaxPassWeight);
-    const auto reply = client_.call(request);
-    if (!reply) return fail(reply.error(), "cannot create the pass (credential) for agents");
-    pass_ = reply->pass();
+    const auto pass = create_pass(config_, "agent");
+    if (!pass) return std::unexpected(pass.error());
+    pass_ = *pass;
     const std::string text = fmt::format("pass: {}\nrouters: {}\n", pass_, socket_);
     const Status ok = config::replace_private_file(folder_.file(kAgentFile), text);
     if (!ok || folder_.share().empty()) return ok;
@@ -83,9 +79,10 @@ class Starter {
     const auto gateway = configure_gateway(folder_, *port, *addresses_.gateway);
     if (!gateway) return std::unexpected(gateway.error());
     url_ = gateway->url;
-    return processes_.start(
-        {"gateway",
-         {config::path_of_program("sluice-gateway"), "--config", folder_.file(kGatewayFile)}});
+    return processes_.start({.name = "gateway",
+                             .words = {config::path_of_program("sluice-gateway"), "--config",
+                                       folder_.file(kGatewayFile)},
+                             .ready_variable = "X_SLUICE_ATTACHED"});
   }
 
   Status start_console() {
@@ -108,16 +105,7 @@ class Starter {
          .is_needed = false});
   }
 
-  Status await_all() {
-    Status ok;
-    const auto await = [&](const std::string& name, std::string_view text) {
-      if (ok) ok = processes_.wait_until(name, [&] { return processes_.has_said(name, text); });
-    };
-    await("gateway", "event=attached");
-    await("console", "http://");
-    await("echo", "answering");
-    return ok;
-  }
+  Status await_all() { return processes_.wait_until_all_ready(); }
 
   Folder& folder_;
   Processes& processes_;
@@ -138,6 +126,22 @@ Status check_installed(const std::string& program, std::string_view package) {
   if (::access(config::path_of_program(program).c_str(), X_OK) == 0) return {};
   return fail(ErrorCode::kNotFound,
               fmt::format("{} is missing; install the package {}", program, package));
+}
+
+Result<std::string> create_pass(const config::Config& config, const std::string& name) {
+  if (config.tenants.empty()) return fail(ErrorCode::kNotFound, "the router has no tenant");
+  constexpr std::uint64_t kLastsS = 365 * 86'400ULL;
+  api::CreatePassRequest request;
+  request.set_service(name.contains('/') ? name : "dev/dev/" + name);
+  request.set_tenant(config.tenants.front().id);
+  request.set_lasts_s(kLastsS);
+  request.add_offer("**");
+  request.add_offer(std::string(agent::kAllShards));
+  request.add_want("*");
+  request.set_weight(agent::kMaxPassWeight);
+  const auto reply = Client(config.api.socket, std::chrono::seconds(10)).call(request);
+  if (!reply) return fail(reply.error(), "cannot create the pass (credential) for agents");
+  return reply->pass();
 }
 
 Result<Variables> start_router(Folder& folder, Processes& processes, const Addresses& addresses,

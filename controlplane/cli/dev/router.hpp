@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "config/config.hpp"
 #include "controlplane/cli/dev/folder.hpp"
 #include "controlplane/cli/dev/listener.hpp"
 #include "controlplane/cli/dev/processes.hpp"
@@ -15,6 +16,10 @@ inline constexpr std::string_view kEcho = "dev/echo";  // a capability that alwa
 
 // Fails unless this daemon of Sluice is installed.
 Status check_installed(const std::string& program, std::string_view package);
+
+// Asks the running router for a pass that allows everything. `name` is a full service name, or the
+// last part of dev/dev/NAME.
+Result<std::string> create_pass(const config::Config& config, const std::string& name);
 
 struct Addresses {
   std::optional<Endpoint> gateway;  // nullopt: it is not installed

@@ -58,7 +58,8 @@ struct Parameter {
   Kind kind = Kind::kText;
   std::string_view help;
   bool optional = false;
-  bool repeated = false;  // takes all further words; only for the last parameter
+  bool repeated = false;       // takes all further words; only for the last parameter
+  bool takes_options = false;  // options after the previous parameter are values of this one
 };
 
 enum class Form : std::uint8_t {

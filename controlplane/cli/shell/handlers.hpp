@@ -16,6 +16,8 @@ Outcome set_up(Context& c);
 Outcome write_report(Context& c);
 // dev_command.cpp
 Outcome run_for_development(Context& c);
+// run_command.cpp
+Outcome run_application(Context& c);
 // doctor.cpp
 Outcome doctor(Context& c);
 // console_command.cpp

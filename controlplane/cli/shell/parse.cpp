@@ -48,6 +48,8 @@ class Parser {
     }
     const auto& parameter = parameters[position_++];
     keep(parameter.name, parameter.kind, word, parameter.name);
+    if (position_ < parameters.size() && parameters[position_].takes_options)
+      only_parameters_ = true;
   }
 
   void noun(std::string_view word) {

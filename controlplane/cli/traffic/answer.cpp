@@ -1,5 +1,6 @@
 // answer: replies to requests, so that `sluice ask` has somebody to ask
 #include <fmt/format.h>
+#include <systemd/sd-daemon.h>
 
 #include <memory>
 
@@ -28,6 +29,7 @@ Outcome answer_requests(Context& c) {
   if (sluice_serve(agent, capability.c_str(), &error) != 0) return refused();
   StopSignal stop;
   c.environment.err(fmt::format("answering requests to @{}\n", capability));
+  ::sd_notify(0, "READY=1");
   const std::uint64_t most = c.args.has("count") ? c.args.number("count") : UINT64_MAX;
   std::uint64_t answered = 0;
   while (answered < most && !stop.requested()) {

@@ -42,6 +42,14 @@ check "and adds nothing twice" not grep PATH <<<"$(sluice dev --env)"
 start greet /usr/bin/python3 "$source_root/include/sdk/examples/greet.py"
 is "the example runs after --env" "$(sluice ask @greet --data Ada --wait 60)" 'Hello, Ada'
 
+mkdir -p "$work/venv/bin"
+printf '#!/bin/sh\necho "$@"\nexit 7\n' >"$work/venv/bin/python3"
+chmod +x "$work/venv/bin/python3"
+is "run passes its arguments to the virtual environment's Python, and returns the status" \
+  "$(VIRTUAL_ENV=$work/venv sluice run shop:app --file x --help || echo $?)" \
+  $'-m sluice run shop:app --file x --help\n7'
+check "run reports a missing Python" grep 'python3 is not in PATH' <(VIRTUAL_ENV='' PATH=/none "$sluice" run a:b 2>&1)
+
 quick=$(query '.[] | select(.name == "quick").value' "$build/meson-info/intro-buildoptions.json")
 mentions_quick_build() { if [[ $("$@" 2>&1) == *'quick build'* ]]; then echo true; else echo false; fi; }
 is "version --json reports the kind of build" "$("$sluice" --json version | query .quick_build)" "$quick"

@@ -116,6 +116,15 @@ check "and so has the gateway's limit" says '^limits.agents +50 ' s gateway show
 status_for() { curl -s -o /dev/null -w '%{http_code}' -H "Authorization: Bearer $SLUICE_PASS" -d hi "$@"; }
 s dev --env >/dev/null
 is "on loopback another host name is refused" "$(status_for -H 'Host: sluice' "$SLUICE_URL/any/dev/echo")" 421
+for origin in http://localhost:5173 http://localhost http://127.0.0.1:3000 'http://[::1]:3000'; do
+  is "a page at $origin may call" "$(status_for -H "Origin: $origin" "$SLUICE_URL/any/dev/echo")" 200
+done
+for origin in http://localhost.example:5173 http://localhost:1.example http://127.0.0.11 null; do
+  is "a page at $origin may not" "$(status_for -H "Origin: $origin" "$SLUICE_URL/any/dev/echo")" 403
+done
+named=$(s dev --env --name shop --json | query .SLUICE_PASS)
+"${shell[@]}" "SLUICE_PASS=$named" sluice ask @dev/echo --data hi >/dev/null
+check "--name names a caller" wait_for says dev/dev/shop s service show dev/echo
 stop survivor
 stop dev
 

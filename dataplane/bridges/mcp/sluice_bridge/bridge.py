@@ -110,7 +110,8 @@ class Bridge:
         self.last_error, self.last_error_at = with_words(problem, words), time.time()
         problem += re.sub(r"\d+", "", words)  # a time or a process id is no news
         if problem != self._problem:
-            log.warning("mcp/%s %s: %s", self._description.name, what, self.last_error)
+            log.warning("mcp/%s %s: %s", self._description.name, what, self.last_error,
+                        extra={"state_of": self._description.name})
         self._problem = problem
 
     def _note_end(self, problem: str, words: str = "") -> None:
@@ -241,7 +242,8 @@ class Bridge:
             self._offer(agent, server, PARALLEL)
             await first_of(agent.ready(), self.stopped.wait())
             if not self.stopped.is_set():
-                log.info("serving mcp/%s from a server of MCP %s", self._description.name, server.version)
+                log.info("serving mcp/%s from a server of MCP %s", self._description.name, server.version,
+                         extra={"state_of": self._description.name})
                 if server.is_empty:
                     log.warning("mcp/%s is empty: it has no tools, resources or prompts", self._description.name)
                 self._served += 1

@@ -20,6 +20,7 @@ from .description import MOST_NAME, Description, is_server_name
 from .headers import file_option
 from .jsonc import Invalid
 from .messages import Down, Refused
+from .notify import Notifier
 from .supervisor import Supervisor
 from .waiting import first_of
 
@@ -147,6 +148,8 @@ async def bridge(options: argparse.Namespace) -> None:
 
 
 async def bridge_list(options: argparse.Namespace) -> None:
+    notifier = Notifier()
+    logging.getLogger().addHandler(notifier)
     running = Supervisor(options.config, options.file, options.callers, silence_s=options.silence, asks=options.ask)
     if report.has_one_name(options.file):
         raise sluice.Error("each listed server is an agent, so AGENT-FILE must be a regular file with a pass and no "
@@ -154,7 +157,7 @@ async def bridge_list(options: argparse.Namespace) -> None:
     for handler in logging.getLogger().handlers:
         handler.addFilter(running.passwords)
     take_signals(running.stopped, running.hurry)
-    await running.run()
+    await running.run(notifier.ready)
 
 
 def print_servers(options: argparse.Namespace) -> None:

@@ -10,7 +10,7 @@ RUN = 100  # lines in a row, between two notes on those that are left out
 # What runtimes print after an error: its stack, their version, and advice.
 _TRAILER = re.compile(r"\s|[])}]+$|Node\.js v|Require stack:|- /|npm (?:ERR!|error)(?! code)|npm notice")
 
-log = logging.getLogger("sluice-bridge")
+log = logging.LoggerAdapter(logging.getLogger("sluice-bridge"), {"unlisted": True})  # see notify.py
 
 
 class ServerLog:

@@ -7,6 +7,7 @@ import logging
 import os
 import re
 import time
+from collections.abc import Callable
 from typing import Any
 
 import sluice
@@ -26,6 +27,8 @@ LOOK_S = 0.5  # a file is read when it has been the same for so long, because ed
 READY_S = 20  # for servers that are still starting
 # In the error of a server that cannot run beside its predecessor.
 EXCLUSIVE = re.compile(r"already (?:in use|running)|EADDRINUSE|(?<![-./\w])lock(?:ed|file)?(?![-./\w])", re.I)
+
+OnReady = Callable[[str, bool], None]  # receives a summary, and whether all servers are offered
 
 log = logging.getLogger("sluice-bridge")
 
@@ -69,17 +72,17 @@ class Supervisor:
         self._seen = self._taken = self._stamps()
         self._first = server_list.read(path, may_be_pipe=True)
 
-    async def run(self) -> None:
+    async def run(self, on_ready: OnReady = lambda summary, is_complete: None) -> None:
         """Raises sluice.Error if the router does not take the bridge's agent."""
         async with sluice.Agent(self._agent_file, close_timeout_ms=LAST_S * 1000) as agent:
             await report.offer(agent, self._report)
             try:
                 self._take(self._first)
-                await first_of(self.stopped.wait(), self._follow(), agent.run())
+                await first_of(self.stopped.wait(), self._follow(on_ready), agent.run())
             finally:
                 await self._stop_all()
 
-    async def _follow(self) -> None:
+    async def _follow(self, on_ready: OnReady) -> None:
         ready_at: float | None = time.monotonic() + READY_S
         look_at = time.monotonic() + LOOK_S
         while True:
@@ -90,17 +93,18 @@ class Supervisor:
             is_starting = any(running.bridge.state == "starting" for running in self._current.values())
             if ready_at is not None and (not is_starting or time.monotonic() >= ready_at):
                 ready_at = None
-                self._say_ready()
+                self._say_ready(on_ready)
             with contextlib.suppress(asyncio.TimeoutError):
                 await asyncio.wait_for(self._changed.wait(), LOOK_S)
             self._changed.clear()
 
-    def _say_ready(self) -> None:
-        """`sluice dev` waits for this line, and shows it."""
+    def _say_ready(self, on_ready: OnReady) -> None:
         rows = [row for row in self._report()["servers"] if row["state"] != "disabled"]
         others = [f"{row['name']} is {row['state']}" for row in rows if row["state"] != "serving"]
-        log.info("ready: %d of %d servers are offered%s", len(rows) - len(others), len(rows),
-                 "; " + ", ".join(others) if others else "")
+        summary = f"{len(rows) - len(others)} of {len(rows)} servers are offered"
+        summary += "; " + ", ".join(others) if others else ""
+        log.info("ready: %s", summary, extra={"unlisted": True})
+        on_ready(summary, not others)
 
     # ---- The file.
 
@@ -158,7 +162,7 @@ class Supervisor:
         if entry.error and entry.error != before.error:
             self._error_at = time.time()
             outcome = "stays as it is" if entry.name in self._current else "is not offered"
-            log.error("mcp/%s %s: %s", entry.name, outcome, entry.error)
+            log.error("mcp/%s %s: %s", entry.name, outcome, entry.error, extra={"state_of": entry.name})
         for warning in entry.warnings:
             if warning not in before.warnings:
                 log.warning("mcp/%s may be misconfigured: %s", entry.name, warning)

@@ -496,7 +496,7 @@ TEST(CommandTable, EveryCommandHasATest) {
       // setup/ and tests/e2e/rack/setup.sh
       "setup", "report", "answer",
       // tests/e2e/dev/
-      "dev",
+      "dev", "run",
       // console_test.cpp and tests/e2e/console/
       "console",
       // tests/e2e/tenants/passes.sh
