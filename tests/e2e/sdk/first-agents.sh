@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 # The install lines and first examples of README.md, config/manual/agents.md and clients.md, as they are written, under
 # `sluice dev` and without the C library.
-# shellcheck source=tests/e2e/sdk/user.sh disable=SC2317  # functions are called by name
+# shellcheck disable=SC2317  # functions are called by name
+modules=$("$(dirname "$0")/../../../scripts/npm-modules" "$(dirname "$0")/../../support/npm") || exit 1
+# shellcheck source=tests/e2e/sdk/user.sh
 . "$(dirname "$0")/user.sh"
 
-for page in agents.md clients.md; do
+for page in agents.md clients.md typed-typescript.md; do
   take_blocks "$page"
   for block in "${blocks[@]}"; do save "$block" || true; done
 done
@@ -42,6 +44,16 @@ is "the command asks the agent in Python" "$(eval "$(line_of agents.md '^sluice 
 is "and so does Python" "$(python3 ask.py)" Bonjour
 start shout python3 shout.py
 is "also without asyncio" "$(sluice ask @shout --data 'Good morning' --wait 60)" BONJOUR
+
+ln -s "$modules"/{zod,@modelcontextprotocol} node_modules
+start shop node shop.mjs
+wait_for sluice agent resolve orders/price
+price=$(line_of typed-typescript.md '^curl')
+is "a typed function in Node.js answers curl" "$(eval "$price")" '{"total":6}'
+check "and names an invalid field" grep -z 'count: .*400$' <(eval "${price/2/0} -w '%{http_code}'")
+stop shop
+cp "$source_root/tests/e2e/sdk/typed_tools.mjs" .
+check "typed tools work with the official MCP clients, and drain on SIGTERM" timeout 200 node typed_tools.mjs
 
 start upper node upper.mjs
 check "the agent in Node.js asks" wait_for logged upper '^Good morning$'

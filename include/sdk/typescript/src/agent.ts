@@ -1,4 +1,5 @@
 // An agent at a gateway: what programs call.
+import {ignoredOptions, optionsOf, type Operation, type Source} from './arguments.js';
 import {Asking, LONGEST_TIMER_MS, closed, later, type CallOptions, type PostOptions} from './asking.js';
 import {Message} from './call.js';
 import type {Connection} from './connection.js';
@@ -12,6 +13,7 @@ import {Service, type Handler, type Reporter, type ServeOptions} from './service
 import {Spans} from './traces.js';
 
 const MOST_JOINED = 128 << 20;
+const MAX_OPTION_WARNINGS = 100;
 const COUNTERS = ['sent', 'received', 'received_unconfirmed', 'handler_failed', 'refused_closing', 'refused_full',
   'dropped_full', 'dropped_unsent', 'reconnects', ...['unreachable', 'refused', 'busy', 'timeout', 'lost_contact',
     'restarted', 'too_large', 'cancelled', 'denied'].map((reason) => `failed_${reason}`)];
@@ -29,6 +31,7 @@ export class Agent {
   readonly #counters = new Map(COUNTERS.map((name) => [name, 0]));
   /** What makes each run() fail. */
   readonly #runs = new Set<(why: SluiceError) => void>();
+  readonly #ignoredOptions = new Set<string>();
   #warned = {text: '', at: 0};
   #deadline = Infinity;
   #deadlineTimer: ReturnType<typeof setTimeout> | undefined;
@@ -39,6 +42,7 @@ export class Agent {
     const reporter: Reporter = {
       count: (name, times = 1) => this.#counters.set(name, (this.#counters.get(name) ?? 0) + times),
       warn: (text, cause) => this.#warn(text, cause),
+      checkOptions: (operation, given) => this.#checkOptions(operation, given),
     };
     const spans = options.telemetry ? new Spans(options.telemetry) : undefined;
     this.#options = options;
@@ -55,8 +59,10 @@ export class Agent {
   }
 
   /** @internal */
-  static async open(options: string | Options, platform: Platform): Promise<Agent> {
-    const agent = new Agent(typeof options === 'string' ? {file: options} : {...options}, platform);
+  static async open(source: Source, more: Options | undefined, platform: Platform): Promise<Agent> {
+    const agent = new Agent(optionsOf(source, more), platform);
+    agent.#checkOptions('connect()', typeof source === 'string' || source instanceof URL ? {} : source);
+    agent.#checkOptions('connect()', more ?? {});
     await agent.#gateways.open();
     return agent;
   }
@@ -81,7 +87,7 @@ export class Agent {
     }
     const call = this.#asking.call({to, mode: 'request'}, payload, options);
     const data = await call.whole(MOST_JOINED);
-    if (data) return new Message(data, call.fields);
+    if (data) return new Message(data, call.fields, call.chunkEnds);
     const error = new SluiceError('the reply is too long; read it as a stream', 'too large', 'yes');
     call.fail(error, Kind.cancel);
     throw error;
@@ -209,6 +215,15 @@ export class Agent {
     else console.warn('sluice: %s', text, ...cause === undefined || cause instanceof SluiceError ? [] : [cause]);
   }
 
+  /** Warns once about each ignored option. An error would break programs that work in spite of it. */
+  #checkOptions(operation: Operation, options: unknown): void {
+    for (const problem of ignoredOptions(operation, options)) {
+      if (this.#ignoredOptions.has(problem) || this.#ignoredOptions.size >= MAX_OPTION_WARNINGS) continue;
+      this.#ignoredOptions.add(problem);
+      this.#warn(problem);
+    }
+  }
+
   #failRuns(): void {
     const why = this.#asking.away;
     if (why?.reason !== 'denied' || why.retryable || !this.#gateways.credentials.isFixed) return;
@@ -260,7 +275,7 @@ export class Agent {
     } else if (isOwn && frame.kind === Kind.fail) {
       this.#asking.fail(call, errorOf(frame));
     } else if (!isOwn && (frame.kind === Kind.cancel || frame.kind === Kind.fail)) {
-      this.#service.abandon(call, 'the sender has cancelled the message, or has disconnected');
+      this.#service.cancel(connection, call);
     }
   }
 }

@@ -50,7 +50,6 @@ export interface Purpose {
   record_bytes?: number;
 }
 
-const TIMES = new Set(['timeout', 'wait', 'silence', 'lifetime']);
 const GRACE_MS = 1000; // the gateway times a call, and knows more about it; after this much more, it is silent itself
 /** @internal */
 export const LONGEST_TIMER_MS = 2 ** 31 - 1;
@@ -63,10 +62,7 @@ const tooOld = (what: string) => new SluiceError(`${what} needs a gateway of rel
 const noGateway = () => new SluiceError('no gateway answers', 'unreachable', 'no', true);
 const isUpTo = (most: number, value: number) => Number.isInteger(value) && value >= 0 && value <= most;
 
-function check(to: string, options: CallOptions & PostOptions, reporter: Reporter): void {
-  for (const key in options) { // as Python and HTTP name them, in seconds
-    if (TIMES.has(key)) reporter.warn(`the option '${key}' is ignored; use '${key}Ms', in milliseconds`);
-  }
+function check(to: string, options: CallOptions & PostOptions): void {
   const {timeoutMs = 0, conversation = '', type = 0, priority = 0, waitMs = 0, silenceMs = 0, lifetimeMs = 0} = options;
   const key = typeof conversation === 'number' && isUpTo(Number.MAX_SAFE_INTEGER, conversation) ? '' : conversation;
   if (typeof to !== 'string' || typeof key !== 'string' || to.length + key.length > 8192) {
@@ -102,7 +98,8 @@ export class Asking {
   constructor(readonly gateways: Gateways, readonly reporter: Reporter, readonly spans?: Spans) {}
 
   post(to: string, payload: Payload, options: PostOptions): void {
-    check(to, options, this.reporter);
+    this.reporter.checkOptions('post()', options);
+    check(to, options);
     const data = bytesOf(payload);
     const {step, traceparent} = this.#traced({to, mode: 'post'}, options);
     try {
@@ -136,7 +133,8 @@ export class Asking {
 
   call(purpose: Purpose, payload: Payload, options: CallOptions): Call {
     const {to, mode} = purpose;
-    check('to' in purpose ? to as string : '', options, this.reporter);
+    this.reporter.checkOptions('a call', options);
+    check('to' in purpose ? to as string : '', options);
     if (this.isClosed) throw closed();
     const {conversation, type, repeatable, waitMs, silenceMs} = options;
     const parts = partsOf(payload);
@@ -169,9 +167,9 @@ export class Asking {
   }
 
   /** Ends a call that a gateway had. It is retryable only if that is safe. */
-  fail(call: Call, {message, reason, delivered, retryable, code}: SluiceError, kind?: number): void {
+  fail(call: Call, {message, reason, delivered, retryable, code, members}: SluiceError, kind?: number): void {
     const isSafe = delivered === 'no' || this.calls.get(call) === true;
-    call.fail(new SluiceError(message, reason, delivered, retryable && isSafe, code), kind);
+    call.fail(new SluiceError(message, reason, delivered, retryable && isSafe, code, members), kind);
   }
 
   connected(): void {
@@ -255,6 +253,7 @@ export class Asking {
       let hasBegun = false;
       for await (const part of parts) {
         await (hasBegun ? call.write(bytesOf(part)) : this.#startLater(call, bytesOf(part), start, waitMs));
+        if (!hasBegun) await call.pace();
         if (call.hasEnded) return;
         hasBegun = true;
       }

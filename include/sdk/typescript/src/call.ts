@@ -3,6 +3,7 @@ import {callerOf, type Caller} from './callers.js';
 import type {Connection} from './connection.js';
 import type {SluiceError} from './error.js';
 import {EMPTY, Kind, type Fields, type Frame} from './frames.js';
+import {Pacer} from './pacer.js';
 import {validTraceparent} from './traces.js';
 
 export const NORMAL_PRIORITY = 3;
@@ -21,9 +22,11 @@ export class Message {
   readonly type: number;
   /** The sender's trace context, as in W3C's header; undefined if it has given none, and in a reply. */
   readonly traceparent: string | undefined;
+  readonly #chunkEnds: readonly number[] | undefined;
 
   /** @internal */
-  constructor(data: Uint8Array, fields: Fields, traceparent?: string) {
+  constructor(data: Uint8Array, fields: Fields, chunkEnds?: readonly number[], traceparent?: string) {
+    this.#chunkEnds = chunkEnds;
     this.traceparent = traceparent;
     this.data = data;
     this.sender = fields.from ?? '';
@@ -35,8 +38,21 @@ export class Message {
     return decoder.decode(this.data);
   }
 
+  /** Parses the payload. A stream that is not one JSON document, but has one in each chunk, becomes an array. */
   json<T = unknown>(): T {
-    return JSON.parse(this.text) as T;
+    try {
+      return JSON.parse(this.text) as T;
+    } catch (error) {
+      if ((this.#chunkEnds?.length ?? 0) < 2) throw error;
+      return this.jsonItems() as T;
+    }
+  }
+
+  /** Parses each chunk of a streamed payload. The result is an array even if there is only one item, or none. */
+  jsonItems<T = unknown>(): T[] {
+    const ends = this.#chunkEnds ?? [this.data.length];
+    return ends.map((end, index) => decoder.decode(this.data.subarray(ends[index - 1] ?? 0, end)))
+      .filter((text) => text.trim() !== '').map((text) => JSON.parse(text) as T);
   }
 }
 
@@ -51,7 +67,7 @@ export class Input extends Message {
 
   /** @internal */
   constructor(data: Uint8Array, call: Call) {
-    super(data, call.fields, validTraceparent(call.fields.traceparent));
+    super(data, call.fields, call.chunkEnds, validTraceparent(call.fields.traceparent));
     this.capability = call.fields.capability || undefined;
     this.wantsReply = call.mode === 'request';
     this.priority = call.priority;
@@ -86,7 +102,7 @@ export class Input extends Message {
 
 /** @internal */
 export class Call {
-  connection: Pick<Connection, 'send' | 'forget'> | undefined;
+  connection: Pick<Connection, 'send' | 'forget' | 'nextTurn'> | undefined;
   /** On the connection; 0 before and after. */
   number = 0;
   priority = NORMAL_PRIORITY;
@@ -105,10 +121,13 @@ export class Call {
   hasEnded = false;
   /** Why it has failed: a SluiceError, or what the program's own iterator has thrown. */
   failure: {error: unknown} | undefined;
+  /** The offset at which each chunk ends in the result of whole(), if the payload was streamed. */
+  chunkEnds: number[] | undefined;
   readonly #deadline: number | undefined;
   #inbox: Frame[] = [];
   #credit = FIRST_CREDIT;
   #owed = 0;
+  #pacer: Pacer | undefined;
   #waiting: (() => void)[] = [];
   #aborter: AbortController | undefined;
   #followers: Set<() => void> | undefined;
@@ -186,7 +205,14 @@ export class Call {
   async write(payload: Uint8Array): Promise<boolean> {
     while (this.#credit <= 0 && !this.hasEnded) await this.change();
     this.send(Kind.part, payload, false);
+    const turn = this.pace();
+    if (turn) await turn;
     return !this.hasEnded;
+  }
+
+  /** Await this after each item of the program's generator, which may never let the event loop run by itself. */
+  pace(): Promise<void> | undefined {
+    return (this.#pacer ??= new Pacer()).shouldYield(performance.now()) ? this.connection?.nextTurn() : undefined;
   }
 
   /** Returns the next part that has come, and gives its credit back. */
@@ -238,6 +264,7 @@ export class Call {
         joined = larger;
       }
       joined.set(frame.payload, size);
+      if (needed > size) (this.chunkEnds ??= []).push(needed);
       size = needed;
       if (frame.last) return joined.subarray(0, size);
     }

@@ -29,6 +29,7 @@ export class Connection {
   /** Both give the reason for the end; the first gives nothing if the gateway has answered the hello before. */
   readonly opened: Promise<SluiceError | undefined>;
   readonly ended: Promise<SluiceError>;
+  readonly nextTurn: Platform['nextTurn'];
   name = '';
   id = '';
   tenant = 0;
@@ -56,10 +57,11 @@ export class Connection {
   /** `pass`: the last one that the gateway has accepted. */
   constructor(readonly url: URL, public pass: string, instance: string | undefined, options: Options,
               platform: Platform) {
+    this.nextTurn = platform.nextTurn;
     this.opened = new Promise((resolve) => this.#setOpened = resolve);
     this.ended = new Promise((resolve) => this.#setEnded = resolve);
     this.#timer = setTimeout(() => this.end('no answer in time'), options.openTimeoutMs ?? 5000);
-    const hello = {pass, instance, parallel: options.maxWaiting ?? 1000, revision: REVISION};
+    const hello = {pass, instance, parallel: options.maxWaiting ?? 1000, revision: REVISION, confirms_cancel: true};
     this.#guarded(() => this.#socket = platform.dial(url, {
       opened: () => this.#guarded(() => this.#socket?.send(header(Kind.hello, false, 1, hello), EMPTY)),
       heard: () => this.#silentTicks = 0,

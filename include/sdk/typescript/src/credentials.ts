@@ -1,18 +1,25 @@
 // The pass and the URLs of an agent: follows its file or function, and keeps the old pass while a new one is refused.
+import {DEV_ADVICE} from './arguments.js';
 import {SluiceError, textOf} from './error.js';
 import type {Options, Platform} from './options.js';
 
 const REFUSED_MS = 30_000; // until a pass is tried again
 
+/** @internal */
+export const isLoopback = (hostname: string) => /^(localhost|127\.[\d.]+|\[::1\])$/.test(hostname);
+
 function urlsOf(routers: Options['routers']): URL[] {
-  const texts = typeof routers === 'string' ? routers.split(',') : routers ?? [];
-  if (texts.length === 0) throw new SluiceError('the agent has no routers; specify the URL of a gateway');
+  const texts = Array.isArray(routers) ? routers.map(String) : routers ? String(routers).split(',') : [];
+  if (texts.length === 0) {
+    throw new SluiceError(`the agent has no routers; specify the URL of a gateway. ${DEV_ADVICE}`);
+  }
   return texts.map((text) => {
     const match = /^(?:ws|http)(s?:\/\/[^/?#@\s]+[^?#\s]*?)(?:\/connect)?\/*$/i.exec(text.trim());
     try {
       return new URL(match ? `ws${match[1]}/connect` : '');
     } catch {
-      throw new SluiceError('each of the routers must be the URL of a gateway, such as wss://agents.example.com');
+      throw new SluiceError(
+        `each of the routers must be the URL of a gateway, such as wss://agents.example.com. ${DEV_ADVICE}`);
     }
   });
 }
@@ -77,14 +84,15 @@ export class Credentials {
   #take(given: string | undefined): void {
     const pass = given?.trim();
     if (pass === undefined || !/^(sluice-pass|eyJ)/.test(pass)) { // each JWT begins so
-      throw new SluiceError("the agent needs a pass from 'sluice pass create', or a user's token, which is a JWT");
+      throw new SluiceError(
+        `the agent needs a pass from 'sluice pass create', or a user's token, which is a JWT. ${DEV_ADVICE}`);
     }
     if (pass !== this.#latest) this.#refusedUntil = 0;
     this.#latest = pass;
   }
 
   #warnOfClearText({href, protocol, hostname, origin}: URL): void {
-    const isSafe = protocol === 'wss:' || /^(localhost|127\.[\d.]+|\[::1\])$/.test(hostname);
+    const isSafe = protocol === 'wss:' || isLoopback(hostname);
     if (isSafe || this.urls.some((known) => known.href === href)) return;
     this.warn(`pass and messages are sent in plaintext to ${origin}; use wss://`);
   }

@@ -22,6 +22,8 @@ export class SluiceError extends Error {
     readonly retryable: boolean = false,
     /** That of the handler's HandlerError; otherwise 0. */
     readonly code: number = 0,
+    /** For a request to all replicas: the error message of each replica that failed, by its id. */
+    readonly members: Readonly<Record<string, string>> = {},
   ) {
     super(withoutPasses(String(message)));
   }
@@ -50,10 +52,11 @@ export function refusalOf(thrown: unknown): SluiceError {
 
 export function textOf(thrown: unknown): string {
   try {
-    const {message} = Object(thrown) as {message?: unknown};
-    if (!(thrown instanceof Error)) return typeof message === 'string' ? message : String(thrown);
+    const {message, errors} = Object(thrown) as {message?: unknown; errors?: unknown};
     // Node.js tries all addresses of a host, and reports them together without a text.
-    return String(message || (thrown instanceof AggregateError ? textOf(thrown.errors[0]) : thrown.name));
+    if (message === '' && Array.isArray(errors)) return textOf(errors[0]);
+    if (!(thrown instanceof Error)) return typeof message === 'string' ? message : String(thrown);
+    return String(message || thrown.name);
   } catch {
     return 'an exception that has no text';
   }

@@ -24,6 +24,7 @@ export interface Fields {
   delivered?: string;
   retryable?: boolean;
   code?: number;
+  members?: Record<string, string>;
   revision?: number;
   priority?: number;
   traceparent?: unknown;
@@ -46,7 +47,7 @@ export interface Frame {
 const TYPES = new Map(Object.entries({
   name: 'string', id: 'string', from: 'string', capability: 'string', mode: 'string', timeout_ms: 'number',
   type: 'number', bytes: 'number', reason: 'string', detail: 'string', delivered: 'string', code: 'number',
-  revision: 'number', priority: 'number', warning: 'string', dropped: 'number', tenant: 'number',
+  revision: 'number', priority: 'number', warning: 'string', dropped: 'number', tenant: 'number', members: 'object',
 }));
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', {fatal: true, ignoreBOM: true});
@@ -108,5 +109,6 @@ export function decode(bytes: Uint8Array): Frame {
 export function errorOf({fields}: Pick<Frame, 'fields'>): SluiceError {
   const reason = (fields.reason ?? 'unknown').replaceAll('_', ' ') as Reason;
   const delivered = (fields.delivered ?? 'unknown') as Delivered;
-  return new SluiceError(fields.detail || reason, reason, delivered, fields.retryable === true, fields.code);
+  return new SluiceError(fields.detail || reason, reason, delivered, fields.retryable === true, fields.code,
+    fields.members);
 }

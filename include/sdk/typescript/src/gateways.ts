@@ -1,6 +1,7 @@
 // Keeps an agent connected: the next gateway when one fails, a stand-in while one stops, and a renewed pass on all.
+import {DEV_ADVICE} from './arguments.js';
 import {Connection, isReplaced, type Receiver} from './connection.js';
-import {Credentials} from './credentials.js';
+import {Credentials, isLoopback} from './credentials.js';
 import {SluiceError, textOf} from './error.js';
 import {Kind, type Frame} from './frames.js';
 import type {Options, Platform} from './options.js';
@@ -59,7 +60,10 @@ export class Gateways {
     await this.credentials.look(false);
     const until = performance.now() + (this.options.openTimeoutMs ?? 5000);
     for (let why, tries = 1; (why = await this.#attempt()); tries++) {
-      if (!why.retryable || (tries >= this.credentials.urls.length && performance.now() >= until)) throw why;
+      if (!why.retryable || (tries >= this.credentials.urls.length && performance.now() >= until)) {
+        if (why.reason !== 'unreachable' || !isLoopback(this.#url?.hostname ?? '')) throw why;
+        throw new SluiceError(`${why.message}. ${DEV_ADVICE}`, why.reason, why.delivered, why.retryable);
+      }
       await this.#wait(Math.min(FIRST_PAUSE_MS * tries, 400));
     }
     if (this.options.file !== undefined || !this.credentials.isFixed) {

@@ -1,18 +1,24 @@
 // The package's interface, with the WebSocket of browsers. Node.js gets node.ts instead.
 import {Agent} from './agent.js';
+import {BaseApp} from './app.js';
+import type {Source} from './arguments.js';
 import {PROTOCOL} from './connection.js';
 import {SluiceError} from './error.js';
 import type {Options, Platform} from './options.js';
 
 export {Agent} from './agent.js';
+export type {FunctionOptions, TypedHandler} from './app.js';
+export type {Source} from './arguments.js';
 export type {CallOptions, PostOptions} from './asking.js';
 export {Input, Message} from './call.js';
 export type {Caller} from './callers.js';
 export {HandlerError, SluiceError, type Delivered, type Reason} from './error.js';
 export type {Options} from './options.js';
 export type {Payload} from './payload.js';
+export type {Schema} from './schema.js';
 export type {Recipients, SelectorOptions} from './selectors.js';
 export type {Handler, ServeOptions} from './service.js';
+export type {ToolOptions} from './tool.js';
 export type {Telemetry} from './traces.js';
 
 const web: Platform = {
@@ -38,6 +44,12 @@ const web: Platform = {
       abort: () => socket.close(),
     };
   },
+  nextTurn: () => new Promise((resolve) => {
+    if (typeof MessageChannel === 'undefined') return void setTimeout(resolve);
+    const {port1, port2} = new MessageChannel(); // unlike a timer, it is not delayed in a hidden page
+    port1.onmessage = () => resolve(port1.close());
+    port2.postMessage(undefined);
+  }),
   async complete(options) {
     if (options.file !== undefined) {
       throw new SluiceError("only Node.js can read an agent's file; set the `routers` and `pass` options instead");
@@ -47,13 +59,25 @@ const web: Platform = {
 };
 
 /**
- * Connects to a gateway, and returns when the router has registered the agent. In Node.js, a text names the agent's
- * file.
+ * Connects to a gateway, and returns when the router has registered the agent. A string is the gateway's URL or, in
+ * Node.js, the name of a credentials file.
  *
- *     const agent = await connect({routers: 'wss://agents.example.com', pass});
+ *     const agent = await connect('wss://agents.example.com', {pass});
  *     console.log((await agent.request('@translate/en-fr', 'Good morning')).text);
  *     await agent.close();
  */
-export function connect(options: string | Options = {}): Promise<Agent> {
-  return Agent.open(options, web);
+export function connect(source: Source = {}, options?: Options): Promise<Agent> {
+  return Agent.open(source, options, web);
+}
+
+/**
+ * A set of functions whose input is validated by a schema, and which can also be MCP tools.
+ *
+ *     const app = new App();
+ *     app.serve('orders/price', {input: z.object({count: z.int()}), tool: true}, ({count}) => ({total: 3 * count}));
+ *     await app.run();
+ */
+export class App extends BaseApp {
+  /** @internal */
+  protected override connect = connect;
 }

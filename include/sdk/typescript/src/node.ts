@@ -1,7 +1,10 @@
 // The package in Node.js: it reads the agent's file and the environment, and brings a WebSocket along.
 import {AsyncLocalStorage} from 'node:async_hooks';
 import {readFile, stat} from 'node:fs/promises';
+import timers from 'node:timers';
 import {Agent} from './agent.js';
+import {BaseApp} from './app.js';
+import {DEV_ADVICE, type Source} from './arguments.js';
 import type {Call} from './call.js';
 import {SluiceError, textOf} from './error.js';
 import type {Options} from './options.js';
@@ -11,10 +14,15 @@ export * from './index.js';
 
 const KEYS = ['name', 'tenant', 'token', 'pass', 'routers', 'payload-keys', 'compress'];
 const context = new AsyncLocalStorage<Call>();
+const SIGNALS = ['SIGTERM', 'SIGINT'];
+const DUPLICATE_SIGNAL_MS = 200; // under `npm start`, one Ctrl-C arrives from both the terminal and npm
+const {setImmediate} = timers; // saved, so that streams keep flowing when a test installs fake timers
 
 async function read(file: string): Promise<Map<string, string>> {
   const content = await readFile(file).catch((error: unknown) => {
-    throw new SluiceError(`${file} cannot be read: ${textOf(error)}`.replace(/\b[\da-f]{64}\b/gi, '***')); // a token
+    const problem = `${file} cannot be read: ${textOf(error)}`.replace(/\b[\da-f]{64}\b/gi, '***'); // a token
+    throw new SluiceError(
+      `${problem}. Specify a credentials file, or a URL such as http://127.0.0.1:7680. ${DEV_ADVICE}`);
   });
   const values = new Map<string, string>();
   const isWide = content[0] === 0xff && content[1] === 0xfe; // as Windows' shell writes it
@@ -36,11 +44,12 @@ function gatewaysOfEnvironment(): string | undefined {
   return routers?.includes('://') ? routers : url || routers;
 }
 
-export function connect(options: string | Options = {}): Promise<Agent> {
+export function connect(source: Source = {}, options?: Options): Promise<Agent> {
   let values: Map<string, string> | undefined;
-  return Agent.open(options, {
+  return Agent.open(source, options, {
     dial,
     context,
+    nextTurn: () => new Promise((resolve) => setImmediate(resolve)),
     async complete(given) {
       // A pipe cannot be read again, and some programs remove the file once the agent is open.
       const isThere = (file: string) => stat(file).then((found) => found.isFile(), () => false);
@@ -53,4 +62,26 @@ export function connect(options: string | Options = {}): Promise<Agent> {
       };
     },
   });
+}
+
+export class App extends BaseApp {
+  /** @internal */
+  protected override connect = connect;
+
+  /** @internal */
+  protected override watchSignals(agent: Agent): () => void {
+    let firstAt: number | undefined;
+    const stop = () => {
+      if (firstAt === undefined) {
+        firstAt = performance.now();
+        const {waiting} = agent.counters();
+        if (waiting) console.warn(`sluice: draining (unfinished messages: ${waiting}); signal again to abandon them`);
+        agent.drain();
+      } else if (performance.now() - firstAt > DUPLICATE_SIGNAL_MS) {
+        void agent.close(0).then(() => process.exit(1));
+      }
+    };
+    for (const signal of SIGNALS) process.on(signal, stop);
+    return () => SIGNALS.forEach((signal) => process.off(signal, stop));
+  }
 }

@@ -58,6 +58,8 @@ export interface Platform {
   dial(url: URL, listener: Listener, options: Options): Socket;
   /** Adds what files and the environment say. */
   complete(options: Options): Promise<Options>;
+  /** Resolves after the event loop has run. */
+  nextTurn: () => Promise<void>;
   /** Knows for which call a handler runs, also after an await. */
   context?: {run<T>(call: Call, action: () => T): T; getStore(): Call | undefined};
 }

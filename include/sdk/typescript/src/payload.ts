@@ -11,15 +11,30 @@ export type Payload = unknown;
 
 const encoder = new TextEncoder();
 
+// Unlike instanceof, this recognizes objects from another realm, such as those that Node.js gives to a Jest test.
+const hasTag = (value: unknown, tag: string) =>
+  (value as {[Symbol.toStringTag]?: string} | null)?.[Symbol.toStringTag] === tag;
+
+export const isBinary = (value: unknown) => ArrayBuffer.isView(value) || hasTag(value, 'ArrayBuffer');
+
+/** Big integers become decimal strings. A replacer is slow, so it is used only if necessary. */
+export function jsonOf(value: unknown): string {
+  try {
+    return JSON.stringify(value);
+  } catch {
+    return JSON.stringify(value, (_, field: unknown) => typeof field === 'bigint' ? String(field) : field);
+  }
+}
+
 export function bytesOf(payload: Payload): Uint8Array {
   let bytes: Uint8Array;
   if (payload === undefined) bytes = EMPTY;
   else if (payload instanceof Uint8Array) bytes = payload;
   else if (payload instanceof Message) bytes = payload.data;
   else if (ArrayBuffer.isView(payload)) bytes = new Uint8Array(payload.buffer, payload.byteOffset, payload.byteLength);
-  else if (payload instanceof ArrayBuffer) bytes = new Uint8Array(payload);
-  else if (payload instanceof Promise) throw new SluiceError('a promise is not a payload: await it');
-  else bytes = encoder.encode(typeof payload === 'string' ? payload : JSON.stringify(payload));
+  else if (hasTag(payload, 'ArrayBuffer')) bytes = new Uint8Array(payload as ArrayBuffer);
+  else if (hasTag(payload, 'Promise')) throw new SluiceError('a promise is not a payload: await it');
+  else bytes = encoder.encode(typeof payload === 'string' ? payload : jsonOf(payload));
   if (bytes.length <= MOST_PAYLOAD) return bytes;
   throw new SluiceError('a message or a chunk can be at most 16 MiB long', 'too large');
 }

@@ -34,15 +34,17 @@ export class Selectors {
   /** `given`: texts, or lists of them, and perhaps the options at the end. */
   async change(mode: 'want' | 'unwant', given: unknown[]): Promise<void> {
     const all = given.flat();
-    const {timeoutMs}: SelectorOptions = typeof all.at(-1) === 'object' ? all.pop() ?? {} : {};
+    const options: SelectorOptions = typeof all.at(-1) === 'object' ? all.pop() ?? {} : {};
+    this.asking.reporter.checkOptions('publish/subscribe', options);
     const selectors = all.filter((one): one is string => typeof one === 'string' && /^[^\n]+$/.test(one));
     if (selectors.length < all.length) throw new SluiceError("a selector must be a string like 'order.customer=4711'");
-    await this.asking.call({mode}, selectors.join('\n'), {timeoutMs}).whole(0);
+    await this.asking.call({mode}, selectors.join('\n'), {timeoutMs: options.timeoutMs}).whole(0);
     for (const selector of selectors) this.#wanted[mode === 'want' ? 'add' : 'delete'](selector);
   }
 
   async find(mode: 'affected' | 'publish', record: Payload, payload: Payload, options: SelectorOptions):
     Promise<Recipients> {
+    this.asking.reporter.checkOptions('publish/subscribe', options);
     const first = bytesOf(record);
     const second = payload === undefined ? EMPTY : bytesOf(payload);
     const both = new Uint8Array(first.length + second.length);

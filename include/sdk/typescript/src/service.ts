@@ -1,5 +1,6 @@
 // The answering half of an agent: its handlers, their places, and their orderly end.
-import {Call, Input, NORMAL_PRIORITY} from './call.js';
+import type {Operation} from './arguments.js';
+import {Call, Input, Message, NORMAL_PRIORITY} from './call.js';
 import {checkedCallers, refusalBy} from './callers.js';
 import type {Connection} from './connection.js';
 import {HandlerError, SluiceError, refusalOf} from './error.js';
@@ -16,6 +17,15 @@ import type {Spans} from './traces.js';
  */
 export type Handler = (message: Input) => Payload;
 
+/** @internal A handler that runs under the concurrency limit and the access list of this capability. */
+export interface Route {
+  capability: string;
+  handler: Handler;
+}
+
+/** @internal */
+export const ROUTER = Symbol.for('sluice.router');
+
 export interface ServeOptions {
   /** For how many messages the handler runs at a time; while it does, other members are preferred. Default: 100. */
   parallel?: number;
@@ -27,10 +37,13 @@ export interface ServeOptions {
    * protects all capabilities without one.
    */
   callers?: readonly string[];
+  /** @internal Diverts some messages to another of the agent's capabilities. */
+  [ROUTER]?: (message: Message) => Route | undefined;
 }
 
 interface Served extends Terms {
   handler: Handler;
+  router: ServeOptions[typeof ROUTER];
   parts: boolean;
   running: number;
   /** Calls that wait for a place, and what begins each. */
@@ -41,6 +54,7 @@ interface Served extends Terms {
 export interface Reporter {
   count(name: string, times?: number): void;
   warn(text: string, cause?: unknown): void;
+  checkOptions(operation: Operation, options: unknown): void;
 }
 
 const STUCK_MS = 1000;
@@ -58,6 +72,8 @@ export class Service {
   readonly #offers: Offers;
   /** What has come in this turn of the event loop. */
   readonly #arrived: (() => void)[] = [];
+  /** The gateway keeps the slot of each of these cancelled calls until its function is called. */
+  readonly #confirmations = new Map<Call, () => void>();
   #isDraining = false;
   #isDrained = false;
 
@@ -70,17 +86,18 @@ export class Service {
     if (typeof options !== 'object' || Array.isArray(options) || 'caller' in options) {
       throw new SluiceError("the options of serve() must be an object, such as {callers: ['acme/prod/web']}");
     }
-    const {parallel = 100, parts = false} = options;
+    this.reporter.checkOptions('serve()', options);
+    const {parallel = 100, parts = false, [ROUTER]: router} = options;
     const callers = checkedCallers(options.callers);
     if (typeof handler !== 'function' || !(parallel >= 1)) {
       throw new SluiceError('serve() needs a function as handler, and `parallel` of at least 1');
     }
     const before = this.#served.get(capability);
     if (before) { // it is offered already, or will be
-      this.#served.set(capability, Object.assign(before, {handler, parallel, parts, callers}));
+      this.#served.set(capability, Object.assign(before, {handler, router, parallel, parts, callers}));
       return this.#offers.repeat();
     }
-    this.#served.set(capability, {handler, parallel, parts, callers, running: 0, queue: new Map()});
+    this.#served.set(capability, {handler, router, parallel, parts, callers, running: 0, queue: new Map()});
     return new Promise((resolve, reject) => this.#offers.add(capability, (error) => {
       if (!error) return resolve();
       this.#served.delete(capability);
@@ -121,9 +138,7 @@ export class Service {
   accept(connection: Connection, frame: Frame): void {
     const {capability, mode = 'request', timeout_ms: timeoutMs, priority = NORMAL_PRIORITY} = frame.fields;
     const served = this.#served.find(capability);
-    const call: Call = new Call(mode, timeoutMs || undefined, () => {
-      if (call.failure && served?.queue.delete(call)) this.#forget(call);
-    });
+    const call = new Call(mode, timeoutMs || undefined);
     call.priority = priority;
     call.ownTenant = connection.tenant;
     if (mode !== 'post' || connection.isRevised) connection.add(frame.call, call);
@@ -132,7 +147,7 @@ export class Service {
       this.reporter.count('refused_closing');
       call.refuse(closing());
     } else if (mode !== 'send' && this.accepted.size >= (this.gateways.options.maxWaiting ?? 1000)) {
-      // A gateway does not count cancelled handlers that go on. It has confirmed a send to its sender.
+      // An older gateway does not count cancelled handlers that go on. It has confirmed a send to its sender.
       this.reporter.count(mode === 'post' ? 'dropped_full' : 'refused_full');
       this.reporter.warn('messages are being rejected because the handlers cannot keep up');
       call.refuse(busy('the agent is busy: its message queue is full'));
@@ -145,6 +160,15 @@ export class Service {
       if (frame.last || served.parts) this.#soon(() => this.#place(call, frame, served, call.next()?.payload));
       else void this.#join(call, frame, served);
     }
+  }
+
+  /** The gateway has cancelled the call. It is told when the handler has returned or will never start. */
+  cancel(connection: Connection, call: Call): void {
+    const {number} = call;
+    if (connection.isRevised) {
+      this.#confirmations.set(call, () => connection.send(Kind.fail, false, number, {reason: 'cancelled'}));
+    }
+    this.abandon(call, 'the sender has cancelled the message, or has disconnected');
   }
 
   /** Nobody waits for the call any longer. A whole message that wants no reply is still handled. */
@@ -162,6 +186,8 @@ export class Service {
   }
 
   #forget(call: Call): void {
+    this.#confirmations.get(call)?.();
+    this.#confirmations.delete(call);
     this.accepted.delete(call);
     if (this.#isDrained && this.accepted.size === 0) this.#finish();
   }
@@ -174,22 +200,28 @@ export class Service {
     this.#place(call, first, served, data);
   }
 
-  #place(call: Call, first: Frame, served: Served, data: Uint8Array | undefined): void {
+  #place(call: Call, first: Frame, addressee: Served, data: Uint8Array | undefined): void {
     if (!data || call.failure) return this.#forget(call);
-    if (served.running < served.parallel) return this.#begin(call, first, served, data);
-    // The gateway keeps the places, but does not know of cancelled handlers that go on, nor of another connection.
-    served.queue.set(call, () => this.#begin(call, first, served, data));
+    const route = addressee.router?.(new Message(data, first.fields));
+    const served = (route && this.#served.get(route.capability)) ?? addressee;
+    if (served.running < served.parallel) return this.#begin(call, first, served, data, route);
+    // The gateway enforces the limit, but does not know of diverted calls or of another connection. An older gateway
+    // also overlooks cancelled handlers that are still running.
+    served.queue.set(call, () => this.#begin(call, first, served, data, route));
+    call.followers().add(() => served.queue.delete(call) && this.#forget(call));
     if (!first.fields.movable) return;
     setTimeout(() => served.queue.has(call) && call.refuse(busy('the handler is at its concurrency limit')), STUCK_MS);
   }
 
   /** Makes no promise for a handler that needs none: the context makes each of them expensive. */
-  #begin(call: Call, first: Frame, served: Served, data: Uint8Array): void {
+  #begin(call: Call, first: Frame, served: Served, data: Uint8Array, route?: Route): void {
+    const {handler} = route ?? served;
+    const {capability} = route ?? first.fields;
     if (call.mode === 'post' && call.timeLeftMs() === 0) {
       call.end(Kind.part);
       return this.#forget(call);
     }
-    const refusal = refusalBy(this.#served.listsOf(served, first.fields.capability), first.fields, call.ownTenant);
+    const refusal = refusalBy(this.#served.listsOf(served, capability), first.fields, call.ownTenant);
     if (refusal) {
       call.refuse(refusal);
       return this.#forget(call);
@@ -197,7 +229,7 @@ export class Service {
     const {spans, gateways: {platform: {context}}} = this;
     const input = new Input(data, call);
     call.traceparent = input.traceparent;
-    const run = () => spans ? answerInSpan(spans, served.handler, input, call) : answer(served.handler, input, call);
+    const run = () => spans ? answerInSpan(spans, handler, input, call) : answer(handler, input, call);
     served.running++;
     call.isRunning = true;
     try {
@@ -264,6 +296,7 @@ async function replyInParts(parts: AsyncIterable<Payload> | Iterable<Payload>, i
                             call: Call): Promise<void> {
   for await (const part of parts) {
     if (input.wantsReply ? !await call.write(bytesOf(part)) : call.failure) break;
+    if (!input.wantsReply) await call.pace();
   }
   call.end(Kind.part);
 }

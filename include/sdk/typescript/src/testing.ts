@@ -39,11 +39,11 @@ export class Reply extends Message {
   constructor(parts: Message[], error?: SluiceError) {
     const joined = new Uint8Array(parts.reduce((size, {data}) => size + data.length, 0));
     let at = 0;
-    for (const {data} of parts) {
+    const chunkEnds = parts.map(({data}) => {
       joined.set(data, at);
-      at += data.length;
-    }
-    super(joined, {from: NOBODY});
+      return at += data.length;
+    });
+    super(joined, {from: NOBODY}, chunkEnds);
     this.parts = parts;
     this.error = error?.message;
     this.code = error?.code ?? 0;
@@ -67,6 +67,7 @@ export function message(payload?: Payload, options: MessageOptions = {}): Input 
   const call = new Call('request', timeoutMs);
   call.connection = {
     forget: () => undefined,
+    nextTurn: () => Promise.resolve(),
     send(kind, last, _number, _fields, data = EMPTY) {
       if (kind !== Kind.part || (last && data.length === 0)) return;
       written.push(new Message(new Uint8Array(data), {from: NOBODY}));

@@ -8,6 +8,7 @@ import {PROTOCOL} from './connection.js';
 import {textOf} from './error.js';
 import {EMPTY, MOST_FRAME} from './frames.js';
 import type {Listener, Options, Socket} from './options.js';
+import {BATCH_MS} from './pacer.js';
 
 const Opcode = {more: 0, binary: 2, close: 8, ping: 9, pong: 10} as const;
 const NORMAL_END = Uint8Array.of(1000 >> 8, 1000 & 0xff);
@@ -102,13 +103,20 @@ export function dial(url: URL, listener: Listener, options: Options): Socket {
   const client = url.protocol === 'wss:' ? https : http;
   const request = client.request(url.href.replace(/^ws/, 'http'), options.https ?? {});
   let stream: Stream | undefined;
+  let corkedAt = 0;
   const write = (opcode: number, head: Uint8Array, payload: Uint8Array) => {
     if (!stream?.writable) return;
+    const now = performance.now();
     if (!stream.writableCorked) { // what the program sends in one turn leaves in one piece
       stream.cork();
+      corkedAt = now;
       process.nextTick(() => stream?.uncork());
     }
     stream.write(masked(opcode, head, payload));
+    if (now - corkedAt < BATCH_MS) return;
+    stream.uncork(); // the program is computing, so its turn may last much longer
+    stream.cork();
+    corkedAt = now;
   };
   const feed = reader((opcode, payload) => {
     if (opcode === Opcode.binary) listener.message(payload);

@@ -15,12 +15,14 @@ release=$(sed -n "s/^ *version: '\(.*\)',$/\1/p" "$root/meson.build" | head -n 1
 [ -e "$sdk/../sluice-agent-$release.tgz" ] || { echo "the package does not have the version $release"; exit 1; }
 
 mkdir "$work/node_modules"
-ln -s "$sdk/sluice-agent" "$others/ws" "$telemetry/@opentelemetry" "$work/node_modules"
+ln -s "$sdk/sluice-agent" "$others"/{ws,zod} "$telemetry/@opentelemetry" "$work/node_modules"
 cp "$(dirname "$0")"/typescript_*.mjs "$work"
 cp "$(dirname "$0")/typescript_types.ts" "$work/types.mts"
+cp "$(dirname "$0")/typescript_app_types.ts" "$work/app.mts"
 cd "$work"
-"$tools/.bin/tsc" --strict --noEmit --module nodenext --target es2022 --skipDefaultLibCheck types.mts
+echo "import {connect} from 'sluice-agent'; import 'sluice-agent/testing'; void connect();" >required.cts
+"$tools/.bin/tsc" --strict --noEmit --module node16 --target es2022 --skipDefaultLibCheck types.mts required.cts
 cp "$root/include/sdk/examples/replicas/caller.ts" caller.mts
 "$tools/.bin/tsc" --strict --noEmit --module nodenext --target es2022 --skipLibCheck \
-  --typeRoots "$tools/@types" caller.mts
+  --typeRoots "$tools/@types" caller.mts app.mts
 node typescript_test.mjs "$root/tests/golden/gateway"

@@ -11,7 +11,7 @@ it('the next gateway gets name, new pass, offers, and the calls that have waited
   const file = `${mkdtempSync('agent-')}/web.agent`;
   writeFileSync(file, `\ufeff---\r\n# a comment\r\n${PASS}\r\n`, 'utf16le');
   const {first, peer, agent, hello, serve, ask} = await open(t, {file, others: [second.url]});
-  assert.deepEqual(hello, {pass: PASS, parallel: 1000, revision: 2});
+  assert.deepEqual(hello, {pass: PASS, parallel: 1000, revision: 2, confirms_cancel: true});
   let signal;
   await serve('a', (message) => once(signal = message.signal, 'abort'));
   ask(2, '');

@@ -42,9 +42,9 @@ class Peer {
     return frame.fields;
   }
 
-  /** Returns all that the client has to say at present: what it sends before the answers to two pings. */
+  /** Returns all that the client has to send at present. A stream may need one turn of the event loop per chunk. */
   async rest() {
-    for (let i = 0; i < 2; i++) {
+    for (let i = 0; i < 6; i++) {
       this.socket.ping();
       await once(this.socket, 'pong');
     }
@@ -69,10 +69,10 @@ export async function gateway(t) {
 }
 
 /** Without `revision`, the gateway is one of release 0.3.0. */
-export async function open(t, {revision, tenant, ...options} = {}) {
+export async function open(t, {revision, tenant, others = [], ...options} = {}) {
   const first = await gateway(t);
   const warnings = [];
-  const opening = connect({routers: [first.url, ...options.others ?? []], pass: options.file ? undefined : PASS,
+  const opening = connect({routers: [first.url, ...others], pass: options.file ? undefined : PASS,
     openTimeoutMs: 50_000, onWarning: (warning) => warnings.push(warning), ...options});
   const peer = await first.accept();
   const hello = await peer.confirm(Kind.hello, {revision, tenant});

@@ -8,8 +8,10 @@ import {HandlerError, connect} from 'sluice-agent';
 import * as testing from 'sluice-agent/testing';
 import {Kind, decode, header} from './node_modules/sluice-agent/dist/frames.js';
 import {reader} from './node_modules/sluice-agent/dist/websocket.js';
+import './typescript_app_test.mjs';
 import './typescript_callers_test.mjs';
 import './typescript_life_test.mjs';
+import './typescript_streams_test.mjs';
 import './typescript_traces_test.mjs';
 import {FROM, PASS, gateway, it, open, text} from './typescript_peer.mjs';
 
@@ -323,7 +325,8 @@ it('a program that wakes up begins no call that has ended, and then answers the 
   peer.send(Kind.alive, 0, {ping: true});
   peer.send(Kind.cancel, 2);
   peer.socket._socket.uncork();
-  assert.deepEqual((await peer.rest()).map((frame) => frame.fields.pong ?? text(frame)), ['open', true]);
+  assert.deepEqual((await peer.rest()).map((frame) => frame.fields.pong ?? frame.fields.reason ?? text(frame)),
+    ['cancelled', 'open', true]);
 });
 
 it('the calls of a handler follow its request, until it has answered', async (t) => {
@@ -343,7 +346,7 @@ it('the calls of a handler follow its request, until it has answered', async (t)
   ask(2, '', {priority: 6});
   assert.deepEqual(options(await peer.rest()), [',,5,6', '2,6,,']);
   peer.send(Kind.cancel, 2);
-  assert.deepEqual((await peer.rest()).map(({kind}) => kind), [Kind.cancel]);
+  assert.deepEqual((await peer.rest()).map(({kind}) => kind), [Kind.cancel, Kind.fail]);
   assert.deepEqual(reasons, ['cancelled', 'cancelled', true]);
   ask(4, 'quick', {priority: 6});
   await peer.expect(Kind.part);

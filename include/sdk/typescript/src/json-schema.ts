@@ -1,0 +1,71 @@
+// Obtains a JSON Schema from a schema library, and fits it to MCP, whose arguments and results must be objects.
+import {isRecord, type JsonSchema, type Schema} from './schema.js';
+
+type Side = 'input' | 'output';
+
+interface Convertible {
+  vendor: string;
+  jsonSchema?: Record<Side, (options: {target: string; libraryOptions?: object}) => JsonSchema>;
+}
+
+interface ZodInternals {
+  _zod?: {def: {type: string}; optin?: string; optout?: string};
+}
+
+/** @internal */
+export interface ObjectSchema {
+  json: JsonSchema;
+  /** The value is not always an object, so it is the only property of one. */
+  isWrapped: boolean;
+}
+
+const DEFINITIONS = '#/$defs/';
+const AS_STRING: Record<string, JsonSchema> = {
+  date: {type: 'string', format: 'date-time'},
+  bigint: {type: 'string', pattern: '^-?[0-9]+$'},
+};
+
+// By default, Zod rejects a whole schema that contains one date, big integer or transform.
+const ZOD_OPTIONS = {
+  unrepresentable: 'any',
+  override: ({zodSchema, jsonSchema}: {zodSchema: ZodInternals; jsonSchema: JsonSchema}) =>
+    Object.assign(jsonSchema, AS_STRING[zodSchema._zod?.def.type ?? '']),
+};
+
+/** @internal Returns nothing if the library does not implement Standard JSON Schema. */
+export function objectSchemaOf(schema: Schema & ZodInternals, side: Side): ObjectSchema | undefined {
+  const {vendor, jsonSchema}: Convertible = schema['~standard'];
+  const json = jsonSchema?.[side]({target: 'draft-2020-12', ...vendor === 'zod' && {libraryOptions: ZOD_OPTIONS}});
+  return json && asObjectSchema(json, side, schema._zod?.[side === 'input' ? 'optin' : 'optout'] !== undefined);
+}
+
+/** @internal */
+export function asObjectSchema(given: JsonSchema, side: Side, isOptional = false): ObjectSchema {
+  // Clients check formats more strictly than the libraries do, and would reject a result such as a URL with an umlaut.
+  const root = JSON.parse(JSON.stringify(given), (key, value: unknown) =>
+    side === 'output' && key === 'format' && typeof value === 'string' ? undefined : value) as JsonSchema;
+  delete root.$schema; // MCP implies this dialect, and some clients reject the keyword
+  if (isAlwaysObject(root, root) && !(isOptional && side === 'output')) {
+    return {json: {type: 'object', properties: {}, ...resolved(root, root)}, isWrapped: false};
+  }
+  const name = side === 'input' ? 'input' : 'result';
+  const relocate = (key: string, value: unknown) =>
+    key === '$ref' && typeof value === 'string' ? value.replace(/^#(?=$|\/(?!\$defs\/))/, `#/properties/${name}`) :
+      value;
+  const {$defs, ...inner} = JSON.parse(JSON.stringify(root), relocate) as JsonSchema;
+  const required = isOptional ? [] : [name];
+  return {json: {type: 'object', properties: {[name]: inner}, required, $defs}, isWrapped: true};
+}
+
+function resolved(node: JsonSchema, {$defs}: JsonSchema): JsonSchema {
+  const {$ref, ...rest} = node;
+  const target = typeof $ref === 'string' && isRecord($defs) && $defs[$ref.replace(DEFINITIONS, '')];
+  return isRecord(target) ? {...target, ...rest} : node;
+}
+
+function isAlwaysObject(node: unknown, root: JsonSchema): boolean {
+  if (!isRecord(node)) return false;
+  const {type, anyOf, oneOf, allOf} = resolved(node, root);
+  const branches = anyOf ?? oneOf ?? allOf;
+  return type === 'object' || (Array.isArray(branches) && branches.every((one) => isAlwaysObject(one, root)));
+}

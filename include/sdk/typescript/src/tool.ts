@@ -1,0 +1,108 @@
+// Presents one typed function as an MCP tool: its definition, its arguments and its result.
+import {Input, Message} from './call.js';
+import {HandlerError, SluiceError, textOf} from './error.js';
+import {MOST_PAYLOAD} from './frames.js';
+import {asObjectSchema, objectSchemaOf, type ObjectSchema} from './json-schema.js';
+import {bytesOf, isBinary, jsonOf, partsOf} from './payload.js';
+import type {JsonSchema} from './schema.js';
+import type {TypedFunction} from './typed.js';
+
+export interface ToolOptions {
+  /** The name that clients show to people. */
+  title?: string;
+  annotations?: {readOnlyHint?: boolean; destructiveHint?: boolean; idempotentHint?: boolean; openWorldHint?: boolean};
+  /** The JSON Schema to list, if the schema library cannot produce one. Calls are still validated by `input`. */
+  inputSchema?: object;
+}
+
+const textBlock = (text: string) => ({type: 'text', text});
+
+function inputSchemaOf(capability: string, {input}: TypedFunction, given?: object): ObjectSchema {
+  if (given || !input) return asObjectSchema((given ?? {type: 'object'}) as JsonSchema, 'input');
+  let why = 'its library does not implement Standard JSON Schema, as Zod 4.2 and later do';
+  try {
+    const schema = objectSchemaOf(input, 'input');
+    if (schema) return schema;
+  } catch (error) {
+    why = textOf(error);
+  }
+  throw new SluiceError(`the input of '${capability}' has no JSON Schema (${why}); supply it as tool: {inputSchema}`);
+}
+
+function outputSchemaOf({output, isGenerator}: TypedFunction): ObjectSchema | undefined {
+  try {
+    return output && !isGenerator ? objectSchemaOf(output, 'output') : undefined;
+  } catch {
+    return undefined; // MCP does not require one, and the result is validated regardless
+  }
+}
+
+/** @internal */
+export class Tool {
+  readonly server: string;
+  readonly name: string;
+  readonly definition: object;
+  readonly #input: ObjectSchema;
+  readonly #output: ObjectSchema | undefined;
+
+  constructor(readonly capability: string, readonly typed: TypedFunction, description: string | undefined,
+              {title, annotations, inputSchema}: ToolOptions) {
+    const [server = '', ...rest] = capability.split('/');
+    if (!/^[a-z\d-]{1,24}$/.test(server)) {
+      throw new SluiceError(`'${capability}' cannot be a tool: its first segment names the MCP server, and must ` +
+        'consist of 1 to 24 lowercase letters, digits and hyphens');
+    }
+    this.server = server;
+    this.name = rest.join('_') || server;
+    this.#input = inputSchemaOf(capability, typed, inputSchema);
+    this.#output = outputSchemaOf(typed);
+    this.definition = {name: this.name, title, description: description ?? this.#input.json.description, annotations,
+      inputSchema: this.#input.json, outputSchema: this.#output?.json};
+  }
+
+  /** Returns the MCP result. `progress` is awaited after each item that the function yields. */
+  async call(given: Record<string, unknown>, message: Input,
+             progress: (count: number, text?: string) => Promise<unknown> | undefined): Promise<object> {
+    try {
+      const result = await this.typed.call(this.#input.isWrapped ? given.input : given, message);
+      const stream = partsOf(result);
+      if (!stream) return this.#resultOf(result);
+      if (this.#output) throw new TypeError('a streaming tool with an output schema must be a generator function');
+      const items: unknown[] = [];
+      let size = 0;
+      for await (const item of stream) {
+        if (item === undefined) continue;
+        // Each item is copied, because a generator may reuse its object or buffer.
+        const chunk = new Message(new Uint8Array(bytesOf(item)), {});
+        if ((size += chunk.data.length + 1) > MOST_PAYLOAD) throw new RangeError("the tool's result exceeds 16 MiB");
+        items.push(isBinary(item) ? chunk.data : typeof item === 'string' ? item : chunk.json());
+        await (progress(items.length, isBinary(item) ? undefined : chunk.text) ?? Input.callOf(message).pace());
+        if (message.cancelled) break;
+      }
+      return this.#resultOf(await joined(items));
+    } catch (error) {
+      if (!(error instanceof HandlerError)) throw error; // the agent logs it, and the gateway reports it
+      return {content: [textBlock(error.message || `error ${error.code}`)], isError: true};
+    }
+  }
+
+  #resultOf(value: unknown): object {
+    const wrapped = this.#output?.isWrapped ? {} : undefined;
+    if (value === undefined) return {content: [], structuredContent: wrapped};
+    if (isBinary(value)) {
+      const blob = btoa(Array.from(bytesOf(value), (byte) => String.fromCharCode(byte)).join(''));
+      const resource = {uri: `sluice:${this.capability}`, mimeType: 'application/octet-stream', blob};
+      return {content: [{type: 'resource', resource}], structuredContent: wrapped};
+    }
+    const result = value instanceof Message ? value.text : value;
+    if (typeof result === 'string') return {content: [textBlock(result)], structuredContent: wrapped && {result}};
+    const text = jsonOf(result);
+    return {content: [textBlock(text)], structuredContent: wrapped || !text.startsWith('{') ? {result} : result};
+  }
+}
+
+/** A tool has a single result, so streamed text or bytes are concatenated, and other items become a list. */
+async function joined(items: unknown[]): Promise<unknown> {
+  if (items.every((item) => typeof item === 'string')) return items.join('');
+  return items.every(isBinary) ? new Blob(items as BlobPart[]).arrayBuffer() : items;
+}
