@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "dataplane/gateway/common/json.hpp"
+#include "dataplane/gateway/http/json_outline.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/text.hpp"
@@ -93,8 +94,8 @@ class NdjsonBody final : public RawBody {
 };
 
 // Handles a stream that starts like JSON. It may be one document, which only its end can prove, so
-// the start is buffered briefly. It may also be a series of documents, which get line breaks
-// between them.
+// the start is buffered briefly. A longer document is labelled by its start, and its response is
+// aborted if the rest does not fit. A series of documents gets line breaks between them.
 class JsonStreamBody final : public RawBody {
  public:
   JsonStreamBody(Exchange& exchange, const Part& first)
@@ -105,12 +106,21 @@ class JsonStreamBody final : public RawBody {
   }
 
   void add(const Part& part) override {
+    outline_.add(part.data);
     if (may_buffer(part.data)) {
       buffer_ += part.data;
       if (part.is_last && is_json_value(buffer_)) type_ = kJson;
       if (part.is_last) write(buffer_, true);
     } else {
-      flush();
+      if (!has_begun() && part.is_last && is_json_value(std::string(buffer_).append(part.data)))
+        type_ = kJson;
+      if (!has_begun())
+        begin(!part.is_last && (outline_.is_open() || (!is_series_ && outline_.is_complete())));
+      if (type_ == kJson && !outline_.is_complete() && (part.is_last || !outline_.is_open())) {
+        return exchange_.fail({.reason = SLUICE_REFUSED,
+                               .delivered = SLUICE_DELIVERED,
+                               .detail = "the reply began as one JSON document, but is not one"});
+      }
       if (!part.data.empty()) is_series_ = is_series_ && is_container(part.data);
       const bool needs_break =
           is_series_ && is_in_line_ && !part.data.empty() && !part.data.starts_with('\n');
@@ -123,7 +133,7 @@ class JsonStreamBody final : public RawBody {
     if (!part.data.empty()) is_in_line_ = !part.data.ends_with('\n');
   }
   void flush() override {
-    if (!has_begun()) write(std::exchange(buffer_, {}), false);
+    if (!has_begun()) begin(outline_.is_open());
   }
 
  private:
@@ -131,6 +141,10 @@ class JsonStreamBody final : public RawBody {
   static constexpr std::uint64_t kWaitForRestNs = 500 * kNsPerMs;
   static constexpr std::size_t kMaxBufferBytes = 256 << 10;  // as much as may wait for any client
 
+  void begin(bool is_document) {
+    if (is_document) type_ = kJson;
+    write(std::exchange(buffer_, {}), false);
+  }
   bool may_buffer(std::string_view chunk) const {
     if (has_begun() || buffer_.size() + chunk.size() > kMaxBufferBytes) return false;
     return !is_series_ || buffer_.empty() || chunk.empty();
@@ -138,6 +152,7 @@ class JsonStreamBody final : public RawBody {
 
   bool is_series_;  // every chunk so far was a complete object or array
   bool is_in_line_ = false;
+  JsonOutline outline_;
   std::string buffer_;
   Timer deadline_;
 };

@@ -14,9 +14,9 @@ std::uint32_t Driver::resolve(Lookup lookup, std::uint64_t now_ns) {
 }
 
 void Driver::send_lookup(std::uint32_t number, OpenLookup& open, std::uint64_t now_ns) {
-  constexpr std::uint64_t kAskAgainNs = 200 * kNsPerMs;
+  constexpr std::uint64_t kLookupPauseNs = 200 * kNsPerMs;
   if (now_ns >= open.due_ns) {
-    open.due_ns = now_ns + kAskAgainNs;
+    open.due_ns = now_ns + kLookupPauseNs;
     if (open.may_send())
       send_request({session_.router(), session_.question(number, open.query, time_at(now_ns))});
   }

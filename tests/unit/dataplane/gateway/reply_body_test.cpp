@@ -38,6 +38,14 @@ TEST(HttpReplyBody, OnlyJsonIsLabelledAsJson) {
   EXPECT_EQ(response_to({"[", "oops", ""}), "octet-stream [oops");
 }
 
+TEST(HttpReplyBody, ALongDocumentKeepsItsLabel) {
+  const std::string start = R"({"a\"]":[true,-1e3,")" + std::string(300'000, 'x');
+  EXPECT_TRUE(response_to({start, "\"]}", "\n"}) == "json " + start + "\"]}\n");
+  EXPECT_TRUE(response_to({"[INFO " + start, ""}).starts_with("octet-stream "));
+  for (const char* end : {"\"]", "\"]}{}"})
+    EXPECT_TRUE(response_to({start, end}) == "json " + start) << "the response is aborted: " << end;
+}
+
 TEST(HttpReplyBody, OnlyAdjacentDocumentsAreSeparated) {
   EXPECT_EQ(response_to({"{}", "[]", "{}", ""}), "octet-stream {}\n[]\n{}");
   EXPECT_EQ(response_to({"{}\n", "{}\n", ""}), "octet-stream {}\n{}\n");
@@ -63,7 +71,7 @@ TEST(HttpReplyBody, ASlowStreamIsNotHeldBack) {
     fleet.clock.set(fleet.clock.now_ns() + kNsPerSecond, 0);
     fleet.clock.run();
     EXPECT_EQ(client.body, chunk);
-    EXPECT_EQ(client.type, "application/octet-stream");
+    EXPECT_EQ(client.type, *chunk == '[' ? "application/json" : "application/octet-stream");
   }
 }
 
