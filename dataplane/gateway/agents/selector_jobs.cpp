@@ -142,6 +142,8 @@ std::expected<std::unique_ptr<Call>, Failure> SelectorJobs::begin(const Ask& ask
 std::optional<Failure> SelectorJobs::begin_change(Job& job, const Ask& ask,
                                                   std::uint64_t deadline_ns) {
   constexpr std::size_t kBesideBytes = 200;  // of the containers that have a selector
+  const bool is_only_job =
+      std::ranges::count_if(jobs_, [](const Job& one) { return !one.outcome; }) == 1;
   agent::SelectorChanges changes;
   for (std::string_view rest = ask.payload; !rest.empty();) {
     const std::string_view text = cut(rest, '\n');
@@ -150,7 +152,7 @@ std::optional<Failure> SelectorJobs::begin_change(Job& job, const Ask& ask,
     const std::size_t bytes = 2 * text.size() + kBesideBytes;
     // A pass whose selectors have filled its memory must be able to remove some.
     const bool frees =
-        ask.mode == Mode::kUnwant && job.selectors.size() < wanted_.size() && jobs_.size() == 1;
+        ask.mode == Mode::kUnwant && job.selectors.size() < wanted_.size() && is_only_job;
     if (auto refusal = frees ? std::nullopt : job.memory.try_set(job.memory.bytes() + bytes))
       return refusal;
     job.selectors.emplace_back(id_of_name(text), bytes);

@@ -81,9 +81,11 @@ class NdjsonBody final : public RawBody {
     if (chunk.contains('\n')) return is_container(cut(chunk, '\n'));
     return chunk.starts_with('{') && !is_json_value(chunk);
   }
-  static std::string line_of(std::string_view item) {
+  // A chunk of text such as " 42" or "null" also parses as JSON, but must stay text.
+  std::string line_of(std::string_view item) const {
     if (item.empty()) return {};
-    std::string line = is_json_value(item) ? std::string(item) : json_text(item);
+    const bool is_json = has_own_lines_ ? is_json_value(item) : is_container(item);
+    std::string line = is_json ? std::string(item) : json_text(item);
     // Valid JSON has line breaks only between its tokens.
     std::erase_if(line, [](char c) { return c == '\n' || c == '\r'; });
     return line + '\n';

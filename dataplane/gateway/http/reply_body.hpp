@@ -1,6 +1,5 @@
 // Writes the reply to a plain call as an HTTP body, and chooses its content type. Replies carry no
-// type of their own, so a body is labelled as JSON or NDJSON only if it is known to parse. One
-// thread.
+// type of their own, so a body is labelled as JSON or NDJSON by its content. One thread.
 #pragma once
 
 #include <memory>

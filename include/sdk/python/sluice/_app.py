@@ -89,7 +89,7 @@ class App:
                 raise Error(f"cannot serve '{capability}' with {function}(): {error}") from error
             agent.serve(capability, declared.parallel, callers=declared.callers)(service.answer)
         for name, server in servers.items():
-            agent.serve(f"mcp/{name}", server.parallel)(server.answer)
+            agent.serve(f"mcp/{name}", sys.maxsize)(server.answer)  # Each tool has its own limit.
 
     async def __aenter__(self) -> App:
         """Returns when the router has accepted all capabilities."""

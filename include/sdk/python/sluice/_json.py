@@ -71,10 +71,12 @@ def to_json(value: Any) -> bytes:
 
 
 def values_of(text: str) -> list[Any]:
-    """Parses JSON values that follow each other, with or without white space between them."""
+    """Parses JSON objects or arrays that follow each other, with or without white space between them."""
     values, end = [], 0
     while start := _NOT_SPACE.search(text, end):
         value, end = _DECODER.raw_decode(text, start.start())
+        if not isinstance(value, (dict, list)):
+            raise ValueError("only objects and arrays can be separated in a joined reply; use stream() for other items")
         values.append(value)
     return values
 
@@ -85,6 +87,6 @@ def from_reply(data: bytes) -> Any:
         return json.loads(data)
     except json.JSONDecodeError as error:
         with contextlib.suppress(ValueError):
-            if (values := values_of(error.doc)) and all(isinstance(value, (dict, list)) for value in values):
+            if values := values_of(error.doc):
                 return values
         raise

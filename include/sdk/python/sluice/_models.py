@@ -13,7 +13,7 @@ from ._json import to_json
 Schema = dict[str, Any]
 Fields = dict[str, tuple[Any, Any]]  # The annotation and the default of each field; an ellipsis means required.
 
-_MOST_ERRORS = 10
+_MAX_ERRORS = 10
 _SCALARS = frozenset({str, int, float, bool, type(None)})
 
 
@@ -38,11 +38,11 @@ def _is_version_1() -> bool:
 
 def _invalid(error: Any) -> Invalid:
     found, lines = error.errors(), []
-    for one in found[:_MOST_ERRORS]:
+    for one in found[:_MAX_ERRORS]:
         path = ".".join(str(step) for step in one["loc"] if step != "__root__")
         lines.append(f"{path}: {one['msg']}" if path else one["msg"])
-    if len(found) > _MOST_ERRORS:
-        lines.append(f"and {len(found) - _MOST_ERRORS} more errors")
+    if len(found) > _MAX_ERRORS:
+        lines.append(f"and {len(found) - _MAX_ERRORS} more errors")
     return Invalid("; ".join(lines))
 
 

@@ -19,7 +19,7 @@ Json = dict[str, Any]
 _REVISION = "2026-07-28"
 _PARSE_ERROR, _INVALID_REQUEST, _METHOD_NOT_FOUND, _INVALID_PARAMS = -32700, -32600, -32601, -32602
 _NOT_CACHED = {"ttlMs": 0, "cacheScope": "private"}
-_MOST_STREAMED_BYTES = 4 << 20  # A result holds its items twice, and must fit into one message.
+_MAX_STREAMED_BYTES = 4 << 20  # A result holds its items twice, and must fit into one message.
 
 
 def tool_names(capability: str) -> tuple[str, str]:
@@ -89,8 +89,8 @@ class Tool:
         async def collect(_: Message, item: str | bytes) -> None:
             nonlocal size
             size += len(item) + 1
-            if size > _MOST_STREAMED_BYTES:
-                raise ValueError(f"a tool can yield at most {_MOST_STREAMED_BYTES >> 20} MiB")
+            if size > _MAX_STREAMED_BYTES:
+                raise ValueError(f"a tool can yield at most {_MAX_STREAMED_BYTES >> 20} MiB")
             items.append(item)
 
         result = await self._service.call(message, values, self._service.result.to_tool, collect)
@@ -115,13 +115,11 @@ class ToolServer:
     def __init__(self, name: str) -> None:
         self._name = name
         self._tools: dict[str, Tool] = {}
-        self.parallel = 100  # These extra slots keep busy tools from delaying list requests.
 
     def add(self, name: str, service: Service) -> None:
         if name in self._tools:
             raise ValueError(f"the MCP server '{self._name}' already has a tool '{name}'")
         self._tools[name] = Tool(name, service)
-        self.parallel += service.declared.parallel
 
     async def answer(self, message: Message) -> str:
         response: Json = {"jsonrpc": "2.0", "id": None}

@@ -55,7 +55,7 @@ TEST(HttpReplyBody, OnlyAdjacentDocumentsAreSeparated) {
 
 TEST(HttpReplyBody, EveryLineOfNdjsonParses) {
   const char* accept = "application/x-ndjson";
-  EXPECT_EQ(response_to({"{\n}", "7", "a b", ""}, accept), "x-ndjson {}\n7\n\"a b\"\n");
+  EXPECT_EQ(response_to({"{\n}", " 7", "a b", ""}, accept), "x-ndjson {}\n\" 7\"\n\"a b\"\n");
   EXPECT_EQ(response_to({"{}"}, accept), "x-ndjson {}\n");
   EXPECT_EQ(response_to({"{}\r\n[1", "]\n\n[2", "]"}, accept), "x-ndjson {}\n[1]\n[2]\n");
   EXPECT_EQ(response_to({"\xff", "a"}, accept),
