@@ -45,7 +45,8 @@ TEST(CallTable, ASteadyCallerHasALevelRateFromItsFirstReportOn) {
 }
 
 TEST(CallTable, ClientErrorsAreCountedButDoNotAffectHealth) {
-  for (const std::uint16_t code : {0, 399, 400, 422, 499, 500}) {
+  for (const std::uint16_t code :
+       std::initializer_list<std::uint16_t>{0, 399, 400, 422, 499, 500}) {
     ReportingRouter router;
     router.report({.to = "price", .calls = 8, .failed = 8, .member = "a/b/c/1", .code = code});
     const ServiceCalls& calls = *router.row("price");
