@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "config/change/history.hpp"
+#include "config/check_record.hpp"
 #include "config/config.hpp"
 #include "config/process/arguments.hpp"
-#include "config/process/check_record.hpp"
 #include "config/process/hangup.hpp"
 #include "controlplane/app/controlplane.hpp"
 #include "controlplane/state/reload/config_log.hpp"

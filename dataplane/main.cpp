@@ -9,10 +9,10 @@
 #include <string>
 #include <utility>
 
+#include "config/check_record.hpp"
 #include "config/config.hpp"
 #include "config/load/device_names.hpp"
 #include "config/process/arguments.hpp"
-#include "config/process/check_record.hpp"
 #include "config/process/hangup.hpp"
 #include "config/process/log.hpp"
 #include "dataplane/app/footprint.hpp"

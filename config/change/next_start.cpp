@@ -8,9 +8,9 @@
 #include <algorithm>
 #include <chrono>
 
+#include "config/check_record.hpp"
 #include "config/config.hpp"
 #include "config/os/check_run.hpp"
-#include "config/process/check_record.hpp"
 #include "sluice/base/unique_fd.hpp"
 
 namespace sluice::config {

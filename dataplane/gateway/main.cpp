@@ -10,8 +10,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include "config/check_record.hpp"
 #include "config/process/arguments.hpp"
-#include "config/process/check_record.hpp"
 #include "config/process/hangup.hpp"
 #include "config/process/log.hpp"
 #include "dataplane/gateway/certificate.hpp"

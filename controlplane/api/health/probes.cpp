@@ -14,11 +14,11 @@
 #include <filesystem>
 
 #include "config/change/history.hpp"
+#include "config/check_record.hpp"
 #include "config/config.hpp"
 #include "config/gateway.hpp"
 #include "config/os/check_run.hpp"
 #include "config/os/read_file.hpp"
-#include "config/process/check_record.hpp"
 #include "sluice/agent/udp_socket.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/names.hpp"

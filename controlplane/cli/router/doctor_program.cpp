@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <array>
 
-#include "config/process/check_record.hpp"
+#include "config/check_record.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::cli {

@@ -190,9 +190,10 @@ void SelectorJobs::hand_out() {
   for (auto job = jobs_.begin(); job != jobs_.end();) {
     JobCall* call = job->call;
     const Mode mode = job->mode;
-    if (!job->outcome && (job->outcome = selectors.take_outcome(job->id)) && *job->outcome) {
-      note_change(*job);
-      if (call != nullptr && mode == Mode::kPublish) call->publish((*job->outcome)->agents);
+    if (auto found = selectors.take_outcome(job->id)) {
+      const auto& kept = job->outcome.emplace(*std::move(found));
+      if (kept) note_change(*job);
+      if (kept && call != nullptr && mode == Mode::kPublish) call->publish(kept->agents);
     }
     if (!job->outcome || (call != nullptr && call->is_publishing())) {
       ++job;

@@ -43,7 +43,7 @@ struct CallOptions {
   std::optional<std::uint8_t> priority = std::nullopt;  // default: the parent's, or the normal one
   std::uint64_t parent = 0;      // the unanswered request on whose behalf it is made; 0: none
   std::uint64_t wait_ns = 0;     // for an agent that is not there; 0: the default
-  std::uint64_t silence_ns = 0;  // that either side bears; 0: the default
+  std::uint64_t silence_ns = 0;  // idle timeout of both sides; 0: the default
   bool is_member = false;        // this agent offers the capability itself
   bool is_post = false;          // nobody is told what becomes of it
   // The name of `to` or `handler`, if that is a plain capability. A member's pass must allow it.

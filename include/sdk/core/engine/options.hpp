@@ -1,4 +1,5 @@
-// The inputs of an Engine, grouped by their owners. Plain data; one thread.
+// The inputs of an Engine, grouped by their owners: the program chooses the options, the Driver
+// writes the router's state, and the Channels write the state of encryption. One thread.
 #pragma once
 
 #include <cstdint>

@@ -152,6 +152,8 @@ class Result:
 
     def to_payload(self, value: Any) -> Any:
         if self._adapter is None:
+            if value is None and self._annotation in (str, bytes):
+                raise TypeError(f"the function returned None instead of {self._annotation.__name__}")
             return b"" if value is None else encode(value)
         value = self._checked(self._adapter, value)
         return value if isinstance(value, (str, bytes)) else self._adapter.encode(value)
@@ -168,7 +170,8 @@ class Result:
         try:
             return value if type(value) is self._annotation else adapter.validate(value)
         except Invalid as error:
-            raise TypeError(f"the result does not match the function's annotation: {error}") from None
+            raise TypeError(f"the result, of the type {type(value).__name__}, does not match the function's "
+                            f"annotation: {error}") from None
 
     def schema(self) -> Schema | None:
         schema = self._adapter.output_schema() if self._adapter else None

@@ -146,5 +146,6 @@ class ToolServer:
             raise _ProtocolError(_METHOD_NOT_FOUND, f"this server does not support the method {method!r}")
         tool = self._tools.get(str(params.get("name")))
         if tool is None:
-            raise _ProtocolError(_INVALID_PARAMS, f"this server has no tool {params.get('name')!r}")
+            raise _ProtocolError(_INVALID_PARAMS, f"this replica has no tool {params.get('name')!r}; every app that "
+                                                  f"serves 'mcp/{self._name}' must have the same tools")
         return await tool.call(message, params.get("arguments") or {})

@@ -189,6 +189,12 @@ class AppTest(unittest.IsolatedAsyncioTestCase):
                 reply = await Served(function).ask(index)
             self.assertEqual((reply.code, "item" in reply.error), (0, True))
 
+    async def test_a_forgotten_return_is_an_error(self):
+        def function(index: int) -> str:
+            pass
+        with self.assertLogs("sluice"):
+            self.assertIn("None instead of str", (await Served(function).ask(0)).error)
+
     async def test_excluded_fields_are_not_sent(self):
         class Account(BaseModel):
             password: str = Field(exclude=True)
