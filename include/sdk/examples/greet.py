@@ -1,16 +1,10 @@
-"""The agent of the README. Start it under `sluice dev`, then run: sluice ask @greet --data Ada"""
-
-import asyncio
+"""The agent of the README. Start it with `sluice run greet.py`, then run: sluice ask @greet --data Ada"""
 
 import sluice
 
-
-async def main() -> None:
-    async with sluice.Agent() as agent:
-        @agent.serve("greet")
-        async def greet(message: sluice.Message) -> str:
-            return f"Hello, {message.text}"
-        await agent.run()
+app = sluice.App()
 
 
-asyncio.run(main())
+@app.serve("greet")
+def greet(name: str) -> str:
+    return f"Hello, {name}"

@@ -39,7 +39,7 @@ export PYTHONPATH=/own
 eval "$("$sluice" dev --dir "$work/dev" --env --timeout 60)"
 is "--env keeps the user's entries first" "$PYTHONPATH" "/own:$(realpath "$source_root/include/sdk/python")"
 check "and adds nothing twice" not grep PATH <<<"$(sluice dev --env)"
-start greet /usr/bin/python3 "$source_root/include/sdk/examples/greet.py"
+start greet /usr/bin/python3 -m sluice run "$source_root/include/sdk/examples/greet.py"
 is "the example runs after --env" "$(sluice ask @greet --data Ada --wait 60)" 'Hello, Ada'
 
 mkdir -p "$work/venv/bin"
