@@ -96,8 +96,8 @@ class NdjsonBody final : public RawBody {
 };
 
 // Handles a stream that starts like JSON. It may be one document, which only its end can prove, so
-// the start is buffered briefly. A longer document is labelled by its start, and its response is
-// aborted if the rest does not fit. A series of documents gets line breaks between them.
+// the start is buffered briefly. A longer document is labelled by its start. A series of
+// documents gets line breaks between them.
 class JsonStreamBody final : public RawBody {
  public:
   JsonStreamBody(Exchange& exchange, const Part& first)
@@ -108,7 +108,7 @@ class JsonStreamBody final : public RawBody {
   }
 
   void add(const Part& part) override {
-    outline_.add(part.data);
+    if (!has_begun()) outline_.add(part.data);
     if (may_buffer(part.data)) {
       buffer_ += part.data;
       if (part.is_last && is_json_value(buffer_)) type_ = kJson;
@@ -118,11 +118,6 @@ class JsonStreamBody final : public RawBody {
         type_ = kJson;
       if (!has_begun())
         begin(!part.is_last && (outline_.is_open() || (!is_series_ && outline_.is_complete())));
-      if (type_ == kJson && !outline_.is_complete() && (part.is_last || !outline_.is_open())) {
-        return exchange_.fail({.reason = SLUICE_REFUSED,
-                               .delivered = SLUICE_DELIVERED,
-                               .detail = "the reply began as one JSON document, but is not one"});
-      }
       if (!part.data.empty()) is_series_ = is_series_ && is_container(part.data);
       const bool needs_break =
           is_series_ && is_in_line_ && !part.data.empty() && !part.data.starts_with('\n');

@@ -43,7 +43,7 @@ TEST(HttpReplyBody, ALongDocumentKeepsItsLabel) {
   EXPECT_TRUE(response_to({start, "\"]}", "\n"}) == "json " + start + "\"]}\n");
   EXPECT_TRUE(response_to({"[INFO " + start, ""}).starts_with("octet-stream "));
   for (const char* end : {"\"]", "\"]}{}"})
-    EXPECT_TRUE(response_to({start, end}).contains("but is not one")) << end;
+    EXPECT_TRUE(response_to({start, end}).ends_with(start + end)) << end;
 }
 
 TEST(HttpReplyBody, OnlyAdjacentDocumentsAreSeparated) {
