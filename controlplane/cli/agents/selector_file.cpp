@@ -199,11 +199,12 @@ Status SelectorFile::read_object(std::string_view text, std::vector<Row>& rows) 
       values.push_back(std::move(value));
     }
   };
-  if (auto ok = JsonFields(text, take).read(); !ok) {
-    const std::string& why = ok.error().message();
-    if (shape_ == Shape::kList) return bad_line("in this element of the list, " + why);
-    const bool is_part = why.ends_with("too early");
-    return bad_line((why.starts_with("line 1, ") ? why.substr(8) : why) +
+  JsonFields fields(text, take);
+  if (auto ok = fields.read(); !ok) {
+    if (shape_ == Shape::kList)
+      return bad_line("in this element of the list, " + ok.error().message());
+    const bool is_part = fields.offset() >= text.size();
+    return bad_line("column " + std::to_string(fields.offset() + 1) + ": " + fields.problem() +
                     (is_part ? "; each line must be a whole JSON object" : ""));
   }
   if (agent.empty() || field.empty() || values.empty())

@@ -261,12 +261,32 @@ Result<std::size_t> Participant::send(std::span<agent::Outgoing> messages) {
   return sent;
 }
 
+void Participant::begin_sealing(std::uint64_t now_ns) {
+  // Nothing here would handle the calls of others.
+  if (!std::exchange(has_sealed_, true)) driver_.engine().drain(now_ns, now_ns);
+}
+
+Status Participant::publish_sealed(std::span<const Id> agents, agentlib::Bytes payload,
+                                   std::uint64_t deadline_ns) {
+  begin_sealing(monotonic_ns());
+  const auto publication =
+      driver_.publish({.agents = agents, .payload = payload, .deadline_ns = deadline_ns});
+  while (!publication->is_done())
+    if (auto ok = receive(std::chrono::milliseconds(1)); !ok) return std::unexpected(ok.error());
+  auto& failures = publication->outcomes();
+  std::erase_if(failures, [](const auto& one) { return one.reason == SLUICE_OK; });
+  if (failures.empty()) return {};
+  return fail(ErrorCode::kUnavailable,
+              fmt::format("{} of {} encrypted messages were not acknowledged: {}", failures.size(),
+                          agents.size(), printable(failures.back().text)),
+              ErrorSource::kRemote, true);
+}
+
 std::size_t Participant::send_sealed(std::span<const agent::Outgoing> messages) {
   constexpr std::uint64_t kMostOpen = 256;
   constexpr std::uint64_t kAllMembersNs = 1200 * kNsPerMs;  // the engine waits a second for them
   const std::uint64_t now_ns = monotonic_ns();
-  // Nothing here would handle the calls of others.
-  if (!std::exchange(has_sealed_, true)) driver_.engine().drain(now_ns, now_ns);
+  begin_sealing(now_ns);
   messages = messages.first(std::min(messages.size(), kMostOpen - sealed_.open));
   for (const auto& [e, payload] : messages) {
     const bool to_capability = (e.flags & message_flag::kCapability) != 0;

@@ -71,6 +71,9 @@ class Participant {
   std::string name_of(const Id& id, std::chrono::nanoseconds timeout);
   // The agents that have one of these selectors.
   Result<agent::Affected> affected(const std::vector<Id>& selectors, std::uint64_t deadline_ns);
+  // Sends an encrypted message to each agent, and waits for all acknowledgements.
+  Status publish_sealed(std::span<const Id> agents, agentlib::Bytes payload,
+                        std::uint64_t deadline_ns);
 
   // Returns an envelope of type data, with the next sequence number and the present time.
   Envelope message_to(const Id& destination) noexcept;
@@ -97,6 +100,7 @@ class Participant {
               agentlib::RouterFinder finder, agentlib::Links links,
               const agentlib::EngineOptions& options, std::optional<agentlib::Sealer> sealer);
   Status enroll(OwnAgent& own);
+  void begin_sealing(std::uint64_t now_ns);
   std::size_t send_sealed(std::span<const agent::Outgoing> messages);
   void unregister();
   std::unexpected<Error> no_answer(std::string_view doing) const;

@@ -28,6 +28,11 @@ Result<agent::Affected> publish(const Context& c, Participant& me, const Record&
   if (!selectors) return std::unexpected(selectors.error());
   auto found = me.affected(*selectors, end_ns);
   if (!found) return found;
+  if (me.must_seal()) {
+    const auto ok = me.publish_sealed(found->agents, std::as_bytes(std::span(text)), end_ns);
+    return ok ? found : std::unexpected(ok.error());
+  }
+  // Single datagrams also reach subscribers that do not use the library.
   std::vector<agent::Outgoing> messages;
   for (const Id& agent : found->agents)
     messages.push_back({me.message_to(agent), std::as_bytes(std::span(text))});
@@ -45,15 +50,7 @@ Result<agent::Affected> publish(const Context& c, Participant& me, const Record&
     c.environment.sleep(std::chrono::microseconds(50));
     if (auto ok = me.receive({}); !ok) return std::unexpected(ok.error());
   }
-  const Participant::Sealed& sealed = me.sealed();
-  while (sealed.open != 0 && monotonic_ns() < end_ns)
-    if (auto ok = me.receive(std::chrono::milliseconds(1)); !ok) return std::unexpected(ok.error());
-  if (sealed.open + sealed.failed == 0) return found;
-  return fail(ErrorCode::kUnavailable,
-              fmt::format("{} of {} encrypted messages were not acknowledged: {}",
-                          sealed.open + sealed.failed, messages.size(),
-                          sealed.failed == 0 ? "timed out" : printable(sealed.last_error)),
-              ErrorSource::kRemote, true);
+  return found;
 }
 
 }  // namespace

@@ -34,6 +34,9 @@ class JsonFields {
     if (error_.empty()) return {};
     return fail(ErrorCode::kInvalidArgument, where() + ": " + error_);
   }
+  // After a failure, these return its cause and its offset in the text.
+  const std::string& problem() const noexcept { return error_; }
+  std::size_t offset() const noexcept { return at_; }
 
  private:
   static constexpr unsigned kMaxDepth = 64;

@@ -79,7 +79,7 @@ void Handshake::go_on() {
     case Progress::kClosed:
       return finish("the other end closed the connection");
     case Progress::kFailed:
-      return finish(transport_->reason());
+      return finish(transport_->reason(), transport_->error_code());
   }
 }
 
@@ -90,7 +90,7 @@ void Handshake::wait(tcp::socket::wait_type what) {
   });
 }
 
-void Handshake::finish(std::string why) {
+void Handshake::finish(std::string why, ErrorCode code) {
   const auto done = std::exchange(done_, nullptr);
   if (!done) return;
   timer_.cancel();
@@ -99,7 +99,7 @@ void Handshake::finish(std::string why) {
   }
   asio::error_code ignored;
   socket_.close(ignored);
-  done(fail(ErrorCode::kUnavailable, std::move(why), ErrorSource::kRemote, true));
+  done(fail(code, std::move(why), ErrorSource::kRemote, true));
 }
 
 void Handshake::cancel() noexcept {

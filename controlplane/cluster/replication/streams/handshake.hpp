@@ -43,7 +43,8 @@ class Handshake : public std::enable_shared_from_this<Handshake> {
   void begin(std::unique_ptr<Transport> transport);
   void go_on();
   void wait(asio::ip::tcp::socket::wait_type what);
-  void finish(std::string why);  // empty: established
+  // An empty `why` means that the connection is established.
+  void finish(std::string why, ErrorCode code = ErrorCode::kUnavailable);
 
   asio::ip::tcp::socket socket_;
   Endpoint address_;

@@ -113,19 +113,19 @@ void Mesh::dialed(const Id& id, const Endpoint& address, Result<Established> res
     up(peer, lane);
     std::shared_ptr(lane->connection)->start();
   } else {
-    dial_failed(id, peer, address, result.error().message());
+    dial_failed(id, peer, address, result.error());
   }
   dial_waiting();
 }
 
 // Dials the peer's next address at once. After the last address, waits before it starts again with
 // the first.
-void Mesh::dial_failed(const Id& id, Peer& peer, const Endpoint& address, const std::string& why) {
+void Mesh::dial_failed(const Id& id, Peer& peer, const Endpoint& address, const Error& why) {
   ++counters_.dial_failures;
   auto line = fmt::format("event=sync_dial_failed peer={} address={} reason=\"{}\"", to_string(id),
-                          to_string(address), why);
+                          to_string(address), why.message());
   // The first attempt is often refused because the peer does not know this router yet.
-  const bool is_early = peer.failures++ == 0 && why.starts_with("the peer refused");
+  const bool is_early = peer.failures++ == 0 && why.code() == ErrorCode::kPermissionDenied;
   if (!is_early && line != peer.logged) {
     log_.line(Cause::kDial, peer.logged = std::move(line));
   }

@@ -74,7 +74,7 @@ class Mesh {
   void turn_away(const std::shared_ptr<Lane>& lane, const std::string& why);
   void dial(const Id& id);
   void dialed(const Id& id, const Endpoint& address, Result<Established> result);
-  void dial_failed(const Id& id, Peer& peer, const Endpoint& address, const std::string& why);
+  void dial_failed(const Id& id, Peer& peer, const Endpoint& address, const Error& why);
   void stop_dialing(Peer& peer);
   void dial_waiting();
   void retry_later(const Id& id, Peer& peer);

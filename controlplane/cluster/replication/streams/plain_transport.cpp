@@ -68,7 +68,8 @@ class PlainTransport final : public Transport {
     while (heard_ < in_.size()) {
       const auto got = read(std::span(in_).subspan(heard_));
       if (got.progress == Progress::kClosed && admit_ == nullptr) {
-        return fail("the peer refused the connection; see its log for the reason");
+        return fail("the peer refused the connection; see its log for the reason",
+                    ErrorCode::kPermissionDenied);
       }
       if (got.progress != Progress::kDone) return got.progress;
       heard_ += got.bytes;

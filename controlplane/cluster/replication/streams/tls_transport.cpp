@@ -157,7 +157,8 @@ class TlsTransport final : public Transport {
     const char* text = ERR_reason_error_string(error);
     // These numbers (1000 and above) stand for alerts that the other end sent.
     if (in_handshake && ERR_GET_REASON(error) >= SSL_AD_REASON_OFFSET && !SSL_is_server(ssl_.get()))
-      return fail("the peer refused key " + key_ + " or this router; see its log for the reason");
+      return fail("the peer refused key " + key_ + " or this router; see its log for the reason",
+                  ErrorCode::kPermissionDenied);
     return fail(std::string("TLS: ") + (text != nullptr ? text : "unknown error"));
   }
 

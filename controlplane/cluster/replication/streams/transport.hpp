@@ -61,9 +61,11 @@ class Transport {
   // Fingerprint of the cluster key; empty: not encrypted.
   const std::string& key() const noexcept { return key_; }
   const std::string& reason() const noexcept { return reason_; }
+  ErrorCode error_code() const noexcept { return error_code_; }
 
  protected:
-  Progress fail(std::string reason) {
+  Progress fail(std::string reason, ErrorCode code = ErrorCode::kUnavailable) {
+    error_code_ = code;
     reason_ = std::move(reason);
     return Progress::kFailed;
   }
@@ -71,6 +73,7 @@ class Transport {
   Pair pair_;
   std::string key_;
   std::string reason_;
+  ErrorCode error_code_ = ErrorCode::kUnavailable;
 };
 
 // Creates the transports of all connections. Must outlive them.
