@@ -147,6 +147,16 @@ int sluice_fail(sluice_agent* agent, const sluice_message* request, int32_t code
   });
 }
 
+int sluice_requeue(sluice_agent* agent, const sluice_message* request) {
+  return guarded(nullptr, 0, [&] {
+    if (request == nullptr || is_made_by_hand(request) || !is_usable(agent, nullptr) ||
+        !is_open_request(message_of(request)) || !agent->core->requeue(request->id))
+      return 0;
+    message_of(request).is_answered.store(true, std::memory_order_relaxed);
+    return 1;
+  });
+}
+
 int sluice_is_cancelled(const sluice_message* request) {
   if (request == nullptr || !is_open_request(message_of(request))) return 0;
   const auto owner = message_of(request).owner.lock();

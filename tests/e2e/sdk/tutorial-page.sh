@@ -67,14 +67,26 @@ is "the notebook's cells get a price" "$(python3 -c 'import ast, asyncio
 asyncio.run(eval(compile(open("cells").read(), "cells", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)))')" '{"total":4}'
 
 cat >held.py <<'END'
-import sluice
+import multiprocessing, signal, sluice
 app = sluice.App()
 
 @app.serve("held")
 def held() -> str:
     print("started", flush=True)
     return open("release").read()
+
+@app.serve("forks")
+def forks() -> str:
+    child = multiprocessing.Process(target=signal.pause)
+    child.start()
+    child.terminate()
+    child.join()
+    return str(child.exitcode)
 END
+start forking sluice run held:app
+is "a function can terminate its child" "$(sluice ask @forks --data '' --wait 60 --timeout 60)" -15
+check "which does not stop the runner" not logged forking draining
+stop forking
 mkfifo release
 # drain NAME [OPTION...]: sends SIGTERM to a runner while one of its threads waits for the pipe.
 drain() {

@@ -356,6 +356,15 @@ ReplyOutcome Core::reply(std::uint64_t request, Payload payload, std::uint32_t f
   return outcome;
 }
 
+bool Core::requeue(std::uint64_t request) {
+  const std::lock_guard guard(mutex_);
+  const std::uint64_t now = monotonic_ns();
+  engine_.set_time(now);
+  const bool was_returned = engine_.turn_back(request);
+  go_on(now);
+  return was_returned;
+}
+
 void Core::freed(std::uint64_t request, bool wants_answer) noexcept {
   const std::string_view text = wants_answer ? "the other agent did not answer"
                                              : "the other agent did not read the whole message";

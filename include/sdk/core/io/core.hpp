@@ -66,6 +66,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   void cancel(std::uint64_t call);
   ReplyOutcome reply(std::uint64_t request, Payload payload, std::uint32_t flags,
                      std::uint16_t code = 0);
+  bool requeue(std::uint64_t request);
   // Copies the payload of a reply, unless it is most of the request itself. Compresses it if that
   // is configured, saves bytes, and the requester supports it.
   Payload reply_payload(Message& request, Bytes bytes);

@@ -122,6 +122,14 @@ class Serving(Events):
                 self._fail(message._message.call, Error(text, "refused", "yes", code=code))
             self._release(message._message.call)
 
+    def requeue(self, message: Message) -> bool:
+        call = message._message.call
+        with self._lock:
+            if call.id not in self._accepted or not call.fields.get("movable") or call.joined is not None:
+                return False
+            self._fail(call, Error("the handler is at its concurrency limit", "busy", "no", True))
+            return True
+
     def done(self, call: Call) -> None:
         if self.is_ours():
             with self._lock:

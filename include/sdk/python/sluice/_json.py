@@ -70,6 +70,13 @@ def to_json(value: Any) -> bytes:
     return _ENCODER.encode(_simplify_with_keys(value)).encode()
 
 
+def without_nan(data: bytes) -> bytes:
+    """Replaces NaN and the infinities, which JSON does not allow, with null, as Pydantic 2 and JavaScript do."""
+    if data.find(b"NaN") < 0 and data.find(b"Infinity") < 0:
+        return data
+    return to_json(json.loads(data, parse_constant=lambda _: None))
+
+
 def values_of(text: str) -> list[Any]:
     """Parses JSON objects or arrays that follow each other, with or without white space between them."""
     values, end = [], 0

@@ -9,6 +9,7 @@ import logging
 import os
 import signal
 import sys
+import threading
 import traceback
 from collections.abc import Sequence
 from types import ModuleType
@@ -57,6 +58,26 @@ def _load(target: str) -> App:
     return app
 
 
+def _restore_signals_in_children() -> None:
+    """A forked child inherits the event loop's wakeup descriptor, so terminating it would stop the application."""
+    handlers = {number: signal.getsignal(number) for number in _SIGNALS}
+    forking = threading.local()
+
+    def block() -> None:
+        forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, _SIGNALS)
+
+    def unblock() -> None:
+        signal.pthread_sigmask(signal.SIG_SETMASK, forking.mask)
+
+    def restore() -> None:
+        signal.set_wakeup_fd(-1)
+        while handlers:  # The child's own children keep the handlers that it installs.
+            signal.signal(*handlers.popitem())
+        unblock()
+
+    os.register_at_fork(before=block, after_in_parent=unblock, after_in_child=restore)
+
+
 async def _serve(app: App) -> None:
     loop, task = asyncio.get_running_loop(), asyncio.current_task()
     is_serving = False
@@ -98,6 +119,8 @@ def main(arguments: Sequence[str]) -> int:
             app.file = options.file
         if options.drain_timeout is not None:
             app.options["close_timeout_ms"] = milliseconds(options.drain_timeout)
+        if hasattr(os, "register_at_fork"):
+            _restore_signals_in_children()
         asyncio.run(_serve(app))
     except Error as error:
         _say(str(error))

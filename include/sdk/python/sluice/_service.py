@@ -19,6 +19,7 @@ from ._signature import Arguments, Result, innermost, signature_of
 from ._threads import Threads
 from ._upload import async_parts_of
 
+_REQUEUE_S = 1  # A call that has waited this long for a slot looks for another replica.
 STREAMED = object()  # Service.call() returns this after it has written the items of a stream.
 
 
@@ -48,7 +49,7 @@ class Service:
     def __init__(self, declared: Declaration, handlers: Handlers) -> None:
         self.declared = declared
         signature = signature_of(declared.function, declared.scope)
-        self.arguments, self.result = Arguments(signature), Result(signature)
+        self.arguments, self.result = Arguments(declared.function, signature), Result(signature)
         self._is_async = any(inspect.iscoroutinefunction(one) or inspect.isasyncgenfunction(one)
                              for one in (declared.function, innermost(declared.function)))
         self._handlers = handlers
@@ -72,7 +73,7 @@ class Service:
                    write: Callable[[Message, Any], Awaitable[None]]) -> Any:
         """Returns the converted result, or passes each converted item to `write`."""
         if self._slots is not None:
-            await self._slots.acquire()
+            await self._acquire(self._slots, message)
         try:
             if self._is_async:
                 result = self.arguments.apply(self.declared.function, values, message)
@@ -99,6 +100,15 @@ class Service:
         finally:
             if self._slots is not None:
                 self._slots.release()
+
+    async def _acquire(self, slots: asyncio.Semaphore, message: Message) -> None:
+        loop = asyncio.get_running_loop()
+        timer = loop.call_later(_REQUEUE_S, self._handlers.requeue, message) if slots.locked() else None
+        try:
+            await slots.acquire()
+        finally:
+            if timer is not None:
+                timer.cancel()
 
     def _in_thread(self, values: list[Any], convert: Callable[[Any], Any], message: Message) -> Any:
         """The result is converted here too, because reading the attributes of a database object can block."""

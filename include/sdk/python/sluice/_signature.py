@@ -12,7 +12,7 @@ import typing
 from collections.abc import Callable
 from typing import Any
 
-from ._json import to_json
+from ._json import to_json, without_nan
 from ._message import WHOLE, Message, encode
 from ._models import (Adapter, Invalid, PydanticMissing, Schema, adapter_for, alternatives, model_of, parse_json,
                       resolved, values_of)
@@ -55,7 +55,9 @@ class Arguments:
     """A single parameter receives the whole payload, and several receive the members of a JSON object. Parameters of
     the type Message do not count. The decoding methods return one value for each of the others, or raise Invalid."""
 
-    def __init__(self, signature: inspect.Signature) -> None:
+    def __init__(self, function: Callable[..., Any], signature: inspect.Signature) -> None:
+        # functools.partial makes the parameters after a bound one keyword-only, which must not change the payload.
+        self._keyword_only = inspect.getfullargspec(innermost(function)).kwonlyargs
         parameters = list(signature.parameters.values())
         if any(one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD) for one in parameters):
             raise TypeError("*args and **kwargs are not supported: name each parameter, and use functools.wraps in "
@@ -79,7 +81,7 @@ class Arguments:
         if not self._fields:
             return lambda data: []
         name, (annotation, default) = next(iter(self._fields.items()))
-        if len(self._fields) > 1 or name not in self._positional:
+        if len(self._fields) > 1 or name in self._keyword_only:
             return functools.partial(values_of, self._named)
         if annotation in (str, bytes) and (default in (..., None) or isinstance(default, annotation)):
             return lambda data: [default if not data and default is not ... else
@@ -154,17 +156,19 @@ class Result:
         if self._adapter is None:
             if value is None and self._annotation in (str, bytes):
                 raise TypeError(f"the function returned None instead of {self._annotation.__name__}")
+            if isinstance(value, (dict, list, tuple, float)):
+                return without_nan(to_json(value))
             return b"" if value is None else encode(value)
         value = self._checked(self._adapter, value)
-        return value if isinstance(value, (str, bytes)) else self._adapter.encode(value)
+        return value if isinstance(value, (str, bytes)) else without_nan(self._adapter.encode(value))
 
     def to_tool(self, value: Any) -> str | bytes:
         """Returns text as a string, and any other value as JSON in bytes."""
         if self._adapter is not None:
-            return self._adapter.encode(self._checked(self._adapter, value))
+            return without_nan(self._adapter.encode(self._checked(self._adapter, value)))
         if value is None or isinstance(value, (str, bytes, bytearray, memoryview, Message)):
             return _text(bytes(self.to_payload(value)), "result")
-        return to_json(value)
+        return without_nan(to_json(value))
 
     def _checked(self, adapter: Adapter, value: Any) -> Any:
         try:

@@ -45,10 +45,6 @@ def _text_result(text: str, **more: Any) -> Json:
     return {"content": [{"type": "text", "text": text}], **more}
 
 
-def _refuse_constant(name: str) -> None:
-    raise ValueError(f"the result contains {name}, which JSON cannot represent")
-
-
 class Tool:
     """MCP requires a structured result to be an object, so any other value becomes the member 'result' of one."""
 
@@ -100,7 +96,7 @@ class Tool:
             result = b"[%s]" % b",".join(json.dumps(item).encode() if isinstance(item, str) else item for item in items)
         if isinstance(result, str):
             return _text_result(result)
-        value = json.loads(result, parse_constant=_refuse_constant)
+        value = json.loads(result)
         structured = {"result": value} if self._wraps or not isinstance(value, dict) else value
         return _text_result(value if isinstance(value, str) else result.decode(), structuredContent=structured)
 

@@ -169,6 +169,18 @@ class AppTest(unittest.IsolatedAsyncioTestCase):
                                  (lambda: 4, 4)]:
             self.assertEqual((await Served(function).ask({"a": 1, "b": 2})).json(), wanted)
 
+    async def test_a_partial_keeps_the_payload_of_its_function(self):
+        def function(factor: int, point: Point) -> int:
+            return factor * point.x
+        self.assertEqual((await Served(functools.partial(function, factor=2)).ask({"x": 3})).json(), 6)
+
+    async def test_nan_becomes_null(self):
+        def function() -> dict[str, Optional[float]]:
+            return {"NaN": float("nan"), "b": -float("inf")}
+        for served in Served(function), Served(lambda: function()):
+            self.assertEqual((await served.ask()).text, '{"NaN":null,"b":null}')
+            self.assertEqual((await served.tool({}))["structuredContent"], {"NaN": None, "b": None})
+
     async def test_local_model(self):
         class Local(BaseModel):
             n: int
