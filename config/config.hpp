@@ -370,6 +370,7 @@ struct Api {
 struct Metrics {
   // The TCP endpoint of the metrics; nullopt: no metrics.
   std::optional<Endpoint> listen = Endpoint{IpAddress::v4(Big32(std::uint32_t{0x7f000001})), 9464};
+  bool error_texts = false;
 
   friend bool operator==(const Metrics&, const Metrics&) = default;
 };

@@ -486,6 +486,12 @@ inline constexpr std::tuple kMetricsKeys{
         {.help =
              "TCP address of the Prometheus endpoint. \"[::]:9464\" also accepts IPv4 connections.",
          .word = "off"}},
+    Key{"error-texts",
+        &Metrics::error_texts,
+        {.help = "Asks callers to report the error messages of encrypted calls too, for `sluice "
+                 "service show` and the console. These reports are not encrypted. Each agent "
+                 "follows a change at its next full registration.",
+         .change = Change::kLive}},
 };
 
 inline constexpr std::tuple kLogKeys{

@@ -279,6 +279,7 @@ InBand::Outcome InBand::do_register(const Request& request) {
     const std::uint32_t valid_s = ticket_s + 2 * granted->lease_s;
     *reply.mutable_report_ticket() = as_text(reports_->issue(request.who(), valid_s, request.now));
     reply.set_report_s(reports_->interval_s(tenant));
+    reply.set_error_texts(renewals_ != nullptr && renewals_->policy().wants_error_texts);
   }
   *reply.mutable_seen_to() = as_text(request.to);
   std::string& seen_from = *reply.mutable_seen_from() = as_text(request.from.address);

@@ -27,6 +27,7 @@ struct RenewalPolicy {
   // Tenant and key_id() of each tenants[].previous-token-key, sorted.
   std::vector<std::pair<std::uint16_t, std::uint32_t>> previous_keys = {};
   SealTerms seal_terms = {};
+  bool wants_error_texts = false;  // metrics.error-texts
 };
 
 struct RenewalCounters {

@@ -217,9 +217,7 @@ std::string render_shown(const api::ShowServiceReply& reply, const Paint& paint)
     return error.reason() == "handler_error" && error.text().empty();
   };
   if (std::ranges::any_of(reply.errors(), lacks_text))
-    left_out +=
-        "encrypted calls report no error texts; in development, 'sluice dev --seal off' shows "
-        "them\n";
+    left_out += "encrypted calls report error texts only if metrics.error-texts is true\n";
   return left_out.empty() ? text : text + "\n" + left_out;
 }
 

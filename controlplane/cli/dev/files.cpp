@@ -41,6 +41,7 @@ store:
   fsync: never
 metrics:
   listen: off
+  error-texts: true
 )";
 
 constexpr std::string_view kFirstGateway =
@@ -48,11 +49,9 @@ constexpr std::string_view kFirstGateway =
 # rest with `sluice gateway set` or an editor; see sluice-gateway(8).
 gateway:
   metrics-listen: off
+  # Pages from these origins still need a pass.
+  origins: ["http://localhost:*", "http://127.0.0.1:*", "http://[::1]:*", "https://localhost:*"]
 )";
-
-// Pages from these origins still need a pass.
-constexpr const char* kLocalOrigins =
-    "http://localhost:*,http://127.0.0.1:*,http://[::1]:*,https://localhost:*";
 
 bool exists(const std::string& path) {
   return ::access(path.c_str(), F_OK) == 0;
@@ -145,13 +144,11 @@ Result<config::Gateway> configure_gateway(const Folder& folder, const config::Po
   const auto text =
       exists(file) ? config::read_file(file, config::kMaxFileBytes) : std::string(kFirstGateway);
   if (!text) return std::unexpected(text.error());
-  auto next = config::change_gateway(
+  const auto next = config::change_gateway(
       *text, file,
       {{"listen", to_string(listen)},
        {"router", folder.socket_of(port.name)},
        {"insecure", config::is_loopback(listen.address) ? "false" : "true"}});
-  if (next && !next->contains("origins:"))
-    next = config::change_gateway(*next, file, {{"origins", kLocalOrigins}});
   if (!next) return wrong_file(next.error().message(), file);
   if (*next != *text) {
     if (auto ok = config::replace_private_file(file, *next); !ok)

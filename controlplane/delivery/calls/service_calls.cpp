@@ -32,13 +32,11 @@ std::uint64_t reached_in(const CallRow& row) {
   return reached;
 }
 
-// Returns the handler errors that blame the request. A row has only the code of its last error,
-// which serves as a sample of the others.
+// Returns the handler errors that blame the request. A caller reports such an error only if the row
+// has no other kind; callers before release 0.5.0 simply report the last one.
 std::uint64_t client_errors_in(const CallRow& row) {
-  const bool is_client_error = row.last_error &&
-                               row.last_error->reason == CallFailure::kHandlerError &&
-                               row.last_error->code / 100 == 4;
-  return is_client_error ? row.failed[static_cast<std::size_t>(CallFailure::kHandlerError)] : 0;
+  if (!row.last_error || !is_client_error(row.last_error->reason, row.last_error->code)) return 0;
+  return row.failed[static_cast<std::size_t>(CallFailure::kHandlerError)];
 }
 
 }  // namespace

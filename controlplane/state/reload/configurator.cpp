@@ -74,6 +74,7 @@ RenewalPolicy renewal_policy_of(const config::Config& config) {
         tenant.id, agent::key_id({reinterpret_cast<const std::uint8_t*>(key.data()), key.size()}));
   }
   std::ranges::sort(policy.previous_keys);
+  policy.wants_error_texts = config.metrics.error_texts;
   policy.seal_terms = seal_terms_of(tenants_of(config));
   return policy;
 }

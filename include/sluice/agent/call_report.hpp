@@ -91,6 +91,11 @@ inline constexpr std::size_t kMaxRowNameBytes = 255;
 inline constexpr std::size_t kMaxToolBytes = 128;
 inline constexpr std::size_t kMaxErrorTextBytes = 160;
 
+// Whether the handler has blamed the request.
+constexpr bool is_client_error(CallFailure reason, std::uint16_t code) noexcept {
+  return reason == CallFailure::kHandlerError && code / 100 == 4;
+}
+
 struct BucketCount {
   std::uint32_t bucket = 0;  // below kTimeBuckets
   std::uint32_t count = 0;

@@ -59,6 +59,10 @@ void CallCounts::fail(CountedCalls& row, CallFailure reason, std::uint16_t code,
   if (reason == CallFailure::kCancelled) return;
   failed_ns_ = std::min(failed_ns_, now_ns);
   if (MemberCalls* one = member == nullptr ? nullptr : row.member(*member)) ++one->failed;
+  // The router judges all failures of the row by this one, so a client error must not hide a crash.
+  if (row.last_error && is_client_error(reason, code) &&
+      !is_client_error(row.last_error->reason, row.last_error->code))
+    return;
   if (!row.last_error) row.last_error = CountedCalls::Error{};
   CountedCalls::Error& error = *row.last_error;
   error.reason = reason;

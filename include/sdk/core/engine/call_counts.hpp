@@ -86,6 +86,9 @@ class CallCounts {
   // Nothing is counted, or kept, while the router takes no reports.
   void turn(bool is_on);
   bool is_on() const noexcept { return is_on_; }
+  // Whether the error messages of encrypted calls are reported.
+  void set_reveals_errors(bool reveals) noexcept { reveals_errors_ = reveals; }
+  bool reveals_errors() const noexcept { return reveals_errors_; }
 
   // The row is valid until the next call of this function or of take().
   CountedCalls& row(const CallKey& key, std::uint64_t now_ns) {
@@ -113,6 +116,7 @@ class CallCounts {
   std::uint64_t first_ns_ = kNever;
   std::uint64_t failed_ns_ = kNever;
   bool is_on_ = false;
+  bool reveals_errors_ = false;
 };
 
 }  // namespace sluice::agentlib

@@ -90,10 +90,11 @@ void Engine::count(const Call& call, const Failure* failure, std::uint64_t now_n
   }
   // A reader that leaves a stream has had its answer.
   if (failure == nullptr || (failure->reason == SLUICE_CANCELLED && call.has_parts)) return;
-  // Routers must not learn from a report what they cannot read in a reply.
+  // By default, routers do not learn from a report what they cannot read in a reply.
   const bool has_replies = peer != nullptr || call.attempts.rejections != 0 ||
                            (call.is<FanOut>() && call.as<FanOut>()->has_replicas());
-  const bool is_hidden = options_.sealed_bytes != 0 && has_replies;
+  const bool is_hidden =
+      options_.sealed_bytes != 0 && has_replies && !call_counts_.reveals_errors();
   call_counts_.fail(row, counted_as(failure->reason, is_missing), failure->code, member,
                     is_hidden ? std::string_view() : failure->text, now_ns);
 }

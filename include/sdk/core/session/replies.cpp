@@ -90,6 +90,7 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
     kReportTicket = 16,
     kReportSeconds = 19,
     kSelectors = 20,
+    kErrorTexts = 21,
   };
   RegisterReply reply;
   bool is_inner_whole = true;
@@ -110,6 +111,7 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
     if (field.number == kTicketSeconds)
       reply.ticket_s = std::min<std::uint64_t>(field.value, 86'400);
     if (field.number == kReportTicket) reply.report_ticket = value_in<Id>(field.bytes);
+    if (field.number == kErrorTexts) reply.error_texts = field.value != 0;
     if (field.number == kReportSeconds) reply.report_s = static_cast<std::uint32_t>(field.value);
     if (field.number == kSelectors) {
       is_inner_whole = read_selectors(field.bytes, reply.selectors.emplace());

@@ -39,6 +39,7 @@ struct RegisterReply : RouterReply {
   std::uint64_t ticket_s = 0;
   std::optional<Id> report_ticket;
   std::uint32_t report_s = 0;
+  bool error_texts = false;
   std::optional<agent::SelectorReport> selectors;
 };
 

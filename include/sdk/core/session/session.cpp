@@ -339,7 +339,8 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
   error_.reset();
   is_registered_ = true;
   trust_.registered(sealing_pass(), reply.seal, reply.ticket.has_value(), now_ns);
-  report_terms_ = {reply.report_ticket, reply.router, reply.report_s, report_terms_.replies + 1};
+  report_terms_ = {reply.report_ticket, reply.router, reply.report_s, report_terms_.replies + 1,
+                   reply.error_texts};
   is_translated_ = is_translated;
   heartbeat_ns_ = answer.heartbeat_ns;
   selectors_digest_ = reply.selectors

@@ -45,6 +45,7 @@ class Session {
     Id router;
     std::uint64_t interval_s = 0;
     std::uint32_t replies = 0;  // grows with each registration
+    bool wants_error_texts = false;
   };
 
   // `datagram_bytes`: the largest that a registration may have.

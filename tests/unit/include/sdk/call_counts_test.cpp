@@ -53,6 +53,19 @@ struct CallCounting : ::testing::Test {
   std::size_t member = world.add();
 };
 
+TEST(CallCounts, AClientErrorDoesNotHideACrash) {
+  CallCounts counts;
+  CountedCalls& row = counts.row({}, 0);
+  const auto code_after = [&](std::uint16_t code) {
+    counts.fail(row, CallFailure::kHandlerError, code, nullptr, "", 0);
+    return row.last_error.value_or(CountedCalls::Error{}).code;
+  };
+  EXPECT_EQ(code_after(404), 404);
+  EXPECT_EQ(code_after(422), 422);
+  EXPECT_EQ(code_after(500), 500);
+  EXPECT_EQ(code_after(404), 500);
+}
+
 TEST_F(CallCounting, ARowHasCallsTimesMembersAndTheLastError) {
   call(to("work"), 40);
   EXPECT_EQ(counts().failed_ns(), kNever);

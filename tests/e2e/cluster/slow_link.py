@@ -1,0 +1,29 @@
+"""Copies frames between two interfaces with a delay: slow_link.py INTERFACE INTERFACE ROUND-TRIP-MILLISECONDS."""
+
+import asyncio
+import contextlib
+import socket
+import sys
+
+ALL_PROTOCOLS = 3
+
+
+def deliver(to, frame):
+    with contextlib.suppress(OSError):  # The scenario may have taken the link down.
+        to.send(frame)
+
+
+def receive(source, to):
+    with contextlib.suppress(OSError):
+        frame, (_, _, direction, *_) = source.recvfrom(65536)
+        if direction != socket.PACKET_OUTGOING:
+            loop.call_later(float(sys.argv[3]) / 2000, deliver, to, frame)
+
+
+loop = asyncio.new_event_loop()
+ends = [socket.socket(socket.AF_PACKET, socket.SOCK_RAW) for _ in range(2)]
+for name, end, other in zip(sys.argv[1:], ends, reversed(ends)):
+    end.bind((name, ALL_PROTOCOLS))
+    loop.add_reader(end, receive, end, other)
+print("ready", flush=True)
+loop.run_forever()
