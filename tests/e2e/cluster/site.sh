@@ -14,6 +14,7 @@ SLUICE_AGENT_LIBRARY=$(program libsluice-agent.so.0)
 export SLUICE_AGENT_LIBRARY PYTHONPATH=$source_root/include/sdk/python PYTHONDONTWRITEBYTECODE=1 PYTHONUNBUFFERED=1
 site_routers=()
 site_cluster='dead-after-ms: 10000' # further keys of the section cluster
+site_leases='restart-grace-s: 2'
 site_seal=offered                   # as `sluice setup` writes it
 
 # connect_to_switch HOST SWITCH N
@@ -33,6 +34,7 @@ ports:
   - {name: core, device: "net_af_packet1,iface=core", role: trunk, addresses: [192.0.2.$n/24]}
   - {name: gateway, device: local, gateway: true, addresses: [169.254.2.1/29]}
 cluster: {bind: 0.0.0.0, advertise: 192.0.2.$n, join: [192.0.2.1, 192.0.2.2], $site_cluster}
+leases: {$site_leases}
 tenants: [{id: 1, name: one, seal: $site_seal, token-key: 00112233445566778899aabbccddeeff}]
 $2
 YAML

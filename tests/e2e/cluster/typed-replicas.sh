@@ -10,7 +10,7 @@ start_site_gateway 2
 slow_trunk 2 160
 cd "$work"
 cat >shop.py <<'END'
-import sluice
+import sluice, time
 app = sluice.App()
 
 @app.serve("shop/who", parallel=1, tool=True)
@@ -19,6 +19,8 @@ def who(*, block: str = "") -> str:
     if block == name:
         print("blocked")
         open("release").read()
+    elif block:
+        time.sleep(1)
     return name
 END
 cat >caller.py <<'END'
@@ -30,10 +32,11 @@ async def block(agent):
 
 async def main():
     async with sluice.Agent("caller.agent") as agent:
-        blocking = asyncio.create_task(block(agent))
+        blocking = [asyncio.create_task(block(agent)) for _ in range(2)]
         while "blocked" not in open(sys.argv[1] + ".log").read():
             await asyncio.sleep(0.05)
-        blocking.cancel()
+        for task in blocking:
+            task.cancel()
         call = {"id": 1, "method": "tools/call", "params": {"name": "who"}}
         tools = await asyncio.gather(*(agent.request("@mcp/shop", call, 60) for _ in range(8)))
         direct = await asyncio.gather(*(agent.request("@shop/who", {}, 60) for _ in range(8)))
@@ -49,10 +52,10 @@ for name in near far; do
   wait_for logged $name serving
 done
 
-is "calls avoid an occupied replica that uses the library" "$(/usr/bin/python3 caller.py near)" 'far far'
-echo >release
-is "and one that uses a gateway" "$(/usr/bin/python3 caller.py far)" 'near near'
-echo >release
+is "calls avoid an occupied replica that uses the library" "$(timeout 60 /usr/bin/python3 caller.py near)" 'far far'
+timeout 60 tee release </dev/null
+is "and one that uses a gateway" "$(timeout 60 /usr/bin/python3 caller.py far)" 'near near'
+timeout 60 tee release </dev/null
 check "invalid input names its field" refused 'block: ' "$sluice" ask @shop/who --file caller.agent --data '{"block": []}'
 # shellcheck disable=SC2317  # called by name
 shows_error() { [[ $(ask_of r1 service show shop/who) == *'block: '* ]]; }

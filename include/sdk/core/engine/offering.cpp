@@ -118,6 +118,12 @@ void Engine::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
       return_ticket(peer, frame.transfer.get());
     return;
   }
+  if (auto* selection = call->as<ReplicaSelection>();
+      selection != nullptr && !is_invitation && selection->avoids(peer.incarnation) &&
+      now_ns < call->attempts.started_ns + kMostOfferNs) {
+    selection->unanswered = 0;
+    return;
+  }
   const Offer& offer = *call->offer();
   if (is_invitation) {
     peer.followed_offer = offer.transfer;
@@ -217,9 +223,12 @@ void Engine::take_returned(Call& call, std::string why, std::uint64_t now_ns) {
         {.reason = SLUICE_BUSY, .delivered = delivered, .retryable = true, .text = std::move(why)},
         now_ns);
   }
-  ++call.attempts.rejections;
+  // After the first return, the replica usually declines further offers by itself.
+  const bool is_repeated = call.attempts.rejections++ != 0 && call.options.to.capability;
+  const std::uint64_t replica = call.peer()->incarnation;
   detach(call);
   begin(call, now_ns);
+  if (is_repeated) call.as<ReplicaSelection>()->avoid(replica);
 }
 
 }  // namespace sluice::agentlib

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "sdk/core/engine/offer.hpp"
@@ -39,12 +40,18 @@ class ReplicaSelection : public Offer {
   bool accepts_invitation_of(const Id& replica) const noexcept {
     return !is_conversation_ || occupied_.empty() || occupied_.back() == replica;
   }
+  // A replica that has returned the request may accept it again before a distant one can answer.
+  void avoid(std::uint64_t incarnation) noexcept { avoided_ = incarnation; }
+  bool avoids(std::uint64_t incarnation) const noexcept {
+    return incarnation == avoided_ && !is_conversation_ && !is_direct;
+  }
   // Tickets belong to a transfer number, so call this when the number changes.
   void forget_tickets() noexcept { occupied_.clear(); }
 
  private:
   std::vector<Id> occupied_;  // The latest answer comes last.
   Id least_busy_;
+  std::optional<std::uint64_t> avoided_;
   std::uint32_t shortest_queue_ = 0;
   std::uint32_t answers_ = 0;
   bool is_conversation_;
