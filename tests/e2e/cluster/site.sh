@@ -43,7 +43,8 @@ YAML
 site_agrees() {
   local n
   for n in "${site_routers[@]}"; do
-    prints $((${#site_routers[@]} - 1)) get_of "r$n" '[.routers[] | select(.complete)] | length' cluster check || return 1
+    prints $((${#site_routers[@]} - 1)) get_of "r$n" '[.routers[] | select(.complete)] | length' cluster check ||
+      return 1
     ask_of "r$n" cluster check || return 1
   done
 }

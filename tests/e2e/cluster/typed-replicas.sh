@@ -56,7 +56,8 @@ is "calls avoid an occupied replica that uses the library" "$(timeout 60 /usr/bi
 timeout 60 tee release </dev/null
 is "and one that uses a gateway" "$(timeout 60 /usr/bin/python3 caller.py far)" 'near near'
 timeout 60 tee release </dev/null
-check "invalid input names its field" refused 'block: ' "$sluice" ask @shop/who --file caller.agent --data '{"block": []}'
+check "invalid input names its field" refused 'block: ' \
+  "$sluice" ask @shop/who --file caller.agent --data '{"block": []}'
 # shellcheck disable=SC2317  # called by name
 shows_error() { [[ $(ask_of r1 service show shop/who) == *'block: '* ]]; }
 check "metrics.error-texts shows the error of that encrypted call" wait_for shows_error
