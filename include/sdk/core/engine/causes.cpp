@@ -108,11 +108,11 @@ std::string Engine::with_cause(const Call& call, std::string text) const {
 
 // Returns an empty text if no cause is known.
 std::string Engine::cause_of(const Call& call) const {
-  if (resumed_ns_ > call.attempts.started_ns) {
+  if (resumed_ns_ > call.attempts.first_ns) {
     return "this program was stalled for " + std::to_string(stood_still_ns_ / kNsPerMs) + " ms";
   }
   if (router_.is_silent) return "no router answers";
-  if (outage_ns_ > call.attempts.started_ns) return "no router answered for a while";
+  if (outage_ns_ > call.attempts.first_ns) return "no router answered for a while";
   const bool may_need_channel =
       sealing_.mode == Seal::kRequired ||
       (sealing_.mode == Seal::kOffered &&
