@@ -129,6 +129,10 @@ TEST(AgentFleet, ATimeoutNamesAnOutageThatEndedBeforeTheLastAttempt) {
   run_seed(511, Seal::kRequired);
 }
 
+TEST(AgentFleet, AReportOutlastsAnOutageOfAllRouters) {
+  run_seed(711, Seal::kRequired);
+}
+
 TEST(AgentFleet, EachKindOfCallGoesOnSoonAfterTheFirstRouterHasDied) {
   for (std::uint8_t kind = 0; kind < std::to_underlying(Kind::kCount); ++kind) {
     for (const std::uint64_t after_us : {0, 150, 350, 20'000}) {

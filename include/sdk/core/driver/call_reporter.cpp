@@ -85,7 +85,8 @@ std::optional<std::string> CallReporter::next(std::uint32_t datagram_bytes,
   if (tries_ >= kMostTries) go_on(now_ns);
   if (waiting_.empty()) write(datagram_bytes);
   if (waiting_.empty()) return std::nullopt;
-  const std::uint64_t usual_ns = std::min((200 * kNsPerMs) << std::min(tries_, 12U), wait_ns_);
+  const std::uint64_t usual_ns =
+      std::min((200 * kNsPerMs) << std::min(tries_, kBackOffSteps), wait_ns_);
   due_ns_ = now_ns + 2 * round_trip_ns + (finish_ns_ == kNever ? usual_ns : 30 * kNsPerMs);
   return first_datagram();
 }

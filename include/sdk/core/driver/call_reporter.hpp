@@ -33,6 +33,8 @@ class CallReporter {
     return std::min(counts_.first_ns() + wait_ns_,
                     failed_ns == kNever || had_failures_ ? kNever : failed_ns + wait_ns_ / 5);
   }
+  // Call this while the router answers nothing, which is no reason to give a report up.
+  void excuse_silence() noexcept { tries_ = std::min(tries_, kBackOffSteps); }
   // Returns the datagram to send now, if any.
   std::optional<std::string> next(std::uint32_t datagram_bytes, std::uint64_t round_trip_ns,
                                   std::uint64_t now_ns);
@@ -44,6 +46,8 @@ class CallReporter {
   std::vector<std::string> take_rest(std::uint32_t datagram_bytes);
 
  private:
+  static constexpr std::uint32_t kBackOffSteps = 12;
+
   void set_interval(std::uint64_t interval_ms);
   void write(std::uint32_t datagram_bytes);
   std::string first_datagram();

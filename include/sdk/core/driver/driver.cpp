@@ -134,6 +134,7 @@ bool Driver::finish_reports(std::uint64_t now_ns) {
 
 void Driver::report_calls(std::uint64_t now_ns) {
   const EngineOptions& options = engine_.options();
+  if (engine_.router().is_silent) reporter_.excuse_silence();
   if (auto report = reporter_.next(options.datagram_bytes, engine_.router().round_trip_ns, now_ns))
     send_request({session_.router(), std::move(*report)});
 }
