@@ -113,6 +113,7 @@ stop sue
 wait_for prints true get_of s 'any(.ports[].drops[]; .reason == "empty_group")' drops
 start_controlplane r
 check "a member that left meanwhile is not in the group" wait_for weights_are r work/any "t=1"
+wait_for logged r-dp 'event=sweep_done epoch=2' # the stream must outlast the removal of outdated groups
 wait_applied
 wait_crossed
 wait_flowing 50 # meanwhile the sender reads its last notices

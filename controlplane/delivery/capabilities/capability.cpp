@@ -31,6 +31,12 @@ void CapabilityGroups::on_dirty(const std::function<void()>& request_flush) {
   any_size_.on_dirty(request_flush);
 }
 
+bool CapabilityGroups::flush() {
+  const bool more = active_->flush();
+  if (!more && !held_) programmer_.feed().hold_sweep(false);
+  return more;
+}
+
 void CapabilityGroups::use(std::uint32_t features) {
   GroupKeeper* fitting = &small_;
   if ((features & link::kMemberGroups) != 0) fitting = &any_size_;
@@ -43,7 +49,7 @@ void CapabilityGroups::use(std::uint32_t features) {
     hold(held_);
   }
   // Sends everything now, because the dataplane soon deletes the groups that it has not received.
-  while (active_->flush()) {
+  while (flush()) {
   }
 }
 
@@ -112,6 +118,7 @@ void CapabilityGroups::refresh(const Id& capability) {
 // all groups are held, an unused group is sent for this purpose.
 void CapabilityGroups::hold(bool held) {
   held_ = held;
+  if (held) programmer_.feed().hold_sweep(true);
   active_->hold(held);
   Id sign;
   sign.bytes.fill(0xff);

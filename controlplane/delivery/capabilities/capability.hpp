@@ -34,7 +34,7 @@ class CapabilityGroups final : public RegistryObserver, public AddressLeases {
   // Changes are collected. `request_flush` is called when flush() should be called from the event
   // loop; flush() calls it again if more is left to do.
   void on_dirty(const std::function<void()>& request_flush);
-  bool flush() { return active_->flush(); }
+  bool flush();
 
   // Call this when a dataplane has connected, before anything is sent to it. `features`:
   // link::Region::features.
@@ -72,7 +72,7 @@ class CapabilityGroups final : public RegistryObserver, public AddressLeases {
   // Holds the groups, or ends the hold. After a restart of the control plane, the dataplane still
   // has the earlier groups, with members at other routers that the control plane does not know yet.
   // From hold(true) until hold(false), the groups that existed at the first call remain unchanged
-  // in the dataplane.
+  // in the dataplane. The sweep, which would delete them, waits until flush() has rebuilt them all.
   void hold(bool held);
 
   // These functions implement the interface AddressLeases, which describes them.

@@ -89,7 +89,8 @@ void Feed::fill(std::uint64_t now_ns) {
     // dataplane has the image.
     if (tables_.image.is_waiting() || (replay_ && may_replay_ == 0)) break;
     if (tables_.image.stage_next(stage_) || stage_routes() || stage_deletion()) continue;
-    if (!sweep_wanted_ || now_ns < sweep_not_before_ns_ || tables_.routes.is_resending()) break;
+    const auto sweep_ns = sweep_due_ns();
+    if (!sweep_ns || now_ns < *sweep_ns || tables_.routes.is_resending()) break;
     stage_.add(link::CommandKind::kSweep);
     sweep_wanted_ = false;
   }
@@ -150,7 +151,7 @@ std::uint64_t Feed::waiting() const {
 }
 
 std::optional<std::uint64_t> Feed::sweep_due_ns() const {
-  if (!tables_.connection.is_up() || !sweep_wanted_) return std::nullopt;
+  if (!tables_.connection.is_up() || !sweep_wanted_ || sweep_held_) return std::nullopt;
   return sweep_not_before_ns_;
 }
 

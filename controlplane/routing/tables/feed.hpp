@@ -61,6 +61,9 @@ class Feed {
   // registered agents get time to renew their registration before their routes are deleted. 0:
   // writes a sweep at the end of each sync.
   void sweep_after(std::uint64_t deadline_ns) noexcept { sweep_not_before_ns_ = deadline_ns; }
+  // Writes no sweep while `held`, even after that time: the dataplane uses objects of the previous
+  // control plane that the tables do not contain yet.
+  void hold_sweep(bool held) noexcept { sweep_held_ = held; }
   // Monotonic time from which pump() writes a sweep; nullopt if no sweep is pending.
   std::optional<std::uint64_t> sweep_due_ns() const;
 
@@ -82,6 +85,7 @@ class Feed {
   bool replay_ = false;      // some routes are not staged yet
   bool end_staged_ = false;  // kEndSync is in stage_
   bool sweep_wanted_ = false;
+  bool sweep_held_ = false;
   std::uint32_t may_replay_ = 0;  // slots of routes that this call of pump() may still read
   std::uint64_t sweep_not_before_ns_ = 0;
   std::uint64_t small_rounds_ = 0;  // number of times that only routes were still pending

@@ -131,5 +131,29 @@ TEST_F(FarMembersTest, StickyGroupsAgreeAmongRouters) {
   EXPECT_NEAR(static_cast<double>(here) / static_cast<double>(edge.size()), 0.5, 0.03);
 }
 
+// After a restart, the dataplane forwards with the previous control plane's groups.
+TEST_F(FarMembersTest, TheSweepWaitsUntilAllHeldGroupsAreRebuilt) {
+  const std::vector<std::string> names{"a", "b", "c"};
+  for (const std::string& name : names)
+    book(name.c_str(), GroupPolicy::kHash);  // One flush builds only one group of this size.
+  join("a/b/c/1", names);
+  answer("10.0.0.2", NextHop::State::kUp);
+  capabilities_.hold(true);
+  connect();
+  const auto has_swept = [this] {
+    while (programmer_.feed().pump(tables_, 1'000'000, 1)) {
+    }
+    return std::ranges::count(tables_.seen, link::CommandKind::kSweep) != 0;
+  };
+  EXPECT_FALSE(has_swept());
+  capabilities_.hold(false);
+  ASSERT_TRUE(capabilities_.flush());
+  EXPECT_FALSE(has_swept());
+  pump();
+  EXPECT_EQ(tables_.seen.back(), link::CommandKind::kSweep);
+  for (const std::string& name : names)
+    EXPECT_TRUE(tables_.routes.contains(key(name))) << name;
+}
+
 }  // namespace
 }  // namespace sluice::controlplane
