@@ -261,6 +261,9 @@ void ControlPlane::Impl::connect_exchange(replication::Replication& replication)
   members.on_change([this](const Id& capability) { groups->refresh(capability); });
   members.on_told([this] { groups->refresh_peers(); });
   groups->set_routers(members);
+  auto& rosters = replication.rosters();
+  rosters.set_source(std::bind_front(&MemberGroups::roster, &groups->any_size()));
+  groups->any_size().on_roster([&rosters](const RosterKey& key) { rosters.changed(key); });
   call_desk->set_routers(members);
   replication.expressions().connect(groups->shared());
   share_name_patterns(replication.patterns());

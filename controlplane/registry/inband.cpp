@@ -234,7 +234,11 @@ InBand::Outcome InBand::do_register(const Request& request) {
   // An agent that an operator is draining is unaware of this, and its request must not end the
   // draining.
   const auto held = registry_.agents().find(request.envelope.source);
-  if (held != kNoIndex && is_draining(registry_.agents(), held) &&
+  const bool is_drained =
+      held != kNoIndex ? is_draining(registry_.agents(), held)
+                       : others_ != nullptr && others_->is_drained(request.envelope.source,
+                                                                   request.envelope.tenant.get());
+  if (is_drained &&
       std::ranges::find(capabilities, kDrainingName) == capabilities.end()) {
     capabilities.emplace_back(kDrainingName);
   }

@@ -27,6 +27,8 @@ class OtherRouters {
   // Whether another router has this id in its configuration or under another tenant, so that the
   // agent cannot register.
   virtual bool is_taken(const Id& id, std::uint16_t tenant) const = 0;
+  // Whether an operator is draining this agent at another router.
+  virtual bool is_drained(const Id& /*id*/, std::uint16_t /*tenant*/) const { return false; }
   // Asks the other router to give the agent up. Calls `done` with the answer within a fraction of a
   // second, possibly before this function returns.
   virtual void ask_for(const Requester& who, std::function<void(Answer)> done) = 0;

@@ -104,7 +104,7 @@ class Search {
     const Action action = members.at(member);
     if (member == draws_.excluded) return false;
     if (action.kind() == ActionKind::kGroup) return !inside_ && look_inside(action.index());
-    if (action.kind() != ActionKind::kAdjacency) return false;
+    if (action.kind() != ActionKind::kAdjacency && !relays_to(member)) return false;
     if (members.id(member) == message_.envelope.source) {
       found_.has_sender = true;
       return false;
@@ -128,6 +128,14 @@ class Search {
     found_.group = group;
     found_.slot = slot;
     return true;
+  }
+
+  // Agents send with a hop limit of 16, so a message is relayed only once, even if two routers
+  // expect the replica at each other.
+  bool relays_to(std::uint32_t member) const noexcept {
+    constexpr std::uint8_t kAfterOneRouter = 15;
+    return !to_all_ && message_.envelope.hop_limit >= kAfterOneRouter &&
+           is_placeholder(around_.tables.members.id(member), Placeholder::kRelay);
   }
 
   bool look_inside(std::uint32_t group) noexcept {

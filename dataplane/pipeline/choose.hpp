@@ -9,6 +9,7 @@
 
 #include "dataplane/pipeline/decide.hpp"
 #include "dataplane/pipeline/turn.hpp"
+#include "sluice/route/placeholder.hpp"
 
 namespace sluice::dataplane {
 
@@ -40,6 +41,8 @@ bool each_member(const Tables& tables, std::uint32_t group, IsNew&& is_new, Visi
       const std::uint32_t member = tables.group_slots.member(slot);
       if (member == kNobody || !is_new(member)) continue;
       const Action action = tables.members.at(member);
+      if (action.kind() == ActionKind::kUnreachable && is_placeholder(tables.members.id(member)))
+        continue;
       const bool go_on = action.kind() != ActionKind::kGroup || inside
                              ? visit(member, action)
                              : each_member(tables, action.index(), is_new, visit, true);

@@ -106,7 +106,7 @@ void CapabilityService::fill(const Id& id, api::CapabilityAddress& to) const {
     to.set_reachable(address->placed);
     std::uint64_t elsewhere = 0;
     for (const FarMember& far : address->far)
-      elsewhere += far.weight;
+      elsewhere += far.agents;
     to.set_elsewhere(elsewhere);
   }
   if (const BookedAddress* booked = capabilities.book().find(id)) {

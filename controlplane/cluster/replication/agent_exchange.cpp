@@ -158,6 +158,7 @@ void AgentExchange::start(const Parts& parts, const config::Config& config,
 
 void AgentExchange::tick(std::uint64_t now_ns, const config::Config& config) {
   if (replication_ == nullptr || !replication_->knows_own_agents()) return;
+  replication_->tick(now_ns);
   replication_->expressions().send_changes();
   introduce(config);
   awaits_revocations_ = replication_->awaits_revocations(now_ns);

@@ -6,23 +6,26 @@
 namespace sluice::replication {
 
 RemoteMembers::RemoteMembers(Replica& replica, RemoteRoutes& routes, OwnOffers& own,
-                             OfferTable& expressions, std::function<void()> wake)
+                             OfferTable& expressions, RosterExchange& rosters, std::function<void()> wake)
     : replica_(replica),
       routes_(routes),
       own_(own),
       expressions_(expressions),
+      rosters_(rosters),
       wake_(std::move(wake)),
       rank_key_(SipKey::of(replica.router().bytes)) {}
 
 void RemoteMembers::on_change(std::function<void(const Id& capability)> callback) {
   routes_.on_path([this](std::uint32_t router) { tell_all(router); });
   expressions_.on_change(callback);
+  rosters_.on_change(callback);
   replica_.offers().on_change(std::move(callback));
 }
 
 void RemoteMembers::tell_all(std::uint32_t router) const {
   replica_.offers().tell_all(router);
   expressions_.tell_all(router);
+  rosters_.tell_all(router);
 }
 
 std::span<const OfferTable::Offered> RemoteMembers::find(const Id& capability) const {
@@ -51,6 +54,22 @@ void RemoteMembers::visit(
   for (const OfferTable::Offered& offer : find(capability)) {
     if (replica_.peer(offer.origin).mirror.uses_tenant(offer.tenant))
       visit({.router = offer.origin, .tenant = offer.tenant, .agents = offer.agents});
+  }
+}
+
+void RemoteMembers::visit_with_rosters(
+    const Id& capability,
+    const std::function<void(const controlplane::RouterMember&)>& each) const {
+  RosterExchange::Received rosters = rosters_.find(capability);
+  visit(capability, [&](controlplane::RouterMember member) {
+    if (auto known = rosters.extract({member.router, member.tenant}))
+      member.roster = std::move(known.mapped());
+    each(member);
+  });
+  for (const auto& [origin, roster] : rosters) {
+    const auto [router, tenant] = origin;
+    if (!roster->replicas.empty() && replica_.peer(router).mirror.uses_tenant(tenant))
+      each({.router = router, .tenant = tenant, .agents = 0, .roster = roster});
   }
 }
 

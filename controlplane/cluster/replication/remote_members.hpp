@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "controlplane/cluster/replication/protocol/replica.hpp"
+#include "controlplane/cluster/replication/protocol/roster_exchange.hpp"
 #include "controlplane/cluster/replication/remote_routes.hpp"
 #include "controlplane/routing/tables/router_members.hpp"
 
@@ -21,7 +22,7 @@ class RemoteMembers final : public controlplane::RouterMembers {
  public:
   // `wake` is called when there may be changes to send.
   RemoteMembers(Replica& replica, RemoteRoutes& routes, OwnOffers& own, OfferTable& expressions,
-                std::function<void()> wake);
+                RosterExchange& rosters, std::function<void()> wake);
 
   // See OwnOffers::set_reachability(). Call agent_changed() when an agent of this router became
   // reachable or unreachable.
@@ -46,6 +47,9 @@ class RemoteMembers final : public controlplane::RouterMembers {
   // These functions implement the interface RouterMembers, which describes them.
   void visit(const Id& capability,
              const std::function<void(const controlplane::RouterMember&)>& visit) const override;
+  void visit_with_rosters(
+      const Id& capability,
+      const std::function<void(const controlplane::RouterMember&)>& each) const override;
   bool has(const Id& capability) const override { return !find(capability).empty(); }
   std::string name_of(const Id& capability) const override {
     return replica_.offers().name_of(capability);
@@ -62,6 +66,7 @@ class RemoteMembers final : public controlplane::RouterMembers {
   RemoteRoutes& routes_;
   OwnOffers& own_;
   OfferTable& expressions_;  // those that this router's agents use
+  RosterExchange& rosters_;
   std::function<void()> wake_;
   SipKey rank_key_;  // this router's id: each router prefers other ones, so all of them are used
   std::vector<bool> told_;  // has_told() of each router at the last check()

@@ -98,7 +98,7 @@ void Replication::observe(controlplane::Registry& registry, controlplane::NextHo
       [this] { arm(); });
   claims_.observe(standbys_);
   members_ = std::make_unique<RemoteMembers>(replica_, *routes_, log_.offers(),
-                                             expressions_.answers(), [this] { arm(); });
+                                             expressions_.answers(), rosters_, [this] { arm(); });
   registry.directory.observe(*routes_);
   registry.directory.observe(log_);
   registry.directory.observe(standbys_);
@@ -268,6 +268,7 @@ void Replication::introduced(std::uint32_t number) {
   for (const Way& way : replica_.peer(number).ways)
     ways.emplace_back(endpoint_of(way), way.flows());
   routes_->set_ways(number, ways);
+  if (!replica_.peer(number).rosters) rosters_.forget(number);  // It may have been downgraded.
   if (knows_revocations(number)) revocations_.greet(number);
   asio::post(io_, [this, number] {
     expressions_.greet(number);
@@ -332,6 +333,7 @@ bool Replication::forget_lost(std::uint64_t now_ns) {
   for (auto& [id, peer] : peers_) {
     if (peer.number == kNoIndex || peer.connected || now_ns < peer.forget_ns) continue;
     expressions_.forget(peer.number);
+    rosters_.forget(peer.number);
     const bool is_empty =
         claims_.size_of(peer.number) + replica_.offers().size_of(peer.number) == 0 ||
         replica_.forget(peer.number, kForgottenPerTurn);
@@ -351,6 +353,7 @@ void Replication::connected(const Id& id) {
   peer.number = replica_.open(id);
   revocations_.open(peer.number);
   patterns_.reset(peer.number);
+  rosters_.reset(peer.number);
   peer.connected = true;
   peer.removed = false;
   peer.unsent.reset();
@@ -458,14 +461,18 @@ void Replication::send_ready() {
 
 void Replication::send(Peer& peer) {
   const bool is_greeted = replica_.peer(peer.number).greeted;
-  if (!is_greeted) patterns_.reset(peer.number);
+  if (!is_greeted) {
+    patterns_.reset(peer.number);
+    rosters_.reset(peer.number);
+  }
   for (int i = 0; i < kFramesPerTurn; ++i) {
     if (!peer.connected) return;
     FrameBytes frame = std::exchange(peer.unsent, nullptr);
     // A frame that is queued with send() precedes all claims.
     if (frame == nullptr && is_greeted) {
-      if (const auto matches = patterns_.take_frame(peer.number))
-        replica_.send(peer.number, *matches);
+      auto ahead = patterns_.take_frame(peer.number);
+      if (!ahead && replica_.peer(peer.number).rosters) ahead = rosters_.take_frame(peer.number);
+      if (ahead) replica_.send(peer.number, *ahead);
     }
     if (frame == nullptr) frame = replica_.next(peer.number, now());
     if (frame == nullptr) return;
@@ -478,6 +485,11 @@ void Replication::send(Peer& peer) {
 }
 
 // ---- work in turns -----------------------------------------------------------------------------
+
+void Replication::tick(std::uint64_t now_ns) {
+  rosters_.read_changes();
+  drains_.tick(now_ns);
+}
 
 void Replication::route_later() {
   if (std::exchange(routing_, true)) return;

@@ -14,6 +14,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "controlplane/cluster/replication/drain_follower.hpp"
 #include "controlplane/cluster/replication/evacuation.hpp"
 #include "controlplane/cluster/replication/exchange_log.hpp"
 #include "controlplane/cluster/replication/protocol/claim_gate.hpp"
@@ -80,6 +81,8 @@ class Replication final : public controlplane::OtherRouters,
   bool is_settled(std::uint64_t now_ns);
   std::uint64_t settles_by_ns() const { return settle_by_ns_; }
 
+  // Call this several times a second.
+  void tick(std::uint64_t now_ns);
   // Call this periodically. Returns whether this router, which has just started, may still lack
   // revocations that the others have; that lasts a few seconds at most.
   bool awaits_revocations(std::uint64_t now_ns);
@@ -95,12 +98,16 @@ class Replication final : public controlplane::OtherRouters,
   bool is_taken(const Id& id, std::uint16_t tenant) const override {
     return handover_.is_taken(id, tenant);
   }
+  bool is_drained(const Id& id, std::uint16_t tenant) const override {
+    return drains_.is_drained(id, tenant);
+  }
   void ask_for(const controlplane::Requester& who, std::function<void(Answer)> done) override;
 
   RemoteRoutes& routes() { return *routes_; }
   Finder& finder() { return finder_; }
   Expressions& expressions() { return expressions_; }
   PatternExchange& patterns() { return patterns_; }
+  RosterExchange& rosters() { return rosters_; }
   RemoteMembers& members() { return *members_; }
   // Returns the name of the router that receives messages at this address; empty: none.
   std::string router_at(const IpAddress& address) const;
@@ -150,6 +157,9 @@ class Replication final : public controlplane::OtherRouters,
   void revocations(std::uint32_t number, const Frame& frame) override;
   void told(std::uint32_t number, const Settings& settings) override;
   void matched(std::uint32_t number, const NamePatterns& patterns) override;
+  void listed(std::uint32_t number, const Rosters& rosters) override {
+    rosters_.receive(number, rosters);
+  }
   void leaving(std::uint32_t number) override;
   // These functions implement the interface RegistryObserver, which describes them.
   void agent_added(std::uint32_t slot) override { agent_changed(slot); }
@@ -206,6 +216,8 @@ class Replication final : public controlplane::OtherRouters,
   Replica replica_;
   Expressions expressions_;
   PatternExchange patterns_;
+  RosterExchange rosters_{[this](std::uint32_t number) { has_frames(number); }};
+  DrainFollower drains_{registry_.directory, claims_, rosters_};
   std::unique_ptr<RemoteMembers> members_;
   Handover handover_;
   Evacuation evacuation_;

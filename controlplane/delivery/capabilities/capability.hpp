@@ -87,6 +87,7 @@ class CapabilityGroups final : public RegistryObserver, public AddressLeases {
   const AddressBook& book() const { return book_; }
   const GroupKeeper& groups() const { return *active_; }
   const MemberGroups& any_size() const { return any_size_; }
+  MemberGroups& any_size() { return any_size_; }
   FailedMembers& failed() { return failed_; }
   const FailedMembers& failed() const { return failed_; }
   SharedExpressions& shared() { return shared_; }

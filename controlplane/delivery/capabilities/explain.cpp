@@ -42,8 +42,8 @@ std::map<std::uint32_t, std::size_t> count_slots(std::span<const std::uint32_t> 
 }
 
 // A member that cannot be reached keeps its slots, but the workers choose others in its place.
-void pass_on_shares(std::vector<Candidate>& candidates) {
-  double skipped = 0;
+// `skipped` is the share of such members at other routers.
+void pass_on_shares(std::vector<Candidate>& candidates, double skipped) {
   for (Candidate& candidate : candidates) {
     if (candidate.state == Candidacy::kDown || candidate.state == Candidacy::kNoPath ||
         candidate.state == Candidacy::kRefusing || candidate.state == Candidacy::kOverdue) {
@@ -121,6 +121,7 @@ Explanation explain(const ExplainParts& parts, const Expression& expression, std
   const MemberGroups& groups = parts.capabilities.any_size();
   const AddressGroup* group = group_for(groups.find(expression.id()), tenant);
   std::map<std::uint32_t, double> shares;  // by member
+  double vacant = 0;
   if (group != nullptr && group->entries.edge != kNoIndex) {
     const auto slots = parts.programmer.groups().slots(group->entries.edge);
     result.slots = slots.size();
@@ -132,10 +133,11 @@ Explanation explain(const ExplainParts& parts, const Expression& expression, std
       routers.insert(routers.end(), more.begin(), more.end());
     }
     for (const FarMember& far : routers) {
+      vacant += shares[far.vacancy];
       const auto shown = groups.shown(far.member);
       if (!shown) continue;
       GroupMember member = shown->member;
-      member.weight = far.weight;
+      member.weight = far.weight();
       const bool is_second = far.tenant != tenant && is_preceded(group);
       result.candidates.push_back({member, shown->spec.id,
                                    is_second ? Candidacy::kSecond : Candidacy::kUsable,
@@ -146,7 +148,7 @@ Explanation explain(const ExplainParts& parts, const Expression& expression, std
     candidate.share = shares[groups.member_of(slot)];
     result.candidates.push_back(candidate);
   }
-  pass_on_shares(result.candidates);
+  pass_on_shares(result.candidates, vacant);
   std::ranges::stable_sort(result.candidates, std::greater(), &Candidate::share);
   return result;
 }

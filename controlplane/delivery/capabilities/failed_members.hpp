@@ -17,7 +17,7 @@ namespace sluice::controlplane {
 
 class FailedMembers {
  public:
-  FailedMembers(const AgentTable& agents, const MemberGroups& groups, MemberTable& members)
+  FailedMembers(const AgentTable& agents, MemberGroups& groups, const MemberTable& members)
       : agents_(agents), groups_(groups), members_(members) {}
 
   // Sets the function that returns when an agent has renewed its registration. `renewed`: the
@@ -56,8 +56,8 @@ class FailedMembers {
   void follow_overdue(std::uint64_t now_ns);
 
   const AgentTable& agents_;
-  const MemberGroups& groups_;
-  MemberTable& members_;
+  MemberGroups& groups_;
+  const MemberTable& members_;
   std::function<std::uint64_t(std::uint32_t)> renewed_ns_;
   std::unordered_map<Id, Failure, IdHash> failures_;  // by agent
   // When a host has last refused a message to an agent with a lease, which need not be a member.

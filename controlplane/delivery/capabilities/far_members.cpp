@@ -1,5 +1,7 @@
 #include "controlplane/delivery/capabilities/far_members.hpp"
 
+#include "sluice/route/placeholder.hpp"
+
 namespace sluice::controlplane {
 
 std::uint32_t FarMembers::acquire(const Hop* hop, const MemberSpec& spec, const GroupMember& origin,
@@ -16,6 +18,7 @@ std::uint32_t FarMembers::acquire(const Hop* hop, const MemberSpec& spec, const 
       entries_.erase(key);
       return kNoIndex;
     }
+    if (is_placeholder(spec.id)) members_.set_usable(*added, false);
     entry.member = *added;
     by_member_.emplace(*added, key);
   } else {
@@ -25,6 +28,24 @@ std::uint32_t FarMembers::acquire(const Hop* hop, const MemberSpec& spec, const 
   entry.origin = origin;
   ++entry.users;
   return entry.member;
+}
+
+std::optional<FarMember> FarMembers::acquire_router(const RouterMember& there,
+                                                    const RouterPath& path, bool& undecided) {
+  const auto acquire_as = [&](const Id& id) {
+    const std::uint32_t handle = path.hop == nullptr ? kNoIndex : path.hop->handle;
+    return acquire(path.hop, {id, handle, path.udp_port, there.tenant},
+                   {.router = there.router, .tenant = there.tenant}, undecided);
+  };
+  const std::uint32_t member = acquire_as(path.router);
+  if (member == kNoIndex) return std::nullopt;
+  FarMember far{member, there.agents, there.tenant, path.in_zone, true, there.roster};
+  if (there.roster && there.roster->has_list) {
+    far.responds = !path.hop->is_down();
+    far.relay = acquire_as(placeholder_id(Placeholder::kRelay, path.router));
+    far.vacancy = acquire_as(placeholder_id(Placeholder::kVacancy, path.router));
+  }
+  return far;
 }
 
 FarMembers::Found FarMembers::acquire(const Id& capability, const PeerWeights& behind,
@@ -41,15 +62,10 @@ FarMembers::Found FarMembers::acquire(const Id& capability, const PeerWeights& b
     if (member != kNoIndex) found.members.push_back({member, weight, tenant, false});
   }
   if (routers_ != nullptr) {
-    routers_->visit(capability, [&](const RouterMember& there) {
+    routers_->visit_with_rosters(capability, [&](const RouterMember& there) {
       const RouterPath path = routers_->path_to(there.router);
-      const std::uint32_t handle = path.hop == nullptr ? kNoIndex : path.hop->handle;
-      const std::uint32_t member =
-          acquire(path.hop, {path.router, handle, path.udp_port, there.tenant},
-                  {.router = there.router, .tenant = there.tenant}, found.undecided);
-      if (member == kNoIndex) return;
-      auto& list = path.up ? found.members : lost;
-      list.push_back({member, there.agents, there.tenant, path.in_zone});
+      if (auto far = acquire_router(there, path, found.undecided))
+        (path.up ? found.members : lost).push_back(*std::move(far));
     });
   }
   if (found.members.empty() && !has_local) found.members.swap(lost);
@@ -60,13 +76,18 @@ FarMembers::Found FarMembers::acquire(const Id& capability, const PeerWeights& b
 
 void FarMembers::release(const std::vector<FarMember>& members) {
   for (const FarMember& far : members) {
-    const auto key = by_member_.find(far.member);
-    const auto entry = entries_.find(key->second);
-    if (--entry->second.users > 0) continue;
-    members_.remove(far.member);
-    entries_.erase(entry);
-    by_member_.erase(key);
+    for (const std::uint32_t member : {far.member, far.relay, far.vacancy})
+      if (member != kNoIndex) release_one(member);
   }
+}
+
+void FarMembers::release_one(std::uint32_t member) {
+  const auto key = by_member_.find(member);
+  const auto entry = entries_.find(key->second);
+  if (--entry->second.users > 0) return;
+  members_.remove(member);
+  entries_.erase(entry);
+  by_member_.erase(key);
 }
 
 std::optional<GroupMember> FarMembers::origin(std::uint32_t member) const {

@@ -55,6 +55,9 @@ class FarMembers {
   // necessary. kNoIndex: there is no path to the member.
   std::uint32_t acquire(const Hop* hop, const MemberSpec& spec, const GroupMember& origin,
                         bool& undecided);
+  std::optional<FarMember> acquire_router(const RouterMember& there, const RouterPath& path,
+                                          bool& undecided);
+  void release_one(std::uint32_t member);
 
   const Peers& peers_;
   MemberTable& members_;

@@ -27,10 +27,9 @@ std::optional<std::uint32_t> number_in(std::string_view text, std::uint32_t leas
   return whole && number >= least && number <= most ? std::optional(number) : std::nullopt;
 }
 
-Id with_tenant(Id id, std::uint16_t tenant) {
-  id.bytes[0] ^= static_cast<std::uint8_t>(tenant >> 8);
-  id.bytes[1] ^= static_cast<std::uint8_t>(tenant);
-  return id;
+bool has_key_owners(const FarMember& far) {
+  if (far.agents == 0) return false;
+  return !far.lists_replicas() || std::ranges::any_of(far.roster->replicas, &ListedReplica::usable);
 }
 
 }  // namespace
@@ -40,7 +39,7 @@ bool read_trait(std::string_view capability, MemberTraits& traits) {
   constexpr std::string_view kShard = "shard:";
   if (capability == kDrainingName) return traits.draining = true;
   if (capability.starts_with(kWeight)) {
-    const auto weight = number_in(capability.substr(kWeight.size()), 1, 1000);
+    const auto weight = number_in(capability.substr(kWeight.size()), 1, kMaxWeight);
     if (weight) traits.weight = static_cast<std::uint16_t>(*weight);
     return weight.has_value();
   }
@@ -147,8 +146,8 @@ std::vector<std::uint32_t> GroupWriter::slots_for(GroupPolicy policy,
   return slots;
 }
 
-// Assigns each routing key first to a router and then to one of its members, so that the key leads
-// to the same agent from every router. The tables for both steps divide the same range of keys into
+// The table of release 0.4.0, for routers that do not list their replicas. Assigns each routing key
+// first to a router and then to one of its members. The tables for both steps divide the same range of keys into
 // a power of two of slots, so one slot of the smaller table covers several slots of the larger one.
 std::vector<std::uint32_t> GroupWriter::sticky_over_routers(const AddressGroup& group) const {
   std::map<std::uint16_t, std::uint32_t> own;  // agents of this router, by tenant
@@ -157,8 +156,10 @@ std::vector<std::uint32_t> GroupWriter::sticky_over_routers(const AddressGroup& 
   std::vector<HashMember> routers;
   for (const auto& [tenant, agents] : own)
     routers.push_back({with_tenant(router_, tenant), rounded(agents)});
-  for (const FarMember& far : group.far)
-    routers.push_back(hashed({far.member, far.weight, {}}));
+  std::vector<FarMember> others = group.far;
+  std::erase_if(others, [](const FarMember& far) { return !has_key_owners(far); });
+  for (const FarMember& far : others)
+    routers.push_back(hashed({far.member, far.agents, {}}));
   const auto owners = hash_slots(routers);
   const auto local = programmer_.groups().slots(group.local);
   const std::size_t count = std::max(owners.size(), local.size());
@@ -166,13 +167,13 @@ std::vector<std::uint32_t> GroupWriter::sticky_over_routers(const AddressGroup& 
   for (std::size_t slot = 0; slot < count; ++slot) {
     const std::uint32_t owner = owners[slot * owners.size() / count];
     slots[slot] = owner < own.size() ? local[slot * local.size() / count]
-                                     : group.far[owner - own.size()].member;
+                                     : others[owner - own.size()].member;
   }
   return slots;
 }
 
 // Returns the members in groups, the preferred ones first. With policy range, agents of this router
-// come first, because this router does not know the ranges of other routers' agents.
+// come first, because the shards at some other router are not known.
 std::vector<GroupWriter::Tier> GroupWriter::tiers(const AddressGroup& group) const {
   const bool near_first =
       group.settings.prefer != Nearness::kAny || group.settings.policy == GroupPolicy::kRange;
@@ -180,10 +181,44 @@ std::vector<GroupWriter::Tier> GroupWriter::tiers(const AddressGroup& group) con
   std::vector<Tier> tiers{local_shares(group), {}, {}};
   for (const FarMember& far : group.far) {
     const std::size_t tier = !near_first ? 0 : zone_first && !far.in_zone ? 2 : 1;
-    tiers[tier].push_back({far.member, far.weight, {}});
+    const bool takes_turns = is_in_turn(group.settings.policy);
+    if (takes_turns ? far.weight() == 0 : !has_key_owners(far)) continue;
+    tiers[tier].push_back({far.member, takes_turns ? far.weight() : far.agents, {}});
   }
   std::erase_if(tiers, [](const Tier& tier) { return tier.empty(); });
   return tiers;
+}
+
+// Returns nothing if the group has no table over all replicas. With policy hash, `prefer` asks for
+// a different table on each router.
+std::optional<ClusterTable> GroupWriter::cluster_table(const AddressGroup& group) const {
+  const AddressSettings& settings = group.settings;
+  const bool is_shared =
+      settings.policy == GroupPolicy::kRange ||
+      (settings.policy == GroupPolicy::kHash && settings.prefer == Nearness::kAny);
+  if (!is_shared || group.far.empty() || !std::ranges::all_of(group.far, &FarMember::lists_replicas))
+    return std::nullopt;
+  ClusterTable table;
+  for (const Share& share : local_shares(group)) {
+    const MemberSpec& spec = programmer_.members().at(share.member);
+    table.add_local({spec.id, share.weight, share.range, is_usable_(share.member)}, spec.tenant,
+                    share.member);
+  }
+  for (const FarMember& far : group.far)
+    table.add(far);
+  return table;
+}
+
+// Returns the slots of each tier, in which another router stands for all its members.
+std::vector<GroupWriter::Slots> GroupWriter::slots_by_router(const AddressGroup& group) const {
+  if (group.far.empty() && group.next.edge == group.next.trunk) return {};
+  const std::vector<Tier> all = tiers(group);
+  if (all.size() == 1 && group.settings.policy == GroupPolicy::kHash)
+    return {sticky_over_routers(group)};
+  std::vector<Slots> slots;
+  for (const Tier& tier : all)
+    slots.push_back(slots_for(group.settings.policy, tier));
+  return slots;
 }
 
 // Returns a key that no group has yet: usually the key of the route for the sender's messages.
@@ -219,7 +254,16 @@ Result<std::size_t> GroupWriter::build(const Id& address, AddressGroup& group) {
   auto& groups = programmer_.groups();
   const bool is_plain =
       is_in_turn(group.settings.policy) && std::ranges::all_of(shares, has_same_weight);
-  if (!is_plain) {
+  const auto table = cluster_table(group);
+  std::vector<Slots> edge;
+  if (table) {
+    auto slots = table->build(group.settings.policy, group.settings.prefer);
+    groups.assign(group.local, std::move(slots.trunk));
+    edge.push_back(std::move(slots.edge));
+    // Messages to all replicas must also reach those that are not preferred.
+    if (group.settings.prefer != Nearness::kAny)
+      edge.push_back(table->build(group.settings.policy, Nearness::kAny).edge);
+  } else if (!is_plain) {
     groups.assign(group.local, slots_for(group.settings.policy, shares));
   } else if (!group.plain) {
     group.members.resize(std::min<std::size_t>(group.members.size(), kMaxSlots));
@@ -229,7 +273,10 @@ Result<std::size_t> GroupWriter::build(const Id& address, AddressGroup& group) {
   group.plain = is_plain;
   group.dirty = false;
   std::size_t made = groups.slots(group.local).size();
-  if (auto ok = build_edge(address, group, made); !ok) return std::unexpected(ok.error());
+  if (!table) edge = slots_by_router(group);
+  for (const Slots& tier : edge)
+    made += tier.size();
+  if (auto ok = build_edge(address, group, std::move(edge)); !ok) return std::unexpected(ok.error());
   // Routes skip a group without members, in which the workers would search the slow way.
   const bool is_skipped = shares.empty() && group.next.trunk != kNoIndex;
   group.entries = is_skipped ? group.next : GroupEntries{group.local, group.local};
@@ -252,10 +299,8 @@ GroupCost GroupWriter::cost(const AddressGroup& group) const {
   return cost;
 }
 
-Status GroupWriter::build_edge(const Id& address, AddressGroup& group, std::size_t& made) {
+Status GroupWriter::build_edge(const Id& address, AddressGroup& group, std::vector<Slots> tiers) {
   auto& groups = programmer_.groups();
-  const bool has_far = !group.far.empty() || group.next.edge != group.next.trunk;
-  const auto tiers = has_far ? this->tiers(group) : std::vector<Tier>();
   while (group.edge.size() > tiers.size()) {
     groups.drop(group.edge.back());
     group.edge.pop_back();
@@ -269,11 +314,7 @@ Status GroupWriter::build_edge(const Id& address, AddressGroup& group, std::size
       return std::unexpected(edge.error());
     }
     group.edge[i] = next = *edge;
-    const bool sticky = group.settings.policy == GroupPolicy::kHash;
-    const bool mixed = tiers.size() == 1 && sticky;
-    auto slots = mixed ? sticky_over_routers(group) : slots_for(group.settings.policy, tiers[i]);
-    made += slots.size();
-    groups.assign(*edge, std::move(slots));
+    groups.assign(*edge, std::move(tiers[i]));
   }
   return {};
 }

@@ -3,13 +3,16 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "controlplane/delivery/capabilities/address_book.hpp"
-#include "controlplane/delivery/capabilities/slots.hpp"
+#include "controlplane/delivery/capabilities/cluster_table.hpp"
 #include "controlplane/routing/tables/programmer.hpp"
 #include "sluice/route/key.hpp"
 
@@ -26,16 +29,6 @@ struct MemberTraits {
 };
 // Returns whether the capability's name stands for a trait; if so, sets that trait in `traits`.
 bool read_trait(std::string_view capability, MemberTraits& traits);
-
-// Another router that has members of an address.
-struct FarMember {
-  std::uint32_t member = kNoIndex;  // handle
-  std::uint32_t weight = 1;         // number of its agents
-  std::uint16_t tenant = 0;
-  bool in_zone = false;  // the router is in the same zone as this one
-
-  friend bool operator==(const FarMember&, const FarMember&) = default;
-};
 
 // What a group takes of the dataplane's tables.
 struct GroupCost {
@@ -95,7 +88,9 @@ constexpr bool is_in_turn(GroupPolicy policy) noexcept {
 
 class GroupWriter {
  public:
-  explicit GroupWriter(Programmer& programmer) : programmer_(programmer) {}
+  // `is_usable` returns whether messages reach a member of this router now.
+  GroupWriter(Programmer& programmer, std::function<bool(std::uint32_t member)> is_usable)
+      : programmer_(programmer), is_usable_(std::move(is_usable)) {}
 
   // Sets this router's id and the secrets for the keys of routes. Call this before the first group
   // is built.
@@ -134,6 +129,7 @@ class GroupWriter {
     std::uint32_t weight = 1;
     KeyRange range;  // other routers have none
   };
+  using Slots = std::vector<std::uint32_t>;
   using Tier = std::vector<Share>;  // chosen only if no member of an earlier tier is usable
 
   Id free_key(const Id& address, const AddressGroup& group, const Id& secret);
@@ -145,10 +141,13 @@ class GroupWriter {
   std::vector<std::uint32_t> sticky_over_routers(const AddressGroup& group) const;
   std::vector<Share> local_shares(const AddressGroup& group) const;
   std::vector<Tier> tiers(const AddressGroup& group) const;
-  Status build_edge(const Id& address, AddressGroup& group, std::size_t& made);
+  std::optional<ClusterTable> cluster_table(const AddressGroup& group) const;
+  std::vector<Slots> slots_by_router(const AddressGroup& group) const;
+  Status build_edge(const Id& address, AddressGroup& group, std::vector<Slots> tiers);
   Status set_routes(const Id& address, const AddressGroup& group);
 
   Programmer& programmer_;
+  std::function<bool(std::uint32_t)> is_usable_;
   Id router_;
   CapabilitySecrets secrets_;
   // By handle of the member, up to the last one that has other traits than the usual ones.

@@ -381,6 +381,8 @@ void MemberGroups::tenants_changed() {
 }
 
 void MemberGroups::address_changed(const Id& id) {
+  // An empty list outlasts the address's last member, and ends with the policy.
+  if (roster_changed_) roster_changed_({id, kAnyTenant});
   if (!active_) return;
   const BookedAddress* booked = book_.find(id);
   const auto known = by_id_.find(id);
@@ -395,6 +397,8 @@ void MemberGroups::address_changed(const Id& id) {
   }
   if (const auto at = by_id_.find(id); at != by_id_.end()) {
     addresses_[at->second].reshape = true;
+    if (listed_drain_s(id)) addresses_[at->second].needs_roster = true;
+    note_rosters(at->second);
     touch(at->second, booked == nullptr ? AddressUse::kAllTenants : booked->uses.front().tenant);
   }
 }
@@ -443,6 +447,7 @@ void MemberGroups::enlist(std::uint32_t number, std::span<const std::uint32_t> s
     const auto [at, fresh] = fits.try_emplace(agent.capabilities, false);
     if (fresh && index_.holds(number, agents_.capabilities().set(agent.capabilities))) {
       at->second = true;
+      if (cohort.traits != MemberTraits{}) addresses_[number].needs_roster = true;
       cohort.addresses.insert(std::ranges::lower_bound(cohort.addresses, number), number);
     }
     if (!at->second) continue;

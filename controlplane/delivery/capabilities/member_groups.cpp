@@ -42,7 +42,10 @@ MemberGroups::MemberGroups(const Parts& parts)
       book_(parts.book),
       shares_(parts.shares),
       index_(agents_),
-      writer_(parts.programmer),
+      writer_(parts.programmer,
+              [this](std::uint32_t member) {
+                return is_usable(agents_.find(programmer_.members().at(member).id));
+              }),
       far_(parts.peers, parts.programmer.members()),
       senders_(parts.tenants) {}
 
@@ -53,6 +56,7 @@ std::uint32_t MemberGroups::number_of(const Id& id, const std::string& text) {
   if (fresh) {
     at->second = addresses_.allocate();
     addresses_[at->second].id = id;
+    addresses_[at->second].needs_roster = listed_drain_s(id).has_value();
   }
   if (Address& address = addresses_[at->second]; address.text.empty() && !text.empty()) {
     address.text = text;
@@ -83,6 +87,10 @@ MemberGroups::Cohort& MemberGroups::open(std::uint32_t set) {
   }
   const auto twice = std::ranges::unique(cohort.addresses);
   cohort.addresses.erase(twice.begin(), twice.end());
+  if (cohort.traits != MemberTraits{}) {
+    for (const auto address : cohort.addresses)
+      addresses_[address].needs_roster = true;
+  }
   return cohort;
 }
 
@@ -211,6 +219,7 @@ void MemberGroups::agent_changed(std::uint32_t slot) {
       seat.away = away;
       for (const auto address : cohorts_[seat.set].addresses)
         note_fit(address, seat, agent.tenant, +1);
+      usability_changed(slot);
     }
     // Without a path, the member keeps its old adjacency, which is down, and its slots.
     const MemberSpec spec = spec_of(slot);
@@ -267,10 +276,7 @@ void MemberGroups::set_traits(std::uint32_t member, const MemberTraits& traits) 
 // being drained immediately loses its slots in groups whose members take turns. In other groups it
 // keeps its routing keys for a while, so that each key moves to another member only once.
 bool MemberGroups::serves(const AddressGroup& group, std::uint32_t member) const {
-  const auto drain = drains_.find(member);
-  if (drain == drains_.end()) return true;
-  return !is_in_turn(group.settings.policy) && !drain->second.done &&
-         now_ns_ < drain->second.since_ns + group.settings.drain_s * kNsPerSecond;
+  return keeps_keys(member, is_in_turn(group.settings.policy) ? 0 : group.settings.drain_s);
 }
 
 // Removes an agent that is being drained from the groups that must not serve it any more. Returns
@@ -285,6 +291,7 @@ bool MemberGroups::drain(std::uint32_t slot) {
       } else {
         writer_.take_out(group, seat.member);
         if (group.dirty) touch(number);
+        note_roster(number, agents_.at(slot).tenant);
       }
     });
   }
@@ -314,6 +321,7 @@ void MemberGroups::join(std::uint32_t number, const Seat& seat, std::uint16_t te
   Address& address = addresses_[number];
   count(address, seat.place, +1);
   note_fit(number, seat, tenant, +1);
+  note_roster(number, tenant);
   if (address.groups.empty()) touch(number, tenant);
   note_tenant(number, tenant);
   if (seat.place != Place::kMember) return;
@@ -328,6 +336,7 @@ void MemberGroups::leave(std::uint32_t number, const Seat& seat, std::uint16_t t
   Address& address = addresses_[number];
   count(address, seat.place, -1);
   note_fit(number, seat, tenant, -1);
+  note_roster(number, tenant);
   if (address.agents == 0 || address.groups.empty()) touch(number, tenant);
   if (seat.place != Place::kMember) return;
   for_each_group(address, tenant, [&](AddressGroup& group) {
@@ -411,8 +420,12 @@ void MemberGroups::start() {
 
 void MemberGroups::stop() {
   if (!std::exchange(active_, false)) return;
-  for (const auto& [id, number] : by_id_)
+  for (const auto& [id, number] : by_id_) {
     drop_groups(number);
+    note_rosters(number);
+  }
+  for (const auto& [id, booked] : book_.all())
+    address_changed(id);
   for (std::uint32_t slot = 0; slot < seats_.size(); ++slot)
     if (seats_[slot].place == Place::kMember) remove_member(seats_[slot].member);
   for (const auto& [id, leaver] : leavers_)
@@ -490,7 +503,7 @@ std::vector<ShownMember> MemberGroups::members(const Id& capability, std::size_t
     for (const auto member : writer_.members(group))
       show(member, writer_.traits(member).weight);
     for (const FarMember& far : group.far)
-      show(far.member, far.weight);
+      show(far.member, far.weight());
   }
   return all;
 }

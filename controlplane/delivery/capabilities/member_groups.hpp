@@ -49,6 +49,7 @@ struct Address {
   bool reshape = false;  // tenants, settings or senders have changed
   bool removed = false;  // the expression is not used any more; kept while sets refer to it
   bool counted = false;  // is an expression: see MemberGroups::fits()
+  bool needs_roster = false;  // a count did not describe its members at some time
 };
 
 class MemberGroups final : public GroupKeeper {
@@ -108,6 +109,13 @@ class MemberGroups final : public GroupKeeper {
   void on_fits(std::function<void(const Id& expression)> changed) {
     fits_changed_ = std::move(changed);
   }
+  // Returns what other routers must know about this router's members of an address; nothing if
+  // their number suffices. `changed` is called for each roster that exists, and whenever one may
+  // have changed; it must not call roster() itself.
+  std::optional<Roster> roster(const RosterKey& key) const;
+  void on_roster(std::function<void(const RosterKey&)> changed);
+  // Takes a member out of the choice, or back into it. The member keeps its slots.
+  void set_usable(std::uint32_t slot, bool usable);
   const GroupWriter& writer() const { return writer_; }
   // Returns the handle that this agent has as a member; kNoIndex if it is none.
   std::uint32_t member_of(std::uint32_t slot) const {
@@ -168,6 +176,14 @@ class MemberGroups final : public GroupKeeper {
   void request_flush();
   void touch(std::uint32_t number, std::uint16_t tenant = 0);
 
+  // Implemented in member_rosters.cpp:
+  std::optional<std::uint32_t> listed_drain_s(const Id& address) const;
+  bool keeps_keys(std::uint32_t member, std::uint32_t drain_s) const;
+  bool is_usable(std::uint32_t slot) const;
+  void note_roster(std::uint32_t number, std::uint16_t tenant) const;
+  void note_rosters(std::uint32_t number) const;
+  void usability_changed(std::uint32_t slot);
+
   // Implemented in member_addresses.cpp:
   bool has_members(const Address& address) const;
   std::size_t update(std::uint32_t number);
@@ -221,6 +237,7 @@ class MemberGroups final : public GroupKeeper {
   std::unordered_map<std::uint32_t, Drain> drains_;  // by member
   std::unordered_map<std::uint32_t, Fits> fits_;     // by expression
   std::function<void(const Id&)> fits_changed_;
+  std::function<void(const RosterKey&)> roster_changed_;
   std::uint64_t now_ns_ = 0;
   bool active_ = false;
   bool flush_requested_ = false;

@@ -8,6 +8,7 @@
 #include <span>
 #include <vector>
 
+#include "controlplane/routing/tables/roster.hpp"
 #include "sluice/base/ids.hpp"
 #include "sluice/route/limits.hpp"
 
@@ -31,14 +32,6 @@ std::vector<std::uint32_t> hash_slots(std::span<const HashMember> members);
 // Returns the number of slots that hash_slots() returns for these members.
 std::size_t count_hash_slots(std::span<const HashMember> members);
 
-// The share of the range of routing keys that a member serves: part `part` of `parts` equal ones.
-struct KeyRange {
-  std::uint32_t part = 0;
-  std::uint32_t parts = 0;  // 0: the member has no range
-
-  friend bool operator==(const KeyRange&, const KeyRange&) = default;
-};
-inline constexpr std::uint32_t kMaxKeyParts = 4096;
 struct RangeMember {
   Id id;
   KeyRange range;

@@ -5,9 +5,11 @@
 #include <bit>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 
 #include "controlplane/routing/tables/next_hop_table.hpp"
+#include "controlplane/routing/tables/roster.hpp"
 
 namespace sluice::controlplane {
 
@@ -25,6 +27,7 @@ struct RouterMember {
   std::uint32_t router = kNoIndex;  // number of the router
   std::uint16_t tenant = 0;
   std::uint32_t agents = 0;
+  std::shared_ptr<const Roster> roster = nullptr;  // null: all have the weight 1 and are usable
 };
 
 struct RouterPath {
@@ -41,6 +44,12 @@ class RouterMembers {
   virtual ~RouterMembers() = default;
   virtual void visit(const Id& capability,
                      const std::function<void(const RouterMember&)>& visit) const = 0;
+  // Like visit(), but with the rosters, and also for routers that list only replicas which they do
+  // not count.
+  virtual void visit_with_rosters(const Id& capability,
+                                  const std::function<void(const RouterMember&)>& each) const {
+    visit(capability, each);
+  }
   virtual bool has(const Id& capability) const = 0;
   // Returns the name of a capability that has members there; empty for an expression.
   virtual std::string name_of(const Id& /*capability*/) const { return {}; }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "controlplane/cluster/replication/protocol/revocation_exchange.hpp"
+#include "controlplane/cluster/replication/protocol/roster_exchange.hpp"
 
 namespace sluice::replication {
 namespace {
@@ -134,6 +135,10 @@ Status Replica::handle(std::uint32_t number, const Frame& frame) {
       if (auto ok = check(frame.name_patterns()); !ok) return ok;
       events_.matched(number, frame.name_patterns());
       return {};
+    case Frame::kRosters:
+      if (auto ok = check(frame.rosters()); !ok) return ok;
+      events_.listed(number, frame.rosters());
+      return {};
     case Frame::kLeaving:
       events_.leaving(number);
       return {};
@@ -169,6 +174,7 @@ Status Replica::greet(std::uint32_t number, const Hello& hello) {
   peer.tenants = tenants_.share({hello.tenants().begin(), hello.tenants().end()});
   peer.newest = hello.newest();
   peer.seals = hello.seals();
+  peer.rosters = hello.rosters();
   match_tenants(peer);
   events_.introduced(number);
   wake(number);
@@ -234,6 +240,7 @@ FrameBytes Replica::hello_for(const Peer& peer, std::uint64_t realtime_ns) const
   hello.set_oldest(kOldestProtocol);
   hello.set_newest(kProtocol);
   hello.set_seals(true);
+  hello.set_rosters(true);
   hello.set_from(std::string(as_text(config_.router)));
   hello.set_to(std::string(as_text(peer.router)));
   hello.set_epoch(config_.epoch);

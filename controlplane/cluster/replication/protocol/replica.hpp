@@ -55,6 +55,7 @@ class ReplicaEvents {
   virtual void revocations(std::uint32_t /*peer*/, const Frame& /*frame*/) {}
   virtual void told(std::uint32_t /*peer*/, const Settings& /*settings*/) {}
   virtual void matched(std::uint32_t /*peer*/, const NamePatterns& /*patterns*/) {}
+  virtual void listed(std::uint32_t /*peer*/, const Rosters& /*rosters*/) {}
   // The peer is leaving the cluster: its claims are no longer needed.
   virtual void leaving(std::uint32_t /*peer*/) {}
 };
@@ -107,6 +108,7 @@ class Replica {
     Id router;
     std::uint32_t newest = 0;  // protocol version that it supports, from its last Hello
     bool seals = false;        // Hello.seals
+    bool rosters = false;      // Hello.rosters
     bool open = false;
     bool greeted = false;  // its Hello has arrived
     bool idle = false;     // next() returned null

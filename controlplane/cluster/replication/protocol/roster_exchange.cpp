@@ -1,0 +1,169 @@
+#include "controlplane/cluster/replication/protocol/roster_exchange.hpp"
+
+#include <algorithm>
+#include <cstddef>
+#include <string>
+
+namespace sluice::replication {
+namespace {
+
+void write_roster(const controlplane::Roster& roster, Rosters::Entry& entry) {
+  entry.set_weight(roster.weight);
+  entry.set_has_list(roster.has_list);
+  for (const controlplane::ListedReplica& replica : roster.replicas) {
+    Rosters::Member& member = *entry.add_members();
+    member.set_id(std::string(as_text(replica.id)));
+    member.set_weight(replica.weight);
+    member.set_part(replica.range.part);
+    member.set_parts(replica.range.parts);
+    member.set_unusable(!replica.usable);
+  }
+}
+
+std::optional<controlplane::Roster> read_roster(const Rosters::Entry& entry) {
+  if (entry.removed()) return std::nullopt;
+  controlplane::Roster roster{entry.weight(), entry.has_list(), {}};
+  for (const Rosters::Member& member : entry.members()) {
+    roster.replicas.push_back({.id = load<Id>(member.id().data()),
+                               .weight = member.weight(),
+                               .range = {member.part(), member.parts()},
+                               .usable = !member.unusable()});
+  }
+  return roster;
+}
+
+}  // namespace
+
+Status check(const Rosters& rosters) {
+  const auto is_valid = [](const Rosters::Member& member) {
+    return member.id().size() == sizeof(Id) && member.weight() >= 1 &&
+           member.weight() <= controlplane::kMaxWeight &&
+           member.parts() <= controlplane::kMaxKeyParts &&
+           member.part() < std::max(member.parts(), 1U);
+  };
+  for (const Rosters::Entry& entry : rosters.entries()) {
+    if (entry.address().size() != sizeof(Id) || entry.tenant() > UINT16_MAX ||
+        !std::ranges::all_of(entry.members(), is_valid)) {
+      return fail(ErrorCode::kCorrupt,
+                  "received a list of replicas with an invalid id, tenant, weight or shard",
+                  ErrorSource::kRemote);
+    }
+  }
+  return {};
+}
+
+// ---- sending -----------------------------------------------------------------------------------
+
+void RosterExchange::changed(const Key& key) {
+  const bool was_idle = changed_.empty();
+  if (key.second == controlplane::kAnyTenant) {
+    for (auto own = own_.lower_bound(key); own != own_.end() && own->first.first == key.first; ++own)
+      changed_.insert(own->first);
+  } else {
+    changed_.insert(key);
+  }
+  if (!was_idle || changed_.empty()) return;
+  for (const auto& [number, peer] : peers_)
+    if (!peer.needs_list) wake_(number);
+}
+
+void RosterExchange::read_changes() {
+  for (const Key& key : std::exchange(changed_, {}))
+    set_own(key, source_(key));
+}
+
+void RosterExchange::set_own(const Key& key, std::optional<Roster> roster) {
+  const auto known = own_.find(key);
+  if (known == own_.end() ? !roster : roster == known->second) return;
+  if (roster) {
+    own_[key] = *std::move(roster);
+  } else {
+    own_.erase(known);
+  }
+  for (auto& [number, peer] : peers_)
+    if (!peer.needs_list) peer.unsent.insert(key);
+}
+
+void RosterExchange::reset(std::uint32_t number) {
+  peers_[number].needs_list = true;
+  peers_[number].unsent.clear();
+}
+
+std::optional<Frame> RosterExchange::take_frame(std::uint32_t number) {
+  read_changes();
+  Peer& peer = peers_[number];
+  if (!peer.needs_list && peer.unsent.empty()) return std::nullopt;
+  Frame frame;
+  Rosters& rosters = *frame.mutable_rosters();
+  if (std::exchange(peer.needs_list, false)) {
+    rosters.set_first(true);
+    peer.is_listing = true;
+    for (const auto& [key, roster] : own_)
+      peer.unsent.insert(key);
+  }
+  // The largest roster takes a quarter of a frame.
+  for (std::size_t bytes = 0; bytes < kMostFrameBytes / 2 && !peer.unsent.empty();) {
+    const Key key = peer.unsent.extract(peer.unsent.begin()).value();
+    Rosters::Entry& entry = *rosters.add_entries();
+    entry.set_address(std::string(as_text(key.first)));
+    entry.set_tenant(key.second);
+    const auto own = own_.find(key);
+    own == own_.end() ? entry.set_removed(true) : write_roster(own->second, entry);
+    bytes += entry.ByteSizeLong();
+  }
+  rosters.set_last(peer.unsent.empty() && std::exchange(peer.is_listing, false));
+  return frame;
+}
+
+// ---- receiving ---------------------------------------------------------------------------------
+
+void RosterExchange::receive(std::uint32_t number, const Rosters& frame) {
+  Peer& peer = peers_[number];
+  if (frame.first()) peer.unconfirmed = peer.received;
+  for (const Rosters::Entry& entry : frame.entries()) {
+    const Key key(load<Id>(entry.address().data()), static_cast<std::uint16_t>(entry.tenant()));
+    peer.unconfirmed.erase(key);
+    set_received(number, key, read_roster(entry));
+  }
+  if (!frame.last()) return;
+  for (const Key& key : std::exchange(peer.unconfirmed, {}))
+    set_received(number, key, std::nullopt);
+}
+
+void RosterExchange::set_received(std::uint32_t number, const Key& key,
+                                  std::optional<Roster> roster) {
+  const auto& [address, tenant] = key;
+  Received& all = received_[address];
+  if (roster) {
+    auto& known = all[{number, tenant}];
+    if (known && *known == *roster) return;
+    known = std::make_shared<const Roster>(*std::move(roster));
+    peers_[number].received.insert(key);
+  } else {
+    all.erase({number, tenant});
+    if (all.empty()) received_.erase(address);
+    peers_[number].received.erase(key);
+  }
+  on_change_(address);
+}
+
+void RosterExchange::forget(std::uint32_t number) {
+  for (const Key& key : std::exchange(peers_[number].received, {}))
+    set_received(number, key, std::nullopt);
+  peers_.erase(number);
+}
+
+const RosterExchange::Received& RosterExchange::find(const Id& address) const {
+  static const Received kNoRosters;
+  const auto known = received_.find(address);
+  return known == received_.end() ? kNoRosters : known->second;
+}
+
+void RosterExchange::tell_all(std::uint32_t number) const {
+  const auto peer = peers_.find(number);
+  if (peer == peers_.end()) return;
+  for (const Key& key : peer->second.received)
+    on_change_(key.first);
+}
+
+}  // namespace sluice::replication

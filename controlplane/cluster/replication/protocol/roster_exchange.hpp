@@ -1,0 +1,72 @@
+// Sends this router's rosters to the other routers, and keeps theirs. A peer gets only the latest
+// version of a roster, so a slow connection causes no backlog. A peer's rosters outlast its
+// connection, like its claims. Does no I/O and has no clock. Control thread only.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "controlplane/cluster/replication/protocol/frames.hpp"
+#include "controlplane/routing/tables/roster.hpp"
+
+namespace sluice::replication {
+
+Status check(const Rosters& rosters);
+
+class RosterExchange {
+ public:
+  using Key = controlplane::RosterKey;
+  using Roster = controlplane::Roster;
+  // The rosters of one address, by peer and tenant.
+  using Received = std::map<std::pair<std::uint32_t, std::uint16_t>, std::shared_ptr<const Roster>>;
+
+  // `wake` is called when take_frame() may have frames for a peer.
+  explicit RosterExchange(std::function<void(std::uint32_t peer)> wake) : wake_(std::move(wake)) {}
+  // Sets the source of this router's rosters. Call changed() for each one that it has or had.
+  void set_source(std::function<std::optional<Roster>(const Key&)> source) {
+    source_ = std::move(source);
+  }
+  void changed(const Key& key);
+  // Call this now and then, so that changes do not accumulate while there is no peer.
+  void read_changes();
+
+  // Starts again with a complete list. Call this for a new connection, and for one that is closed.
+  void reset(std::uint32_t number);
+  // The caller must send no further offer until this function returns nothing.
+  std::optional<Frame> take_frame(std::uint32_t number);
+  void receive(std::uint32_t number, const Rosters& frame);
+  void forget(std::uint32_t number);
+
+  const Received& find(const Id& address) const;
+  // Sets the callback for an address whose rosters at other routers have changed.
+  void on_change(std::function<void(const Id&)> callback) { on_change_ = std::move(callback); }
+  // Calls that callback for all addresses of a peer.
+  void tell_all(std::uint32_t number) const;
+
+ private:
+  struct Peer {
+    bool needs_list = true;
+    bool is_listing = false;
+    std::set<Key> unsent;
+    std::set<Key> received;
+    std::set<Key> unconfirmed;  // received before the list that is arriving now
+  };
+
+  void set_own(const Key& key, std::optional<Roster> roster);
+  void set_received(std::uint32_t number, const Key& key, std::optional<Roster> roster);
+
+  std::function<void(std::uint32_t)> wake_;
+  std::function<std::optional<Roster>(const Key&)> source_;
+  std::function<void(const Id&)> on_change_ = [](const Id&) {};
+  std::set<Key> changed_;
+  std::map<Key, Roster> own_;
+  std::map<std::uint32_t, Peer> peers_;
+  std::map<Id, Received> received_;
+};
+
+}  // namespace sluice::replication

@@ -1,0 +1,49 @@
+// Describes one tenant's replicas of one address at one router. Other routers need a roster
+// whenever the number of replicas does not tell them how a single router would choose: with weights,
+// drained or failed replicas, and the policies hash and range. Plain values; any thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "sluice/base/ids.hpp"
+
+namespace sluice::controlplane {
+
+// The share of the range of routing keys that a member serves: part `part` of `parts` equal ones.
+struct KeyRange {
+  std::uint32_t part = 0;
+  std::uint32_t parts = 0;  // 0: the member has no range
+
+  friend auto operator<=>(const KeyRange&, const KeyRange&) = default;
+};
+inline constexpr std::uint32_t kMaxKeyParts = 4096;
+inline constexpr std::uint32_t kMaxWeight = 1000;
+
+struct ListedReplica {
+  Id id;
+  std::uint32_t weight = 1;
+  KeyRange range;
+  bool usable = true;  // An unusable replica keeps its slots, and others substitute for it.
+
+  friend bool operator==(const ListedReplica&, const ListedReplica&) = default;
+};
+
+struct Roster {
+  // A router with more replicas announces only their number.
+  static constexpr std::size_t kMaxReplicas = 8192;
+
+  std::uint32_t weight = 0;  // The sum over the replicas that can take a turn now.
+  bool has_list = false;
+  std::vector<ListedReplica> replicas;  // Those that own routing keys, sorted by id.
+
+  friend bool operator==(const Roster&, const Roster&) = default;
+};
+
+using RosterKey = std::pair<Id, std::uint16_t>;  // address and tenant
+// In the report of a change, this tenant stands for all that have a roster of the address.
+inline constexpr std::uint16_t kAnyTenant = 0;
+
+}  // namespace sluice::controlplane
