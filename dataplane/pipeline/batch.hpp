@@ -80,6 +80,7 @@ struct alignas(kCacheLineBytes) Batch {
 
   std::uint64_t to_one = 0;  // bit per message for one member of a capability
   MessagesByPolicy by_policy{};
+  std::uint64_t may_spill = 0;  // messages for groups that prefer nearby members
   alignas(kCacheLineBytes) std::array<Action, kMaxBurst> chosen;  // see next_hops()
   std::array<std::uint32_t, kMaxBurst> member;                    // chosen by select(), or kNobody
 };

@@ -7,6 +7,7 @@
 // prefetches what the next step reads, for all messages.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstddef>
@@ -19,6 +20,7 @@
 #include "dataplane/pipeline/verdicts.hpp"
 #include "sluice/base/bit_set.hpp"
 #include "sluice/base/prefetch.hpp"
+#include "sluice/wire/content.hpp"
 
 namespace sluice::dataplane {
 
@@ -31,7 +33,8 @@ inline void sort_by_policy(Lane& lane) noexcept {
   std::uint64_t groups = 0;
   std::uint64_t odd = 0;  // policies, by the bits of their numbers
   std::uint64_t high = 0;
-  static_assert(kMaxMemberPolicy == 3);
+  std::uint64_t farther = 0;
+  static_assert(kMaxMemberPolicy == 3 && kFartherGroupsShift == 2);
   const std::size_t count = batch.count;
   for (std::size_t first = 0; first < count; first += kRows) {
     std::memcpy(&batch.chosen[first], routes + first, kRows * sizeof(Action));
@@ -42,8 +45,10 @@ inline void sort_by_policy(Lane& lane) noexcept {
     groups |= std::uint64_t{rows_of(equal(low & 15, kGroup))} << first;
     odd |= std::uint64_t{rows_of(low << 7)} << first;
     high |= std::uint64_t{rows_of(low << 6)} << first;
+    farther |= std::uint64_t{rows_of(low << 5 | low << 4)} << first;
   }
   groups &= batch.to_one;
+  batch.may_spill = groups & farther;
   batch.by_policy = {groups & ~high & ~odd, groups & ~high & odd, groups & high & ~odd,
                      groups & high & odd};
   const std::uint64_t sticky = batch.by_policy[std::to_underlying(GroupPolicy::kHash)] |
@@ -131,6 +136,30 @@ inline void choose_by_key(Lane& lane, std::uint64_t messages) noexcept {
   });
 }
 
+// The repeated offers of a call try a few members of each group in the chain, and then start again.
+// A call therefore leaves the preferred members only if they are busy or silent.
+[[gnu::noinline]] inline void spill_over(Lane& lane, std::uint64_t messages) noexcept {
+  Batch& batch = lane.batch;
+  const GroupSlots& groups = lane.config.tables->group_slots;
+  each_bit(messages, [&](std::size_t i) {
+    constexpr std::uint32_t kOffersPerGroup = 3;
+    constexpr std::uint32_t kPeriod = 64;  // bounds the loop
+    const Action route = batch.to.action[i];
+    const unsigned farther = route.udp_port() >> kFartherGroupsShift;
+    std::uint32_t group = route.index();
+    unsigned distance = 0;
+    for (std::uint32_t left = earlier_offers(batch.envelope[i]) % kPeriod; left != 0;) {
+      const std::uint32_t offers = std::clamp(groups.slots(group).count, 1U, kOffersPerGroup);
+      if (left < offers) break;
+      left -= offers;
+      const std::uint32_t next = distance < farther ? groups.next(group) : kNoIndex;
+      group = next == kNoIndex ? route.index() : next;
+      distance = next == kNoIndex ? 0 : distance + 1;
+    }
+    if (distance != 0) batch.member[i] = lane.turns.next(group);
+  });
+}
+
 // Replaces the actions of groups by those of their chosen members. forward_plain() refuses a member
 // that cannot be used; the sender is sorted out here.
 inline void follow_members(Lane& lane, std::uint64_t messages) noexcept {
@@ -160,6 +189,7 @@ inline void select(Lane& lane) noexcept {
   choose(GroupPolicy::kLeast, choose_less_busy);
   choose(GroupPolicy::kHash, choose_by_key<GroupPolicy::kHash>);
   choose(GroupPolicy::kRange, choose_by_key<GroupPolicy::kRange>);
+  if ((batch.may_spill & all) != 0) spill_over(lane, batch.may_spill & all);
   follow_members(lane, all);
 }
 

@@ -280,7 +280,11 @@ Result<std::size_t> GroupWriter::build(const Id& address, AddressGroup& group) {
   // Routes skip a group without members, in which the workers would search the slow way.
   const bool is_skipped = shares.empty() && group.next.trunk != kNoIndex;
   group.entries = is_skipped ? group.next : GroupEntries{group.local, group.local};
-  if (!group.edge.empty()) group.entries.edge = group.edge.front();
+  if (!group.edge.empty()) {
+    group.entries.edge = group.edge.front();
+    group.entries.farther =
+        static_cast<std::uint16_t>(is_in_turn(group.settings.policy) ? group.edge.size() - 1 : 0);
+  }
   if (auto ok = set_routes(address, group); !ok) return std::unexpected(ok.error());
   return made;
 }
@@ -323,11 +327,13 @@ Status GroupWriter::build_edge(const Id& address, AddressGroup& group, std::vect
 
 Status GroupWriter::set_routes(const Id& address, const AddressGroup& group) {
   const auto policy = static_cast<std::uint16_t>(group.settings.policy);
+  const auto spilling =
+      static_cast<std::uint16_t>(policy | group.entries.farther << kFartherGroupsShift);
+  const std::pair<const Id&, RouteSpec> routes[] = {
+      {secrets_.edge, {ActionKind::kGroup, group.entries.edge, spilling, 0}},
+      {secrets_.trunk, {ActionKind::kGroup, group.entries.trunk, policy, 0}}};
   for (const auto sender : group.senders) {
-    const std::pair<const Id&, std::uint32_t> routes[] = {{secrets_.edge, group.entries.edge},
-                                                          {secrets_.trunk, group.entries.trunk}};
-    for (const auto& [secret, handle] : routes) {
-      const RouteSpec route{ActionKind::kGroup, handle, policy, 0};
+    for (const auto& [secret, route] : routes) {
       if (auto ok = programmer_.routes().set(route_key(address, sender, secret), route); !ok)
         return ok;
     }

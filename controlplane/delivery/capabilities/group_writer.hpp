@@ -41,6 +41,7 @@ struct GroupCost {
 struct GroupEntries {
   std::uint32_t edge = kNoIndex;   // for messages from agents
   std::uint32_t trunk = kNoIndex;  // for messages from other routers
+  std::uint16_t farther = 0;       // groups after `edge` to which offers may spill over
 
   friend bool operator==(const GroupEntries&, const GroupEntries&) = default;
 };

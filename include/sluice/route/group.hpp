@@ -19,4 +19,8 @@ enum class GroupPolicy : std::uint8_t {
 // The highest policy in kGroupDefine.
 inline constexpr std::uint8_t kMaxMemberPolicy = 3;
 
+// A route to a group has the policy in place of a UDP port. The two bits above the policy count the
+// groups that follow with less preferred members; release 0.4.0 and earlier ones ignore them.
+inline constexpr unsigned kFartherGroupsShift = 2;
+
 }  // namespace sluice

@@ -33,6 +33,15 @@ inline bool is_agent_frame(const Envelope& envelope, const std::uint8_t* payload
   return payload[0] >> 4 == kVersion && kind != 0 && kind <= kMaxKind;
 }
 
+// Returns how many offers of the same call were rejected or unanswered before this one; 0 for any
+// other message. `envelope`: the beginning of a checked message, whose payload follows in memory.
+inline std::uint32_t earlier_offers(const std::uint8_t* envelope) noexcept {
+  const auto head = load<Envelope>(envelope);
+  const std::uint8_t* payload = envelope + head.header_bytes();
+  if (!is_agent_frame(head, payload) || (payload[0] & 15U) != agent_frame::kOffer) return 0;
+  return load<Big32>(payload + agent_frame::kOffset).get();
+}
+
 struct Content {
   const std::uint8_t* data = nullptr;
   std::uint32_t bytes = 0;  // 0: rules find nothing in this message

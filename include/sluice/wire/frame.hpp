@@ -121,7 +121,7 @@ struct Frame {
   // The message. Transfers are counted per peer. Those with the highest bit are counted per sender
   // and belong to calls to a capability.
   Big64 transfer;
-  Big32 offset;  // of the piece in the message
+  Big32 offset;  // of the piece in the message; offer: the number of earlier offers
   Big32 size;    // of the message
   Big32 extra;   // message: ms left, 0: no limit; part: its number; refusal: the reason
   Big16 credit;  // KiB that the receiver of this frame may have in flight to its sender

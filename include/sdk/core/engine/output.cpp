@@ -165,6 +165,8 @@ bool Engine::write_offer(Datagram& out, std::uint64_t now_ns) {
   f.message_type.set(call->options.type);
   f.next.set(static_cast<std::uint32_t>((now_ns - call->attempts.first_ns) / kNsPerMs) + 1);
   f.transfer.set(offer->transfer);
+  if (auto* selection = call->as<ReplicaSelection>(); selection != nullptr && !offer->is_direct)
+    f.offset.set(selection->count_earlier_offers());
   f.size.set(static_cast<std::uint32_t>(payload.size()));
   f.extra.set(left_ms(call->options.deadline_ns, now_ns));
   if (call->has(SLUICE_TRACE)) e.flags |= message_flag::kTrace;

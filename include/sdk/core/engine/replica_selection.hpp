@@ -45,6 +45,8 @@ class ReplicaSelection : public Offer {
   bool avoids(std::uint64_t incarnation) const noexcept {
     return incarnation == avoided_ && !is_conversation_ && !is_direct;
   }
+  // Call this for each offer. Routers look beyond the preferred replicas as the result grows.
+  std::uint32_t count_earlier_offers() noexcept { return offers_++; }
   // Tickets belong to a transfer number, so call this when the number changes.
   void forget_tickets() noexcept { occupied_.clear(); }
 
@@ -54,6 +56,7 @@ class ReplicaSelection : public Offer {
   std::optional<std::uint64_t> avoided_;
   std::uint32_t shortest_queue_ = 0;
   std::uint32_t answers_ = 0;
+  std::uint32_t offers_ = 0;
   bool is_conversation_;
 };
 
