@@ -61,6 +61,7 @@ struct Applier::State {
   bool small_dirty = false;
   bool is_stalled = false;  // the control plane
   bool adjacencies_dirty = false;
+  std::uint64_t last_deletion_at = 0;  // `sequence` at the last await_workers()
   bool reclaiming = false;    // slots of groups could be freed now
   unsigned sweep_passes = 0;  // passes that are left to do
   bool sweep_broken_off = false;
@@ -100,6 +101,7 @@ struct Applier::State {
   Refusal delete_route(const link::RouteDelete& body);
   Refusal set_adjacency(const link::AdjacencySet& body);
   Refusal set_adjacency_state(const link::AdjacencyStateSet& body);
+  void await_workers();
   Refusal delete_adjacency(std::uint32_t handle);
   Refusal probe_adjacency(const link::AdjacencyProbe& body);
   Refusal pair_adjacencies(const link::AdjacencyPair& body);

@@ -79,6 +79,7 @@ Applier::State::Refusal Applier::State::define_group(const link::GroupDefine& bo
 Applier::State::Refusal Applier::State::delete_group(std::uint32_t handle) {
   const std::uint32_t slot = group_slot(handle);
   if (slot == kNoIndex) return RefusedReason::kBadHandle;
+  await_workers();
   tables.group_slots.erase(slot);
   group_slots[handle] = kNoIndex;
   return {};

@@ -144,9 +144,16 @@ Applier::State::Refusal Applier::State::set_adjacency_state(const link::Adjacenc
   return {};
 }
 
+// A worker may still forward a burst with a route that has just been replaced. One wait suffices
+// for consecutive deletions.
+void Applier::State::await_workers() {
+  if (std::exchange(last_deletion_at, sequence) + 1 != sequence) tables.readers.synchronize();
+}
+
 Applier::State::Refusal Applier::State::delete_adjacency(std::uint32_t handle) {
   const std::uint32_t slot = adjacency_slot(handle);
   if (slot == kNoIndex) return RefusedReason::kBadHandle;
+  await_workers();
   tables.adjacencies.erase(slot);
   links.erase(slot);
   adjacency_slots[handle] = kNoIndex;

@@ -1,6 +1,7 @@
 #include "controlplane/routing/tables/adjacency_table.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace sluice::controlplane {
 
@@ -106,9 +107,13 @@ void AdjacencyTable::remove(const AdjacencyKey& key) {
   Slot& slot = at(handle);
   const std::uint32_t backup = slot.value.backup;
   slot.deleted = true;
-  slot.value.state = AdjacencyState::kDown;
   slot.value.backup = kNoIndex;  // otherwise two that back each other up would stay for ever
-  queue(handle, backup != kNoIndex);
+  if (slot.sent) {
+    retiring_.push_back(handle);
+    connection_.notify();
+  } else {
+    slot.value.state = AdjacencyState::kDown;
+  }
   const bool unreferenced = slot.references == 0;
   if (backup != kNoIndex) release(backup);
   if (unreferenced) forget_if_deleted(handle);
@@ -210,6 +215,16 @@ void AdjacencyTable::stage_set(Stage& stage, std::uint32_t handle, bool with_bac
   body.destination = wire_address(slot.key.destination);
   slot.sent = true;
   if (with_backup) slot.content_changed = false;
+}
+
+bool AdjacencyTable::retire() {
+  for (const std::uint32_t handle : std::exchange(retiring_, {})) {
+    Slot& slot = at(handle);
+    if (!slot.used || !slot.deleted) continue;
+    slot.value.state = AdjacencyState::kDown;
+    queue(handle, true);
+  }
+  return has_changes();
 }
 
 bool AdjacencyTable::stage_deletion(Stage& stage) {

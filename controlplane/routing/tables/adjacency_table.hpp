@@ -84,8 +84,8 @@ class AdjacencyTable : public HandleTable<AdjacencyKey, AdjacencyValue, Adjacenc
     return handle < end() && at(handle).value.first != kNoIndex ? at(handle).value.first : handle;
   }
   void release(std::uint32_t handle);
-  // Sets the adjacency to down at once, and deletes it when nothing refers to it any more. Until
-  // then, set() restores it.
+  // Deletes the adjacency when nothing refers to it any more; until then, set() restores it. The
+  // dataplane keeps using it until it has the pending routes, so an agent that moves loses nothing.
   void remove(const AdjacencyKey& key);
   const AdjacencyKey& key(std::uint32_t handle) const { return at(handle).key; }
   const IpAddress& source(std::uint32_t handle) const { return at(first_of(handle)).value.source; }
@@ -102,6 +102,9 @@ class AdjacencyTable : public HandleTable<AdjacencyKey, AdjacencyValue, Adjacenc
   std::uint32_t find_sent(const AdjacencyKey& key) const;
   bool stage_next(Stage& stage);      // false: no change is pending
   bool stage_deletion(Stage& stage);  // false: nothing can be deleted
+  // Sets the removed adjacencies to down that could not be deleted. Returns whether there are
+  // changes to send.
+  bool retire();
 
  private:
   // Pairs get a quarter of the handles, so that the adjacencies of hosts still find room.
@@ -117,6 +120,7 @@ class AdjacencyTable : public HandleTable<AdjacencyKey, AdjacencyValue, Adjacenc
 
   std::uint32_t dead_after_ms_ = 0;
   std::uint32_t pairs_ = 0;
+  std::vector<std::uint32_t> retiring_;  // removed, but still in their earlier state
 };
 
 }  // namespace sluice::controlplane

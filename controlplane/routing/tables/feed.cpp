@@ -118,7 +118,7 @@ bool Feed::stage_routes() {
 // nothing in the dataplane refers to the deleted objects.
 bool Feed::stage_deletion() {
   return tables_.groups.stage_deletion(stage_) || tables_.members.stage_deletion(stage_) ||
-         tables_.adjacencies.stage_deletion(stage_);
+         tables_.adjacencies.stage_deletion(stage_) || tables_.adjacencies.retire();
 }
 
 void Feed::pass_checkpoints() {
