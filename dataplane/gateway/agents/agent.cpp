@@ -314,6 +314,8 @@ void Agent::count_memory() {
 // Returns whether there was anything.
 bool Agent::hand_out() {
   bool has_any = hand_out_replies();
+  // The route exists before the router confirms the registration. Early calls wait for the client.
+  if (is_own_ && state_ == State::kOpening) return has_any;
   for (const AgentOwner* owner = sole_owner(); owner == nullptr || owner->has_room();
        owner = sole_owner()) {
     auto event = engine().take_event();
