@@ -418,7 +418,17 @@ void Manager::tell_link(const LinkChange& change, bool also_kernel) {
   parts_.apply.port_carrier(change.port, change.up, change.speed_mbps);
 }
 
+// Neighbours may still map an address to the NIC of a router that this one has replaced.
+void Manager::announce_new_addresses() {
+  for (std::uint16_t port = 0; port < kMaxPorts; ++port) {
+    std::vector<IpAddress> addresses = parts_.apply.addresses(port);
+    if (!std::ranges::includes(known_addresses_[port], addresses)) parts_.ports.announce_soon(port);
+    known_addresses_[port] = std::move(addresses);
+  }
+}
+
 void Manager::watch_links() {
+  announce_new_addresses();
   for (const auto& change : parts_.ports.poll_links())
     tell_link(change, change.up || first_links_until_ns_ == 0);
   for (const std::uint16_t port : parts_.ports.take_announcements(monotonic_ns())) {

@@ -7,6 +7,7 @@
 
 #include <sys/epoll.h>
 
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -91,6 +92,7 @@ class Manager {
   void reopen_reset_devices(std::uint64_t now_ns);
   void periodic(std::uint64_t now_ns);
   void end_first_links();
+  void announce_new_addresses();
   void set_carrier(std::uint16_t port, bool up);
   void pause_interface(std::uint16_t port, bool pause);
   void give_up_interface(std::uint16_t port);
@@ -113,6 +115,7 @@ class Manager {
   std::optional<std::string> successor_failure_;
   bool replace_again_ = false;         // requested during stand_by() or an attempt to open
   std::vector<std::uint16_t> paused_;  // host interfaces whose worker's ring is full
+  std::array<std::vector<IpAddress>, kMaxPorts> known_addresses_;  // at the last poll, sorted
   std::uint64_t next_link_poll_ns_ = 0;
   std::uint64_t first_links_until_ns_ = 0;  // 0: over
   std::uint64_t next_count_ns_ = 0;

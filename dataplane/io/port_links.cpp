@@ -93,6 +93,7 @@ std::vector<LinkChange> Ports::poll_links() {
     // A port that was removed and added again has lost its bit, which nobody was told.
     const bool same = now.up == ((before & bit) != 0) && now.up == (info.link_up != 0);
     if (same && now.speed_mbps == info.speed_mbps) continue;
+    if (now.up && !same) announce_soon(index);
     info.link_up = now.up ? 1 : 0;
     info.speed_mbps = now.speed_mbps;
     changes.push_back(now);
@@ -117,6 +118,7 @@ std::vector<std::uint16_t> Ports::take_announcements(std::uint64_t now_ns) {
     auto& [left, next_ns] = announcing_[index];
     if (left == 0 || now_ns < next_ns || !is_up(index)) continue;
     --left;
+    if (ports_[index]->local() != nullptr) continue;  // Its programs have no neighbour cache.
     next_ns = now_ns + kAnnounceAgainNs;
     due.push_back(index);
   }

@@ -66,7 +66,7 @@ class Ports {
   std::vector<LinkChange> poll_links();
   // The longest time between two calls of poll_links().
   std::uint64_t link_poll_ns() const noexcept;
-  // Has the port's addresses announced as soon as it has a link. Bonds do so when they fail over.
+  // Has the port's addresses announced as soon as it has a link. A new link does so by itself.
   void announce_soon(std::uint16_t port) noexcept;
   // Call after poll_links(). Returns the ports whose addresses must be announced now.
   std::vector<std::uint16_t> take_announcements(std::uint64_t now_ns);
