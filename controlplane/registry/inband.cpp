@@ -21,6 +21,7 @@ namespace {
 
 constexpr std::size_t kSenders = 4096;
 constexpr std::uint8_t kHopLimit = 64;
+constexpr std::uint64_t kDistantNs = 10 * kNsPerMs;  // The SDK allows for shorter round trips.
 
 Time now() {
   return {monotonic_ns(), realtime_ns()};
@@ -272,6 +273,8 @@ InBand::Outcome InBand::do_register(const Request& request) {
   *reply.mutable_router_id() = as_text(options_.router_id);
   reply.set_router_name(options_.router_name);
   reply.set_standby(standby);
+  if (others_ != nullptr && others_->round_trip_ns() >= kDistantNs)
+    reply.set_cluster_round_trip_ms(static_cast<std::uint32_t>(others_->round_trip_ns() / kNsPerMs));
   reply.set_seal(static_cast<agent::SealMode>(tenants_.at(tenant).seal));
   reply.set_previous_key(request.proof.is_of_previous_key);
   if (ticket_s != 0) {

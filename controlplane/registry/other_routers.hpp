@@ -22,6 +22,8 @@ class OtherRouters {
   virtual ~OtherRouters() = default;
   // Whether this router is leaving the cluster, or has left it. Its agents must then go to others.
   virtual bool is_leaving() const { return false; }
+  // The round-trip time to the most distant router.
+  virtual std::uint64_t round_trip_ns() const { return 0; }
   // Whether another router has an agent with this id.
   virtual bool have(const Id& id) const = 0;
   // Whether another router has this id in its configuration or under another tenant, so that the

@@ -486,11 +486,6 @@ void Replication::send(Peer& peer) {
 
 // ---- work in turns -----------------------------------------------------------------------------
 
-void Replication::tick(std::uint64_t now_ns) {
-  rosters_.read_changes();
-  drains_.tick(now_ns);
-}
-
 void Replication::route_later() {
   if (std::exchange(routing_, true)) return;
   asio::post(io_, [this] {

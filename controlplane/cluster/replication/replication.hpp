@@ -94,6 +94,7 @@ class Replication final : public controlplane::OtherRouters,
 
   // These functions implement the interface OtherRouters, which describes them.
   bool is_leaving() const override;
+  std::uint64_t round_trip_ns() const override { return round_trip_ns_; }
   bool have(const Id& id) const override { return handover_.have(id); }
   bool is_taken(const Id& id, std::uint16_t tenant) const override {
     return handover_.is_taken(id, tenant);
@@ -197,6 +198,7 @@ class Replication final : public controlplane::OtherRouters,
   bool shares_tenant(std::uint32_t number, std::uint16_t tenant) const;
   Confirmation confirmation_of(const Peer& peer, std::uint64_t version) const;
 
+  void measure_round_trip(std::uint64_t now_ns);
   void take_own_agents();
   void send_later();
   void send_ready();
@@ -239,6 +241,8 @@ class Replication final : public controlplane::OtherRouters,
   std::uint64_t due_ns_ = UINT64_MAX;  // when timer_ expires
   std::uint64_t settle_by_ns_ = 0;
   bool settled_ = false;
+  std::uint64_t next_ping_ns_ = 0;
+  std::uint64_t round_trip_ns_ = 0;
   asio::steady_timer timer_;
   asio::steady_timer question_timer_;
   bool has_questions_ = false;        // question_timer_ runs

@@ -108,6 +108,8 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
       std::function<controlplane::SelectedAgents(const controlplane::SoughtSelectors& sought)>;
   void set_select(Select select) { select_ = std::move(select); }
 
+  void set_round_trip(std::uint64_t ns) { questions_.set_round_trip(ns); }
+
   void receive(std::uint32_t router, const Find& question);
   void receive(std::uint32_t router, const Found& answer) { questions_.receive(router, answer); }
   // Call it every few milliseconds while has_work().

@@ -155,7 +155,7 @@ void Handover::receive(std::uint32_t router, const Given& given, controlplane::T
 void Handover::tick(controlplane::Time now) {
   std::vector<Request> silent;
   for (auto& [request, question] : questions_) {
-    if (question.until_ns == 0) question.until_ns = now.monotonic_ns + kPatienceNs;
+    if (question.until_ns == 0) question.until_ns = now.monotonic_ns + kPatienceNs + travel_ns_;
     if (now.monotonic_ns >= question.until_ns) silent.push_back(request);
   }
   for (const Request& request : silent)

@@ -38,6 +38,9 @@ class Handover final : public controlplane::OtherRouters {
     displaced_ = std::move(callback);
   }
 
+  // Lengthens the wait for a router that was asked for an agent.
+  void set_round_trip(std::uint64_t ns) { travel_ns_ = 2 * ns; }
+
   // These functions implement the interface OtherRouters, which describes them.
   bool have(const Id& id) const override { return claims_.find(id) != kNoIndex; }
   bool is_taken(const Id& id, std::uint16_t tenant) const override;
@@ -97,6 +100,7 @@ class Handover final : public controlplane::OtherRouters {
   std::unordered_map<Id, Contest, IdHash> contested_;
   std::set<std::pair<std::uint32_t, Id>> postponed_;  // contested with a router that is down
   HandoverCounters counters_;
+  std::uint64_t travel_ns_ = 0;
 };
 
 }  // namespace sluice::replication

@@ -34,6 +34,9 @@ class Questions {
 
   explicit Questions(Send send) : send_(std::move(send)) {}
 
+  // Every question waits four round trips longer, which allows for a TCP retransmission.
+  void set_round_trip(std::uint64_t ns) { travel_ns_ = 4 * ns; }
+
   // Asks all `routers`. Calls `done` exactly once: before this function returns if
   // none of them can be asked or too many questions are open, otherwise from receive() or tick().
   // `asker`: the tenant that wants to know; 0: an operator. `patience_ns`: 0 is the usual one.
@@ -59,6 +62,7 @@ class Questions {
   std::unordered_map<std::uint64_t, Question> open_;  // by number
   controlplane::SharedRoom room_{kMostOpen};          // in open_
   std::uint64_t last_number_ = 0;
+  std::uint64_t travel_ns_ = 0;
 };
 
 }  // namespace sluice::replication

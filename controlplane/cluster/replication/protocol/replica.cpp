@@ -41,7 +41,7 @@ void Replica::close(std::uint32_t number) {
   Peer& peer = *peers_[number];
   if (!std::exchange(peer.open, false)) return;
   --open_peers_;
-  peer.greeted = peer.idle = peer.said_hello = false;
+  peer.greeted = peer.idle = peer.said_hello = peer.awaits_ping = false;
   peer.answer.reset();
   peer.urgent.clear();
   peer.urgent_bytes = 0;
@@ -66,6 +66,7 @@ Status Replica::receive(std::uint32_t number, std::string_view bytes, controlpla
   if (status) {
     if (frame->has_hello()) peer.clock.note(frame->hello().now_ns(), now.realtime_ns);
     if (frame->has_beat()) peer.clock.note(frame->beat().now_ns(), now.realtime_ns);
+    if (frame->has_ping()) take_ping(number, *frame, now.monotonic_ns);
     return status;
   }
   ++counters_.bad_frames;
@@ -179,6 +180,24 @@ Status Replica::greet(std::uint32_t number, const Hello& hello) {
   events_.introduced(number);
   wake(number);
   return {};
+}
+
+void Replica::ping(std::uint32_t number, std::uint64_t now_ns) {
+  Peer& peer = *peers_[number];
+  if (!peer.greeted || !peer.rosters || std::exchange(peer.awaits_ping, true)) return;
+  Frame frame;
+  frame.mutable_ping()->set_sent_ns(now_ns);
+  send(number, frame);
+}
+
+void Replica::take_ping(std::uint32_t number, Frame frame, std::uint64_t now_ns) {
+  Peer& peer = *peers_[number];
+  if (!frame.ping().is_reply()) {
+    frame.mutable_ping()->set_is_reply(true);
+    send(number, frame);
+  } else if (std::exchange(peer.awaits_ping, false)) {
+    peer.round_trip.note(now_ns - std::min(now_ns, frame.ping().sent_ns()));
+  }
 }
 
 // Ignores the claims of a tenant whose number belongs to a different tenant at this router: its

@@ -20,6 +20,7 @@
 #include "controlplane/cluster/replication/protocol/clock_offset.hpp"
 #include "controlplane/cluster/replication/protocol/follower.hpp"
 #include "controlplane/cluster/replication/protocol/mirror.hpp"
+#include "controlplane/cluster/replication/protocol/round_trip.hpp"
 #include "controlplane/cluster/replication/protocol/tenant_match.hpp"
 
 namespace sluice::replication {
@@ -88,6 +89,8 @@ class Replica {
   // Sends a frame before all others. Returns false if there is no stream to this peer. Closes the
   // stream if too many of these frames wait; the next receive() then returns the reason.
   bool send(std::uint32_t peer, const Frame& frame);
+  // Measures Peer::round_trip, unless a measurement is under way or the peer's release is too old.
+  void ping(std::uint32_t number, std::uint64_t now_ns);
   // Returns the next frame to send. Null: none until has_frames() is called.
   FrameBytes next(std::uint32_t peer, controlplane::Time now);
 
@@ -117,6 +120,8 @@ class Replica {
     std::vector<Way> ways;
     std::shared_ptr<const TenantList> tenants;  // null: not known yet
     ClockOffset clock;
+    RoundTrip round_trip;
+    bool awaits_ping = false;
     bool said_hello = false;  // it has been sent the current ways and tenants
     FrameBytes answer;        // sums to send to it
     std::deque<FrameBytes> urgent;
@@ -140,6 +145,7 @@ class Replica {
  private:
   Status handle(std::uint32_t number, const Frame& frame);
   Status greet(std::uint32_t number, const Hello& hello);
+  void take_ping(std::uint32_t number, Frame frame, std::uint64_t now_ns);
   static void match_tenants(Peer& peer);
   Status answer(std::uint32_t number, Result<FrameBytes> frame);
   FrameBytes hello_for(const Peer& peer, std::uint64_t realtime_ns) const;

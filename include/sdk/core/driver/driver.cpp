@@ -173,7 +173,8 @@ std::uint64_t Driver::next_ns() const noexcept {
 
 void Driver::advance(std::uint64_t now_ns) {
   // Messages without confirmation still come from routers that hear of it a little later.
-  if (session_.has_left()) engine_.drain(now_ns + 20 * kNsPerMs, now_ns);
+  if (session_.has_left())
+    engine_.drain(now_ns + 20 * kNsPerMs + session_.cluster_round_trip_ns(), now_ns);
   channels_.advance(now_ns);
   engine_.advance(now_ns);
   measure_load(now_ns);
@@ -287,6 +288,7 @@ void Driver::take(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
   session_.input(router, in->envelope,
                  {reinterpret_cast<const char*>(in->payload.data()), in->payload.size()}, now_ns,
                  is_registration ? network_.source(router) : std::nullopt);
+  engine_.router().cluster_round_trip_ns = session_.cluster_round_trip_ns();
   reporter_.follow(now_ns);
   has_answer_ = has_answer_ || is_registration || type == MessageType::kResolveReply;
   look_at_start(now_ns);

@@ -195,7 +195,7 @@ class Engine {
   void refuse_if_clocks_differ(const Datagram::Head& offer, std::uint64_t now_ns);
   // Where encryption is required, an agent that keeps sending plaintext for so long is denied.
   std::uint64_t seal_patience_ns() const noexcept {
-    return 1500 * kNsPerMs + 4 * router_.round_trip_ns;
+    return 1500 * kNsPerMs + 4 * router_.farthest_ns();
   }
   // Like input(), for frames that the channels have judged.
   void take_judged(const Received& in, std::uint64_t now_ns);

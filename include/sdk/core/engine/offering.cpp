@@ -45,13 +45,17 @@ void Engine::offer(Call& call, std::uint64_t now_ns) {
     ++offer.unanswered;
   }
   if (fan_out != nullptr) {
-    fan_out->schedule_offer(now_ns, router_.round_trip_ns,
+    fan_out->schedule_offer(now_ns, router_.farthest_ns(),
                             call.options.deadline_ns - call.attempts.started_ns);
     return set_timer(call, now_ns);
   }
-  if (offer.is_direct && (sealing_.mode != Seal::kOff || !fits_offer(call, now_ns))) {
-    end_offer(call, nullptr);  // only an ordinary offer can be shorter
-    call.attempts.may_have_run = true;
+  // Every replica that gets a whole request runs it, so only ordinary offers are repeated. They can
+  // also be shorter, and can spill over to replicas that are not preferred.
+  const bool is_unanswered = offer.unanswered > 1 && call.attempts.notice == NoticeReason::kNone;
+  if (offer.is_direct && (is_unanswered || call.attempts.was_busy || sealing_.mode != Seal::kOff ||
+                          !fits_offer(call, now_ns))) {
+    end_offer(call, nullptr);
+    call.attempts.may_have_run |= !call.attempts.was_busy;
     offer.is_direct = false;
     offered_.add(call);
   }
@@ -72,7 +76,7 @@ void Engine::offer(Call& call, std::uint64_t now_ns) {
 std::uint64_t Engine::offer_wait_ns(const Call& call, std::uint64_t now_ns) const noexcept {
   constexpr std::size_t kFewCalls = 32;
   constexpr std::uint64_t kQuickNs = 5 * kNsPerMs;
-  const std::uint64_t round_trip_ns = std::max(member_round_trip_ns_, router_.round_trip_ns);
+  const std::uint64_t round_trip_ns = std::max(member_round_trip_ns_, router_.farthest_ns());
   const bool tries_others = call.options.to.capability && call.options.conversation == 0 &&
                             call.attempts.notice == NoticeReason::kNone &&
                             offered_.size() <= kFewCalls;
@@ -120,7 +124,7 @@ void Engine::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   }
   if (auto* selection = call->as<ReplicaSelection>();
       selection != nullptr && !is_invitation && selection->avoids(peer.incarnation) &&
-      now_ns < call->attempts.started_ns + kMostOfferNs) {
+      now_ns < call->attempts.started_ns + kMostOfferNs + 2 * router_.cluster_round_trip_ns) {
     selection->unanswered = 0;
     return;
   }

@@ -46,6 +46,10 @@ struct RouterState {
   std::uint32_t jumbo_bytes = 0;  // the largest datagram to and from it; 0: no jumbo frames
   std::uint64_t runs_until_ns = 0;
   std::uint64_t shares_until_ns = 0;
+  std::uint64_t cluster_round_trip_ns = 0;  // from this router to the most distant one
+
+  // The round trip to allow for an agent whose router is not known.
+  std::uint64_t farthest_ns() const noexcept { return round_trip_ns + cluster_round_trip_ns; }
 };
 
 // What the Channels know about the agent's encryption.

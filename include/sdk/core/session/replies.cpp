@@ -91,6 +91,7 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
     kReportSeconds = 19,
     kSelectors = 20,
     kErrorTexts = 21,
+    kClusterRoundTrip = 22,
   };
   RegisterReply reply;
   bool is_inner_whole = true;
@@ -112,6 +113,8 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
       reply.ticket_s = std::min<std::uint64_t>(field.value, 86'400);
     if (field.number == kReportTicket) reply.report_ticket = value_in<Id>(field.bytes);
     if (field.number == kErrorTexts) reply.error_texts = field.value != 0;
+    if (field.number == kClusterRoundTrip)
+      reply.cluster_round_trip_ms = std::min<std::uint64_t>(field.value, 1000);
     if (field.number == kReportSeconds) reply.report_s = static_cast<std::uint32_t>(field.value);
     if (field.number == kSelectors) {
       is_inner_whole = read_selectors(field.bytes, reply.selectors.emplace());

@@ -40,6 +40,7 @@ struct RegisterReply : RouterReply {
   std::optional<Id> report_ticket;
   std::uint32_t report_s = 0;
   bool error_texts = false;
+  std::uint64_t cluster_round_trip_ms = 0;
   std::optional<agent::SelectorReport> selectors;
 };
 

@@ -342,6 +342,7 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
   report_terms_ = {reply.report_ticket, reply.router, reply.report_s, report_terms_.replies + 1,
                    reply.error_texts};
   is_translated_ = is_translated;
+  cluster_round_trip_ns_ = reply.cluster_round_trip_ms * kNsPerMs;
   heartbeat_ns_ = answer.heartbeat_ns;
   selectors_digest_ = reply.selectors
                           ? selectors_digest(reply.selectors->count, reply.selectors->sum)

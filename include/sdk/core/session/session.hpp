@@ -82,6 +82,8 @@ class Session {
   // Once the agent is registered, this is later than any request of an earlier program.
   std::uint64_t last_request_ns() const noexcept { return clock_.last_ns(); }
   const ReportTerms& report_terms() const noexcept { return report_terms_; }
+  // From the first router to the most distant one, as of the last registration.
+  std::uint64_t cluster_round_trip_ns() const noexcept { return cluster_round_trip_ns_; }
   TrustKeeper& trust() noexcept { return trust_; }
   // Whether the agent seals if its tenant does.
   bool seals() const noexcept { return credential_.has_pass() && identity_.payload_keys.empty(); }
@@ -228,6 +230,7 @@ class Session {
   std::uint64_t heartbeat_ns_ = 0;      // as the first router has granted it
   std::uint16_t selectors_digest_ = 0;  // of its last reply
   ReportTerms report_terms_;
+  std::uint64_t cluster_round_trip_ns_ = 0;
   std::size_t datagram_bytes_;
   std::vector<Capability> capabilities_;
   std::vector<Capability> remembered_;
