@@ -97,8 +97,9 @@ class SettingsWriter {
            const std::string& value) {
     const auto line = fmt::format("{} {} {} {}\n", static_cast<int>(kind), tenant, name, value);
     all_ += line;
+    // The items of release 0.4.0 come first, and must leave the same rest as there.
     if (all_.size() > kMostSettingBytes) {
-      rest_ += line;
+      (kind > SettingItem::REST ? tenants_rest_ : rest_) += line;
       return;
     }
     SettingItem& item = *settings_.add_items();
@@ -114,6 +115,12 @@ class SettingsWriter {
       item.set_kind(SettingItem::REST);
       item.set_value(hash_text(rest_));
     }
+    if (!tenants_rest_.empty()) {
+      SettingItem& item = *settings_.add_items();
+      item.set_kind(SettingItem::LIMIT);
+      item.set_value(hash_text(tenants_rest_));
+    }
+    settings_.set_has_tenants(true);
     settings_.set_release(release);
     settings_.set_sum(hash_text(all_));
     return std::move(settings_);
@@ -123,7 +130,37 @@ class SettingsWriter {
   replication::Settings settings_;
   std::string all_;
   std::string rest_;
+  std::string tenants_rest_;
 };
+
+std::string sorted_text(const std::vector<std::string>& words) {
+  const std::set<std::string> sorted(words.begin(), words.end());
+  return fmt::format("[{}]", fmt::join(sorted, " "));
+}
+
+// A tenant's name, keys, `tokens` and `seal` are compared in tenant_match.hpp.
+void add_tenant_settings(const config::Tenant& tenant, SettingsWriter& writer) {
+  std::vector<std::string> allowed;
+  for (const auto& [other, capabilities] : tenant.allow)
+    allowed.push_back(std::to_string(other) + (capabilities ? sorted_text(*capabilities) : ""));
+  if (!allowed.empty())
+    writer.add(SettingItem::ACCESS, tenant.id, "allow", hash_text(sorted_text(allowed)));
+  if (!tenant.names.empty())
+    writer.add(SettingItem::ACCESS, tenant.id, "names", hash_text(sorted_text(tenant.names)));
+  constexpr std::pair<const char*, std::uint32_t config::Tenant::*> kTenantLimits[] = {
+      {"rate", &config::Tenant::rate},
+      {"burst", &config::Tenant::burst},
+      {"dead-letters", &config::Tenant::dead_letters},
+      {"dead-letters-mb", &config::Tenant::dead_letters_mb},
+      {"addresses", &config::Tenant::addresses},
+      {"selectors", &config::Tenant::selectors},
+      {"agents", &config::Tenant::agents}};
+  const config::Tenant defaults;
+  for (const auto& [name, limit] : kTenantLimits) {
+    if (tenant.*limit != defaults.*limit)
+      writer.add(SettingItem::LIMIT, tenant.id, name, std::to_string(tenant.*limit));
+  }
+}
 
 }  // namespace
 
@@ -153,6 +190,11 @@ replication::Settings settings_to_compare(const config::Config& config, const Ad
   }
   for (const auto& [tenant, names] : orders)
     writer.add(SettingItem::ORDER, tenant, {}, hash_text(names));
+  std::map<std::uint16_t, const config::Tenant*> by_id;
+  for (const config::Tenant& tenant : config.tenants)
+    by_id[tenant.id] = &tenant;
+  for (const auto& [id, tenant] : by_id)
+    add_tenant_settings(*tenant, writer);
   return writer.finish(release);
 }
 

@@ -21,7 +21,7 @@ std::vector<std::size_t> FlowCheck::advance(std::uint64_t now_ns, bool may_batch
     state_ = State::kUnknown;
     pending_.set();
   }
-  if (attempts_ == kAttemptsToReport) state_ = State::kBlocked;
+  if (attempts_ >= attempts_to_report_) state_ = State::kBlocked;
   const std::size_t count = may_batch && attempts_ == 0 ? std::min(kBatch, pending_.count()) : 1;
   due_ns_ = now_ns + (attempts_++ < kAttemptsToClose ? kRetryNs : kSlowRetryNs);
   std::vector<std::size_t> ports;

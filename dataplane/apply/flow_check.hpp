@@ -24,6 +24,9 @@ class FlowCheck {
   // Continues from the result of an earlier dataplane.
   explicit FlowCheck(State inherited) noexcept : state_(inherited) {}
 
+  // For a link whose messages use the flow ports regardless of the result, and are lost meanwhile.
+  void report_early() noexcept { attempts_to_report_ = kAttemptsToClose + 4; }
+
   void on_replies(const Ports& answered, std::uint64_t now_ns) noexcept;
   // Returns the indexes of the ports to probe now. There are several only if `may_batch` is set.
   std::vector<std::size_t> advance(std::uint64_t now_ns, bool may_batch);
@@ -40,6 +43,7 @@ class FlowCheck {
   // The additional slow attempts take longer than the detection of a failed router.
   static constexpr std::uint64_t kAttemptsToReport = kAttemptsToClose + 12;
 
+  std::uint64_t attempts_to_report_ = kAttemptsToReport;
   State state_ = State::kUnknown;
   Ports pending_ = Ports().set();  // never empty
   std::size_t last_probed_ = 0;

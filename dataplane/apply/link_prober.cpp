@@ -92,7 +92,7 @@ bool LinkProber::run(const LinkMarks& marks, std::uint64_t now_ns) {
     ports |= own;
     const std::uint64_t missed = link.tended_ns == 0 ? 0 : now_ns - link.tended_ns;
     tend(slot, link, *signs, missed > kMostPauseNs ? missed : late);
-    if (!link.flows_announced) check_flows(slot, link, *signs);
+    check_flows(slot, link, *signs);
     link.tended_ns = now_ns;
     due_ns_ = std::min(due_ns_, link.judge.next_ns());
   }
@@ -127,9 +127,7 @@ void LinkProber::adopt(const LinkMarks& marks, std::uint64_t now_ns) {
     link.udp_port = mark.udp_port;
     link.flows_announced = mark.flows;
     link.judge.set_dead_after(dead_after_ns);
-    if (mark.flows) {
-      link.flows = {};
-    } else if (fresh && mark.flow_test == FlowCheck::State::kOpen) {
+    if (fresh && mark.flow_test == FlowCheck::State::kOpen) {
       link.flows = FlowCheck(mark.flow_test);
       link.flows_inherited = true;
     }
@@ -201,6 +199,7 @@ void LinkProber::check_flows(std::uint32_t slot, Link& link, const PeerSigns& si
   if (!can_answer || link.udp_port != state.message_port) {
     link.flows = {};
   } else if (link.judge.is_usable()) {
+    if (link.flows_announced) link.flows.report_early();
     link.flows.on_replies(replies, now_ns_);
     const auto ports = link.flows.advance(now_ns_, may_batch_);
     may_batch_ = may_batch_ && ports.size() <= 1;
@@ -208,21 +207,23 @@ void LinkProber::check_flows(std::uint32_t slot, Link& link, const PeerSigns& si
       send(slot, link, {.hears_you = true}, flow);
   }
   const bool is_open = link.flows.state() == FlowCheck::State::kOpen;
-  tables_.adjacencies.set_router_port(slot, is_open ? kRouterAtMessagePort : std::uint16_t{0});
+  if (!link.flows_announced) tables_.adjacencies.set_router_port(slot, is_open ? kRouterAtMessagePort : std::uint16_t{0});
   if (link.flows.state() == before) return;
   tell(slot, link, true);
   if (!flow_log_.allow(now_ns_)) return;
   const Adjacency& line = tables_.adjacencies.at(slot);
   const auto address = to_string(address_of(line.destination, line.family));
   if (link.flows.state() != FlowCheck::State::kBlocked) {
+    if (link.flows_announced && before != FlowCheck::State::kBlocked) return;
     return spdlog::info("event=flow_ports address={} state={} suppressed={}", address,
                         is_open ? "open" : "unused", flow_log_.take_refused());
   }
   spdlog::warn(
-      "event=flow_ports address={} state=blocked suppressed={} effect=\"all messages to this "
-      "router use one path and one receive queue\" remedy=\"allow UDP from source ports {} to {} "
+      "event=flow_ports address={} state=blocked suppressed={} effect=\"messages to this "
+      "router {}\" remedy=\"allow UDP from source ports {} to {} "
       "to port {}, and set 'routers: true' on that router's port\"",
-      address, flow_log_.take_refused(), kFirstFlowPort, kFirstFlowPort + kFlowPorts - 1,
+      address, flow_log_.take_refused(),
+      link.flows_announced ? "are lost" : "use one path and one receive queue", kFirstFlowPort, kFirstFlowPort + kFlowPorts - 1,
       link.udp_port);
 }
 

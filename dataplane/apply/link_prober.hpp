@@ -1,7 +1,7 @@
 // Checks whether the other routers still respond: sends link probes through the workers, reads the
 // signs of life that the workers record, and has a LinkJudge for each link. A silent link is
 // disabled from the next message on; the control plane is notified afterwards. A FlowCheck enables
-// the flow ports on each link for which they were not announced. Manager thread only.
+// the flow ports on each link. Manager thread only.
 #pragma once
 
 #include <cstddef>

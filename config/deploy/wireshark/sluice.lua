@@ -150,7 +150,7 @@ local messages = {
     {"seen_from", "bytes"}, {"seal", "seal"}, [12] = {"accepted_ns", "wide"}, [13] = {"seen_to", "address"},
     [14] = {"ticket", "bytes"}, [15] = {"ticket_s", "number"}, [16] = {"report_ticket", "bytes"},
     [17] = {"knows_passes", "bool"}, [18] = {"previous_key", "bool"}, [19] = {"report_s", "number"},
-    [20] = {"selectors", "SelectorState"}, [21] = {"error_texts", "bool"}, [22] = {"cluster_round_trip_ms", "uint32"}},
+    [20] = {"selectors", "SelectorState"}, [21] = {"error_texts", "bool"}, [22] = {"cluster_round_trip_ms", "number"}},
   ResolveReply = {{"status", "status"}, {"message", "string"}, {"members", "Member"}, {"address", "ids"},
     {"lease_s", "number"}, [12] = {"accepted_ns", "wide"}, [20] = {"selected", "Selected"},
     [21] = {"names", "Names"}, [22] = {"trust", "Trust"}, [23] = {"trust_mac", "bytes"}},

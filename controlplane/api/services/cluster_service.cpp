@@ -215,10 +215,11 @@ grpc::Status ClusterService::StepKey(grpc::ServerContext*, const api::StepKeyReq
   return grpc::Status::OK;
 }
 
-grpc::Status ClusterService::Check(grpc::ServerContext*, const api::CheckClusterRequest*,
+grpc::Status ClusterService::Check(grpc::ServerContext*, const api::CheckClusterRequest* request,
                                    api::CheckClusterReply* reply) {
-  const auto view = view_cluster(control_, subsystems_);
+  auto view = view_cluster(control_, subsystems_);
   if (!view) return no_cluster();
+  if (request->all_routers()) add_other_routers(control_, subsystems_, *view);
   reply->set_agents(view->fleet.agents);
   for (const auto& status : view->fleet.routers)
     fill_router(status, *reply->add_routers());

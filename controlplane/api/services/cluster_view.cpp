@@ -6,6 +6,7 @@
 #include <map>
 
 #include "config/load/router_endpoints.hpp"
+#include "controlplane/api/services/services.hpp"
 #include "controlplane/cluster/membership/join_trial.hpp"
 #include "controlplane/cluster/membership/seeds.hpp"
 #include "controlplane/cluster/replication/audit.hpp"
@@ -103,6 +104,15 @@ std::optional<ClusterView> view_cluster(ControlThread& control, const Subsystems
     view.findings.push_back(finding.text);
   view.notes = audit.notes();
   return view;
+}
+
+void add_other_routers(ControlThread& control, const Subsystems& subsystems, ClusterView& view) {
+  const auto found = find_findings_elsewhere(control, subsystems);
+  const auto name = control.run([&] { return subsystems.runtime.config().router.name; });
+  for (const auto& text : replication::Audit(view.fleet).only_elsewhere(found.answers, name))
+    view.findings.push_back(text);
+  for (const std::string& router : found.silent)
+    view.notes.push_back(router + ": it did not answer, so its own connections were not checked");
 }
 
 }  // namespace sluice::controlplane

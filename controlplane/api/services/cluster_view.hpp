@@ -21,6 +21,8 @@ struct ClusterView {
 };
 // Returns the state of the cluster. nullopt: this router is not in a cluster.
 std::optional<ClusterView> view_cluster(ControlThread& control, const Subsystems& subsystems);
+// Adds the findings that only other routers have, such as a broken link between two of them.
+void add_other_routers(ControlThread& control, const Subsystems& subsystems, ClusterView& view);
 
 // Why this router has not found any of the others that cluster.join names; empty if it has found
 // one, or if none is named.

@@ -109,7 +109,9 @@ Outcome cluster_join_token(Context& c) {
 }
 
 Outcome cluster_check(Context& c) {
-  const auto reply = c.client.call(api::CheckClusterRequest{});
+  api::CheckClusterRequest request;
+  request.set_all_routers(true);
+  const auto reply = c.client.call(request);
   if (auto shown = show(c, reply, render_check); !shown) return shown;
   return reply->findings().empty() ? kDone : kFailed;
 }

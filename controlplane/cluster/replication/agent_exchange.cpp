@@ -148,6 +148,8 @@ void AgentExchange::start(const Parts& parts, const config::Config& config,
                                     std::move(options));
   if (started) {
     replication_ = std::move(*started);
+    replication_->finder().set_findings(
+        [this] { return Audit(replication_->status()).for_other_router(); });
     return;
   }
   spdlog::error(

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <map>
+#include <set>
 #include <tuple>
 
 #include "sluice/base/clock.hpp"
@@ -88,6 +89,9 @@ std::string text_of(const SettingItem* here, const SettingItem* there) {
   const auto policy = [](const SettingItem* one) {
     return one == nullptr ? std::string("the default") : "'" + one->value() + "'";
   };
+  const char* how = there == nullptr  ? "is missing on that router"
+                    : here == nullptr ? "is missing on this router"
+                                      : "is different on that router";
   switch (item.kind()) {
     case SettingItem::POLICY:
       return fmt::format(
@@ -97,21 +101,32 @@ std::string text_of(const SettingItem* here, const SettingItem* there) {
           policy(there), policy(here));
     case SettingItem::RULE:
       return fmt::format("the content rule '{}' of tenant {} {}; give all routers the same rules",
-                         item.name(), item.tenant(),
-                         there == nullptr  ? "is missing on that router"
-                         : here == nullptr ? "is missing on this router"
-                                           : "is different on that router");
+                         item.name(), item.tenant(), how);
     case SettingItem::ORDER:
       return fmt::format(
           "it has the content rules of tenant {} in another order, and only the first rule that "
           "matches is applied; give all routers the same rules",
           item.tenant());
+    case SettingItem::ACCESS:
+      return fmt::format(
+          "the setting '{}' of tenant {} {}, so access depends on an agent's router; use the same "
+          "value on all routers",
+          item.name(), item.tenant(), how);
+    case SettingItem::LIMIT:
+      if (item.name().empty()) return "further tenants differ; compare `sluice config show` of both";
+      return fmt::format("the setting '{}' of tenant {} is {} on that router and {} on this one",
+                         item.name(), item.tenant(), policy(there), policy(here));
     default:
       return "further content rules or policies differ; compare `sluice config show` of both";
   }
 }
 
-std::vector<std::string> differences_of(const Settings& here, const Settings& there) {
+struct SettingDifferences {
+  std::vector<std::string> faults;
+  std::vector<std::string> limits;  // Routers of different sizes may have different limits.
+};
+
+SettingDifferences differences_of(const Settings& here, const Settings& there) {
   using Key = std::tuple<int, std::uint32_t, std::string_view>;
   std::map<Key, std::pair<const SettingItem*, const SettingItem*>> items;
   for (const SettingItem& item : here.items())
@@ -120,14 +135,16 @@ std::vector<std::string> differences_of(const Settings& here, const Settings& th
     if (item.kind() != SettingItem::UNKNOWN && SettingItem::Kind_IsValid(item.kind()))
       items[{item.kind(), item.tenant(), item.name()}].second = &item;
   }
-  std::vector<std::string> texts;
+  SettingDifferences texts;
   bool rules_differ = false;  // then their order does, too
   for (const auto& [key, both] : items) {
     const auto [ours, theirs] = both;
     if (ours != nullptr && theirs != nullptr && ours->value() == theirs->value()) continue;
     if (std::get<0>(key) == SettingItem::ORDER && rules_differ) continue;
     rules_differ = rules_differ || std::get<0>(key) == SettingItem::RULE;
-    texts.push_back(text_of(ours, theirs));
+    if (std::get<0>(key) > SettingItem::REST && !there.has_tenants()) continue;
+    (std::get<0>(key) == SettingItem::LIMIT ? texts.limits : texts.faults)
+        .push_back(text_of(ours, theirs));
   }
   return texts;
 }
@@ -182,6 +199,36 @@ Audit::Audit(const FleetStatus& fleet) {
     }
   }
   check_agents(fleet);
+}
+
+// The asking router compares each router's tenants and settings with its own.
+Findings Audit::for_other_router() const {
+  Findings shared;
+  for (const auto& [kind, router, text] : findings_) {
+    if (kind == FindingKind::kTenants || kind == FindingKind::kSettings) continue;
+    if (static_cast<std::size_t>(shared.items_size()) == 10 * kMostListed) break;
+    Findings::Item& item = *shared.add_items();
+    item.set_kind(std::string(to_string(kind)));
+    item.set_router(router);
+    item.set_text(text);
+  }
+  return shared;
+}
+
+std::vector<std::string> Audit::only_elsewhere(const std::map<std::string, Findings>& others,
+                                               const std::string& own_name) const {
+  std::set<std::pair<std::string, std::string>> known;  // kind and router
+  for (const Finding& finding : findings_)
+    known.emplace(to_string(finding.kind), finding.router);
+  std::vector<std::string> texts;
+  for (const auto& [reporter, reported] : others) {
+    for (const Findings::Item& item : reported.items()) {
+      const std::string& about = item.router() == own_name ? reporter : item.router();
+      if (!known.contains({item.kind(), about}) && texts.size() < 10 * kMostListed)
+        texts.push_back(fmt::format("{} reports: {}", reporter, item.text()));
+    }
+  }
+  return texts;
 }
 
 void Audit::check(const FleetRouterStatus& status) {
@@ -279,7 +326,11 @@ void Audit::check_settings(const FleetRouterStatus& status, const Settings* own)
                                  name, status.settings->release(), own->release()));
   }
   if (status.settings->sum() == own->sum()) return;
-  const auto texts = differences_of(*own, *status.settings);
+  const auto [texts, limits] = differences_of(*own, *status.settings);
+  for (std::size_t i = 0; i < std::min(limits.size(), kMostListed); ++i)
+    notes_.push_back(name + ": " + limits[i]);
+  if (limits.size() > kMostListed)
+    notes_.push_back(fmt::format("{}: {} more limits differ", name, limits.size() - kMostListed));
   for (std::size_t i = 0; i < std::min(texts.size(), kMostListed); ++i)
     add(FindingKind::kSettings, status, texts[i]);
   if (texts.size() > kMostListed) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,7 +24,7 @@ enum class FindingKind : std::uint8_t {
   kRestless,     // an agent moves again and again
   kRevocations,  // a router does not apply the revocations
   kDoubleName,   // two routers have one name
-  kSettings,     // the content rules or the policies of two routers differ
+  kSettings,     // the content rules, policies or access settings of two routers differ
   kCount,
 };
 std::string_view to_string(FindingKind kind) noexcept;
@@ -43,6 +44,11 @@ class Audit {
   const std::vector<Finding>& findings() const { return findings_; }
   // What is under way and does no harm.
   const std::vector<std::string>& notes() const { return notes_; }
+
+  Findings for_other_router() const;
+  // Returns the findings of other routers, which are given by name, that this audit does not have.
+  std::vector<std::string> only_elsewhere(const std::map<std::string, Findings>& others,
+                                          const std::string& own_name) const;
 
  private:
   void check(const FleetRouterStatus& status);

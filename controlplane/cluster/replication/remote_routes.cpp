@@ -1,9 +1,12 @@
 #include "controlplane/cluster/replication/remote_routes.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "sluice/route/adjacency.hpp"
+#include "sluice/wire/flow_port.hpp"
 
 namespace sluice::replication {
 
@@ -213,7 +216,12 @@ bool RemoteRoutes::delivers(std::uint32_t origin) const {
 }
 
 std::string RemoteRoutes::obstacle(std::uint32_t origin) const {
-  if (delivers(origin)) return "";
+  if (delivers(origin)) {
+    const Way& used = routers_[origin].ways[routers_[origin].current];
+    if (!used.flows || next_hops_.at(used.hop).flow_test != link::FlowTest::kBlocked) return "";
+    return fmt::format("messages to {} are lost; allow UDP from source ports {} to {}",
+                       to_string(used.address), kFirstFlowPort, kFirstFlowPort + kFlowPorts - 1);
+  }
   if (origin >= routers_.size() || routers_[origin].ways.empty()) {
     return "it has no port for routers; set 'role: trunk' or 'routers: true' for one of its ports";
   }
@@ -236,7 +244,7 @@ std::string RemoteRoutes::obstacle(std::uint32_t origin) const {
 
 bool RemoteRoutes::blocks_flow_ports(std::uint32_t origin) const {
   const auto is_blocked = [this](const Way& way) {
-    return next_hops_.at(way.hop).flow_test == link::FlowTest::kBlocked;
+    return !way.flows && next_hops_.at(way.hop).flow_test == link::FlowTest::kBlocked;
   };
   return origin < routers_.size() && std::ranges::any_of(routers_[origin].ways, is_blocked);
 }

@@ -58,7 +58,7 @@ class RemoteRoutes final : public ClaimObserver, public controlplane::RegistryOb
   bool is_silent(std::uint32_t origin) const {
     return origin < routers_.size() && routers_[origin].silent;
   }
-  // Whether the flow ports have failed their test on one of the links to the router.
+  // Whether the flow ports have failed their test on a link that works without them.
   bool blocks_flow_ports(std::uint32_t origin) const;
   // Sets the callback that is called when is_silent() has changed.
   void on_silence(std::function<void(std::uint32_t origin)> callback) {

@@ -185,6 +185,29 @@ void Finder::work_for(std::uint16_t tenant, const std::function<void()>& work) c
 
 // ---- answering ---------------------------------------------------------------------------------
 
+void Finder::find_findings(std::function<void(FoundFindings)> done) {
+  std::map<std::uint32_t, std::string> names;
+  std::vector<std::uint32_t> asked;
+  for (const KnownRouter& router : parts_.routers(kNoIndex)) {
+    if (!router.connected) continue;
+    names[router.number] = router.name;
+    asked.push_back(router.number);
+  }
+  auto gather = [names = std::move(names),
+                 done = std::move(done)](const Questions::Answers& answers) {
+    FoundFindings found;
+    for (const auto& [number, answer] : answers.found)
+      found.answers[names.at(number)] = answer.findings();
+    for (const std::uint32_t number : answers.silent)
+      found.silent.push_back(names.at(number));
+    done(std::move(found));
+  };
+  Find question;
+  question.set_findings(true);
+  questions_.ask(std::move(question), asked, monotonic_ns(), std::move(gather));
+  parts_.wake();
+}
+
 void Finder::receive(std::uint32_t router, const Find& question) {
   Frame frame;
   Found& answer = *frame.mutable_found();
@@ -192,6 +215,7 @@ void Finder::receive(std::uint32_t router, const Find& question) {
   add_agents(question, answer);
   if (question.has_names()) add_own_names(question, answer);
   if (question.has_calls() && calls_) answer.set_calls(calls_(question.calls()));
+  if (question.has_findings() && findings_) *answer.mutable_findings() = findings_();
   if (question.has_trace()) {
     const auto& message = question.trace();
     const OwnTraces own =

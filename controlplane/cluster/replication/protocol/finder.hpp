@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -59,6 +60,11 @@ struct FoundCalls {
   std::vector<std::string> unable;  // too old
 };
 
+struct FoundFindings {
+  std::map<std::string, Findings> answers;  // by the name of the router
+  std::vector<std::string> silent;
+};
+
 class Finder final : public controlplane::AgentFinder, public controlplane::SelectorFinder {
  public:
   struct Parts {
@@ -89,6 +95,9 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
   void find_traces(const SoughtTraces& sought, std::function<void(FoundTraces)> done);
   // Likewise (find_calls.cpp).
   void find_calls(const SoughtCalls& sought, std::function<void(FoundCalls)> done);
+  // Asks all connected routers for the result of the function that set_findings() has set there.
+  void find_findings(std::function<void(FoundFindings)> done);
+  void set_findings(std::function<Findings()> findings) { findings_ = std::move(findings); }
 
   // Whether an agent of this router can be reached; part of its answers.
   void set_availability(std::function<bool(std::uint32_t slot)> is_available) {
@@ -129,6 +138,7 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
   std::function<bool(std::uint32_t)> is_available_;
   Traces traces_;
   Calls calls_;
+  std::function<Findings()> findings_;
   Select select_;
 };
 
