@@ -1,6 +1,8 @@
 // Messages for a capability, to one member or to all; and the queue of a congested port.
 #include <map>
 
+#include "sluice/route/placeholder.hpp"
+#include "sluice/wire/content.hpp"
 #include "sluice/wire/flow_port.hpp"
 #include "tests/golden/row.hpp"
 
@@ -101,6 +103,65 @@ void add_one(std::vector<Row>& rows) {
                   .frames = {build(packet)},
                   .expected = {},
                   .counters = dropped("empty_group")});
+}
+
+// The key's slot belongs to a placeholder, and its substitute is kReceiver.
+void add_placeholders(std::vector<Row>& rows) {
+  const auto add = [&](const char* name, Placeholder kind, std::uint8_t flags, std::uint8_t hops,
+                       const Host& to) {
+    Packet packet = to_group(flags);
+    packet.envelope.routing_key.set(1);
+    packet.envelope.hop_limit = hops;
+    const auto set_up = [kind](World& world) {
+      world.add_agent(kSender);
+      const Host& far = kMembers[1];
+      const Action action(ActionKind::kAdjacency, world.adjacency(far), World::agent_port(far),
+                          kTenant, 0);
+      world.set_slots(World::key_of(capability(), false), GroupPolicy::kRange,
+                      {world.add_member(placeholder_id(kind, capability()), action, false),
+                       world.add_member(kReceiver)});
+    };
+    rows.push_back({.name = name,
+                    .set_up = set_up,
+                    .frames = {build(packet)},
+                    .expected = by_port({{packet, to}}),
+                    .counters = flags == kOne
+                                    ? forwarded_counters(0, to.port)
+                                    : dropped("replicated") + " 0.copies=1 1.egress_frames=1"});
+  };
+  add("the_second_router_relays", Placeholder::kRelay, kOne, 15, kMembers[1]);
+  add("the_third_router_does_not_relay", Placeholder::kRelay, kOne, 14, kReceiver);
+  add("a_vacancy_has_a_substitute", Placeholder::kVacancy, kOne, 15, kReceiver);
+  add("a_relay_gets_no_copy", Placeholder::kRelay, kAll, 15, kReceiver);
+}
+
+// The third group of the chain has another tenant's members, to which nothing spills over.
+void add_spill_over(std::vector<Row>& rows) {
+  const auto set_up = [](World& world) {
+    world.add_agent(kSender);
+    std::uint32_t first = kNoIndex;
+    for (const std::size_t i : {2, 1, 0}) {
+      first = world.set_slots(World::agent_id(kMembers[i]), GroupPolicy::kRoundRobin,
+                              {world.add_member(kMembers[i])}, first);
+    }
+    world.set_route(World::key_of(capability(), false),
+                    Action(ActionKind::kGroup, first, 1 << kFartherGroupsShift, kTenant, 1));
+  };
+  for (const std::uint32_t earlier : {0U, 1U, 2U, UINT32_MAX}) {
+    for (const std::uint8_t kind : {agent_frame::kOffer, agent_frame::kPiece}) {
+      Packet packet = to_group(kOne);
+      packet.envelope.message_type.set(agent_frame::kMessageType);
+      packet.payload[0] = static_cast<std::uint8_t>(agent_frame::kVersion << 4 | kind);
+      store(&packet.payload[agent_frame::kOffset], Big32(earlier));
+      const bool is_offer = kind == agent_frame::kOffer;
+      const Host& to = kMembers[is_offer ? earlier % 2 : 0];
+      rows.push_back({.name = (is_offer ? "offer_after_" : "piece_at_") + std::to_string(earlier),
+                      .set_up = set_up,
+                      .frames = {build(packet)},
+                      .expected = by_port({{packet, to}}),
+                      .counters = forwarded_counters(0, to.port)});
+    }
+  }
 }
 
 void add_all(std::vector<Row>& rows) {
@@ -355,6 +416,8 @@ std::vector<Row> all() {
   add_one(rows);
   add_all(rows);
   add_routers(rows);
+  add_placeholders(rows);
+  add_spill_over(rows);
   add_congestion(rows);
   return rows;
 }

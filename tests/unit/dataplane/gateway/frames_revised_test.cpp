@@ -311,5 +311,16 @@ TEST_F(GatewayRevised, ListsOfCallersChangeOnlyWithAGoodOffer) {
   EXPECT_EQ(begin().kind, kCall);
 }
 
+TEST_F(GatewayRevised, ACallThatArrivesBeforeTheRegistrationIsConfirmedWaits) {
+  world_.confirms = false;
+  other_->hello(pass_of(3), R"(,"instance":"9")");
+  ask({}, "a/b/c/9");
+  EXPECT_TRUE(other_->got.empty());
+  world_.confirms = true;
+  wait(2);
+  ASSERT_EQ(other_->next().kind, kReady);
+  EXPECT_EQ(other_->next().payload, "hello");
+}
+
 }  // namespace
 }  // namespace sluice::gateway::frames_revised_test

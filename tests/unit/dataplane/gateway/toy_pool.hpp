@@ -80,6 +80,7 @@ class World final : public RouterLink {
   std::set<Id> revoked_agents;
   bool answers = true;     // its control plane
   bool knows_all = false;  // it answers lookups, and tells of unknown destinations
+  bool confirms = true;    // false: it registers agents without a reply
   bool is_away = false;
   bool takes_reports = false;
   int reports_to_lose = 0;
@@ -118,8 +119,9 @@ class World final : public RouterLink {
     if (type != MessageType::kRegister && type != MessageType::kUnregister) return;
     std::erase_if(ports, [&](const auto& one) { return one.second == from; });
     std::erase_if(offered_, [&](const auto& one) { return one.second == from; });
-    if (type == MessageType::kRegister)
-      answer(from, envelope, MessageType::kRegisterReply, enrol(from, envelope.source, payload));
+    if (type != MessageType::kRegister) return;
+    const std::string reply = enrol(from, envelope.source, payload);
+    if (confirms) answer(from, envelope, MessageType::kRegisterReply, reply);
   }
 
   void take_report(std::uint16_t from, const Envelope& envelope, std::string_view payload) {

@@ -208,5 +208,35 @@ TEST(FindingWatch, LogsWhatLastsAndItsEnd) {
   EXPECT_TRUE(log.has("event=cluster_problem_gone kind=clock router=b after_s=30")) << log.text();
 }
 
+TEST_F(AuditTest, AccessSettingsAreFindingsAndLimitsAreNotes) {
+  auto here = std::make_shared<Settings>();
+  auto there = std::make_shared<Settings>();
+  here->set_sum("differs");
+  for (const auto kind : {Settings::Item::ACCESS, Settings::Item::LIMIT}) {
+    Settings::Item& item = *here->add_items();
+    item.set_kind(kind);
+    item.set_tenant(2);
+    item.set_name(kind == Settings::Item::ACCESS ? "allow" : "rate");
+    item.set_value("100");
+  }
+  fleet_.settings = here;
+  router_.settings = there;
+  EXPECT_EQ(finding(), "") << "release 0.4.0 does not send these settings";
+  there->set_has_tenants(true);
+  expect("settings b: the setting 'allow' of tenant 2 is missing on that router");
+  EXPECT_EQ(Audit(fleet_).notes().at(0),
+            "b: the setting 'rate' of tenant 2 is the default on that router and '100' on this one");
+}
+
+TEST_F(AuditTest, FindingsOfOtherRoutersAreNotRepeated) {
+  const Audit healthy(fleet_);
+  router_.obstacle = "no connection";
+  const Audit broken(fleet_);
+  const std::map<std::string, Findings> others{{"c", broken.for_other_router()}};
+  EXPECT_EQ(healthy.only_elsewhere(others, "a"),
+            std::vector<std::string>{"c reports: b: no connection"});
+  EXPECT_TRUE(broken.only_elsewhere(others, "a").empty());
+}
+
 }  // namespace
 }  // namespace sluice::replication

@@ -217,6 +217,18 @@ TEST_F(ProgrammerTest, AdjacencyGoesAfterItsLastRoute) {
   pump();
 }
 
+TEST_F(ProgrammerTest, AMovedRouteIsSentBeforeItsOldAdjacencyChanges) {
+  connect();
+  const auto second = adjacency(2);
+  route(1, adjacency(1)).value();
+  pump();
+  model.seen.clear();
+  programmer.adjacencies().remove(key(1));
+  route(1, second).value();
+  pump();
+  EXPECT_EQ(model.seen, (std::vector{CommandKind::kRouteSet, CommandKind::kAdjacencyDelete}));
+}
+
 TEST_F(ProgrammerTest, DeletedAdjacencyComesBackToLife) {
   connect();
   const auto handle = adjacency(1);

@@ -97,5 +97,14 @@ TEST_F(QuestionsTest, TheQuestionsOfOneTenantLeaveRoomForThoseOfOthers) {
   EXPECT_EQ(asked_.size(), Questions::kMostOpen + 1);
 }
 
+TEST_F(QuestionsTest, WaitsForADistantRouter) {
+  questions_.set_round_trip(160 * kNsPerMs);
+  questions_.ask({}, std::vector{1U}, now_ns_, [](const Questions::Answers&) {}, 4);
+  questions_.tick(now_ns_ + 600 * kNsPerMs);
+  EXPECT_TRUE(questions_.has_open());
+  questions_.tick(now_ns_ + kNsPerSecond);
+  EXPECT_FALSE(questions_.has_open());
+}
+
 }  // namespace
 }  // namespace sluice::replication

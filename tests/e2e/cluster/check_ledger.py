@@ -1,0 +1,55 @@
+"""Checks the ledger of ledger_agent.py against the guarantees. Usage: check_ledger.py LEDGER SEAL"""
+import collections
+import json
+import sys
+
+
+def violations(events, seal):
+    (began,), runs = events["began"], events["handled"]
+    # Each replica gets a broadcast, and a call to a name may also reach the next process with that name.
+    counts = collections.Counter(None if began["to"][0] == "@" else run["process"] for run in runs)
+    if max(counts.values(), default=0) > (2 if began["kind"] == "repeatable" else 1):
+        yield "handled too often"
+    if not all(run["intact"] for run in runs):
+        yield "damaged"
+    if seal != "off" and not all(run["encrypted"] for run in runs):
+        yield "sent in plaintext"
+    for end in events["succeeded"]:
+        if not end["correct"]:
+            yield "wrong reply"
+        if not runs and began["kind"] not in ("send", "broadcast"):
+            yield "succeeded without a handler"
+    for end in events["failed"]:
+        if runs and end["delivered"] == "no":
+            yield "handled, but reported as not delivered"
+        if runs and end["retryable"] and began["kind"] != "repeatable":
+            yield "handled, but reported as retryable"
+
+
+def is_unexplained(events, interruptions):
+    """A delivered call reaches its handler, unless the receiver or its gateway is killed or paused first."""
+    return not events["handled"] and any(
+        end["delivered"] == "yes" and not any(
+            first <= end["time"] and events["began"][0]["time"] <= last for first, last in interruptions)
+        for end in events["failed"])
+
+
+def main(ledger, seal):
+    calls, interruptions = collections.defaultdict(lambda: collections.defaultdict(list)), []
+    with open(ledger) as lines:
+        for row in map(json.loads, lines):
+            if row["event"] == "interrupted":
+                interruptions.append((row["from"], row["until"]))
+            else:
+                calls[row["call"]][row["event"]].append(row)
+    broken = [(text, events) for events in calls.values() for text in violations(events, seal)]
+    broken += [("reported as delivered, but not handled", events) for events in calls.values()
+               if is_unexplained(events, interruptions)]
+    for text, events in broken[:10]:
+        print(text, json.dumps(events))
+    succeeded = sum(bool(events["succeeded"]) for events in calls.values())
+    print(f"{len(calls)} calls, {succeeded} succeeded, {len(broken)} violations")
+    return 1 if broken or not succeeded else 0
+
+
+sys.exit(main(*sys.argv[1:]))
