@@ -239,8 +239,7 @@ InBand::Outcome InBand::do_register(const Request& request) {
       held != kNoIndex ? is_draining(registry_.agents(), held)
                        : others_ != nullptr && others_->is_drained(request.envelope.source,
                                                                    request.envelope.tenant.get());
-  if (is_drained &&
-      std::ranges::find(capabilities, kDrainingName) == capabilities.end()) {
+  if (is_drained && std::ranges::find(capabilities, kDrainingName) == capabilities.end()) {
     capabilities.emplace_back(kDrainingName);
   }
   const std::uint32_t ticket_s =
@@ -274,7 +273,8 @@ InBand::Outcome InBand::do_register(const Request& request) {
   reply.set_router_name(options_.router_name);
   reply.set_standby(standby);
   if (others_ != nullptr && others_->round_trip_ns() >= kDistantNs)
-    reply.set_cluster_round_trip_ms(static_cast<std::uint32_t>(others_->round_trip_ns() / kNsPerMs));
+    reply.set_cluster_round_trip_ms(
+        static_cast<std::uint32_t>(others_->round_trip_ns() / kNsPerMs));
   reply.set_seal(static_cast<agent::SealMode>(tenants_.at(tenant).seal));
   reply.set_previous_key(request.proof.is_of_previous_key);
   if (ticket_s != 0) {

@@ -62,8 +62,8 @@ struct Applier::State {
   bool is_stalled = false;  // the control plane
   bool adjacencies_dirty = false;
   std::uint64_t last_deletion_at = 0;  // `sequence` at the last await_workers()
-  bool reclaiming = false;    // slots of groups could be freed now
-  unsigned sweep_passes = 0;  // passes that are left to do
+  bool reclaiming = false;             // slots of groups could be freed now
+  unsigned sweep_passes = 0;           // passes that are left to do
   bool sweep_broken_off = false;
   std::size_t swept = 0;
   RateLimit full_reports{1, 10 * kNsPerSecond};

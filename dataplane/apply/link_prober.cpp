@@ -207,7 +207,8 @@ void LinkProber::check_flows(std::uint32_t slot, Link& link, const PeerSigns& si
       send(slot, link, {.hears_you = true}, flow);
   }
   const bool is_open = link.flows.state() == FlowCheck::State::kOpen;
-  if (!link.flows_announced) tables_.adjacencies.set_router_port(slot, is_open ? kRouterAtMessagePort : std::uint16_t{0});
+  if (!link.flows_announced)
+    tables_.adjacencies.set_router_port(slot, is_open ? kRouterAtMessagePort : std::uint16_t{0});
   if (link.flows.state() == before) return;
   tell(slot, link, true);
   if (!flow_log_.allow(now_ns_)) return;
@@ -223,8 +224,8 @@ void LinkProber::check_flows(std::uint32_t slot, Link& link, const PeerSigns& si
       "router {}\" remedy=\"allow UDP from source ports {} to {} "
       "to port {}, and set 'routers: true' on that router's port\"",
       address, flow_log_.take_refused(),
-      link.flows_announced ? "are lost" : "use one path and one receive queue", kFirstFlowPort, kFirstFlowPort + kFlowPorts - 1,
-      link.udp_port);
+      link.flows_announced ? "are lost" : "use one path and one receive queue", kFirstFlowPort,
+      kFirstFlowPort + kFlowPorts - 1, link.udp_port);
 }
 
 void LinkProber::send(std::uint32_t slot, const Link& link, LinkProbe probe,

@@ -94,6 +94,8 @@ bool is_valid(const Frame& frame) {
       return check(frame.wanted()).has_value();
     case Frame::kFitting:
       return check(frame.fitting()).has_value();
+    case Frame::kRosters:
+      return check(frame.rosters()).has_value();
     default:
       return true;
   }

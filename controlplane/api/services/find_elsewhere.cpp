@@ -56,7 +56,8 @@ replication::FoundCalls find_calls_elsewhere(ControlThread& control, const Subsy
       [&](replication::Finder& finder, auto done) { finder.find_calls(sought, std::move(done)); });
 }
 
-replication::FoundFindings find_findings_elsewhere(ControlThread& control, const Subsystems& subsystems) {
+replication::FoundFindings find_findings_elsewhere(ControlThread& control,
+                                                   const Subsystems& subsystems) {
   return answer_of<replication::FoundFindings>(
       control, subsystems,
       [](replication::Finder& finder, auto done) { finder.find_findings(std::move(done)); });

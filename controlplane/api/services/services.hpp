@@ -156,7 +156,8 @@ replication::FoundTraces find_traces_elsewhere(ControlThread& control, const Sub
 // Asks the other routers about the calls of their agents.
 replication::FoundCalls find_calls_elsewhere(ControlThread& control, const Subsystems& subsystems,
                                              const replication::SoughtCalls& sought);
-replication::FoundFindings find_findings_elsewhere(ControlThread& control, const Subsystems& subsystems);
+replication::FoundFindings find_findings_elsewhere(ControlThread& control,
+                                                   const Subsystems& subsystems);
 // Returns this router's records of the messages from `source` with this sequence number. Control
 // thread.
 std::vector<api::TraceMessage> kept_traces(const TraceLog& log, const config::Config& config,

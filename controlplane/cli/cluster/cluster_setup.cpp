@@ -306,8 +306,8 @@ Status check_tenants_option(const Context& c, const std::string& tenants) {
   return {};
 }
 
-// Whether nothing is wrong except that rules, policies or access settings differ: each router applies its own, so
-// those do not hinder a join. The API has findings only as text.
+// Whether nothing is wrong except that rules, policies or access settings differ: each router
+// applies its own, so those do not hinder a join. The API has findings only as text.
 bool is_joined_well(const api::CheckClusterReply& reply) {
   return std::ranges::all_of(reply.findings(), [](const std::string& finding) {
     return finding.contains(" content rule") || finding.contains("the policy of '") ||

@@ -113,7 +113,8 @@ std::string text_of(const SettingItem* here, const SettingItem* there) {
           "value on all routers",
           item.name(), item.tenant(), how);
     case SettingItem::LIMIT:
-      if (item.name().empty()) return "further tenants differ; compare `sluice config show` of both";
+      if (item.name().empty())
+        return "further tenants differ; compare `sluice config show` of both";
       return fmt::format("the setting '{}' of tenant {} is {} on that router and {} on this one",
                          item.name(), item.tenant(), policy(there), policy(here));
     default:

@@ -14,7 +14,8 @@ namespace sluice::replication {
 
 class DrainFollower {
  public:
-  DrainFollower(controlplane::Directory& directory, const ClaimTable& claims, const RosterExchange& rosters)
+  DrainFollower(controlplane::Directory& directory, const ClaimTable& claims,
+                const RosterExchange& rosters)
       : directory_(directory), claims_(claims), rosters_(rosters) {}
 
   // Call this several times a second.

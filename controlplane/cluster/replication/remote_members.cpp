@@ -6,7 +6,8 @@
 namespace sluice::replication {
 
 RemoteMembers::RemoteMembers(Replica& replica, RemoteRoutes& routes, OwnOffers& own,
-                             OfferTable& expressions, RosterExchange& rosters, std::function<void()> wake)
+                             OfferTable& expressions, RosterExchange& rosters,
+                             std::function<void()> wake)
     : replica_(replica),
       routes_(routes),
       own_(own),

@@ -147,8 +147,9 @@ std::vector<std::uint32_t> GroupWriter::slots_for(GroupPolicy policy,
 }
 
 // The table of release 0.4.0, for routers that do not list their replicas. Assigns each routing key
-// first to a router and then to one of its members. The tables for both steps divide the same range of keys into
-// a power of two of slots, so one slot of the smaller table covers several slots of the larger one.
+// first to a router and then to one of its members. The tables for both steps divide the same range
+// of keys into a power of two of slots, so one slot of the smaller table covers several slots of
+// the larger one.
 std::vector<std::uint32_t> GroupWriter::sticky_over_routers(const AddressGroup& group) const {
   std::map<std::uint16_t, std::uint32_t> own;  // agents of this router, by tenant
   for (const auto member : members(group))
@@ -166,8 +167,8 @@ std::vector<std::uint32_t> GroupWriter::sticky_over_routers(const AddressGroup& 
   std::vector<std::uint32_t> slots(count);
   for (std::size_t slot = 0; slot < count; ++slot) {
     const std::uint32_t owner = owners[slot * owners.size() / count];
-    slots[slot] = owner < own.size() ? local[slot * local.size() / count]
-                                     : others[owner - own.size()].member;
+    slots[slot] =
+        owner < own.size() ? local[slot * local.size() / count] : others[owner - own.size()].member;
   }
   return slots;
 }
@@ -196,7 +197,8 @@ std::optional<ClusterTable> GroupWriter::cluster_table(const AddressGroup& group
   const bool is_shared =
       settings.policy == GroupPolicy::kRange ||
       (settings.policy == GroupPolicy::kHash && settings.prefer == Nearness::kAny);
-  if (!is_shared || group.far.empty() || !std::ranges::all_of(group.far, &FarMember::lists_replicas))
+  if (!is_shared || group.far.empty() ||
+      !std::ranges::all_of(group.far, &FarMember::lists_replicas))
     return std::nullopt;
   ClusterTable table;
   for (const Share& share : local_shares(group)) {
@@ -276,7 +278,8 @@ Result<std::size_t> GroupWriter::build(const Id& address, AddressGroup& group) {
   if (!table) edge = slots_by_router(group);
   for (const Slots& tier : edge)
     made += tier.size();
-  if (auto ok = build_edge(address, group, std::move(edge)); !ok) return std::unexpected(ok.error());
+  if (auto ok = build_edge(address, group, std::move(edge)); !ok)
+    return std::unexpected(ok.error());
   // Routes skip a group without members, in which the workers would search the slow way.
   const bool is_skipped = shares.empty() && group.next.trunk != kNoIndex;
   group.entries = is_skipped ? group.next : GroupEntries{group.local, group.local};

@@ -46,9 +46,9 @@ struct Address {
   std::uint16_t queued_for = 0;  // the tenant in whose turn it is updated
   bool queued = false;
   bool held = false;
-  bool reshape = false;  // tenants, settings or senders have changed
-  bool removed = false;  // the expression is not used any more; kept while sets refer to it
-  bool counted = false;  // is an expression: see MemberGroups::fits()
+  bool reshape = false;       // tenants, settings or senders have changed
+  bool removed = false;       // the expression is not used any more; kept while sets refer to it
+  bool counted = false;       // is an expression: see MemberGroups::fits()
   bool needs_roster = false;  // a count did not describe its members at some time
 };
 

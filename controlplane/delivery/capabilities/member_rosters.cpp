@@ -53,14 +53,16 @@ std::optional<Roster> MemberGroups::roster(const RosterKey& key) const {
     const Seat& seat = seats_[slot];
     const MemberTraits& traits = cohorts_[seat.set].traits;
     if (is_usable(slot) && !traits.draining) result.weight += traits.weight;
-    const bool owns_keys = seat.place == Place::kMember ? keeps_keys(seat.member, drain_s.value_or(0))
-                                                        : !traits.draining;
+    const bool owns_keys = seat.place == Place::kMember
+                               ? keeps_keys(seat.member, drain_s.value_or(0))
+                               : !traits.draining;
     if (lists_drained || (drain_s && owns_keys))
-      result.replicas.push_back({agents_.at(slot).id, traits.weight, traits.range, is_usable(slot)});
+      result.replicas.push_back(
+          {agents_.at(slot).id, traits.weight, traits.range, is_usable(slot)});
   }
   const auto usable = [this](std::uint32_t slot) { return is_usable(slot); };
-  const bool count_suffices = !result.has_list && result.weight == slots.size() &&
-                              std::ranges::all_of(slots, usable);
+  const bool count_suffices =
+      !result.has_list && result.weight == slots.size() && std::ranges::all_of(slots, usable);
   if (count_suffices) return std::nullopt;
   result.weight = rounded(result.weight);
   std::ranges::sort(result.replicas, {}, &ListedReplica::id);

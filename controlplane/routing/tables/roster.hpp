@@ -1,6 +1,6 @@
 // Describes one tenant's replicas of one address at one router. Other routers need a roster
-// whenever the number of replicas does not tell them how a single router would choose: with weights,
-// drained or failed replicas, and the policies hash and range. Plain values; any thread.
+// whenever the number of replicas does not tell them how a single router would choose: with
+// weights, drained or failed replicas, and the policies hash and range. Plain values; any thread.
 #pragma once
 
 #include <cstddef>

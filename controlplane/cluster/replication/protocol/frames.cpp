@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "controlplane/routing/tables/roster.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::replication {
@@ -103,6 +104,22 @@ Status check(const NamePatterns& patterns) {
     return bad("received an incomplete id among the matches of a name pattern");
   if (static_cast<std::size_t>(patterns.wanted_size()) > kMostOffers)
     return bad("received {} name patterns, which is too many", patterns.wanted_size());
+  return {};
+}
+
+Status check(const Rosters& rosters) {
+  const auto is_valid = [](const Rosters::Member& member) {
+    return member.id().size() == sizeof(Id) && member.weight() >= 1 &&
+           member.weight() <= controlplane::kMaxWeight &&
+           member.parts() <= controlplane::kMaxKeyParts &&
+           member.part() < std::max(member.parts(), 1U);
+  };
+  for (const Rosters::Entry& entry : rosters.entries()) {
+    if (entry.address().size() != sizeof(Id) || entry.tenant() > UINT16_MAX ||
+        !std::ranges::all_of(entry.members(), is_valid)) {
+      return bad("received a list of replicas with an invalid id, tenant, weight or shard");
+    }
+  }
   return {};
 }
 

@@ -87,6 +87,7 @@ Status check(const Given& given);
 Status check(const Find& find);
 Status check(const Found& found);
 Status check(const Wanted& wanted);
+Status check(const Rosters& rosters);
 Status check(const NamePatterns& patterns);
 Status check(const Fitting& fitting);
 

@@ -7,8 +7,11 @@ namespace sluice::replication {
 void Questions::ask(Find question, std::span<const std::uint32_t> routers, std::uint64_t now_ns,
                     Done done, std::uint16_t asker, std::uint64_t patience_ns) {
   if (patience_ns == 0) patience_ns = asker == 0 ? kOperatorsPatienceNs : kPatienceNs;
-  Question open{
-      .until_ns = now_ns + patience_ns + travel_ns_, .waiting = {}, .answers = {}, .done = {}, .asker = asker};
+  Question open{.until_ns = now_ns + patience_ns + travel_ns_,
+                .waiting = {},
+                .answers = {},
+                .done = {},
+                .asker = asker};
   if (!room_.may_take(asker)) {
     open.answers.silent.assign(routers.begin(), routers.end());
     return done(std::move(open.answers));

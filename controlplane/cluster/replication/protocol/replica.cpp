@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "controlplane/cluster/replication/protocol/revocation_exchange.hpp"
-#include "controlplane/cluster/replication/protocol/roster_exchange.hpp"
 
 namespace sluice::replication {
 namespace {

@@ -1,6 +1,5 @@
 #include "controlplane/cluster/replication/protocol/roster_exchange.hpp"
 
-#include <algorithm>
 #include <cstddef>
 #include <string>
 
@@ -34,30 +33,13 @@ std::optional<controlplane::Roster> read_roster(const Rosters::Entry& entry) {
 
 }  // namespace
 
-Status check(const Rosters& rosters) {
-  const auto is_valid = [](const Rosters::Member& member) {
-    return member.id().size() == sizeof(Id) && member.weight() >= 1 &&
-           member.weight() <= controlplane::kMaxWeight &&
-           member.parts() <= controlplane::kMaxKeyParts &&
-           member.part() < std::max(member.parts(), 1U);
-  };
-  for (const Rosters::Entry& entry : rosters.entries()) {
-    if (entry.address().size() != sizeof(Id) || entry.tenant() > UINT16_MAX ||
-        !std::ranges::all_of(entry.members(), is_valid)) {
-      return fail(ErrorCode::kCorrupt,
-                  "received a list of replicas with an invalid id, tenant, weight or shard",
-                  ErrorSource::kRemote);
-    }
-  }
-  return {};
-}
-
 // ---- sending -----------------------------------------------------------------------------------
 
 void RosterExchange::changed(const Key& key) {
   const bool was_idle = changed_.empty();
   if (key.second == controlplane::kAnyTenant) {
-    for (auto own = own_.lower_bound(key); own != own_.end() && own->first.first == key.first; ++own)
+    for (auto own = own_.lower_bound(key); own != own_.end() && own->first.first == key.first;
+         ++own)
       changed_.insert(own->first);
   } else {
     changed_.insert(key);

@@ -16,8 +16,6 @@
 
 namespace sluice::replication {
 
-Status check(const Rosters& rosters);
-
 class RosterExchange {
  public:
   using Key = controlplane::RosterKey;

@@ -90,7 +90,8 @@ void Engine::begin(Call& call, std::uint64_t now_ns) {
   }
   Offer& first = *call.offer() = {};
   first.is_direct = sealing_.mode == Seal::kOff && !call.upload &&
-                    (given.to.all || (call.has(SLUICE_REPEATABLE) && fits_offer(call, now_ns)));
+                    (given.to.all || (call.has(SLUICE_REPEATABLE) && !call.attempts.may_have_run &&
+                                      fits_offer(call, now_ns)));
   offered_.add(call);
   if (!first.is_direct || given.payload.size() <= piece_bytes()) return offer(call, now_ns);
   fail(call,

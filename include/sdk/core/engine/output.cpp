@@ -153,7 +153,8 @@ bool Engine::write_offer(Datagram& out, std::uint64_t now_ns) {
   // an agent share one key, which changes to reach another member if one is busy or silent.
   constexpr std::uint64_t kSpread = 0x9e3779b97f4a7c15;
   constexpr std::uint64_t kFaithfulNs = 350 * kNsPerMs;
-  const bool is_silent = now_ns >= call->attempts.started_ns + kFaithfulNs + 2 * router_.cluster_round_trip_ns;
+  const bool is_silent =
+      now_ns >= call->attempts.started_ns + kFaithfulNs + 2 * router_.cluster_round_trip_ns;
   const std::uint32_t changes =
       call->attempts.rejections + (is_silent ? (std::max(offer->unanswered, 1u) - 1) / 3 : 0);
   e.routing_key.set(call->options.conversation != 0

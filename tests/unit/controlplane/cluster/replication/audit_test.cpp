@@ -224,8 +224,9 @@ TEST_F(AuditTest, AccessSettingsAreFindingsAndLimitsAreNotes) {
   EXPECT_EQ(finding(), "") << "release 0.4.0 does not send these settings";
   there->set_has_tenants(true);
   expect("settings b: the setting 'allow' of tenant 2 is missing on that router");
-  EXPECT_EQ(Audit(fleet_).notes().at(0),
-            "b: the setting 'rate' of tenant 2 is the default on that router and '100' on this one");
+  EXPECT_EQ(
+      Audit(fleet_).notes().at(0),
+      "b: the setting 'rate' of tenant 2 is the default on that router and '100' on this one");
 }
 
 TEST_F(AuditTest, FindingsOfOtherRoutersAreNotRepeated) {

@@ -24,7 +24,8 @@ class Router : public MemberGroupsTest {
  public:
   Router() {
     capabilities_.set_routers(routers_);
-    exchange_.set_source([this](const auto& what) { return capabilities_.any_size().roster(what); });
+    exchange_.set_source(
+        [this](const auto& what) { return capabilities_.any_size().roster(what); });
     capabilities_.any_size().on_roster([this](const RosterKey& what) { exchange_.changed(what); });
     for (std::uint32_t number = 0; number < kRouterCount; ++number) {
       const std::string address = "10.0.9." + std::to_string(number + 1);
@@ -196,7 +197,8 @@ TEST(ClusterTable, PreferenceAppliesWithinAShard) {
   for (const bool usable : {true, false}) {
     ClusterTable table;
     table.add_local({id_of_name("a"), 1, {0, 2}, usable}, 4, kLocal);
-    table.add({.member = kFar, .roster = std::make_shared<Roster>(roster), .relay = 3, .vacancy = 4});
+    table.add(
+        {.member = kFar, .roster = std::make_shared<Roster>(roster), .relay = 3, .vacancy = 4});
     std::vector<std::uint32_t> wanted(4, usable ? kLocal : kFar);
     wanted.resize(8, kFar);
     EXPECT_EQ(table.build(GroupPolicy::kRange, Nearness::kRouter).edge, wanted);
