@@ -127,7 +127,7 @@ void Applier::attach(link::Region& region) {
   state_->region = &region;
   state_->commands.emplace(region.commands);
   state_->is_stalled = false;
-  state_->sequence = state_->next_ways_at = 0;
+  state_->sequence = state_->next_ways_at = state_->last_deletion_at = 0;
   state_->begun = state_->ended = state_->knows_all = state_->too_old = false;
   state_->publish_small();
 }

@@ -1,6 +1,6 @@
 // Checks whether the other routers still respond: sends link probes through the workers, reads the
 // signs of life that the workers record, and has a LinkJudge for each link. A silent link is
-// disabled from the next message on; the control plane is notified afterwards. A FlowCheck enables
+// disabled from the next message on; the control plane is notified afterwards. A FlowCheck tests
 // the flow ports on each link. Manager thread only.
 #pragma once
 

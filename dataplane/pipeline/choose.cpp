@@ -104,7 +104,7 @@ class Search {
     const Action action = members.at(member);
     if (member == draws_.excluded) return false;
     if (action.kind() == ActionKind::kGroup) return !inside_ && look_inside(action.index());
-    if (action.kind() != ActionKind::kAdjacency && !relays_to(member)) return false;
+    if (action.kind() != ActionKind::kAdjacency && !relays_to(member, action)) return false;
     if (members.id(member) == message_.envelope.source) {
       found_.has_sender = true;
       return false;
@@ -130,12 +130,18 @@ class Search {
     return true;
   }
 
-  // Agents send with a hop limit of 16, so a message is relayed only once, even if two routers
-  // expect the replica at each other.
-  bool relays_to(std::uint32_t member) const noexcept {
+  // A message is not sent back: the previous router may have skipped the slot because it belongs to
+  // the sender. Agents send with a hop limit of 16, so other loops end after one relay. If that
+  // relay has led back to the sender's router under another address, the substitute is tried again.
+  bool relays_to(std::uint32_t member, Action action) const noexcept {
     constexpr std::uint8_t kAfterOneRouter = 15;
-    return !to_all_ && message_.envelope.hop_limit >= kAfterOneRouter &&
-           is_placeholder(around_.tables.members.id(member), Placeholder::kRelay);
+    if (to_all_ || !is_placeholder(around_.tables.members.id(member), Placeholder::kRelay))
+      return false;
+    if (found_.has_sender) return true;
+    const Adjacency& router = around_.tables.adjacencies.at(action.index());
+    return message_.envelope.hop_limit >= kAfterOneRouter &&
+           AdjacencyTable::state(router) != AdjacencyState::kUnresolved &&
+           address_of(router.destination, router.family) != message_.sender.address;
   }
 
   bool look_inside(std::uint32_t group) noexcept {

@@ -112,7 +112,8 @@ void add_other_routers(ControlThread& control, const Subsystems& subsystems, Clu
   for (const auto& text : replication::Audit(view.fleet).only_elsewhere(found.answers, name))
     view.findings.push_back(text);
   for (const std::string& router : found.silent)
-    view.notes.push_back(router + ": it did not answer, so its own connections were not checked");
+    view.notes.push_back(router +
+                         ": it is busy or too old to report its findings; run the check there");
 }
 
 }  // namespace sluice::controlplane

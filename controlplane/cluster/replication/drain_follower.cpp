@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "sluice/base/clock.hpp"
 #include "sluice/base/traits.hpp"
@@ -33,7 +34,20 @@ bool DrainFollower::set_draining(std::uint32_t slot, bool draining) {
          directory_.set_capability(slot, std::string(kDrainingName), draining).has_value();
 }
 
+// A drain may have ended while this control plane was down.
+void DrainFollower::adopt_restored(std::uint64_t now_ns) {
+  constexpr std::uint64_t kFirstListsNs = 15 * kNsPerSecond;
+  const controlplane::AgentTable& agents = directory_.agents();
+  if (agents.capabilities().find(id_of_name(kDrainingName)) == kNoIndex) return;
+  for (std::uint32_t slot = 0; slot < agents.slots_end(); ++slot) {
+    const controlplane::Agent& agent = agents.at(slot);
+    if (agent.is_used() && agent.standby && controlplane::is_draining(agents, slot))
+      listed_ns_[agent.id] = now_ns + kFirstListsNs;
+  }
+}
+
 void DrainFollower::tick(std::uint64_t now_ns) {
+  if (!std::exchange(has_started_, true)) adopt_restored(now_ns);
   const controlplane::AgentTable& agents = directory_.agents();
   const auto find_standby = [&agents](const Id& id) {
     const std::uint32_t slot = agents.find(id);

@@ -24,6 +24,7 @@ class DrainFollower {
   bool is_drained(const Id& agent, std::uint16_t tenant) const;
 
  private:
+  void adopt_restored(std::uint64_t now_ns);
   bool set_draining(std::uint32_t slot, bool draining);
 
   controlplane::Directory& directory_;
@@ -31,6 +32,7 @@ class DrainFollower {
   const RosterExchange& rosters_;
   // The standbys that this class has drained, with the time at which they were last listed.
   std::map<Id, std::uint64_t> listed_ns_;
+  bool has_started_ = false;
 };
 
 }  // namespace sluice::replication

@@ -268,7 +268,8 @@ void Replication::introduced(std::uint32_t number) {
   for (const Way& way : replica_.peer(number).ways)
     ways.emplace_back(endpoint_of(way), way.flows());
   routes_->set_ways(number, ways);
-  if (!replica_.peer(number).rosters) rosters_.forget(number);  // It may have been downgraded.
+  if (!replica_.peer(number).knows_rosters_and_pings)
+    rosters_.forget(number);  // It may have been downgraded.
   if (knows_revocations(number)) revocations_.greet(number);
   asio::post(io_, [this, number] {
     expressions_.greet(number);
@@ -471,7 +472,8 @@ void Replication::send(Peer& peer) {
     // A frame that is queued with send() precedes all claims.
     if (frame == nullptr && is_greeted) {
       auto ahead = patterns_.take_frame(peer.number);
-      if (!ahead && replica_.peer(peer.number).rosters) ahead = rosters_.take_frame(peer.number);
+      if (!ahead && replica_.peer(peer.number).knows_rosters_and_pings)
+        ahead = rosters_.take_frame(peer.number);
       if (ahead) replica_.send(peer.number, *ahead);
     }
     if (frame == nullptr) frame = replica_.next(peer.number, now());

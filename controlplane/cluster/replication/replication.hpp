@@ -81,7 +81,7 @@ class Replication final : public controlplane::OtherRouters,
   bool is_settled(std::uint64_t now_ns);
   std::uint64_t settles_by_ns() const { return settle_by_ns_; }
 
-  // Call this several times a second.
+  // Call this every 50 ms.
   void tick(std::uint64_t now_ns);
   // Call this periodically. Returns whether this router, which has just started, may still lack
   // revocations that the others have; that lasts a few seconds at most.

@@ -7,7 +7,7 @@
 namespace sluice::replication {
 
 void Replication::tick(std::uint64_t now_ns) {
-  rosters_.read_changes();
+  rosters_.tick();
   drains_.tick(now_ns);
   measure_round_trip(now_ns);
 }
@@ -19,7 +19,9 @@ void Replication::measure_round_trip(std::uint64_t now_ns) {
   round_trip_ns_ = 0;
   for (std::uint32_t number = 0; number < replica_.peers(); ++number) {
     const Replica::Peer& peer = replica_.peer(number);
-    if (is_due || peer.round_trip.ns() == 0) replica_.ping(number, now_ns);
+    // The first transfer of agents would delay a ping.
+    if (peer.mirror.is_whole() && (is_due || peer.round_trip.ns() == 0))
+      replica_.ping(number, now_ns);
     if (peer.open) round_trip_ns_ = std::max(round_trip_ns_, peer.round_trip.ns());
   }
   finder_.set_round_trip(round_trip_ns_);

@@ -39,7 +39,7 @@ bool read_trait(std::string_view capability, MemberTraits& traits) {
   constexpr std::string_view kShard = "shard:";
   if (capability == kDrainingName) return traits.draining = true;
   if (capability.starts_with(kWeight)) {
-    const auto weight = number_in(capability.substr(kWeight.size()), 1, kMaxWeight);
+    const auto weight = number_in(capability.substr(kWeight.size()), 1, kMaxReplicaWeight);
     if (weight) traits.weight = static_cast<std::uint16_t>(*weight);
     return weight.has_value();
   }

@@ -381,8 +381,6 @@ void MemberGroups::tenants_changed() {
 }
 
 void MemberGroups::address_changed(const Id& id) {
-  // An empty list outlasts the address's last member, and ends with the policy.
-  if (roster_changed_) roster_changed_({id, kAnyTenant});
   if (!active_) return;
   const BookedAddress* booked = book_.find(id);
   const auto known = by_id_.find(id);

@@ -424,8 +424,6 @@ void MemberGroups::stop() {
     drop_groups(number);
     note_rosters(number);
   }
-  for (const auto& [id, booked] : book_.all())
-    address_changed(id);
   for (std::uint32_t slot = 0; slot < seats_.size(); ++slot)
     if (seats_[slot].place == Place::kMember) remove_member(seats_[slot].member);
   for (const auto& [id, leaver] : leavers_)

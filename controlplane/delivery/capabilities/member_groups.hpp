@@ -109,10 +109,10 @@ class MemberGroups final : public GroupKeeper {
   void on_fits(std::function<void(const Id& expression)> changed) {
     fits_changed_ = std::move(changed);
   }
-  // Returns what other routers must know about this router's members of an address; nothing if
-  // their number suffices. `changed` is called for each roster that exists, and whenever one may
-  // have changed; it must not call roster() itself.
-  std::optional<Roster> roster(const RosterKey& key) const;
+  // Returns what other routers must know about this router's members of an address. `changed` is
+  // called for each roster that exists, and whenever one may have changed; it must not call
+  // roster().
+  OwnRoster roster(const RosterKey& key) const;
   void on_roster(std::function<void(const RosterKey&)> changed);
   // Takes a member out of the choice, or back into it. The member keeps its slots.
   void set_usable(std::uint32_t slot, bool usable);

@@ -35,7 +35,7 @@ bool MemberGroups::is_usable(std::uint32_t slot) const {
   return !seat.away && programmer_.members().is_usable(seat.member);
 }
 
-std::optional<Roster> MemberGroups::roster(const RosterKey& key) const {
+OwnRoster MemberGroups::roster(const RosterKey& key) const {
   std::set<std::uint32_t> slots;
   if (const auto known = by_id_.find(key.first); known != by_id_.end()) {
     visit_holders(known->second, std::span(&key.second, 1), [&](std::uint32_t slot) {
@@ -44,7 +44,7 @@ std::optional<Roster> MemberGroups::roster(const RosterKey& key) const {
       return slots.size() <= Roster::kMaxReplicas;
     });
   }
-  if (!active_ || slots.size() > Roster::kMaxReplicas) return std::nullopt;
+  if (slots.size() > Roster::kMaxReplicas) return {std::nullopt, slots.size()};
   // Through this list, a drain follows the agent to its next router.
   const bool lists_drained = key.first == id_of_name(kDrainingName);
   const auto drain_s = listed_drain_s(key.first);
@@ -63,10 +63,10 @@ std::optional<Roster> MemberGroups::roster(const RosterKey& key) const {
   const auto usable = [this](std::uint32_t slot) { return is_usable(slot); };
   const bool count_suffices =
       !result.has_list && result.weight == slots.size() && std::ranges::all_of(slots, usable);
-  if (count_suffices) return std::nullopt;
+  if (count_suffices) return {std::nullopt, slots.size()};
   result.weight = rounded(result.weight);
   std::ranges::sort(result.replicas, {}, &ListedReplica::id);
-  return result;
+  return {std::move(result), slots.size()};
 }
 
 void MemberGroups::on_roster(std::function<void(const RosterKey&)> changed) {

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -20,7 +21,7 @@ struct KeyRange {
   friend auto operator<=>(const KeyRange&, const KeyRange&) = default;
 };
 inline constexpr std::uint32_t kMaxKeyParts = 4096;
-inline constexpr std::uint32_t kMaxWeight = 1000;
+inline constexpr std::uint32_t kMaxReplicaWeight = 1000;
 
 struct ListedReplica {
   Id id;
@@ -43,7 +44,10 @@ struct Roster {
 };
 
 using RosterKey = std::pair<Id, std::uint16_t>;  // address and tenant
-// In the report of a change, this tenant stands for all that have a roster of the address.
-inline constexpr std::uint16_t kAnyTenant = 0;
+
+struct OwnRoster {
+  std::optional<Roster> roster;  // nullopt: the number of the replicas suffices
+  std::size_t replicas = 0;      // that were examined
+};
 
 }  // namespace sluice::controlplane

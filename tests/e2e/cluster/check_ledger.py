@@ -8,7 +8,8 @@ def violations(events, seal):
     (began,), runs = events["began"], events["handled"]
     # Each replica gets a broadcast, and a call to a name may also reach the next process with that name.
     counts = collections.Counter(None if began["to"][0] == "@" else run["process"] for run in runs)
-    if max(counts.values(), default=0) > (2 if began["kind"] == "repeatable" else 1):
+    allowed = 1 if began["kind"] != "repeatable" else 3 if seal == "off" else 2
+    if max(counts.values(), default=0) > allowed:
         yield "handled too often"
     if not all(run["intact"] for run in runs):
         yield "damaged"

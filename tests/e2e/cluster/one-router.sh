@@ -50,6 +50,9 @@ done
 before=$(owners from1 @chat @data)
 for n in 2 3; do is "router $n chooses the same replicas" "$(owners from$n @chat @data)" "$before"; done
 
+ask_as_replica() { "$sluice" ask @work --file from1.agent --data 'call @chat' --timeout 60; }
+is "the keys of a replica that is the caller go to the others" "$(ask_as_replica)" 'b c'
+
 site_file holder 2
 start holder "$sluice" ask @nearby --file holder.agent --data hold --timeout 600
 wait_for grep -q hold b.log c.log

@@ -1,4 +1,7 @@
-"""Serves capabilities, and answers with its short name. The request "hold" occupies it for good."""
+"""Serves capabilities, and answers with its short name.
+
+The request "hold" occupies it for good. "call ADDRESS" returns the replicas that answer 40 keys there.
+"""
 import asyncio
 import sys
 
@@ -11,6 +14,9 @@ async def main():
             print("ran", message.text)
             if message.text == "hold":
                 await asyncio.Event().wait()
+            if message.text.startswith("call "):
+                calls = (agent.request(message.text[5:], conversation=f"order-{n}", timeout=60) for n in range(40))
+                return " ".join(sorted({reply.text for reply in await asyncio.gather(*calls)}))
             return agent.name.split("/")[2]
 
         for capability in sys.argv[2:]:

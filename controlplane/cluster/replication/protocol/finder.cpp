@@ -183,8 +183,6 @@ void Finder::work_for(std::uint16_t tenant, const std::function<void()>& work) c
   parts_.time != nullptr ? parts_.time->run(tenant, work) : work();
 }
 
-// ---- answering ---------------------------------------------------------------------------------
-
 void Finder::find_findings(std::function<void(FoundFindings)> done) {
   std::map<std::uint32_t, std::string> names;
   std::vector<std::uint32_t> asked;
@@ -196,8 +194,10 @@ void Finder::find_findings(std::function<void(FoundFindings)> done) {
   auto gather = [names = std::move(names),
                  done = std::move(done)](const Questions::Answers& answers) {
     FoundFindings found;
-    for (const auto& [number, answer] : answers.found)
+    for (const auto& [number, answer] : answers.found) {
       found.answers[names.at(number)] = answer.findings();
+      if (!answer.has_findings()) found.silent.push_back(names.at(number));
+    }
     for (const std::uint32_t number : answers.silent)
       found.silent.push_back(names.at(number));
     done(std::move(found));
@@ -207,6 +207,8 @@ void Finder::find_findings(std::function<void(FoundFindings)> done) {
   questions_.ask(std::move(question), asked, monotonic_ns(), std::move(gather));
   parts_.wake();
 }
+
+// ---- answering ---------------------------------------------------------------------------------
 
 void Finder::receive(std::uint32_t router, const Find& question) {
   Frame frame;

@@ -110,7 +110,7 @@ Status check(const NamePatterns& patterns) {
 Status check(const Rosters& rosters) {
   const auto is_valid = [](const Rosters::Member& member) {
     return member.id().size() == sizeof(Id) && member.weight() >= 1 &&
-           member.weight() <= controlplane::kMaxWeight &&
+           member.weight() <= controlplane::kMaxReplicaWeight &&
            member.parts() <= controlplane::kMaxKeyParts &&
            member.part() < std::max(member.parts(), 1U);
   };

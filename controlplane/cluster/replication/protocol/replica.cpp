@@ -174,7 +174,7 @@ Status Replica::greet(std::uint32_t number, const Hello& hello) {
   peer.tenants = tenants_.share({hello.tenants().begin(), hello.tenants().end()});
   peer.newest = hello.newest();
   peer.seals = hello.seals();
-  peer.rosters = hello.rosters();
+  peer.knows_rosters_and_pings = hello.knows_rosters_and_pings();
   match_tenants(peer);
   events_.introduced(number);
   wake(number);
@@ -183,7 +183,8 @@ Status Replica::greet(std::uint32_t number, const Hello& hello) {
 
 void Replica::ping(std::uint32_t number, std::uint64_t now_ns) {
   Peer& peer = *peers_[number];
-  if (!peer.greeted || !peer.rosters || std::exchange(peer.awaits_ping, true)) return;
+  if (!peer.greeted || !peer.knows_rosters_and_pings || std::exchange(peer.awaits_ping, true))
+    return;
   Frame frame;
   frame.mutable_ping()->set_sent_ns(now_ns);
   send(number, frame);
@@ -258,7 +259,7 @@ FrameBytes Replica::hello_for(const Peer& peer, std::uint64_t realtime_ns) const
   hello.set_oldest(kOldestProtocol);
   hello.set_newest(kProtocol);
   hello.set_seals(true);
-  hello.set_rosters(true);
+  hello.set_knows_rosters_and_pings(true);
   hello.set_from(std::string(as_text(config_.router)));
   hello.set_to(std::string(as_text(peer.router)));
   hello.set_epoch(config_.epoch);

@@ -111,7 +111,7 @@ class Replica {
     Id router;
     std::uint32_t newest = 0;  // protocol version that it supports, from its last Hello
     bool seals = false;        // Hello.seals
-    bool rosters = false;      // Hello.rosters
+    bool knows_rosters_and_pings = false;
     bool open = false;
     bool greeted = false;  // its Hello has arrived
     bool idle = false;     // next() returned null

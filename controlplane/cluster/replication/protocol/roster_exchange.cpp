@@ -1,10 +1,14 @@
 #include "controlplane/cluster/replication/protocol/roster_exchange.hpp"
 
+#include <algorithm>
 #include <cstddef>
 #include <string>
 
 namespace sluice::replication {
 namespace {
+
+constexpr std::size_t kRosterWorkPerTick = 8192;                 // about a millisecond
+constexpr std::size_t kMaxRosterWork = 20 * kRosterWorkPerTick;  // A tenant waits at most a second.
 
 void write_roster(const controlplane::Roster& roster, Rosters::Entry& entry) {
   entry.set_weight(roster.weight);
@@ -36,22 +40,52 @@ std::optional<controlplane::Roster> read_roster(const Rosters::Entry& entry) {
 // ---- sending -----------------------------------------------------------------------------------
 
 void RosterExchange::changed(const Key& key) {
-  const bool was_idle = changed_.empty();
-  if (key.second == controlplane::kAnyTenant) {
-    for (auto own = own_.lower_bound(key); own != own_.end() && own->first.first == key.first;
-         ++own)
-      changed_.insert(own->first);
-  } else {
-    changed_.insert(key);
-  }
-  if (!was_idle || changed_.empty()) return;
+  TenantChanges& tenant = changes_[key.second];
+  tenant.addresses.insert(key.first);
+  if (tenant.work >= kRosterWorkPerTick || std::exchange(may_read_, true)) return;
   for (const auto& [number, peer] : peers_)
     if (!peer.needs_list) wake_(number);
 }
 
-void RosterExchange::read_changes() {
-  for (const Key& key : std::exchange(changed_, {}))
-    set_own(key, source_(key));
+void RosterExchange::tick() {
+  for (auto& [number, tenant] : changes_)
+    tenant.work -= std::min(tenant.work, kRosterWorkPerTick);
+  std::erase_if(changes_, [](const auto& entry) {
+    return entry.second.work == 0 && entry.second.addresses.empty();
+  });
+  read_changes(false);
+  for (auto& [key, ticks] : vacant_)
+    if (--ticks == 0) set_own(key, std::nullopt);
+  std::erase_if(vacant_, [](const auto& entry) { return entry.second == 0; });
+}
+
+void RosterExchange::read_changes(bool all) {
+  may_read_ = false;
+  for (auto& [number, tenant] : changes_) {
+    while (!tenant.addresses.empty() && (all || tenant.work < kRosterWorkPerTick)) {
+      auto next = tenant.addresses.upper_bound(tenant.last_read);
+      if (next == tenant.addresses.end()) next = tenant.addresses.begin();
+      tenant.last_read = tenant.addresses.extract(next).value();
+      tenant.work = std::min(tenant.work + read({tenant.last_read, number}), kMaxRosterWork);
+    }
+  }
+}
+
+// Returns the work that the roster causes. An empty roster stays until the peers' count of its
+// replicas has dropped to zero, because they would otherwise fall back to that count.
+std::size_t RosterExchange::read(const Key& key) {
+  constexpr std::size_t kOverhead = 8;
+  constexpr unsigned kVacantTicks = 40;
+  auto [roster, replicas] = source_(key);
+  const std::size_t listed = roster ? roster->replicas.size() : 0;
+  if (replicas != 0) {
+    vacant_.erase(key);
+    set_own(key, std::move(roster));
+  } else if (own_.contains(key)) {
+    vacant_.try_emplace(key, kVacantTicks);
+    set_own(key, roster.value_or(Roster{}));
+  }
+  return kOverhead + replicas + (listed * peers_.size());
 }
 
 void RosterExchange::set_own(const Key& key, std::optional<Roster> roster) {
@@ -62,8 +96,11 @@ void RosterExchange::set_own(const Key& key, std::optional<Roster> roster) {
   } else {
     own_.erase(known);
   }
-  for (auto& [number, peer] : peers_)
-    if (!peer.needs_list) peer.unsent.insert(key);
+  for (auto& [number, peer] : peers_) {
+    if (peer.needs_list) continue;
+    if (peer.unsent.empty()) wake_(number);
+    peer.unsent.insert(key);
+  }
 }
 
 void RosterExchange::reset(std::uint32_t number) {
@@ -72,8 +109,8 @@ void RosterExchange::reset(std::uint32_t number) {
 }
 
 std::optional<Frame> RosterExchange::take_frame(std::uint32_t number) {
-  read_changes();
   Peer& peer = peers_[number];
+  if (may_read_ || peer.needs_list) read_changes(peer.needs_list);
   if (!peer.needs_list && peer.unsent.empty()) return std::nullopt;
   Frame frame;
   Rosters& rosters = *frame.mutable_rosters();

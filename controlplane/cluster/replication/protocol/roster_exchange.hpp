@@ -3,6 +3,7 @@
 // connection, like its claims. Does no I/O and has no clock. Control thread only.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -26,12 +27,13 @@ class RosterExchange {
   // `wake` is called when take_frame() may have frames for a peer.
   explicit RosterExchange(std::function<void(std::uint32_t peer)> wake) : wake_(std::move(wake)) {}
   // Sets the source of this router's rosters. Call changed() for each one that it has or had.
-  void set_source(std::function<std::optional<Roster>(const Key&)> source) {
+  void set_source(std::function<controlplane::OwnRoster(const Key&)> source) {
     source_ = std::move(source);
   }
   void changed(const Key& key);
-  // Call this now and then, so that changes do not accumulate while there is no peer.
-  void read_changes();
+  // Call this every 50 ms. Changes are sent at once, but those of a tenant that has used up its
+  // share of work wait for one of the next ticks.
+  void tick();
 
   // Starts again with a complete list. Call this for a new connection, and for one that is closed.
   void reset(std::uint32_t number);
@@ -55,13 +57,23 @@ class RosterExchange {
     std::set<Key> unconfirmed;  // received before the list that is arriving now
   };
 
+  struct TenantChanges {
+    std::set<Id> addresses;
+    Id last_read;          // The addresses take turns.
+    std::size_t work = 0;  // replicas that were examined or sent; each tick deducts some
+  };
+
+  void read_changes(bool all);
+  std::size_t read(const Key& key);
   void set_own(const Key& key, std::optional<Roster> roster);
   void set_received(std::uint32_t number, const Key& key, std::optional<Roster> roster);
 
   std::function<void(std::uint32_t)> wake_;
-  std::function<std::optional<Roster>(const Key&)> source_;
+  std::function<controlplane::OwnRoster(const Key&)> source_;
   std::function<void(const Id&)> on_change_ = [](const Id&) {};
-  std::set<Key> changed_;
+  std::map<std::uint16_t, TenantChanges> changes_;
+  bool may_read_ = false;           // Some tenant may have changes, and work left for them.
+  std::map<Key, unsigned> vacant_;  // rosters without replicas, and the ticks until their removal
   std::map<Key, Roster> own_;
   std::map<std::uint32_t, Peer> peers_;
   std::map<Id, Received> received_;

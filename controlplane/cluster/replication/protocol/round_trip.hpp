@@ -1,10 +1,10 @@
 // The round-trip time to another router's control plane. A busy moment lengthens single
-// measurements, so the estimate is the shorter of the latest two. A plain value; any thread.
+// measurements, so the estimate is the shortest of the latest four. A plain value; any thread.
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
-#include <utility>
 
 #include "sluice/base/clock.hpp"
 
@@ -13,14 +13,14 @@ namespace sluice::replication {
 class RoundTrip {
  public:
   void note(std::uint64_t measured_ns) noexcept {
-    estimate_ns_ = std::min({measured_ns, std::exchange(latest_ns_, measured_ns), kNsPerSecond});
+    samples_ns_[count_++ % samples_ns_.size()] = std::min(measured_ns, kNsPerSecond);
   }
-  // Returns 0 before the second measurement.
-  std::uint64_t ns() const noexcept { return estimate_ns_; }
+  // Returns 0 before the fourth measurement.
+  std::uint64_t ns() const noexcept { return std::ranges::min(samples_ns_); }
 
  private:
-  std::uint64_t latest_ns_ = 0;
-  std::uint64_t estimate_ns_ = 0;
+  std::array<std::uint64_t, 4> samples_ns_{};
+  std::uint64_t count_ = 0;
 };
 
 }  // namespace sluice::replication

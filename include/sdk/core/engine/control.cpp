@@ -325,6 +325,7 @@ void Engine::take_too_big(std::size_t bytes, std::uint64_t now_ns) {
 }
 
 void Engine::note_undelivered(Call& call, NoticeReason reason, std::uint64_t now_ns) {
+  if (Offer* offer = call.offer()) offer->may_have_arrived = false;
   if (reason == NoticeReason::kCongested && call.attempts.missing_ns != 0)
     return;  // see is_quiet()
   call.attempts.notice = reason;

@@ -51,11 +51,11 @@ void Engine::offer(Call& call, std::uint64_t now_ns) {
   }
   // Every replica that gets a whole request runs it, so only ordinary offers are repeated. They can
   // also be shorter, and can spill over to replicas that are not preferred.
-  const bool is_unanswered = offer.unanswered > 1 && call.attempts.notice == NoticeReason::kNone;
+  const bool is_unanswered = std::exchange(offer.may_have_arrived, true);
   if (offer.is_direct && (is_unanswered || call.attempts.was_busy || sealing_.mode != Seal::kOff ||
                           !fits_offer(call, now_ns))) {
     end_offer(call, nullptr);
-    call.attempts.may_have_run |= !call.attempts.was_busy;
+    call.attempts.may_have_run |= is_unanswered;
     offer.is_direct = false;
     offered_.add(call);
   }
@@ -196,6 +196,7 @@ void Engine::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t
   }
   call.attempts.was_busy = true;
   call.offer()->unanswered = 0;
+  call.offer()->may_have_arrived = false;
   call.offer()->due_ns = now_ns + busy_wait_ns(call.attempts.rejections++);
   if (frame.size.get() == kAtWorkSize) {
     // The call waits for its turn, as it would in the member's queue.

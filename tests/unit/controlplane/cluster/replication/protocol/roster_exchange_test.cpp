@@ -13,10 +13,11 @@ class RosterExchangeTest : public ::testing::Test {
     sender_.set_source([this](const auto& key) { return own_[key.first]; });
     receiver_.on_change([this](const Id&) { ++changes_; });
   }
-  void set(std::uint64_t address, std::optional<controlplane::Roster> roster) {
-    own_[id_of(address)] = std::move(roster);
-    sender_.changed({id_of(address), 1});
-    sender_.read_changes();
+  void set(std::uint64_t address, std::optional<controlplane::Roster> roster,
+           std::size_t replicas = 1, std::uint16_t tenant = 1) {
+    own_[id_of(address)] = {std::move(roster), replicas};
+    sender_.changed({id_of(address), tenant});
+    sender_.tick();
   }
   // Returns the number of frames.
   int transfer() {
@@ -30,7 +31,7 @@ class RosterExchangeTest : public ::testing::Test {
   }
   bool has(std::uint64_t address) const { return !receiver_.find(id_of(address)).empty(); }
 
-  std::map<Id, std::optional<controlplane::Roster>> own_;
+  std::map<Id, controlplane::OwnRoster> own_;
   RosterExchange sender_{[](std::uint32_t) {}};
   RosterExchange receiver_{[](std::uint32_t) {}};
   int changes_ = 0;
@@ -63,13 +64,29 @@ TEST_F(RosterExchangeTest, AReconnectionChangesOnlyWhatWasMissed) {
   EXPECT_FALSE(has(1));
 }
 
-TEST_F(RosterExchangeTest, AChangeOfAnAddressCoversAllItsTenants) {
-  set(1, {{0, true, {}}});
+TEST_F(RosterExchangeTest, ARosterOutlastsItsLastReplicaBriefly) {
+  set(1, {{5, false, {}}});
+  set(1, std::nullopt, 0);
   transfer();
-  own_.clear();
-  sender_.changed({id_of(1), controlplane::kAnyTenant});
+  EXPECT_EQ(receiver_.find(id_of(1)).at({0, 1})->weight, 0U);
+  for (int i = 0; i < 40; ++i)
+    sender_.tick();
   transfer();
   EXPECT_FALSE(has(1));
+}
+
+TEST_F(RosterExchangeTest, ATenantWithMuchWorkDelaysOnlyItself) {
+  transfer();
+  set(1, {{5, false, {}}}, 100'000);
+  set(2, {{5, false, {}}});
+  set(3, {{5, false, {}}}, 1, 2);
+  transfer();
+  EXPECT_FALSE(has(2));
+  EXPECT_TRUE(has(3));
+  for (int i = 0; i < 20; ++i)
+    sender_.tick();
+  transfer();
+  EXPECT_TRUE(has(2));
 }
 
 TEST_F(RosterExchangeTest, InvalidWeightsAndShardsAreRejected) {
