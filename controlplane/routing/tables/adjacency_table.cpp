@@ -109,6 +109,7 @@ void AdjacencyTable::remove(const AdjacencyKey& key) {
   slot.deleted = true;
   slot.value.backup = kNoIndex;  // otherwise two that back each other up would stay for ever
   if (slot.sent) {
+    slot.content_changed = slot.content_changed || backup != kNoIndex;
     retiring_.push_back(handle);
     connection_.notify();
   } else {
@@ -222,7 +223,7 @@ bool AdjacencyTable::retire() {
     Slot& slot = at(handle);
     if (!slot.used || !slot.deleted) continue;
     slot.value.state = AdjacencyState::kDown;
-    queue(handle, true);
+    queue(handle, false);
   }
   return has_changes();
 }

@@ -4,11 +4,20 @@ import json
 import sys
 
 
-def violations(events, seal):
+def overlaps(events, faults, *names):
+    times = [row["time"] for rows in events.values() for row in rows]
+    # A client needs a moment after a fault to end its second connection.
+    return any(fault["name"] in names and fault["from"] <= max(times) and min(times) <= fault["until"] + 10
+               for fault in faults)
+
+
+def violations(events, seal, faults):
     (began,), runs = events["began"], events["handled"]
     # Each replica gets a broadcast, and a call to a name may also reach the next process with that name.
     counts = collections.Counter(None if began["to"][0] == "@" else run["process"] for run in runs)
     allowed = 1 if began["kind"] != "repeatable" else 3 if seal == "off" else 2
+    if began["kind"] == "broadcast" and overlaps(events, faults, "restart_gateway"):
+        allowed = 2
     if max(counts.values(), default=0) > allowed:
         yield "handled too often"
     if not all(run["intact"] for run in runs):
@@ -25,27 +34,18 @@ def violations(events, seal):
             yield "handled, but reported as not delivered"
         if runs and end["retryable"] and began["kind"] != "repeatable":
             yield "handled, but reported as retryable"
-
-
-def is_unexplained(events, interruptions):
-    """A delivered call reaches its handler, unless the receiver or its gateway is killed or paused first."""
-    return not events["handled"] and any(
-        end["delivered"] == "yes" and not any(
-            first <= end["time"] and events["began"][0]["time"] <= last for first, last in interruptions)
-        for end in events["failed"])
+        # A delivered call reaches its handler, unless the receiver or its gateway is interrupted first.
+        if not runs and end["delivered"] == "yes" and not overlaps(
+                events, faults, "kill_agent", "pause_agent", "kill_gateway", "pause_gateway"):
+            yield "reported as delivered, but not handled"
 
 
 def main(ledger, seal):
-    calls, interruptions = collections.defaultdict(lambda: collections.defaultdict(list)), []
+    calls, faults = collections.defaultdict(lambda: collections.defaultdict(list)), []
     with open(ledger) as lines:
         for row in map(json.loads, lines):
-            if row["event"] == "interrupted":
-                interruptions.append((row["from"], row["until"]))
-            else:
-                calls[row["call"]][row["event"]].append(row)
-    broken = [(text, events) for events in calls.values() for text in violations(events, seal)]
-    broken += [("reported as delivered, but not handled", events) for events in calls.values()
-               if is_unexplained(events, interruptions)]
+            (faults if row["event"] == "fault" else calls[row["call"]][row["event"]]).append(row)
+    broken = [(text, events) for events in calls.values() for text in violations(events, seal, faults)]
     for text, events in broken[:10]:
         print(text, json.dumps(events))
     succeeded = sum(bool(events["succeeded"]) for events in calls.values())

@@ -71,9 +71,8 @@ for ((step = 0; step < ${FAULTS:-5}; step++)); do
   other=$(((n + RANDOM % 2) % 3 + 1)) ms=$((500 + RANDOM % 6000)) began=$EPOCHREALTIME
   note "$began $fault: routers $n and $other, gateway $g, agent $name, $ms ms"
   "$fault" || bail "$fault could not be injected"
-  if [[ $fault =~ (kill|pause)_(agent|gateway) ]]; then
-    echo "{\"event\": \"interrupted\", \"from\": $began, \"until\": $EPOCHREALTIME}" >>ledger
-  fi
+  printf '{"event": "fault", "name": "%s", "from": %s, "until": %s}\n' \
+    "${fault#fault_}" "$began" "$EPOCHREALTIME" >>ledger
   rest_ms 1000
 done
 

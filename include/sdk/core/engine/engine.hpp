@@ -340,7 +340,8 @@ class Engine {
   void take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns);
   bool follows(const Peer& peer, std::uint64_t offer) const noexcept;
   void choose(Call& call, Peer& peer, std::uint64_t now_ns);
-  void bind(Call& call, Peer& peer, std::uint64_t now_ns);
+  void bind(Call& call, Peer& peer, std::uint64_t transfer, std::uint64_t now_ns);
+  Call* bind_late(Peer& peer, std::uint64_t transfer, std::uint64_t now_ns);
   void end_offer(Call& call, const Peer* chosen);
   void return_ticket(const Peer& peer, std::uint64_t transfer);
   void take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns);

@@ -16,6 +16,8 @@ struct Offer {
   std::uint64_t transfer = 0;  // Offers::add() assigns this number.
   std::uint64_t due_ns = 0;    // The offer is repeated at this time.
   std::uint32_t unanswered = 0;
+  // The number of an unanswered direct offer that preceded this one, or 0.
+  std::uint64_t superseded = 0;
   bool is_direct = false;         // The offer contains the whole message.
   bool may_have_arrived = false;  // Neither a router nor a replica has rejected the latest offer.
   Hindrance hindrance = {};

@@ -56,6 +56,7 @@ void Engine::offer(Call& call, std::uint64_t now_ns) {
                           !fits_offer(call, now_ns))) {
     end_offer(call, nullptr);
     call.attempts.may_have_run |= is_unanswered;
+    if (is_unanswered) offered_.supersede(call);
     offer.is_direct = false;
     offered_.add(call);
   }
@@ -110,6 +111,7 @@ void Engine::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   constexpr std::uint64_t kRememberNs = 10 * kNsPerSecond;
   const bool is_invitation = frame.size.get() == kInvitationSize;
   Call* call = offered_.find(frame.transfer.get(), peer.id);
+  if (call == nullptr && !is_invitation) bind_late(peer, frame.transfer.get(), now_ns);
   if (call != nullptr && call->first_contact() != 0) return end_first_contact(peer, now_ns);
   if (call != nullptr && !may_take(*call, peer)) return;
   if (call != nullptr && call->is<FanOut>() && !call->offer()->is_direct)
@@ -136,7 +138,8 @@ void Engine::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   member_round_trip_ns_ = peer.sender.path().round_trip_ns();
   if (offer.unanswered > 1 && now_ns >= call->attempts.started_ns + kFirstOfferNs && !is_invitation)
     silent_member_until_ns_ = now_ns + kRememberNs;
-  offer.is_direct && !is_invitation ? bind(*call, peer, now_ns) : choose(*call, peer, now_ns);
+  offer.is_direct && !is_invitation ? bind(*call, peer, offer.transfer, now_ns)
+                                    : choose(*call, peer, now_ns);
 }
 
 // Whether a call is on its way for this invitation, which has come again. If its ticket were
@@ -156,12 +159,21 @@ void Engine::choose(Call& call, Peer& peer, std::uint64_t now_ns) {
 
 // Binds a call to the member that has the whole request. Other members may have it, too, but only
 // this one's reply counts.
-void Engine::bind(Call& call, Peer& peer, std::uint64_t now_ns) {
-  end_offer(call, &peer);
+void Engine::bind(Call& call, Peer& peer, std::uint64_t transfer, std::uint64_t now_ns) {
+  end_offer(call, transfer == call.offer()->transfer ? &peer : nullptr);
   call.attempts.was_busy = false;
   ask_for_patience(call, peer);
-  peer.calls.add(call.offer()->transfer, call);
-  delivered(call, peer, call.offer()->transfer, now_ns);
+  peer.calls.add(transfer, call);
+  delivered(call, peer, transfer, now_ns);
+}
+
+// Takes a late answer to a whole request, which then need not run again. Returns its call, if that
+// is still making ordinary offers.
+Call* Engine::bind_late(Peer& peer, std::uint64_t transfer, std::uint64_t now_ns) {
+  Call* call = sealing_.mode == Seal::kOff ? offered_.find_superseded(transfer) : nullptr;
+  if (call == nullptr) return nullptr;
+  bind(*call, peer, transfer, now_ns);
+  return peer.calls.find(transfer);
 }
 
 // Returns the call's tickets, except to the member that takes it.

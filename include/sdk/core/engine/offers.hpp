@@ -24,7 +24,19 @@ class Offers {
       offer.transfer = kCallTransfer | (offer.is_direct ? ++next_direct_ : random());
     } while (!calls_.emplace(static_cast<std::uint32_t>(offer.transfer), &call).second);
   }
-  void remove(const Offer& offer) { calls_.erase(static_cast<std::uint32_t>(offer.transfer)); }
+  void remove(const Offer& offer) {
+    calls_.erase(static_cast<std::uint32_t>(offer.transfer));
+    if (offer.superseded != 0) superseded_.erase(offer.superseded);
+  }
+  // Keeps the call's present number valid for a late answer. Call this between remove() and add().
+  void supersede(Call& call) {
+    call.offer()->superseded = call.offer()->transfer;
+    superseded_[call.offer()->superseded] = &call;
+  }
+  Call* find_superseded(std::uint64_t transfer) const {
+    const auto at = superseded_.find(transfer);
+    return at == superseded_.end() ? nullptr : at->second;
+  }
   Call* find_by_sequence(std::uint32_t sequence) const {
     const auto at = calls_.find(sequence);
     return at == calls_.end() ? nullptr : at->second;
@@ -48,6 +60,7 @@ class Offers {
   std::uint64_t drawn_ = 0;
   std::uint64_t next_direct_;
   std::unordered_map<std::uint32_t, Call*> calls_;
+  std::unordered_map<std::uint64_t, Call*> superseded_;
 };
 
 }  // namespace sluice::agentlib

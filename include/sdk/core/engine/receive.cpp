@@ -467,10 +467,11 @@ void Engine::take_mirrored(Received in) {
 // be the first frame from the member that took it.
 Call* Engine::find_asked(Peer& peer, std::uint64_t transfer, std::uint64_t now_ns) {
   Call* call = peer.calls.find(transfer);
+  if (call == nullptr) call = bind_late(peer, transfer, now_ns);
   if (call == nullptr) {
     call = offered_.find(transfer, peer.id);
     if (call == nullptr || !call->offer()->is_direct) return nullptr;
-    if (call->wants_reply() && !call->is<FanOut>()) bind(*call, peer, now_ns);
+    if (call->wants_reply() && !call->is<FanOut>()) bind(*call, peer, transfer, now_ns);
   }
   return call->wants_reply() || call->upload ? call : nullptr;
 }
