@@ -117,7 +117,7 @@ const std::vector<Row>& rows() {
       {"node-leave", {"node", "leave", "--within", "5s"}, "Leave"},
       {"node-force-leave", {"node", "force-leave", "r2"}, R"(ForceLeave name: "r2")"},
       {"cluster-join-token", {"cluster", "join-token"}, "JoinToken"},
-      {"cluster-check", {"cluster", "check"}, "Check"},
+      {"cluster-check", {"cluster", "check"}, "Check all_routers: true"},
       {"cluster-keys-list", {"cluster", "keys", "list"}, "ListKeys"},
       {"cluster-keys-add", {"cluster", "keys", "add"}, "StepKey step: KEY_ADD"},
       {"cluster-keys-use",
