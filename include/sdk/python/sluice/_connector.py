@@ -6,6 +6,7 @@ from __future__ import annotations
 import asyncio
 import atexit
 import contextlib
+import functools
 import itertools
 import os
 import random
@@ -26,6 +27,17 @@ from ._threads import Threads
 _FIRST_PAUSE_S, _LONGEST_PAUSE_S = 0.1, 10
 _STAND_IN_AGAIN_S = 2
 _OFFER_S = 3  # how long an old connection keeps its capabilities while the new one has no answer to its offer
+
+
+@functools.lru_cache(maxsize=1)
+def _tls_for(trust_store: tuple[tuple[str, int], ...]) -> ssl.SSLContext:
+    return ssl.create_default_context()
+
+
+def _default_tls() -> ssl.SSLContext:
+    """A context takes a megabyte, so agents share one until the trusted certificates change."""
+    paths = ssl.get_default_verify_paths()
+    return _tls_for(tuple((path, os.stat(path).st_ctime_ns) for path in (paths.cafile, paths.capath) if path))
 
 
 class Owner(Protocol):
@@ -56,7 +68,7 @@ class Connector:
         self.current: Connection | None = None  # on which calls begin
         self.own: Connection | None = None      # which has the agent's name
         self.pid = os.getpid()
-        self._tls = options.get("ssl") or ssl.create_default_context()
+        self._tls = options.get("ssl") or _default_tls()
         self._open_s = (options.get("open_timeout_ms") or 5000) / 1000
         self._parallel = options.get("max_waiting") or 1000
         self._has_opened = self._is_closing = False

@@ -20,7 +20,7 @@ from python_callers_test import CallersTest  # noqa: F401
 from python_peer import FROM, PASS, SOURCE, Case
 
 import sluice
-from sluice import _connection, _credentials
+from sluice import _connection, _connector, _credentials
 from sluice._frames import ALIVE, CALL, CANCEL, CREDIT, FAIL, HELLO, OFFER, PART, READY, decode, encode
 
 QUARTER = b"q" * (256 << 10)
@@ -79,6 +79,12 @@ class AgentTest(Case):
             gc.collect()
             logging.getLogger("asyncio").error("the end")
         self.assertEqual([line for line in logs.output if "Unclosed" in line], [])
+
+    def test_agents_share_their_certificates_until_these_change(self):
+        first = _connector._default_tls()
+        self.assertIs(_connector._default_tls(), first)
+        with tempfile.NamedTemporaryFile() as file, unittest.mock.patch.dict(os.environ, {"SSL_CERT_FILE": file.name}):
+            self.assertIsNot(_connector._default_tls(), first)
 
     async def test_the_variables_name_a_gateway_unless_options_or_file_name_routers(self):
         url, peers = await self.gateway()
