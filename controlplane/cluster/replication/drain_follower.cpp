@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sluice/base/clock.hpp"
+#include "sluice/base/names.hpp"
 #include "sluice/base/traits.hpp"
 
 namespace sluice::replication {

@@ -4,6 +4,7 @@
 
 #include "controlplane/delivery/capabilities/member_groups.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/base/names.hpp"
 #include "sluice/base/traits.hpp"
 
 namespace sluice::controlplane {

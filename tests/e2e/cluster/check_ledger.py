@@ -34,8 +34,10 @@ def violations(events, seal, faults):
             yield "handled, but reported as not delivered"
         if runs and end["retryable"] and began["kind"] != "repeatable":
             yield "handled, but reported as retryable"
-        # A delivered call reaches its handler, unless the receiver or its gateway is interrupted first.
-        if not runs and end["delivered"] == "yes" and not overlaps(
+        # A delivered call reaches its handler, unless the receiver or its gateway is interrupted first, or the call
+        # arrives just before its deadline. The long timeout outlasts every fault.
+        may_have_expired = end["reason"] == "timeout" and began["timeout"] < 30
+        if not runs and end["delivered"] == "yes" and not may_have_expired and not overlaps(
                 events, faults, "kill_agent", "pause_agent", "kill_gateway", "pause_gateway"):
             yield "reported as delivered, but not handled"
 

@@ -51,10 +51,10 @@ async def random_call(agent, dice):
     size = 0 if kind == "broadcast" else dice.choice([0, 0, 9000])
     call = uuid.uuid4().hex
     job = {"call": call, "size": size, "data": "x" * size, "seconds": dice.choice([0, 0, 0.3, 1])}
-    options = {"timeout": dice.choice([3, 8])}
+    options = {"timeout": 3 if kind == "broadcast" else dice.choice([3, 30])}
     if to in ("@hash", "@range"):
         options["conversation"] = f"key-{dice.randrange(100)}"
-    record("began", call, kind=kind, to=to)
+    record("began", call, kind=kind, to=to, timeout=options["timeout"])
     try:
         if kind == "send":
             await agent.send(to, job, **options)
@@ -66,7 +66,8 @@ async def random_call(agent, dice):
             correct = (await agent.request(to, job, repeatable=kind == "repeatable", **options)).text == call
         record("succeeded", call, correct=correct)
     except sluice.Error as error:
-        record("failed", call, reason=error.reason, delivered=error.delivered, retryable=error.retryable, text=str(error))
+        record("failed", call, reason=error.reason, delivered=error.delivered, retryable=error.retryable,
+               text=str(error))
 
 
 async def reach_all(agent):
@@ -74,7 +75,7 @@ async def reach_all(agent):
     while missing:
         with contextlib.suppress(sluice.Error):
             missing.discard((await agent.request("@identify", timeout=3)).text)
-        await asyncio.sleep(0.05)
+        await asyncio.sleep(random.random() / 10)  # Callers in lockstep would always get the same turns.
 
 
 async def main():
