@@ -583,21 +583,5 @@ TEST_F(EngineTest, DatagramsWithoutFrameAreMessagesWithoutReply) {
   EXPECT_EQ(event->message->flags, SLUICE_UNCONFIRMED);
 }
 
-TEST_F(EngineTest, AWholeRepeatableRequestIsOfferedOnceAndAwaitsTheFarthestRouter) {
-  world_.offer(b_, capability_);
-  world_[a_].router().cluster_round_trip_ns = 160 * kNsPerMs;
-  std::map<FrameKind, int> sent;
-  world_.watch = [&](const std::string& datagram) {
-    ++sent[load<Frame>(datagram.data() + kEnvelopeBytes).kind()];
-  };
-  world_.cut(10 * kNsPerSecond);
-  call(a_, capability(), "once", SLUICE_ANSWER_WANTED | SLUICE_REPEATABLE);
-  EXPECT_FALSE(next(b_, 300 * kNsPerMs));
-  EXPECT_EQ(sent[FrameKind::kOffer], 0);
-  EXPECT_FALSE(next(b_, kNsPerSecond));
-  EXPECT_GT(sent[FrameKind::kOffer], 0);
-  EXPECT_EQ(sent[FrameKind::kPiece], 1);
-}
-
 }  // namespace
 }  // namespace sluice::agentlib::engine_test

@@ -509,5 +509,27 @@ TEST_F(Transport, AgentsLearnWhoCanExpandThoughRepliesReplaceAcknowledgements) {
   }
 }
 
+TEST_F(Transport, ARepeatableRequestRunsOnceOnASlowPath) {
+  world_.offer(b_, any_.id);
+  world_.offer(c_, any_.id);
+  world_.weather().delay_ns = 80 * kNsPerMs;
+  ask(any_, 10, {.flags = SLUICE_REPEATABLE});
+  EXPECT_EQ(run().replies, 1U);
+  EXPECT_EQ(handled_[b_] + handled_[c_], 1U);
+}
+
+TEST_F(Transport, AnOfferWaitsForTheFarthestRouter) {
+  world_.offer(b_, any_.id);
+  world_.weather().delay_ns = 80 * kNsPerMs;
+  world_[a_].router().cluster_round_trip_ns = 160 * kNsPerMs;
+  int offers = 0;
+  world_.watch = [&](const std::string& datagram) {
+    offers += load<Frame>(datagram.data() + kEnvelopeBytes).kind() == FrameKind::kOffer ? 1 : 0;
+  };
+  ask(any_, 10);
+  EXPECT_EQ(run().replies, 1U);
+  EXPECT_EQ(offers, 1);
+}
+
 }  // namespace
 }  // namespace sluice::agentlib
