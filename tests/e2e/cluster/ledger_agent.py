@@ -71,11 +71,12 @@ async def random_call(agent, dice):
 
 
 async def reach_all(agent):
+    """Uses keys, because without one a near replica can win every call that is offered to a distant one."""
     missing = set(OTHERS)
     while missing:
         with contextlib.suppress(sluice.Error):
-            missing.discard((await agent.request("@identify", timeout=3)).text)
-        await asyncio.sleep(random.random() / 10)  # Callers in lockstep would always get the same turns.
+            missing.discard((await agent.request("@identify", conversation=uuid.uuid4().hex, timeout=3)).text)
+        await asyncio.sleep(0.05)
 
 
 async def main():
