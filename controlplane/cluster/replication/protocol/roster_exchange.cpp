@@ -53,6 +53,9 @@ void RosterExchange::tick() {
   std::erase_if(changes_, [](const auto& entry) {
     return entry.second.work == 0 && entry.second.addresses.empty();
   });
+  // A new replica that needs no roster is not reported as a change.
+  for (const auto& [key, ticks] : vacant_)
+    changes_[key.second].addresses.insert(key.first);
   read_changes(false);
   for (auto& [key, ticks] : vacant_)
     if (--ticks == 0) set_own(key, std::nullopt);

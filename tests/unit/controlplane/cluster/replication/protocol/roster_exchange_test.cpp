@@ -75,6 +75,15 @@ TEST_F(RosterExchangeTest, ARosterOutlastsItsLastReplicaBriefly) {
   EXPECT_FALSE(has(1));
 }
 
+TEST_F(RosterExchangeTest, AnEmptyRosterDoesNotHideANewReplica) {
+  set(1, {{0, false, {}}});
+  set(1, std::nullopt, 0);
+  own_[id_of(1)].replicas = 1;
+  sender_.tick();
+  transfer();
+  EXPECT_FALSE(has(1));
+}
+
 TEST_F(RosterExchangeTest, ATenantWithMuchWorkDelaysOnlyItself) {
   transfer();
   set(1, {{5, false, {}}}, 100'000);
