@@ -79,6 +79,10 @@ void ControlPlane::Impl::tick() {
   call_desk->tick(now_ns);
   tell_settings();
   exchange.tick(now_ns, config_now);
+  exchange.watch_service(config_now, link->info(), now_ns);
+  if (reminder)
+    reminder->tick(now_ns, config_now.limits.punts_per_second, config_now.router.message_port);
+  if (load_sampler) load_sampler->tick(now_ns, exchange.replication()->routers());
   registry.revocations.expire(now_ns, realtime_ns() / kNsPerSecond);
   // Without the link no agent gets a route or an answer, so none can renew its lease, either.
   awaits_revocations = awaits_revocations && (exchange.awaits_revocations() || !revoked->is_done());

@@ -23,6 +23,7 @@
 #include "controlplane/delivery/calls/call_desk.hpp"
 #include "controlplane/delivery/capabilities/capability.hpp"
 #include "controlplane/delivery/capabilities/linked_groups.hpp"
+#include "controlplane/delivery/capabilities/load_sampler.hpp"
 #include "controlplane/delivery/dead_letters/desk.hpp"
 #include "controlplane/delivery/rules/linked_rule_manager.hpp"
 #include "controlplane/delivery/selectors/linked_selectors.hpp"
@@ -32,6 +33,7 @@
 #include "controlplane/routing/host/netlink.hpp"
 #include "controlplane/routing/host/refusals.hpp"
 #include "controlplane/routing/image/linked_image_manager.hpp"
+#include "controlplane/routing/link/agent_reminder.hpp"
 #include "controlplane/routing/link/events.hpp"
 #include "controlplane/routing/link/link_starter.hpp"
 #include "controlplane/routing/link/linked_renewals.hpp"
@@ -101,6 +103,8 @@ struct ControlPlane::Impl final : public Runtime {
   std::unique_ptr<DeadLetterDesk> dead_letters;
   std::unique_ptr<LinkStarter> link_starter;
   std::unique_ptr<Configurator> configurator;
+  std::unique_ptr<AgentReminder> reminder;  // These two exist only in a cluster.
+  std::unique_ptr<LoadSampler> load_sampler;
   replication::AgentExchange exchange;
   std::unique_ptr<membership::Membership> cluster;
   replication::ClusterParts cluster_parts;

@@ -142,7 +142,10 @@ void ControlPlane::Impl::connect_parts() {
   });
   forwarding->on_change([this](std::uint32_t slot) {
     groups->agent_changed(slot);
-    if (auto* replication = exchange.replication()) replication->members().agent_changed(slot);
+    auto* replication = exchange.replication();
+    if (replication == nullptr) return;
+    replication->members().agent_changed(slot);
+    if (forwarding->is_cut_off(slot)) replication->agent_unreachable(slot);
   });
   groups->failed().set_renewals([this](std::uint32_t slot) {
     const Lease* lease = registry.leases.find(registry.agents().at(slot));
@@ -231,6 +234,11 @@ void ControlPlane::Impl::enter_cluster(std::uint64_t keep_claims_until_ns,
 }
 
 void ControlPlane::Impl::connect_exchange(replication::Replication& replication) {
+  reminder = std::make_unique<AgentReminder>(AgentReminder::Parts{
+      registry, *forwarding, *next_hops, *link, config::router_id(config_now)});
+  replication.set_reminders({.all = [this] { reminder->remind_all(); },
+                             .one = [this](const Id& id) { reminder->remind(id); }});
+  load_sampler = std::make_unique<LoadSampler>(groups->any_size(), groups->book(), *link);
   inband->set_other_routers(&replication);
   inband->set_finder(&replication.finder());
   replication.finder().set_availability(
@@ -254,10 +262,7 @@ void ControlPlane::Impl::connect_exchange(replication::Replication& replication)
   routes.on_released([this](const Id& id) { groups->refresh(id); });
   groups->yield_to([&routes](const Id& id) { return routes.is_claimed(id); });
   auto& members = replication.members();
-  members.set_reachability([this](std::uint32_t slot) {
-    const Hop* hop = forwarding->hop_of(slot);
-    return hop == nullptr || !(hop->is_unreachable() || hop->is_down());
-  });
+  members.set_reachability([this](std::uint32_t slot) { return !forwarding->is_cut_off(slot); });
   members.on_change([this](const Id& capability) { groups->refresh(capability); });
   members.on_told([this] { groups->refresh_peers(); });
   groups->set_routers(members);

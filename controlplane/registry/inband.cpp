@@ -13,6 +13,7 @@
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/selector.hpp"
+#include "sluice/base/stand_in.hpp"
 #include "sluice/base/traits.hpp"
 
 namespace sluice::controlplane {
@@ -191,7 +192,7 @@ InBand::Outcome InBand::refuse(const Request& request, int status, const std::st
     reply.set_status(static_cast<agent::ReplyStatus>(status));
     reply.set_message(why);
     reply.set_accepted_ns(accepted_ns);
-    reply.set_leaving(is_leaving());
+    reply.set_leaving(is_out_of_service());
     reply.set_knows_passes(status == agent::BAD_TOKEN);
     outcome.reply = reply_to(request, MessageType::kRegisterReply, reply.SerializeAsString());
   }
@@ -234,11 +235,14 @@ InBand::Outcome InBand::do_register(const Request& request) {
   }
   // An agent that an operator is draining is unaware of this, and its request must not end the
   // draining.
-  const auto held = registry_.agents().find(request.envelope.source);
+  const Id replica = replica_id(request.envelope.source, body.name());
+  auto held = registry_.agents().find(request.envelope.source);
+  if (held == kNoIndex && replica != request.envelope.source)
+    held = registry_.agents().find(replica);
   const bool is_drained =
-      held != kNoIndex ? is_draining(registry_.agents(), held)
-                       : others_ != nullptr && others_->is_drained(request.envelope.source,
-                                                                   request.envelope.tenant.get());
+      held != kNoIndex
+          ? is_draining(registry_.agents(), held)
+          : others_ != nullptr && others_->is_drained(replica, request.envelope.tenant.get());
   if (is_drained && std::ranges::find(capabilities, kDrainingName) == capabilities.end()) {
     capabilities.emplace_back(kDrainingName);
   }
@@ -268,7 +272,9 @@ InBand::Outcome InBand::do_register(const Request& request) {
   reply.set_status(agent::OK);
   reply.set_lease_s(granted->lease_s);
   reply.set_heartbeat_s(std::max(1u, granted->lease_s / 3));
-  reply.set_leaving(is_leaving());
+  reply.set_leaving(is_out_of_service());
+  reply.set_failback(others_ != nullptr && others_->allows_failback());
+  reply.set_alone(others_ != nullptr && others_->is_alone());
   *reply.mutable_router_id() = as_text(options_.router_id);
   reply.set_router_name(options_.router_name);
   reply.set_standby(standby);

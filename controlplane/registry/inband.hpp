@@ -115,6 +115,7 @@ class InBand {
   Outcome complete_names(const Outcome& partial, FoundNames found);
 
   bool is_leaving() const { return others_ != nullptr && others_->is_leaving(); }
+  bool is_out_of_service() const { return others_ != nullptr && others_->is_out_of_service(); }
   const InBandCounters& counters() const { return counters_; }
 
  private:

@@ -22,6 +22,12 @@ class OtherRouters {
   virtual ~OtherRouters() = default;
   // Whether this router is leaving the cluster, or has left it. Its agents must then go to others.
   virtual bool is_leaving() const { return false; }
+  // Whether agents that have another router should use it, for this or another reason.
+  virtual bool is_out_of_service() const { return is_leaving(); }
+  // Whether an agent keeps its routing keys when it returns to its preferred router.
+  virtual bool allows_failback() const { return false; }
+  // Whether this router reaches no other one.
+  virtual bool is_alone() const { return false; }
   // The round-trip time to the most distant router.
   virtual std::uint64_t round_trip_ns() const { return 0; }
   // Whether another router has an agent with this id.

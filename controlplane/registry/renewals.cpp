@@ -154,9 +154,7 @@ bool Renewals::has_old_terms(const Agent& agent, Time now) const {
 }
 
 void Renewals::ask_to_register(const link::Beat& beat, Time now) const {
-  parts_.answer(beat,
-                make_heartbeat_reply(make_heartbeat(beat.agent, beat.tenant, {}, 0), parts_.router,
-                                     {.state = HeartbeatState::kRegister}, now.realtime_ns));
+  parts_.answer(beat, make_reminder(beat.agent, beat.tenant, parts_.router, now.realtime_ns));
 }
 
 // Returns when the router may last have lost a heartbeat of this agent; 0: never.

@@ -372,6 +372,8 @@ void Manager::periodic(std::uint64_t now_ns) {
         "the new dataplane was not ready in time; run: journalctl -u sluice-dataplane");
   follow_exclusive_devices(now_ns);
   reopen_reset_devices(now_ns);
+  parts_.ports.set_out_of_service(parts_.tables.forwarding.load()->settings.heartbeats.leaving !=
+                                  0);
   if (now_ns >= next_link_poll_ns_) {
     watch_links();
     if (now_ns >= first_links_until_ns_ || parts_.ports.all_up()) end_first_links();

@@ -85,6 +85,7 @@ class Loop final : public Server, private RouterLink {
   }
   void read_ring();
   void watch_attachment();
+  void watch_service();
   bool has_work() const noexcept { return pool_.has_work() || !woken_.empty(); }
   void settle();
   int wait_ms() const;
@@ -243,6 +244,7 @@ void Loop::read_ring() {
   }
   attachment_->go_on(clock_.now_ns());
   watch_attachment();
+  watch_service();
   pool_.work();
 }
 
@@ -265,6 +267,17 @@ void Loop::watch_attachment() {
       "event=no_router reason={} remedy=\"the router needs a port for gateways, which admits the "
       "user sluice-gateway and root: sluice setup --gateway\"",
       quoted_value(why));
+}
+
+// While the dataplane restarts, the state stays as it was.
+void Loop::watch_service() {
+  if (!state_.is_attached && !is_lost()) return;
+  const bool is_out = is_lost() || attachment_->is_out_of_service();
+  if (is_out == pool_.is_out_of_service()) return;
+  spdlog::info("event={}", is_out ? "out_of_service" : "in_service");
+  pool_.set_out_of_service(is_out);
+  for (const auto& client : clients_)
+    if (client) client->connection->service_changed();
 }
 
 // ---- Clients.

@@ -108,7 +108,7 @@ LocalPort::LocalPort(const LocalPortOptions& options, const config::Port& port)
       mtu_(port.mtu),
       is_for_gateway_(port.gateway),
       slots_(slots_for(port)),
-      stop_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
+      wake_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
       udp_ports_(load<std::uint32_t>(random_bytes<4>().data())) {
   refusals_.set(1000, 50, ::rte_get_tsc_hz());  // as in a host's kernel
   const auto own = std::ranges::find_if(port.addresses,
@@ -125,8 +125,8 @@ LocalPort::LocalPort(const LocalPortOptions& options, const config::Port& port)
 
 LocalPort::~LocalPort() {
   if (thread_.joinable()) {
-    const std::uint64_t one = 1;
-    (void)!::write(stop_.get(), &one, sizeof one);
+    must_stop_ = true;
+    ::eventfd_write(wake_.get(), 1);
     thread_.join();
   }
   if (receive_callback_ != nullptr)
@@ -175,6 +175,20 @@ Status LocalPort::listen() {
   return {};
 }
 
+void LocalPort::set_out_of_service(bool is_out) noexcept {
+  if (is_for_gateway_ && is_out_of_service_.exchange(is_out) != is_out)
+    ::eventfd_write(wake_.get(), 1);
+}
+
+void LocalPort::announce_state() {
+  eventfd_t changes = 0;
+  ::eventfd_read(wake_.get(), &changes);
+  for (const Program& program : programs_) {
+    if (program.memory != nullptr && program.to.set_out_of_service(is_out_of_service_))
+      (void)!::send(program.connection_fd, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+  }
+}
+
 void LocalPort::serve() {
   constexpr int kWhileLeavingMs = 1;
   constexpr std::uint64_t kMostWaitNs = 100 * kNsPerMs;
@@ -183,7 +197,7 @@ void LocalPort::serve() {
     const bool none_leaves = let_all_go();
     if (newcomer_) place_newcomer();
     const bool accepts = !newcomer_ && monotonic_ns() >= accepts_from_ns_;
-    std::vector<pollfd> polls = {{stop_.get(), POLLIN, 0},
+    std::vector<pollfd> polls = {{wake_.get(), POLLIN, 0},
                                  {accepts ? listener_.get() : -1, POLLIN, 0}};
     for (const Program& program : programs_) {
       polls.push_back({program.is_leaving ? -1 : program.connection.get(), POLLIN, 0});
@@ -191,7 +205,8 @@ void LocalPort::serve() {
     }
     const int longest_ms = accepts ? -1 : kPauseMs;
     ::poll(polls.data(), polls.size(), none_leaves && !newcomer_ ? longest_ms : kWhileLeavingMs);
-    if (polls[0].revents != 0) return;
+    if (polls[0].revents != 0) announce_state();
+    if (must_stop_) return;
     // Programs never send data on the socket, so an event means the end of the connection.
     for (unsigned number = 0; number < kMostPrograms; ++number) {
       if (polls[2 * number + 2].revents == 0 && polls[2 * number + 3].revents == 0) continue;
@@ -284,6 +299,7 @@ Status LocalPort::attach(Program& program, unsigned number, UniqueFd connection)
   (void)::mlock(start, 2 * ring_bytes);
   program.memory = static_cast<std::byte*>(start);
   program.to = LocalWriter({program.memory, slots_, slot_bytes});
+  program.to.set_out_of_service(is_out_of_service_);
   program.from = LocalReader({program.memory + ring_bytes, slots_, slot_bytes});
   program.greeting = {.magic = LocalGreeting::kMagic,
                       .slots = slots_,

@@ -59,6 +59,8 @@ class LocalPort {
   LocalPort(const LocalPort&) = delete;
   LocalPort& operator=(const LocalPort&) = delete;
 
+  // Passes the router's state on to the attached gateways. Any thread.
+  void set_out_of_service(bool is_out) noexcept;
   // Frames that programs have not read in time. Any thread.
   std::uint64_t lost() const noexcept { return lost_.load(std::memory_order_relaxed); }
   // Any thread. Relaxed: the number is only shown.
@@ -119,6 +121,7 @@ class LocalPort {
   void refuse(const rte_mbuf& frame) noexcept;
 
   void serve();
+  void announce_state();
   bool accept_program();
   void place_newcomer();
   bool make_way_for(uid_t user);
@@ -138,7 +141,9 @@ class LocalPort {
   const rte_eth_rxtx_callback* receive_callback_ = nullptr;
   const rte_eth_rxtx_callback* transmit_callback_ = nullptr;
   UniqueFd listener_;
-  UniqueFd stop_;
+  UniqueFd wake_;  // signals a change of the next two
+  std::atomic<bool> must_stop_ = false;
+  std::atomic<bool> is_out_of_service_ = false;
   std::thread thread_;
 
   Big16 next_udp_port() noexcept;

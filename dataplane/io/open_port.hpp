@@ -82,7 +82,7 @@ struct OpenPort {
   Wire wire() const;
   // Since the port was added, as of the latest readings.
   Losses losses() const;
-  const LocalPort* local() const noexcept { return local_.get(); }  // null for other kinds
+  LocalPort* local() const noexcept { return local_.get(); }  // null for other kinds
   // Why the device, or each member, is of no use until it is closed and opened again; otherwise
   // null.
   const char* why_dead() const noexcept;

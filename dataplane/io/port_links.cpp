@@ -103,6 +103,11 @@ std::vector<LinkChange> Ports::poll_links() {
   return changes;
 }
 
+void Ports::set_out_of_service(bool is_out) noexcept {
+  for (const auto& port : ports_)
+    if (port && port->local() != nullptr) port->local()->set_out_of_service(is_out);
+}
+
 std::uint64_t Ports::link_poll_ns() const noexcept {
   const auto has_bond = [](const auto& port) { return port && port->bond; };
   return std::ranges::any_of(ports_, has_bond) ? Bond::kTurnNs : 250 * kNsPerMs;

@@ -64,6 +64,8 @@ class Ports {
   // The drivers are queried in the background, so call this again after NicEvents::link_changed.
   // Bonds speak LACP in this call.
   std::vector<LinkChange> poll_links();
+  // See LocalPort::set_out_of_service().
+  void set_out_of_service(bool is_out) noexcept;
   // The longest time between two calls of poll_links().
   std::uint64_t link_poll_ns() const noexcept;
   // Has the port's addresses announced as soon as it has a link. A new link does so by itself.

@@ -3,6 +3,8 @@
 #include <cassert>
 #include <utility>
 
+#include "sluice/route/loaded_router.hpp"
+
 namespace sluice::dataplane {
 
 Result<MemberTable::Memory> MemberTable::allocate(std::size_t capacity, int numa_node) {
@@ -30,7 +32,7 @@ std::optional<std::uint32_t> MemberTable::find_or_allocate(const MemberKey& key)
   if (wanted_.size() <= *member) wanted_.resize(*member + std::size_t{1});
   wanted_[*member] = {};
   memory_.ids[*member] = key.id;
-  set_load(*member, 0);
+  set_load(*member, load_in_id(key.id));
   return member;
 }
 

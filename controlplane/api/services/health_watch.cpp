@@ -51,6 +51,7 @@ void fill_cluster(const ClusterView& view, api::ClusterStatus& cluster) {
   }
   for (const auto& finding : view.findings)
     cluster.add_obstacles(finding);
+  cluster.set_out_of_service(view.fleet.out_of_service);
 }
 
 void fill_gateways(const health::Facts& facts, api::StatusReply& reply) {

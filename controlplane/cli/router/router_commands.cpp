@@ -93,6 +93,8 @@ std::string waits_for(const api::StatusReply& s) {
   if (s.link().state() == api::LINK_DISCONNECTED) return "the dataplane to connect";
   if (s.link().stalled()) return "the dataplane, which is stalled";
   if (s.link().state() != api::LINK_READY) return "the dataplane to be programmed";
+  if (const std::string& reason = s.cluster().out_of_service(); !reason.empty())
+    return fmt::format("the router, which is out of service ({})", printable(reason));
   if (r.hosts_resolving() == 0) return {};
   return fmt::format("the kernel to resolve {} of {}", with_commas(r.hosts_resolving()),
                      counted(r.hosts(), "host"));
@@ -101,6 +103,8 @@ std::string waits_for(const api::StatusReply& s) {
 void add_cluster(Fields& fields, const api::ClusterStatus& c, const Paint& paint) {
   fields.add("cluster", fmt::format("{}, {} connected", counted(c.routers(), "other router"),
                                     with_commas(c.connected())));
+  if (!c.out_of_service().empty())
+    fields.add("", paint.warn("this router is out of service: " + printable(c.out_of_service())));
   for (const auto& obstacle : c.obstacles())
     fields.add("", paint.warn(printable(obstacle)));
 }

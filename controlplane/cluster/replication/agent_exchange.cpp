@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "config/load/router_endpoints.hpp"
+#include "config/os/device.hpp"
 #include "config/process/log.hpp"
 #include "sluice/agent/auth.hpp"
 #include "sluice/base/clock.hpp"
@@ -57,6 +58,30 @@ std::uint32_t router_ports(const config::Config& config, const controlplane::Hos
     if (port.routers && index != controlplane::Host::kNoPort) bits |= 1u << index;
   }
   return bits;
+}
+
+// Returns the indexes of the ports through which agents on other hosts reach this router.
+std::vector<std::uint16_t> agent_ports(const config::Config& config,
+                                       const controlplane::Host& host) {
+  std::vector<std::uint16_t> indexes;
+  for (const config::Port& port : config.ports) {
+    const std::uint16_t index = host.find_port(port.host_interface);
+    if (port.role == config::PortRole::kEdge && !config::is_local_device(port.device) &&
+        index != controlplane::Host::kNoPort) {
+      indexes.push_back(index);
+    }
+  }
+  return indexes;
+}
+
+std::vector<Endpoint> agent_endpoints(const config::Config& config,
+                                      const controlplane::Host& host) {
+  std::vector<Endpoint> endpoints;
+  for (const std::uint16_t port : agent_ports(config, host)) {
+    for (const auto& [address, length] : host.addresses(port))
+      if (!is_ipv6_link_local(address)) endpoints.push_back({address, config.router.message_port});
+  }
+  return endpoints;
 }
 
 // Shows whether two routers have the same token key for a tenant, but not the key: half of the
@@ -172,6 +197,18 @@ void AgentExchange::tick(std::uint64_t now_ns, const config::Config& config) {
   const bool is_due = now_ns >= next_look_ns_;
   if (is_due) next_look_ns_ = now_ns + kLookAgainNs;
   if (members_changed_.exchange(false, std::memory_order_relaxed) || is_due) look(config, is_due);
+}
+
+void AgentExchange::watch_service(const config::Config& config, const controlplane::LinkInfo& link,
+                                  std::uint64_t now_ns) {
+  if (replication_ == nullptr) return;
+  const auto ports = agent_ports(config, parts_->host);
+  const auto is_down = [this](std::uint16_t port) { return parts_->next_hops.is_port_down(port); };
+  replication_->watch_service(
+      {.is_dataplane_ready = link.state == controlplane::LinkState::kReady,
+       .has_earlier_routes = link.connections == 1 && link.sync_id != 1,
+       .is_unplugged = !ports.empty() && std::ranges::all_of(ports, is_down)},
+      now_ns);
 }
 
 // The member's thread may be waiting for a disk, and the kernel for its lock for all interfaces.
@@ -291,7 +328,11 @@ void AgentExchange::introduce(const config::Config& config) {
       }
     }
   }
-  if (ways == told_ways_ && config.tenants == told_tenants_) return;
+  auto endpoints = agent_endpoints(config, parts_->host);
+  if (ways == told_ways_ && config.tenants == told_tenants_ && endpoints == told_agent_endpoints_)
+    return;
+  replication_->set_agent_endpoints(endpoints);
+  told_agent_endpoints_ = std::move(endpoints);
   std::vector<Tenant> tenants;
   for (const auto& tenant : config.tenants) {
     tenants.emplace_back().set_number(tenant.id);

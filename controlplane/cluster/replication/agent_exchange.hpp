@@ -19,6 +19,7 @@
 #include "controlplane/cluster/replication/finding_watch.hpp"
 #include "controlplane/cluster/replication/replication.hpp"
 #include "controlplane/routing/host/host.hpp"
+#include "controlplane/routing/link/link.hpp"
 
 namespace sluice::replication {
 
@@ -43,6 +44,9 @@ class AgentExchange {
   void start(const Parts& parts, const config::Config& config, membership::Membership& membership,
              std::uint64_t keep_claims_until_ns, std::size_t expected_routers);
   void tick(std::uint64_t now_ns, const config::Config& config);
+  // Call this after tick().
+  void watch_service(const config::Config& config, const controlplane::LinkInfo& link,
+                     std::uint64_t now_ns);
   void stop();
   // Whether another router may still claim this agent, which only the previous control plane knew.
   // If so, the agent's old route must be kept. If nobody claims it in time, tick() deletes the
@@ -82,6 +86,7 @@ class AgentExchange {
   std::unique_ptr<Replication> replication_;
   std::uint64_t next_look_ns_ = 0;
   std::vector<RouterWay> told_ways_;
+  std::vector<Endpoint> told_agent_endpoints_;
   std::vector<config::Tenant> told_tenants_;
   std::set<std::string> strangers_;  // members, also lost ones, that are known to be no routers
   FindingWatch findings_;

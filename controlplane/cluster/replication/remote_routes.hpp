@@ -58,6 +58,10 @@ class RemoteRoutes final : public ClaimObserver, public controlplane::RegistryOb
   bool is_silent(std::uint32_t origin) const {
     return origin < routers_.size() && routers_[origin].silent;
   }
+  // Whether at least one link to the router is up.
+  bool reaches(std::uint32_t origin) const {
+    return origin < routers_.size() && has_link(routers_[origin]);
+  }
   // Whether the flow ports have failed their test on a link that works without them.
   bool blocks_flow_ports(std::uint32_t origin) const;
   // Sets the callback that is called when is_silent() has changed.

@@ -9,7 +9,9 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -27,8 +29,10 @@
 #include "controlplane/cluster/replication/protocol/revocation_exchange.hpp"
 #include "controlplane/cluster/replication/remote_members.hpp"
 #include "controlplane/cluster/replication/remote_routes.hpp"
+#include "controlplane/cluster/replication/service_state.hpp"
 #include "controlplane/cluster/replication/standby_agents.hpp"
 #include "controlplane/cluster/replication/streams/streams.hpp"
+#include "controlplane/cluster/replication/witness_probe.hpp"
 
 namespace sluice::replication {
 
@@ -70,6 +74,10 @@ class Replication final : public controlplane::OtherRouters,
   void forget(const std::string& name);
   // Announces this router's message endpoints and tenants to the other routers.
   void introduce(const std::vector<RouterWay>& ways, std::vector<Tenant> tenants);
+  // Sets where agents reach this router. The next introduce() announces it.
+  void set_agent_endpoints(const std::vector<Endpoint>& endpoints) {
+    replica_.set_agent_endpoints(endpoints);
+  }
   // Says where this router takes connections. Call this before set_routers().
   void set_listens(const std::vector<Endpoint>& endpoints);
   // Lets the other routers compare these settings with their own.
@@ -90,10 +98,24 @@ class Replication final : public controlplane::OtherRouters,
   // there.
   std::vector<Confirmation> confirmations(std::uint64_t version) const;
 
+  // These make agents register again, which tells them this router's state.
+  struct Reminders {
+    std::function<void()> all = [] {};
+    std::function<void(const Id&)> one = [](const Id&) {};
+  };
+  void set_reminders(Reminders reminders) { reminders_ = std::move(reminders); }
+  // Call this every 50 ms with the facts about the dataplane and the ports.
+  void watch_service(ServiceState::Facts facts, std::uint64_t now_ns);
+  // Asks the agent's standby router to remind it, so that the agent fails over.
+  void agent_unreachable(std::uint32_t slot);
+
   Evacuation& evacuation() { return evacuation_; }
 
   // These functions implement the interface OtherRouters, which describes them.
   bool is_leaving() const override;
+  bool is_out_of_service() const override;
+  bool allows_failback() const override { return all_know_rosters_; }
+  bool is_alone() const override { return is_alone_; }
   std::uint64_t round_trip_ns() const override { return round_trip_ns_; }
   bool have(const Id& id) const override { return handover_.have(id); }
   bool is_taken(const Id& id, std::uint16_t tenant) const override {
@@ -104,6 +126,7 @@ class Replication final : public controlplane::OtherRouters,
   }
   void ask_for(const controlplane::Requester& who, std::function<void(Answer)> done) override;
 
+  std::size_t routers() const { return peers_.size(); }
   RemoteRoutes& routes() { return *routes_; }
   Finder& finder() { return finder_; }
   Expressions& expressions() { return expressions_; }
@@ -122,6 +145,8 @@ class Replication final : public controlplane::OtherRouters,
     std::uint32_t number = kNoIndex;  // in the replica and in the claim table
     bool connected = false;
     bool was_complete = false;
+    std::size_t claims = 0;                // received so far, until it was complete
+    std::uint64_t grew_ns = 0;             // when that number last grew
     FrameBytes unsent;                     // the connection had no room for it
     std::uint64_t retry_ns = 0;            // after a bad frame: when to connect again; 0: none
     std::uint64_t forget_ns = UINT64_MAX;  // when to forget its agents
@@ -162,6 +187,7 @@ class Replication final : public controlplane::OtherRouters,
     rosters_.receive(number, rosters);
   }
   void leaving(std::uint32_t number) override;
+  void unreachable(const Unreachable& agents) override;
   // These functions implement the interface RegistryObserver, which describes them.
   void agent_added(std::uint32_t slot) override { agent_changed(slot); }
   void agent_moved(std::uint32_t slot) override { agent_changed(slot); }
@@ -198,7 +224,13 @@ class Replication final : public controlplane::OtherRouters,
   bool shares_tenant(std::uint32_t number, std::uint16_t tenant) const;
   Confirmation confirmation_of(const Peer& peer, std::uint64_t version) const;
 
+  bool awaits_agents_of(Peer& peer, std::uint64_t now_ns);
+  void ask_witnesses(std::uint64_t now_ns);
+  std::vector<Endpoint> choose_witnesses() const;
+  void report_unreachable();
+
   void measure_round_trip(std::uint64_t now_ns);
+  void announce_round_trip(std::uint64_t now_ns);
   void take_own_agents();
   void send_later();
   void send_ready();
@@ -243,6 +275,14 @@ class Replication final : public controlplane::OtherRouters,
   bool settled_ = false;
   std::uint64_t next_ping_ns_ = 0;
   std::uint64_t round_trip_ns_ = 0;
+  std::uint64_t announced_round_trip_ns_ = 0;  // the shortest one that an agent may know
+  std::uint64_t next_announcement_ns_ = 0;
+  bool all_know_rosters_ = false;
+  bool is_alone_ = true;
+  ServiceState service_{replica_.router(), monotonic_ns()};
+  WitnessProbe witnesses_{io_, replica_.router()};
+  Reminders reminders_;
+  std::map<std::uint32_t, std::set<Id>> unreachable_;  // agents, by their standby router
   asio::steady_timer timer_;
   asio::steady_timer question_timer_;
   bool has_questions_ = false;        // question_timer_ runs

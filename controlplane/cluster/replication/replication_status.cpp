@@ -138,6 +138,7 @@ FleetStatus Replication::status() const {
   std::ranges::sort(fleet.routers, {}, [](const auto& status) { return status.router.name; });
   fleet.has_passes = !registry_.leases.credentials().passes().empty();
   fleet.settings = settings_;
+  fleet.out_of_service = name_of(service_.reason());
   add_troubles(fleet);
   add_agents(fleet);
   return fleet;

@@ -10,6 +10,24 @@ void Replication::tick(std::uint64_t now_ns) {
   rosters_.tick();
   drains_.tick(now_ns);
   measure_round_trip(now_ns);
+  announce_round_trip(now_ns);
+  report_unreachable();
+  all_know_rosters_ = std::ranges::none_of(peers_, [this](const auto& entry) {
+    return entry.second.connected && !replica_.peer(entry.second.number).knows_rosters_and_pings;
+  });
+}
+
+// A caller waits 50 ms or two round trips for a replica. If a link has become much slower than the
+// caller knows, it passes over the replicas behind that link.
+void Replication::announce_round_trip(std::uint64_t now_ns) {
+  announced_round_trip_ns_ = std::min(announced_round_trip_ns_, round_trip_ns_);
+  if (now_ns < next_announcement_ns_ ||
+      round_trip_ns_ < std::max(40 * kNsPerMs, announced_round_trip_ns_ * 3 / 2)) {
+    return;
+  }
+  announced_round_trip_ns_ = round_trip_ns_;
+  next_announcement_ns_ = now_ns + (30 * kNsPerSecond);
+  reminders_.all();
 }
 
 // A router sends at most 100 pings per second, however large the cluster is.

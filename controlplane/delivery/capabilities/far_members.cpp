@@ -1,5 +1,6 @@
 #include "controlplane/delivery/capabilities/far_members.hpp"
 
+#include "sluice/route/loaded_router.hpp"
 #include "sluice/route/placeholder.hpp"
 
 namespace sluice::controlplane {
@@ -37,7 +38,8 @@ std::optional<FarMember> FarMembers::acquire_router(const RouterMember& there,
     return acquire(path.hop, {id, handle, path.udp_port, there.tenant},
                    {.router = there.router, .tenant = there.tenant}, undecided);
   };
-  const std::uint32_t member = acquire_as(path.router);
+  const std::uint32_t member =
+      acquire_as(there.roster ? loaded_router_id(path.router, there.roster->load) : path.router);
   if (member == kNoIndex) return std::nullopt;
   FarMember far{member, there.agents, there.tenant, path.in_zone, true, there.roster};
   if (there.roster && there.roster->has_list) {

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "controlplane/routing/tables/router_members.hpp"
+#include "sluice/base/stand_in.hpp"
 #include "sluice/base/traits.hpp"
 
 namespace sluice::controlplane {
@@ -57,6 +58,25 @@ void GroupWriter::set_traits(std::uint32_t member, const MemberTraits& traits) {
   if (member >= traits_.size() && traits == MemberTraits{}) return;
   traits_.grow_to(member + std::size_t{1});
   traits_[member] = traits;
+}
+
+void GroupWriter::set_name(std::uint32_t member, std::string_view name) {
+  const Id& id = programmer_.members().at(member).id;
+  if (const Id replica = replica_id(id, name); replica != id) stand_ins_[member] = replica;
+}
+
+const Id& GroupWriter::key_owner(std::uint32_t member) const {
+  const auto stand_in = stand_ins_.find(member);
+  return stand_in != stand_ins_.end() ? stand_in->second : programmer_.members().at(member).id;
+}
+
+// Keeps only the newest of a replica and its stand-ins.
+std::vector<GroupWriter::Share> GroupWriter::without_twins(std::span<const Share> shares) const {
+  std::vector<Share> result(shares.rbegin(), shares.rend());
+  const auto identity = [this](const Share& share) { return hashed(share).id; };
+  std::ranges::stable_sort(result, {}, identity);
+  result.erase(std::ranges::unique(result, {}, identity).begin(), result.end());
+  return result;
 }
 
 // ---- single members ----------------------------------------------------------------------------
@@ -114,7 +134,7 @@ std::vector<GroupWriter::Share> GroupWriter::local_shares(const AddressGroup& gr
 // may be in a group several times.
 HashMember GroupWriter::hashed(const Share& share) const {
   const MemberSpec& spec = programmer_.members().at(share.member);
-  return {with_tenant(spec.id, spec.tenant), share.weight};
+  return {with_tenant(key_owner(share.member), spec.tenant), share.weight};
 }
 
 std::vector<std::uint32_t> GroupWriter::sticky_slots(std::span<const Share> shares) const {
@@ -126,6 +146,11 @@ std::vector<std::uint32_t> GroupWriter::sticky_slots(std::span<const Share> shar
 
 std::vector<std::uint32_t> GroupWriter::slots_for(GroupPolicy policy,
                                                   std::span<const Share> shares) const {
+  std::vector<Share> distinct;
+  if (!is_in_turn(policy) && !stand_ins_.empty()) {
+    distinct = without_twins(shares);
+    shares = distinct;
+  }
   std::vector<std::uint32_t> slots;
   if (is_in_turn(policy)) {
     std::vector<std::uint32_t> weights;
@@ -138,7 +163,7 @@ std::vector<std::uint32_t> GroupWriter::slots_for(GroupPolicy policy,
   } else {
     std::vector<RangeMember> members;
     for (const Share& share : shares)
-      members.push_back({programmer_.members().at(share.member).id, share.range});
+      members.push_back({key_owner(share.member), share.range});
     slots = range_slots(members);
   }
   for (auto& slot : slots)
@@ -203,8 +228,8 @@ std::optional<ClusterTable> GroupWriter::cluster_table(const AddressGroup& group
   ClusterTable table;
   for (const Share& share : local_shares(group)) {
     const MemberSpec& spec = programmer_.members().at(share.member);
-    table.add_local({spec.id, share.weight, share.range, is_usable_(share.member)}, spec.tenant,
-                    share.member);
+    table.add_local({key_owner(share.member), share.weight, share.range, is_usable_(share.member)},
+                    spec.tenant, share.member);
   }
   for (const FarMember& far : group.far)
     table.add(far);

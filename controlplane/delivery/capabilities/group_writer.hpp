@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <span>
 #include <string_view>
@@ -100,6 +101,9 @@ class GroupWriter {
     secrets_ = secrets;
   }
   void set_traits(std::uint32_t member, const MemberTraits& traits);
+  // Call this for each new member of this router; see sluice/base/stand_in.hpp.
+  void set_name(std::uint32_t member, std::string_view name);
+  void forget(std::uint32_t member) { stand_ins_.erase(member); }
   const MemberTraits& traits(std::uint32_t member) const {
     static constexpr MemberTraits kUsual;
     return member < traits_.size() ? traits_[member] : kUsual;
@@ -137,6 +141,8 @@ class GroupWriter {
   Result<std::uint32_t> define(std::uint32_t known, const Id& address, const AddressGroup& group,
                                const Id& secret, std::uint32_t next);
   std::vector<std::uint32_t> slots_for(GroupPolicy policy, std::span<const Share> shares) const;
+  const Id& key_owner(std::uint32_t member) const;
+  std::vector<Share> without_twins(std::span<const Share> shares) const;
   HashMember hashed(const Share& share) const;
   std::vector<std::uint32_t> sticky_slots(std::span<const Share> shares) const;
   std::vector<std::uint32_t> sticky_over_routers(const AddressGroup& group) const;
@@ -153,6 +159,7 @@ class GroupWriter {
   CapabilitySecrets secrets_;
   // By handle of the member, up to the last one that has other traits than the usual ones.
   ChunkedArray<MemberTraits> traits_;
+  std::map<std::uint32_t, Id> stand_ins_;  // the replica for which each one serves
 };
 
 }  // namespace sluice::controlplane

@@ -197,6 +197,7 @@ std::size_t MemberGroups::tidy(Leaver& leaver, std::size_t most) {
 
 void MemberGroups::remove_member(std::uint32_t member) {
   shares_.members.remove(programmer_.members().at(member).tenant);
+  writer_.forget(member);
   programmer_.members().remove(member);
 }
 
@@ -256,6 +257,7 @@ void MemberGroups::take_place(std::uint32_t slot, Seat& seat) {
   }
   seat.place = Place::kMember;
   seat.member = *member;
+  writer_.set_name(*member, agents_.at(slot).name_view());
   shares_.members.add(agents_.at(slot).tenant);
   seat.away = is_away(slot);
   set_traits(*member, cohorts_[seat.set].traits);

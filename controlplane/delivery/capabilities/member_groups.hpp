@@ -114,6 +114,11 @@ class MemberGroups final : public GroupKeeper {
   // roster().
   OwnRoster roster(const RosterKey& key) const;
   void on_roster(std::function<void(const RosterKey&)> changed);
+  // Returns the handles of up to `count` members of a roster that can take a turn.
+  std::vector<std::uint32_t> sample(const RosterKey& key, std::size_t count) const;
+  void set_load(const RosterKey& key, std::uint8_t load);
+  // The loads of the rosters, unless they are 0.
+  const std::map<RosterKey, std::uint8_t>& loads() const { return loads_; }
   // Takes a member out of the choice, or back into it. The member keeps its slots.
   void set_usable(std::uint32_t slot, bool usable);
   const GroupWriter& writer() const { return writer_; }
@@ -236,6 +241,7 @@ class MemberGroups final : public GroupKeeper {
   };
   std::unordered_map<std::uint32_t, Drain> drains_;  // by member
   std::unordered_map<std::uint32_t, Fits> fits_;     // by expression
+  std::map<RosterKey, std::uint8_t> loads_;
   std::function<void(const Id&)> fits_changed_;
   std::function<void(const RosterKey&)> roster_changed_;
   std::uint64_t now_ns_ = 0;

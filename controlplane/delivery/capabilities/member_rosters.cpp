@@ -5,6 +5,7 @@
 #include "controlplane/delivery/capabilities/member_groups.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/names.hpp"
+#include "sluice/base/stand_in.hpp"
 #include "sluice/base/traits.hpp"
 
 namespace sluice::controlplane {
@@ -57,17 +58,43 @@ OwnRoster MemberGroups::roster(const RosterKey& key) const {
     const bool owns_keys = seat.place == Place::kMember
                                ? keeps_keys(seat.member, drain_s.value_or(0))
                                : !traits.draining;
-    if (lists_drained || (drain_s && owns_keys))
-      result.replicas.push_back(
-          {agents_.at(slot).id, traits.weight, traits.range, is_usable(slot)});
+    if (!lists_drained && !(drain_s && owns_keys)) continue;
+    const Agent& agent = agents_.at(slot);
+    result.replicas.push_back(
+        {replica_id(agent.id, agent.name_view()), traits.weight, traits.range, is_usable(slot)});
   }
+  if (const auto load = loads_.find(key); load != loads_.end() && !result.has_list)
+    result.load = load->second;
   const auto usable = [this](std::uint32_t slot) { return is_usable(slot); };
-  const bool count_suffices =
-      !result.has_list && result.weight == slots.size() && std::ranges::all_of(slots, usable);
+  const bool count_suffices = !result.has_list && result.load == 0 &&
+                              result.weight == slots.size() && std::ranges::all_of(slots, usable);
   if (count_suffices) return {std::nullopt, slots.size()};
   result.weight = rounded(result.weight);
   std::ranges::sort(result.replicas, {}, &ListedReplica::id);
   return {std::move(result), slots.size()};
+}
+
+std::vector<std::uint32_t> MemberGroups::sample(const RosterKey& key, std::size_t count) const {
+  std::vector<std::uint32_t> members;
+  const auto known = by_id_.find(key.first);
+  if (known == by_id_.end()) return members;
+  std::size_t tries = 16 * count;
+  visit_holders(known->second, std::span(&key.second, 1), [&](std::uint32_t slot) {
+    const std::uint32_t member = member_of(slot);
+    if (member != kNoIndex && is_usable(slot) && !drains_.contains(member))
+      members.push_back(member);
+    return members.size() < count && --tries != 0;
+  });
+  return members;
+}
+
+void MemberGroups::set_load(const RosterKey& key, std::uint8_t load) {
+  const bool has_changed =
+      load == 0 ? loads_.erase(key) != 0 : std::exchange(loads_[key], load) != load;
+  const auto known = by_id_.find(key.first);
+  if (!has_changed || known == by_id_.end()) return;
+  addresses_[known->second].needs_roster = true;
+  note_roster(known->second, key.second);
 }
 
 void MemberGroups::on_roster(std::function<void(const RosterKey&)> changed) {

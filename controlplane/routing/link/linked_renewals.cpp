@@ -70,11 +70,13 @@ void LinkedRenewals::answer(const link::Beat& beat, const Envelope& envelope) {
 
 void LinkedRenewals::tick(Time now, std::uint16_t message_port) {
   message_port_ = message_port;
-  link::HeartbeatSettings settings = renewals_.settings(parts_.inband.is_leaving(), now);
+  const LinkInfo& link = parts_.link.info();
+  // Until the first connection, it is unknown whether the dataplane still has the cluster's routes.
+  const bool is_out_of_service = link.connections != 0 && parts_.inband.is_out_of_service();
+  link::HeartbeatSettings settings = renewals_.settings(is_out_of_service, now);
   settings.reports = 1;
   parts_.programmer.router().set_heartbeats(settings);
   reports_.tick(now.monotonic_ns);
-  const LinkInfo& link = parts_.link.info();
   const bool is_ready = link.state == LinkState::kReady && !link.stalled;
   // Before the first connection, the leases have the time that a restart gives them.
   if (was_ready_ && !is_ready) renewals_.missed_any(now.monotonic_ns);

@@ -56,6 +56,11 @@ class Forwarding final : public RegistryObserver {
   // Returns the adjacency of the agent's route; kNoIndex if there is no path to the agent.
   std::uint32_t handle_of(std::uint32_t slot) const;
   bool is_available(std::uint32_t slot) const;
+  // Whether the path to the agent is known to be missing or down.
+  bool is_cut_off(std::uint32_t slot) const {
+    const Hop* hop = hop_of(slot);
+    return hop != nullptr && (hop->is_unreachable() || hop->is_down());
+  }
   // Returns the UDP port to which messages for the agent are sent: the agent's own, or that of its
   // peer.
   std::uint16_t udp_port_of(const Agent& agent) const;

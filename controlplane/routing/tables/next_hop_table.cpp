@@ -130,7 +130,7 @@ std::size_t NextHopTable::set_spreading(bool possible) {
 // ---- the ways to a host ------------------------------------------------------------------------
 
 AdjacencyState NextHopTable::state_of(NextHop::State state, std::uint16_t port) const {
-  if (port < port_down_.size() && port_down_[port]) return AdjacencyState::kDown;
+  if (is_port_down(port)) return AdjacencyState::kDown;
   switch (state) {
     case NextHop::State::kUp:
       return AdjacencyState::kUp;

@@ -66,6 +66,12 @@ class NextHopTable final : public NextHopListener {
   void on_change(OnChange callback) { changed_.push_back(std::move(callback)); }
 
   void set_port_carrier(std::uint16_t port, bool up);
+  bool is_port_down(std::uint16_t port) const {
+    return port < port_down_.size() && port_down_[port];
+  }
+  std::uint16_t vlan_of(std::uint16_t port) const {
+    return port < vlans_.size() ? vlans_[port] : std::uint16_t{0};
+  }
   // Sets whether the dataplane can use several ways to a host; if not, it gets the best one.
   // Returns the number of hosts to which several lead.
   std::size_t set_spreading(bool possible);

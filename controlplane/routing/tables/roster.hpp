@@ -39,6 +39,7 @@ struct Roster {
   std::uint32_t weight = 0;  // The sum over the replicas that can take a turn now.
   bool has_list = false;
   std::vector<ListedReplica> replicas;  // Those that own routing keys, sorted by id.
+  std::uint8_t load = 0;                // The mean over the replicas, for the policy least.
 
   friend bool operator==(const Roster&, const Roster&) = default;
 };

@@ -151,7 +151,7 @@ void Agent::drain(std::uint64_t ns) {
 
 void Agent::await_successor() {
   session().forgo_registration();
-  stays_until_ns_ = now_ns() + kNsPerSecond;
+  stays_until_ns_ = now_ns() + kNsPerSecond + 2 * session().cluster_round_trip_ns();
 }
 
 void Agent::unregister() {
@@ -227,6 +227,8 @@ void Agent::watch_session() {
     pool_.registered(*this);
   }
   if (state_ == State::kOpening && now_ns() >= until_ns_) return end(no_router());
+  if (state_ == State::kOpening && error && pool_.is_out_of_service())
+    return end(refused(Refusal::kNoRouter, error->message()));
   if (bindings_.empty() && (is_own_ || pool_.is_draining() || now_ns() >= until_ns_))
     end(std::nullopt);
 }

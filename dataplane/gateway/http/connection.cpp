@@ -113,6 +113,12 @@ void Connection::drain() {
   if (state_ == State::kUpgraded) websocket_->client().drain();
 }
 
+void Connection::service_changed() {
+  if (state_ == State::kUpgraded) websocket_->client().service_changed();
+  if (state_ == State::kAnswer && handler_ && server_.pool.is_out_of_service())
+    handler_->on_drain();
+}
+
 void Connection::give_up() {
   Failure failure = refused(Refusal::kClosing, "the gateway has stopped");
   if (state_ >= State::kAnswer) failure.delivered = SLUICE_MAYBE_DELIVERED;

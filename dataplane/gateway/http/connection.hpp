@@ -61,6 +61,8 @@ class Connection final : private Exchange,
   bool is_busy() const noexcept;
   // The port is closed. A request that is on its way is still served, as the last one.
   void drain();
+  // Call this when AgentPool::is_out_of_service() has changed.
+  void service_changed();
   // The time for draining is over.
   void give_up();
   // Applies changed sign-in settings to the open calls; see SignIn::review.

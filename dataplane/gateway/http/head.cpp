@@ -132,11 +132,8 @@ bool Connection::answers_by_itself() {
   if (origin && !has_origin_) {
     refuse(Refusal::kOrigin, "the origin " + cited_text(*origin) + " is not in gateway.origins");
   } else if (request_.path == "/healthz") {
-    const bool is_well = server_.is_attached && !server_.is_stopping();
-    respond(is_well ? 200 : 503, "text/plain",
-            is_well               ? "ok\n"
-            : server_.is_attached ? "stopping\n"
-                                  : "no router\n",
+    const std::string problem(server_.health_problem());
+    respond(problem.empty() ? 200 : 503, "text/plain", (problem.empty() ? "ok" : problem) + '\n',
             {});
   } else if (is_for_metrics_ && looks && request_.path == "/metrics") {
     respond(200, "text/plain; version=0.0.4; charset=utf-8", metrics_of(server_), {});

@@ -126,7 +126,8 @@ bool Connection::has_memory_for(std::size_t bytes) {
 // Writes all but the length, and the empty line.
 void Connection::write_head(unsigned status, std::string_view type, Headers headers) {
   // An unread body would be taken for the next request.
-  keeps_alive_ = keeps_alive_ && reader_->is_complete() && !server_.is_stopping();
+  keeps_alive_ = keeps_alive_ && reader_->is_complete() && !server_.is_stopping() &&
+                 !server_.pool.is_out_of_service();
   output_.append("HTTP/1.1 ").append(std::to_string(status)) += ' ';
   output_.append(phrase_of(status)).append("\r\n") += date_at(server_, clock().epoch_ns());
   if (!type.empty()) append_header(output_, "Content-Type", type);

@@ -7,6 +7,7 @@
 #include <functional>
 #include <list>
 #include <string>
+#include <string_view>
 
 #include "config/gateway.hpp"
 #include "dataplane/gateway/agents/services.hpp"
@@ -40,6 +41,12 @@ struct ServerState {
 
   // The health check fails, and each response ends its connection.
   bool is_stopping() const noexcept { return has_stop_signal || pool.is_draining(); }
+  // Returns why the health check fails, or an empty text.
+  std::string_view health_problem() const noexcept {
+    if (!is_attached) return "no router";
+    if (is_stopping()) return "stopping";
+    return pool.is_out_of_service() ? "out of service" : "";
+  }
 };
 
 }  // namespace sluice::gateway

@@ -75,6 +75,9 @@ void FrameClient::send_ready(std::uint32_t call) {
   json.member("name", identity.name).member("id", to_string(identity.id));
   if (is_revised_)
     json.member("revision", kRevision).member("tenant", std::uint32_t{identity.tenant});
+  if (is_revised_ && pool_.is_out_of_service()) json.member("out_of_service", true);
+  if (is_revised_ && authentication_.agent().session().invites_return())
+    json.member("failback", true);
   send(Kind::kReady, call, json.take());
 }
 

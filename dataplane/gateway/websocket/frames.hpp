@@ -99,6 +99,8 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   // The gateway stops. Lets the client move, or else leaves all capabilities, and closes when no
   // call is open.
   void drain();
+  // Tells the client whether the gateway is out of service.
+  void service_changed();
   // Applies changed sign-in settings to the open calls; see SignIn::review.
   void review() { authentication_.review(); }
   // Tells the client why, and closes.

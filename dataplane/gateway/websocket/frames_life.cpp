@@ -4,6 +4,8 @@
 
 #include "dataplane/gateway/agents/agent.hpp"
 #include "dataplane/gateway/websocket/frames.hpp"
+#include "sluice/base/random.hpp"
+#include "sluice/base/stand_in.hpp"
 
 namespace sluice::gateway {
 namespace {
@@ -12,6 +14,13 @@ constexpr std::uint64_t kAliveNs = 10 * kNsPerSecond;
 constexpr std::uint64_t kSilentNs = 30 * kNsPerSecond;
 constexpr std::uint64_t kRenewalNs = 4 * kNsPerSecond;  // for the router's answer
 constexpr std::uint64_t kMovingNs = 5 * kNsPerSecond;   // for a client to find another gateway
+
+// Returns an empty text, for a random instance, if there is no name or no room for the suffix.
+std::string stand_in_instance(const std::string& name) {
+  if (name.empty() || name.size() + kStandInSuffixBytes > kMaxNameBytes) return {};
+  return name.substr(name.rfind('/') + 1).append(kStandInMark) +
+         agent::pass_id_text(load<std::uint64_t>(random_bytes<8>().data()));
+}
 
 }  // namespace
 
@@ -48,12 +57,19 @@ void FrameClient::take_hello(const ClientFrame& frame) {
   constexpr std::uint32_t kUsualParallel = 1000;
   const Json name = frame.json["instance"];
   const auto pass = frame.json["pass"].text();
-  const auto instance = name && !name.is_null() ? name.text() : "";
+  const auto instance = name && !name.is_null()
+                            ? name.text()
+                            : stand_in_instance(frame.json["stands_in_for"].text().value_or(""));
   const auto parallel = number_up_to(frame.json["parallel"], UINT32_MAX);
   if (!pass) return on_end(refused(Refusal::kNoPass, "the hello frame has no pass (credential)"));
   if (!instance || !parallel)
     return on_end(refused(Refusal::kInvalid,
                           "in a hello frame, 'instance' must be a string and 'parallel' a number"));
+  if (const auto seconds = frame.json["min_service_s"].number();
+      seconds &&
+      !pool_.is_in_service_for(std::min<std::uint64_t>(*seconds, UINT32_MAX) * kNsPerSecond)) {
+    return on_end(refused(Refusal::kClosing, "this gateway is out of service, or was so recently"));
+  }
   parallel_ = *parallel == 0 ? kUsualParallel : static_cast<std::uint32_t>(*parallel);
   is_revised_ = frame.json["revision"].number().value_or(0) >= kRevision;
   confirms_cancel_ = frame.json["confirms_cancel"].is_true();
@@ -210,6 +226,14 @@ void FrameClient::drain() {
   if (!is_revised_) return authentication_.agent().drain(ns);
   send(Kind::kAlive, 0, R"({"stopping":true})");
   stop_timer_.after(std::min(kMovingNs, ns / 2));
+}
+
+// A client of release 0.4.0 knows only `stopping`. It moves once, if necessary to this gateway.
+void FrameClient::service_changed() {
+  if (!is_open() || !is_revised_ || calls_until_ns_ != kNever) return;
+  send(Kind::kAlive, 0,
+       pool_.is_out_of_service() ? R"({"stopping":true,"out_of_service":true})"
+                                 : R"({"out_of_service":false})");
 }
 
 // A client that has moved ends the connection by itself, and until then gets messages to its name.

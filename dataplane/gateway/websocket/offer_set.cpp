@@ -167,12 +167,15 @@ void OfferSet::advance(std::size_t serving, bool has_moved) {
   const Offer& wanted = offers_.front();
   const auto& error = session.error();
   const bool is_refused = error && !error->retryable();
-  if (!is_refused && !session.is_confirmed() && services_.pool.clock().now_ns() < deadline_ns_)
+  const bool waits_for_router = !has_moved || !services_.pool.link().is_lost();
+  if (waits_for_router && !is_refused && !session.is_confirmed() &&
+      services_.pool.clock().now_ns() < deadline_ns_)
     return;
   // The client takes no message after this answer.
   if (wanted.drains && authentication_.agent().engine().waiting() > serving) return;
   // Then it takes its name to another gateway, where no acknowledgement reaches this agent.
-  if (wanted.drains && has_moved && !(serving == 0 && authentication_.agent().has_sent_all()))
+  if (wanted.drains && has_moved && waits_for_router &&
+      !(serving == 0 && authentication_.agent().has_sent_all()))
     return;
   if (wanted.call == 0) {
     offered_.clear();

@@ -1,13 +1,14 @@
 // Decides at which of several routers an agent is registered: at the first one, through which it
 // sends its messages, and as standby at another. If the first router does not respond, refuses the
-// agent or leaves the cluster, the agent registers at the next one, and remains there even when the
-// earlier router has returned. Does no I/O and has no clock. One thread.
+// agent or is out of service, the agent registers at the next one. It returns only to a router that
+// was passed to prefer(). Does no I/O and has no clock. One thread.
 #pragma once
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "sluice/base/clock.hpp"
@@ -39,9 +40,12 @@ class Failover {
   struct Answer {
     bool accepted = false;
     bool standby = false;  // as standby; older routers accept every registration as a normal one
-    bool leaving = false;  // the router will leave the cluster soon
+    bool leaving = false;  // the router is out of service
     std::uint64_t heartbeat_ns = 0;
   };
+
+  // Sets the router to which the agent returns once it has been in service for some heartbeats.
+  void prefer(std::optional<std::size_t> router) noexcept { preferred_ = router; }
 
   // Returns the registration to send now, if one is due, and assumes that it is sent.
   std::optional<Request> next(std::uint64_t now_ns) {
@@ -49,6 +53,10 @@ class Failover {
       if (normal_.unanswered >= tries() && now_ns >= normal_.overdue_ns)
         leave_target(now_ns, heartbeat_ns_);
       return send(normal_, false, now_ns);
+    }
+    if (preferred_ && now_ns >= next_probe_ns()) {
+      probe_ns_ = now_ns + between(heartbeat_ns_, 50, 100);
+      return Request{*preferred_, true};
     }
     if (!has_standby() || now_ns < standby_.due_ns) return std::nullopt;
     if (standby_.unanswered >= kTries && now_ns >= standby_.overdue_ns) {
@@ -60,14 +68,23 @@ class Failover {
   }
   // Returns when next() must be called again.
   std::uint64_t next_ns() const noexcept {
-    return has_standby() ? std::min(normal_.due_ns, standby_.due_ns) : normal_.due_ns;
+    return has_standby() ? std::min({normal_.due_ns, standby_.due_ns, next_probe_ns()})
+                         : normal_.due_ns;
   }
 
   // Call this for each answer to a registration.
   void answered(std::size_t router, const Answer& answer, std::uint64_t now_ns) {
     if (router == normal_.router && !answer.standby) return answered_target(answer, now_ns);
-    if (answer.accepted) avoid_until_ns_[router] = 0;
-    if (has_standby() && router == standby_.router) answered_standby(answer, now_ns);
+    if (answer.accepted && !answer.leaving) avoid_until_ns_[router] = 0;
+    if (!has_standby()) return;
+    const bool may_return = router == preferred_ && router != first_ && answer.accepted &&
+                            answer.standby && !answer.leaving;
+    if (may_return && (standby() != router || return_ns_ == 0)) {
+      standby_.router = router;
+      plan_return(now_ns);
+    }
+    if (router == standby_.router) answered_standby(answer, now_ns);
+    if (may_return && now_ns >= return_ns_) begin_return(now_ns);
   }
   // Call this when something indicates that the first router has failed: a registration is then
   // sent to it at once.
@@ -117,6 +134,7 @@ class Failover {
   static constexpr std::uint32_t kTries = 3;
   static constexpr std::uint64_t kRetryNs = 500 * kNsPerMs;
   static constexpr std::uint64_t kLeavingNs = 15 * kNsPerSecond;
+  static constexpr std::uint64_t kStableNs = 600 * kNsPerSecond;
   static constexpr std::uint64_t kOlderNs = 3600 * kNsPerSecond;
 
   struct Registration {
@@ -131,6 +149,25 @@ class Failover {
   // registration is left as it is.
   bool has_standby() const noexcept {
     return routers() > 1 && accepted_ns_ != 0 && normal_.router == first_;
+  }
+
+  // The preferred router is probed with standby registrations, without giving up another standby.
+  std::uint64_t next_probe_ns() const noexcept {
+    const bool probes =
+        has_standby() && preferred_ && preferred_ != first_ && preferred_ != standby();
+    return probes ? probe_ns_ : UINT64_MAX;
+  }
+  // The wait doubles with each recent return, so that agents do not follow a router that flaps.
+  void plan_return(std::uint64_t now_ns) noexcept {
+    if (now_ns >= returned_ns_ + kStableNs) recent_returns_ = 0;
+    return_ns_ = now_ns + between((2 * heartbeat_ns_) << std::min(recent_returns_, 4U), 50, 100);
+  }
+  void begin_return(std::uint64_t now_ns) noexcept {
+    ++recent_returns_;
+    returned_ns_ = now_ns;
+    return_ns_ = 0;
+    is_standby_accepted_ = false;
+    normal_ = {standby_.router, now_ns, 0};
   }
 
   Request send(Registration& registration, bool standby, std::uint64_t now_ns) {
@@ -192,7 +229,11 @@ class Failover {
     normal_ = {first_, now_ns + between(heartbeat_ns_, is_new ? 50 : 90, 100), 0};
     avoid_until_ns_[first_] = 0;
     if (is_new && routers() > 1) choose_standby(now_ns);
-    if (answer.leaving && has_other(first_, now_ns)) leave_target(now_ns, kLeavingNs);
+    if (is_new) probe_ns_ = now_ns + between(heartbeat_ns_, 50, 100);
+    // In a rolling reboot, a router that was down a moment ago is back when the next one leaves.
+    const bool is_news =
+        !std::exchange(is_first_leaving_, answer.leaving) && !is_new && routers() > 1;
+    if (answer.leaving && (is_news || has_other(first_, now_ns))) leave_target(now_ns, kLeavingNs);
   }
 
   void answered_standby(const Answer& answer, std::uint64_t now_ns) {
@@ -203,6 +244,7 @@ class Failover {
       normal_.due_ns = now_ns;
       ++changes_;
       avoid_until_ns_[standby_.router] = now_ns + kOlderNs;
+      if (preferred_ == standby_.router) probe_ns_ = now_ns + kOlderNs;
       choose_standby(now_ns);
       return;
     }
@@ -231,6 +273,12 @@ class Failover {
   std::vector<std::uint64_t> avoid_until_ns_;  // by router
   std::uint64_t changes_ = 0;
   std::optional<QuickRandom> random_;
+  bool is_first_leaving_ = false;
+  std::optional<std::size_t> preferred_;
+  std::uint64_t probe_ns_ = 0;
+  std::uint64_t return_ns_ = 0;  // 0: no return is planned
+  std::uint64_t returned_ns_ = 0;
+  unsigned recent_returns_ = 0;
 };
 
 }  // namespace sluice::agent

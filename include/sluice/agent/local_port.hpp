@@ -65,6 +65,9 @@ struct alignas(kCacheLineBytes) LocalRing {
   // Not 0: the reader is sleeping or about to sleep, and must be woken after a write. A router
   // never sets this, because it polls the ring.
   alignas(kCacheLineBytes) std::uint32_t wants_signal = 0;
+  // Not 0: the router is out of service. A router of release 0.5.0 or later sets this in the ring
+  // to a gateway, and wakes the gateway after a change.
+  std::uint32_t out_of_service = 0;
 };
 static_assert(sizeof(LocalRing) == 3 * kCacheLineBytes);
 
@@ -140,6 +143,11 @@ class LocalWriter {
     return std::atomic_ref(ring.wants_signal).load(std::memory_order_relaxed) != 0;
   }
 
+  // Any thread. Returns whether the state has changed.
+  bool set_out_of_service(bool is_out) const noexcept {
+    return (std::atomic_ref(place_.ring().out_of_service).exchange(is_out ? 1 : 0) != 0) != is_out;
+  }
+
  private:
   LocalRingPlace place_;
   std::uint32_t written_ = 0;
@@ -196,6 +204,9 @@ class LocalReader {
   bool has_input() const noexcept {
     return std::atomic_ref(place_.ring().written).load(std::memory_order_acquire) !=
            std::atomic_ref(read_).load(std::memory_order_relaxed);
+  }
+  bool is_out_of_service() const noexcept {
+    return std::atomic_ref(place_.ring().out_of_service).load(std::memory_order_relaxed) != 0;
   }
   // Sets whether the writer must signal new frames. After set_signals(true), call has_input()
   // before sleeping. Any thread.

@@ -14,7 +14,9 @@
 //
 // Two answers are not to a heartbeat. kBusy answers a registration with kKnowsHeartbeats for which
 // the router has no room. kRegister with the sequence number 0 can follow kRenewed, if the control
-// plane does not have the agent as its ticket says, or has other selectors or terms for it.
+// plane does not have the agent as its ticket says, or has other selectors or terms for it. This
+// reminder also comes unasked: from a router that goes out of service, and from the standby router
+// if the first one cannot reach the agent.
 //
 // A heartbeat with a payload is a report of calls (CallReport of agent.proto), and renews nothing.
 // It needs `report_ticket` of RegisterReply, which is bound like the other ticket. The agent
@@ -106,7 +108,7 @@ enum class HeartbeatState : std::uint8_t {
 
 struct HeartbeatReply {
   HeartbeatState state = HeartbeatState::kRenewed;
-  bool leaving = false;  // the router will leave the cluster soon: register at another one
+  bool leaving = false;  // the router is out of service: register at another one
   std::uint32_t wait_ms = 0;
 
   friend bool operator==(const HeartbeatReply&, const HeartbeatReply&) = default;
@@ -132,6 +134,13 @@ inline Envelope make_heartbeat_reply(const Envelope& asked, const Id& router,
   e.routing_key.set(reply.wait_ms);
   e.timestamp_ns.set(now_ns);
   return e;
+}
+
+// Asks an agent to register again.
+inline Envelope make_reminder(const Id& agent, std::uint16_t tenant, const Id& router,
+                              std::uint64_t now_ns) noexcept {
+  return make_heartbeat_reply(make_heartbeat(agent, tenant, {}, 0), router,
+                              {.state = HeartbeatState::kRegister}, now_ns);
 }
 
 // A state that a later release adds is read as kRegister.

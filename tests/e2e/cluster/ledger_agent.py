@@ -13,6 +13,7 @@ import time
 import uuid
 
 import sluice
+from sluice import _connector
 
 NAME, *NAMES = sys.argv[1:]
 OTHERS = [name for name in NAMES if name != NAME]
@@ -28,7 +29,8 @@ def record(event, call, **fields):
 
 async def handle(message):
     job = message.json()
-    record("handled", job["call"], encrypted=message.caller is not None, intact=job["data"] == "x" * job["size"])
+    record("handled", job["call"], encrypted=message.caller is not None, intact=job["data"] == "x" * job["size"],
+           moving=any(len(connector.connections) > 1 for connector in _connector._open))
     await asyncio.sleep(job["seconds"])
     return job["call"]
 
@@ -71,11 +73,10 @@ async def random_call(agent, dice):
 
 
 async def reach_all(agent):
-    """Uses keys, because without one a near replica can win every call that is offered to a distant one."""
     missing = set(OTHERS)
     while missing:
         with contextlib.suppress(sluice.Error):
-            missing.discard((await agent.request("@identify", conversation=uuid.uuid4().hex, timeout=3)).text)
+            missing.discard((await agent.request("@identify", timeout=3)).text)
         await asyncio.sleep(0.05)
 
 

@@ -9,6 +9,7 @@ site_leases+=', default-s: 15'
 start_site 3 'capabilities:
   - {address: chat, policy: hash}
   - {address: data, policy: range}
+  - {address: lightest, policy: least}
   - {address: nearby, prefer: [local]}'
 slow_trunk 3 160
 cd "$work"
@@ -24,10 +25,6 @@ asyncio.run(main())
 END
 owners() { /usr/bin/python3 owners.py "$@"; } # CALLER ADDRESS...
 distinct_owners() { owners "$@" | tr ' ' '\n' | sort -u | xargs; }
-start_replica() { # NAME CAPABILITY...
-  start "$1" /usr/bin/python3 "$source_root/tests/e2e/cluster/replica.py" "$1.agent" "${@:2}"
-  wait_for logged "$1" serving
-}
 weights() { get_of "$1" '[.members[] | "\(.name)=\(.weight)"] | sort | join(" ")' route lookup work; }
 check_says() { [[ $(ask_of "$1" cluster check) == *"$2"* ]]; }
 
@@ -36,8 +33,8 @@ site_file a 1 2
 site_file b 2
 site_file c 3
 site_file bad 1 2
-start_replica a chat data shard:0/3 work weight:9
-start_replica b chat data shard:1/3 nearby weight:9
+start_replica a lightest chat data shard:0/3 work weight:9
+start_replica b lightest chat data shard:1/3 nearby weight:9
 start_replica c chat data shard:2/3 nearby weight:9
 start_replica bad work
 
@@ -54,6 +51,13 @@ ask_as_replica() { "$sluice" ask @work --file from1.agent --data 'call @chat' --
 is "the keys of a replica that is the caller go to the others" "$(ask_as_replica)" 'b c'
 
 site_file holder 2
+# Two candidates are compared, so a busy replica gets a quarter of the calls instead of a half.
+start holder "$sluice" ask @work --file holder.agent --data hold --timeout 600
+wait_for logged a hold
+avoids_a() { [ "$(owners "$1" @lightest @lightest @lightest | tr -cd a | wc -c)" -lt 45 ]; }
+for n in 1 2; do check "router $n avoids a busy replica at router 1" wait_for avoids_a from$n; done
+kill9 holder
+
 start holder "$sluice" ask @nearby --file holder.agent --data hold --timeout 600
 wait_for grep -q hold b.log c.log
 is "a call reaches the replica that is not occupied" \

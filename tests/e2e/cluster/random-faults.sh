@@ -14,7 +14,6 @@ site_cluster='dead-after-ms: 1500'
 site_leases+=', default-s: 9, min-s: 1'
 start_site 3 'capabilities:
   - {address: least, policy: least}
-  - {address: identify, policy: hash}
   - {address: hash, policy: hash}
   - {address: range, policy: range}'
 slow_trunk 3 80

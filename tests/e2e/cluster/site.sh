@@ -92,3 +92,12 @@ site_file() {
     --file "$work/$1.agent" >"$work/out"
   echo "name: $(agent "$1")" >>"$work/$1.agent"
 }
+
+# start_replica SHORT CAPABILITY...: starts replica.py with the file that site_file has written.
+start_replica() {
+  start "$1" /usr/bin/python3 "$source_root/tests/e2e/cluster/replica.py" "$work/$1.agent" "${@:2}"
+  wait_for logged "$1" serving
+}
+
+# agents_at N: prints the short names of the agents whose first router is rN, without stand-ins.
+agents_at() { ask_of "r$1" agent list | sed -n '/standby/d; s|.*e2e/test/\([^/]*\)/1 .*|\1|p' | sort | xargs; }

@@ -8,6 +8,7 @@
 #   WAY                                  only these ways: c cxx python python-sync python-gateway typescript http
 #   CALLER:SERVER, or all-pairs          these pairs of ways
 #   sealed, clear                        each run in this form, or with both words in both
+#   cluster                              callers on one router, and servers on two others
 #
 #   SLUICE_CONTRACT='11 typescript' scripts/test contract
 # shellcheck source=tests/e2e/contract/ways.sh
@@ -18,10 +19,21 @@ export SLUICE_REKEY_S=3
 key_change_seal=required
 [[ " ${chosen[*]} " != *' clear '* || " ${chosen[*]} " == *' sealed '* ]] || key_change_seal='"off"'
 
-write_router r <<YAML
+routers=(r)
+[[ " ${chosen[*]} " != *' cluster '* ]] || routers+=(r2 r3)
+
+# Prints the trunk port and the cluster section of router number N.
+cluster_settings() {
+  echo "  - {name: core, device: 'net_af_packet0,iface=core', role: trunk, addresses: [192.0.2.$1/24]}"
+  echo "cluster: {bind: 0.0.0.0, advertise: 192.0.2.$1, join: [192.0.2.1], encryption: false, dead-after-ms: 10000}"
+  echo 'leases: {restart-grace-s: 2}'
+}
+write_contract_router() { # NAME N
+  write_router "$1" <<YAML
 ports:
-$(port 1)
+$(port "$2")
   - {name: gateway, device: local, gateway: true, addresses: [169.254.2.1/29]}
+$([ ${#routers[@]} = 1 ] || cluster_settings "$2")
 capabilities:
 $(for tenant in 1 3; do seq -f "  - {address: chat/%g, tenant: $tenant, policy: hash}" 98; done)
 tenants:
@@ -32,13 +44,35 @@ tenants:
      allow: [{tenant: 3, capabilities: ['**']}]}
   - {id: 2, seal: $key_change_seal, name: two, token-key: ffeeddccbbaa99887766554433221100}
 YAML
-start_router r 1
+}
+start_contract_cluster() {
+  local name n=0
+  ip link add core up type bridge
+  for name in "${routers[@]}"; do
+    n=$((n + 1))
+    host "at$n"
+    place_of[$name]=at$n host_of[$n]=h1
+    veth "at$n" core - "core$n"
+    ip link set dev "core$n" master core
+    ip -n "at$n" link set dev core arp off
+    write_contract_router "$name" $n
+    sed -i '1s/}/, public-addresses: [10.77.1.2]}/' "$work/$name.yaml" # the address of a Line
+    start_dataplane "$name"
+    plug $n "$name"
+    start_controlplane "$name"
+  done
+  wait_for gets 2 '[.routers[] | select(.complete)] | length' cluster check
+}
+if [ ${#routers[@]} = 1 ]; then write_contract_router r 1 && start_router r 1; else start_contract_cluster; fi
 # The suite and all its programs are on host h1. One row starts and stops the gateway "leaving" itself.
 limits='limits: {unknown-passes-per-address: 500}'
-write_gateway g 8443 plain "$limits" 'insecure: true' # a Line has another port in the header Host
 write_gateway leaving 8444 plain "$limits"
-start_in h1 g "$gateway" --config "$work/g.yaml"
-wait_for in_host h1 curl -fsS -m 2 "${url_of[g]}/healthz"
+for n in "${!routers[@]}"; do
+  router_of[g$n]=${routers[n]}
+  write_gateway "g$n" $((8443 + 10 * n)) plain "$limits" 'insecure: true' # a Line has another port in the header Host
+  start_in h1 "g$n" "$gateway" --config "$work/g$n.yaml"
+  wait_for in_host h1 curl -fsS -m 2 "${url_of[g$n]}/healthz"
+done
 
 run_table run.py "${chosen[@]}"
 finish

@@ -41,7 +41,7 @@ def choose(words):
     pairs = {f"{caller.name}:{server.name}": (caller, server)
              for caller, server in itertools.product(WAYS.values(), repeat=2) if server.serves}
     names = {row: {row.name, *map(str, row.sentences)} for row in ROWS}
-    if unknown := words - {"all-pairs"}.union(FORMS, WAYS, pairs, *names.values()):
+    if unknown := words - {"all-pairs", "cluster"}.union(FORMS, WAYS, pairs, *names.values()):
         sys.exit(f"no row, sentence or way: {' '.join(unknown)}\nthe rows: {' '.join(row.name for row in ROWS)}")
     ways = [way for name, way in WAYS.items() if name in words] or list(WAYS.values())
     chosen = [pair for name, pair in pairs.items() if name in words] or [
@@ -84,7 +84,7 @@ async def main(work, *words):
     runs, began = choose(set(words)), time.monotonic()
     check_table()
     verdict("there is something to run", [] if runs else ["these rows are left out for these ways"])
-    world, places = World(work), asyncio.Semaphore(RUNS_AT_A_TIME)
+    world, places = World(work, "cluster" in words), asyncio.Semaphore(RUNS_AT_A_TIME)
     for tenant in FORMS.values():
         world.usual_passes[tenant] = await world.make_pass("usual", "--instances", 10_000, tenant=tenant)
     await asyncio.gather(*(run(world, places, *each) for each in runs))

@@ -90,12 +90,13 @@ class Scene:
             finally:
                 self._may_start = before
 
-    async def agent(self, way, pass_=None, routers=None, on_line=False, by_file=True, threads=1, name=None, **options):
+    async def agent(self, way, pass_=None, routers=None, on_line=False, by_file=True, threads=1, name=None, router=0,
+                    **options):
         """`on_line`: the agent gets a Line. `by_file`: otherwise its pass is an option."""
-        agent = Agent(self, way, routers or way.address())
+        agent = Agent(self, way, routers or way.address(way.endpoint(router)))
         agent.name = name
         if on_line:
-            agent.line = self.cleanup.enter_context(contextlib.closing(Line()))
+            agent.line = self.cleanup.enter_context(contextlib.closing(Line(way.endpoint(router))))
             agent.routers = await agent.line.lay(way)
         agent.set_pass(pass_ or self.usual_pass)
         given = {"file": agent.file} if by_file else {"pass": agent.pass_, "routers": agent.routers}
@@ -107,7 +108,8 @@ class Scene:
 
     async def bystander(self, way=C, threads=3, **options):
         """An agent that serves only its own name."""
-        agent = await self.agent(way, threads=threads, **options)
+        router = 1 + len(self.agents) % 2 if len(self.world.routers) > 1 else 0
+        agent = await self.agent(way, threads=threads, router=router, **options)
         (await agent.serve(None)).has(what="done")
         agent.id = (await agent.about()).agent
         return agent

@@ -10,7 +10,6 @@ import subprocess
 import sys
 
 HERE = pathlib.Path(__file__).parent
-ROUTER = "10.77.1.1", 7600
 GATEWAY, LEAVING_GATEWAY = ("127.0.0.1", 8443), ("127.0.0.1", 8444)
 CLEAR, SEALED, GUEST = 1, 3, 4  # tenants; the last may call the second
 PATIENCE_S = 60  # for anything that must happen
@@ -24,8 +23,12 @@ class Way:
     at_gateway: bool = False
     serves: bool = True
 
+    def endpoint(self, router):
+        """Of the router with this index, or of its gateway."""
+        return (GATEWAY[0], GATEWAY[1] + 10 * router) if self.at_gateway else (f"10.77.{router + 1}.1", 7600)
+
     def address(self, endpoint=None):
-        host, port = endpoint or (GATEWAY if self.at_gateway else ROUTER)
+        host, port = endpoint or self.endpoint(0)
         return f"{'ws://' if self.at_gateway else ''}{host}:{port}"
 
 
@@ -42,7 +45,8 @@ C = WAYS["c"]
 
 
 class World:
-    def __init__(self, work):
+    def __init__(self, work, is_cluster=False):
+        self.routers = ["r", "r2", "r3"] if is_cluster else ["r"]
         self.work = pathlib.Path(work)
         self.secrets = set()  # the signatures of all passes
         self.starting = asyncio.Semaphore(4)  # scenes that start programs
@@ -64,8 +68,9 @@ class World:
             command = ["node"] * way.program.endswith(".mjs") + [self.work / way.program]
             return subprocess.Popen(command, stdin=theirs, stdout=theirs, stderr=theirs).pid, ours
 
-    async def command(self, *words):
-        command = [self.work / "sluice", "--socket", "/run/r/api.sock", "--timeout", str(PATIENCE_S), *map(str, words)]
+    async def command(self, *words, router="r"):
+        command = [self.work / "sluice", "--socket", f"/run/{router}/api.sock", "--timeout", str(PATIENCE_S),
+                   *map(str, words)]
         done = await asyncio.to_thread(subprocess.run, command, capture_output=True, text=True)
         assert done.returncode == 0, f"sluice {words}: {done.stdout}{done.stderr}"
         return done.stdout.strip()
@@ -81,11 +86,12 @@ class World:
 
     async def set_keys(self, key, previous=None):
         """Those of tenant 2."""
-        path = self.work / "r.yaml"
-        head, name, _ = path.read_text().partition("name: two, ")
         second = f", previous-token-key: {previous}" if previous else ""
-        path.write_text(f"{head}{name}token-key: {key}{second}}}\n")
-        await self.command("config", "reload")
+        for router in self.routers:
+            path = self.work / f"{router}.yaml"
+            head, name, _ = path.read_text().partition("name: two, ")
+            path.write_text(f"{head}{name}token-key: {key}{second}}}\n")
+            await self.command("config", "reload", router=router)
 
     async def start_leaving_gateway(self):
         with open(self.work / "leaving.log", "ab") as log:
@@ -101,7 +107,8 @@ class World:
 class Line:
     """The network between one agent and its router or gateway. It can lose every n-th datagram, and be cut."""
 
-    def __init__(self):
+    def __init__(self, endpoint):
+        self._endpoint = endpoint
         self.loses_every = None
         self.lost = 0
         self._count = 0
@@ -131,7 +138,7 @@ class Line:
             return way.address(self._open[0].sockets[0].getsockname())
         near, far = _End(self), _End(self)
         near.other, far.other = far, near
-        for end, place in (near, {"local_addr": ("127.0.0.1", 0)}), (far, {"remote_addr": ROUTER}):
+        for end, place in (near, {"local_addr": ("10.77.1.2", 0)}), (far, {"remote_addr": self._endpoint}):
             self._open.append((await asyncio.get_running_loop().create_datagram_endpoint(lambda: end, **place))[0])
         return way.address(near.transport.get_extra_info("sockname"))
 
@@ -142,7 +149,7 @@ class Line:
         return not is_lost
 
     async def _connect(self, reader, writer):
-        far_reader, far_writer = await asyncio.open_connection(*GATEWAY)
+        far_reader, far_writer = await asyncio.open_connection(*self._endpoint)
         self._open += writer, far_writer
         await asyncio.gather(self._copy(reader, far_writer), self._copy(far_reader, writer), return_exceptions=True)
 

@@ -106,6 +106,7 @@ struct FleetStatus {
   std::vector<Namesake> namesakes = {};
   // Members from before this router's start that it has not found again.
   std::vector<std::string> lost = {};
+  std::string out_of_service = {};  // the reason; empty while this router is in service
 };
 
 }  // namespace sluice::replication

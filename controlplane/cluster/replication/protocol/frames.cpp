@@ -141,6 +141,8 @@ Status check(const Hello& hello) {
   }
   for (const Way& way : hello.ways())
     if (auto ok = check(way); !ok) return ok;
+  for (const Way& way : hello.agent_endpoints())
+    if (auto ok = check(way); !ok) return ok;
   for (const Tenant& tenant : hello.tenants()) {
     if (tenant.number() > UINT16_MAX || tenant.name().size() > kMostNameBytes) {
       return bad(

@@ -14,6 +14,7 @@ constexpr std::uint64_t kMostAheadNs = 24 * 3600 * kNsPerSecond;
 constexpr std::size_t kMostUrgentBytes = std::size_t{64} << 20;
 // Of one router: all routers share the dataplane's table of peer addresses.
 constexpr int kMostWays = 64;
+constexpr int kMaxAgentEndpoints = 8;
 constexpr std::size_t kMostTenantBytes = kMostFrameBytes - 16'384;  // leaves room for the ways
 
 std::unexpected<Error> violation(std::string text) {
@@ -139,6 +140,9 @@ Status Replica::handle(std::uint32_t number, const Frame& frame) {
       if (auto ok = check(frame.rosters()); !ok) return ok;
       events_.listed(number, frame.rosters());
       return {};
+    case Frame::kUnreachable:
+      events_.unreachable(frame.unreachable());
+      return {};
     case Frame::kLeaving:
       events_.leaving(number);
       return {};
@@ -171,6 +175,9 @@ Status Replica::greet(std::uint32_t number, const Hello& hello) {
   }
   const int ways = std::min(hello.ways_size(), kMostWays);
   peer.ways.assign(hello.ways().begin(), hello.ways().begin() + ways);
+  peer.agent_endpoints.clear();
+  for (int i = 0; i < std::min(hello.agent_endpoints_size(), kMaxAgentEndpoints); ++i)
+    peer.agent_endpoints.push_back(endpoint_of(hello.agent_endpoints(i)));
   peer.tenants = tenants_.share({hello.tenants().begin(), hello.tenants().end()});
   peer.newest = hello.newest();
   peer.seals = hello.seals();
@@ -270,6 +277,12 @@ FrameBytes Replica::hello_for(const Peer& peer, std::uint64_t realtime_ns) const
   hello.set_sum_key(config_.sum_key.data(), config_.sum_key.size());
   hello.mutable_ways()->Add(ways_.begin(), ways_.end());
   hello.mutable_listens()->Add(listens_.begin(), listens_.end());
+  for (const Endpoint& endpoint : agent_endpoints_) {
+    if (hello.agent_endpoints_size() == kMaxAgentEndpoints) break;
+    Way& way = *hello.add_agent_endpoints();
+    set_endpoint(way, endpoint);
+    way.set_ports(1);
+  }
   hello.set_now_ns(realtime_ns);
   // The tenants are the same for all peers. A serialized message may be followed by further fields.
   std::string bytes = hello.SerializeAsString() + own_tenants_;

@@ -59,6 +59,7 @@ class ReplicaEvents {
   virtual void listed(std::uint32_t /*peer*/, const Rosters& /*rosters*/) {}
   // The peer is leaving the cluster: its claims are no longer needed.
   virtual void leaving(std::uint32_t /*peer*/) {}
+  virtual void unreachable(const Unreachable& /*agents*/) {}
 };
 
 struct ReplicaCounters {
@@ -103,6 +104,9 @@ class Replica {
   void introduce(std::vector<Way> ways, std::vector<Tenant> tenants);
   // Sets where this router takes connections, for the Hello of later streams.
   void set_listens(std::vector<Way> listens) { listens_ = std::move(listens); }
+  void set_agent_endpoints(std::vector<Endpoint> endpoints) {
+    agent_endpoints_ = std::move(endpoints);
+  }
 
   struct Peer {
     Peer(const Id& id, OwnLog& log, ClaimTable& table, OfferTable& offers)
@@ -118,6 +122,7 @@ class Replica {
     Follower follower;     // which claims of this router it has
     Mirror mirror;         // which of its claims this router has
     std::vector<Way> ways;
+    std::vector<Endpoint> agent_endpoints;
     std::shared_ptr<const TenantList> tenants;  // null: not known yet
     ClockOffset clock;
     RoundTrip round_trip;
@@ -160,6 +165,7 @@ class Replica {
   OfferTable offers_;
   std::vector<Way> ways_;
   std::vector<Way> listens_;
+  std::vector<Endpoint> agent_endpoints_;
   TenantLists tenants_;
   std::string own_tenants_;  // a serialized Hello with nothing but this router's tenants
   std::vector<std::unique_ptr<Peer>> peers_;

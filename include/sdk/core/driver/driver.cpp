@@ -124,7 +124,8 @@ Status Driver::allow(const char* capability,
 void Driver::drain(std::uint64_t now_ns) {
   constexpr std::uint64_t kLeavingNs = kNsPerSecond;  // if no router confirms it
   const bool is_member = session_.offers_any() && session_.is_registered();
-  engine_.drain(is_member ? now_ns + kLeavingNs : now_ns, now_ns);
+  engine_.drain(is_member ? now_ns + kLeavingNs + session_.cluster_round_trip_ns() : now_ns,
+                now_ns);
   session_.leave(now_ns);
 }
 
@@ -280,6 +281,9 @@ void Driver::take(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
   const auto type = static_cast<MessageType>(in->envelope.type);
   if (type == MessageType::kHeartbeatReply && reporter_.take_answer(in->envelope, now_ns)) return;
   if (type == MessageType::kResolveReply && take_lookup_reply(*in)) return;
+  // The standby sends a reminder when the first router has lost its path to this agent.
+  if (type == MessageType::kHeartbeatReply && in->envelope.sequence.get() == 0 && router != router_)
+    routers_[router_].watch.expect(now_ns);
   measure(router, in->envelope, now_ns);
   if (type == MessageType::kEcho && in->envelope.source != engine_.options().self) {
     return answer_echo(router, *in);

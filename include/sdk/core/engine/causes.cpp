@@ -39,7 +39,8 @@ std::uint64_t Engine::accept_ns(const Call& call) const noexcept {
 std::uint64_t Engine::missing_until_ns(const Call& call) const noexcept {
   const CallOptions& given = call.options;
   const bool is_given = given.wait_ns != 0 && (call.peer() == nullptr || !given.to.capability);
-  return std::max(call.attempts.missing_ns + (is_given ? given.wait_ns : kMissingNs),
+  const std::uint64_t default_ns = kMissingNs + 2 * router_.cluster_round_trip_ns;
+  return std::max(call.attempts.missing_ns + (is_given ? given.wait_ns : default_ns),
                   outage_ns_ > call.attempts.started_ns ? outage_ns_ + kSilenceNs : 0);
 }
 

@@ -51,13 +51,13 @@ void Engine::end_drain() {
 }
 
 bool Engine::finish(std::uint64_t now_ns) {
-  constexpr std::uint64_t kLingerNs = 500 * kNsPerMs;
+  const std::uint64_t linger_ns = 500 * kNsPerMs + 2 * router_.cluster_round_trip_ns;
   if (closing_.finish_ns == kNever) {
     closing_.finish_ns = now_ns;
     drain(now_ns, now_ns);
     end_drain();
   }
-  const bool is_late = now_ns >= std::max(closing_.until_ns, closing_.finish_ns + kLingerNs);
+  const bool is_late = now_ns >= std::max(closing_.until_ns, closing_.finish_ns + linger_ns);
   std::vector<std::uint64_t> useless;
   calls_.for_each([&](const Call& call) {
     const bool is_whole = !call.upload || call.upload->has_ended;
@@ -76,7 +76,7 @@ bool Engine::finish(std::uint64_t now_ns) {
     // sender know that it may ask another member.
     goes_on = goes_on || peer->promises.is_open(now_ns) || is_receiving(*peer, now_ns) ||
               is_sending(*peer, now_ns) ||
-              (!peer->sender.idle() && now_ns < closing_.finish_ns + kLingerNs);
+              (!peer->sender.idle() && now_ns < closing_.finish_ns + linger_ns);
   }
   return goes_on && !is_late;
 }

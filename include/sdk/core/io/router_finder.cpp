@@ -183,6 +183,7 @@ std::optional<RouterList> RouterFinder::take_list(const Session& session, std::u
   const bool is_wanted = is_in(list.routers, first);
   const auto is_present = [&](const RouterAddress& router) { return is_in(present, router); };
   if (is_wanted && list.routers.size() == present.size() &&
+      number_in(present, list.routers.front()) == session.preferred_router() &&
       std::ranges::all_of(list.routers, is_present)) {
     return std::nullopt;
   }
@@ -199,6 +200,7 @@ std::optional<RouterList> RouterFinder::take_list(const Session& session, std::u
     list.before.push_back(number_in(present, router));
     if (is_present(router)) router = present[list.before.back()];  // has a local port's address
   }
+  list.preferred = number_in(list.routers, wanted().front());
   list.leaves_first = list.routers.size() > 1 &&
                       (!is_wanted || session.unanswered(session.router()) >= kSilentAfter);
   is_leaving_ = list.leaves_first;

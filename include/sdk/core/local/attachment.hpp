@@ -44,6 +44,7 @@ class Attachment {
   const Endpoint& router() const noexcept { return framing_.router(); }
   std::uint32_t datagram_bytes() const noexcept { return datagram_bytes_; }
   bool is_for_gateway() const noexcept { return framing_.is_for_gateway(); }
+  bool is_out_of_service() const noexcept { return reader_.is_out_of_service(); }
 
   // See Framing::send_from().
   void send_from(std::uint16_t port) noexcept { framing_.send_from(port); }

@@ -92,6 +92,8 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
     kSelectors = 20,
     kErrorTexts = 21,
     kClusterRoundTrip = 22,
+    kFailback = 23,
+    kAlone = 24,
   };
   RegisterReply reply;
   bool is_inner_whole = true;
@@ -102,6 +104,8 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
     }
     if (field.number == kRouter) reply.router = value_in<Id>(field.bytes).value_or(Id{});
     if (field.number == kLeaving) reply.leaving = field.value != 0;
+    if (field.number == kFailback) reply.failback = field.value != 0;
+    if (field.number == kAlone) reply.alone = field.value != 0;
     if (field.number == kStandby) reply.standby = field.value != 0;
     if (field.number == kKnowsPasses) reply.knows_passes = field.value != 0;
     if (field.number == kPreviousKey) reply.previous_key = field.value != 0;

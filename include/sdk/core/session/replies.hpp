@@ -29,6 +29,8 @@ struct RegisterReply : RouterReply {
   std::uint64_t heartbeat_s = 1;
   Id router;
   bool leaving = false;
+  bool failback = false;
+  bool alone = false;
   bool standby = false;
   bool knows_passes = false;
   bool previous_key = false;

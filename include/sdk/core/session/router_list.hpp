@@ -15,6 +15,7 @@ struct RouterList {
   std::vector<RouterAddress> routers;
   std::vector<std::size_t> before;  // the number that each had; beyond the old list: it is new
   bool leaves_first = false;        // the agent moves on as soon as another router accepts it
+  std::size_t preferred = 0;        // the router that the user has listed first
 
   template <class T>
   void renumber(std::vector<T>& by_router) const {

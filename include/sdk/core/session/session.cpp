@@ -46,6 +46,7 @@ Session::Session(Identity identity, std::size_t datagram_bytes)
 
 void Session::set_routers(const RouterList& list, std::uint64_t now_ns) {
   identity_.routers = list.routers;
+  preferred_router_ = list.preferred;
   standing_.renumber(list);
   failover_ = agent::Failover(list.routers.size());
   spread();
@@ -306,23 +307,30 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
   standing_.answered(router);
   // Only heartbeats keep the mapping to a standby router.
   const bool keeps_mapping = is_translated && identity_.routers.size() > 1;
+  // Only a full registration tells whether the agent may return to its preferred router.
+  const bool delays_return =
+      reply.standby && router == preferred_router_ && (reply.leaving || reply.alone);
   const agent::Failover::Answer answer{
       .accepted = reply.is_ok(),
       .standby = reply.standby,
-      .leaving = reply.leaving,
+      .leaving = reply.leaving || delays_return,
       .heartbeat_ns =
           std::min(reply.heartbeat_s * kNsPerSecond, keeps_mapping ? kMappingNs : UINT64_MAX)};
   const bool is_about_standby = answer.standby || router != failover_.target();
   const bool is_about_latest = static_cast<std::int32_t>(sequence - asked_sequence_) >= 0;
   // Only the reply to a registration brings the state of the selectors, if it was missing.
   const bool lacks_selectors = !reply.standby && selectors_.wants_any() && !reply.selectors;
-  tickets_.registered(router, sequence,
-                      {.ticket = reply.is_ok() && !lacks_selectors ? reply.ticket : std::nullopt,
-                       .ticket_ns = reply.ticket_s * kNsPerSecond,
-                       .standby = reply.standby},
-                      now_ns);
+  tickets_.registered(
+      router, sequence,
+      {.ticket = reply.is_ok() && !lacks_selectors && !delays_return ? reply.ticket : std::nullopt,
+       .ticket_ns = reply.ticket_s * kNsPerSecond,
+       .standby = reply.standby},
+      now_ns);
   const bool is_current = is_about_latest && asked_changes_ == changes_;
   if (answer.accepted) {
+    // A subscriber would miss records while its selectors move.
+    const bool may_return = reply.failback && !selectors_.wants_any() && !is_leaving_;
+    failover_.prefer(may_return ? std::optional(preferred_router_) : std::nullopt);
     if (is_current && !is_about_standby) credential_.accepted(reply.previous_key, now_ns);
   } else if (!is_current) {
     return;  // the router may accept the changed registration
@@ -342,6 +350,7 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
   report_terms_ = {reply.report_ticket, reply.router, reply.report_s, report_terms_.replies + 1,
                    reply.error_texts};
   is_translated_ = is_translated;
+  invites_return_ = reply.failback && !reply.alone;
   cluster_round_trip_ns_ = reply.cluster_round_trip_ms * kNsPerMs;
   heartbeat_ns_ = answer.heartbeat_ns;
   selectors_digest_ = reply.selectors

@@ -146,6 +146,9 @@ class Session {
   }
   // Whether NAT lies between the agent and its first router.
   bool is_translated() const noexcept { return is_translated_; }
+  // Whether agents that prefer the first router should return to it.
+  bool invites_return() const noexcept { return invites_return_; }
+  std::size_t preferred_router() const noexcept { return preferred_router_; }
   // Why the last registration failed.
   const std::optional<Error>& error() const noexcept { return error_; }
   // Why the agent's calls must fail; nullptr if they may succeed. See Standing.
@@ -226,6 +229,7 @@ class Session {
   Identity identity_;
   CredentialKeeper credential_{identity_};
   agent::Failover failover_;
+  std::size_t preferred_router_ = 0;
   Tickets tickets_{identity_.routers.size(), failover_};
   std::uint64_t heartbeat_ns_ = 0;      // as the first router has granted it
   std::uint16_t selectors_digest_ = 0;  // of its last reply
@@ -243,6 +247,7 @@ class Session {
   bool is_registered_ = false;
   bool is_leaving_ = false;
   bool is_translated_ = false;
+  bool invites_return_ = false;
   bool has_other_time_ = false;  // the router of the last reply
   std::uint64_t changes_ = 0;    // of the capabilities or the credential
   std::uint64_t confirmed_ = 0;  // changes that the first router knows

@@ -14,18 +14,20 @@ import ssl
 import threading
 import time
 import weakref
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Sequence
 from typing import Any, Protocol
 
 from . import _frames as frames
 from ._connection import TICK_S, Connection, is_replaced
 from ._credentials import Credentials
 from ._message import Error
+from ._move_schedule import MoveSchedule
 from ._offers import Offers
 from ._threads import Threads
 
 _FIRST_PAUSE_S, _LONGEST_PAUSE_S = 0.1, 10
 _STAND_IN_AGAIN_S = 2
+_STAY_S = 10  # at a gateway, before the agent tries to return to its first one
 _OFFER_S = 3  # how long an old connection keeps its capabilities while the new one has no answer to its offer
 
 
@@ -47,6 +49,7 @@ class Owner(Protocol):
     def disconnected(self, connection: Connection | None, why: Error) -> None: ...
     def received(self, connection: Connection, frame: frames.Frame) -> None: ...
     def tick(self) -> None: ...
+    def has_subscriptions(self) -> bool: ...
 
 
 class _Loop(asyncio.SelectorEventLoop):
@@ -75,6 +78,7 @@ class Connector:
         self._failure: BaseException | None = None  # of open()
         self._seek_at: float | None = 0.0           # when to look for a stand-in; None: it is looking
         self._retire_by = 0.0
+        self._moves = MoveSchedule()
         self._tasks: set[asyncio.Task[Any]] = set()
         self._loop = _Loop()
         self._task = self._loop.create_task(self._run())
@@ -151,16 +155,19 @@ class Connector:
         self._news, self._gone = asyncio.Event(), asyncio.Event()
         self._gone.set()
         self._spawn(self._tick())
-        pause, first = _FIRST_PAUSE_S, time.monotonic()
+        self._spawn(self._follow_service())
+        pause, first, url = _FIRST_PAUSE_S, time.monotonic(), ""
         for turn in itertools.count(1):
             urls, began = self.credentials.urls, time.monotonic()
+            url = self._next_url(url)
             try:
-                connection = await self._connect(urls[(turn - 1) % len(urls)], False)
+                connection = await self._connect_named(url)
             except Error as error:
                 why = error
                 with self._lock:
                     self._owner.disconnected(None, why)
             else:
+                url = connection.url
                 self._add(connection)
                 why = await self._talk(connection)
                 if time.monotonic() - began > self._open_s or connection.is_stopping:
@@ -179,11 +186,38 @@ class Connector:
                 pause = min(2 * pause, _LONGEST_PAUSE_S / 2, _LONGEST_PAUSE_S if self._has_opened else 0.4)
             self.credentials.look(at_once=True)
 
-    async def _connect(self, url: str, is_stand_in: bool) -> Connection:
+    def _next_url(self, last: str) -> str:
+        """The name follows its stand-in. Otherwise, the gateways take turns."""
+        urls, stand_in = self.credentials.urls, self.current
+        if stand_in is not None and not stand_in.is_stopping and stand_in.url in urls and stand_in.url != last:
+            return stand_in.url
+        return urls[(urls.index(last) + 1) % len(urls) if last in urls else 0]
+
+    async def _connect_named(self, url: str) -> Connection:
+        """Uses a gateway that is out of service only as a last resort. Raises Error."""
+        connection = await self._connect(url, False)
+        others = [other for other in self.credentials.urls if other != url]
+        if not connection.is_out_of_service or not others:
+            return connection
+        await connection.close()
+        return await self._connect_first(others, False, 0) or await self._connect(url, False)
+
+    async def _connect_first(self, urls: Sequence[str], is_stand_in: bool,
+                             min_service_s: int | None = None) -> Connection | None:
+        for url in urls:
+            with contextlib.suppress(Error):
+                return await self._connect(url, is_stand_in, min_service_s)
+        return None
+
+    async def _connect(self, url: str, is_stand_in: bool, min_service_s: int | None = None) -> Connection:
         """Raises Error."""
         hello: dict[str, Any] = {"parallel": self._parallel, "confirms_cancel": True}
         if self.name and not is_stand_in:  # also the one that the first gateway has chosen: the agent keeps its id
             hello["instance"] = self.name.rpartition("/")[2]
+        if is_stand_in:
+            hello["stands_in_for"] = self.name
+        if min_service_s is not None:
+            hello["min_service_s"] = min_service_s
         refusals = []
         for pass_ in self.credentials.passes():
             connection = Connection(url, pass_, is_stand_in, self._lock)
@@ -241,7 +275,10 @@ class Connector:
             self._owner.received(connection, frame)
             return
         if frame.kind == frames.ALIVE:
-            if frame.fields.get("stopping") and not connection.is_stopping:
+            if "out_of_service" in frame.fields:
+                connection.is_out_of_service = bool(frame.fields["out_of_service"])
+                self._moves.restart()
+            elif frame.fields.get("stopping") and not connection.is_stopping:
                 connection.is_stopping = True
                 self._seek_at = None if self._seek_at is None else 0.0
             if frame.fields.get("renew"):
@@ -299,16 +336,47 @@ class Connector:
 
     async def _seek_stand_in(self, stopping: str) -> None:
         try:
-            for url in sorted(self.credentials.urls, key=lambda url: url == stopping):
-                with contextlib.suppress(Error):
-                    connection = await self._connect(url, True)
-                    self._add(connection)
-                    self._spawn(self._talk(connection))
-                    return
+            urls = sorted(self.credentials.urls, key=lambda url: url == stopping)
+            if connection := await self._connect_first(urls, True):
+                self._add(connection)
+                self._spawn(self._talk(connection))
         finally:
             with self._lock:
                 self._seek_at = time.monotonic() + _STAND_IN_AGAIN_S
                 self.review()
+
+    # ---- A gateway that is out of service, or is not the first one.
+
+    def _better_urls(self, connection: Connection) -> Sequence[str]:
+        urls = self.credentials.urls
+        if connection is not self.current or connection.is_stopping or self._is_closing or self.offers.is_drained:
+            return []
+        if connection.is_out_of_service:  # Its own URL may be that of a load balancer.
+            return sorted(urls, key=lambda url: url == connection.url)
+        # A subscriber would miss records while it moves.
+        stays = connection.url == urls[0] or connection.is_stand_in or self._owner.has_subscriptions()
+        return [] if stays or time.monotonic() < connection.began + _STAY_S else urls[:1]
+
+    async def _follow_service(self) -> None:
+        """Moves the agent as if its gateway were stopping, but only once a better gateway has accepted it."""
+        while True:
+            await asyncio.sleep(TICK_S)
+            with self._lock:
+                old = self.current
+                if old is None or not (urls := self._better_urls(old)) or not self._moves.take_attempt():
+                    continue
+            new = await self._connect_first(urls, True, 0 if old.is_out_of_service else self._moves.failback_s())
+            if new is None:
+                continue
+            with self._lock:
+                if new.url in self._better_urls(old) and (old.is_out_of_service or new.allows_failback):
+                    if not old.is_out_of_service:
+                        self._moves.note_return()
+                    old.is_stopping = True
+                    self._add(new)
+                    self._spawn(self._talk(new))
+                    continue
+            await new.close()
 
 
 _open: weakref.WeakSet[Connector] = weakref.WeakSet()

@@ -52,6 +52,7 @@ export class Agent {
       away: (why) => this.#away(why),
       received: (connection, frame) => this.#received(connection, frame),
       warn: reporter.warn,
+      hasSubscriptions: () => !this.#selectors.isEmpty,
     });
     this.#asking = new Asking(this.#gateways, reporter, spans);
     this.#service = new Service(this.#gateways, reporter, spans);

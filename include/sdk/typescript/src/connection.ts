@@ -20,6 +20,13 @@ export interface Receiver {
   ended(connection: Connection, why: SluiceError): void;
 }
 
+/** @internal The fields of a hello frame that differ between an agent's connections. */
+export interface Role {
+  instance?: string | undefined;
+  stands_in_for?: string;
+  min_service_s?: number | undefined;
+}
+
 /** @internal */
 export class Connection {
   /** The open calls, by their numbers. */
@@ -39,6 +46,8 @@ export class Connection {
   /** Its gateway has said so. */
   isStopping = false;
   isRetiring = false;
+  isOutOfService = false;
+  allowsFailback = false;
   #receiver: Receiver | undefined;
   #early: Frame[] = [];
   #socket: Socket | undefined;
@@ -55,13 +64,12 @@ export class Connection {
   #isDrained = false;
 
   /** `pass`: the last one that the gateway has accepted. */
-  constructor(readonly url: URL, public pass: string, instance: string | undefined, options: Options,
-              platform: Platform) {
+  constructor(readonly url: URL, public pass: string, role: Role, options: Options, platform: Platform) {
     this.nextTurn = platform.nextTurn;
     this.opened = new Promise((resolve) => this.#setOpened = resolve);
     this.ended = new Promise((resolve) => this.#setEnded = resolve);
     this.#timer = setTimeout(() => this.end('no answer in time'), options.openTimeoutMs ?? 5000);
-    const hello = {pass, instance, parallel: options.maxWaiting ?? 1000, revision: REVISION, confirms_cancel: true};
+    const hello = {pass, ...role, parallel: options.maxWaiting ?? 1000, revision: REVISION, confirms_cancel: true};
     this.#guarded(() => this.#socket = platform.dial(url, {
       opened: () => this.#guarded(() => this.#socket?.send(header(Kind.hello, false, 1, hello), EMPTY)),
       heard: () => this.#silentTicks = 0,
@@ -195,7 +203,9 @@ export class Connection {
     }
   }
 
-  #begin({fields: {name = '', id = '', tenant = 0, revision = 0}}: Frame): void {
+  #begin({fields: {name = '', id = '', tenant = 0, revision = 0, out_of_service, failback}}: Frame): void {
+    this.isOutOfService = Boolean(out_of_service);
+    this.allowsFailback = Boolean(failback);
     this.tenant = tenant;
     [this.name, this.id, this.isRevised, this.isUp] = [name, id, revision >= REVISION, true];
     this.#sentAt = Date.now();

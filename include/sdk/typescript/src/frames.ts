@@ -31,6 +31,8 @@ export interface Fields {
   movable?: boolean;
   ping?: boolean;
   stopping?: boolean;
+  failback?: boolean;
+  out_of_service?: boolean;
   renew?: boolean;
   warning?: string;
   dropped?: number;

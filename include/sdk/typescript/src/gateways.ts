@@ -4,6 +4,7 @@ import {Connection, isReplaced, type Receiver} from './connection.js';
 import {Credentials, isLoopback} from './credentials.js';
 import {SluiceError, textOf} from './error.js';
 import {Kind, type Frame} from './frames.js';
+import {MoveSchedule} from './move-schedule.js';
 import type {Options, Platform} from './options.js';
 
 const FIRST_PAUSE_MS = 100;
@@ -19,6 +20,7 @@ export interface Owner extends Receiver {
   /** There is no connection, for this reason. */
   away(why: SluiceError): void;
   warn(text: string): void;
+  hasSubscriptions(): boolean;
 }
 
 /** @internal */
@@ -30,7 +32,7 @@ export class Gateways {
   id = '';
   /** Has the agent's name. All others are stand-ins. */
   #named: Connection | undefined;
-  #opening: Connection | undefined;
+  readonly #opening = new Set<Connection>();
   /** Of the last attempt, and whether the next one goes to the gateway behind it. */
   #url: URL | undefined;
   #movesOn = false;
@@ -39,6 +41,8 @@ export class Gateways {
   #isClosing = false;
   #wake: () => void = () => undefined;
   #lookTimer: ReturnType<typeof setInterval> | undefined;
+  readonly #moves = new MoveSchedule();
+  #compareTimer: ReturnType<typeof setTimeout> | undefined;
   #renewing = Promise.resolve();
 
   constructor(readonly options: Options, readonly platform: Platform, readonly owner: Owner) {
@@ -76,8 +80,9 @@ export class Gateways {
   async close(limitMs: number): Promise<void> {
     this.#isClosing = true;
     clearInterval(this.#lookTimer);
+    clearTimeout(this.#compareTimer);
     this.#wake();
-    await Promise.all([this.#opening, ...this.connections].map((connection) => connection?.close(limitMs)));
+    await Promise.all([...this.#opening, ...this.connections].map((connection) => connection.close(limitMs)));
   }
 
   /** Until something changes, or between once and twice so long. */
@@ -128,16 +133,75 @@ export class Gateways {
     for (const pass of why ? [] : this.credentials.passes()) {
       if (this.#isClosing || !url) break;
       const isNamed = !this.#named;
-      const instance = isNamed ? this.name.split('/').at(-1) || undefined : undefined;
-      const connection = this.#opening = new Connection(url, pass, instance, this.options, this.platform);
-      why = await connection.opened ?? this.#checkName(connection);
-      this.#opening = undefined;
+      const result = await this.#connectInService(url, pass, isNamed);
       if (this.#isClosing) break;
-      if (!why) return this.#adopt(connection, isNamed).then(() => undefined);
+      if (result instanceof Connection) return this.#adopt(result, isNamed).then(() => undefined);
+      why = result;
       this.credentials.refused(pass, why);
       if (why.retryable) break;
     }
     return why;
+  }
+
+  async #connect(url: URL, pass: string, isNamed: boolean, minServiceS?: number): Promise<Connection | SluiceError> {
+    if (this.#isClosing) return new SluiceError('the agent was closed', 'closed');
+    const role = isNamed ? {instance: this.name.split('/').at(-1) || undefined} : {stands_in_for: this.name};
+    const connection = new Connection(url, pass, {...role, min_service_s: minServiceS}, this.options, this.platform);
+    this.#opening.add(connection);
+    const why = await connection.opened ?? this.#checkName(connection);
+    this.#opening.delete(connection);
+    return why ?? connection;
+  }
+
+  async #connectFirst(urls: URL[], pass: string, isNamed: boolean, seconds: number): Promise<Connection | undefined> {
+    for (const url of urls) {
+      const result = await this.#connect(url, pass, isNamed, seconds);
+      if (result instanceof Connection) return result;
+    }
+    return undefined;
+  }
+
+  /** Uses a gateway that is out of service only as a last resort. */
+  async #connectInService(url: URL, pass: string, isNamed: boolean): Promise<Connection | SluiceError> {
+    const result = await this.#connect(url, pass, isNamed);
+    const others = this.#urlsExcept(url);
+    if (!(result instanceof Connection) || !result.isOutOfService || others.length === 0) return result;
+    result.end('it is out of service');
+    return await this.#connectFirst(others, pass, isNamed, 0) ?? this.#connect(url, pass, isNamed);
+  }
+
+  #urlsExcept(url: URL): URL[] {
+    return this.credentials.urls.filter(({href}) => href !== url.href);
+  }
+
+  #betterUrls(connection: Connection): URL[] {
+    if (connection !== this.current || this.#needsConnection() || this.#isClosing) return [];
+    // Its own URL may be that of a load balancer.
+    if (connection.isOutOfService) return [...this.#urlsExcept(connection.url), connection.url];
+    // A subscriber would miss records while it moves.
+    if (connection !== this.#named || this.owner.hasSubscriptions()) return [];
+    return this.credentials.urls.slice(0, 1).filter(({href}) => href !== connection.url.href);
+  }
+
+  #compareLater(): void {
+    const ms = this.#moves.takePauseMs(Boolean(this.current?.isOutOfService));
+    clearTimeout(this.#compareTimer);
+    if (!this.#isClosing) this.#compareTimer = setTimeout(() => void this.#compare(), ms);
+  }
+
+  /** Moves the agent as if its gateway were stopping, but only once a better gateway has accepted it. */
+  async #compare(): Promise<void> {
+    const old = this.current;
+    if (!old) return;
+    const minServiceS = old.isOutOfService ? 0 : this.#moves.failbackS();
+    const better = await this.#connectFirst(this.#betterUrls(old), old.pass, false, minServiceS);
+    const isStillBetter = this.#betterUrls(old).some(({href}) => href === better?.url.href);
+    if (better && isStillBetter && (old.isOutOfService || better.allowsFailback)) {
+      if (!old.isOutOfService) this.#moves.noteReturn();
+      return this.#adopt(better, false);
+    }
+    better?.end('it is not needed');
+    this.#compareLater();
   }
 
   /** The program's function may hang or fail; a pass that was accepted then goes on serving. */
@@ -163,7 +227,8 @@ export class Gateways {
     const began = performance.now();
     this.credentials.accepted(connection.pass);
     this.connections = [...older, connection];
-    this.#movesOn = false;
+    [this.#url, this.#movesOn] = [connection.url, false];
+    this.#compareLater();
     if (isNamed) [this.#named, this.name, this.id] = [connection, connection.name, connection.id];
     const offered = this.owner.connected(connection);
     connection.adopt({
@@ -192,8 +257,12 @@ export class Gateways {
   }
 
   #signalled(connection: Connection, frame: Frame): void {
-    const {stopping, renew, warning} = frame.fields;
-    if (stopping) {
+    const {stopping, renew, warning, out_of_service} = frame.fields;
+    if (out_of_service !== undefined) {
+      connection.isOutOfService = out_of_service;
+      this.#moves.restart();
+      void this.#compare();
+    } else if (stopping) {
       connection.isStopping = true;
       this.#movesOn ||= connection.url === this.#url;
       this.#pauseMs = FIRST_PAUSE_MS;

@@ -31,6 +31,10 @@ export class Selectors {
 
   constructor(readonly asking: Asking) {}
 
+  get isEmpty(): boolean {
+    return this.#wanted.size === 0;
+  }
+
   /** `given`: texts, or lists of them, and perhaps the options at the end. */
   async change(mode: 'want' | 'unwant', given: unknown[]): Promise<void> {
     const all = given.flat();

@@ -322,5 +322,28 @@ TEST_F(GatewayRevised, ACallThatArrivesBeforeTheRegistrationIsConfirmedWaits) {
   EXPECT_EQ(other_->next().payload, "hello");
 }
 
+TEST_F(GatewayRevised, AClientWithoutAnotherGatewayIsServedWhileOutOfService) {
+  world_.pool.set_out_of_service(true);
+  server_->frames.service_changed();
+  wait(1);
+  EXPECT_TRUE(has_signal("out_of_service"));
+  wait(10);
+  EXPECT_EQ(begin().payload, "hello");
+}
+
+TEST_F(GatewayRevised, AStandInCanRequireATimeInService) {
+  const auto answer = [this](const std::string& seconds) {
+    Client client(world_);
+    client.hello(pass_of(3), R"(,"stands_in_for":"a/b/c/7","min_service_s":)" + seconds);
+    return client.next().json;
+  };
+  world_.pool.set_out_of_service(true);
+  EXPECT_THAT(answer("0"), HasSubstr("out of service"));
+  world_.pool.set_out_of_service(false);
+  wait(5);
+  EXPECT_THAT(answer("10"), HasSubstr("out of service"));
+  EXPECT_THAT(answer("5"), HasSubstr("a/b/c/7.stand-in-"));
+}
+
 }  // namespace
 }  // namespace sluice::gateway::frames_revised_test

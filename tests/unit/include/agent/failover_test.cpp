@@ -221,5 +221,46 @@ TEST_F(FailoverTest, FindsTheOnlyRouterThatWorks) {
   }
 }
 
+TEST_F(FailoverTest, ReturnsToThePreferredRouterAndKeepsAStandbyMeanwhile) {
+  begin(3);
+  failover.prefer(0);
+  dead = {0};
+  run(100);
+  EXPECT_EQ(places(), "B C");
+  dead = {};
+  leaving = {0};
+  run(100);
+  EXPECT_EQ(places(), "B C") << "A is out of service";
+  leaving = {};
+  run(10);
+  EXPECT_EQ(places(), "B A");
+  run(20);
+  EXPECT_EQ(places(), "A B");
+}
+
+TEST_F(FailoverTest, WaitsLongerBeforeEachReturnToARouterThatFlaps) {
+  begin(2);
+  failover.prefer(0);
+  for (const int wait_s : {20, 40, 80}) {
+    dead = {0};
+    run(30);
+    dead = {};
+    run(wait_s - 1);
+    EXPECT_EQ(places(), "B A");
+    run(12);
+    EXPECT_EQ(places(), "A B");
+  }
+}
+
+TEST_F(FailoverTest, FollowsTwoRoutersThatLeaveInQuickSuccession) {
+  begin(2);
+  for (const std::size_t router : {0, 1}) {
+    leaving = {router};
+    failover.come_back(router, 0, now_ns);
+    run(1);
+    EXPECT_EQ(failover.first(), 1 - router);
+  }
+}
+
 }  // namespace
 }  // namespace sluice::agent

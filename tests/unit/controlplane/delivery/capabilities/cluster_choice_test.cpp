@@ -1,5 +1,6 @@
 // For random replicas and placements, every router of a cluster must choose as a single router
 // with all these replicas does. The routers exchange real roster frames.
+#include <algorithm>
 #include <array>
 #include <map>
 #include <random>
@@ -9,6 +10,7 @@
 #include "member_groups_fixture.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/traits.hpp"
+#include "sluice/route/loaded_router.hpp"
 #include "sluice/route/placeholder.hpp"
 
 namespace sluice::controlplane::cluster_choice {
@@ -51,6 +53,9 @@ class Router : public MemberGroupsTest {
   }
   void set_usable(const std::string& name, bool usable) {
     capabilities_.any_size().set_usable(slot(name), usable);
+  }
+  void set_load(std::uint8_t mean) {
+    capabilities_.any_size().set_load({id_of_name("work"), 4}, mean);
   }
   void tick(std::uint64_t now_ns) {
     pump();
@@ -185,6 +190,43 @@ TEST_P(ClusterChoiceTest, EveryRouterChoosesLikeASingleRouter) {
         expect_same_owners(router, true);
       }
     }
+  }
+}
+
+TEST_P(ClusterChoiceTest, AStandInKeepsTheKeysOfItsReplica) {
+  const std::string replica = "a/b/c/0";
+  const std::string stand_in = replica + ".stand-in-0123456789abcdef";
+  set_policy(GetParam() % 2 == 0 ? GroupPolicy::kHash : GroupPolicy::kRange);
+  const auto owners = [&] {
+    std::vector<Id> ids = single_.slots(false);
+    std::ranges::replace(ids, id_of_name(stand_in), id_of_name(replica));
+    return ids;
+  };
+  single_.start(replica, {"work"});
+  const auto start_everywhere = [&](const std::string& name) {
+    single_.start(name, {"work"});
+    cluster_[below(kRouterCount)].start(name, {"work"});
+  };
+  for (const char* name : {"a/b/c/1", "a/b/c/2", "a/b/c/3"})
+    start_everywhere(name);
+  const std::vector<Id> before = owners();
+  start_everywhere(stand_in);
+  EXPECT_TRUE(owners() == before);
+  single_.stop(replica);
+  EXPECT_TRUE(owners() == before);
+  for (std::uint32_t number = 0; number < kRouterCount; ++number)
+    cluster_[number].learn(cluster_, number);
+  for (Router& router : cluster_)
+    expect_same_owners(router, false);
+}
+
+TEST_P(ClusterChoiceTest, AnotherRouterHasTheLoadOfItsReplicas) {
+  set_policy(GroupPolicy::kLeast);
+  cluster_[1].start("a/b/c/1", {"work"});
+  for (const std::uint32_t mean : {1 + below(254), 255U, 0U}) {
+    cluster_[1].set_load(static_cast<std::uint8_t>(mean));
+    cluster_[0].learn(cluster_, 0);
+    EXPECT_EQ(load_in_id(cluster_[0].slots(false).at(0)), mean);
   }
 }
 
