@@ -219,9 +219,21 @@ Status Leases::note_request(const Requester& who, Time now) {
   }
   if (auto ok = check_time(who.id, who.timestamp_ns, now); !ok) return ok;
   if (slot != kNoIndex && agents_.at(slot).lease != kNoIndex) {
-    leases_[agents_.at(slot).lease].request_timestamp_ns = who.timestamp_ns;
+    Lease& lease = leases_[agents_.at(slot).lease];
+    registration_times_.set(slot, who.timestamp_ns, registered_ns(lease));
+    lease.request_timestamp_ns = who.timestamp_ns;
   }
   return {};
+}
+
+bool Leases::note_move(const Requester& who, Time now) {
+  const bool is_latest = note_request(who, now).has_value();
+  const auto slot = agents_.find(who.id);
+  const Lease* lease = slot == kNoIndex ? nullptr : find(agents_.at(slot));
+  if (lease == nullptr || agents_.at(slot).tenant != who.tenant) return is_latest;
+  if (!is_latest && who.timestamp_ns <= registered_ns(*lease)) return false;
+  registration_times_.set(slot, lease->request_timestamp_ns, who.timestamp_ns);
+  return true;
 }
 
 bool Leases::confirm(const Id& id, std::uint64_t timestamp_ns, bool is_written) {

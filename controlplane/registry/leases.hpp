@@ -19,6 +19,7 @@
 #include "controlplane/registry/departures.hpp"
 #include "controlplane/registry/directory.hpp"
 #include "controlplane/registry/endpoint_index.hpp"
+#include "controlplane/registry/registration_times.hpp"
 #include "controlplane/registry/slot_array.hpp"
 
 namespace sluice::controlplane {
@@ -161,6 +162,13 @@ class Leases final : private RegistryObserver {
   // Records the timestamp of a request that changes nothing, so that the request cannot be
   // replayed.
   Status note_request(const Requester& who, Time now);
+  // Like note_request(), for a registration at another router. An agent keeps sending queries to
+  // this router until it has moved, so only its registrations can make that one outdated.
+  bool note_move(const Requester& who, Time now);
+  // Returns the timestamp of the agent's last registration, also of one that note_move() accepted.
+  std::uint64_t registered_ns(const Lease& lease) const {
+    return registration_times_.get(lease.agent, lease.request_timestamp_ns);
+  }
   // Returns the timestamp of the agent's last accepted request; 0 if none is remembered.
   std::uint64_t last_request_ns(const Id& id) const;
   // Ends the wait of a registration for the disk. Returns false if the agent is unknown, or is new
@@ -229,6 +237,7 @@ class Leases final : private RegistryObserver {
 
   Directory& directory_;
   Departures& departures_;
+  RegistrationTimes registration_times_;
   const AgentTable& agents_;
   SlotArray<Lease> leases_;
   CredentialTable credentials_;

@@ -174,8 +174,7 @@ void OfferSet::advance(std::size_t serving, bool has_moved) {
   // The client takes no message after this answer.
   if (wanted.drains && authentication_.agent().engine().waiting() > serving) return;
   // Then it takes its name to another gateway, where no acknowledgement reaches this agent.
-  if (wanted.drains && has_moved && waits_for_router &&
-      !(serving == 0 && authentication_.agent().has_sent_all()))
+  if (wanted.drains && has_moved && !(serving == 0 && authentication_.agent().has_sent_all()))
     return;
   if (wanted.call == 0) {
     offered_.clear();

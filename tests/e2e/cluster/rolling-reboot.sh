@@ -49,10 +49,11 @@ for n in 1 2 3; do
   run_gateway "g$n"
 done
 check "all agents return" wait_for 120 prints 'a direct python, b node, c client' places
+is "no move was rejected" "$(grep -h BAD_TIME r?-cp.log)" ''
 for name in direct client; do
   stop $name
   is "the caller '$name' ends normally" "$exit_status" 0
-  is "none of its calls has failed or changed its replica" "$(grep -v 'calling\|calls$' $name.log | head)" ''
+  is "none of its calls has failed or changed its replica" "$(grep -v 'calling\|calls$\|wss:' $name.log | head)" ''
   note "$(tail -n 1 $name.log)"
 done
 finish

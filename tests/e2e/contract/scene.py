@@ -197,7 +197,10 @@ class Agent:
         return await Call(self, "about").end()
 
     async def serve(self, capability, **fields):
-        return await Call(self, "serve", capability=capability, **fields).end()
+        end = await Call(self, "serve", capability=capability, **fields).end()
+        if len(self.scene.world.routers) > 1:
+            await asyncio.sleep(0.25)  # See the exception "New replicas in a cluster".
+        return end
 
     def call(self, kind, to=None, name="job", more="", **fields):
         """Times are in seconds. `more`: what the message has behind the name of its job."""

@@ -82,12 +82,12 @@ bool Handover::is_claimed_by(std::uint32_t router, const Id& id) const {
   return claim != kNoIndex && claims_.origin_of(claim) == router;
 }
 
-// Returns 0 if the agent has not registered at this router.
+// Queries do not count. Returns 0 if the agent has not registered at this router.
 std::uint64_t Handover::last_request_ns(const Id& id) const {
   const std::uint32_t slot = registry_.agents().find(id);
   const auto* lease =
       slot == kNoIndex ? nullptr : registry_.leases.find(registry_.agents().at(slot));
-  return lease == nullptr ? 0 : lease->request_timestamp_ns;
+  return lease == nullptr ? 0 : registry_.leases.registered_ns(*lease);
 }
 
 // Whether this router has already given the agent up for this request.
@@ -102,7 +102,7 @@ bool Handover::gives(const controlplane::Requester& who, controlplane::Time now)
   const std::uint32_t slot = registry_.agents().find(who.id);
   const Agent* agent = slot == kNoIndex ? nullptr : &registry_.agents().at(slot);
   if (agent != nullptr && agent->kind != AgentKind::kRegistered) return false;
-  const bool is_later = registry_.leases.note_request(who, now).has_value();
+  const bool is_later = registry_.leases.note_move(who, now);
   // An agent can send its standby registration after the request for its first router.
   return is_later || (agent != nullptr && agent->standby && agent->tenant == who.tenant);
 }

@@ -500,5 +500,24 @@ TEST(Handover, AfterAnyMovesTheAgentIsWhereItsLastRequestWas) {
   }
 }
 
+TEST(Handover, QueriesDuringAMoveDoNotKeepTheAgent) {
+  Router router;
+  const auto query = [&](std::uint64_t request_ns) {
+    const controlplane::Requester who{
+        .id = kAgent, .tenant = kTenant, .endpoint = {}, .timestamp_ns = request_ns};
+    return router.registry.leases.note_request(who, router.now()).has_value();
+  };
+  ASSERT_TRUE(router.enroll(10));
+  ASSERT_TRUE(query(30));
+  EXPECT_FALSE(router.gives(kOther, 10)) << "a replayed registration";
+  EXPECT_TRUE(router.gives(kOther, 20));
+  EXPECT_FALSE(router.gives(kThird, 20));
+  EXPECT_FALSE(query(30)) << "a replayed query";
+  EXPECT_TRUE(query(40));
+  router.learn(kOther);
+  router.tick();
+  EXPECT_FALSE(router.has_agent());
+}
+
 }  // namespace
 }  // namespace sluice::replication::handover_test
