@@ -472,7 +472,8 @@ void Replication::send(Peer& peer) {
     // A frame that is queued with send() precedes all claims.
     if (frame == nullptr && is_greeted) {
       auto ahead = patterns_.take_frame(peer.number);
-      if (!ahead && replica_.peer(peer.number).knows_rosters_and_pings)
+      const Replica::Peer& known = replica_.peer(peer.number);
+      if (!ahead && known.knows_rosters_and_pings && (settled_ || !known.knew_us_without_rosters))
         ahead = rosters_.take_frame(peer.number);
       if (ahead) replica_.send(peer.number, *ahead);
     }

@@ -14,7 +14,14 @@ void Replication::watch_service(ServiceState::Facts facts, std::uint64_t now_ns)
   using enum ServiceState::Reason;
   facts.is_draining = is_leaving();
   for (auto& [id, peer] : peers_) {
-    facts.reaches_a_router = facts.reaches_a_router || routes_->reaches(peer.number);
+    const bool is_reached = routes_->reaches(peer.number);
+    facts.reaches_a_router = facts.reaches_a_router || is_reached;
+    if (peer.connected) {
+      replica_.set_reached(peer.number, is_reached && peer.router.up);
+      const Replica::Peer& known = replica_.peer(peer.number);
+      const bool is_pinged = known.knows_rosters_and_pings && known.mirror.is_whole();
+      facts.awaits_links = facts.awaits_links || (is_pinged && !(is_reached && known.reaches_us));
+    }
     if (!awaits_agents_of(peer, now_ns)) continue;
     facts.awaits_agents = true;
     facts.receives_agents = facts.receives_agents || (peer.connected && peer.claims != 0);

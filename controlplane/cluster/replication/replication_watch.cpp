@@ -7,6 +7,10 @@
 namespace sluice::replication {
 
 void Replication::tick(std::uint64_t now_ns) {
+  if (!settled_ && is_settled(now_ns)) {  // Some rosters may have waited for this.
+    for (std::uint32_t number = 0; number < replica_.peers(); ++number)
+      has_frames(number);
+  }
   rosters_.tick();
   drains_.tick(now_ns);
   measure_round_trip(now_ns);

@@ -14,6 +14,7 @@ std::string_view name_of(ServiceState::Reason reason) {
 }
 
 void ServiceState::update(const Facts& facts, std::uint64_t now_ns) {
+  if (!facts.is_dataplane_ready) dataplane_away_ns_ = now_ns;
   reason_ = Reason::kInService;
   if (!is_synchronised(facts, now_ns)) reason_ = Reason::kSynchronising;
   if (is_isolated(facts, now_ns)) reason_ = Reason::kIsolated;
@@ -23,17 +24,18 @@ void ServiceState::update(const Facts& facts, std::uint64_t now_ns) {
 // The wait is limited, so that one faulty router cannot keep all others out of service.
 bool ServiceState::is_synchronised(const Facts& facts, std::uint64_t now_ns) {
   constexpr std::uint64_t kStalledNs = 30 * kNsPerSecond;
+  constexpr std::uint64_t kLinksNs = 5 * kNsPerSecond;
   if (facts.receives_agents || !facts.awaits_agents) progress_ns_ = now_ns;
+  const bool waits =
+      facts.awaits_agents || (facts.awaits_links && now_ns < dataplane_away_ns_ + kLinksNs);
   was_synchronised_ = was_synchronised_ || facts.has_earlier_routes ||
-                      (facts.is_dataplane_ready && !facts.awaits_agents) ||
-                      now_ns >= progress_ns_ + kStalledNs;
-  return was_synchronised_ || !facts.awaits_agents;
+                      (facts.is_dataplane_ready && !waits) || now_ns >= progress_ns_ + kStalledNs;
+  return was_synchronised_ || !waits;
 }
 
 bool ServiceState::is_isolated(const Facts& facts, std::uint64_t now_ns) {
   constexpr std::uint64_t kResolvingNs = 2 * kNsPerSecond;  // for the neighbours of a new dataplane
   constexpr std::uint64_t kWitnessLostNs = 2 * kNsPerSecond;
-  if (!facts.is_dataplane_ready) dataplane_away_ns_ = now_ns;
   has_reached_a_router_ = has_reached_a_router_ || facts.reaches_a_router;
   if (facts.reaches_a_router || !has_reached_a_router_ ||
       now_ns < dataplane_away_ns_ + kResolvingNs) {

@@ -27,6 +27,7 @@ class ServiceState {
     bool reaches_a_router = false;
     bool awaits_agents = false;    // A router that is up has not sent its agents.
     bool receives_agents = false;  // They are arriving.
+    bool awaits_links = false;     // Messages do not flow to and from each connected router.
   };
 
   ServiceState(const Id& self, std::uint64_t now_ns) : self_(self), progress_ns_(now_ns) {}

@@ -104,6 +104,7 @@ class GroupWriter {
   // Call this for each new member of this router; see sluice/base/stand_in.hpp.
   void set_name(std::uint32_t member, std::string_view name);
   void forget(std::uint32_t member) { stand_ins_.erase(member); }
+  bool has_stand_ins() const { return !stand_ins_.empty(); }
   const MemberTraits& traits(std::uint32_t member) const {
     static constexpr MemberTraits kUsual;
     return member < traits_.size() ? traits_[member] : kUsual;

@@ -162,8 +162,9 @@ void MemberGroups::dismiss(std::uint32_t slot) {
   Leaver leaver{.seat = seat, .tenant = agent.tenant, .addresses = cohorts_[seat.set].addresses};
   close(seat.set);
   if (seat.place == Place::kMember) {
-    programmer_.members().set_usable(seat.member, false);
     drains_.erase(seat.member);
+    if (may_have_moved(leaver)) return hand_over(agent.id, std::move(leaver));
+    programmer_.members().set_usable(seat.member, false);
   }
   if (leaver.addresses.size() <= kLeaveAtOnce) {
     tidy(leaver, SIZE_MAX);
@@ -171,6 +172,25 @@ void MemberGroups::dismiss(std::uint32_t slot) {
   }
   leavers_.emplace(agent.id, std::move(leaver));
   leaving_.push_back(agent.id);
+  request_flush();
+}
+
+// Whether the agent may now own its routing keys through another router, or through a stand-in.
+bool MemberGroups::may_have_moved(const Leaver& leaver) const {
+  return leaver.addresses.size() <= kLeaveAtOnce &&
+         std::ranges::any_of(leaver.addresses, [this](std::uint32_t number) {
+           const Id& id = addresses_[number].id;
+           return (writer_.has_stand_ins() || far_.has(id)) && listed_drain_s(id);
+         });
+}
+
+// The member stays usable until its groups are rebuilt. Otherwise a substitute would get its keys
+// in between.
+void MemberGroups::hand_over(const Id& id, Leaver leaver) {
+  for (const std::uint32_t address : std::exchange(leaver.addresses, {}))
+    leave(address, leaver.seat, leaver.tenant);
+  leavers_.emplace(id, std::move(leaver));
+  handed_over_.push_back(id);
   request_flush();
 }
 
@@ -437,6 +457,7 @@ void MemberGroups::stop() {
   seats_ = {};
   leavers_.clear();
   leaving_.clear();
+  handed_over_.clear();
   dirty_ = {};
   drains_.clear();
   fits_.clear();
@@ -480,6 +501,10 @@ bool MemberGroups::flush() {
     if (!next) break;
     // An entry is obsolete if its address is gone, or was updated in the turn of another tenant.
     if (std::exchange(addresses_[next->second].queued, false)) work += 1 + update(next->second);
+  }
+  if (dirty_.empty()) {
+    for (const Id& id : std::exchange(handed_over_, {}))
+      finish_leaving(id);
   }
   const bool more = !leaving_.empty() || !dirty_.empty();
   if (more) request_flush();

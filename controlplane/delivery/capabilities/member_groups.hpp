@@ -160,6 +160,8 @@ class MemberGroups final : public GroupKeeper {
   void admit(std::uint32_t slot, std::uint32_t set);
   void move(std::uint32_t slot, std::uint32_t set);
   void dismiss(std::uint32_t slot);
+  bool may_have_moved(const Leaver& leaver) const;
+  void hand_over(const Id& id, Leaver leaver);
   void finish_leaving(const Id& id);
   void remove_member(std::uint32_t member);
   void set_traits(std::uint32_t member, const MemberTraits& traits);
@@ -232,6 +234,7 @@ class MemberGroups final : public GroupKeeper {
   ChunkedArray<Seat> seats_;     // by slot of the agent
   std::unordered_map<Id, Leaver, IdHash> leavers_;
   std::deque<Id> leaving_;            // keys of leavers_, some of which are gone
+  std::vector<Id> handed_over_;       // further keys of leavers_; see hand_over()
   TenantTurns<std::uint32_t> dirty_;  // numbers of addresses
   std::set<std::uint32_t> crowded_;   // addresses with a group that waits for room
   std::uint32_t retry_from_ = 0;      // in crowded_

@@ -110,6 +110,16 @@ void OfferSet::deny(std::uint32_t call, std::string_view capability, std::string
   answer_(call, failure);
 }
 
+// Distant routers must first learn that the client's new connection serves the capabilities.
+void OfferSet::withdraw_all() {
+  const std::uint64_t pause_ns = authentication_.agent().session().cluster_round_trip_ns();
+  if (pause_ns == 0 || is_pending()) return add({});
+  offers_.emplace_back();
+  is_paused_ = true;
+  deadline_ns_ = services_.pool.clock().now_ns() + pause_ns;
+  timer_.at(deadline_ns_);
+}
+
 void OfferSet::add(Offer&& wanted) {
   offers_.push_back(std::move(wanted));
   if (offers_.size() == 1) begin_next();
@@ -163,6 +173,11 @@ void OfferSet::begin_next() {
 }
 
 void OfferSet::advance(std::size_t serving, bool has_moved) {
+  if (is_paused_) {
+    is_paused_ = services_.pool.clock().now_ns() < deadline_ns_;
+    if (!is_paused_) begin_next();
+    return;
+  }
   const agentlib::Session& session = authentication_.agent().session();
   const Offer& wanted = offers_.front();
   const auto& error = session.error();

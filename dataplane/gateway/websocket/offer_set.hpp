@@ -34,7 +34,7 @@ class OfferSet {
   // The client must have been admitted. `default_limit` replaces a concurrency limit of 0.
   void take(std::uint32_t call, const JsonObject& frame, std::uint32_t default_limit);
   // Withdraws all capabilities, but keeps the access lists for messages to the agent's name.
-  void withdraw_all() { add({}); }
+  void withdraw_all();
   bool is_pending() const noexcept { return !offers_.empty(); }
   // Call this after each turn of the agent while is_pending(). `serving` counts the messages that
   // the client is handling, and `has_moved` says whether it has connected to another gateway.
@@ -65,6 +65,7 @@ class OfferSet {
   Lists allowed_;                     // These lists belong to the confirmed capabilities.
   std::vector<std::string> limited_;  // The engine never forgets a limit, so these are counted.
   std::uint64_t deadline_ns_ = 0;
+  bool is_paused_ = false;  // The first offer begins at the deadline.
   Timer timer_;
 };
 

@@ -163,6 +163,8 @@ class Failover {
     return_ns_ = now_ns + between((2 * heartbeat_ns_) << std::min(recent_returns_, 4U), 50, 100);
   }
   void begin_return(std::uint64_t now_ns) noexcept {
+    // A standby registration would end the old one before all routers know of the move.
+    avoid_until_ns_[first_] = now_ns + 2 * kNsPerSecond;
     ++recent_returns_;
     returned_ns_ = now_ns;
     return_ns_ = 0;

@@ -1,5 +1,6 @@
 """Calls the given addresses with 20 affinity keys until SIGTERM. Prints each failure and each key that moves."""
 import asyncio
+import datetime
 import itertools
 import signal
 import sys
@@ -15,10 +16,10 @@ async def main(file, *addresses):
         try:
             owner = (await agent.request(to, conversation=f"key-{key}", timeout=60)).text
         except sluice.Error as error:
-            print("failed", to, error)
+            print(datetime.datetime.now(), "failed", to, error)
             return
         if to in ("@hash", "@range") and owners.setdefault((key, to), owner) != owner:
-            print("moved", to, key, "from", owners[key, to], "to", owner)
+            print(datetime.datetime.now(), "moved", to, key, "from", owners[key, to], "to", owner)
 
     async with sluice.Agent(file, open_timeout_ms=60000) as agent:
         print("calling")

@@ -209,6 +209,12 @@ bool Handover::is_settled(const Id& id, Contest& contest, controlplane::Time now
   contest.next_ns = now.monotonic_ns + kAskAgainNs;
   const std::uint32_t router = claims_.origin_of(claim);
   if (router == contest.given_to && request_ns == contest.request_ns) {
+    // All routers must learn of the new registration before they learn that this one has ended.
+    if (contest.remove_ns == 0) contest.remove_ns = now.monotonic_ns + travel_ns_;
+    if (now.monotonic_ns < contest.remove_ns) {
+      contest.next_ns = contest.remove_ns;
+      return false;
+    }
     [[maybe_unused]] const auto removed = registry_.remove(id, now);
     return false;  // the other router may repeat its question before it hears of this
   }

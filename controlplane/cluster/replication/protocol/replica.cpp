@@ -138,6 +138,7 @@ Status Replica::handle(std::uint32_t number, const Frame& frame) {
       return {};
     case Frame::kRosters:
       if (auto ok = check(frame.rosters()); !ok) return ok;
+      peer.lacked_rosters = false;
       events_.listed(number, frame.rosters());
       return {};
     case Frame::kUnreachable:
@@ -182,6 +183,8 @@ Status Replica::greet(std::uint32_t number, const Hello& hello) {
   peer.newest = hello.newest();
   peer.seals = hello.seals();
   peer.knows_rosters_and_pings = hello.knows_rosters_and_pings();
+  peer.lacked_rosters = peer.lacked_rosters || !peer.knows_rosters_and_pings;
+  peer.knew_us_without_rosters = hello.knew_you_without_rosters();
   match_tenants(peer);
   events_.introduced(number);
   wake(number);
@@ -201,8 +204,10 @@ void Replica::take_ping(std::uint32_t number, Frame frame, std::uint64_t now_ns)
   Peer& peer = *peers_[number];
   if (!frame.ping().is_reply()) {
     frame.mutable_ping()->set_is_reply(true);
+    frame.mutable_ping()->set_reaches_you(peer.is_reached);
     send(number, frame);
   } else if (std::exchange(peer.awaits_ping, false)) {
+    peer.reaches_us = frame.ping().reaches_you();
     peer.round_trip.note(now_ns - std::min(now_ns, frame.ping().sent_ns()));
   }
 }
@@ -266,6 +271,7 @@ FrameBytes Replica::hello_for(const Peer& peer, std::uint64_t realtime_ns) const
   hello.set_oldest(kOldestProtocol);
   hello.set_newest(kProtocol);
   hello.set_seals(true);
+  hello.set_knew_you_without_rosters(peer.lacked_rosters);
   hello.set_knows_rosters_and_pings(true);
   hello.set_from(std::string(as_text(config_.router)));
   hello.set_to(std::string(as_text(peer.router)));

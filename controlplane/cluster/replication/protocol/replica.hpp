@@ -92,6 +92,9 @@ class Replica {
   bool send(std::uint32_t peer, const Frame& frame);
   // Measures Peer::round_trip, unless a measurement is under way or the peer's release is too old.
   void ping(std::uint32_t number, std::uint64_t now_ns);
+  void set_reached(std::uint32_t number, bool is_reached) {
+    peers_[number]->is_reached = is_reached;
+  }
   // Returns the next frame to send. Null: none until has_frames() is called.
   FrameBytes next(std::uint32_t peer, controlplane::Time now);
 
@@ -127,6 +130,10 @@ class Replica {
     ClockOffset clock;
     RoundTrip round_trip;
     bool awaits_ping = false;
+    bool is_reached = false;      // by this router's messages
+    bool reaches_us = false;      // according to its last reply to a ping
+    bool lacked_rosters = false;  // It had an older release, and has sent no roster since.
+    bool knew_us_without_rosters = false;
     bool said_hello = false;  // it has been sent the current ways and tenants
     FrameBytes answer;        // sums to send to it
     std::deque<FrameBytes> urgent;

@@ -103,5 +103,13 @@ TEST_F(ServiceStateTest, OnlyANewDataplaneWaitsForAgentsAndOnlyWhileTheyMayCome)
   EXPECT_EQ(high_.changes, 0);
 }
 
+TEST_F(ServiceStateTest, AStartingRouterWaitsBrieflyForItsLinks) {
+  low_.facts.awaits_links = true;
+  run(4900);
+  EXPECT_EQ(low_.state.reason(), kSynchronising);
+  run(100);
+  EXPECT_EQ(low_.state.reason(), kInService);
+}
+
 }  // namespace
 }  // namespace sluice::replication::service_state_test

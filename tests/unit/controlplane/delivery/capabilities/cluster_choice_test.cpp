@@ -81,6 +81,11 @@ class Router : public MemberGroupsTest {
   // Returns the member in each slot; the nil id stands for one that gets no messages.
   std::vector<Id> slots(bool trunk) {
     pump();
+    return slots_before_flush(trunk);
+  }
+  std::vector<Id> slots_before_flush(bool trunk) {
+    while (programmer_.feed().pump(tables_, 1'000'000, 1)) {
+    }
     std::vector<Id> ids;
     const auto found = tables_.routes.find(key("work", 4, trunk));
     if (found == tables_.routes.end()) return ids;
@@ -218,6 +223,17 @@ TEST_P(ClusterChoiceTest, AStandInKeepsTheKeysOfItsReplica) {
     cluster_[number].learn(cluster_, number);
   for (Router& router : cluster_)
     expect_same_owners(router, false);
+}
+
+TEST_P(ClusterChoiceTest, AReplicaThatMovesNeverHasASubstitute) {
+  set_policy(GetParam() % 2 == 0 ? GroupPolicy::kHash : GroupPolicy::kRange);
+  for (const std::uint32_t router : {0U, 1U})
+    cluster_[router].start("a/b/c/1", {"work"});
+  cluster_[0].learn(cluster_, 0);
+  const std::vector<Id> before = cluster_[0].slots(false);
+  cluster_[0].stop("a/b/c/1");
+  EXPECT_TRUE(cluster_[0].slots_before_flush(false) == before);
+  EXPECT_EQ(cluster_[0].slots(false).at(0), router_id(1));
 }
 
 TEST_P(ClusterChoiceTest, AnotherRouterHasTheLoadOfItsReplicas) {
