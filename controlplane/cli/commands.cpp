@@ -75,7 +75,8 @@ constexpr Option kOnPort{"port", "PORT", Form::kValue, Kind::kPort, "only this p
 constexpr Option kStatusOptions[] = {
     {"strict", "", Form::kFlag, Kind::kText, "exit with status 1 if this router has a problem"},
     {"wait", "SECONDS", Form::kValue, Kind::kDuration,
-     "wait until the dataplane is connected and has all routes, and the kernel has resolved the "
+     "wait until the dataplane is connected and has all routes, the router is in service, and the "
+     "kernel has resolved the "
      "address of every host or given up"}};
 constexpr Option kListOptions[] = {
     {"origin", "ORIGIN", Form::kValue, Kind::kOrigin,

@@ -267,6 +267,7 @@ InBand::Outcome InBand::do_register(const Request& request) {
        .seal_terms = renewals_ != nullptr ? renewals_->seal_terms(tenant) : std::uint8_t{0}},
       request.now);
   if (!granted) return refuse(request, granted.error());
+  if (body.moving() && is_leaving()) others_->expect_move(request.envelope.source);
 
   reply.Clear();
   reply.set_status(agent::OK);

@@ -26,6 +26,8 @@ class OtherRouters {
   virtual bool is_out_of_service() const { return is_leaving(); }
   // Whether an agent keeps its routing keys when it returns to its preferred router.
   virtual bool allows_failback() const { return false; }
+  // Call this for an agent that will move when its calls have finished.
+  virtual void expect_move(const Id& /*id*/) {}
   // Whether this router reaches no other one.
   virtual bool is_alone() const { return false; }
   // The round-trip time to the most distant router.

@@ -119,8 +119,10 @@ class Loop final : public Server, private RouterLink {
   std::vector<agentlib::Bytes> datagrams_;
   Clock clock_{monotonic_ns(), realtime_ns()};
   std::uint64_t detached_ns_ = clock_.now_ns();
-  std::string told_;                // why it is not attached
-  std::uint64_t stop_ns_ = kNever;  // from the closing of the port: the end of draining
+  std::optional<std::uint32_t> oldest_unread_;
+  std::uint64_t router_read_ns_ = 0;  // when the dataplane last made progress, or had no work
+  std::string told_;                  // why it is not attached
+  std::uint64_t stop_ns_ = kNever;    // from the closing of the port: the end of draining
   bool has_given_up_ = false;
   Timer accept_timer_{clock_, [this] {
                         watch(EPOLL_CTL_MOD, listener_.get(), EPOLLIN);
@@ -271,8 +273,12 @@ void Loop::watch_attachment() {
 
 // While the dataplane restarts, the state stays as it was.
 void Loop::watch_service() {
+  constexpr std::uint64_t kHungNs = 3 * kNsPerSecond;
+  const auto unread = attachment_->oldest_unread();
+  if (std::exchange(oldest_unread_, unread) != unread || !unread) router_read_ns_ = clock_.now_ns();
   if (!state_.is_attached && !is_lost()) return;
-  const bool is_out = is_lost() || attachment_->is_out_of_service();
+  const bool is_out =
+      is_lost() || clock_.now_ns() >= router_read_ns_ + kHungNs || attachment_->is_out_of_service();
   if (is_out == pool_.is_out_of_service()) return;
   spdlog::info("event={}", is_out ? "out_of_service" : "in_service");
   pool_.set_out_of_service(is_out);

@@ -186,6 +186,10 @@ std::string_view to_string(FindingKind kind) noexcept {
 }
 
 Audit::Audit(const FleetStatus& fleet) {
+  // A router that is synchronising has findings about what it waits for.
+  if (!fleet.out_of_service.empty() && fleet.out_of_service != "synchronising")
+    add(FindingKind::kObstacle,
+        "this router is out of service, because it is " + fleet.out_of_service);
   check_members(fleet);
   for (const FleetRouterStatus& status : fleet.routers) {
     check(status);

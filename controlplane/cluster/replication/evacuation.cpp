@@ -20,6 +20,7 @@ void Evacuation::begin(std::uint64_t now_ns, std::uint64_t until_ns) {
   began_ns_ = now_ns;
   until_ns_ = until_ns;
   settled_ = 0;
+  moving_.clear();
 }
 
 void Evacuation::finish() {
@@ -39,7 +40,7 @@ bool Evacuation::may_go(const Agent& agent) const {
   if (lease == nullptr) return false;
   const std::uint64_t told_by_ns =
       began_ns_ + std::max(1u, lease->granted_s / 3) * kNsPerSecond + kLateNs;
-  return lease->renewed_ns <= static_cast<std::int64_t>(told_by_ns);
+  return lease->renewed_ns <= static_cast<std::int64_t>(told_by_ns) || moving_.contains(agent.id);
 }
 
 // Once an agent is known to remain at this router, its slot is not checked again.

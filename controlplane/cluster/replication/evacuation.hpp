@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -25,6 +26,8 @@ class Evacuation {
 
   // Ends by itself at `until_ns`, unless finish() is called before.
   void begin(std::uint64_t now_ns, std::uint64_t until_ns);
+  // Waits for this agent however many heartbeats it sends.
+  void expect_move(const Id& id) { moving_.insert(id); }
   void cancel() { until_ns_ = 0; }
   // Ends the exchange of agents; this router resumes it only after a restart.
   void finish();
@@ -61,6 +64,7 @@ class Evacuation {
   std::uint64_t began_ns_ = 0;
   std::uint64_t until_ns_ = 0;
   bool finished_ = false;
+  std::set<Id> moving_;
   std::uint32_t settled_ = 0;  // the agents in the slots below this one have gone, or stay
 };
 

@@ -115,6 +115,7 @@ class Replication final : public controlplane::OtherRouters,
   bool is_leaving() const override;
   bool is_out_of_service() const override;
   bool allows_failback() const override { return all_know_rosters_; }
+  void expect_move(const Id& id) override { evacuation_.expect_move(id); }
   bool is_alone() const override { return is_alone_; }
   std::uint64_t round_trip_ns() const override { return round_trip_ns_; }
   bool have(const Id& id) const override { return handover_.have(id); }

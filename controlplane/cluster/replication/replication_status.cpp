@@ -108,7 +108,9 @@ FleetRouterStatus Replication::status_of(const Peer& peer) const {
   status.has_revocations = revocations.records().empty() ||
                            revocations_.has_confirmed(peer.number, revocations.version());
   if (evacuation_.is_finished()) {
-    status.obstacle = "this router has left the cluster; restart its sluice-controlplane";
+    status.obstacle =
+        "not connected, because this router has left the cluster; to rejoin, restart the local "
+        "sluice-controlplane";
   } else if (peer.router.streams.port == 0) {
     status.obstacle = "it does not exchange agents; set cluster.sync-port on that router";
   } else if (peer.router.up && !peer.connected) {

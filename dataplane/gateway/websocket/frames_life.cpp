@@ -201,6 +201,8 @@ void FrameClient::take_signal(const ClientFrame& frame) {
   }
   if (!frame.json["moved"].is_true() || std::exchange(has_moved_, true)) return;
   authentication_.agent().session().remember_offers();
+  if (pool_.is_out_of_service())
+    authentication_.agent().session().announce_move(pool_.clock().now_ns());
   offers_.withdraw_all();
 }
 

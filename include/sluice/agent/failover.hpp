@@ -123,6 +123,7 @@ class Failover {
 
   // The router at which the agent is registered, and through which it sends.
   std::size_t first() const noexcept { return first_; }
+  bool is_first_leaving() const noexcept { return is_first_leaving_; }
   // The router that gets the normal registrations: first(), or the one that will replace it.
   std::size_t target() const noexcept { return normal_.router; }
   // The router that has accepted the agent as standby.

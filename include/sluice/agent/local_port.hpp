@@ -143,6 +143,11 @@ class LocalWriter {
     return std::atomic_ref(ring.wants_signal).load(std::memory_order_relaxed) != 0;
   }
 
+  // Returns the number of the oldest frame that the reader has not taken yet.
+  std::optional<std::uint32_t> oldest_unread() const noexcept {
+    const std::uint32_t read = std::atomic_ref(place_.ring().read).load(std::memory_order_relaxed);
+    return read != written_ ? std::optional(read) : std::nullopt;
+  }
   // Any thread. Returns whether the state has changed.
   bool set_out_of_service(bool is_out) const noexcept {
     return (std::atomic_ref(place_.ring().out_of_service).exchange(is_out ? 1 : 0) != 0) != is_out;

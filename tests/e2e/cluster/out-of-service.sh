@@ -30,7 +30,7 @@ check "without a trunk, agents and clients move" wait_for prints 'client direct'
 for name in direct client; do check "'$name' answers again" answers $name; done
 note_time
 is "the router says why" "$(state_of 1)" isolated
-check "its gateway fails the health check" not is_healthy g1
+check "its gateway fails the health check" wait_for not is_healthy g1
 check "it serves agents that have no other router" answers lone near
 start_replica late late
 check "a new client avoids it" answers late
@@ -45,7 +45,7 @@ check "an idle agent leaves a router that cannot reach it" wait_for answers idle
 note_time
 ip -n switch link set dev lan1 up
 
-check "the clients return to their first gateway" wait_for prints 'client late lone' agents_at 1
+check "the clients return to their first gateway" wait_for 120 prints 'client late lone' agents_at 1
 kill9 r1-dp && kill9 r1-cp
 check "they leave it when its router dies" wait_for prints 'client direct idle late' agents_at 2
 
@@ -63,5 +63,11 @@ for n in 1 3; do kill9 r$n-dp && kill9 r$n-cp; done
 ip -n switch link set dev core2 down
 wait_for prints 2 get_of r2 '.cluster.unreachable | length' status
 is "the last survivor stays in service" "$(state_of 2)" ''
-check "so does its gateway" is_healthy g2
+check "so does its gateway" wait_for is_healthy g2
+
+kill -STOP "${pid_of[r2-dp]}"
+stop late # This gives the dataplane something to read.
+check "a gateway notices that its dataplane hangs" wait_for not is_healthy g2
+kill -CONT "${pid_of[r2-dp]}"
+check "and that it has recovered" wait_for is_healthy g2
 finish

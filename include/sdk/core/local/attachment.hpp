@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -44,6 +45,9 @@ class Attachment {
   const Endpoint& router() const noexcept { return framing_.router(); }
   std::uint32_t datagram_bytes() const noexcept { return datagram_bytes_; }
   bool is_for_gateway() const noexcept { return framing_.is_for_gateway(); }
+  std::optional<std::uint32_t> oldest_unread() const noexcept {
+    return is_up() ? writer_.oldest_unread() : std::nullopt;
+  }
   bool is_out_of_service() const noexcept { return reader_.is_out_of_service(); }
 
   // See Framing::send_from().

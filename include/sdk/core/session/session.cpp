@@ -206,7 +206,8 @@ std::string Session::registration(std::size_t router, bool standby) const {
   // Capabilities that filled the datagram in an earlier release must still fit.
   for (const std::string& more :
        {ProtobufWriter().number(7, seals()).take(),
-        ProtobufWriter().fixed64(6, incarnation_).take(), ProtobufWriter().number(8, 1).take()}) {
+        ProtobufWriter().fixed64(6, incarnation_).take(), ProtobufWriter().number(8, 1).take(),
+        is_moving_ ? ProtobufWriter().number(11, 1).take() : ""}) {
     if (text.size() + more.size() + signed_bytes() <= datagram_bytes_) text += more;
   }
   return text;
@@ -308,8 +309,8 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
   // Only heartbeats keep the mapping to a standby router.
   const bool keeps_mapping = is_translated && identity_.routers.size() > 1;
   // Only a full registration tells whether the agent may return to its preferred router.
-  const bool delays_return =
-      reply.standby && router == preferred_router_ && (reply.leaving || reply.alone);
+  const bool delays_return = reply.standby && router == preferred_router_ &&
+                             (reply.leaving || (reply.alone && !failover_.is_first_leaving()));
   const agent::Failover::Answer answer{
       .accepted = reply.is_ok(),
       .standby = reply.standby,
@@ -342,6 +343,9 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
   failover_.answered(router, answer, now_ns);
   if (is_about_standby) return;
   if (asked_changes_ != changes_) failover_.renew(now_ns);  // the router does not know the last one
+  // If the next router is draining too, the first one still serves the agent.
+  const bool is_unavailable = reply.status == std::to_underlying(agent::Refusal::kUnavailable);
+  if (is_unavailable && reply.leaving && is_registered_ && router != first_before) return;
   if (!answer.accepted) return take_refusal(router, reply, now_ns);
   standing_.accepted();
   error_.reset();

@@ -113,6 +113,11 @@ class Session {
   // Lets capability_of() know the present capabilities after their withdrawal, for messages that
   // are on their way.
   void remember_offers() { remembered_ = capabilities_; }
+  // Makes a draining router wait for this agent, whose name will follow a stand-in.
+  void announce_move(std::uint64_t now_ns) {
+    is_moving_ = true;
+    renew(now_ns);
+  }
   // Takes the agent out of all capabilities for good; capability_of() still knows them.
   void leave(std::uint64_t now_ns);
   bool has_left() const noexcept { return is_leaving_ && confirmed_ == changes_; }
@@ -246,6 +251,7 @@ class Session {
   bool registers_ = true;
   bool is_registered_ = false;
   bool is_leaving_ = false;
+  bool is_moving_ = false;
   bool is_translated_ = false;
   bool invites_return_ = false;
   bool has_other_time_ = false;  // the router of the last reply

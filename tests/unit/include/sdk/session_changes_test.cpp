@@ -32,6 +32,9 @@ struct ModelRouter {
   bool is_up = true;
   bool is_old = false;  // release 0.2.0
   bool guards = true;
+  bool allows_failback = false;
+  bool is_alone = false;
+  bool is_leaving = false;
   std::int64_t clock_ns = 0;
   std::uint64_t accepted_ns = 0;
   std::uint16_t port = 0;  // at which the agent is registered
@@ -141,6 +144,9 @@ class SessionChangesTest : public ::testing::Test {
     if (!router.is_old) {
       reply.bytes(9, std::string(text_of(kSource.address)).append(text_of(Big16(port_))));
     }
+    reply.number(7, router.is_leaving)
+        .number(23, router.allows_failback)
+        .number(24, router.is_alone);
     if (seen_to_) reply.bytes(13, text_of(*seen_to_));
     return reply.bytes(20, router.change_selectors(body)).take();
   }
@@ -335,6 +341,42 @@ TEST_F(SessionChangesTest, TheSelectorsOfAnIdleAgentFollowAFailover) {
   routers_[0].is_up = false;
   run(3500 * kMs);
   EXPECT_EQ(routers_[1].selectors, routers_[0].selectors);
+}
+
+class FailbackTest : public SessionChangesTest {
+ protected:
+  void SetUp() override {
+    heartbeat_s_ = 1;
+    routers_[0].allows_failback = routers_[1].allows_failback = true;
+    routers_[0].is_up = false;
+    start("10.0.0.1,10.0.0.2");
+    run(5 * kS);
+    routers_[0].is_up = true;
+  }
+  std::size_t router_later() {
+    run(10 * kS);
+    return session_->router();
+  }
+};
+
+TEST_F(FailbackTest, AnAgentReturnsOnceItsRouterHasACluster) {
+  routers_[0].is_alone = true;
+  EXPECT_EQ(router_later(), 1U);
+  routers_[0].is_alone = false;
+  EXPECT_EQ(router_later(), 0U);
+}
+
+TEST_F(FailbackTest, ALoneRouterIsBetterThanOneThatLeaves) {
+  routers_[0].is_up = false;
+  routers_[0].is_alone = routers_[1].is_leaving = true;
+  EXPECT_EQ(router_later(), 1U);
+  routers_[0].is_up = true;
+  EXPECT_EQ(router_later(), 0U);
+}
+
+TEST_F(FailbackTest, ASubscriberStays) {
+  ASSERT_TRUE(finish(want(0, 1)));
+  EXPECT_EQ(router_later(), 1U);
 }
 
 TEST_F(SessionChangesTest, JobsGoOnAtTheNextRouter) {

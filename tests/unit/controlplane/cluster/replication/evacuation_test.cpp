@@ -114,5 +114,15 @@ TEST_F(EvacuationTest, ItEndsByItselfUnlessTheRouterLeaves) {
   EXPECT_EQ(farewells_, 1);
 }
 
+TEST_F(EvacuationTest, ItWaitsForAnAgentThatIsFinishingItsCalls) {
+  renew("a/b/c/1", 1000);
+  begin(1005);
+  evacuation_.expect_move(id_of_name("a/b/c/1"));
+  renew("a/b/c/1", 1030);
+  EXPECT_FALSE(evacuation_.is_over());
+  ASSERT_TRUE(registry_.remove(id_of_name("a/b/c/1"), {}));
+  EXPECT_TRUE(evacuation_.is_over());
+}
+
 }  // namespace
 }  // namespace sluice::replication
