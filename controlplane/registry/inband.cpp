@@ -227,6 +227,7 @@ InBand::Outcome InBand::do_register(const Request& request) {
   const bool standby = body.standby() && others_ != nullptr;
   if (auto outcome = standby ? check_standby(request, body.router())
                              : check_other_routers(request, body.router())) {
+    if (outcome->asks) outcome->asks->is_arriving = body.arriving();
     return *std::move(outcome);
   }
   if (selectors_ != nullptr &&

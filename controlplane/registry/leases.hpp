@@ -95,6 +95,7 @@ struct Requester {
   std::uint16_t tenant = 0;
   Endpoint endpoint;
   std::uint64_t timestamp_ns = 0;
+  bool is_arriving = false;  // Register.arriving
 };
 
 struct LeaseCounters {

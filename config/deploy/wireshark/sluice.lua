@@ -137,7 +137,7 @@ local messages = {
     {"sealed", "bool"}, {"users", "bool"}, {"tools", "string"}},
   Register = {{"name", "string"}, {"capabilities", "string"}, {"lease_s", "number"}, {"router", "address"},
     {"standby", "bool"}, {"incarnation", "wide"}, {"seals", "bool"}, {"reports", "bool"},
-    [11] = {"moving", "bool"},
+    [11] = {"moving", "bool"}, [12] = {"arriving", "bool"},
     [20] = {"selectors", "SelectorChange"}},
   Unregister = {},
   SelectorChange = {{"replace", "bool"}, {"add", "string"}, {"remove", "string"}},

@@ -71,7 +71,11 @@ Agent::Agent(std::shared_ptr<Account> account, std::uint16_t port, const BindOpt
       driver_(driver_for(*account_, options, *this)),
       id_(driver_.session().identity().id),
       until_ns_(now_ns() + kOpeningNs),
-      timer_(pool_.clock(), [this] { touch(); }) {}
+      timer_(pool_.clock(), [this] { touch(); }) {
+  if (!options.takes_over) return;
+  session().announce_arrival();
+  engine().options().broadcasts_from_ns = now_ns();
+}
 
 Agent::~Agent() {
   listings_.reset();

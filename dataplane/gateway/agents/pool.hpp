@@ -147,6 +147,7 @@ struct BindOptions {
   AgentOwner* own_agent = nullptr;               // null: the account's shared agent is used
   std::string instance = {};                     // of an own agent; empty: any
   std::shared_ptr<const Token> token = nullptr;  // of a user, who is bound with the users' pass
+  bool takes_over = false;                       // The client still has another connection.
 };
 
 // A connection's use of a pass, which binds it to an agent.

@@ -75,7 +75,10 @@ void FrameClient::take_hello(const ClientFrame& frame) {
   confirms_cancel_ = frame.json["confirms_cancel"].is_true();
   state_ = State::kAuthenticating;
   authentication_.present(*pass, "/connect",
-                          {.from = from_, .own_agent = this, .instance = *instance});
+                          {.from = from_,
+                           .own_agent = this,
+                           .instance = *instance,
+                           .takes_over = frame.json["takes_over"].is_true()});
 }
 
 CallRecord FrameClient::attempt() {

@@ -16,9 +16,9 @@ def violations(events, seal, faults):
     # Each replica gets a broadcast, and a call to a name may also reach the next process with that name.
     counts = collections.Counter(None if began["to"][0] == "@" else run["process"] for run in runs)
     allowed = 1 if began["kind"] != "repeatable" else 3 if seal == "off" else 2
-    # A client that is moving between gateways can get a broadcast on both connections.
+    # A client that is moving between gateways can get a broadcast on each connection.
     if began["kind"] == "broadcast":
-        counts.subtract({run["process"] for run in runs if run["moving"]})
+        counts.subtract(run["process"] for run in runs if began["time"] < run["connection"] + 2)
     if max(counts.values(), default=0) > allowed:
         yield "handled too often"
     if not all(run["intact"] for run in runs):

@@ -27,10 +27,16 @@ def record(event, call, **fields):
     os.write(LEDGER, json.dumps(row).encode() + b"\n")
 
 
+def newest_connection():
+    """Returns when the latest connection to a gateway was opened."""
+    times = [connection.began for connector in _connector._open for connection in connector.connections]
+    return max(times, default=0) + time.time() - time.monotonic()
+
+
 async def handle(message):
     job = message.json()
     record("handled", job["call"], encrypted=message.caller is not None, intact=job["data"] == "x" * job["size"],
-           moving=any(len(connector.connections) > 1 for connector in _connector._open))
+           connection=newest_connection())
     await asyncio.sleep(job["seconds"])
     return job["call"]
 

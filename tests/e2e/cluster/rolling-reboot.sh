@@ -49,7 +49,7 @@ for n in 1 2 3; do
   run_gateway "g$n"
 done
 check "all agents return" wait_for 120 prints 'a direct python, b node, c client' places
-is "no move was rejected" "$(grep -h BAD_TIME r?-cp.log)" ''
+is "no move was rejected or reported" "$(grep -h 'BAD_TIME\|agent_restless' r?-cp.log)" ''
 for name in direct client; do
   stop $name
   is "the caller '$name' ends normally" "$exit_status" 0

@@ -41,12 +41,15 @@ void Handover::ask_for(const controlplane::Requester& who, std::function<void(An
   if (slot == kNoIndex) return done(Answer::kGiven);
   if (is_taken(who.id, who.tenant)) return done(counted(Answer::kConflict));
   const std::uint32_t router = claims_.origin_of(slot);
-  if (!send_(router, take_frame(who.id, who.tenant, who.endpoint, who.timestamp_ns))) {
+  Frame take = take_frame(who.id, who.tenant, who.endpoint, who.timestamp_ns);
+  take.mutable_take()->set_arriving(who.is_arriving);
+  if (!send_(router, take)) {
     return done(counted(claims_.is_up(router) ? Answer::kSilent : Answer::kGiven));
   }
   Question& question = questions_[{who.id, who.timestamp_ns}];
   question.tenant = who.tenant;
   question.endpoint = who.endpoint;
+  question.is_arriving = who.is_arriving;
   question.done.push_back(std::move(done));
 }
 
@@ -130,7 +133,8 @@ void Handover::receive(std::uint32_t router, const Take& take, controlplane::Tim
       contested_[id] = {.given_to = router,
                         .request_ns = take.request_ns(),
                         .until_ns = now.monotonic_ns + kGivenNs};
-      if (!given && moved_) moved_({id, agent.tenant, router, agent.endpoint, who.endpoint});
+      if (!given && !take.arriving() && moved_)
+        moved_({id, agent.tenant, router, agent.endpoint, who.endpoint});
     }
   }
   send_(router, frame);
@@ -139,7 +143,7 @@ void Handover::receive(std::uint32_t router, const Take& take, controlplane::Tim
 void Handover::receive(std::uint32_t router, const Given& given, controlplane::Time now) {
   const Id id = load<Id>(given.id().data());
   const auto question = questions_.find({id, given.request_ns()});
-  if (question != questions_.end() && given.yes() && moved_) {
+  if (question != questions_.end() && given.yes() && !question->second.is_arriving && moved_) {
     moved_({id, question->second.tenant, router, question->second.endpoint, endpoint_of(given)});
   }
   if (answer({id, given.request_ns()}, given.yes() ? Answer::kGiven : Answer::kOutdated)) return;

@@ -70,6 +70,7 @@ class Handover final : public controlplane::OtherRouters {
     std::uint16_t tenant = 0;
     Endpoint endpoint;  // of the agent
     std::vector<std::function<void(Answer)>> done;
+    bool is_arriving = false;  // A failover or failback is not reported to on_moved().
   };
   static constexpr std::size_t kMostShown = 1000;
 

@@ -34,7 +34,9 @@ struct EngineOptions {
   bool compresses = false;       // so the engine asks other agents whether they can expand
   std::uint64_t close_timeout_ns = SLUICE_CLOSE_TIMEOUT_MS * kNsPerMs;
   bool holds_cancelled_slots = false;  // see Engine::release_slot()
-  bool warns = false;                  // by SLUICE_EVENT_WARNING
+  // Broadcasts that began earlier are ignored: they have reached the program through another agent.
+  std::uint64_t broadcasts_from_ns = 0;
+  bool warns = false;         // by SLUICE_EVENT_WARNING
   bool sends_options = true;  // not with payload-keys, whose readers assume 64 bytes of header
 };
 

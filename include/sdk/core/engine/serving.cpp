@@ -81,6 +81,10 @@ Admission::Verdict Engine::judge_offer(Peer& peer, const Received& in, const Fra
 void Engine::take_offer(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns) {
   const std::uint32_t size = frame.size.get();
   const bool is_to_capability = (in.envelope.flags & message_flag::kCapability) != 0;
+  if (options_.broadcasts_from_ns != 0 && (in.envelope.flags & message_flag::kAllMembers) != 0 &&
+      now_ns < options_.broadcasts_from_ns + frame.next.get() * kNsPerMs) {
+    return;
+  }
   if (const auto why = is_to_capability ? access_.denial(in.caller, addressed(in.envelope)) : 0)
     return deny(peer.id, frame, static_cast<std::uint16_t>(why));
   if (size > SLUICE_MAX_MESSAGE_BYTES || size > options_.max_memory) {

@@ -203,11 +203,12 @@ std::string Session::registration(std::size_t router, bool standby) const {
   const auto& address = identity_.routers[router].address.bytes;
   body.bytes(4, {reinterpret_cast<const char*>(address.data()), address.size()});
   std::string text = body.number(5, standby).take();
+  const bool is_arriving = !standby && (is_arriving_ || router != failover_.first());
   // Capabilities that filled the datagram in an earlier release must still fit.
   for (const std::string& more :
        {ProtobufWriter().number(7, seals()).take(),
         ProtobufWriter().fixed64(6, incarnation_).take(), ProtobufWriter().number(8, 1).take(),
-        is_moving_ ? ProtobufWriter().number(11, 1).take() : ""}) {
+        ProtobufWriter().number(11, is_moving_).number(12, is_arriving).take()}) {
     if (text.size() + more.size() + signed_bytes() <= datagram_bytes_) text += more;
   }
   return text;
@@ -350,6 +351,7 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
   standing_.accepted();
   error_.reset();
   is_registered_ = true;
+  is_arriving_ = false;
   trust_.registered(sealing_pass(), reply.seal, reply.ticket.has_value(), now_ns);
   report_terms_ = {reply.report_ticket, reply.router, reply.report_s, report_terms_.replies + 1,
                    reply.error_texts};

@@ -118,6 +118,8 @@ class Session {
     is_moving_ = true;
     renew(now_ns);
   }
+  // Call this before next() if another session has just given up this name.
+  void announce_arrival() noexcept { is_arriving_ = true; }
   // Takes the agent out of all capabilities for good; capability_of() still knows them.
   void leave(std::uint64_t now_ns);
   bool has_left() const noexcept { return is_leaving_ && confirmed_ == changes_; }
@@ -252,6 +254,7 @@ class Session {
   bool is_registered_ = false;
   bool is_leaving_ = false;
   bool is_moving_ = false;
+  bool is_arriving_ = false;
   bool is_translated_ = false;
   bool invites_return_ = false;
   bool has_other_time_ = false;  // the router of the last reply

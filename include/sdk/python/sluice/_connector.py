@@ -216,6 +216,8 @@ class Connector:
             hello["instance"] = self.name.rpartition("/")[2]
         if is_stand_in:
             hello["stands_in_for"] = self.name
+        if self.current is not None:
+            hello["takes_over"] = True
         if min_service_s is not None:
             hello["min_service_s"] = min_service_s
         refusals = []

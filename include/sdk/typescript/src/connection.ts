@@ -24,6 +24,7 @@ export interface Receiver {
 export interface Role {
   instance?: string | undefined;
   stands_in_for?: string;
+  takes_over?: true | undefined;
   min_service_s?: number | undefined;
 }
 

@@ -146,7 +146,8 @@ export class Gateways {
   async #connect(url: URL, pass: string, isNamed: boolean, minServiceS?: number): Promise<Connection | SluiceError> {
     if (this.#isClosing) return new SluiceError('the agent was closed', 'closed');
     const role = isNamed ? {instance: this.name.split('/').at(-1) || undefined} : {stands_in_for: this.name};
-    const connection = new Connection(url, pass, {...role, min_service_s: minServiceS}, this.options, this.platform);
+    const connection = new Connection(url, pass,
+      {...role, min_service_s: minServiceS, takes_over: this.current && true}, this.options, this.platform);
     this.#opening.add(connection);
     const why = await connection.opened ?? this.#checkName(connection);
     this.#opening.delete(connection);

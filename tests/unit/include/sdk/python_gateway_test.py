@@ -231,6 +231,22 @@ class AgentTest(Case):
         await peer.ask(2)
         await ended.wait()
 
+    async def test_a_call_that_arrives_during_opening_waits_for_the_first_handlers(self):
+        url, peers = await self.gateway()
+
+        async def program():
+            agent = await sluice.Agent(routers=url, pass_=PASS, open_timeout_ms=60000).__aenter__()
+            agent.serve("a")(lambda _: "served")
+            return agent
+
+        opening = asyncio.create_task(program())
+        await (peer := await peers.get()).confirm(HELLO)
+        await peer.ask(2)
+        self.addAsyncCleanup((await opening).close, 0)
+        while (frame := await peer.frames.get()).call != 2:
+            pass
+        self.assertEqual(bytes(frame.payload), b"served")
+
     async def test_a_refused_capability_ends_run(self):
         agent, peer = await self.open()
         agent.serve("bad")(print)

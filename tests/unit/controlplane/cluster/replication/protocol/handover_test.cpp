@@ -519,5 +519,19 @@ TEST(Handover, QueriesDuringAMoveDoNotKeepTheAgent) {
   EXPECT_FALSE(router.has_agent());
 }
 
+TEST(Handover, AFailoverIsNoSignOfASecondProgram) {
+  Router before;
+  Router after;
+  ASSERT_TRUE(before.enroll(10));
+  after.learn(kOther);
+  after.handover.ask_for(
+      {.id = kAgent, .tenant = kTenant, .endpoint = {}, .timestamp_ns = 20, .is_arriving = true},
+      [&](Answer answer) { after.said = answer; });
+  before.read_from(after);
+  after.read_from(before);
+  EXPECT_EQ(after.said, Answer::kGiven);
+  EXPECT_EQ(before.moves.size() + after.moves.size(), 0U);
+}
+
 }  // namespace
 }  // namespace sluice::replication::handover_test
