@@ -113,6 +113,9 @@ void OfferSet::deny(std::uint32_t call, std::string_view capability, std::string
 // Distant routers must first learn that the client's new connection serves the capabilities.
 void OfferSet::withdraw_all() {
   const std::uint64_t pause_ns = authentication_.agent().session().cluster_round_trip_ns();
+  // A router that is down now will restore the capabilities before it learns of the withdrawal.
+  authentication_.agent().engine().options().broadcasts_until_ns =
+      services_.pool.clock().now_ns() + pause_ns;
   if (pause_ns == 0 || is_pending()) return add({});
   offers_.emplace_back();
   is_paused_ = true;

@@ -371,6 +371,8 @@ class Engine {
   Admission::Verdict judge_offer(Peer& peer, const Received& in, const Frame& frame,
                                  std::uint64_t now_ns);
   void take_offer(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+  bool ignores_broadcast(const Envelope& envelope, const Frame& frame,
+                         std::uint64_t now_ns) const noexcept;
   bool admits(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
   bool admits_offered(Peer& peer, std::uint64_t sent_to, const Frame& frame, std::uint64_t now_ns);
   static void note_refused(Peer& peer, const Frame& frame, std::uint64_t now_ns) noexcept;

@@ -34,8 +34,10 @@ struct EngineOptions {
   bool compresses = false;       // so the engine asks other agents whether they can expand
   std::uint64_t close_timeout_ns = SLUICE_CLOSE_TIMEOUT_MS * kNsPerMs;
   bool holds_cancelled_slots = false;  // see Engine::release_slot()
-  // Broadcasts that began earlier are ignored: they have reached the program through another agent.
+  // Broadcasts that began outside this period are ignored: the program gets them through another
+  // agent, while it moves between gateways.
   std::uint64_t broadcasts_from_ns = 0;
+  std::uint64_t broadcasts_until_ns = UINT64_MAX;
   bool warns = false;         // by SLUICE_EVENT_WARNING
   bool sends_options = true;  // not with payload-keys, whose readers assume 64 bytes of header
 };

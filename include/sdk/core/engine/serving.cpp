@@ -81,10 +81,7 @@ Admission::Verdict Engine::judge_offer(Peer& peer, const Received& in, const Fra
 void Engine::take_offer(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns) {
   const std::uint32_t size = frame.size.get();
   const bool is_to_capability = (in.envelope.flags & message_flag::kCapability) != 0;
-  if (options_.broadcasts_from_ns != 0 && (in.envelope.flags & message_flag::kAllMembers) != 0 &&
-      now_ns < options_.broadcasts_from_ns + frame.next.get() * kNsPerMs) {
-    return;
-  }
+  if (ignores_broadcast(in.envelope, frame, now_ns)) return;
   if (const auto why = is_to_capability ? access_.denial(in.caller, addressed(in.envelope)) : 0)
     return deny(peer.id, frame, static_cast<std::uint16_t>(why));
   if (size > SLUICE_MAX_MESSAGE_BYTES || size > options_.max_memory) {
@@ -104,8 +101,16 @@ void Engine::take_offer(Peer& peer, const Received& in, const Frame& frame, std:
   peer.ack_now = true;
 }
 
-// Whether the agent takes this piece of a new message; otherwise it has answered it.
+bool Engine::ignores_broadcast(const Envelope& envelope, const Frame& frame,
+                               std::uint64_t now_ns) const noexcept {
+  if ((envelope.flags & message_flag::kAllMembers) == 0) return false;
+  const std::uint64_t began_ns = now_ns - std::min(now_ns, frame.next.get() * kNsPerMs);
+  return began_ns < options_.broadcasts_from_ns || began_ns > options_.broadcasts_until_ns;
+}
+
+// Whether the agent takes this piece of a new message; otherwise it has answered or ignored it.
 bool Engine::admits(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns) {
+  if (ignores_broadcast(in.envelope, frame, now_ns)) return false;
   if (const std::uint16_t why = access_.denial(in.caller, addressed(in.envelope)))
     return deny(peer.id, frame, why), false;
   // Its sender may have asked another member since, so a late copy of a refused packet is refused.

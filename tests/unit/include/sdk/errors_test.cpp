@@ -121,6 +121,18 @@ TEST_F(ErrorsTest, ACallerOfAllMembersLearnsWhoseReplyIsMissingOrCut) {
                      testing::HasSubstr(to_string(world_.id(full)) + ": the other agent is busy")));
 }
 
+TEST_F(ErrorsTest, AgentsIgnoreBroadcastsFromOutsideTheirPeriod) {
+  const std::size_t later = world_.add({.broadcasts_from_ns = world_.now_ns + kNsPerSecond});
+  const std::size_t earlier = world_.add({.broadcasts_until_ns = 1});
+  world_.offer(later, any_.id);
+  world_.offer(earlier, any_.id);
+  any_.all = true;
+  ask();
+  EXPECT_THAT(next(a_).failure.text, testing::StartsWith("1 of 1 replica"));
+  EXPECT_FALSE(world_[later].take_event());
+  EXPECT_FALSE(world_[earlier].take_event());
+}
+
 TEST_F(ErrorsTest, ADenialEndsOpenAndNewCallsUntilItIsLifted) {
   ask();
   world_[a_].set_denial(Failure{.reason = SLUICE_DENIED, .text = "revoked"}, world_.now_ns);
