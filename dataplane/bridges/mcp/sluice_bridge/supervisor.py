@@ -1,7 +1,6 @@
 """Runs the servers of a list side by side, and follows its file. A server whose entry is unchanged is left alone."""
 
 import asyncio
-import contextlib
 import dataclasses
 import logging
 import os
@@ -94,8 +93,8 @@ class Supervisor:
             if ready_at is not None and (not is_starting or time.monotonic() >= ready_at):
                 ready_at = None
                 self._say_ready(on_ready)
-            with contextlib.suppress(asyncio.TimeoutError):
-                await asyncio.wait_for(self._changed.wait(), LOOK_S)
+            # Before Python 3.12, wait_for() loses a cancellation that coincides with the event.
+            await first_of(self._changed.wait(), asyncio.sleep(LOOK_S))
             self._changed.clear()
 
     def _say_ready(self, on_ready: OnReady) -> None:
