@@ -45,6 +45,7 @@ check "an idle agent leaves a router that cannot reach it" wait_for answers idle
 note_time
 ip -n switch link set dev lan1 up
 
+# lint: allow limit: a failback is delayed by up to 45 s on purpose
 check "the clients return to their first gateway" wait_for 120 prints 'client late lone' agents_at 1
 kill9 r1-dp && kill9 r1-cp
 check "they leave it when its router dies" wait_for prints 'client direct idle late' agents_at 2

@@ -48,6 +48,7 @@ for n in 1 2 3; do
   start_controlplane "r$n"
   run_gateway "g$n"
 done
+# lint: allow limit: a failback is delayed by up to 45 s on purpose
 check "all agents return" wait_for 120 prints 'a direct python, b node, c client' places
 is "no move was rejected or reported" "$(grep -h 'BAD_TIME\|agent_restless' r?-cp.log)" ''
 for name in direct client; do
