@@ -173,5 +173,7 @@ class _End(asyncio.DatagramProtocol):
 
     def datagram_received(self, data, address):
         self.peer = address
-        if self.line.passes():
+        # A datagram for an earlier user of this port can arrive before the agent has sent anything.
+        is_laid = self.other.peer or self.other.transport and self.other.transport.get_extra_info("peername")
+        if is_laid and self.line.passes():
             self.other.transport.sendto(data, self.other.peer)
