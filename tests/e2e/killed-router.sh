@@ -11,8 +11,7 @@ cluster_keys=', suspicion-mult: 20' # only the dataplane's probes notice the dea
 start_cluster 'r t' 'role: trunk' ''
 
 # said EVENT: succeeds if router r has said this about router t since the last call of forget.
-# said EVENT NAME-PATTERN accepts other names for it.
-said() { tail -n "+$((seen + 1))" "$work/r-cp.log" | grep "event=$1 router=${2:-t} address=192.0.2.2 "; }
+said() { tail -n "+$((seen + 1))" "$work/r-cp.log" | grep "event=$1 router=t "; }
 forget() { seen=$(wc -l <"$work/r-cp.log"); }
 seen=0
 listen_to_t() {
@@ -69,8 +68,7 @@ rest_ms "$dead_after_ms" # long enough for an alarm
 start_dataplane t
 plug 2 t
 check "the neighbour has been told of the stop" wait_for said router_stopping
-# Router t withdraws its address while its dataplane is away, and that message can arrive with the first probe.
-check "and uses the router at its first probe" wait_for said router_answers '\(t\|unknown\)'
+check "and uses the router at its first probe" wait_for said router_answers
 check "an orderly restart gives no alarm" not said router_silent
 check "the agent is reached after the restart" wait_for reaches
 stop tom
