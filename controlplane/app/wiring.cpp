@@ -243,6 +243,7 @@ void ControlPlane::Impl::connect_exchange(replication::Replication& replication)
   inband->set_finder(&replication.finder());
   replication.finder().set_availability(
       [this](std::uint32_t slot) { return forwarding->is_available(slot); });
+  selectors->selectors().on_pinned([this](const Id& id) { reminder->remind(id); });
   selectors->messages().set_finder(&replication.finder());
   replication.finder().set_select([this](const SoughtSelectors& sought) {
     return selectors->messages().select_for_router(sought);

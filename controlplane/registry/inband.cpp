@@ -276,6 +276,8 @@ InBand::Outcome InBand::do_register(const Request& request) {
   reply.set_heartbeat_s(std::max(1u, granted->lease_s / 3));
   reply.set_leaving(is_out_of_service());
   reply.set_failback(others_ != nullptr && others_->allows_failback());
+  reply.set_pinned(others_ != nullptr && selectors_ != nullptr &&
+                   selectors_->is_pinned(request.envelope.source));
   reply.set_alone(others_ != nullptr && others_->is_alone());
   *reply.mutable_router_id() = as_text(options_.router_id);
   reply.set_router_name(options_.router_name);

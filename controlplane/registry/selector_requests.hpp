@@ -17,6 +17,8 @@ class SelectorRequests {
  public:
   virtual ~SelectorRequests() = default;
 
+  // Whether an operator has given the agent selectors, which cannot move to another router.
+  virtual bool is_pinned(const Id& agent) const = 0;
   // Adds the state of the agent's selectors to the reply to a registration.
   virtual void add_state(const Id& agent, agent::RegisterReply& reply) const = 0;
   // Calls `done` when the change is durable or refused. Never calls it if an earlier change of the

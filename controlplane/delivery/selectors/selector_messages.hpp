@@ -32,6 +32,7 @@ class SelectorMessages final : public SelectorRequests {
   // Answers the question of another router.
   SelectedAgents select_for_router(const SoughtSelectors& sought);
 
+  bool is_pinned(const Id& agent) const override;
   void add_state(const Id& agent, agent::RegisterReply& reply) const override;
   void change(const Id& agent, const agent::SelectorChange& change,
               std::function<void(const agent::SelectorState&)> done) override;

@@ -138,8 +138,13 @@ void Selectors::edit(SelectorEdit edit, std::function<void(SelectorEdited)> done
 // Puts a change into effect when it is durable. If an agent has left in the meantime, its selectors
 // are skipped: the store deletes them after this change.
 void Selectors::finish(Plan& plan, const Status& durable) {
-  for (const std::uint32_t owner : plan.owners)
+  for (const std::uint32_t owner : plan.owners) {
     table_.end_change(owner);
+    const SelectorOwner& about = table_.owner(owner);
+    if (on_pinned_ && plan.source == SelectorSource::kCommand && about.agent != kNoIndex &&
+        about.selectors == 0)
+      on_pinned_(registry_.agents().at(about.agent).id);
+  }
   for (const auto& [tenant, count] : plan.planned)
     planned_[tenant] -= count;
   plan.result.status = durable;

@@ -71,6 +71,8 @@ class Selectors final : public RegistryObserver {
 
   // Calls `done` when the change is durable, or has been refused.
   void edit(SelectorEdit edit, std::function<void(SelectorEdited)> done);
+  // Sets the callback for an agent to which an operator is giving the first selectors.
+  void on_pinned(std::function<void(const Id&)> callback) { on_pinned_ = std::move(callback); }
   // Whether an earlier change of the agent's own selectors is still being written.
   bool is_busy(const Id& agent) const;
 
@@ -120,6 +122,7 @@ class Selectors final : public RegistryObserver {
   Write write_;
   Look look_;
   Post post_;
+  std::function<void(const Id&)> on_pinned_;
   SelectorTable table_;
   SelectorCounters counters_;
   std::unordered_map<std::uint16_t, std::size_t> planned_;  // by tenant: being written

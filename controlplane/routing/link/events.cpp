@@ -102,9 +102,11 @@ void Events::on_peer_link(const link::PeerLink& event) {
   const bool news = is_up ? quiet_.erase(path) > 0
                           : event.repeated == 0 && event.state == link::PeerLinkState::kSilent;
   if (!is_up) quiet_.insert(path);
+  // A router withdraws its addresses while its dataplane is down, so the last name is kept.
+  std::string& name = router_names_[event.address];
+  if (auto now = router_at_ ? router_at_(event.address) : ""; !now.empty()) name = std::move(now);
   if (!changed && !news) return;
   if (!links_.allow(monotonic_ns())) return;
-  const std::string name = router_at_ ? router_at_(event.address) : "";
   const auto where = fmt::format("router={} address={} port={}{}", name.empty() ? "unknown" : name,
                                  to_string(event.address), port_name(event.port),
                                  suppressed_value(links_.take_refused()));

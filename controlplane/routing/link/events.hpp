@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -59,6 +60,7 @@ class Events final : public LinkObserver {
   RateLimit unknown_{10, 1'000'000'000};
   RateLimit links_{50, 100'000'000};
   std::set<std::pair<IpAddress, std::uint16_t>> quiet_;  // links to routers that do not answer
+  std::map<IpAddress, std::string> router_names_;
 };
 
 }  // namespace sluice::controlplane

@@ -17,6 +17,8 @@ constexpr std::uint64_t kAskAgainNs = kNsPerSecond;   // about a contested agent
 // An agent that was given up remains at this router until the other router claims it, but no longer
 // than this.
 constexpr std::uint64_t kGivenNs = 10 * kNsPerSecond;
+// An agent that moves keeps sending through its old router until the new one has answered it.
+constexpr std::uint64_t kOverlapNs = 250 * kNsPerMs;
 
 Frame take_frame(const Id& id, std::uint16_t tenant, const Endpoint& endpoint,
                  std::uint64_t request_ns) {
@@ -132,7 +134,8 @@ void Handover::receive(std::uint32_t router, const Take& take, controlplane::Tim
     if (yes && !agent.standby) {
       contested_[id] = {.given_to = router,
                         .request_ns = take.request_ns(),
-                        .until_ns = now.monotonic_ns + kGivenNs};
+                        .until_ns = now.monotonic_ns + kGivenNs,
+                        .overlap_ns = take.arriving() ? kOverlapNs : 0};
       if (!given && !take.arriving() && moved_)
         moved_({id, agent.tenant, router, agent.endpoint, who.endpoint});
     }
@@ -214,7 +217,8 @@ bool Handover::is_settled(const Id& id, Contest& contest, controlplane::Time now
   const std::uint32_t router = claims_.origin_of(claim);
   if (router == contest.given_to && request_ns == contest.request_ns) {
     // All routers must learn of the new registration before they learn that this one has ended.
-    if (contest.remove_ns == 0) contest.remove_ns = now.monotonic_ns + travel_ns_;
+    if (contest.remove_ns == 0)
+      contest.remove_ns = now.monotonic_ns + travel_ns_ + contest.overlap_ns;
     if (now.monotonic_ns < contest.remove_ns) {
       contest.next_ns = contest.remove_ns;
       return false;

@@ -80,6 +80,7 @@ class Handover final : public controlplane::OtherRouters {
     std::uint32_t given_to = kNoIndex;  // the router that the agent was given to
     std::uint64_t request_ns = 0;       // the request for which it was given
     std::uint64_t until_ns = 0;         // how long to wait for that router to claim it
+    std::uint64_t overlap_ns = 0;       // for which both routers serve the agent
     std::uint64_t remove_ns = 0;        // set when that router has claimed the agent
   };
 

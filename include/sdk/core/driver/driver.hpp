@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "sdk/core/driver/call_reporter.hpp"
+#include "sdk/core/driver/move_filter.hpp"
 #include "sdk/core/driver/network.hpp"
 #include "sdk/core/driver/publication.hpp"
 #include "sdk/core/driver/router_watch.hpp"
@@ -176,6 +177,7 @@ class Driver {
   bool is_refused_for_good_ = false;
   bool has_told_silence_ = false;
   Silence silence_;
+  MoveFilter move_filter_;
   std::optional<Failure> denial_;     // as the engine has it
   std::uint64_t key_refused_ns_ = 0;  // when calls were last sent again with another key
   std::uint64_t terms_asked_ns_ = 0;

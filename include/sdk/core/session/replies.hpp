@@ -31,6 +31,7 @@ struct RegisterReply : RouterReply {
   bool leaving = false;
   bool failback = false;
   bool alone = false;
+  bool pinned = false;
   bool standby = false;
   bool knows_passes = false;
   bool previous_key = false;

@@ -135,17 +135,20 @@ void Selectors::fail_change(const Error& error) {
   part_.reset();
 }
 
-std::optional<Selectors::Request> Selectors::next_part(std::size_t room, std::uint32_t& sequence,
-                                                       std::uint64_t now_ns) {
+Selectors::Request Selectors::request_for(agent::SelectorSync& sync, std::size_t room,
+                                          std::uint32_t sequence) {
   // With the registration around it, a part of this size passes every tunnel.
   constexpr std::size_t kSpareBytes = 1472 - 1232;
+  const std::size_t most = room - std::min(room, kSpareBytes + kAroundPartBytes);
+  return {true, fields_of(sync.next(std::min<std::size_t>(most, 1100))), sequence};
+}
+
+std::optional<Selectors::Request> Selectors::next_part(std::size_t room, std::uint32_t& sequence,
+                                                       std::uint64_t now_ns) {
   while (true) {
     if (!part_) begin_changes();
     if (now_ns < sync_.next_ns()) return std::nullopt;
-    if (!part_) {
-      const std::size_t most = room - std::min(room, kSpareBytes + kAroundPartBytes);
-      part_ = {true, fields_of(sync_.next(std::min<std::size_t>(most, 1100))), ++sequence};
-    }
+    if (!part_) part_ = request_for(sync_, room, ++sequence);
     sync_.set_next(now_ns + kRepeatNs);
     if (part_->fields.size() <= room) return part_;
     part_.reset();

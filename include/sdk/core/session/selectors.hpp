@@ -47,6 +47,8 @@ class Selectors {
     std::string fields;
     std::uint32_t sequence = 0;
   };
+  static Request request_for(agent::SelectorSync& sync, std::size_t room, std::uint32_t sequence);
+  const agent::SelectorSync& wanted() const noexcept { return sync_; }
   // Returns the next request that is due. `room`: bytes that a registration has left; nullopt while
   // the agent is not registered. `sequence`: the last number that the session has used.
   std::optional<Request> next(std::optional<std::size_t> room, std::uint32_t& sequence,

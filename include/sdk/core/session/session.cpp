@@ -51,6 +51,7 @@ void Session::set_routers(const RouterList& list, std::uint64_t now_ns) {
   failover_ = agent::Failover(list.routers.size());
   spread();
   tickets_.reset(list.routers.size());
+  copy_.reset();
   if (list.leaves_first) failover_.try_next_target(now_ns);
 }
 
@@ -86,23 +87,53 @@ std::optional<Session::Request> Session::next(const Time& now) {
     renew_ns_ = UINT64_MAX;
     failover_.renew(now.steady_ns);
   }
-  if (const auto due = registers_ ? failover_.next(now.steady_ns) : std::nullopt) {
-    standing_.asked(due->router);
-    if (const auto ticket = tickets_.send(*due, ++sequence_, now.steady_ns)) {
-      const Envelope e = make_heartbeat(identity_.id, identity_.tenant, *ticket, sequence_,
-                                        due->standby ? std::uint16_t{0} : selectors_digest_);
-      return Request{due->router, {reinterpret_cast<const char*>(&e), sizeof e}};
-    }
-    std::string bytes = signed_request(MessageType::kRegister,
-                                       registration(due->router, due->standby), sequence_, now);
-    if (!due->standby && std::exchange(asked_changes_, changes_) != changes_) {
-      asked_sequence_ = sequence_;
-    }
-    return Request{due->router, std::move(bytes)};
-  }
+  if (copy_ && copy_->has_ended(now.steady_ns)) copy_.reset();
+  if (auto request = copy_ ? next_for_copy(now) : next_registration(now)) return request;
   if (auto question = next_for_trust(now)) return question;
   if (auto question = next_question(now)) return question;
   return next_for_selectors(now);
+}
+
+std::optional<Session::Request> Session::next_registration(const Time& now) {
+  const auto due = registers_ ? failover_.next(now.steady_ns) : std::nullopt;
+  if (!due) return std::nullopt;
+  standing_.asked(due->router);
+  if (const auto ticket = tickets_.send(*due, ++sequence_, now.steady_ns)) {
+    const Envelope e = make_heartbeat(identity_.id, identity_.tenant, *ticket, sequence_,
+                                      due->standby ? std::uint16_t{0} : selectors_digest_);
+    return Request{due->router, {reinterpret_cast<const char*>(&e), sizeof e}};
+  }
+  std::string bytes = signed_request(MessageType::kRegister,
+                                     registration(due->router, due->standby), sequence_, now);
+  if (!due->standby && std::exchange(asked_changes_, changes_) != changes_) {
+    asked_sequence_ = sequence_;
+  }
+  return Request{due->router, std::move(bytes)};
+}
+
+std::optional<Session::Request> Session::next_for_copy(const Time& now) {
+  if (!copy_ || now.steady_ns < copy_->next_ns()) return std::nullopt;
+  const std::string body = registration(target(), true);
+  const Selectors::Request& part = copy_->next(room_beside(body), sequence_, now.steady_ns);
+  standing_.asked(target());
+  return Request{target(),
+                 signed_request(MessageType::kRegister, body + part.fields, part.sequence, now)};
+}
+
+std::size_t Session::room_beside(const std::string& registration) const noexcept {
+  return datagram_bytes_ - std::min(datagram_bytes_, registration.size() + signed_bytes());
+}
+
+// A move that begins with a positive answer is planned, because the first router still works.
+void Session::note_answer(std::size_t router, const agent::Failover::Answer& answer,
+                          std::uint64_t now_ns) {
+  const bool was_settled = target() == failover_.first();
+  failover_.answered(router, answer, now_ns);
+  if (target() == failover_.first()) {
+    copy_.reset();
+  } else if (was_settled && answer.accepted && selectors_.wants_any()) {
+    copy_.emplace(selectors_.wanted(), now_ns + answer.heartbeat_ns, now_ns);
+  }
 }
 
 std::optional<Session::Request> Session::next_for_trust(const Time& now) {
@@ -124,9 +155,8 @@ std::optional<Session::Request> Session::next_for_selectors(const Time& now) {
   if (now.steady_ns < selectors_.next_ns()) return std::nullopt;
   const std::size_t router = failover_.first();
   const std::string body = registration(router, false);
-  const std::size_t room =
-      datagram_bytes_ - std::min(datagram_bytes_, body.size() + signed_bytes());
-  const bool is_settled = !registers_ || (is_registered_ && failover_.target() == router);
+  const std::size_t room = room_beside(body);
+  const bool is_settled = !registers_ || (is_registered_ && (target() == router || copy_));
   const auto due =
       selectors_.next(is_settled ? std::optional(room) : std::nullopt, sequence_, now.steady_ns);
   if (!due) return std::nullopt;
@@ -154,8 +184,9 @@ std::optional<Session::Request> Session::next_question(const Time& now) {
 }
 
 std::uint64_t Session::next_ns() const noexcept {
-  std::uint64_t next = std::min({registers_ ? failover_.next_ns() : UINT64_MAX,
-                                 return_path_.next_ns(), selectors_.next_ns(), renew_ns_});
+  const std::uint64_t registration_ns = copy_ ? copy_->next_ns() : failover_.next_ns();
+  std::uint64_t next = std::min({registers_ ? registration_ns : UINT64_MAX, return_path_.next_ns(),
+                                 selectors_.next_ns(), renew_ns_});
   for (const Address& address : addresses_)
     next = std::min(next, address.due_ns);
   return std::min({next, credential_.next_ns(), trust_.next_ns()});
@@ -307,6 +338,7 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
                                 const RegisterReply& reply, bool is_translated,
                                 std::uint64_t now_ns) {
   standing_.answered(router);
+  if (copy_ && copy_->take(reply, sequence, now_ns)) return;
   // Only heartbeats keep the mapping to a standby router.
   const bool keeps_mapping = is_translated && identity_.routers.size() > 1;
   // Only a full registration tells whether the agent may return to its preferred router.
@@ -330,8 +362,8 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
       now_ns);
   const bool is_current = is_about_latest && asked_changes_ == changes_;
   if (answer.accepted) {
-    // A subscriber would miss records while its selectors move.
-    const bool may_return = reply.failback && !selectors_.wants_any() && !is_leaving_;
+    if (!is_about_standby) is_pinned_ = reply.pinned;
+    const bool may_return = reply.failback && !is_pinned_ && !is_leaving_;
     failover_.prefer(may_return ? std::optional(preferred_router_) : std::nullopt);
     if (is_current && !is_about_standby) credential_.accepted(reply.previous_key, now_ns);
   } else if (!is_current) {
@@ -341,7 +373,7 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
     return;  // only the first router decides about what is on trial
   }
   const std::size_t first_before = failover_.first();
-  failover_.answered(router, answer, now_ns);
+  note_answer(router, answer, now_ns);
   if (is_about_standby) return;
   if (asked_changes_ != changes_) failover_.renew(now_ns);  // the router does not know the last one
   // If the next router is draining too, the first one still serves the agent.
@@ -392,12 +424,12 @@ void Session::take_heartbeat_reply(std::size_t router, const Envelope& envelope,
   if (reply.state == HeartbeatState::kBusy) return take_busy(router, wait_ns, now_ns);
   if (!tickets_.is_valid(router, now_ns)) return;  // a registration is on its way
   if (wait_ns != 0) tickets_.ends_in(router, wait_ns, now_ns);
-  failover_.answered(router,
-                     {.accepted = true,
-                      .standby = tickets_.is_standby(router),
-                      .leaving = reply.leaving,
-                      .heartbeat_ns = heartbeat_ns_},
-                     now_ns);
+  note_answer(router,
+              {.accepted = true,
+               .standby = tickets_.is_standby(router),
+               .leaving = reply.leaving,
+               .heartbeat_ns = heartbeat_ns_},
+              now_ns);
   if (reply.state == HeartbeatState::kRenewed) heard(router, now_ns);
 }
 

@@ -16,6 +16,7 @@
 #include "sdk/core/session/replies.hpp"
 #include "sdk/core/session/return_path.hpp"
 #include "sdk/core/session/router_list.hpp"
+#include "sdk/core/session/selector_copy.hpp"
 #include "sdk/core/session/selectors.hpp"
 #include "sdk/core/session/standing.hpp"
 #include "sdk/core/session/tickets.hpp"
@@ -213,6 +214,10 @@ class Session {
   const agent::Pass* sealing_pass() const noexcept {
     return seals() ? credential_.proven_pass() : nullptr;
   }
+  std::optional<Request> next_registration(const Time& now);
+  std::optional<Request> next_for_copy(const Time& now);
+  std::size_t room_beside(const std::string& registration) const noexcept;
+  void note_answer(std::size_t router, const agent::Failover::Answer& answer, std::uint64_t now_ns);
   std::optional<Request> next_for_trust(const Time& now);
   std::optional<Request> next_question(const Time& now);
   std::optional<Request> next_for_selectors(const Time& now);
@@ -270,6 +275,8 @@ class Session {
   bool is_denied_ = false;  // by the first router, since it last registered the agent
   bool is_repaired_ = false;
   Selectors selectors_;
+  std::optional<SelectorCopy> copy_;  // Registrations pause while this exists.
+  bool is_pinned_ = false;            // by the first router
   TrustKeeper trust_{identity_.tenant, load<std::uint64_t>(identity_.id.bytes.data()),
                      sealing_pass()};
 };

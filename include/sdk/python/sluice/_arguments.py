@@ -55,6 +55,8 @@ def _checked_option(name: str, value: Any) -> Any:
         if not number >= 0:
             raise Error(f"the option '{name}' must not be negative")
         return int(min(number, _NUMBERS[name]))
+    if name == "failback":
+        return bool(value)
     if name == "ssl":
         return value
     similar = ["routers"] if name in _MISTAKEN_FOR_ROUTERS else difflib.get_close_matches(name, [*_TEXTS, *_NUMBERS])

@@ -49,7 +49,7 @@ class Owner(Protocol):
     def disconnected(self, connection: Connection | None, why: Error) -> None: ...
     def received(self, connection: Connection, frame: frames.Frame) -> None: ...
     def tick(self) -> None: ...
-    def has_subscriptions(self) -> bool: ...
+    def may_return(self) -> bool: ...
 
 
 class _Loop(asyncio.SelectorEventLoop):
@@ -355,8 +355,7 @@ class Connector:
             return []
         if connection.is_out_of_service:  # Its own URL may be that of a load balancer.
             return sorted(urls, key=lambda url: url == connection.url)
-        # A subscriber would miss records while it moves.
-        stays = connection.url == urls[0] or connection.is_stand_in or self._owner.has_subscriptions()
+        stays = connection.url == urls[0] or connection.is_stand_in or not self._owner.may_return()
         return [] if stays or time.monotonic() < connection.began + _STAY_S else urls[:1]
 
     async def _follow_service(self) -> None:

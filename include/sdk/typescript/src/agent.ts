@@ -52,7 +52,8 @@ export class Agent {
       away: (why) => this.#away(why),
       received: (connection, frame) => this.#received(connection, frame),
       warn: reporter.warn,
-      hasSubscriptions: () => !this.#selectors.isEmpty,
+      // Records and posts can be lost while the agent's name moves.
+      mayReturn: () => options.failback ?? (this.#selectors.isEmpty && !this.#counters.get('received_unconfirmed')),
     });
     this.#asking = new Asking(this.#gateways, reporter, spans);
     this.#service = new Service(this.#gateways, reporter, spans);

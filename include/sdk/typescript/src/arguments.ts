@@ -7,7 +7,7 @@ export type Source = string | URL | Options;
 const MESSAGE = ['conversation', 'type', 'priority', 'parent', 'detached', 'traceparent', 'trace'];
 const KNOWN = {
   'connect()': ['routers', 'pass', 'file', 'name', 'maxWaiting', 'openTimeoutMs', 'acceptTimeoutMs', 'closeTimeoutMs',
-    'onWarning', 'telemetry', 'https'],
+    'onWarning', 'telemetry', 'https', 'failback'],
   'a call': ['timeoutMs', 'repeatable', 'waitMs', 'silenceMs', 'signal', ...MESSAGE],
   'post()': ['lifetimeMs', ...MESSAGE],
   'serve()': ['parallel', 'parts', 'callers'],

@@ -20,7 +20,7 @@ export interface Owner extends Receiver {
   /** There is no connection, for this reason. */
   away(why: SluiceError): void;
   warn(text: string): void;
-  hasSubscriptions(): boolean;
+  mayReturn(): boolean;
 }
 
 /** @internal */
@@ -179,8 +179,7 @@ export class Gateways {
     if (connection !== this.current || this.#needsConnection() || this.#isClosing) return [];
     // Its own URL may be that of a load balancer.
     if (connection.isOutOfService) return [...this.#urlsExcept(connection.url), connection.url];
-    // A subscriber would miss records while it moves.
-    if (connection !== this.#named || this.owner.hasSubscriptions()) return [];
+    if (connection !== this.#named || !this.owner.mayReturn()) return [];
     return this.credentials.urls.slice(0, 1).filter(({href}) => href !== connection.url.href);
   }
 

@@ -25,6 +25,8 @@ export interface Options {
   acceptTimeoutMs?: number;
   /** To finish the work at the end. Default: 20,000. */
   closeTimeoutMs?: number;
+  /** Whether the agent returns to its first gateway. By default, it does unless it receives records or posts. */
+  failback?: boolean;
   /** Hears of lost gateways, failed handlers, dropped messages and the end of the pass. Default: console.warn. */
   onWarning?: (text: string, cause?: unknown) => void;
   /** The module `@opentelemetry/api`. With it, calls and handlers have spans. */

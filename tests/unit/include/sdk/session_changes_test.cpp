@@ -33,6 +33,7 @@ struct ModelRouter {
   bool is_old = false;  // release 0.2.0
   bool guards = true;
   bool allows_failback = false;
+  bool pins = false;
   bool is_alone = false;
   bool is_leaving = false;
   std::int64_t clock_ns = 0;
@@ -146,7 +147,8 @@ class SessionChangesTest : public ::testing::Test {
     }
     reply.number(7, router.is_leaving)
         .number(23, router.allows_failback)
-        .number(24, router.is_alone);
+        .number(24, router.is_alone)
+        .number(25, router.pins);
     if (seen_to_) reply.bytes(13, text_of(*seen_to_));
     return reply.bytes(20, router.change_selectors(body)).take();
   }
@@ -374,8 +376,17 @@ TEST_F(FailbackTest, ALoneRouterIsBetterThanOneThatLeaves) {
   EXPECT_EQ(router_later(), 0U);
 }
 
-TEST_F(FailbackTest, ASubscriberStays) {
-  ASSERT_TRUE(finish(want(0, 1)));
+TEST_F(FailbackTest, ASubscriberReturnsOnlyWhenItsSelectorsAreThere) {
+  ASSERT_TRUE(finish(want(0, 400)));
+  lose_every_ = 4;
+  for (int ms = 0; ms < 20'000 && session_->router() != 0; ++ms)
+    run(kMs);
+  EXPECT_EQ(session_->router(), 0U);
+  EXPECT_EQ(routers_[0].selectors.size(), 400U);
+}
+
+TEST_F(FailbackTest, AnAgentStaysWithTheSelectorsOfAnOperator) {
+  routers_[1].pins = true;
   EXPECT_EQ(router_later(), 1U);
 }
 

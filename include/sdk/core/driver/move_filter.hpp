@@ -1,0 +1,45 @@
+// While an agent moves, two routers serve it for a moment, and both deliver each post to all
+// replicas. This class recognises the second copy. Has no clock; one thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <tuple>
+
+#include "sdk/core/engine/datagram.hpp"
+#include "sluice/base/clock.hpp"
+
+namespace sluice::agentlib {
+
+class MoveFilter {
+ public:
+  // Call this repeatedly while the agent changes its router.
+  void note_move(std::uint64_t now_ns) noexcept { until_ns_ = now_ns + (5 * kNsPerSecond); }
+
+  bool is_copy(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
+    constexpr std::size_t kMaxPosts = 65'536;
+    if (now_ns >= until_ns_) {
+      if (!routers_.empty()) routers_.clear();
+      return false;
+    }
+    const auto in = parse(datagram);
+    if (!in || (in->envelope.flags & message_flag::kAllMembers) == 0 || has_frame(*in))
+      return false;
+    if (routers_.size() == kMaxPosts) routers_.erase(routers_.begin());
+    const Post post{in->envelope.timestamp_ns.get(), in->envelope.sequence.get(),
+                    in->envelope.source};
+    const auto first = routers_.try_emplace(post, router).first;
+    if (first->second == router) return false;
+    routers_.erase(first);
+    return true;
+  }
+
+ private:
+  using Post = std::tuple<std::uint64_t, std::uint32_t, Id>;
+
+  std::map<Post, std::size_t> routers_;  // that have delivered the first copies
+  std::uint64_t until_ns_ = 0;
+};
+
+}  // namespace sluice::agentlib
