@@ -71,6 +71,8 @@ Status ControlPlane::Impl::wire() {
   configurator->drop_misnamed_agents();
   if (auto ok = persistence->restore_addresses(groups->book(), now()); !ok) return ok;
   if (auto ok = selectors->selectors().restore(); !ok) return fail(ok.error(), "selectors");
+  if (registry.agents().size() != 0)
+    selectors->selectors().leases().expect_earlier_leases(monotonic_ns());
   if (cluster) {
     const std::uint64_t grace_ns = config_now.leases.restart_grace_s * kNsPerSecond;
     enter_cluster(persistence->was_there() ? 0 : monotonic_ns() + grace_ns,
@@ -245,6 +247,10 @@ void ControlPlane::Impl::connect_exchange(replication::Replication& replication)
       [this](std::uint32_t slot) { return forwarding->is_available(slot); });
   selectors->selectors().on_pinned([this](const Id& id) { reminder->remind(id); });
   selectors->messages().set_finder(&replication.finder());
+  CacheLeases& cache_leases = selectors->selectors().leases();
+  cache_leases.set_finder(&replication.finder());
+  cache_leases.expect_earlier_leases(monotonic_ns());
+  replication.finder().on_recall(std::bind_front(&CacheLeases::recall_here, &cache_leases));
   replication.finder().set_select([this](const SoughtSelectors& sought) {
     return selectors->messages().select_for_router(sought);
   });

@@ -12,8 +12,8 @@
 #include "controlplane/registry/renewals.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/clock.hpp"
-#include "sluice/base/selector.hpp"
 #include "sluice/base/stand_in.hpp"
+#include "sluice/base/subscription.hpp"
 #include "sluice/base/traits.hpp"
 
 namespace sluice::controlplane {
@@ -65,8 +65,9 @@ bool follow_pass(SelectorRequests& selectors, const CredentialCheck& check, cons
                  const Proof& proof) {
   const agent::PassClaims* claims = proof.claims;
   if (claims == nullptr || !claims->want || check.holds(id, proof.credential)) return true;
-  return selectors.keep_only(
-      id, [claims](std::string_view selector) { return agent::may_want(*claims, selector); });
+  return selectors.keep_only(id, [claims](std::string_view text) {
+    return agent::may_want(*claims, split_subscription(text).selector);
+  });
 }
 
 // Returns whether the pass forbids a selector of the change. The reply then says so, and the
@@ -74,8 +75,8 @@ bool follow_pass(SelectorRequests& selectors, const CredentialCheck& check, cons
 bool refuses_selectors(CredentialCheck& check, const Proof& proof,
                        const agent::SelectorChange& change, agent::RegisterReply& reply) {
   for (const std::string& selector : change.add()) {
-    if (!check_selector(selector)) continue;  // refused later, with the reason
-    const auto denied = check.check_selector(proof, selector);
+    if (!check_subscription(selector)) continue;  // refused later, with the reason
+    const auto denied = check.check_selector(proof, split_subscription(selector).selector);
     if (!denied) continue;
     reply.mutable_selectors()->set_status(static_cast<agent::ReplyStatus>(denied->status()));
     reply.mutable_selectors()->set_message(denied->why);
@@ -475,13 +476,16 @@ void InBand::complete_selectors(const link::SlotHeader& header, const Outcome& o
           answer(header, std::move(complete));
         });
   }
-  selectors_->select(
-      asked.record, serving_tenants(tenants_, asked.request.envelope.tenant.get(), {}),
-      [this, header, outcome](const agent::ResolveReply& reply) {
-        ++counters_.accepted;
-        replies_.send(header, reply_to(outcome.selectors->request, MessageType::kResolveReply,
-                                       reply.SerializeAsString()));
-      });
+  const auto tenants = serving_tenants(tenants_, asked.request.envelope.tenant.get(), {});
+  const auto send = [this, header, request = asked.request](const agent::ResolveReply& reply) {
+    replies_.send(header, reply_to(request, MessageType::kResolveReply, reply.SerializeAsString()));
+  };
+  if (asked.record.lease())
+    selectors_->lease(asked.request.envelope.source, asked.record, tenants, send);
+  selectors_->select(asked.record, tenants, [this, send](const agent::ResolveReply& reply) {
+    ++counters_.accepted;
+    send(reply);
+  });
 }
 
 std::vector<std::uint8_t> InBand::reply_to(const Request& request, MessageType type,

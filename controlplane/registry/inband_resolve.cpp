@@ -75,6 +75,11 @@ InBand::Outcome InBand::do_select(const Request& request, const agent::RecordQue
     return refuse(request, agent::BAD_REQUEST,
                   "this router does not support selectors (content-based subscriptions)");
   }
+  if (record.released() != 0) {
+    ++counters_.accepted;
+    selectors_->release(request.envelope.source, record.released());
+    return {};
+  }
   Outcome outcome;
   outcome.selectors =
       std::make_shared<SelectorRequest>(SelectorRequest{request, std::nullopt, record});

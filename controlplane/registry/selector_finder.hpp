@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "controlplane/registry/agent_finder.hpp"
+#include "sluice/wire/subscribers.hpp"
 
 namespace sluice::controlplane {
 
@@ -18,10 +19,20 @@ struct SelectorPlace {
   std::uint32_t owner = 0;
 };
 
-// Agents of this router, as slots, each once.
+// Why an agent was found: see SubscriberMatch.
+struct SelectorMatch {
+  std::uint64_t selectors = 0;
+  std::uint64_t group = 0;
+};
+
+// Agents of this router, as slots. In a search for a lease, an agent appears once for each of its
+// groups. Otherwise it appears only once, with a group if that is its only reason to get the
+// record.
 struct SelectedAgents {
   std::vector<std::uint32_t> agents;
-  std::optional<SelectorPlace> next;  // set if there may be more
+  std::optional<SelectorPlace> next;        // set if there may be more
+  std::vector<SelectorMatch> matches = {};  // of the first agents
+  SmallFilter fields = {};                  // of all selectors of the tenants
 };
 
 struct SoughtSelectors {
@@ -29,9 +40,11 @@ struct SoughtSelectors {
   std::vector<std::uint16_t> tenants;  // of these tenants; sorted
   // The first router to ask, in the order of the ids. Nil: all routers.
   Id router;
-  SelectorPlace from;       // where to continue the search at this router
-  std::uint32_t most = 0;   // agents in the answer
-  std::uint16_t asker = 0;  // the tenant that wants to know; 0: an operator
+  SelectorPlace from;               // where to continue the search at this router
+  std::uint32_t most = 0;           // agents in the answer
+  std::uint16_t asker = 0;          // the tenant that wants to know; 0: an operator
+  bool is_leased = false;           // A publisher will cache the answer.
+  std::uint32_t asking_router = 0;  // for recall(), in a question from another router
 };
 
 struct FoundSelectors {
@@ -40,16 +53,22 @@ struct FoundSelectors {
     SelectorPlace from;
   };
   std::vector<FoundAgent> agents;
-  std::vector<std::string> silent;  // routers that may have more, but do not answer
-  std::optional<Next> next;         // where to continue the search if there are more
+  std::vector<std::string> silent;          // routers that may have more, but do not answer
+  std::optional<Next> next;                 // where to continue the search if there are more
+  std::vector<SelectorMatch> matches = {};  // of the first agents
+  std::optional<SmallFilter> fields = SmallFilter();  // is nullopt if a router grants no leases
 };
 
 class SelectorFinder {
  public:
   virtual ~SelectorFinder() = default;
-  // Calls `done` within 100 ms (for an operator, 1 s), or before this function returns.
+  // Calls `done` within 100 ms (for an operator or a lease, 1 s), or before this function returns.
   virtual void find_selectors(const SoughtSelectors& sought,
                               std::function<void(FoundSelectors)> done) = 0;
+  // Tells a router that selectors have changed. Calls `done` only if its publishers have learned
+  // that.
+  virtual void recall(std::uint32_t /*router*/, std::uint16_t /*tenant*/,
+                      const SmallFilter& /*changed*/, const std::function<void()>& /*done*/) {}
 };
 
 }  // namespace sluice::controlplane

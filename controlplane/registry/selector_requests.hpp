@@ -29,8 +29,13 @@ class SelectorRequests {
   // Removes the agent's own selectors that are not allowed. Returns false if that is not possible
   // yet, because an earlier change is being written.
   virtual bool keep_only(const Id& agent, const std::function<bool(std::string_view)>& allows) = 0;
+  // Call this before select() if the publisher will cache the answer. `send` sends it a recall.
+  virtual void lease(const Id& publisher, const agent::RecordQuery& record,
+                     const std::vector<std::uint16_t>& tenants,
+                     const std::function<void(const agent::ResolveReply&)>& send) = 0;
+  virtual void release(const Id& publisher, std::uint64_t recall) = 0;
   // Looks for agents of these tenants, the first of which asks, also at other routers. Calls `done`
-  // within 100 ms.
+  // within a second.
   virtual void select(const agent::RecordQuery& record, std::vector<std::uint16_t> tenants,
                       std::function<void(const agent::ResolveReply&)> done) = 0;
 };

@@ -282,6 +282,15 @@ class Calls {
   void unwant(const std::vector<std::string>& selectors, Timeout timeout = {}) {
     change_selectors(sluice_unwant, selectors, timeout);
   }
+  // Only one member of a group gets each record. Groups belong to the agent's service.
+  void want_in_group(const std::string& group, std::vector<std::string> selectors,
+                     Timeout timeout = {}) {
+    want(in_group(group, std::move(selectors)), timeout);
+  }
+  void unwant_in_group(const std::string& group, std::vector<std::string> selectors,
+                       Timeout timeout = {}) {
+    unwant(in_group(group, std::move(selectors)), timeout);
+  }
   // Finds the agents that want a value of the record, a JSON object.
   Recipients affected(std::string_view record, Timeout timeout = {}) {
     sluice_error error;
@@ -303,6 +312,30 @@ class Calls {
     return take(found);
   }
   Recipients publish(std::string_view record) { return publish(record, record); }
+  Recipients publish(std::string_view record, std::string_view data, Timeout timeout,
+                     const std::string& traceparent) {
+    const sluice_record whole = record_of(record, data, traceparent);
+    sluice_error error;
+    sluice_recipients* found = nullptr;
+    const std::uint64_t id = sluice_begin_publish(agent_, &whole, ms(timeout), &error);
+    if (id == 0 || sluice_await_publish(agent_, id, &found, &error) != 0) throw Error(error);
+    return take(found);
+  }
+  // Publishes in the background, and never waits.
+  void enqueue(std::string_view record, std::string_view data,
+               const std::string& traceparent = {}) {
+    const sluice_record whole = record_of(record, data, traceparent);
+    sluice_error error;
+    if (sluice_enqueue(agent_, &whole, &error) != 0) throw Error(error);
+  }
+  void enqueue(std::string_view record) { enqueue(record, record); }
+  // Waits for the queued records. Returns how many deliveries were dropped or not confirmed.
+  std::uint64_t flush(Timeout timeout = {}) {
+    sluice_error error;
+    std::uint64_t unconfirmed = 0;
+    if (sluice_flush(agent_, ms(timeout), &unconfirmed, &error) != 0) throw Error(error);
+    return unconfirmed;
+  }
 
   sluice_agent* get() const noexcept { return agent_; }
 
@@ -361,6 +394,19 @@ class Calls {
     }
     sluice_error error;
     if (change(agent_, texts.data(), texts.size(), ms(timeout), &error) != 0) throw Error(error);
+  }
+  static std::vector<std::string> in_group(const std::string& group,
+                                           std::vector<std::string> selectors) {
+    if (group.empty() || group.find('=') != std::string::npos)
+      throw std::invalid_argument("the name of a group must not be empty or contain '='");
+    for (std::string& selector : selectors)
+      selector.insert(0, "=" + group + "=");
+    return selectors;
+  }
+  static sluice_record record_of(std::string_view json, std::string_view data,
+                                 const std::string& traceparent) {
+    return {sizeof(sluice_record), json.data(), json.size(),
+            data.data(),           data.size(), traceparent.c_str()};
   }
   static Recipients take(sluice_recipients* found) {
     const std::unique_ptr<sluice_recipients, decltype(&sluice_free_recipients)> owner(

@@ -4,7 +4,7 @@
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/store_stream.hpp"
-#include "sluice/base/selector.hpp"
+#include "sluice/base/subscription.hpp"
 
 namespace sluice::cli {
 namespace {
@@ -19,7 +19,7 @@ Status take_typed(const Context& c,
                   google::protobuf::RepeatedPtrField<api::AgentSelector>& selectors) {
   for (const std::string& typed : c.args.all("SELECTOR")) {
     const std::string selector = typed_selector(typed);
-    if (auto ok = check_selector(selector); !ok) return ok;
+    if (auto ok = check_subscription(selector); !ok) return ok;
     auto& to = *selectors.Add();
     to.set_agent(c.args.text("AGENT"));
     to.set_selector(selector);

@@ -6,7 +6,7 @@
 
 #include "sluice/base/json_fields.hpp"
 #include "sluice/base/names.hpp"
-#include "sluice/base/selector.hpp"
+#include "sluice/base/subscription.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::cli {
@@ -61,7 +61,7 @@ Status SelectorFile::add(Row row, std::string_view field, std::string_view value
   if (auto ok = parse_agent(row.agent); !ok) return bad_line(ok.error().message());
   if (field.contains('=')) return bad_line("a field must not contain '='");
   row.selector = fmt::format("{}={}", field, value);
-  if (auto ok = check_selector(row.selector); !ok) {
+  if (auto ok = check_subscription(row.selector); !ok) {
     const bool is_utf8 = find_bad_utf8(row.selector) == row.selector.size();
     return bad_line(ok.error().message() + (is_utf8 ? "" : "; save the file as UTF-8"));
   }

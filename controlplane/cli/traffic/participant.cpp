@@ -266,19 +266,27 @@ void Participant::begin_sealing(std::uint64_t now_ns) {
   if (!std::exchange(has_sealed_, true)) driver_.engine().drain(now_ns, now_ns);
 }
 
-Status Participant::publish_sealed(std::span<const Id> agents, agentlib::Bytes payload,
-                                   std::uint64_t deadline_ns) {
+Result<agent::Affected> Participant::publish_sealed(std::vector<std::string> selectors,
+                                                    agentlib::Bytes payload,
+                                                    std::uint64_t deadline_ns) {
   begin_sealing(monotonic_ns());
-  const auto publication =
-      driver_.publish({.agents = agents, .payload = payload, .deadline_ns = deadline_ns});
+  const auto publication = driver_.publisher().publish(
+      std::move(selectors), {agentlib::Payload::copy(payload), deadline_ns}, monotonic_ns());
   while (!publication->is_done())
     if (auto ok = receive(std::chrono::milliseconds(1)); !ok) return std::unexpected(ok.error());
-  auto& failures = publication->outcomes();
-  std::erase_if(failures, [](const auto& one) { return one.reason == SLUICE_OK; });
-  if (failures.empty()) return {};
+  if (publication->error) return std::unexpected(*publication->error);
+  agent::Affected found{{}, {}, publication->silent_routers};
+  std::vector<agentlib::Failure> failures;
+  for (const auto& [id, outcome] : publication->outcomes) {
+    const bool was_sent =
+        outcome.reason != SLUICE_UNREACHABLE || outcome.notice != NoticeReason::kNone;
+    (was_sent ? found.agents : found.unreachable).push_back(id);
+    if (was_sent && outcome.reason != SLUICE_OK) failures.push_back(outcome);
+  }
+  if (failures.empty()) return found;
   return fail(ErrorCode::kUnavailable,
               fmt::format("{} of {} encrypted messages were not acknowledged: {}", failures.size(),
-                          agents.size(), printable(failures.back().text)),
+                          found.agents.size(), printable(failures.back().text)),
               ErrorSource::kRemote, true);
 }
 

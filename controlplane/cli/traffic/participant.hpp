@@ -71,9 +71,9 @@ class Participant {
   std::string name_of(const Id& id, std::chrono::nanoseconds timeout);
   // The agents that have one of these selectors.
   Result<agent::Affected> affected(const std::vector<Id>& selectors, std::uint64_t deadline_ns);
-  // Sends an encrypted message to each agent, and waits for all acknowledgements.
-  Status publish_sealed(std::span<const Id> agents, agentlib::Bytes payload,
-                        std::uint64_t deadline_ns);
+  // Sends an encrypted message to each subscriber, and waits for all acknowledgements.
+  Result<agent::Affected> publish_sealed(std::vector<std::string> selectors,
+                                         agentlib::Bytes payload, std::uint64_t deadline_ns);
 
   // Returns an envelope of type data, with the next sequence number and the present time.
   Envelope message_to(const Id& destination) noexcept;

@@ -26,12 +26,10 @@ Result<agent::Affected> publish(const Context& c, Participant& me, const Record&
       monotonic_ns() + static_cast<std::uint64_t>(c.args.duration("timeout").count());
   auto selectors = record.selectors();
   if (!selectors) return std::unexpected(selectors.error());
+  if (me.must_seal())
+    return me.publish_sealed(Record(record).texts(), std::as_bytes(std::span(text)), end_ns);
   auto found = me.affected(*selectors, end_ns);
   if (!found) return found;
-  if (me.must_seal()) {
-    const auto ok = me.publish_sealed(found->agents, std::as_bytes(std::span(text)), end_ns);
-    return ok ? found : std::unexpected(ok.error());
-  }
   // Single datagrams also reach subscribers that do not use the library.
   std::vector<agent::Outgoing> messages;
   for (const Id& agent : found->agents)

@@ -16,7 +16,7 @@
 #include "controlplane/cli/shell/values.hpp"
 #include "sluice/agent/options.hpp"
 #include "sluice/base/expression.hpp"
-#include "sluice/base/selector.hpp"
+#include "sluice/base/subscription.hpp"
 #include "sluice/base/text_file.hpp"
 
 namespace sluice::cli {
@@ -203,7 +203,8 @@ Result<OwnAgent> own_agent(const Context& c, bool sends_data) {
   own.capabilities = options->capabilities;
   for (const std::string& typed : c.args.all("want")) {
     own.selectors.add.push_back(typed_selector(typed));
-    if (auto ok = check_selector(own.selectors.add.back()); !ok) return std::unexpected(ok.error());
+    if (auto ok = check_subscription(own.selectors.add.back()); !ok)
+      return std::unexpected(ok.error());
   }
   return own;
 }

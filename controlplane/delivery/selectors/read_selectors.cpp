@@ -5,7 +5,7 @@
 #include "controlplane/delivery/selectors/selectors.hpp"
 #include "controlplane/store/route_tables.hpp"
 #include "sluice/base/clock.hpp"
-#include "sluice/base/selector.hpp"
+#include "sluice/base/subscription.hpp"
 
 namespace sluice::controlplane {
 namespace {
@@ -96,8 +96,8 @@ void Selectors::take(const store::Item& item) {
   if (reading.owner == kNoIndex) return;
   const auto text = reading.decoder.take(item.key, item.value);
   if (!text) return;
-  if (check_selector(*text)) {
-    reading.found.push_back({reading.owner, reading.make_id(*text)});
+  if (check_subscription(*text)) {
+    reading.found.push_back(table_.describe(reading.owner, reading.make_id(*text), *text));
   } else {
     ++reading.invalid;
   }

@@ -9,8 +9,10 @@
 #include <vector>
 
 #include "controlplane/delivery/selectors/selectors.hpp"
+#include "controlplane/delivery/selectors/subscriber_page.hpp"
 #include "controlplane/registry/selector_finder.hpp"
 #include "controlplane/registry/selector_requests.hpp"
+#include "sluice/base/quick_random.hpp"
 
 namespace sluice::controlplane {
 
@@ -37,19 +39,26 @@ class SelectorMessages final : public SelectorRequests {
   void change(const Id& agent, const agent::SelectorChange& change,
               std::function<void(const agent::SelectorState&)> done) override;
   bool keep_only(const Id& agent, const std::function<bool(std::string_view)>& allows) override;
+  void lease(const Id& publisher, const agent::RecordQuery& record,
+             const std::vector<std::uint16_t>& tenants,
+             const std::function<void(const agent::ResolveReply&)>& send) override;
+  void release(const Id& publisher, std::uint64_t recall) override {
+    selectors_.leases().release(publisher, recall);
+  }
   void select(const agent::RecordQuery& record, std::vector<std::uint16_t> tenants,
               std::function<void(const agent::ResolveReply&)> done) override;
 
  private:
   void fill_state(const Id& agent, agent::SelectorState& state) const;
-  bool select_here(const SoughtSelectors& sought, agent::Selected& selected);
-  void select_elsewhere(const SoughtSelectors& sought, agent::ResolveReply reply,
-                        std::function<void(const agent::ResolveReply&)> done);
+  SubscriberPage select_here(const SoughtSelectors& sought);
+  void select_elsewhere(SoughtSelectors sought, SubscriberPage page,
+                        std::function<void(const SubscriberPage&)> done);
 
   Selectors& selectors_;
   const AgentTable& agents_;
   std::function<bool(std::uint32_t)> is_available_;
   Read read_;
+  QuickRandom random_{1};
   SelectorFinder* finder_ = nullptr;
 };
 

@@ -11,10 +11,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <span>
+#include <string_view>
 #include <unordered_map>
 #include <vector>
 
+#include "controlplane/delivery/selectors/owned_groups.hpp"
 #include "controlplane/delivery/selectors/pair_table.hpp"
 #include "controlplane/registry/agent_table.hpp"
 #include "controlplane/registry/id_index.hpp"
@@ -40,6 +43,9 @@ static_assert(sizeof(SelectorOwner) == 16);
 struct OwnedSelector {
   std::uint32_t owner = 0;
   Id selector;
+  std::uint32_t field = 0;          // field_hash()
+  std::uint32_t group_summand = 0;  // In a group, this counts for the owner's sum.
+  std::uint64_t group = 0;          // is 0 without a group
 };
 
 class SelectorTable {
@@ -59,6 +65,11 @@ class SelectorTable {
   void begin_change(std::uint32_t owner) noexcept { ++owners_[owner].changes; }
   void end_change(std::uint32_t owner) noexcept { --owners_[owner].changes; }
 
+  // `id` is that of the whole text, which is a checked subscription.
+  OwnedSelector describe(std::uint32_t owner, const Id& id, std::string_view text) const;
+  std::set<std::uint64_t> groups_of(std::uint32_t owner) const;
+  // Contains each field that the tenant has subscribed to since it last had no selector.
+  SmallFilter fields_of(std::uint16_t tenant) const;
   bool has(const OwnedSelector& selector) const noexcept;
   // These functions add and remove selectors. add() returns how many selectors were new, remove()
   // how many existed. Dropped owners are skipped.
@@ -69,12 +80,12 @@ class SelectorTable {
   // selectors. They come by tenant, then by the number of the owner. The time is limited: the
   // result may have fewer agents although there are more.
   SelectedAgents find(std::span<const Id> selectors, std::span<const std::uint16_t> tenants,
-                      SelectorPlace from, std::size_t most) const;
+                      SelectorPlace from, std::size_t most, bool is_leased = false) const;
 
   // Removes the pairs of dropped owners. Call this periodically; it takes less than a millisecond.
   void sweep();
 
-  std::size_t size() const noexcept { return pairs_.size() - dropped_pairs_; }
+  std::size_t size() const noexcept { return size_; }
   std::size_t size_of(std::uint16_t tenant) const;
   std::vector<std::uint16_t> tenants() const;  // those with selectors, sorted
   std::size_t owners() const noexcept { return index_[0].size() + index_[1].size(); }
@@ -90,16 +101,32 @@ class SelectorTable {
   };
   struct HashedSelector {
     Hash128 hash;
+    const OwnedSelector* owned;
+  };
+  struct TenantSelectors {
+    std::size_t count = 0;
+    SmallFilter fields;
+  };
+  struct Search {
+    std::span<const Id> ids;
+    std::vector<Hash128> hashes;  // of the ids, for one tenant
+    std::size_t most;
+    bool is_leased;
+  };
+  struct Hit {
     std::uint32_t owner;
-    std::uint32_t summand;
+    std::uint64_t selectors;  // as in SelectorMatch; is 0 if they match only in groups
   };
 
   Hash128 hash_of(const Id& selector, std::uint16_t tenant) const noexcept;
   std::vector<HashedSelector> hashed(std::span<const OwnedSelector> selectors) const;
-  std::optional<std::uint32_t> find_of_tenant(std::span<const Hash128> selectors,
-                                              std::uint32_t from, std::size_t most,
-                                              std::vector<std::uint32_t>& agents) const;
-  bool is_listed(std::uint32_t owner, std::span<const Hash128> selectors) const;
+  void uncount(std::uint16_t tenant, std::size_t selectors);
+  bool insert(const HashedSelector& selector);
+  bool erase(const HashedSelector& selector);
+  std::uint32_t find_hits(const Search& search, std::uint32_t from, std::vector<Hit>& hits) const;
+  std::optional<std::uint32_t> find_of_tenant(const Search& search, std::uint32_t from,
+                                              SelectedAgents& found) const;
+  bool is_listed(std::uint32_t owner, const Search& search) const;
   void release_swept();
 
   const AgentTable& agents_;
@@ -107,11 +134,13 @@ class SelectorTable {
   SlotArray<SelectorOwner> owners_;
   IdIndex<SipIdHash, IdOf> index_[2];  // by SelectorSource
   PairTable pairs_;
-  std::unordered_map<std::uint16_t, std::size_t> by_tenant_;
+  std::unordered_map<std::uint32_t, OwnedGroups> groups_;  // by owner
+  std::unordered_map<std::uint16_t, TenantSelectors> by_tenant_;
+  std::size_t size_ = 0;
   std::vector<std::uint32_t> dropped_;   // owners whose pairs are not being swept yet
   std::vector<std::uint32_t> sweeping_;  // owners whose pairs are being swept
   PairTable::Pair sweep_from_{};
-  std::size_t dropped_pairs_ = 0;
+  std::size_t dropped_pairs_ = 0;  // since the last sweep began
 };
 
 }  // namespace sluice::controlplane

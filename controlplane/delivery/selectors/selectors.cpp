@@ -22,7 +22,9 @@ struct Selectors::Plan {
   std::vector<OwnedSelector> remove;
   std::vector<std::uint32_t> owners;      // with a begun change
   std::optional<std::uint32_t> replaced;  // owner that is dropped when the change is durable
-  std::unordered_map<std::uint16_t, std::size_t> planned;  // by tenant: selectors to add
+  std::unordered_map<std::uint16_t, std::size_t> planned;   // by tenant: selectors to add
+  std::map<std::uint32_t, std::set<std::uint64_t>> groups;  // by owner, after the change
+  std::set<std::uint16_t> tenants;
   SelectorEdited result;
   std::function<void(SelectorEdited)> done;
 };
@@ -56,8 +58,10 @@ Status Selectors::plan(const SelectorEdit::Item& item, bool add, Plan& plan,
   const auto slot = find_agent(item.agent);
   if (!slot) return std::unexpected(slot.error());
   const std::uint16_t tenant = registry_.agents().at(*slot).tenant;
+  plan.tenants.insert(tenant);
   if (!add && table_.find(item.agent, plan.source) == kNoIndex) return {};
-  const OwnedSelector owned{table_.find_or_add(*slot, plan.source), item.selector};
+  const OwnedSelector owned =
+      table_.describe(table_.find_or_add(*slot, plan.source), item.selector, item.text);
   const bool is_replaced = plan.replaced == owned.owner;
   if (!is_replaced && table_.has(owned) == add) return {};
   if (table_.owner(owned.owner).changes >= kMostChanges) {
@@ -73,6 +77,16 @@ Status Selectors::plan(const SelectorEdit::Item& item, bool add, Plan& plan,
                 fmt::format("the agents of tenant {} have {} selectors, which is the limit "
                             "(tenants[].selectors)",
                             tenant, limit));
+  }
+  if (add && owned.group != 0) {
+    std::set<std::uint64_t>& groups = plan.groups[owned.owner];
+    if (groups.empty() && !is_replaced) groups = table_.groups_of(owned.owner);
+    if (groups.size() >= OwnedGroups::kMaxGroups && !groups.contains(owned.group)) {
+      return fail(
+          ErrorCode::kExhausted,
+          fmt::format("an agent can be in at most {} subscriber groups", OwnedGroups::kMaxGroups));
+    }
+    groups.insert(owned.group);
   }
   const SelectorKey key = selector_key(item.agent, plan.source);
   encode_selector(item.text, item.selector, [&](std::span<const std::uint8_t> element) {
@@ -135,6 +149,24 @@ void Selectors::edit(SelectorEdit edit, std::function<void(SelectorEdited)> done
   });
 }
 
+// Returns the changed selectors by tenant. A repeated request changes nothing, but its tenant is
+// listed, because it must wait for the recalls of the first request.
+std::map<std::uint16_t, SmallFilter> Selectors::changes_of(const Plan& plan) const {
+  std::map<std::uint16_t, SmallFilter> changes;
+  for (const std::uint16_t tenant : plan.tenants)
+    changes.try_emplace(tenant);
+  if (plan.replaced) changes[table_.owner(*plan.replaced).tenant] = SmallFilter::full();
+  for (const auto* list : {&plan.add, &plan.remove}) {
+    for (const OwnedSelector& owned : *list) {
+      const std::uint16_t tenant = table_.owner(owned.owner).tenant;
+      changes[tenant].add(owned.selector);
+      // Publishers do not ask about the values of a field without subscribers.
+      if (!table_.fields_of(tenant).may_contain(owned.field)) changes[tenant] = SmallFilter::full();
+    }
+  }
+  return changes;
+}
+
 // Puts a change into effect when it is durable. If an agent has left in the meantime, its selectors
 // are skipped: the store deletes them after this change.
 void Selectors::finish(Plan& plan, const Status& durable) {
@@ -148,7 +180,9 @@ void Selectors::finish(Plan& plan, const Status& durable) {
   for (const auto& [tenant, count] : plan.planned)
     planned_[tenant] -= count;
   plan.result.status = durable;
-  if (durable && plan.replaced && table_.owner(*plan.replaced).agent != kNoIndex) {
+  if (!durable) return plan.done(std::move(plan.result));
+  const auto changes = changes_of(plan);
+  if (plan.replaced && table_.owner(*plan.replaced).agent != kNoIndex) {
     const std::uint32_t agent = table_.owner(*plan.replaced).agent;
     plan.result.removed += table_.owner(*plan.replaced).selectors;
     table_.drop(*plan.replaced);
@@ -156,12 +190,16 @@ void Selectors::finish(Plan& plan, const Status& durable) {
     for (OwnedSelector& selector : plan.add)
       selector.owner = next;
   }
-  if (durable) {
-    plan.result.removed += table_.remove(plan.remove);
-    plan.result.added += table_.add(plan.add);
-    counters_.changes += plan.result.removed + plan.result.added;
-  }
-  plan.done(std::move(plan.result));
+  plan.result.removed += table_.remove(plan.remove);
+  plan.result.added += table_.add(plan.add);
+  counters_.changes += plan.result.removed + plan.result.added;
+  const auto confirm = [left = std::make_shared<std::size_t>(changes.size() + 1),
+                        done = std::move(plan.done), result = std::move(plan.result)] {
+    if (--*left == 0) done(result);
+  };
+  for (const auto& [tenant, changed] : changes)
+    leases_.recall(tenant, changed, confirm);
+  confirm();
 }
 
 bool Selectors::is_busy(const Id& agent) const {
@@ -191,6 +229,7 @@ void Selectors::forget(const Agent& agent, std::uint16_t tenant) {
 
 void Selectors::agent_removed(std::uint32_t slot) {
   const Agent& agent = registry_.agents().at(slot);
+  leases_.forget(agent.id);
   forget(agent, agent.tenant);
 }
 
@@ -206,8 +245,11 @@ void Selectors::agent_moved(std::uint32_t slot) {
 void Selectors::write_forgotten() {
   if (to_forget_.empty() || cannot_forget_) return;
   store::WriteBatch batch;
-  for (const auto& [tenant, key] : to_forget_)
+  std::set<std::uint16_t> tenants;
+  for (const auto& [tenant, key] : to_forget_) {
     batch.erase(kSelectorsTable, tenant, key);
+    if (tenants.insert(tenant).second) leases_.recall(tenant, SmallFilter::full(), [] {});
+  }
   write_(std::move(batch), [this, keys = std::exchange(to_forget_, {})](Status durable) {
     post_([this, keys, durable = std::move(durable)] { forgotten(keys, durable); });
   });
@@ -244,6 +286,7 @@ void Selectors::change_tenants(const Tenants& next) {
 
 void Selectors::tick(std::uint64_t now_ns, const std::function<bool(std::uint16_t)>& is_returning) {
   table_.sweep();
+  leases_.tick(now_ns);
   if (now_ns < again_ns_) return;
   cannot_forget_ = false;
   write_forgotten();
@@ -267,8 +310,8 @@ Status Selectors::check_ready(std::span<const std::uint16_t> tenants) const {
 
 SelectedAgents Selectors::find(std::span<const Id> selectors,
                                std::span<const std::uint16_t> tenants, SelectorPlace from,
-                               std::size_t most) {
-  auto found = table_.find(selectors, tenants, from, most);
+                               std::size_t most, bool is_leased) {
+  auto found = table_.find(selectors, tenants, from, most, is_leased);
   ++counters_.searches;
   counters_.selected += found.agents.size();
   return found;

@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -18,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "controlplane/delivery/selectors/cache_leases.hpp"
 #include "controlplane/delivery/selectors/selector_table.hpp"
 #include "controlplane/delivery/selectors/stored_selector.hpp"
 #include "controlplane/registry/observer.hpp"
@@ -69,7 +71,7 @@ class Selectors final : public RegistryObserver {
             Look look, Post post);
   ~Selectors() override;
 
-  // Calls `done` when the change is durable, or has been refused.
+  // Calls `done` when the change is durable and no publisher can miss it, or has been refused.
   void edit(SelectorEdit edit, std::function<void(SelectorEdited)> done);
   // Sets the callback for an agent to which an operator is giving the first selectors.
   void on_pinned(std::function<void(const Id&)> callback) { on_pinned_ = std::move(callback); }
@@ -80,7 +82,8 @@ class Selectors final : public RegistryObserver {
   Status check_ready(std::span<const std::uint16_t> tenants) const;
   // See SelectorTable::find().
   SelectedAgents find(std::span<const Id> selectors, std::span<const std::uint16_t> tenants,
-                      SelectorPlace from, std::size_t most);
+                      SelectorPlace from, std::size_t most, bool is_leased = false);
+  CacheLeases& leases() { return leases_; }
   const SelectorTable& table() const { return table_; }
   const SelectorCounters& counters() const { return counters_; }
 
@@ -106,6 +109,7 @@ class Selectors final : public RegistryObserver {
   Result<std::uint32_t> find_agent(const Id& id) const;
   Status plan(const SelectorEdit::Item& item, bool add, Plan& plan, store::WriteBatch& batch);
   Status plan_replacement(const Id& agent, Plan& plan, store::WriteBatch& batch);
+  std::map<std::uint16_t, SmallFilter> changes_of(const Plan& plan) const;
   void finish(Plan& plan, const Status& durable);
   void forget(const Agent& agent, std::uint16_t tenant);
   void write_forgotten();
@@ -124,6 +128,7 @@ class Selectors final : public RegistryObserver {
   Post post_;
   std::function<void(const Id&)> on_pinned_;
   SelectorTable table_;
+  CacheLeases leases_;
   SelectorCounters counters_;
   std::unordered_map<std::uint16_t, std::size_t> planned_;  // by tenant: being written
 

@@ -253,7 +253,9 @@ bool Agent::finish() {
     listings_.reset();
   }
   if (is_superseded_ || !session().is_registered() || now_ns() >= until_ns_) return false;
-  const bool goes_on = !unsent_.empty() || engine().finish(now_ns()) ||
+  if (session().selectors().wants_any()) driver_.drain(now_ns());
+  const bool has_records = driver_.finish_records(now_ns());
+  const bool goes_on = !unsent_.empty() || engine().finish(now_ns()) || has_records ||
                        driver_.finish_reports(now_ns()) || now_ns() < stays_until_ns_;
   if (goes_on) driver_.drain(now_ns());
   return goes_on;
@@ -297,6 +299,7 @@ void Agent::set_timer() {
         next, account_->pass.claims.expires_s * kNsPerSecond - pool_.clock().epoch_ns() + now);
   }
   if (state_ == State::kClosing || !due_.empty()) next = std::min(next, now + kLookNs);
+  if (selectors_) next = std::min(next, selectors_->next_ns());
   if (!concluded_.empty()) next = std::min(next, concluded_.front().second);
   if (next > now + 8 * kStepNs) next = (next / kStepNs + 1) * kStepNs;
   const std::uint64_t of_driver = driver_.next_ns();
@@ -308,7 +311,8 @@ void Agent::set_timer() {
 void Agent::count_memory() {
   constexpr std::size_t kMuch = 64 << 10;
   const std::size_t before = memory_.bytes();
-  memory_.set(engine().status().memory + engine().call_counts().memory() + unsent_bytes_);
+  memory_.set(engine().status().memory + engine().call_counts().memory() +
+              driver_.publisher_memory() + unsent_bytes_);
   engine().options().max_waiting = memory_.bytes() != 0 && memory_.excess() ? 0 : most_waiting_;
   if (!is_open() || memory_.bytes() <= std::max(before, kMuch)) return;
   const auto excess = memory_.excess(0, 150);

@@ -35,6 +35,8 @@ enum class Mode : std::uint8_t {
   kUnwant,
   kAffected,  // ends with one part, the JSON of the recipients
   kPublish,   // the same
+  kEnqueue,   // The payload has several records. It ends when they are queued.
+  kFlush,     // ends with one part, the number of unconfirmed deliveries
 };
 
 constexpr bool is_about_selectors(Mode mode) noexcept {
@@ -51,6 +53,8 @@ constexpr std::optional<Mode> selector_mode_of(std::string_view name) noexcept {
   if (name == "want") return Mode::kWant;
   if (name == "unwant") return Mode::kUnwant;
   if (name == "affected") return Mode::kAffected;
+  if (name == "enqueue") return Mode::kEnqueue;
+  if (name == "flush") return Mode::kFlush;
   return name == "publish" ? std::optional(Mode::kPublish) : std::nullopt;
 }
 

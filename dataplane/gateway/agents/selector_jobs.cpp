@@ -1,29 +1,24 @@
 #include "dataplane/gateway/agents/selector_jobs.hpp"
 
 #include <algorithm>
-#include <map>
 #include <string>
 
 #include "dataplane/gateway/agents/agent.hpp"
-#include "sluice/base/json_writer.hpp"
+#include "dataplane/gateway/agents/published_records.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/record.hpp"
+#include "sluice/base/subscription.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::gateway {
 
-// Waits for its job. A publication then sends its message to the agents that were found.
 class SelectorJobs::JobCall final : public Call {
  public:
-  JobCall(Agent& agent, const std::shared_ptr<Account>& account, std::uint64_t deadline_ns,
-          OnReply on_reply)
-      : agent_(agent),
-        options_{.deadline_ns = deadline_ns},
-        on_reply_(std::move(on_reply)),
-        memory_(account) {}
+  JobCall(Job& its_job, OnReply callback) : job(&its_job), on_reply(std::move(callback)) {
+    job->call = this;
+  }
   ~JobCall() override {
     if (job != nullptr) job->call = nullptr;
-    if (publication_) agent_.touch();  // Its open calls are cancelled.
   }
   JobCall(const JobCall&) = delete;
   JobCall& operator=(const JobCall&) = delete;
@@ -32,122 +27,95 @@ class SelectorJobs::JobCall final : public Call {
   void resume() override {}
   bool write(std::string_view, bool, std::function<void()>) override { return true; }
 
-  std::optional<Failure> keep_message(const Ask& ask) {
-    const std::string_view message = ask.payload.substr(ask.record_bytes.value_or(0));
-    if (auto refusal = memory_.try_set(message.size())) return refusal;
-    message_ = message;
-    options_.payload = bytes_in(message_);
-    options_.priority = ask.priority;
-    options_.trace = ask.context;
-    if (ask.wants_records) options_.flags = SLUICE_TRACE;
-    return std::nullopt;
-  }
-
-  // Each message counts as a call of the pass.
-  void publish(std::span<const Id> agents) {
-    options_.agents = agents;
-    options_.has_quota = [this] { return !agent_.refusal_of_call(); };
-    options_.count = [&account = memory_.account()](int step) {
-      account.usage->calls += static_cast<std::size_t>(step);
-      account.pool.counters().open_calls += static_cast<std::size_t>(step);
-      if (step > 0) ++account.pool.counters().calls;
-    };
-    publication_ = agent_.driver().publish(options_);
-    agent_.touch();
-  }
-  bool is_publishing() const noexcept { return publication_ && !publication_->is_done(); }
-
-  // These may destroy this.
-  void end(const std::expected<Part, Failure>& outcome) {
-    std::exchange(on_reply_, nullptr)(outcome);
-  }
-  void answer(const agent::Affected& found) {
-    std::map<Id, std::string> failed;  // as JSON
-    for (const Id& id : found.unreachable) {
-      failed[id] = to_json({.reason = SLUICE_UNREACHABLE,
-                            .retryable = true,
-                            .detail = "the router cannot reach this agent at the moment"});
-    }
-    for (std::size_t i = 0; publication_ && i < found.agents.size(); ++i) {
-      const agentlib::Failure& outcome = publication_->outcomes()[i];
-      if (outcome.reason == SLUICE_OK) continue;
-      ++agent_.account().pool.counters().failed_calls;
-      failed[found.agents[i]] = to_json(failure_from(outcome));
-    }
-    publication_.reset();
-    auto json = JsonWriter::object();
-    json.key("agents").begin_array();
-    for (const Id& id : found.agents)
-      if (!failed.contains(id)) json.value(to_string(id));
-    json.end_array().key("failed").begin_object();
-    for (const auto& [id, failure] : failed)
-      json.raw(to_string(id), failure);
-    const std::string text = json.end_object().list("silent_routers", found.silent_routers).take();
-    if (text.size() <= SLUICE_MAX_MESSAGE_BYTES) return end(Part{.data = text, .is_last = true});
-    end(std::unexpected(Failure{.reason = SLUICE_TOO_LARGE,
-                                .delivered = SLUICE_MAYBE_DELIVERED,
-                                .detail = "the list of the recipients has more than 16 MiB"}));
-  }
-
-  Job* job = nullptr;
-
- private:
-  Agent& agent_;
-  agentlib::Publication::Options options_;
-  OnReply on_reply_;
-  MemoryCharge memory_;
-  std::string message_;
-  std::shared_ptr<agentlib::Publication> publication_;  // borrows the message and the job's agents
+  Job* job;
+  OnReply on_reply;  // may destroy this
 };
+
+std::optional<Failure> SelectorJobs::refusal_of(const Ask& ask) const {
+  if (ask.priority > SLUICE_HIGHEST_PRIORITY)
+    return refused(Refusal::kInvalid, "'priority' must be a number from 0 to 7");
+  if (ask.more || ask.record_bytes.value_or(0) > ask.payload.size())
+    return refused(Refusal::kInvalid,
+                   "subscription and publish requests must be sent whole, not in chunks");
+  if (account_->is_user())
+    return refused(Refusal::kDenied,
+                   "signed-in users cannot subscribe to selectors or publish records");
+  if (ask.mode != Mode::kWant && ask.mode != Mode::kUnwant && agent_.limits_calls())
+    return refused(
+        Refusal::kDenied,
+        "a pass that is limited by --call cannot publish records or look up their subscribers");
+  return agent_.refusal_of_call();
+}
 
 std::expected<std::unique_ptr<Call>, Failure> SelectorJobs::begin(const Ask& ask,
                                                                   OnReply on_reply) {
-  AgentPool& pool = account_->pool;
-  const bool changes = ask.mode == Mode::kWant || ask.mode == Mode::kUnwant;
-  const std::uint64_t deadline_ns =
-      ask.timeout_ms == 0 ? kNever : pool.clock().now_ns() + ask.timeout_ms * kNsPerMs;
-  auto call = std::make_unique<JobCall>(agent_, account_, deadline_ns, std::move(on_reply));
-  std::optional<Failure> refusal = agent_.refusal_of_call();
-  if (ask.more || ask.record_bytes.value_or(0) > ask.payload.size() ||
-      ask.priority > SLUICE_HIGHEST_PRIORITY) {
-    refusal = refused(Refusal::kInvalid,
-                      ask.priority > SLUICE_HIGHEST_PRIORITY
-                          ? "'priority' must be a number from 0 to 7"
-                          : "subscription and publish requests must be sent whole, not in chunks");
-  } else if (account_->is_user()) {
-    refusal = refused(Refusal::kDenied,
-                      "signed-in users cannot subscribe to selectors or publish records");
-  } else if (!changes && agent_.limits_calls()) {
-    refusal = refused(
-        Refusal::kDenied,
-        "a pass that is limited by --call cannot publish records or look up their subscribers");
-  }
-  if (!refusal) refusal = pool.count_request(*account_);
-  if (!refusal && ask.mode == Mode::kPublish) refusal = call->keep_message(ask);
-  if (refusal) return std::unexpected(std::move(*refusal));
+  if (auto refusal = refusal_of(ask)) return std::unexpected(std::move(*refusal));
   Job& job = jobs_.emplace_back(account_);
-  refusal = changes ? begin_change(job, ask, deadline_ns) : begin_search(job, ask, deadline_ns);
-  if (refusal) {
+  job.mode = ask.mode;
+  if (ask.timeout_ms != 0)
+    job.deadline_ns = account_->pool.clock().now_ns() + ask.timeout_ms * kNsPerMs;
+  if (auto refusal = begin_job(job, ask)) {
     jobs_.pop_back();
     return std::unexpected(std::move(*refusal));
   }
-  job.mode = ask.mode;
-  job.call = call.get();
-  call->job = &job;
-  ++pool.counters().calls;
+  ++account_->pool.counters().calls;
   agent_.touch();
-  return call;
+  return std::make_unique<JobCall>(job, std::move(on_reply));
 }
 
-std::optional<Failure> SelectorJobs::begin_change(Job& job, const Ask& ask,
-                                                  std::uint64_t deadline_ns) {
+std::optional<Failure> SelectorJobs::begin_job(Job& job, const Ask& ask) {
+  if (ask.mode == Mode::kPublish || ask.mode == Mode::kEnqueue) return publish(job, ask);
+  if (ask.mode == Mode::kFlush) {
+    job.id = agent_.driver().publisher().begin_flush();
+    return job.memory.try_set(kJobBytes);
+  }
+  if (auto refusal = account_->pool.count_request(*account_)) return refusal;
+  return ask.mode == Mode::kAffected ? begin_search(job, ask) : begin_change(job, ask);
+}
+
+// Records whose subscribers are cached do not count as queries to the router.
+std::optional<Failure> SelectorJobs::publish(Job& job, const Ask& ask) {
+  if (auto refusal = job.memory.excess(kJobBytes + ask.payload.size())) return refusal;
+  auto records = records_of(ask);
+  if (!records) return refused(Refusal::kInvalid, records.error().message());
+  agentlib::Publisher& publisher = agent_.driver().publisher();
+  const std::uint64_t now_ns = account_->pool.clock().now_ns();
+  const bool needs_query = std::ranges::any_of(*records, [&](const ClientRecord& record) {
+    return record.selectors && !publisher.knows(*record.selectors, now_ns);
+  });
+  if (auto refusal = needs_query ? account_->pool.count_request(*account_) : std::nullopt) {
+    constexpr int kMaxDelayed = 64;
+    if (ask.mode == Mode::kPublish || std::ranges::count_if(jobs_, &Job::is_delayed) >= kMaxDelayed)
+      return refusal;
+    job.is_delayed = true;
+  }
+  job.memory.set(kJobBytes);
+  for (ClientRecord& record : *records) {
+    agentlib::RecordOptions options{.payload = agentlib::Payload::copy(bytes_in(record.message)),
+                                    .deadline_ns = job.deadline_ns,
+                                    .flags = ask.wants_records ? std::uint32_t{SLUICE_TRACE} : 0,
+                                    .priority = ask.priority,
+                                    .trace = record.trace};
+    if (!record.selectors) {
+      publisher.count_dropped();
+      job.problem = record.selectors.error().message();
+    } else if (ask.mode == Mode::kEnqueue) {
+      publisher.enqueue(*std::move(record.selectors), std::move(options), now_ns);
+    } else {
+      job.publication = publisher.publish(*std::move(record.selectors), std::move(options), now_ns);
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<Failure> SelectorJobs::begin_change(Job& job, const Ask& ask) {
   constexpr std::size_t kBesideBytes = 200;  // of the containers that have a selector
   const bool is_only_job =
-      std::ranges::count_if(jobs_, [](const Job& one) { return !one.outcome; }) == 1;
+      std::ranges::all_of(jobs_, [](const Job& one) { return one.selectors.empty(); });
   agent::SelectorChanges changes;
   for (std::string_view rest = ask.payload; !rest.empty();) {
     const std::string_view text = cut(rest, '\n');
-    if (const auto ok = check_selector(text); !ok)
+    if (const auto ok = check_subscription(text); !ok)
       return refused(Refusal::kInvalid, ok.error().message());
     const std::size_t bytes = 2 * text.size() + kBesideBytes;
     // A pass whose selectors have filled its memory must be able to remove some.
@@ -158,20 +126,19 @@ std::optional<Failure> SelectorJobs::begin_change(Job& job, const Ask& ask,
     job.selectors.emplace_back(id_of_name(text), bytes);
     (ask.mode == Mode::kWant ? changes.add : changes.remove).emplace_back(text);
   }
-  job.id = agent_.session().selectors().change(std::move(changes), deadline_ns,
+  job.id = agent_.session().selectors().change(std::move(changes), job.deadline_ns,
                                                account_->pool.clock().now_ns());
   return std::nullopt;
 }
 
-std::optional<Failure> SelectorJobs::begin_search(Job& job, const Ask& ask,
-                                                  std::uint64_t deadline_ns) {
+std::optional<Failure> SelectorJobs::begin_search(Job& job, const Ask& ask) {
   const auto record =
       Record::from_json(ask.payload.substr(0, ask.record_bytes.value_or(std::string_view::npos)));
   if (!record) return refused(Refusal::kInvalid, "the record: " + record.error().message());
   auto selectors = record->selectors();
   if (!selectors) return refused(Refusal::kInvalid, selectors.error().message());
   if (auto refusal = job.memory.try_set(selectors->size() * sizeof(Id))) return refusal;
-  job.id = agent_.session().selectors().search(std::move(*selectors), deadline_ns,
+  job.id = agent_.session().selectors().search(std::move(*selectors), job.deadline_ns,
                                                account_->pool.clock().now_ns());
   return std::nullopt;
 }
@@ -185,34 +152,63 @@ void SelectorJobs::note_change(const Job& job) {
   wanted_memory_.set(total);
 }
 
-void SelectorJobs::hand_out() {
-  agentlib::Selectors& selectors = agent_.session().selectors();
-  for (auto job = jobs_.begin(); job != jobs_.end();) {
-    JobCall* call = job->call;
-    const Mode mode = job->mode;
-    if (auto found = selectors.take_outcome(job->id)) {
-      const auto& kept = job->outcome.emplace(*std::move(found));
-      if (kept) note_change(*job);
-      if (kept && call != nullptr && mode == Mode::kPublish) call->publish(kept->agents);
+// Returns nullopt until the job has ended.
+std::optional<SelectorJobs::Reply> SelectorJobs::take_reply(const Job& job) {
+  AgentPool& pool = account_->pool;
+  if (job.is_delayed && pool.count_request(*account_)) return std::nullopt;
+  if (job.mode == Mode::kEnqueue) return job.problem;
+  if (job.mode == Mode::kFlush) {
+    agentlib::Publisher& publisher = agent_.driver().publisher();
+    if (job.call == nullptr) return std::string();  // The next flush reports its count.
+    const auto first =
+        std::ranges::find_if(jobs_, [&](const Job& one) { return one.is_delayed || &one == &job; });
+    if (&*first == &job && publisher.is_flushed(job.id))
+      return std::to_string(publisher.take_unconfirmed());
+    if (pool.clock().now_ns() < job.deadline_ns) return std::nullopt;
+    return std::unexpected(failure_from(agentlib::flush_timeout()));
+  }
+  if (job.publication) {
+    if (!job.publication->is_done()) return std::nullopt;
+    for (const auto& [id, outcome] : job.publication->outcomes) {
+      ++pool.counters().calls;
+      if (outcome.reason != SLUICE_OK) ++pool.counters().failed_calls;
     }
-    if (!job->outcome || (call != nullptr && call->is_publishing())) {
+    return recipients_json(*job.publication);
+  }
+  const auto outcome = agent_.session().selectors().take_outcome(job.id);
+  if (!outcome) return std::nullopt;
+  if (!*outcome) return std::unexpected(failure_from(agentlib::failure_of(outcome->error())));
+  if (job.mode == Mode::kAffected) return recipients_json(agentlib::Publication::of(**outcome));
+  note_change(job);
+  return std::string();
+}
+
+void SelectorJobs::hand_out() {
+  for (auto job = jobs_.begin(); job != jobs_.end();) {
+    const std::optional<Reply> reply = take_reply(*job);
+    if (!reply) {
       ++job;
       continue;
     }
-    const auto outcome = std::move(job->outcome);
+    JobCall* call = job->call;
     job = jobs_.erase(job);
     if (call == nullptr) continue;
     call->job = nullptr;
-    if (!*outcome) {
-      ++account_->pool.counters().failed_calls;
-      call->end(std::unexpected(failure_from(agentlib::failure_of(outcome->error()))));
-    } else if (mode == Mode::kWant || mode == Mode::kUnwant) {
-      call->end(Part{.is_last = true});
-    } else {
-      call->answer(**outcome);
-      agent_.touch();  // A publication ends late in the agent's turn.
-    }
+    if (!*reply) ++account_->pool.counters().failed_calls;
+    const OnReply on_reply = std::move(call->on_reply);
+    *reply ? on_reply(Part{.data = **reply, .is_last = true})
+           : on_reply(std::unexpected(reply->error()));
+    agent_.touch();  // A publication ends late in the agent's turn.
   }
+}
+
+std::uint64_t SelectorJobs::next_ns() const noexcept {
+  std::uint64_t next = kNever;
+  for (const Job& job : jobs_) {
+    if (job.mode == Mode::kFlush) next = std::min(next, job.deadline_ns);
+    if (job.is_delayed) next = std::min(next, account_->pool.clock().now_ns() + 10 * kNsPerMs);
+  }
+  return next;
 }
 
 }  // namespace sluice::gateway

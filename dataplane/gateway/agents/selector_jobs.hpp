@@ -1,5 +1,4 @@
-// The calls of one agent that are about selectors: it changes its own, finds the agents that a
-// record concerns, and sends them a message. The router checks which selectors the pass may name.
+// The publish/subscribe calls of one agent. The router checks which selectors the pass may name.
 // One thread.
 #pragma once
 
@@ -9,13 +8,14 @@
 #include <list>
 #include <memory>
 #include <optional>
+#include <string>
 #include <unordered_set>
 #include <utility>
 #include <vector>
 
 #include "dataplane/gateway/agents/caller.hpp"
 #include "dataplane/gateway/agents/pool.hpp"
-#include "sdk/core/session/selectors.hpp"
+#include "sdk/core/pubsub/publisher.hpp"
 
 namespace sluice::gateway {
 
@@ -29,26 +29,39 @@ class SelectorJobs {
   std::expected<std::unique_ptr<Call>, Failure> begin(const Ask& ask, OnReply on_reply);
   // Call this in each turn of the agent.
   void hand_out();
+  // When a flush times out.
+  std::uint64_t next_ns() const noexcept;
   // The agent has another pass.
   void move_to(const std::shared_ptr<Account>& account) noexcept {
     wanted_memory_.move_to(account_ = account);
   }
 
  private:
+  static constexpr std::size_t kJobBytes = 1024;  // with the state of its call
+
   class JobCall;
   // The session goes on with a job whose call was cancelled.
   struct Job {
     explicit Job(std::shared_ptr<Account> account) : memory(std::move(account)) {}
-    std::uint64_t id = 0;  // in the session
+    std::uint64_t id = 0;  // in the session, or the mark of a flush
     Mode mode = Mode::kWant;
     std::vector<std::pair<Id, std::size_t>> selectors;  // that it changes, with their memory
     MemoryCharge memory;
     JobCall* call = nullptr;
-    std::optional<agentlib::Selectors::Outcome> outcome;
+    std::uint64_t deadline_ns = kNever;
+    std::shared_ptr<agentlib::Publication> publication;
+    std::string problem;      // why a queued record is invalid
+    bool is_delayed = false;  // Its reply waits for the pass's rate of queries, to slow the client.
   };
 
-  std::optional<Failure> begin_change(Job& job, const Ask& ask, std::uint64_t deadline_ns);
-  std::optional<Failure> begin_search(Job& job, const Ask& ask, std::uint64_t deadline_ns);
+  using Reply = std::expected<std::string, Failure>;
+
+  std::optional<Failure> refusal_of(const Ask& ask) const;
+  std::optional<Failure> begin_job(Job& job, const Ask& ask);
+  std::optional<Failure> begin_change(Job& job, const Ask& ask);
+  std::optional<Failure> begin_search(Job& job, const Ask& ask);
+  std::optional<Failure> publish(Job& job, const Ask& ask);
+  std::optional<Reply> take_reply(const Job& job);
   void note_change(const Job& job);
 
   Agent& agent_;

@@ -6,6 +6,7 @@
 
 #include "sdk/core/abi.hpp"
 #include "sluice/base/record.hpp"
+#include "sluice/base/subscription.hpp"
 
 namespace sluice::agentlib {
 namespace {
@@ -22,7 +23,7 @@ int change_selectors(sluice_agent* agent, bool adds, const char* const* selector
     if (selectors == nullptr || selectors[i] == nullptr) {
       return tell(error, SLUICE_INVALID, "a selector is missing");
     }
-    if (auto ok = check_selector(selectors[i]); !ok) return tell(error, ok.error());
+    if (auto ok = check_subscription(selectors[i]); !ok) return tell(error, ok.error());
     (adds ? changes.add : changes.remove).emplace_back(selectors[i]);
   }
   const auto ok = agent->core->change_selectors(std::move(changes), limit_of(timeout_ms));
@@ -40,18 +41,36 @@ Result<agent::Affected> find_affected(Core& core, const char* record, std::size_
   return core.affected(std::move(*selectors), deadline_ns);
 }
 
+struct ParsedRecord {
+  std::vector<std::string> selectors;
+  RecordOptions options;
+};
+
+Result<ParsedRecord> parse_record(const sluice_record* given) {
+  if (given == nullptr || given->size < sizeof(sluice_record) || given->json == nullptr)
+    return fail(ErrorCode::kInvalidArgument, "the 'record' argument is missing or incomplete");
+  if (given->data == nullptr && given->data_size != 0)
+    return fail(ErrorCode::kInvalidArgument, "the data is missing");
+  if (given->data_size > SLUICE_MAX_MESSAGE_BYTES)
+    return fail(ErrorCode::kExhausted, "a message can be at most 16 MiB long");
+  auto selectors = selectors_of_record({given->json, given->json_size});
+  if (!selectors) return std::unexpected(selectors.error());
+  return ParsedRecord{
+      *std::move(selectors),
+      {.payload = Payload::copy(bytes_of(given->data, given->data_size)),
+       .trace =
+           given->traceparent != nullptr ? parse_traceparent(given->traceparent) : std::nullopt}};
+}
+
 // Owns what the pointers of the program's part refer to.
 class Recipients : public sluice_recipients {
  public:
-  // `outcomes`: of the first agents in `found.agents`; the others are listed without an error.
-  Recipients(agent::Affected found, const std::vector<Failure>& outcomes)
-      : sluice_recipients{}, silent_(std::move(found.silent_routers)) {
-    for (std::size_t i = 0; i < found.agents.size(); ++i)
-      add(found.agents[i], i < outcomes.size() ? outcomes[i] : Failure{});
-    for (const Id& id : found.unreachable) {
-      add(id, {.reason = SLUICE_UNREACHABLE,
-               .retryable = true,
-               .text = "the router cannot reach this agent at the moment"});
+  // Agents that the router cannot reach come last.
+  explicit Recipients(Publication result)
+      : sluice_recipients{}, silent_(std::move(result.silent_routers)) {
+    for (const bool is_unreachable : {false, true}) {
+      for (const auto& [id, outcome] : result.outcomes)
+        if ((outcome.reason == SLUICE_UNREACHABLE) == is_unreachable) add(id, outcome);
     }
     for (const std::string& name : silent_)
       names_.push_back(name.c_str());
@@ -106,7 +125,7 @@ int sluice_affected(sluice_agent* agent, const char* record, size_t record_size,
     if (!is_usable(agent, error)) return kFailed;
     auto found = find_affected(*agent->core, record, record_size, limit_of(timeout_ms));
     if (!found) return tell(error, found.error());
-    *recipients = new Recipients(std::move(*found), {});
+    *recipients = new Recipients(Publication::of(*found));
     return 0;
   });
 }
@@ -114,21 +133,58 @@ int sluice_affected(sluice_agent* agent, const char* record, size_t record_size,
 int sluice_publish(sluice_agent* agent, const char* record, size_t record_size, const void* data,
                    size_t size, uint32_t timeout_ms, sluice_recipients** recipients,
                    sluice_error* error) {
+  if (recipients == nullptr)
+    return sluice_await_publish(agent, 0, recipients, error);  // which fails
+  *recipients = nullptr;
+  const sluice_record whole{sizeof whole, record, record_size, data, size, nullptr};
+  const std::uint64_t id = sluice_begin_publish(agent, &whole, timeout_ms, error);
+  return id == 0 ? kFailed : sluice_await_publish(agent, id, recipients, error);
+}
+
+uint64_t sluice_begin_publish(sluice_agent* agent, const sluice_record* record, uint32_t timeout_ms,
+                              sluice_error* error) {
+  return guarded(error, std::uint64_t{0}, [&]() -> std::uint64_t {
+    if (!is_usable(agent, error)) return 0;
+    auto parsed = parse_record(record);
+    if (!parsed) return tell(error, parsed.error()), 0;
+    parsed->options.deadline_ns = limit_of(timeout_ms);
+    return agent->core->publish(std::move(parsed->selectors), std::move(parsed->options));
+  });
+}
+
+int sluice_await_publish(sluice_agent* agent, uint64_t id, sluice_recipients** recipients,
+                         sluice_error* error) {
   return guarded(error, kFailed, [&] {
     if (recipients == nullptr) {
       return tell(error, SLUICE_INVALID, "the pointer for the recipients is null");
     }
     *recipients = nullptr;
     if (!is_usable(agent, error)) return kFailed;
-    if (data == nullptr && size != 0) return tell(error, SLUICE_INVALID, "the data is missing");
-    if (size > SLUICE_MAX_MESSAGE_BYTES) {
-      return tell(error, SLUICE_TOO_LARGE, "a message can be at most 16 MiB long");
-    }
-    const std::uint64_t deadline_ns = limit_of(timeout_ms);
-    auto found = find_affected(*agent->core, record, record_size, deadline_ns);
-    if (!found) return tell(error, found.error());
-    const auto outcomes = agent->core->send_each(found->agents, bytes_of(data, size), deadline_ns);
-    *recipients = new Recipients(std::move(*found), outcomes);
+    auto result = agent->core->await_publication(id);
+    if (!result) return tell(error, result.error());
+    *recipients = new Recipients(*std::move(result));
+    return 0;
+  });
+}
+
+int sluice_enqueue(sluice_agent* agent, const sluice_record* record, sluice_error* error) {
+  return guarded(error, kFailed, [&] {
+    if (!is_usable(agent, error)) return kFailed;
+    auto parsed = parse_record(record);
+    if (!parsed) return tell(error, parsed.error());
+    const Status ok =
+        agent->core->enqueue(std::move(parsed->selectors), std::move(parsed->options));
+    return ok ? 0 : tell(error, ok.error());
+  });
+}
+
+int sluice_flush(sluice_agent* agent, uint32_t timeout_ms, uint64_t* unconfirmed,
+                 sluice_error* error) {
+  return guarded(error, kFailed, [&] {
+    if (!is_usable(agent, error)) return kFailed;
+    const auto count = agent->core->flush(limit_of(timeout_ms));
+    if (!count) return tell(error, flush_timeout());
+    if (unconfirmed != nullptr) *unconfirmed = *count;
     return 0;
   });
 }

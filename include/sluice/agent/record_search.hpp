@@ -51,6 +51,9 @@ class RecordSearch {
     return question;
   }
 
+  // The index of the first selector in that request.
+  std::size_t position() const noexcept { return at_; }
+
   // Takes the answer to next().
   void take(const RecordPage& page) {
     append(page.agents, found_.agents);

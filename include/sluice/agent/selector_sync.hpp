@@ -17,7 +17,7 @@
 #include "sluice/agent/refusal.hpp"
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/clock.hpp"
-#include "sluice/base/selector.hpp"
+#include "sluice/base/subscription.hpp"
 
 namespace sluice::agent {
 
@@ -43,7 +43,7 @@ class SelectorSync {
   Status change(const SelectorChanges& changes) {
     for (const auto* texts : {&changes.add, &changes.remove})
       for (const std::string& text : *texts)
-        if (auto ok = check_selector(text); !ok) return ok;
+        if (auto ok = check_subscription(text); !ok) return ok;
     last_.clear();
     for (const std::string& text : changes.add)
       if (insert(text)) last_.emplace_back(true, text);

@@ -70,6 +70,10 @@ class Record {
     return record;
   }
 
+  // Returns the texts of all selectors that fit this record. They can repeat.
+  std::vector<std::string> texts() && { return std::move(selectors_); }
+  std::size_t size() const noexcept { return selectors_.size(); }
+
   // Returns the ids of all selectors that fit this record, each once.
   Result<std::vector<Id>> selectors() const {
     std::vector<Id> ids;

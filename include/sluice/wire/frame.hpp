@@ -33,11 +33,22 @@ inline constexpr std::uint8_t kError = 16;  // the reply is the text of an error
 // with agent_feature::kParts.
 inline constexpr std::uint8_t kMore = 32;
 // In a request to a member: its sender has a run, and would send the next one without an offer. In
-// the reply: it may. Only for agents with agent_feature::kRuns.
+// the reply, or in the acknowledgement of a one-way message: it may. Only for agents with
+// agent_feature::kRuns.
 inline constexpr std::uint8_t kAgain = 64;
 // Its sender has posted it, and does not learn what becomes of it. Only in sealed datagrams.
 inline constexpr std::uint8_t kPost = 0x80;
+// Exactly these flags mark published records. Only for agents that state their room in `offset` of
+// their acknowledgements; earlier releases drop such a piece as malformed.
+inline constexpr std::uint8_t kRecords = kMore | kPart | kLastPart;
 }  // namespace frame_flag
+
+// `message_type` of a piece with frame_flag::kRecords.
+namespace record_type {
+// The distance to the sender's oldest open transfer. The records wait for the transfers in between.
+inline constexpr std::uint16_t kDistance = 0xff;
+inline constexpr std::uint16_t kBatch = 0x100;  // The message has several records.
+}  // namespace record_type
 
 // The features that an agent supports. It reports them in the field `extra` of acknowledgements and
 // accepts, and in `map` while `heard` is 0.
@@ -121,7 +132,9 @@ struct Frame {
   // The message. Transfers are counted per peer. Those with the highest bit are counted per sender
   // and belong to calls to a capability.
   Big64 transfer;
-  Big32 offset;  // of the piece in the message; offer: the number of earlier offers
+  // Of the piece in the message. In an offer, it is the number of earlier offers. In an
+  // acknowledgement, it is the number of further messages that the agent can queue, plus 1.
+  Big32 offset;
   Big32 size;    // of the message
   Big32 extra;   // message: ms left, 0: no limit; part: its number; refusal: the reason
   Big16 credit;  // KiB that the receiver of this frame may have in flight to its sender

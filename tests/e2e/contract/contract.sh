@@ -74,5 +74,6 @@ for n in "${!routers[@]}"; do
   wait_for in_host h1 curl -fsS -m 2 "${url_of[g$n]}/healthz"
 done
 
+echo "${pid_of[r-cp]}" >"$work/control-plane.pid"
 run_table run.py "${chosen[@]}"
 finish

@@ -11,6 +11,7 @@ import traceback
 
 import rows  # noqa: F401
 import rows_callers  # noqa: F401
+import rows_records  # noqa: F401
 import rows_service  # noqa: F401
 import rows_traces  # noqa: F401
 from scene import Scene
@@ -87,7 +88,8 @@ async def main(work, *words):
     world, places = World(work, "cluster" in words), asyncio.Semaphore(RUNS_AT_A_TIME)
     for tenant in FORMS.values():
         world.usual_passes[tenant] = await world.make_pass("usual", "--instances", 10_000, tenant=tenant)
-    await asyncio.gather(*(run(world, places, *each) for each in runs))
+    for alone in False, True:
+        await asyncio.gather(*(run(world, places, *each) for each in runs if each[0].alone == alone))
     print(f"{len(runs)} runs in {time.monotonic() - began:.0f} s\nend")
 
 

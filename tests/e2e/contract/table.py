@@ -18,6 +18,7 @@ class Row:
     no_server: tuple = ()
     lasts_s: int = 0       # about; long rows begin first
     together: bool = False  # one run has all pairs of ways
+    alone: bool = False    # It disturbs the router, so it runs after all others.
     tenant: int = 0        # if it needs a certain one
 
     @property

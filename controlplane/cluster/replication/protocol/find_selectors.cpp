@@ -13,6 +13,8 @@ using controlplane::SelectorPlace;
 using controlplane::SoughtSelectors;
 
 constexpr std::size_t kRoutersAtOnce = 16;
+// A publisher caches the answer, so a router that is busy for a moment must not count as silent.
+constexpr std::uint64_t kLeasePatienceNs = 800 * kNsPerMs;
 
 Find question_for(const SoughtSelectors& sought) {
   Find question;
@@ -20,6 +22,7 @@ Find question_for(const SoughtSelectors& sought) {
   for (const Id& id : sought.selectors)
     ids += as_text(id);
   question.set_most(sought.most);
+  question.mutable_selectors()->set_lease(sought.is_leased);
   question.mutable_tenants()->Add(sought.tenants.begin(), sought.tenants.end());
   question.mutable_selectors()->mutable_from()->set_tenant(sought.from.tenant);
   question.mutable_selectors()->mutable_from()->set_owner(sought.from.owner);
@@ -39,8 +42,12 @@ bool collect(const Found& answer, const KnownRouter& router, const SoughtSelecto
     found.next = {.router = router.id, .from = {}};
     return false;
   }
-  for (const Found::Agent& agent : answer.agents())
+  for (const Found::Agent& agent : answer.agents()) {
     found.agents.push_back(agent_of(agent, router));
+    found.matches.push_back({agent.selectors(), agent.group()});
+  }
+  if (answer.fields().empty()) found.fields.reset();
+  if (found.fields) found.fields->add(SmallFilter::from(answer.fields()));
   if (!answer.has_next()) return true;
   found.next = {.router = router.id, .from = place_of(answer)};
   return false;
@@ -52,7 +59,9 @@ void Finder::find_selectors(const SoughtSelectors& wanted,
                             std::function<void(FoundSelectors)> done) {
   auto routers = parts_.routers(kNoIndex);
   std::erase_if(routers, [&](const KnownRouter& router) {
-    const bool may_have_agents = router.agents != 0 || (!router.connected && router.should_be);
+    // An empty router can get its first subscriber while a lease lasts.
+    const bool may_have_agents =
+        router.agents != 0 || (router.connected ? wanted.is_leased : router.should_be);
     return !may_have_agents || router.id < wanted.router;
   });
   std::ranges::sort(routers, {}, &KnownRouter::id);
@@ -71,9 +80,14 @@ void Finder::find_selectors(const SoughtSelectors& wanted,
   routers.resize(end);
 
   const Find question = question_for(sought);
-  const auto finish = [routers = std::move(routers), found = std::move(found),
+  const bool is_patient =
+      sought.is_leased && std::ranges::none_of(asked, [this](std::uint32_t router) {
+        return unresponsive_.contains(router);
+      });
+  const auto finish = [this, routers = std::move(routers), found = std::move(found),
                        sought = std::move(sought),
                        done = std::move(done)](const Questions::Answers& answers) mutable {
+    unresponsive_.insert(answers.silent.begin(), answers.silent.end());
     for (const KnownRouter& router : routers) {
       const auto answer =
           std::ranges::find(answers.found, router.number, &std::pair<std::uint32_t, Found>::first);
@@ -85,21 +99,42 @@ void Finder::find_selectors(const SoughtSelectors& wanted,
     }
     done(std::move(found));
   };
-  questions_.ask(question, asked, monotonic_ns(), finish, sought.asker);
+  questions_.ask(question, asked, monotonic_ns(), finish, wanted.asker,
+                 is_patient ? kLeasePatienceNs : 0);
   parts_.wake();
 }
 
-void Finder::add_selected(const Find& question, Found& answer) const {
+void Finder::recall(std::uint32_t router, std::uint16_t tenant, const SmallFilter& changed,
+                    const std::function<void()>& done) {
+  Find question;
+  question.set_changed(std::string(changed.bytes()));
+  question.add_tenants(tenant);
+  questions_.ask(std::move(question), {&router, 1}, monotonic_ns(),
+                 [done](const Questions::Answers& answers) {
+                   if (answers.silent.empty()) done();
+                 });
+  parts_.wake();
+}
+
+void Finder::add_selected(std::uint32_t router, const Find& question, Found& answer) const {
   if (!select_) return;
   SoughtSelectors sought{
       .tenants = {question.tenants().begin(), question.tenants().end()},
       .from = {.tenant = static_cast<std::uint16_t>(question.selectors().from().tenant()),
                .owner = question.selectors().from().owner()},
-      .most = question.most()};
+      .most = question.most(),
+      .is_leased = question.selectors().lease(),
+      .asking_router = router};
   for_each_id(question.selectors().ids(), [&](const Id& id) { sought.selectors.push_back(id); });
   const controlplane::SelectedAgents selected = select_(sought);
-  for (const std::uint32_t slot : selected.agents)
-    add_agent(question, slot, answer);
+  for (std::size_t i = 0; i < selected.agents.size(); ++i) {
+    const int index = answer.agents_size();
+    add_agent(question, selected.agents[i], answer);
+    if (index == answer.agents_size() || i >= selected.matches.size()) continue;
+    answer.mutable_agents(index)->set_selectors(selected.matches[i].selectors);
+    answer.mutable_agents(index)->set_group(selected.matches[i].group);
+  }
+  if (sought.is_leased) answer.set_fields(std::string(selected.fields.bytes()));
   if (!selected.next) return;
   answer.mutable_next()->set_tenant(selected.next->tenant);
   answer.mutable_next()->set_owner(selected.next->owner);

@@ -214,6 +214,12 @@ void Finder::receive(std::uint32_t router, const Find& question) {
   Frame frame;
   Found& answer = *frame.mutable_found();
   answer.set_number(question.number());
+  if (question.has_changed() && question.tenants_size() == 1 && on_recall_) {
+    return on_recall_(static_cast<std::uint16_t>(question.tenants(0)),
+                      SmallFilter::from(question.changed()),
+                      [this, router, frame] { parts_.send(router, frame); });
+  }
+  if (question.has_selectors()) add_selected(router, question, answer);
   add_agents(question, answer);
   if (question.has_names()) add_own_names(question, answer);
   if (question.has_calls() && calls_) answer.set_calls(calls_(question.calls()));
@@ -235,7 +241,6 @@ void Finder::add_agents(const Find& question, Found& answer) const {
     if (slot != kNoIndex) add_agent(question, slot, answer);
     return;
   }
-  if (question.has_selectors()) return add_selected(question, answer);
   if (!question.has_capability()) return;
   const auto capability = agents.capabilities().find(load<Id>(question.capability().data()));
   if (capability == kNoIndex) return;

@@ -90,6 +90,8 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
   // Implementation of SelectorFinder (find_selectors.cpp).
   void find_selectors(const controlplane::SoughtSelectors& sought,
                       std::function<void(controlplane::FoundSelectors)> done) override;
+  void recall(std::uint32_t router, std::uint16_t tenant, const SmallFilter& changed,
+              const std::function<void()>& done) override;
 
   // Asks all routers, because the message may have passed any of them. Calls `done` like find().
   void find_traces(const SoughtTraces& sought, std::function<void(FoundTraces)> done);
@@ -116,11 +118,18 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
   using Select =
       std::function<controlplane::SelectedAgents(const controlplane::SoughtSelectors& sought)>;
   void set_select(Select select) { select_ = std::move(select); }
+  // Handles the recall() of another router.
+  using OnRecall = std::function<void(std::uint16_t tenant, const SmallFilter& changed,
+                                      std::function<void()> done)>;
+  void on_recall(OnRecall callback) { on_recall_ = std::move(callback); }
 
   void set_round_trip(std::uint64_t ns) { questions_.set_round_trip(ns); }
 
   void receive(std::uint32_t router, const Find& question);
-  void receive(std::uint32_t router, const Found& answer) { questions_.receive(router, answer); }
+  void receive(std::uint32_t router, const Found& answer) {
+    unresponsive_.erase(router);
+    questions_.receive(router, answer);
+  }
   // Call it every few milliseconds while has_work().
   void tick(std::uint64_t now_ns) { questions_.tick(now_ns); }
   bool has_work() const { return questions_.has_open(); }
@@ -129,7 +138,7 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
   std::vector<KnownRouter> whom_to_ask(const controlplane::Sought& sought) const;
   void add_agents(const Find& question, Found& answer) const;
   void add_agent(const Find& question, std::uint32_t slot, Found& answer) const;
-  void add_selected(const Find& question, Found& answer) const;
+  void add_selected(std::uint32_t router, const Find& question, Found& answer) const;
   void add_own_names(const Find& question, Found& answer) const;
   void work_for(std::uint16_t tenant, const std::function<void()>& work) const;
 
@@ -140,6 +149,9 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
   Calls calls_;
   std::function<Findings()> findings_;
   Select select_;
+  OnRecall on_recall_;
+  std::set<std::uint32_t>
+      unresponsive_;  // routers that have left a search for selectors unanswered
 };
 
 // Returns an agent as another router has described it.

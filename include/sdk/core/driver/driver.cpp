@@ -82,20 +82,9 @@ Status Driver::post(const Target& to, Bytes payload, std::uint16_t type, std::ui
   return network_.send(router_, std::span(&out, 1));
 }
 
-std::shared_ptr<Publication> Driver::publish(Publication::Options options) {
-  auto publication = std::make_shared<Publication>(engine_, std::move(options));
-  publications_.push_back(publication);
-  return publication;
-}
-
-void Driver::advance_publications(std::uint64_t now_ns) {
-  std::erase_if(publications_, [&](const auto& weak) {
-    const auto publication = weak.lock();
-    if (!publication) return true;
-    publication->advance(now_ns);
-    has_answer_ |= publication->is_done();
-    return publication->is_done();
-  });
+Publisher& Driver::publisher() {
+  if (!publisher_) publisher_ = std::make_unique<Publisher>(engine_, session_);
+  return *publisher_;
 }
 
 Status Driver::allow(const char* capability,
@@ -127,6 +116,19 @@ void Driver::drain(std::uint64_t now_ns) {
   engine_.drain(is_member ? now_ns + kLeavingNs + session_.cluster_round_trip_ns() : now_ns,
                 now_ns);
   session_.leave(now_ns);
+  if (!drained_ns_) drained_ns_ = now_ns;
+}
+
+bool Driver::finish_records(std::uint64_t now_ns) {
+  const std::uint64_t waited_ns = now_ns - drained_ns_.value_or(now_ns);
+  const std::uint64_t linger_ns = 500 * kNsPerMs + 2 * engine_.router().farthest_ns();
+  if (publisher_) {
+    if (publisher_->is_busy() && session_.is_registered() &&
+        waited_ns < std::max(engine_.options().close_timeout_ns, linger_ns))
+      return true;
+    publisher_->close(now_ns);
+  }
+  return session_.selectors().wanted().has_work() && waited_ns < linger_ns;
 }
 
 bool Driver::finish_reports(std::uint64_t now_ns) {
@@ -169,7 +171,7 @@ void Driver::set_routers(const RouterList& list, std::uint64_t now_ns) {
 std::uint64_t Driver::next_ns() const noexcept {
   return std::min({engine_.next_ns(), session_.next_ns(), routers_[router_].watch.next_ns(),
                    load_due_ns_, silence_.long_ns(), channels_.next_ns(), reporter_.next_ns(),
-                   lookups_due_ns_});
+                   lookups_due_ns_, publisher_ ? publisher_->next_ns() : kNever});
 }
 
 void Driver::advance(std::uint64_t now_ns) {
@@ -190,7 +192,7 @@ void Driver::advance(std::uint64_t now_ns) {
 void Driver::send(std::uint64_t now_ns) {
   constexpr std::size_t kMost = Network::kMostDatagrams;
   if (!unresolved_.empty()) resolve_calls(now_ns);
-  if (!publications_.empty()) advance_publications(now_ns);
+  if (publisher_) has_answer_ |= publisher_->advance(now_ns);
   if (now_ns >= lookups_due_ns_) repeat_lookups(now_ns);
   send_requests(now_ns);
   if (sealer_) sealer_->follow(now_ns);

@@ -18,10 +18,10 @@
 #include "sdk/core/driver/call_reporter.hpp"
 #include "sdk/core/driver/move_filter.hpp"
 #include "sdk/core/driver/network.hpp"
-#include "sdk/core/driver/publication.hpp"
 #include "sdk/core/driver/router_watch.hpp"
 #include "sdk/core/driver/sealer.hpp"
 #include "sdk/core/engine/engine.hpp"
+#include "sdk/core/pubsub/publisher.hpp"
 #include "sdk/core/seal/channels.hpp"
 #include "sdk/core/session/session.hpp"
 #include "sluice/agent/load_report.hpp"
@@ -43,8 +43,9 @@ class Driver {
   std::uint64_t submit(CallOptions&& options, std::uint64_t now_ns);
   Status post(const Target& to, Bytes payload, std::uint16_t type, std::uint64_t now_ns,
               const PostOptions& options = {});
-  // The publication advances in send(), and must not outlive the driver.
-  std::shared_ptr<Publication> publish(Publication::Options options);
+  // The publisher advances in send(). It exists from its first use, because most agents need none.
+  Publisher& publisher();
+  std::size_t publisher_memory() const noexcept { return publisher_ ? publisher_->memory() : 0; }
   struct Lookup {
     std::string query;  // a serialised Resolve message (agent.proto)
     // take() calls this once, with a serialised ResolveReply or the router's refusal.
@@ -62,6 +63,9 @@ class Driver {
   Status allow(const char* capability, const std::optional<std::vector<std::string>>& callers);
   // Begins the orderly end: leaves all capabilities, and see Engine::drain().
   void drain(std::uint64_t now_ns);
+  // Call this after drain(). Returns true while queued records are on their way, or publishers may
+  // still count this agent as a subscriber.
+  bool finish_records(std::uint64_t now_ns);
   // Call this when no call is left, and send() after it. Returns true, for a fraction of a second
   // at most, until the router has confirmed the last report of calls.
   bool finish_reports(std::uint64_t now_ns);
@@ -131,7 +135,6 @@ class Driver {
   void take_data(std::size_t router, Bytes datagram, std::uint64_t now_ns);
   bool seal(std::size_t index, std::uint64_t now_ns);
   void resolve_calls(std::uint64_t now_ns);
-  void advance_publications(std::uint64_t now_ns);
   void send_lookup(std::uint32_t number, OpenLookup& open, std::uint64_t now_ns);
   void repeat_lookups(std::uint64_t now_ns);
   bool take_lookup_reply(const Received& in);
@@ -164,7 +167,8 @@ class Driver {
   std::vector<std::vector<std::byte>> sealed_;  // the bodies of these
   // Calls whose expression the router has not resolved yet.
   std::vector<std::pair<std::uint64_t, std::string>> unresolved_;
-  std::vector<std::weak_ptr<Publication>> publications_;
+  std::unique_ptr<Publisher> publisher_;
+  std::optional<std::uint64_t> drained_ns_;  // the first call of drain()
   std::map<std::uint32_t, OpenLookup> lookups_;
   std::uint64_t lookups_due_ns_ = kNever;
   agent::LoadReport load_;

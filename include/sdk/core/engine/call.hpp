@@ -55,6 +55,7 @@ struct CallOptions {
   std::optional<TraceContext> trace = std::nullopt;
   bool is_counted = true;         // not the gateway's own questions, which no caller has made
   Fifo<Event>* events = nullptr;  // If set, this queue gets the events. It must outlive the call.
+  std::uint32_t records = 0;      // in the payload, which is a batch if there are several
 };
 
 // Returns organisation/namespace/service of an agent's name; nullptr for an id.

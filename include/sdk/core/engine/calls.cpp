@@ -27,7 +27,7 @@ std::uint64_t Engine::submit(CallOptions&& options, std::uint64_t now_ns) {
   } else if (call->options.to.all && deadline_ns == kNever) {
     deadline_ns = now_ns + options_.accept_timeout_ns;
   }
-  tally_.count(Counter::kSent);
+  tally_.count(Counter::kSent, std::max(call->options.records, 1U));
   Call& added = calls_.add(std::move(call));
   const std::uint64_t id = added.id;
   if (added.options.parent != 0 && !follow_parent(added, now_ns)) return id;
@@ -153,7 +153,14 @@ void Engine::ask_for_patience(const Call& call, Peer& peer) noexcept {
 
 // Called when the other agent has received a whole message or reply.
 void Engine::arrived(Peer& peer, Outgoing& message, std::uint64_t now_ns) {
-  if (message.call != nullptr) return delivered(*message.call, peer, message.transfer, now_ns);
+  if (Call* call = message.call) {
+    if (call->options.to.capability && !call->takes_turns()) {
+      const bool goes_on = peer.allows_run && (message.flags & frame_flag::kAgain) != 0;
+      runs_.replied(call->options.to.id, call->options.conversation, peer.id,
+                    goes_on ? call->run : Run(), now_ns);
+    }
+    return delivered(*call, peer, message.transfer, now_ns);
+  }
   if (message.is_own_part()) return part_arrived(peer, message);
   if ((message.flags & frame_flag::kPart) == 0) return;
   Request* request = peer.requests.find(message.transfer);

@@ -36,6 +36,8 @@ void Engine::end_drain() {
   closing_.posts_until_ns = 0;
   closing_.is_drained = true;
   tally_.hurry();
+  for (const auto& [id, peer] : peers_)
+    release_records(*peer, true);
   for (const MessagePtr& message : admission_.take_all())
     if (give_back(*message, kText)) tally_.lose(Counter::kReturnedClosing);
   requests_.for_each([&](Request& request) {
@@ -84,6 +86,7 @@ bool Engine::finish(std::uint64_t now_ns) {
 // Whether a message has arrived in part, and its sender is alive.
 bool Engine::is_receiving(const Peer& peer, std::uint64_t now_ns) noexcept {
   constexpr std::uint64_t kPausedNs = 2 * kNsPerSecond;
+  if (!peer.early.messages.empty() && now_ns < peer.heard_ns + kPausedNs) return true;
   return std::ranges::any_of(peer.incoming, [&](const Incoming& one) {
     return !one.is_reply && now_ns < one.last_ns + kPausedNs;
   });

@@ -129,6 +129,7 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
   if (waits) peer.sender.hold(*message, wait_ns, now_ns);
   Call& call = *message->call;
   call.attempts.was_busy = waits;
+  if (waits && peer.orders_records()) peer.stated_room = 1;
   if (waits && frame.size.get() == kAtWorkSize) {
     call.attempts.started_ns = now_ns;
     // The member had begun nothing of the message, and now refuses all earlier packets, too.
@@ -137,6 +138,9 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
       message->packets = {};
     }
   }
+  // A closing agent accepts no later copy, and would have acknowledged an earlier one.
+  if (waits && frame.message_type.get() == busy_type::kLeaving && call.options.records != 0)
+    return fail_at_leaving(call, now_ns);
   if (waits && frame.message_type.get() == busy_type::kLeaving && !call.options.to.capability &&
       message->is_certainly_missing()) {
     // Waits for the next program with offers. A copy that meets silence could not be sent again.

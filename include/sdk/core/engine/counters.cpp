@@ -44,6 +44,10 @@ constexpr CounterRow kCounterRows[] = {
      "handshakes rejected because the other agent's voucher (certificate) is not valid"},
     {"dropped_post",
      "outgoing posts dropped because too many are waiting to be encrypted and sent"},
+    {"dropped_records",
+     "published records dropped because a subscriber or the router is slow or unreachable"},
+    {"published_partly",
+     "queued records that may have missed subscribers because a control plane did not answer"},
 };
 static_assert(std::size(kCounterRows) == std::to_underlying(Counter::kCount));
 

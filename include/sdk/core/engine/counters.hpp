@@ -48,6 +48,8 @@ enum class Counter : std::uint8_t {
   kDroppedNoChannel,
   kDroppedHandshake,
   kDroppedPost,
+  kDroppedRecords,
+  kPublishedPartly,
   kCount,
 };
 

@@ -60,6 +60,11 @@ std::shared_ptr<const std::string> service_of(std::string_view agent) {
 
 // `failure` nullptr: it has succeeded.
 void Engine::count(const Call& call, const Failure* failure, std::uint64_t now_ns) {
+  for (std::uint32_t left = std::max(call.options.records, 1U); left != 0; --left)
+    count_one(call, failure, now_ns);
+}
+
+void Engine::count_one(const Call& call, const Failure* failure, std::uint64_t now_ns) {
   constexpr std::uint64_t kNsPerUs = 1000;
   const CallOptions& given = call.options;
   if (!call_counts_.is_on() || !given.is_counted || call.collector != 0 || given.is_post) return;

@@ -220,8 +220,8 @@ void Engine::schedule(Peer& peer) {
 }
 
 void Engine::set_timer(Peer& peer) {
-  std::uint64_t due =
-      std::min({peer.sender.next_ns(), peer.ack_due_ns, peer.list_due_ns, peer.look_ns});
+  std::uint64_t due = std::min(
+      {peer.sender.next_ns(), peer.ack_due_ns, peer.list_due_ns, peer.look_ns, peer.early.due_ns});
   for (const Incoming& incoming : peer.incoming)
     due = std::min(due, incoming.last_ns + std::max(kPiecesNs, peer.borne_ns));
   if (peer.is_throttled) due = std::min(due, peer.throttled_ns);
@@ -245,6 +245,7 @@ void Engine::advance(Peer& peer, std::uint64_t now_ns) {
     watch_caller(peer, now_ns);
   }
   if (now_ns >= peer.look_ns) watch_deadlines(peer, now_ns);
+  if (now_ns >= peer.early.due_ns) release_records(peer, true);
   if (!peer.incoming.empty()) drop_old_pieces(peer, now_ns);
   if (peer.requests.empty() && peer.incoming.empty() && peer.sender.idle()) peer.borne_ns = 0;
   if (!forget(peer, now_ns)) schedule(peer);
@@ -312,6 +313,9 @@ void Engine::drop_old_pieces(Peer& peer, std::uint64_t now_ns) {
 
 // The other agent's program has restarted and remembers nothing.
 void Engine::restarted(Peer& peer, std::uint32_t first_new, std::uint64_t now_ns) {
+  release_records(peer, true);
+  peer.early = {};
+  peer.stated_room.reset();
   peer.packets = {};
   peer.overdue.clear();
   peer.features = 0;

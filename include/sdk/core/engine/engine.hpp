@@ -184,6 +184,12 @@ class Engine {
   void advance(std::uint64_t now_ns);
   // Whether the router's terms have mattered since the last call.
   bool needs_terms() noexcept { return std::exchange(needs_terms_, false); }
+  // Whether several records may share a message, which hides them from rules and rate limits.
+  bool may_batch(std::uint64_t now_ns) noexcept {
+    needs_terms_ = true;
+    return now_ns < router_.shares_until_ns;
+  }
+  const Peer* known_peer(const Id& id) const { return find_peer(id); }
   // Resends everything unacknowledged. Call this after a change of the router.
   void repeat_all(std::uint64_t now_ns);
 
@@ -345,6 +351,7 @@ class Engine {
   void end_offer(Call& call, const Peer* chosen);
   void return_ticket(const Peer& peer, std::uint64_t transfer);
   void take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  void fail_at_leaving(Call& call, std::uint64_t now_ns);
   void take_returned(Call& call, std::string why, std::uint64_t now_ns);
   static constexpr std::uint64_t busy_wait_ns(std::uint32_t times) noexcept {
     return (10 * kNsPerMs) << std::min(times, 6U);
@@ -424,7 +431,8 @@ class Engine {
   void take_frame(const Received& in, std::uint64_t now_ns);
   Peer* heard(const Envelope& envelope, const Frame& frame, std::uint64_t now_ns);
   void take_piece(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
-  void take_request_piece(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+  MessagePtr take_request_piece(Peer& peer, const Received& in, const Frame& frame,
+                                std::uint64_t now_ns);
   void take_reply_piece(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
   Call* find_asked(Peer& peer, std::uint64_t transfer, std::uint64_t now_ns);
   Assembled assemble(Peer& peer, const Frame& frame, const Received& in, std::uint64_t now_ns);
@@ -455,6 +463,13 @@ class Engine {
   bool takes_first(const Frame& frame) const noexcept;
   bool fits(std::uint64_t size, Share share, std::uint64_t beside = 0) const noexcept;
 
+  // records.cpp: published records
+  std::uint32_t room() const noexcept;
+  void take_record_piece(Peer& peer, const Received& in, Frame frame, std::uint64_t now_ns);
+  void release_records(Peer& peer, bool gives_up);
+  void split_batch(Message& batch);
+  void admit_record(MessagePtr record);
+
   // output.cpp: what is sent
   void write_head(Datagram& out, const Id& to, FrameKind kind, Peer* peer, std::uint64_t now_ns);
   void write_refusal(Datagram& out, std::uint64_t now_ns);
@@ -475,6 +490,7 @@ class Engine {
   void take_frames(Received in, std::uint64_t now_ns);
 
   void count(const Call& call, const Failure* failure, std::uint64_t now_ns);
+  void count_one(const Call& call, const Failure* failure, std::uint64_t now_ns);
   void tell(sluice_event_kind kind, const Call& call, MessagePtr message, Failure&& failure);
 
   KeepsBlocks keeps_blocks_;

@@ -15,13 +15,12 @@ constexpr std::uint32_t kOffersToOne = 3;
 
 }  // namespace
 
-// Sends a request without an offer, if a member allows it. Rules of routers choose members by the
+// Sends a message without an offer, if a member allows it. Rules of routers choose members by the
 // content of offers, so a tenant that has some makes no runs.
 bool Engine::continues_run(Call& call, std::uint64_t now_ns) {
   const CallOptions& given = call.options;
   call.run = {};
-  if (call.attempts.rejections != 0 || !call.wants_reply() || call.upload ||
-      call.has(SLUICE_REPEATABLE)) {
+  if (call.attempts.rejections != 0 || call.upload || call.has(SLUICE_REPEATABLE)) {
     return false;
   }
   const auto [run, member] = runs_.next(given.to.id, given.conversation, now_ns);
@@ -197,15 +196,22 @@ void Engine::return_ticket(const Peer& peer, std::uint64_t transfer) {
                   .reason = RefuseReason::kAbandoned});
 }
 
+// Unlike other calls to one agent, these do not wait for its next process.
+void Engine::fail_at_leaving(Call& call, std::uint64_t now_ns) {
+  const bool has_records = call.options.records != 0;
+  fail(call,
+       {.reason = has_records ? SLUICE_BUSY : SLUICE_UNREACHABLE,
+        .retryable = true,
+        .text = has_records ? "not delivered: the subscriber is shutting down"
+                            : "not delivered: this replica no longer serves the capability"},
+       now_ns);
+}
+
 // A member has refused the offer as busy.
 void Engine::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns) {
-  if (call.options.handler && frame.message_type.get() == busy_type::kLeaving) {
-    return fail(call,
-                {.reason = SLUICE_UNREACHABLE,
-                 .retryable = true,
-                 .text = "not delivered: this replica no longer serves the capability"},
-                now_ns);
-  }
+  if ((call.options.handler || call.options.records != 0) &&
+      frame.message_type.get() == busy_type::kLeaving)
+    return fail_at_leaving(call, now_ns);
   call.attempts.was_busy = true;
   call.offer()->unanswered = 0;
   call.offer()->may_have_arrived = false;

@@ -72,6 +72,10 @@ void Engine::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* peer,
   if (kind == FrameKind::kAck || kind == FrameKind::kAccept) f.extra.set(features);
   if (peer == nullptr || peer->incarnation == 0) f.map.set(features);
   if (peer == nullptr) return;
+  if (kind == FrameKind::kAck) {
+    f.offset.set(room() + 1);
+    if (peer->may_run) f.flags = frame_flag::kAgain;
+  }
   f.next.set(peer->packets.next());
   if (peer->incarnation != 0) f.map.set(peer->packets.map());
   f.heard.set(static_cast<std::uint32_t>(peer->incarnation));
@@ -281,6 +285,12 @@ Bytes Engine::fill_frame(Peer& peer, const Sender::Piece& piece, Frame& f, std::
     f.flags &= static_cast<std::uint8_t>(~frame_flag::kAgain);
   if (!peer.caller) f.flags &= static_cast<std::uint8_t>(~frame_flag::kPost);
   f.message_type.set(message.type);
+  if (call != nullptr && call->options.records > (peer.orders_records() ? 0U : 1U)) {
+    f.flags = frame_flag::kRecords;
+    const std::uint64_t distance = message.transfer - peer.sender.oldest_transfer();
+    f.message_type.set(static_cast<std::uint16_t>(
+        distance | (call->options.records > 1 ? record_type::kBatch : 0U)));
+  }
   f.packet.set(piece.packet);
   f.transfer.set(message.transfer);
   f.offset.set(piece.bytes.from);

@@ -145,6 +145,13 @@ struct Incoming {
   std::uint64_t last_ns = 0;
 };
 
+// Published records that wait for earlier transfers of their publisher.
+struct EarlyRecords {
+  Fifo<std::pair<std::uint64_t, MessagePtr>> messages;  // in the order of their transfers
+  std::uint64_t next = 0;                               // All transfers before this one have ended.
+  std::uint64_t due_ns = kNever;                        // when the wait ends
+};
+
 struct Peer : Timed {
   Peer(const Id& its_id, std::uint64_t first_transfer, std::uint32_t first_packet,
        std::uint32_t head_bytes)
@@ -197,7 +204,12 @@ struct Peer : Timed {
   std::uint32_t refused_packet = 0;    // the latest one
   Promises promises;
   TurnedAway turned_away;
+  EarlyRecords early;
+  std::optional<std::uint32_t> stated_room;  // Frame::offset of its latest acknowledgement
+  bool allows_run = false;  // Its latest frame was an acknowledgement with frame_flag::kAgain.
+  bool may_run = false;     // This agent's acknowledgements have that flag.
 
+  bool orders_records() const noexcept { return stated_room.value_or(0) != 0; }
   std::uint32_t jumbo_bytes() const noexcept {
     return (features >> agent_feature::kJumboShift & 0xff) * agent_feature::kJumboUnit;
   }

@@ -124,6 +124,9 @@ void Engine::take_frame(const Received& in, std::uint64_t now_ns) {
     peer->ignored = 0;
     if (peer->knew_me_ns == 0 && me != 0) peer->knew_me_ns = in.envelope.timestamp_ns.get();
     peer->sender.path().set_credit(frame.credit.get());
+    const bool is_ack = frame.kind() == FrameKind::kAck;
+    if (is_ack) peer->stated_room = frame.offset.get();
+    peer->allows_run = is_ack && (frame.flags & frame_flag::kAgain) != 0;
     peer->sender.acknowledge(frame.next.get(), frame.map.get(), now_ns, arrived_);
     for (const auto& message : arrived_)
       arrived(*peer, *message, now_ns);
@@ -156,6 +159,7 @@ void Engine::take_frame(const Received& in, std::uint64_t now_ns) {
     case FrameKind::kAck:
       break;
   }
+  if (!peer->early.messages.empty()) release_records(*peer, false);
   if (peer->has_first_calls && is_settled(*peer, now_ns)) end_first_contact(*peer, now_ns);
   schedule(*peer);
 }
@@ -251,8 +255,9 @@ bool Engine::fits(std::uint64_t size, Share share, std::uint64_t beside) const n
 void Engine::take_piece(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns) {
   const std::size_t bytes = in.payload.size() - sizeof frame;
   const std::uint32_t size = frame.size.get();
+  const bool has_records = frame.flags == frame_flag::kRecords;
   const bool is_reply = (frame.flags & frame_flag::kReply) != 0;
-  const bool is_part = (frame.flags & frame_flag::kPart) != 0;
+  const bool is_part = (frame.flags & frame_flag::kPart) != 0 && !has_records;
   const bool is_first = (frame.flags & frame_flag::kMore) != 0;
   if (frame.offset.get() > size || bytes > size - frame.offset.get() || (bytes == 0 && size != 0) ||
       frame.transfer.get() == 0 ||
@@ -262,12 +267,15 @@ void Engine::take_piece(Peer& peer, const Received& in, const Frame& frame, std:
     return;
   }
   if (is_reply) return take_reply_piece(peer, in, frame, now_ns);
-  is_part ? take_message_part(peer, in, frame, now_ns)
-          : take_request_piece(peer, in, frame, now_ns);
+  if (is_part) return take_message_part(peer, in, frame, now_ns);
+  if (has_records) return take_record_piece(peer, in, frame, now_ns);
+  if (MessagePtr message = take_request_piece(peer, in, frame, now_ns))
+    take_message(peer, in, frame, std::move(message), now_ns);
 }
 
-void Engine::take_request_piece(Peer& peer, const Received& in, const Frame& frame,
-                                std::uint64_t now_ns) {
+// Returns the message that this piece completes, if any.
+MessagePtr Engine::take_request_piece(Peer& peer, const Received& in, const Frame& frame,
+                                      std::uint64_t now_ns) {
   const std::uint64_t transfer = frame.transfer.get();
   const bool is_direct = (transfer & kCallTransfer) != 0;  // to a capability, without an offer
   TransferWindow& finished = peer.finished_like(transfer);
@@ -279,26 +287,26 @@ void Engine::take_request_piece(Peer& peer, const Received& in, const Frame& fra
   if (finished.has(number) && !is_new) {
     ++counters_.repeated;
     if (std::ranges::find(peer.abandoned, transfer) != peer.abandoned.end()) {
-      return refuse(peer.id, frame, RefuseReason::kAbandoned);
+      return refuse(peer.id, frame, RefuseReason::kAbandoned), nullptr;
     }
     if (confirm && peer.requests.find(transfer) != nullptr) peer.accepted.push_back(transfer);
-    return acknowledge_later(peer, frame, true, now_ns);
+    return acknowledge_later(peer, frame, true, now_ns), nullptr;
   }
-  if (!takes_first(frame)) return refuse(peer.id, frame, RefuseReason::kBusy);
-  if (!admits(peer, in, frame, now_ns)) return note_refused(peer, frame, now_ns);
+  if (!takes_first(frame)) return refuse(peer.id, frame, RefuseReason::kBusy), nullptr;
+  if (!admits(peer, in, frame, now_ns)) return note_refused(peer, frame, now_ns), nullptr;
   Assembled got = assemble(peer, frame, in, now_ns);
   if (got.refused != RefuseReason::kNone) {
     if (got.refused == RefuseReason::kBusy) note_refused(peer, frame, now_ns);
     admission_.withdraw(peer.id, transfer);
-    return refuse(peer.id, frame, got.refused);
+    return refuse(peer.id, frame, got.refused), nullptr;
   }
   const bool is_request = (frame.flags & frame_flag::kAnswerWanted) != 0;
   const bool has_more = (frame.flags & frame_flag::kMore) != 0;
   acknowledge_later(peer, frame, is_long(in, frame) || !is_request || has_more, now_ns);
-  if (!got.message) return;
+  if (!got.message) return nullptr;
   finished.add(number);
   if (confirm) peer.accepted.push_back(transfer);
-  take_message(peer, in, frame, std::move(got.message), now_ns);
+  return std::move(got.message);
 }
 
 // Copies a piece into its message, and returns the message when it is complete.
@@ -397,6 +405,11 @@ void Engine::take_message(Peer& peer, const Received& in, const Frame& frame, Me
   if (!wants_reply && !has_more) {
     ++posts_waiting_;
     if (is_post) message->flags = SLUICE_UNCONFIRMED;
+    if ((frame.flags & frame_flag::kAgain) != 0) {
+      peer.may_run = !is_draining() && !admission_.has_turns_open() &&
+                     admission_.wait(message->sent_to, now_ns) == Wait::kNone;
+      if (peer.may_run) peer.promises.add(false, now_ns);
+    }
   } else {
     auto request = std::make_unique<Request>();
     request->wants_reply = wants_reply;

@@ -1,7 +1,8 @@
 // Lets a caller that calls a capability again and again do without most offers. One accept then
-// holds for a run of requests: each reply of the member allows one more, if that follows at once.
-// All runs are equally long, so the members keep the shares that the router gives them, and they
-// grow only with the number of calls, so few calls still alternate. Has no clock; one thread.
+// holds for a run of requests: each reply of the member, or acknowledgement of a one-way message,
+// allows one more, if that follows at once. All runs are equally long, so the members keep the
+// shares that the router gives them, and they grow only with the number of calls, so few calls
+// still alternate. Has no clock; one thread.
 #pragma once
 
 #include <algorithm>

@@ -152,6 +152,7 @@ class Sender {
   bool idle() const noexcept { return messages_.empty(); }
   const std::vector<std::unique_ptr<Outgoing>>& messages() const noexcept { return messages_; }
   std::uint64_t next_transfer() const noexcept { return numbers_.next(); }
+  std::uint64_t oldest_transfer() const noexcept { return numbers_.oldest(); }
   std::uint32_t next_packet() const noexcept { return next_packet_; }
 
  private:

@@ -90,6 +90,7 @@ class TransferNumbers {
       ++oldest_;
   }
   std::uint64_t next() const noexcept { return next_; }
+  std::uint64_t oldest() const noexcept { return oldest_; }
 
  private:
   bool take_ended(std::uint64_t transfer) noexcept {

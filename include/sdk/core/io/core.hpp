@@ -80,8 +80,12 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   // to each agent, and returns what became of each.
   Status change_selectors(agent::SelectorChanges changes, std::uint64_t deadline_ns);
   Result<agent::Affected> affected(std::vector<Id> selectors, std::uint64_t deadline_ns);
-  std::vector<Failure> send_each(std::span<const Id> agents, Bytes payload,
-                                 std::uint64_t deadline_ns);
+  // Returns a number for await_publication(), which must be called once.
+  std::uint64_t publish(std::vector<std::string> selectors, RecordOptions options);
+  Result<Publication> await_publication(std::uint64_t number);
+  Status enqueue(std::vector<std::string> selectors, RecordOptions options);
+  // Returns the number of unconfirmed deliveries, or nullopt at the deadline.
+  std::optional<std::uint64_t> flush(std::uint64_t deadline_ns);
   std::optional<Event> next(std::uint64_t deadline_ns);
   // Waits for the next event of a call with SLUICE_AWAITED.
   std::optional<Event> wait_for(std::uint64_t call, std::uint64_t deadline_ns);
@@ -235,7 +239,9 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   Waiter* in_poll_ = nullptr;  // the program's thread that reads, while it waits in the kernel
   std::uint32_t writers_ = 0;  // threads that wait for room, or for a part
   std::unordered_map<std::uint64_t, Awaited> awaited_;  // by call
-  Fifo<std::uint64_t> ready_calls_;                     // calls to report to the event loop
+  std::unordered_map<std::uint64_t, std::shared_ptr<Publication>> publications_;
+  std::uint64_t records_ = 0;        // that were published or queued
+  Fifo<std::uint64_t> ready_calls_;  // calls to report to the event loop
   // Eventfds that wake the program and the library's thread. With a common one, a thread could
   // consume the other's wake-up.
   UniqueFd wake_;

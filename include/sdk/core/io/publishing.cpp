@@ -1,5 +1,4 @@
-// Selectors for the program's threads: they wait for the session's jobs, and send a message to many
-// agents.
+// Publish/subscribe for the program's threads, which wait for the session's jobs and the publisher.
 #include <utility>
 
 #include "sdk/core/io/core.hpp"
@@ -36,16 +35,52 @@ Selectors::Outcome Core::wait_for_job(Lock& lock, Selectors::Job job) {
   return result;
 }
 
-std::vector<Failure> Core::send_each(std::span<const Id> agents, Bytes payload,
-                                     std::uint64_t deadline_ns) {
+std::uint64_t Core::publish(std::vector<std::string> selectors, RecordOptions options) {
+  const std::lock_guard guard(mutex_);
+  const std::uint64_t now = monotonic_ns();
+  publications_[++records_] =
+      driver_.publisher().publish(std::move(selectors), std::move(options), now);
+  go_on(now);
+  return records_;
+}
+
+Result<Publication> Core::await_publication(std::uint64_t number) {
   Lock lock(mutex_);
-  const auto publication =
-      driver_.publish({.agents = agents, .payload = payload, .deadline_ns = deadline_ns});
+  const auto known = publications_.extract(number);
+  if (!known) return fail(ErrorCode::kInvalidArgument, "there is no open publication with this id");
+  Publication& publication = *known.mapped();
+  Waiter me;
+  me.wants_answer = true;
+  if (!wait(lock, kNever, me, [&] { return publication.is_done(); }))
+    return fail(ErrorCode::kUnavailable, "the agent was closed");
+  if (publication.error) return std::unexpected(*publication.error);
+  return std::move(publication);
+}
+
+// A program that only queues records must also read their acknowledgements from time to time.
+Status Core::enqueue(std::vector<std::string> selectors, RecordOptions options) {
+  constexpr std::uint64_t kRecordsPerStep = 128;
+  const std::lock_guard guard(mutex_);
+  if (const Error* denial = session_.denial()) return std::unexpected(*denial);
+  const std::uint64_t now = monotonic_ns();
+  driver_.publisher().enqueue(std::move(selectors), std::move(options), now);
+  if (++records_ % kRecordsPerStep == 0 || now >= batch_due_ns_) {
+    step(now);
+  } else if (batched_ == 0) {
+    add_to_batch(now);
+  }
+  return {};
+}
+
+std::optional<std::uint64_t> Core::flush(std::uint64_t deadline_ns) {
+  Lock lock(mutex_);
+  Publisher& publisher = driver_.publisher();
+  const std::uint64_t mark = publisher.begin_flush();
   go_on(monotonic_ns());
   Waiter me;
   me.wants_answer = true;
-  wait(lock, kNever, me, [&] { return publication->is_done(); });
-  return std::move(publication->outcomes());
+  if (!wait(lock, deadline_ns, me, [&] { return publisher.is_flushed(mark); })) return std::nullopt;
+  return publisher.take_unconfirmed();
 }
 
 }  // namespace sluice::agentlib

@@ -26,7 +26,8 @@ void Core::say_goodbye(Lock& lock) {
   Waiter me;
   for (;;) {
     const std::uint64_t now = monotonic_ns();
-    const bool is_sending = engine_.finish(now) || driver_.finish_reports(now);
+    const bool has_records = driver_.finish_records(now);
+    const bool is_sending = engine_.finish(now) || has_records || driver_.finish_reports(now);
     go_on(now);
     if (!is_sending || !session_.is_registered()) break;
     read(lock, now + kLookNs, &me);

@@ -61,6 +61,7 @@ void Session::withdraw(const std::string& capability, std::uint64_t now_ns) {
 }
 
 void Session::leave(std::uint64_t now_ns) {
+  selectors_.withdraw_all();
   if (std::exchange(is_leaving_, true) || capabilities_.empty()) return;
   note_change(now_ns);
 }

@@ -46,13 +46,19 @@ bool read_selectors(std::string_view text, agent::SelectorReport& report) {
   });
 }
 
-bool read_selected(std::string_view text, agent::RecordPage& page) {
+bool read_selected(std::string_view text, ResolveReply& reply) {
   enum : std::uint8_t { kAgents = 1, kUnreachable = 2, kNext = 3, kSilent = 4 };
+  enum : std::uint8_t { kMatches = 5, kFields = 6, kLease = 7, kRecall = 8 };
+  agent::RecordPage& page = reply.selected;
   return each_field(text, [&](const ProtobufField& field) {
     if (field.number == kAgents) page.agents = field.bytes;
     if (field.number == kUnreachable) page.unreachable = field.bytes;
     if (field.number == kNext) page.next = field.bytes;
     if (field.number == kSilent) page.silent_routers.emplace_back(field.bytes);
+    if (field.number == kMatches) reply.matches = field.bytes;
+    if (field.number == kFields) reply.fields = field.bytes;
+    if (field.number == kLease) reply.lease_ms = std::min<std::uint64_t>(field.value, 60'000);
+    if (field.number == kRecall) reply.recall = field.value;
   });
 }
 
@@ -137,7 +143,7 @@ std::optional<ResolveReply> read_resolve_reply(std::string_view payload) {
     read_common(field, reply);
     if (field.number == kAddress) reply.address = value_in<Id>(field.bytes);
     if (field.number == kLease) reply.lease_s = std::min<std::uint64_t>(field.value, 86'400);
-    if (field.number == kSelected) is_inner_whole = read_selected(field.bytes, reply.selected);
+    if (field.number == kSelected) is_inner_whole = read_selected(field.bytes, reply);
     if (field.number == kTrust) reply.trust = field.bytes;
     if (field.number == kTrustMac) reply.trust_mac = field.bytes;
   });

@@ -24,18 +24,29 @@ std::string fields_of(const agent::SelectorPart& part) {
   return ProtobufWriter().bytes(kSelectorsField, change.take()).take();
 }
 
-std::string fields_of(const agent::RecordQuestion& question) {
-  const auto query = ProtobufWriter().bytes(1, question.selectors).bytes(2, question.after).take();
+std::string fields_of(const agent::RecordQuestion& question, bool wants_lease) {
+  const auto query = ProtobufWriter()
+                         .bytes(1, question.selectors)
+                         .bytes(2, question.after)
+                         .number(3, wants_lease ? 1 : 0)
+                         .take();
   return ProtobufWriter().bytes(kSelectorsField, query).take();
+}
+
+void add_page(const ResolveReply& reply, std::size_t position, Selectors::Leased& leased) {
+  for (std::size_t at = 0; at + sizeof(SubscriberMatch) <= reply.matches.size();
+       at += sizeof(SubscriberMatch))
+    leased.matches.emplace_back(position, load<SubscriberMatch>(reply.matches.data() + at));
+  leased.fields.add(SmallFilter::from(reply.fields));
+  leased.lease_ns = std::min(leased.lease_ns, reply.lease_ms * kNsPerMs);
 }
 
 }  // namespace
 
-Error Selectors::Progress::timeout() const {
-  return refusal.value_or(
-      Error(ErrorCode::kTimeout,
-            "no router has answered the request about selectors (subscriptions) in time",
-            ErrorSource::kRemote, true));
+Error Selectors::timeout() {
+  return {ErrorCode::kTimeout,
+          "no router has answered the request about selectors (subscriptions) in time",
+          ErrorSource::kRemote, true};
 }
 
 Selectors::Job Selectors::change(agent::SelectorChanges changes, std::uint64_t deadline_ns,
@@ -47,13 +58,14 @@ Selectors::Job Selectors::change(agent::SelectorChanges changes, std::uint64_t d
 }
 
 Selectors::Job Selectors::search(std::vector<Id> selectors, std::uint64_t deadline_ns,
-                                 std::uint64_t now_ns) {
+                                 std::uint64_t now_ns, bool wants_lease) {
   if (selectors.empty()) {
-    outcomes_.emplace(++last_job_, agent::Affected{});
+    outcomes_.emplace(++last_job_, Found{});
     return last_job_;
   }
-  searches_.push_back(
-      {{++last_job_, deadline_ns, now_ns}, agent::RecordSearch(std::move(selectors), pass_bytes_)});
+  searches_.push_back({{++last_job_, deadline_ns, now_ns},
+                       agent::RecordSearch(std::move(selectors), pass_bytes_),
+                       wants_lease});
   due_ns_ = 0;
   return last_job_;
 }
@@ -66,6 +78,11 @@ std::optional<Selectors::Outcome> Selectors::take_outcome(Job job) {
 std::optional<Selectors::Request> Selectors::next(std::optional<std::size_t> room,
                                                   std::uint32_t& sequence, std::uint64_t now_ns) {
   if (now_ns < due_ns_) return std::nullopt;
+  if (!to_release_.empty()) {
+    const auto query = ProtobufWriter().number(4, to_release_.back()).take();
+    to_release_.pop_back();
+    return Request{false, ProtobufWriter().bytes(kSelectorsField, query).take(), ++sequence};
+  }
   end_overdue(now_ns);
   auto request = room ? next_part(*room, sequence, now_ns) : std::nullopt;
   if (room && !request) request = next_question(sequence, now_ns);
@@ -100,12 +117,22 @@ void Selectors::fail_all(const Error& error) {
     outcomes_.emplace(search.job, std::unexpected(error));
 }
 
+void Selectors::withdraw_all() {
+  if (!wants_any() || !changes_.empty()) return;
+  sync_ = {};
+  sync_.restart();
+  part_.reset();
+  due_ns_ = 0;
+}
+
 void Selectors::change_router() {
+  ++recalls_;
   if (sync_.has_work()) sync_.restart();
   sync_.set_next(0);
   part_.reset();
   for (Search& search : searches_) {
     search.pages.restart();
+    search.leased = {};
     search.request.reset();
     search.due_ns = 0;
   }
@@ -120,8 +147,7 @@ void Selectors::begin_changes() {
     const Status ok = is_changing_ ? Status{} : sync_.change(changes_.front().changes);
     is_changing_ = !is_changing_ && ok;
     if (is_changing_) continue;
-    outcomes_.emplace(changes_.front().job,
-                      ok ? Outcome(agent::Affected{}) : std::unexpected(ok.error()));
+    outcomes_.emplace(changes_.front().job, ok ? Outcome(Found{}) : std::unexpected(ok.error()));
     changes_.pop_front();
   }
 }
@@ -201,7 +227,8 @@ std::optional<Selectors::Request> Selectors::next_question(std::uint32_t& sequen
   for (Search& search : searches_) {
     const auto question = now_ns < search.due_ns ? std::nullopt : search.pages.next();
     if (!question) continue;
-    if (!search.request) search.request = {false, fields_of(*question), ++sequence};
+    if (!search.request)
+      search.request = {false, fields_of(*question, search.wants_lease), ++sequence};
     search.due_ns = now_ns + kRepeatNs;
     return search.request;
   }
@@ -209,6 +236,12 @@ std::optional<Selectors::Request> Selectors::next_question(std::uint32_t& sequen
 }
 
 bool Selectors::take(const ResolveReply& reply, std::uint32_t sequence, std::uint64_t now_ns) {
+  if (reply.recall != 0) {
+    ++recalls_;
+    to_release_.push_back(reply.recall);
+    due_ns_ = 0;
+    return true;
+  }
   const auto search = std::ranges::find_if(searches_, [&](const Search& one) {
     return one.request && one.request->sequence == sequence;
   });
@@ -217,13 +250,16 @@ bool Selectors::take(const ResolveReply& reply, std::uint32_t sequence, std::uin
     search->refusal = reply.error();
     return true;
   }
+  answered_ns_ = now_ns;
+  add_page(reply, search->pages.position(), search->leased);
   if (reply.is_ok()) search->pages.take(reply.selected);
   if (reply.is_ok() && search->pages.next()) {
     search->request.reset();
     search->moved_ns = search->due_ns = due_ns_ = now_ns;
     return true;
   }
-  outcomes_.emplace(search->job, reply.is_ok() ? Outcome(std::move(search->pages).result())
+  outcomes_.emplace(search->job, reply.is_ok() ? Outcome(Found{std::move(search->pages).result(),
+                                                               std::move(search->leased)})
                                                : std::unexpected(reply.error()));
   searches_.erase(search);
   return true;

@@ -17,19 +17,38 @@
 #include "sdk/core/session/replies.hpp"
 #include "sluice/agent/record_search.hpp"
 #include "sluice/agent/selector_sync.hpp"
+#include "sluice/wire/subscribers.hpp"
 
 namespace sluice::agentlib {
 
 class Selectors {
  public:
   using Job = std::uint64_t;
-  using Outcome = Result<agent::Affected>;  // of a change: empty
+  // What a search with a lease finds. An old router lists its agents in agent::Affected instead.
+  struct Leased {
+    // Each match comes with the index of the selector for which its lowest bit stands.
+    std::vector<std::pair<std::size_t, SubscriberMatch>> matches;
+    SmallFilter fields;
+    std::uint64_t lease_ns = UINT64_MAX;  // is 0 if a router grants none
+  };
+  struct Found : agent::Affected {
+    Leased leased = {};
+  };
+  using Outcome = Result<Found>;  // of a change: empty
 
   // A job fails at its deadline, or when the router has brought it no further for kPatienceNs. A
   // change that fails is undone.
   static constexpr std::uint64_t kPatienceNs = 10 * kNsPerSecond;
   Job change(agent::SelectorChanges changes, std::uint64_t deadline_ns, std::uint64_t now_ns);
-  Job search(std::vector<Id> selectors, std::uint64_t deadline_ns, std::uint64_t now_ns);
+  Job search(std::vector<Id> selectors, std::uint64_t deadline_ns, std::uint64_t now_ns,
+             bool wants_lease = false);
+  static Error timeout();
+  // All leases end when this number changes.
+  std::uint64_t recalls() const noexcept { return recalls_; }
+  // When the router last answered a search.
+  std::uint64_t answered_ns() const noexcept { return answered_ns_; }
+  // Removes all selectors of an agent that closes, so that publishers stop sending to it.
+  void withdraw_all();
   void set_pass_bytes(std::size_t bytes) noexcept { pass_bytes_ = bytes; }
   // Returns the outcome of a job that has ended, once.
   std::optional<Outcome> take_outcome(Job job);
@@ -71,13 +90,15 @@ class Selectors {
     std::optional<Error> refusal = {};  // the last one that may pass
 
     std::uint64_t end_ns() const noexcept { return std::min(deadline_ns, moved_ns + kPatienceNs); }
-    Error timeout() const;
+    Error timeout() const { return refusal.value_or(Selectors::timeout()); }
   };
   struct Change : Progress {
     agent::SelectorChanges changes;
   };
   struct Search : Progress {
     agent::RecordSearch pages;
+    bool wants_lease = false;
+    Leased leased = {};
     std::optional<Request> request = {};
     std::uint64_t due_ns = 0;
   };
@@ -101,6 +122,9 @@ class Selectors {
   std::optional<Error> problem_;
   bool has_told_problem_ = false;
   Job last_job_ = 0;
+  std::vector<std::uint64_t> to_release_;  // numbers of recalls
+  std::uint64_t recalls_ = 0;
+  std::uint64_t answered_ns_ = 0;
   std::size_t pass_bytes_ = 0;  // in each request
   std::uint64_t due_ns_ = UINT64_MAX;
 };

@@ -121,7 +121,7 @@ class Session {
   }
   // Call this before next() if another session has just given up this name.
   void announce_arrival() noexcept { is_arriving_ = true; }
-  // Takes the agent out of all capabilities for good; capability_of() still knows them.
+  // Takes the agent out of all subscriptions and capabilities; capability_of() still knows these.
   void leave(std::uint64_t now_ns);
   bool has_left() const noexcept { return is_leaving_ && confirmed_ == changes_; }
   // The capability whose id begins with these 7 bytes, or nullptr.

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import time
 from collections.abc import Sequence
 from typing import Any
@@ -12,8 +11,7 @@ from ._calls import Call, Received, call_fields, checked
 from ._connection import Connection
 from ._gateway_events import Event, Events
 from ._message import (ANSWER_WANTED, AWAITED, EVENT_DELIVERED, EVENT_FAILED, EVENT_PART, EVENT_READY, EVENT_REPLY,
-                       LAST, MORE, PART, REPEATABLE, Error, Recipients, check_selectors, closed, log, milliseconds,
-                       several_replies)
+                       LAST, MORE, PART, REPEATABLE, Error, check_selectors, closed, log, milliseconds, several_replies)
 from ._options import Options, parent_cancelled
 
 _GRACE_S = 1  # the gateway times a call, and knows more about it; after this much more, it is silent itself
@@ -195,23 +193,16 @@ class Asking(Events):
             call.selectors = tuple(selectors)
             self._result(call, "\n".join(selectors).encode())
 
-    def affected(self, record: bytes, timeout: float | None) -> Recipients:
-        call = self._selector_call({"mode": "affected"}, AWAITED | REPEATABLE, timeout)
-        return _recipients(self._result(call, record))
-
-    def publish(self, record: bytes, payload: bytes, timeout: float | None) -> Recipients:
-        call = self._selector_call({"mode": "publish"}, AWAITED, timeout)
-        if payload != record:
-            call.fields["record_bytes"], record = len(record), record + payload
-        return _recipients(self._result(call, record))
-
     def _selector_call(self, fields: dict[str, Any], flags: int, timeout: float | None) -> Call:
         return Call(next(self._ids), ANSWER_WANTED | flags, fields, milliseconds(timeout))
 
     def _result(self, call: Call, data: bytes) -> bytes:
         self.check()
-        event = Event()
         self._begin(call, checked(data))
+        return self._await_result(call)
+
+    def _await_result(self, call: Call) -> bytes:
+        event = Event()
         try:
             self.wait(call.id, event, -1)
         except BaseException:
@@ -236,10 +227,3 @@ class Asking(Events):
         elif not selectors and self._want_at is None and self._connector.own is not None and not self._is_closed:
             self._want_at = time.monotonic() + _WANT_AGAIN_S
             log.warning("the agent's selectors are not registered: %s", error)
-
-
-def _recipients(answer: bytes) -> Recipients:
-    found = json.loads(answer)
-    return Recipients(found.get("agents", []),
-                      {agent: frames.error_of(failure) for agent, failure in found.get("failed", {}).items()},
-                      found.get("silent_routers", []))

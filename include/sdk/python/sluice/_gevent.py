@@ -99,5 +99,10 @@ class Cooperative(Native):
     def affected(self, record: bytes, timeout: float | None) -> Recipients:
         return _in_thread(super().affected, record, timeout)
 
-    def publish(self, record: bytes, payload: bytes, timeout: float | None) -> Recipients:
-        return _in_thread(super().publish, record, payload, timeout)
+    def begin_publish(self, record: bytes, payload: bytes, timeout: float | None,
+                      traceparent: str | None) -> Callable[[], Recipients]:
+        wait = super().begin_publish(record, payload, timeout, traceparent)
+        return lambda: _in_thread(wait)
+
+    def flush(self, timeout: float | None) -> int:
+        return _in_thread(super().flush, timeout)

@@ -12,6 +12,7 @@ from ._message import Error, HandlerError, Message, without_secrets
 from ._options import Handling, handling
 
 _FORM = re.compile(r"(?!ff)([0-9a-f]{2})-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-([0-9a-f]{2})(-.*)?", re.S)
+RECORDS = "@records"  # The spans of published records have this destination.
 _MOST_TEXT = 256  # characters of a destination in a span
 _API = "opentelemetry.trace"
 

@@ -8,7 +8,7 @@ import {Kind, errorOf, type Frame} from './frames.js';
 import {Gateways} from './gateways.js';
 import type {Options, Platform} from './options.js';
 import type {Payload} from './payload.js';
-import {Selectors, type Recipients, type SelectorOptions} from './selectors.js';
+import {Selectors, type Recipients, type RecordOptions, type SelectorOptions, type WantOptions} from './selectors.js';
 import {Service, type Handler, type Reporter, type ServeOptions} from './service.js';
 import {Spans} from './traces.js';
 
@@ -16,7 +16,7 @@ const MOST_JOINED = 128 << 20;
 const MAX_OPTION_WARNINGS = 100;
 const COUNTERS = ['sent', 'received', 'received_unconfirmed', 'handler_failed', 'refused_closing', 'refused_full',
   'dropped_full', 'dropped_unsent', 'reconnects', ...['unreachable', 'refused', 'busy', 'timeout', 'lost_contact',
-    'restarted', 'too_large', 'cancelled', 'denied'].map((reason) => `failed_${reason}`)];
+    'restarted', 'too_large', 'cancelled', 'denied'].map((reason) => `failed_${reason}`), 'dropped_records'];
 
 /**
  * Made by connect(). A destination is the name or id of an agent, "@" and a capability for any agent that offers it, or
@@ -119,11 +119,11 @@ export class Agent {
    * Adds selectors such as "order.customer=4711", and returns when the router has stored them. The records come as
    * messages to the agent itself.
    */
-  want(...selectors: string[] | [...string[], SelectorOptions]): Promise<void> {
+  want(...selectors: string[] | [...string[], WantOptions]): Promise<void> {
     return this.#selectors.change('want', selectors);
   }
 
-  unwant(...selectors: string[] | [...string[], SelectorOptions]): Promise<void> {
+  unwant(...selectors: string[] | [...string[], WantOptions]): Promise<void> {
     return this.#selectors.change('unwant', selectors);
   }
 
@@ -133,8 +133,19 @@ export class Agent {
   }
 
   /** Sends each of them the payload, or else the record, and returns when all have confirmed it or failed. */
-  publish(record: Payload, payload?: Payload, options: SelectorOptions = {}): Promise<Recipients> {
+  publish(record: Payload, payload?: Payload, options: SelectorOptions & RecordOptions = {}): Promise<Recipients> {
     return this.#selectors.find('publish', record, payload, options);
+  }
+
+  /** Publishes in the background, and never waits. Records are dropped while 64 MiB of them are queued. */
+  enqueue(record: Payload, payload?: Payload, options: RecordOptions = {}): void {
+    this.#selectors.enqueue(record, payload, options);
+  }
+
+  /** Waits for the queued records. Returns how many deliveries were dropped or not confirmed. */
+  flush(options: SelectorOptions = {}): Promise<number> {
+    this.#checkOptions('publish/subscribe', options);
+    return this.#selectors.queue.flush(options.timeoutMs);
   }
 
   /** Offers the capability, and returns when the router has confirmed it. */
@@ -196,6 +207,9 @@ export class Agent {
 
   async #close(): Promise<void> {
     await this.#service.finished;
+    if (!this.#selectors.queue.isFlushed && this.#deadline > 0 && await this.flush().catch(() => 1) !== 0) {
+      this.#warn('some deliveries of published records were dropped or not confirmed');
+    }
     for (const call of [...this.#asking.calls.keys()]) {
       const isAwaited = call.mode === 'send' || call.mode === 'publish';
       while (isAwaited && !call.hasEnded && this.#deadline > 0) await call.change();

@@ -193,12 +193,20 @@ export class Asking {
     return call?.isRunning || (parent && !call?.hasEnded) ? call : undefined;
   }
 
+  /** Returns the trace context of a queued record, whose span ends immediately. */
+  contextOfRecord(options: MessageOptions): string | undefined {
+    if (this.isClosed) throw closed();
+    const {step, traceparent} = this.#traced({mode: 'publish'}, options);
+    step?.end();
+    return traceparent;
+  }
+
   /** Begins the span of a call. It is in the trace of its handler, also if it is detached or outlives that. */
   #traced({to, mode}: Purpose, options: MessageOptions): {step?: Step; traceparent?: string} {
-    if (to === undefined) return {};
+    if (to === undefined && mode !== 'publish') return {};
     const given = validTraceparent(options.traceparent);
     const handled = options.parent ? Input.callOf(options.parent) : this.gateways.platform.context?.getStore();
-    const step = this.spans?.sending(to, mode === 'request', given, handled?.traceparent);
+    const step = this.spans?.sending(to ?? '@records', mode === 'request', given, handled?.traceparent);
     return {step, traceparent: step?.traceparent ?? given ?? handled?.traceparent};
   }
 

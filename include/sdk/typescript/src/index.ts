@@ -16,7 +16,7 @@ export {HandlerError, SluiceError, type Delivered, type Reason} from './error.js
 export type {Options} from './options.js';
 export type {Payload} from './payload.js';
 export type {Schema} from './schema.js';
-export type {Recipients, SelectorOptions} from './selectors.js';
+export type {Recipients, RecordOptions, SelectorOptions, WantOptions} from './selectors.js';
 export type {Handler, ServeOptions} from './service.js';
 export type {ToolOptions} from './tool.js';
 export type {Telemetry} from './traces.js';

@@ -5,10 +5,21 @@ import type {Connection} from './connection.js';
 import {SluiceError, textOf} from './error.js';
 import {EMPTY, errorOf, type Fields} from './frames.js';
 import {bytesOf, type Payload} from './payload.js';
+import {RecordQueue} from './record-queue.js';
 
 export interface SelectorOptions {
   /** Without it, the call fails when the router has not answered for 10 s. */
   timeoutMs?: number;
+}
+
+export interface WantOptions extends SelectorOptions {
+  /** Among the replicas of a service that give the same name, one gets each record. */
+  group?: string;
+}
+
+export interface RecordOptions {
+  /** The trace context. Default: that of the current span, or of the handler's message. */
+  traceparent?: string;
 }
 
 /** The agents that a record concerns, each once. */
@@ -28,8 +39,11 @@ const AT_ONCE = 10_000; // of at most 500 bytes each
 export class Selectors {
   readonly #wanted = new Set<string>();
   #again: ReturnType<typeof setTimeout> | undefined;
+  readonly queue: RecordQueue;
 
-  constructor(readonly asking: Asking) {}
+  constructor(readonly asking: Asking) {
+    this.queue = new RecordQueue(asking);
+  }
 
   get isEmpty(): boolean {
     return this.#wanted.size === 0;
@@ -38,16 +52,27 @@ export class Selectors {
   /** `given`: texts, or lists of them, and perhaps the options at the end. */
   async change(mode: 'want' | 'unwant', given: unknown[]): Promise<void> {
     const all = given.flat();
-    const options: SelectorOptions = typeof all.at(-1) === 'object' ? all.pop() ?? {} : {};
+    const {group, ...options}: WantOptions = typeof all.at(-1) === 'object' ? all.pop() ?? {} : {};
     this.asking.reporter.checkOptions('publish/subscribe', options);
-    const selectors = all.filter((one): one is string => typeof one === 'string' && /^[^\n]+$/.test(one));
+    if (group !== undefined && !/^[^=\n]+$/.test(group)) {
+      throw new SluiceError("the name of a group must not be empty or contain '='");
+    }
+    const selectors = all.filter((one): one is string => typeof one === 'string' && /^[^\n]+$/.test(one))
+      .map((one) => group ? `=${group}=${one}` : one);
     if (selectors.length < all.length) throw new SluiceError("a selector must be a string like 'order.customer=4711'");
     await this.asking.call({mode}, selectors.join('\n'), {timeoutMs: options.timeoutMs}).whole(0);
     for (const selector of selectors) this.#wanted[mode === 'want' ? 'add' : 'delete'](selector);
   }
 
-  async find(mode: 'affected' | 'publish', record: Payload, payload: Payload, options: SelectorOptions):
-    Promise<Recipients> {
+  enqueue(record: Payload, payload: Payload, options: RecordOptions): void {
+    this.asking.reporter.checkOptions('enqueue()', options);
+    const json = bytesOf(record);
+    const data = payload === undefined ? json : bytesOf(payload);
+    this.queue.add([json, data, bytesOf(this.asking.contextOfRecord(options) ?? '')]);
+  }
+
+  async find(mode: 'affected' | 'publish', record: Payload, payload: Payload,
+    {traceparent, ...options}: SelectorOptions & RecordOptions): Promise<Recipients> {
     this.asking.reporter.checkOptions('publish/subscribe', options);
     const first = bytesOf(record);
     const second = payload === undefined ? EMPTY : bytesOf(payload);
@@ -55,7 +80,8 @@ export class Selectors {
     both.set(first);
     both.set(second, first.length);
     const purpose = {mode, record_bytes: payload === undefined ? undefined : first.length};
-    const data = await this.asking.call(purpose, both, {timeoutMs: options.timeoutMs}).whole(Infinity);
+    this.queue.send();
+    const data = await this.asking.call(purpose, both, {timeoutMs: options.timeoutMs, traceparent}).whole(Infinity);
     const found = new Message(data ?? EMPTY, {})
       .json<{agents: string[]; failed: Record<string, Fields>; silent_routers: string[]}>();
     const failed = Object.entries(found.failed).map(([id, fields]) => [id, errorOf({fields})] as const);

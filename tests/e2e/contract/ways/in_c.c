@@ -246,21 +246,45 @@ static void* serve(void* given) {
   return say_message("done", order, NULL), NULL;
 }
 
+static int want(const Order* order, sluice_error* error) {
+  char text[500];
+  const char *group = field(order, "group"), *selector = field(order, "selector");
+  if (group) snprintf(text, sizeof text, "=%s=%s", group, selector), selector = text;
+  return sluice_want(agent, &selector, 1, 0, error);
+}
+
+static int enqueue(sluice_record record, sluice_error* error) {
+  for (const char* data = record.data; *data; data += record.data_size + (data[record.data_size] == ',')) {
+    record.data = data;
+    record.data_size = strcspn(data, ",");
+    if (sluice_enqueue(agent, &record, error)) return -1;
+  }
+  uint64_t count;
+  char text[24];
+  if (sluice_flush(agent, 0, &count, error)) return -1;
+  snprintf(text, sizeof text, "%llu", (unsigned long long)count);
+  return begin("flushed", "text", text), end(), 0;
+}
+
+static int publish(const Order* order, sluice_error* error) {
+  const char *json = field(order, "record"), *data = field(order, "data");
+  const sluice_record record = {sizeof record, json, strlen(json), data, strlen(data), field(order, "traceparent")};
+  if (is(order, "enqueue")) return enqueue(record, error);
+  sluice_recipients* found = NULL;
+  const uint64_t id = sluice_begin_publish(agent, &record, 0, error);
+  if (!id || sluice_await_publish(agent, id, &found, error)) return -1;
+  return sluice_free_recipients(found), 0;
+}
+
 static void* want_or_publish(void* given) {
   const Order* order = given;
-  const char *selector = field(order, "selector"), *record = field(order, "record"), *data = field(order, "data");
-  sluice_recipients* found = NULL;
   sluice_error error;
-  if (selector ? sluice_want(agent, &selector, 1, 0, &error)
-               : sluice_publish(agent, record, strlen(record), data, strlen(data), 0, &found, &error)) {
-    return say_error("failed", field(order, "id"), &error), NULL;
-  }
-  sluice_free_recipients(found);
+  if ((is(order, "want") ? want : publish)(order, &error)) return say_error("failed", field(order, "id"), &error), NULL;
   return say_message("done", order, NULL), NULL;
 }
 
 static void take(Order* order) {
-  if (is(order, "want") || is(order, "publish")) in_thread(want_or_publish, order);
+  if (is(order, "want") || is(order, "publish") || is(order, "enqueue")) in_thread(want_or_publish, order);
   if (is(order, "serve")) in_thread(serve, order);
   if (is(order, "call") && begin_call(order, NULL)) in_thread(await_call, order);
   if (is(order, "drain")) sluice_drain(agent);

@@ -144,10 +144,9 @@ class Program {
       requests_.at(order.text("id"))->cancel();
     } else if (order.what == "drain") {
       agent_.drain();
-    } else if (order.what == "want" || order.what == "publish") {
+    } else if (order.what == "want" || order.what == "publish" || order.what == "enqueue") {
       aside(order, [this, order] {
-        if (order.what == "want") agent_.want({order.text("selector")});
-        if (order.what == "publish") agent_.publish(order.text("record"), order.text("data"));
+        want_or_publish(order);
         return sluice::Message();
       });
     } else {
@@ -170,6 +169,20 @@ class Program {
   template <class Function>
   static void aside(const Order& order, const Function& function) {
     std::thread([order, function] { report(order, function); }).detach();
+  }
+
+  void want_or_publish(const Order& order) {
+    if (order.has("group"))
+      return agent_.want_in_group(order.text("group"), {order.text("selector")});
+    if (order.what == "want") return agent_.want({order.text("selector")});
+    if (order.what == "publish") {
+      agent_.publish(order.text("record"), order.text("data"), {}, order.text("traceparent"));
+      return;
+    }
+    std::istringstream list(order.text("data"));
+    for (std::string data; std::getline(list, data, ',');)
+      agent_.enqueue(order.text("record"), data, order.text("traceparent"));
+    say("flushed", {{"text", std::to_string(agent_.flush())}});
   }
 
   sluice::Message serve(const Order& order) {

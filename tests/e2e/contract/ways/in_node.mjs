@@ -99,8 +99,12 @@ const report = (order, promise) =>
 
 const actions = {
   call,
-  want: (order) => report(order, agent.want(order.selector)),
-  publish: (order) => report(order, agent.publish(order.record, order.data)),
+  want: (order) => report(order, agent.want(order.selector, {group: order.group})),
+  publish: (order) => report(order, agent.publish(order.record, order.data, {traceparent: order.traceparent})),
+  enqueue: (order) => {
+    for (const data of order.data.split(',')) agent.enqueue(order.record, data, {traceparent: order.traceparent});
+    return report(order, agent.flush().then((count) => void say('flushed', {text: String(count)})));
+  },
   about: ({id}) => say('done', {id, name: agent.name, agent: agent.id, registered: agent.registered}),
   cancel: ({id}) => cancellers.get(id).abort(),
   drain: () => agent.drain(),

@@ -79,11 +79,17 @@ class Program:
 
     async def want(self, order):
         with shared.reported(order):
-            await self.agent.want(order["selector"])
+            await self.agent.want(order["selector"], group=order.get("group"))
 
     async def publish(self, order):
         with shared.reported(order):
-            await self.agent.publish(order["record"], order["data"])
+            await self.agent.publish(order["record"], order["data"], traceparent=order.get("traceparent"))
+
+    async def enqueue(self, order):
+        with shared.reported(order):
+            for data in order["data"].split(","):
+                self.agent.enqueue(order["record"], data, traceparent=order.get("traceparent"))
+            say("flushed", text=str(await self.agent.flush()))
 
     async def run(self):
         try:

@@ -90,11 +90,17 @@ class Program:
 
     def want(self, order):
         with shared.reported(order):
-            self.agent.want(order["selector"])
+            self.agent.want(order["selector"], group=order.get("group"))
 
     def publish(self, order):
         with shared.reported(order):
-            self.agent.publish(order["record"], order["data"])
+            self.agent.publish(order["record"], order["data"], traceparent=order.get("traceparent"))
+
+    def enqueue(self, order):
+        with shared.reported(order):
+            for data in order["data"].split(","):
+                self.agent.enqueue(order["record"], data, traceparent=order.get("traceparent"))
+            say("flushed", text=str(self.agent.flush()))
 
     def run(self):
         try:

@@ -1,0 +1,64 @@
+#include "dataplane/gateway/agents/published_records.hpp"
+
+#include <utility>
+
+#include "dataplane/gateway/agents/agent.hpp"
+#include "sdk/core/pubsub/publisher.hpp"
+#include "sluice/base/json_writer.hpp"
+
+namespace sluice::gateway {
+namespace {
+
+// Removes a length of four bytes, and so many bytes behind it.
+std::optional<std::string_view> take_sized(std::string_view& rest) noexcept {
+  if (rest.size() < sizeof(Big32)) return std::nullopt;
+  const std::size_t size = load<Big32>(rest.data()).get();
+  const std::string_view bytes = rest.substr(sizeof(Big32), size);
+  if (bytes.size() != size) return std::nullopt;
+  rest.remove_prefix(sizeof(Big32) + size);
+  return bytes;
+}
+
+}  // namespace
+
+Result<std::vector<ClientRecord>> records_of(const Ask& ask) {
+  constexpr std::size_t kMaxRecords = 1000;
+  std::vector<ClientRecord> records;
+  if (ask.mode == Mode::kPublish) {
+    auto selectors = agentlib::selectors_of_record(
+        ask.payload.substr(0, ask.record_bytes.value_or(std::string_view::npos)));
+    if (!selectors) return std::unexpected(selectors.error());
+    records.push_back(
+        {*std::move(selectors), ask.payload.substr(ask.record_bytes.value_or(0)), ask.context});
+    return records;
+  }
+  for (std::string_view rest = ask.payload; !rest.empty();) {
+    const auto json = take_sized(rest);
+    const auto message = take_sized(rest);
+    const auto traceparent = take_sized(rest);
+    if (!json || !message || !traceparent || records.size() == kMaxRecords)
+      return fail(ErrorCode::kInvalidArgument,
+                  "the payload must consist of at most 1000 complete records");
+    records.push_back(
+        {agentlib::selectors_of_record(*json), *message, parse_traceparent(*traceparent)});
+  }
+  return records;
+}
+
+std::expected<std::string, Failure> recipients_json(const agentlib::Publication& result) {
+  if (result.error) return std::unexpected(failure_from(agentlib::failure_of(*result.error)));
+  auto json = JsonWriter::object();
+  json.key("agents").begin_array();
+  for (const auto& [id, outcome] : result.outcomes)
+    if (outcome.reason == SLUICE_OK) json.value(to_string(id));
+  json.end_array().key("failed").begin_object();
+  for (const auto& [id, outcome] : result.outcomes)
+    if (outcome.reason != SLUICE_OK) json.raw(to_string(id), to_json(failure_from(outcome)));
+  std::string text = json.end_object().list("silent_routers", result.silent_routers).take();
+  if (text.size() <= SLUICE_MAX_MESSAGE_BYTES) return text;
+  return std::unexpected(Failure{.reason = SLUICE_TOO_LARGE,
+                                 .delivered = SLUICE_MAYBE_DELIVERED,
+                                 .detail = "the list of the recipients has more than 16 MiB"});
+}
+
+}  // namespace sluice::gateway

@@ -1,0 +1,302 @@
+#include "sdk/core/pubsub/dispatcher.hpp"
+
+#include <algorithm>
+#include <tuple>
+
+namespace sluice::agentlib {
+namespace {
+
+constexpr std::uint64_t kIdleRouteNs = 60 * kNsPerSecond;
+
+bool is_lack_of_response(sluice_reason reason) noexcept {
+  return reason == SLUICE_TIMEOUT || reason == SLUICE_UNREACHABLE ||
+         reason == SLUICE_LOST_CONTACT || reason == SLUICE_BUSY;
+}
+
+Failure still_unresponsive(const Failure& trouble) {
+  return {.reason = trouble.reason,
+          .delivered = SLUICE_MAYBE_DELIVERED,
+          .notice = trouble.notice,
+          .text = "the record is being sent without waiting, because an earlier one has failed: " +
+                  trouble.text};
+}
+
+Failure unsent(sluice_reason reason, const char* text) {
+  return {.reason = reason, .retryable = true, .text = text};
+}
+
+// Whether the agent already has a delivery of the record.
+bool is_recipient(const OutgoingRecord& record, const Id& agent) {
+  const auto key = [](const Subscriber& one) { return std::pair(one.group, one.agent); };
+  return std::ranges::find(record.members, agent) != record.members.end() ||
+         std::ranges::binary_search(record.audience->subscribers,
+                                    std::pair(std::uint64_t{0}, agent), {}, key);
+}
+
+}  // namespace
+
+Dispatcher::Route& Dispatcher::route_to(const Id& subscriber) {
+  const auto [at, is_new] = routes_.try_emplace(subscriber, subscriber);
+  if (is_new) {
+    // Short-lived publishers must not all begin with the same member of a group.
+    at->second.turn = siphash24(engine_.options().secret, subscriber.bytes) >> 32;
+    review_ns_ = std::min(review_ns_, now_ns_ + kIdleRouteNs);
+  }
+  return at->second;
+}
+
+// Also probes an unresponsive subscriber, and notices its recovery.
+bool Dispatcher::is_troubled(Route& route) {
+  constexpr std::uint64_t kProbeNs = 100 * kNsPerMs;
+  if (!route.trouble) return false;
+  const Peer* peer = engine_.known_peer(route.subscriber());
+  if (peer != nullptr && peer->incarnation != 0 && peer->heard_ns > route.trouble_ns &&
+      (route.trouble->reason != SLUICE_BUSY || peer->stated_room.value_or(2) > 1)) {
+    route.trouble.reset();
+    return false;
+  }
+  if (now_ns_ >= route.probed_ns + kProbeNs) {
+    route.probed_ns = now_ns_;
+    engine_.probe(route.subscriber(), now_ns_);
+  }
+  return true;
+}
+
+// Members take turns, unless they have a backlog. A retry needs a responsive one that was not
+// tried.
+const Subscriber* Dispatcher::choose(const OutgoingRecord& record, std::uint64_t group,
+                                     bool is_retry) {
+  const Subscriber* best = nullptr;
+  std::tuple<bool, bool, std::size_t, std::uint64_t> best_rank;
+  for (const Subscriber& member :
+       std::ranges::equal_range(record.audience->subscribers, group, {}, &Subscriber::group)) {
+    Route& route = route_to(member.agent);
+    const std::tuple rank(member.is_unreachable, is_troubled(route), route.backlog(), route.turn);
+    if (is_retry && (member.is_unreachable || route.trouble || is_recipient(record, member.agent)))
+      continue;
+    if (best != nullptr && rank >= best_rank) continue;
+    best = &member;
+    best_rank = rank;
+  }
+  if (best != nullptr) route_to(best->agent).turn = ++turns_;
+  return best;
+}
+
+void Dispatcher::add(const RecordPtr& record, std::uint64_t recalls, std::uint64_t now_ns) {
+  now_ns_ = now_ns;
+  recalls_ = recalls;
+  review_ns_ = std::min(review_ns_, record->deadline_ns);
+  std::uint64_t last_group = 0;
+  for (const Subscriber& subscriber : record->audience->subscribers) {
+    if (subscriber.group == 0) begin(record, subscriber);
+    if (std::exchange(last_group, subscriber.group) == subscriber.group) continue;
+    const Subscriber& member = *choose(*record, subscriber.group, false);
+    if (is_recipient(*record, member.agent)) continue;
+    record->members.push_back(member.agent);
+    begin(record, member);
+  }
+}
+
+void Dispatcher::begin(const RecordPtr& record, const Subscriber& to) {
+  ++record->publication->open;
+  ++awaited_;
+  Delivery delivery{record, to.group};
+  if (to.is_unreachable) return drop(delivery, to.agent, unreachable_subscriber());
+  Route& route = route_to(to.agent);
+  if (record->number < route.last_record) {
+    return drop(delivery, to.agent,
+                unsent(SLUICE_UNREACHABLE,
+                       "later records were sent to this agent while the router's control plane did "
+                       "not answer"));
+  }
+  route.last_record = record->number;
+  // The subscriber may have just restarted, which the answer to a probe shows.
+  if (route.trouble &&
+      (route.recalls != recalls_ || now_ns_ >= route.used_ns + (kNsPerSecond / 2))) {
+    route.probed_ns = 0;
+    route.grace_ns = now_ns_ + (20 * kNsPerMs) + (2 * engine_.router().farthest_ns());
+    review_ns_ = std::min(review_ns_, route.grace_ns);
+  }
+  if (is_troubled(route) && route.trouble && now_ns_ >= route.grace_ns)
+    report(delivery, to.agent, still_unresponsive(*route.trouble));
+  queue(route, std::move(delivery));
+}
+
+void Dispatcher::queue(Route& route, Delivery delivery) {
+  route.used_ns = now_ns_;
+  route.recalls = recalls_;
+  route.queue().push(std::move(delivery));
+  make_ready(route);
+}
+
+void Dispatcher::make_ready(Route& route) {
+  if (!route.queue().empty() && !std::exchange(route.is_ready, true)) ready_.push(&route);
+}
+
+// ---- Outcomes.
+
+void Dispatcher::report(Delivery& delivery, const Id& subscriber, const Failure& outcome) {
+  if (std::exchange(delivery.is_reported, true)) return;
+  Publication& publication = *delivery.record->publication;
+  if (!delivery.record->is_queued) {
+    publication.outcomes[subscriber] = outcome;
+  } else if (outcome.reason != SLUICE_OK) {
+    ++unconfirmed_;
+  }
+  --awaited_;
+  has_finished_ |= --publication.open == 0;
+}
+
+// The program is warned, unless it gets the reason as the result of its call.
+void Dispatcher::drop(Delivery& delivery, const Id& subscriber, const Failure& why) {
+  if (delivery.is_reported || delivery.record->is_queued)
+    engine_.tally().lose(Counter::kDroppedRecords);
+  report(delivery, subscriber, why);
+}
+
+void Dispatcher::count_dropped() noexcept {
+  engine_.tally().lose(Counter::kDroppedRecords);
+  ++unconfirmed_;
+}
+
+// Gives a record that has certainly not arrived to another member of its group.
+bool Dispatcher::pass_on(Delivery& delivery) {
+  if (delivery.group == 0 || now_ns_ >= delivery.record->deadline_ns) return false;
+  const Subscriber* member = choose(*delivery.record, delivery.group, true);
+  if (member == nullptr) return false;
+  delivery.record->members.push_back(member->agent);
+  review_ns_ = std::min(review_ns_, delivery.record->deadline_ns);
+  queue(route_to(member->agent), std::move(delivery));
+  return true;
+}
+
+void Dispatcher::take_ended(const Event& event) {
+  auto& route = static_cast<Route&>(*static_cast<Feed*>(event.user));
+  const Failure& failure = event.failure;
+  Feed::Sent sent = route.take_ended(event.id);
+  burst_ -= std::min<std::size_t>(burst_, 1);
+  make_ready(route);
+  if (failure.reason == SLUICE_OK) {
+    route.trouble.reset();
+    for (Delivery& delivery : sent.deliveries)
+      report(delivery, route.subscriber(), failure);
+    return;
+  }
+  // A time limit can also be too short for a subscriber that responds.
+  const Peer* peer = engine_.known_peer(route.subscriber());
+  const bool was_hurried = failure.reason == SLUICE_TIMEOUT &&
+                           now_ns_ >= sent.deliveries.front().record->deadline_ns &&
+                           peer != nullptr && peer->heard_ns > sent.time_ns;
+  if (is_lack_of_response(failure.reason) && !was_hurried) {
+    // Later failures only age the queue, which need not be reviewed for each of them.
+    review_ns_ = std::min(review_ns_, now_ns_ + (route.trouble ? kNsPerSecond : 0));
+    route.trouble = failure;
+    route.trouble_ns = now_ns_;
+  }
+  const bool may_pass_on =
+      failure.delivered == SLUICE_NOT_DELIVERED && failure.reason != SLUICE_CANCELLED;
+  for (Delivery& delivery : sent.deliveries)
+    if (!may_pass_on || !pass_on(delivery)) drop(delivery, route.subscriber(), failure);
+}
+
+// Ends the waits for an unresponsive subscriber, and drops queued records that are too old.
+void Dispatcher::review(Route& route) {
+  if (now_ns_ < route.grace_ns) review_ns_ = std::min(review_ns_, route.grace_ns);
+  std::optional<Failure> trouble;
+  if (route.backlog() != 0 && is_troubled(route) && now_ns_ >= route.grace_ns)
+    trouble = route.trouble.transform(still_unresponsive);
+  const Failure late =
+      unsent(SLUICE_TIMEOUT, "the call timed out before the record could be sent to this agent");
+  route.queue().erase_if([&](Delivery& delivery) {
+    const OutgoingRecord& record = *delivery.record;
+    if (trouble && pass_on(delivery)) return true;
+    if (now_ns_ >= record.deadline_ns ||
+        (trouble && now_ns_ >= record.published_ns + engine_.options().accept_timeout_ns)) {
+      drop(delivery, route.subscriber(), late);
+      return true;
+    }
+    if (trouble) report(delivery, route.subscriber(), *trouble);
+    review_ns_ = std::min(review_ns_, record.deadline_ns);
+    return false;
+  });
+  if (!trouble) return;
+  for (Feed::Sent& sent : route.sent()) {
+    for (Delivery& delivery : sent.deliveries) {
+      // An early rejection may still let another member have it.
+      const bool may_move = delivery.group != 0 && sent.time_ns <= route.trouble_ns;
+      if (!may_move) report(delivery, route.subscriber(), *trouble);
+    }
+  }
+}
+
+void Dispatcher::review_all() {
+  std::erase_if(routes_, [this](const auto& entry) {
+    const Route& route = entry.second;
+    return route.backlog() == 0 && !route.is_ready && now_ns_ >= route.used_ns + kIdleRouteNs;
+  });
+  review_ns_ = routes_.empty() ? kNever : now_ns_ + kIdleRouteNs;
+  std::vector<Route*> busy;  // A review can add routes.
+  for (auto& [id, route] : routes_)
+    if (route.backlog() != 0) busy.push_back(&route);
+  for (Route* route : busy)
+    review(*route);
+}
+
+// A record for thousands of subscribers must not overflow the socket. Calls that stay open for long
+// do not count, or dead subscribers would block the others.
+void Dispatcher::advance(std::uint64_t now_ns) {
+  constexpr std::size_t kMaxBurst = 256;
+  now_ns_ = now_ns;
+  if (now_ns >= refill_ns_) {
+    burst_ = 0;
+    refill_ns_ = now_ns + (10 * kNsPerMs);
+  }
+  for (;;) {
+    while (!ended_.empty())
+      take_ended(ended_.pop());
+    if (now_ns >= review_ns_) review_all();
+    if (ready_.empty() || burst_ == kMaxBurst) return;
+    Route& route = *ready_.pop();
+    route.is_ready = false;
+    if (!route.send_next(engine_, ended_, now_ns)) continue;
+    ++burst_;
+    make_ready(route);
+  }
+}
+
+bool Dispatcher::shed() {
+  const auto may_drop_first = [](Route& route) {
+    return !route.queue().empty() &&
+           (route.queue().front().is_reported || route.queue().front().record->is_queued);
+  };
+  Route* slowest = nullptr;
+  for (auto& [id, route] : routes_) {
+    if (may_drop_first(route) &&
+        (slowest == nullptr ||
+         route.queue().front().record->number < slowest->queue().front().record->number))
+      slowest = &route;
+  }
+  if (slowest == nullptr) return false;
+  const Failure full = unsent(SLUICE_BUSY, "the publisher's queue is full");
+  for (std::size_t left = (slowest->queue().size() / 16) + 1; left != 0 && may_drop_first(*slowest);
+       --left) {
+    Delivery delivery = slowest->queue().pop();
+    drop(delivery, slowest->subscriber(), full);
+  }
+  return true;
+}
+
+void Dispatcher::close(std::uint64_t now_ns) {
+  const Failure closed = unsent(SLUICE_CLOSED, "the agent was closed");
+  for (auto& [id, route] : routes_) {
+    while (!route.queue().empty()) {
+      Delivery delivery = route.queue().pop();
+      drop(delivery, id, closed);
+    }
+    for (const Feed::Sent& sent : route.sent())
+      engine_.cancel(sent.call, now_ns);
+  }
+  advance(now_ns);
+}
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,82 @@
+// Delivers records whose subscribers are known. Each subscriber has its own Feed, so that none
+// delays another. This class chooses the members of groups, and decides what a failure means: after
+// one, nobody waits for that subscriber until it responds again. Has no clock; one thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <unordered_map>
+#include <utility>
+
+#include "sdk/core/pubsub/feed.hpp"
+
+namespace sluice::agentlib {
+
+class Dispatcher {
+ public:
+  explicit Dispatcher(Engine& engine) noexcept : engine_(engine) {}
+
+  // The record must have its audience. `recalls` changes whenever subscriptions have changed.
+  void add(const RecordPtr& record, std::uint64_t recalls, std::uint64_t now_ns);
+  // Counts a queued record that will not reach add().
+  void count_dropped() noexcept;
+  void advance(std::uint64_t now_ns);
+  std::uint64_t next_ns() const noexcept {
+    return std::min(review_ns_, ready_.empty() ? kNever : refill_ns_);
+  }
+  // Drops old records of the subscriber that is furthest behind. Returns false if there are none.
+  bool shed();
+  // Gives up all records.
+  void close(std::uint64_t now_ns);
+  // Whether anybody waits for a delivery.
+  bool is_awaited() const noexcept { return awaited_ != 0; }
+  // These return what has happened since their last call.
+  std::uint64_t take_unconfirmed() noexcept { return std::exchange(unconfirmed_, 0); }
+  bool take_finished() noexcept { return std::exchange(has_finished_, false); }
+
+ private:
+  struct Route : Feed {
+    using Feed::Feed;
+
+    std::optional<Failure> trouble;  // why nobody waits for this subscriber
+    std::uint64_t trouble_ns = 0;
+    std::uint64_t probed_ns = 0;
+    std::uint64_t grace_ns =
+        0;  // Until then, the answer to a probe is awaited in spite of the trouble.
+    std::uint64_t used_ns = 0;
+    std::uint64_t recalls = 0;  // at that time
+    std::uint64_t last_record = 0;
+    std::uint64_t turn = 0;  // when it was last chosen for a group
+    bool is_ready = false;   // It is in `ready_`.
+  };
+
+  Route& route_to(const Id& subscriber);
+  bool is_troubled(Route& route);
+  const Subscriber* choose(const OutgoingRecord& record, std::uint64_t group, bool is_retry);
+  void begin(const RecordPtr& record, const Subscriber& to);
+  void queue(Route& route, Delivery delivery);
+  void make_ready(Route& route);
+  void report(Delivery& delivery, const Id& subscriber, const Failure& outcome);
+  void drop(Delivery& delivery, const Id& subscriber, const Failure& why);
+  bool pass_on(Delivery& delivery);
+  void take_ended(const Event& event);
+  void review(Route& route);
+  void review_all();
+
+  Engine& engine_;
+  std::unordered_map<Id, Route, IdHash> routes_;
+  Fifo<Route*> ready_;
+  Fifo<Event> ended_;
+  std::uint64_t now_ns_ = 0;
+  std::uint64_t recalls_ = 0;
+  std::uint64_t review_ns_ = kNever;
+  std::size_t burst_ = 0;  // calls that have begun recently and are still open
+  std::uint64_t refill_ns_ = 0;
+  std::uint64_t turns_ = UINT32_MAX;
+  std::size_t awaited_ = 0;
+  std::uint64_t unconfirmed_ = 0;  // deliveries of queued records
+  bool has_finished_ = false;      // a Publication
+};
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,94 @@
+#include "sdk/core/pubsub/feed.hpp"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+#include "sdk/core/engine/record_batch.hpp"
+
+namespace sluice::agentlib {
+namespace {
+
+BatchedRecord batched(const Delivery& delivery) noexcept {
+  return {delivery.record->payload.bytes(), delivery.record->trace};
+}
+
+Payload batch_of(std::span<const Delivery> deliveries) {
+  std::size_t bytes = 0;
+  for (const Delivery& delivery : deliveries)
+    bytes += batched(delivery).size();
+  Block block = make_block(bytes);
+  std::byte* end = block.get();
+  for (const Delivery& delivery : deliveries)
+    end = batched(delivery).write(end);
+  return Payload::own(std::move(block), bytes);
+}
+
+}  // namespace
+
+// Returns how many more records may be in flight. The first one finds out whether the subscriber
+// keeps their order, and a single one also probes a subscriber that is full.
+std::size_t Feed::window(const Peer* peer) const noexcept {
+  constexpr std::size_t kMaxBytes = 4 << 20;
+  if (sent_.size() >= TransferWindow::kTransfers || sent_bytes_ >= kMaxBytes) return 0;
+  std::size_t limit = 1;
+  if (peer != nullptr && peer->stated_room)
+    limit =
+        *peer->stated_room == 0 ? TransferWindow::kTransfers : std::max(*peer->stated_room - 1, 1U);
+  return limit - std::min(limit, sent_records_);
+}
+
+// Returns how many of the next records can share a message. A record that the program waits for has
+// its own message, and thus its own time limit and outcome.
+std::size_t Feed::batchable(std::size_t limit) const noexcept {
+  constexpr std::size_t kMaxBytes = 60'000;
+  limit = std::min({limit, queue_.size(), BatchedRecord::kMaxPerBatch});
+  std::size_t count = 0;
+  for (std::size_t bytes = 0; count < limit; ++count) {
+    bytes += batched(queue_[count]).size();
+    if (!queue_[count].record->is_queued || bytes > kMaxBytes) break;
+  }
+  return count;
+}
+
+bool Feed::send_next(Engine& engine, Fifo<Event>& events, std::uint64_t now_ns) {
+  if (queue_.empty()) return false;
+  const Peer* peer = engine.known_peer(subscriber_);
+  const std::size_t room = window(peer);
+  if (room == 0) return false;
+  const bool may_batch =
+      queue_.size() > 1 && peer != nullptr && peer->orders_records() && engine.may_batch(now_ns);
+  const std::size_t count = may_batch ? std::max<std::size_t>(batchable(room), 1) : 1;
+  Sent& sent = sent_.emplace_back();
+  sent.time_ns = now_ns;
+  sent.deliveries.reserve(count);
+  while (sent.deliveries.size() < count)
+    sent.deliveries.push_back(queue_.pop());
+  const OutgoingRecord& first = *sent.deliveries.front().record;
+  Payload payload = count == 1 ? first.payload.view() : batch_of(sent.deliveries);
+  sent.bytes = payload.size();
+  sent_bytes_ += sent.bytes;
+  sent_records_ += count;
+  sent.call = engine.submit({.to = {.id = subscriber_},
+                             .payload = std::move(payload),
+                             .flags = first.flags,
+                             .deadline_ns = first.deadline_ns,
+                             .user = this,
+                             .priority = first.priority,
+                             .trace = count == 1 ? first.trace : std::nullopt,
+                             .events = &events,
+                             .records = static_cast<std::uint32_t>(count)},
+                            now_ns);
+  return true;
+}
+
+Feed::Sent Feed::take_ended(std::uint64_t call) {
+  const auto at = std::ranges::find(sent_, call, &Sent::call);
+  Sent sent = std::move(*at);
+  sent_.erase(at);
+  sent_bytes_ -= sent.bytes;
+  sent_records_ -= sent.deliveries.size();
+  return sent;
+}
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,52 @@
+// The records of a publisher for one subscriber. They are sent in order, as far as the subscriber
+// has room, and small ones that have queued up share a message. Has no clock; one thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "sdk/core/engine/engine.hpp"
+#include "sdk/core/pubsub/outgoing_record.hpp"
+
+namespace sluice::agentlib {
+
+struct Delivery {
+  RecordPtr record;
+  std::uint64_t group = 0;   // whose other members could get the record instead
+  bool is_reported = false;  // The publisher no longer waits for the outcome.
+};
+
+class Feed {
+ public:
+  struct Sent {
+    std::uint64_t call = 0;
+    std::uint64_t time_ns = 0;
+    std::size_t bytes = 0;
+    std::vector<Delivery> deliveries;
+  };
+
+  explicit Feed(const Id& subscriber) noexcept : subscriber_(subscriber) {}
+
+  const Id& subscriber() const noexcept { return subscriber_; }
+  Fifo<Delivery, 1024>& queue() noexcept { return queue_; }
+  std::vector<Sent>& sent() noexcept { return sent_; }
+  std::size_t backlog() const noexcept { return queue_.size() + sent_records_; }
+
+  // Begins the next call if the window allows it. Its event goes to `events`, with this as `user`.
+  bool send_next(Engine& engine, Fifo<Event>& events, std::uint64_t now_ns);
+  Sent take_ended(std::uint64_t call);
+
+ private:
+  std::size_t window(const Peer* peer) const noexcept;
+  std::size_t batchable(std::size_t limit) const noexcept;
+
+  Id subscriber_;
+  Fifo<Delivery, 1024> queue_;
+  std::vector<Sent> sent_;
+  std::size_t sent_records_ = 0;
+  std::size_t sent_bytes_ = 0;
+};
+
+}  // namespace sluice::agentlib

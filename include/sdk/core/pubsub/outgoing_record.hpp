@@ -1,0 +1,90 @@
+// A published record on its way to its subscribers, and the outcome for which its publisher waits.
+// Plain data; one thread.
+#pragma once
+
+#include <compare>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sdk/core/engine/failure.hpp"
+#include "sdk/core/engine/message.hpp"
+#include "sdk/core/engine/timers.hpp"
+#include "sluice/agent/record_search.hpp"
+
+namespace sluice::agentlib {
+
+struct Subscriber {
+  std::uint64_t group = 0;  // is 0 without a group
+  Id agent;
+  bool is_unreachable = false;
+  std::uint32_t router = 0;  // as in SubscriberMatch
+
+  friend auto operator<=>(const Subscriber&, const Subscriber&) = default;
+};
+
+struct Audience {
+  std::vector<Subscriber> subscribers;  // sorted, with each agent once per group
+  std::vector<std::string> silent_routers;
+};
+using AudiencePtr = std::shared_ptr<const Audience>;
+
+inline Failure unreachable_subscriber() {
+  return {.reason = SLUICE_UNREACHABLE,
+          .retryable = true,
+          .text = "the router cannot reach this agent at the moment"};
+}
+
+inline Failure flush_timeout() {
+  return {.reason = SLUICE_TIMEOUT,
+          .delivered = SLUICE_MAYBE_DELIVERED,
+          .retryable = true,
+          .text = "the flush timed out; the queued records are still being sent"};
+}
+
+// Belongs to one record that the program waits for, or to all queued records between two flushes.
+// In that case, only `open` is used.
+struct Publication {
+  std::size_t open = 0;        // lookups and deliveries without an outcome
+  std::optional<Error> error;  // of the lookup
+  std::map<Id, Failure> outcomes;
+  std::vector<std::string> silent_routers;
+
+  bool is_done() const noexcept { return open == 0; }
+  // Presents the result of a mere lookup in the same form.
+  static Publication of(const agent::Affected& found) {
+    Publication result;
+    for (const Id& id : found.agents)
+      result.outcomes[id] = {};
+    for (const Id& id : found.unreachable)
+      result.outcomes[id] = unreachable_subscriber();
+    result.silent_routers = found.silent_routers;
+    return result;
+  }
+};
+
+struct RecordOptions {
+  Payload payload;  // must own its bytes
+  std::uint64_t deadline_ns = kNever;
+  std::uint32_t flags = 0;  // These three are as in CallOptions.
+  std::optional<std::uint8_t> priority = {};
+  std::optional<TraceContext> trace = {};
+};
+
+struct OutgoingRecord : RecordOptions {
+  std::uint64_t number = 0;  // in the order of publication
+  std::uint64_t published_ns = 0;
+  bool is_queued = false;  // The program does not wait for this record alone.
+  std::shared_ptr<Publication> publication = nullptr;
+  std::vector<std::string> selectors = {};  // until the audience is known
+  AudiencePtr audience = nullptr;
+  std::vector<Id> members = {};  // that have been chosen for their groups
+  Counted memory = {};
+};
+using RecordPtr = std::shared_ptr<OutgoingRecord>;
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,79 @@
+// Publishes an agent's records: it keeps them in order while their subscribers are looked up, hands
+// them to the Dispatcher, and bounds their memory. While the router's control plane does not
+// answer, records go to the subscribers that are known. Has no clock; one thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "sdk/core/pubsub/dispatcher.hpp"
+#include "sdk/core/pubsub/subscriber_cache.hpp"
+#include "sdk/core/session/session.hpp"
+
+namespace sluice::agentlib {
+
+// Returns the selectors that fit a record in JSON.
+Result<std::vector<std::string>> selectors_of_record(std::string_view json);
+
+class Publisher {
+ public:
+  Publisher(Engine& engine, Session& session);
+
+  // Returns the outcome, which advance() completes.
+  std::shared_ptr<Publication> publish(std::vector<std::string> selectors, RecordOptions options,
+                                       std::uint64_t now_ns);
+  // Queues a record without an outcome of its own. Only the payload and the trace context apply.
+  void enqueue(std::vector<std::string> selectors, RecordOptions options, std::uint64_t now_ns);
+  void count_dropped() noexcept { dispatcher_.count_dropped(); }
+  // Returns a mark behind the records that were queued so far.
+  std::uint64_t begin_flush();
+  bool is_flushed(std::uint64_t mark) const noexcept { return mark <= flushed_; }
+  // Returns how many deliveries of queued records have gone unconfirmed since the last call.
+  std::uint64_t take_unconfirmed() noexcept { return dispatcher_.take_unconfirmed(); }
+  // Whether publishing this record now would need no lookup.
+  bool knows(SubscriberCache::Texts selectors, std::uint64_t now_ns) {
+    return cache_.knows(selectors, now_ns);
+  }
+
+  // Returns whether a publication or a flush may have ended.
+  bool advance(std::uint64_t now_ns);
+  std::uint64_t next_ns() const noexcept { return std::min(review_ns_, dispatcher_.next_ns()); }
+  bool is_busy() const noexcept { return !unresolved_.empty() || dispatcher_.is_awaited(); }
+  // Gives up all records.
+  void close(std::uint64_t now_ns);
+  std::size_t memory() const noexcept { return record_bytes_ + cache_.memory(); }
+
+ private:
+  bool make_room(std::size_t bytes);
+  void add(RecordPtr record, std::vector<std::string> selectors, std::uint64_t now_ns);
+  void resolve(const RecordPtr& record, AudiencePtr audience, std::uint64_t now_ns);
+  void reject(const OutgoingRecord& record, const Error& error);
+  void reject_all(const Error& error);
+  void look_up(bool has_answers, std::uint64_t now_ns);
+  void use_known_subscribers(std::uint64_t now_ns);
+  void end_overdue(std::uint64_t now_ns);
+  void note_flushed();
+
+  Engine& engine_;
+  Session& session_;
+  std::uint64_t record_bytes_ = 0;  // must outlive the records
+  SubscriberCache cache_;
+  Dispatcher dispatcher_{engine_};
+  std::deque<RecordPtr> unresolved_;
+  std::uint64_t records_ = 0;
+  // Records up to these numbers have had their lookups planned, or have no known subscriber.
+  std::uint64_t planned_ = 0;
+  std::uint64_t parked_ = 0;
+  std::uint64_t review_ns_ = kNever;
+  // Each flush ends one of these. New queued records belong to the last one.
+  std::deque<std::shared_ptr<Publication>> periods_{std::make_shared<Publication>()};
+  std::uint64_t flushed_ = 0;  // periods
+  bool has_finished_ = false;
+};
+
+}  // namespace sluice::agentlib

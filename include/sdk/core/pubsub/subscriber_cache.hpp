@@ -1,0 +1,96 @@
+// Knows the subscribers of the values that an agent publishes. Each answer of the router comes with
+// a short lease, which the router recalls before it confirms a change of subscriptions. Values in
+// use are renewed before their leases expire, and missing ones are looked up in batches. If a
+// router is too old for leases, each record needs its own lookup. Has no clock; one thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "sdk/core/engine/fifo.hpp"
+#include "sdk/core/pubsub/outgoing_record.hpp"
+#include "sdk/core/session/selectors.hpp"
+
+namespace sluice::agentlib {
+
+class SubscriberCache {
+ public:
+  using Texts = std::span<const std::string>;  // the selectors that fit a record
+
+  SubscriberCache(Selectors& selectors, std::size_t max_bytes)
+      : selectors_(selectors), max_bytes_(max_bytes) {}
+
+  // Returns all who had subscribed at `published_ns`, or null if ask() must look some of them up.
+  AudiencePtr find(Texts texts, std::uint64_t published_ns);
+  // Whether find() would succeed. This plans no lookup.
+  bool knows(Texts texts, std::uint64_t published_ns);
+  // Ignores the leases. Returns nullopt if it knows no subscriber, but cannot rule them out.
+  std::optional<Audience> find_expired(Texts texts);
+  // Whether ask() could begin at once with what find() misses next.
+  bool has_room() const noexcept;
+  std::size_t wanted() const noexcept { return wanted_.size(); }
+  // Begins the lookups that find() has made necessary.
+  void ask(std::uint64_t now_ns);
+  // Takes the lookups that have ended, and returns whether there were any.
+  bool take_answers(std::uint64_t now_ns);
+  // Why the latest lookup has failed.
+  const std::optional<Error>& error() const noexcept { return error_; }
+  // For how long lookups have been without any answer.
+  std::uint64_t silence_ns(std::uint64_t now_ns) const noexcept;
+  // Forgets the values that were not used for longest, if there are too many. Call this only after
+  // progress, so that a record with many values gets all of its answers.
+  void trim();
+  std::size_t memory() const noexcept { return recent_bytes_ + older_bytes_; }
+
+ private:
+  struct Lease {
+    std::uint64_t asked_ns = 0;
+    std::uint64_t length_ns = 0;
+    std::uint64_t recalls = 0;  // Selectors::recalls() at that time
+  };
+  struct Entry {
+    AudiencePtr audience;  // is null before the first answer
+    Lease lease;
+    bool is_wanted = false;  // A lookup is planned or open.
+  };
+  struct Lookup {
+    Selectors::Job job = 0;
+    Lease lease;
+    std::vector<std::string> texts;
+    std::string record_key;  // is empty unless the texts are those of one record
+  };
+
+  template <class Visit>
+  void for_each_key(Texts texts, const Visit& visit) const;
+  Entry* find_entry(const std::string& key);
+  Entry& entry_of(const std::string& key);
+  bool covers(const Entry* entry, std::uint64_t published_ns,
+              unsigned percent = 100) const noexcept;
+  const AudiencePtr* use(const std::string& key, std::uint64_t published_ns);
+  void take_leased(const Lookup& lookup, const Selectors::Found& found);
+  void update(const std::string& key, AudiencePtr audience, const Lease& lease);
+
+  Selectors& selectors_;
+  std::size_t max_bytes_;
+  // With leases, a key is a selector, and the empty key stands for `fields_`. Without them, a key
+  // consists of all selectors of a record, each followed by a line feed.
+  bool has_leases_ = false;
+  std::unordered_map<std::string, Entry> recent_;
+  std::unordered_map<std::string, Entry> older_;
+  std::size_t recent_bytes_ = 0;
+  std::size_t older_bytes_ = 0;
+  SmallFilter fields_;  // that anyone subscribes to
+  Entry fields_entry_;
+  Fifo<std::string, 1024> wanted_;
+  std::vector<Lookup> lookups_;
+  std::optional<Error> error_;
+  std::uint64_t asking_since_ns_ = 0;
+  std::uint64_t ended_ns_ = 0;  // the latest lookup
+};
+
+}  // namespace sluice::agentlib
