@@ -1,29 +1,33 @@
 #!/usr/bin/env bash
-# Measures the agents' library through a real router, beside gRPC and NATS, in turn on one machine. Prints one JSON
-# object per result, for scripts/bench. Needs root; runs in namespaces of its own.
+# Measures the agents' library through a real router, beside gRPC, NATS and ZeroMQ, in turn on one machine. Prints one
+# JSON object per result, for scripts/bench. Needs root; runs in namespaces of its own.
 #
 #   --smoke       a quick run; its figures are meaningless
 #   --runs N      default: 9        --seconds S   length of a run, which a warm-up as long precedes; default: 0.5
 #   --mtu LIST    of all cables; default: 1500,9000
-#   --only REGEX  the rows whose "SYSTEM KIND BYTES" matches
+#   --offloads LIST  segmentation offload for TCP and UDP on all cables; default: on,off
+#   --only REGEX  the rows whose "SYSTEM KIND BYTES" matches. Rows to a capability continue with "@one 1" or "@eight 8",
+#                 and records with "subscribers N"
 #
 # Asker and server are on hosts of their own, with a cable each to the machine in the middle:
 #
 #   sluice   asker - router: both processes as installed, one worker - server
 #   grpc     asker - Linux, which forwards the packets               - server
+#   zmq      the same
 #   nats     asker - nats-server                                     - server
 #
 # Asker and server on the router's own host:
 #
 #   sluice-local   by shared memory, through the same router
 #   grpc-local     a Unix socket
+#   zmq-local      the same
 #   nats-local     nats-server, over the loopback interface
 #
 # sealed and sealed-local are agents of a tenant that requires sealing, and grpc-tls has mutual TLS.
 #
 # The router's worker has the last core for itself, as on a real router. The other systems have all cores: the router
 # stands still meanwhile.
-runs=9 seconds=0.5 mtus=1500,9000 only=.
+runs=9 seconds=0.5 mtus=1500,9000 offloads=on,off only=.
 read_options() {
   while [ $# -gt 0 ]; do
     case $1 in
@@ -31,6 +35,7 @@ read_options() {
       --runs) runs=$2 && shift ;;
       --seconds) seconds=$2 && shift ;;
       --mtu) mtus=$2 && shift ;;
+      --offloads) offloads=$2 && shift ;;
       --only) only=$2 && shift ;;
       --help) sed -n '2,/^runs=/s/^# \{0,1\}//p' "$0" && exit ;;
       *) echo "unknown option $1; see --help" >&2 && exit 2 ;;
@@ -39,8 +44,10 @@ read_options() {
   done
 }
 read_options "$@"
-if [[ $mtus = *,* ]]; then
-  for mtu in ${mtus//,/ }; do "$0" "$@" --mtu "$mtu" || exit; done
+if [[ $mtus$offloads = *,* ]]; then
+  for mtu in ${mtus//,/ }; do
+    for state in ${offloads//,/ }; do "$0" "$@" --mtu "$mtu" --offloads "$state" || exit; done
+  done
   exit
 fi
 mtu=$mtus
@@ -48,7 +55,44 @@ mtu=$mtus
 . "$(dirname "$0")/../../tests/e2e/router.sh"
 exec 3>&1 1>&2
 
+# ---- The rows: SYSTEM KIND BYTES, and optionally a capability or "subscribers" with the number of receivers.
+systems=(sluice sealed grpc grpc-tls sluice-local sealed-local grpc-local)
+declare -A peer_of=()
+for name in sluice grpc; do peer_of[$name]=$(program "${name}_peer"); done
+for name in nats zmq; do
+  if peer_of[$name]=$(program "${name}_peer" 2>/dev/null) && { [ $name = zmq ] || hash nats-server; }; then
+    systems+=("$name" "$name-local")
+  else
+    note "$name is not measured; 'scripts/install-deps bench' installs it"
+  fi
+done
+rows=()
+add_row() { [[ ! $* =~ $only ]] || rows+=("$*"); }
+for system in "${systems[@]}"; do
+  [[ $mtu-$offloads = 1500-on || $system != *-local ]] || continue
+  for bytes in 1000 100000; do add_row "$system" requests $bytes; done
+  add_row "$system" 64 1000
+  [[ $system = grpc* ]] || for bytes in 1000 64; do add_row "$system" messages $bytes; done
+  [[ $system = nats* ]] || add_row "$system" requests 10000000
+  [[ $system = nats* || $system = zmq* ]] || add_row "$system" parts 100
+  case $system in
+    sluice | sealed | nats) for n in 1 8 100; do add_row "$system" records 1000 subscribers $n; done ;;
+  esac
+  [[ $system = sluice* ]] || continue
+  place=
+  [ "$system" = sluice ] || place=local-
+  for kind in requests 64; do add_row "$system" $kind 1000 "@${place}one" 1; done
+  for kind in requests 64 messages; do add_row "$system" $kind 1000 "@${place}eight" 8; done
+done
+add_row sluice-python 64 1000
+[ ${#rows[@]} != 0 ] || { check "no row matches with MTU $mtu and offloads $offloads" true && finish; }
+
 # ---- The machines. The router has the first cable of each host, Linux the second.
+# set_cable HOST INTERFACE: with offloads, a veth passes up to 64 kB as one packet. Without them, Linux segments it.
+set_cable() {
+  in_host "$1" ip link set "$2" mtu "$mtu"
+  in_host "$1" ethtool -K "$2" tso "$offloads" tx-udp-segmentation "$offloads" >/dev/null
+}
 for n in 1 2; do
   host "h$n"
   veth - "port$n" "h$n" "wire$n"
@@ -56,12 +100,9 @@ for n in 1 2; do
   configure_link "h$n" "wire$n" "10.77.$n.2/24"
   configure_link "h$n" "eth$n" "10.78.$n.2/24"
   configure_link - "ip$n" "10.78.$n.1/24"
-  for cable in "port$n" "ip$n"; do ip link set "$cable" mtu "$mtu"; done
-  for cable in "wire$n" "eth$n"; do ip -n "h$n" link set "$cable" mtu "$mtu"; done
+  for cable in "port$n" "ip$n"; do set_cable - "$cable"; done
+  for cable in "wire$n" "eth$n"; do set_cable "h$n" "$cable"; done
   ip -n "h$n" route add 10.78.0.0/16 via "10.78.$n.1"
-  # Between network namespaces, Linux passes several UDP datagrams as one segment. The router must receive single
-  # packets, as from a cable.
-  in_host "h$n" ethtool -K "wire$n" tx-udp-segmentation off
 done
 echo 1 >/proc/sys/net/ipv4/ip_forward
 echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore  # Linux must not answer for the router's addresses
@@ -78,152 +119,114 @@ YAML
 start_dataplane r
 start_controlplane r
 
-# ---- The servers.
+# ---- The programs.
 beside_worker=()
 [ "$core" = 0 ] || beside_worker=(taskset -c "0-$((core - 1))")
-for n in 1 2; do
-  ask agent token "bench/agent/$([ "$n" = 1 ] && echo asker || echo server)/1" --tenant 1 --router "10.77.$n.1" \
-    --file "$work/$n.agent"
-done
-for name in asker server; do
-  ask agent token "bench/agent/$name/2" --tenant 1 --router /run/r/local/local --file "$work/local-$name.agent"
-done
-library=$(dirname "$(program libsluice-agent.so.0)")
-sluice_peer=$(program sluice_peer)
-grpc_peer=$(program grpc_peer)
-start_in h2 sluice-server env OFFER=one "${beside_worker[@]}" "$sluice_peer" serve "$work/2.agent"
-start_in h2 grpc-server "$grpc_peer" serve 10.78.2.2:7700
-start sluice-local env OFFER=local-one "${beside_worker[@]}" "$sluice_peer" serve "$work/local-server.agent"
-start grpc-local "$grpc_peer" serve unix:/run/grpc.sock
-for n in {1..8}; do
-  ask agent token "bench/agent/member/$n" --tenant 1 --router 10.77.2.1 --file "$work/member$n.agent"
-  ask agent token "bench/agent/local/$n" --tenant 1 --router /run/r/local/local --file "$work/local$n.agent"
-  start_in h2 "member$n" env OFFER=eight "${beside_worker[@]}" "$sluice_peer" serve "$work/member$n.agent"
-  start "local$n" env OFFER=local-eight "${beside_worker[@]}" "$sluice_peer" serve "$work/local$n.agent"
-done
-# sealed_agent INSTANCE ROUTER: writes the file INSTANCE.agent.
-sealed_agent() {
-  ask pass create bench/agent/sealed --tenant 3 --router "$2" --file "$work/$1.agent"
-  echo "name: bench/agent/sealed/$1" >>"$work/$1.agent"
-}
-sealed_agent sealed-asker 10.77.1.1
-sealed_agent sealed-server 10.77.2.1
-for name in asker server; do sealed_agent "sealed-local-$name" /run/r/local/local; done
-start_in h2 sealed-server "${beside_worker[@]}" "$sluice_peer" serve "$work/sealed-server.agent"
-start sealed-local "${beside_worker[@]}" "$sluice_peer" serve "$work/sealed-local-server.agent"
+library=$(program libsluice-agent.so.0)
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN=bench \
   -addext subjectAltName=IP:10.78.2.2 -keyout "$work/tls.key" -out "$work/tls.crt" 2>/dev/null
-start_in h2 grpc-tls-server env TLS="$work/tls" "$grpc_peer" serve 10.78.2.2:7701
-systems=(sluice sealed grpc grpc-tls sluice-local sealed-local grpc-local)
-if command -v nats-server >/dev/null && nats_peer=$(program nats_peer 2>/dev/null); then
-  systems+=(nats nats-local)
-  start nats nats-server --addr 0.0.0.0 --port 4222
-  wait_for 10 logged nats 'Server is ready'
-  start_in h2 nats-server "$nats_peer" serve nats://10.78.2.1:4222
-  start nats-local-server nats-server --addr 127.0.0.1 --port 4223
-  wait_for 10 logged nats-local-server 'Server is ready'
-  start nats-local "$nats_peer" serve nats://127.0.0.1:4223
-else
-  note "NATS is not measured; 'scripts/install-deps bench' installs it"
-fi
 
-# ---- The clients: ask_SYSTEM KIND BYTES SECONDS prints the number per second.
-# shellcheck disable=SC2317  # called by name
-ask_sluice() { in_host h1 "${beside_worker[@]}" "$sluice_peer" ask "$work/1.agent" "$@"; }
-# shellcheck disable=SC2317
-ask_grpc() { in_host h1 "$grpc_peer" ask 10.78.2.2:7700 "$@"; }
-# shellcheck disable=SC2317
-ask_grpc-tls() { in_host h1 env TLS="$work/tls" "$grpc_peer" ask 10.78.2.2:7701 "$@"; }
-# shellcheck disable=SC2317
-ask_sealed() {
-  in_host h1 env SERVER=bench/agent/sealed/sealed-server "${beside_worker[@]}" "$sluice_peer" ask \
-    "$work/sealed-asker.agent" "$@"
+# write_agent SYSTEM INSTANCE ROUTER FILE
+write_agent() {
+  if [[ $1 = sealed* ]]; then
+    ask pass create "bench/agent/$1" --tenant 3 --want topic --router "$3" --file "$4"
+    echo "name: bench/agent/$1/$2" >>"$4"
+  else
+    ask agent token "bench/agent/$1/$2" --tenant 1 --router "$3" --file "$4"
+  fi
 }
-# shellcheck disable=SC2317
-ask_sealed-local() {
-  SERVER=bench/agent/sealed/sealed-local-server "${beside_worker[@]}" "$sluice_peer" ask \
-    "$work/sealed-local-asker.agent" "$@"
+# locate SYSTEM INSTANCE HOST-NUMBER: sets a program's host $at, its command $peer and its argument $where.
+locate() {
+  local router=10.77.$3.1
+  at=h$3 peer=("${peer_of[${1%-*}]:-}")
+  [[ $1 != *-local ]] || at=- router=/run/r/local/local
+  case $1 in
+    sluice* | sealed*)
+      peer=("${beside_worker[@]}" "${peer_of[sluice]}") where=$work/$1-$2.agent
+      [ -e "$where" ] || write_agent "$1" "$2" "$router" "$where" >/dev/null
+      ;;
+    grpc) where=10.78.2.2:7700 ;;
+    grpc-tls) where=10.78.2.2:7701 peer=(env "TLS=$work/tls" "${peer[@]}") ;;
+    grpc-local) where=unix:/run/grpc.sock ;;
+    zmq) where=tcp://10.78.2.2:7702 ;;
+    zmq-local) where=ipc:///run/zmq.sock ;;
+    nats) where=nats://10.78.$3.1:4222 ;;
+    nats-local) where=nats://127.0.0.1:4223 ;;
+  esac
 }
-# shellcheck disable=SC2317
-ask_nats() { in_host h1 "$nats_peer" ask nats://10.78.1.1:4222 "$@"; }
-# shellcheck disable=SC2317
-ask_sluice-local() {
-  SERVER=${SERVER:-bench/agent/server/2} "${beside_worker[@]}" "$sluice_peer" ask "$work/local-asker.agent" "$@"
+# serve SYSTEM INSTANCE [VARIABLE=VALUE]: starts a server, unless it is running.
+starting=()
+serve() {
+  [ -z "${pid_of[$1-$2]:-}" ] || return 0
+  locate "$1" "$2" 2
+  if [[ $1 = nats* && -z ${pid_of[$1]:-} ]]; then
+    start "$1" nats-server --port "${where##*:}"
+    wait_for logged "$1" 'Server is ready'
+  fi
+  start_in "$at" "$1-$2" env "${@:3}" "${peer[@]}" serve "$where"
+  # The clients of these two wait for their servers.
+  [[ $1 = grpc* || $1 = zmq* ]] || starting+=("$1-$2")
 }
-# shellcheck disable=SC2317
-ask_grpc-local() { "$grpc_peer" ask unix:/run/grpc.sock "$@"; }
-# shellcheck disable=SC2317
-ask_nats-local() { "$nats_peer" ask nats://127.0.0.1:4223 "$@"; }
-# gRPC with single packets, as on a cable, instead of TCP segments of 64 kB.
-# shellcheck disable=SC2317
-ask_grpc-in-packets() {
-  local status=0
-  for n in 1 2; do in_host "h$n" ethtool -K "eth$n" tso off; done
-  ask_grpc "$@" || status=$?
-  for n in 1 2; do in_host "h$n" ethtool -K "eth$n" tso on; done
-  return "$status"
+# serve_row ROW...: starts the servers that the row needs.
+serve_row() {
+  local n topics
+  case ${4:-} in
+    '') serve "${1%-python}" server ;;
+    @*) for ((n = 1; n <= $5; n++)); do serve "$1" "${4#@}$n" "OFFER=${4#@}"; done ;;
+    subscribers)
+      for ((n = 1; n <= $5; n++)); do
+        case $n in 1) topics='1 8 100' ;; [2-8]) topics='8 100' ;; *) topics=100 ;; esac
+        serve "$1" "subscriber$n" "TOPICS=$topics"
+      done
+      ;;
+  esac
 }
-# shellcheck disable=SC2317
-ask_sluice-python() {
-  in_host h1 env PYTHONPATH="$source_root/include/sdk/python" SLUICE_AGENT_LIBRARY="$library/libsluice-agent.so.0" \
-    taskset -c 0 "$source_root/perf/agent/python_peer.py" "$work/1.agent" "${@:2}"
+# run_client ROW...: prints the number per second.
+run_client() {
+  local system=${1%-python}
+  local -x SERVER=bench/agent/$system/server SUBSCRIBERS=${5:-1}
+  [[ ${4:-} != @* ]] || SERVER=$4
+  locate "$system" asker 1
+  if [ "$1" = sluice-python ]; then
+    in_host "$at" env PYTHONPATH="$source_root/include/sdk/python" SLUICE_AGENT_LIBRARY="$library" \
+      taskset -c 0 "$source_root/perf/agent/python_peer.py" "$where" "$3" "$seconds"
+  else
+    in_host "$at" "${peer[@]}" ask "$where" "$2" "$3" "$seconds"
+  fi
 }
-
-# ---- The rows: SYSTEM KIND BYTES, and for a capability its name and how many members it has.
-rows=()
-add_row() { [[ ! $* =~ $only ]] || rows+=("$*"); }
-for system in "${systems[@]}"; do
-  [[ $mtu = 1500 || $system != *-local ]] || continue
-  add_row "$system" requests 1000
-  [[ $system = grpc* ]] || add_row "$system" messages 1000
-  [[ $system = nats* ]] || { add_row "$system" requests 10000000 && add_row "$system" parts 100; }
-  [[ $system = grpc* || $system = nats* ]] || add_row "$system" 64 1000
-  [[ $system = sluice* ]] || continue
-  place=
-  [ "$system" = sluice ] || place=local-
-  for kind in requests 64; do
-    add_row "$system" $kind 1000 "@${place}one" 1
-    add_row "$system" $kind 1000 "@${place}eight" 8
-  done
-done
-add_row grpc-in-packets requests 10000000
-add_row sluice-python 64 1000
-
-# measure SECONDS ROW...: the router's dataplane is stopped while another system is measured, so that it uses no core.
+# measure ROW...: the router's dataplane is stopped while another system is measured, so that it uses no core.
 measure() {
   local status=0
-  [[ $2 = sluice* || $2 = sealed* ]] || kill -STOP "${pid_of[r-dp]}"
-  (
-    [ $# = 4 ] || export SERVER=$5
-    "ask_$2" "$3" "$4" "$1"
-  ) || status=$?
+  [[ $1 = sluice* || $1 = sealed* ]] || kill -STOP "${pid_of[r-dp]}"
+  run_client "$@" || status=$?
   kill -CONT "${pid_of[r-dp]}"
   return $status
 }
 # report ROW...: prints the result of its samples.
 report() {
-  jq -cs --arg system "$1" --arg kind "$2" --argjson bytes "$3" --argjson members "${5:-null}" --argjson mtu "$mtu" '
+  jq -cs --arg system "$1" --arg kind "$2" --argjson bytes "$3" --argjson members "${5:-null}" --argjson mtu "$mtu" \
+    --arg offloads "$offloads" '
     (if $bytes > 1e6 then ["there_and_back", "ms"] elif $kind == "64" then ["requests", "requests/s"]
      else [$kind, $kind + "/s"] end) as [$name, $unit] |
     map(if $unit == "ms" then 1000 / . else . end) | sort |
     {name: "agent_\($name)", unit: $unit, min: first, median: .[length / 2 | floor], max: last, runs: length,
-     params: ({system: ($system | sub("-python|-in-packets"; "")), bytes: $bytes, members: $members,
+     params: ({system: ($system | sub("-python"; "")), bytes: $bytes,
+               (if $kind == "records" then "subscribers" else "members" end): $members,
                agents: (1 + ($members // 1)), mtu: (if $system | endswith("-local") then null else $mtu end),
                at_once: (if $kind == "64" then 64 else null end),
                asker: (if $system == "sluice-python" then "python" else null end),
-               packets: (if $system == "grpc-in-packets" then $mtu else null end)} | with_entries(select(.value)))}' \
+               offloads: (if $system | endswith("-local") then null else $offloads end)} |
+              with_entries(select(.value)))}' \
     "$work/samples $*" >&3
 }
 
-# shellcheck disable=SC2317
-answers() { "ask_$1" requests 1 0.001; }
-# shellcheck disable=SC2317
-has_members() { [ "$(ask capability members "$1" --tenant 1 | grep -c '^bench/agent/')" = 8 ]; }
-for system in "${systems[@]}"; do check "$system answers" wait_for 20 answers "$system"; done
-for capability in eight local-eight; do check "$capability has its members" wait_for 20 has_members $capability; done
 # shellcheck disable=SC2086  # a row is several words
+for row in "${rows[@]}"; do serve_row $row; done
+for name in "${starting[@]}"; do wait_for logged "$name" '^ready$'; done
+check "the router has the routes of all servers" wait_applied
+# shellcheck disable=SC2086
 for ((run = 1; run <= runs; run++)); do
-  for row in "${rows[@]}"; do measure "$seconds" $row >>"$work/samples $row"; done
+  for row in "${rows[@]}"; do measure $row >>"$work/samples $row"; done
 done
 # shellcheck disable=SC2086
 for row in "${rows[@]}"; do report $row; done

@@ -61,6 +61,30 @@ class Client {
     return answer.data().size();
   }
 
+  std::uint64_t at_once(const std::string& payload, sluice::perf::Clock::time_point until) {
+    struct Call {
+      grpc::ClientContext context;
+      std::unique_ptr<grpc::ClientAsyncResponseReader<Payload>> reader;
+      Payload answer;
+      grpc::Status status;
+    };
+    Payload question;
+    question.set_data(payload);
+    grpc::CompletionQueue queue;
+    const auto send = [&] {
+      Call* call = std::make_unique<Call>().release();  // The queue returns it as the tag.
+      call->reader = stub_->AsyncAsk(&call->context, question, &queue);
+      call->reader->Finish(&call->answer, &call->status, call);
+    };
+    return sluice::perf::pipelined(until, send, [&] {
+      void* tag = nullptr;
+      bool ok = false;
+      if (!queue.Next(&tag, &ok)) throw std::runtime_error("the completion queue has ended");
+      const std::unique_ptr<Call> call(static_cast<Call*>(tag));
+      if (!call->status.ok()) throw std::runtime_error(call->status.error_message());
+    });
+  }
+
   std::uint64_t parts(const std::string& payload, sluice::perf::Clock::time_point until) {
     Payload question;
     question.set_data(payload);

@@ -1,5 +1,4 @@
-# Programs for one messaging system each; agent_bench.sh runs them. NATS is there after scripts/install-deps bench.
-nats_dep = dependency('libnats', required: false, include_type: 'system')
+# Programs for one messaging system each; agent_bench.sh runs them. NATS and ZeroMQ need scripts/install-deps bench.
 agent_peers = [agent_shared, executable('sluice_peer', 'sluice_peer.cpp',
   dependencies: contracts_dep, link_with: agent_shared, build_by_default: false)]
 agent_peers += executable('grpc_peer', 'grpc_peer.cpp',
@@ -9,8 +8,11 @@ agent_peers += executable('grpc_peer', 'grpc_peer.cpp',
       '--plugin=protoc-gen-grpc=' + grpc_cpp_plugin.full_path(), '--proto_path=@CURRENT_SOURCE_DIR@', '@INPUT@']),
   dependencies: [contracts_dep, protobuf_dep, grpc_dep, threads_dep],
   cpp_args: ['-Wno-conversion', '-Wno-shadow'], build_by_default: false)
-if nats_dep.found()
-  agent_peers += executable('nats_peer', 'nats_peer.cpp', dependencies: [contracts_dep, nats_dep, threads_dep],
-    build_by_default: false)
-endif
+foreach system : ['nats', 'zmq']
+  system_dep = dependency('lib' + system, required: false, include_type: 'system')
+  if system_dep.found()
+    agent_peers += executable(system + '_peer', system + '_peer.cpp',
+      dependencies: [contracts_dep, system_dep, threads_dep], build_by_default: false)
+  endif
+endforeach
 alias_target('agent_peers', agent_peers)

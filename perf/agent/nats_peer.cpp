@@ -11,6 +11,10 @@
 
 namespace {
 
+using sluice::perf::Clock;
+
+constexpr const char* kTopics = "bench.agent.topic.";
+constexpr const char* kReplies = "bench.agent.replies";
 constexpr const char* kSubject = "bench.agent.server";
 
 void check(natsStatus status) {
@@ -30,7 +34,10 @@ class Connection {
   }
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
-  ~Connection() { natsConnection_Destroy(connection_); }
+  ~Connection() {
+    natsSubscription_Destroy(replies_);
+    natsConnection_Destroy(connection_);
+  }
 
   std::size_t request(const std::string& payload) {
     natsMsg* reply = nullptr;
@@ -41,30 +48,62 @@ class Connection {
     return size;
   }
 
-  std::uint64_t messages(const std::string& payload, sluice::perf::Clock::time_point until) {
-    // A server drops messages for a slow subscriber. So the client regularly sends a request, and
-    // waits until the subscriber has replied.
-    constexpr std::uint64_t kBetweenRequests = 10'000;
-    std::uint64_t count = 0;
-    while (sluice::perf::Clock::now() < until) {
-      for (std::uint64_t i = 0; i < kBetweenRequests; ++i, ++count) {
-        check(natsConnection_Publish(connection_, kSubject, payload.data(),
-                                     static_cast<int>(payload.size())));
-      }
-      (void)request("?");
-    }
-    return count;
+  std::uint64_t messages(const std::string& payload, Clock::time_point until) {
+    return publish_until(kSubject, 1, payload, until);
+  }
+  std::uint64_t records(const std::string& payload, Clock::time_point until) {
+    const std::uint64_t subscribers = sluice::perf::subscribers();
+    return publish_until(kTopics + std::to_string(subscribers), subscribers, payload, until);
+  }
+  std::uint64_t at_once(const std::string& payload, Clock::time_point until) {
+    return sluice::perf::pipelined(
+        until, [&] { send_request(kSubject, payload); }, [&] { await_reply(); });
   }
 
   void serve() {
-    natsSubscription* subscription = nullptr;
-    check(natsConnection_Subscribe(&subscription, connection_, kSubject, answer, nullptr));
-    check(natsSubscription_SetPendingLimits(subscription, -1, -1));
+    const auto topics = sluice::perf::topics();
+    if (topics.empty()) subscribe(kSubject);
+    for (const std::string& topic : topics)
+      subscribe(kTopics + topic);
+    check(natsConnection_Flush(connection_));
+    sluice::perf::report_ready();
     for (;;)
       ::pause();
   }
 
  private:
+  std::uint64_t publish_until(const std::string& subject, std::uint64_t subscribers,
+                              const std::string& payload, Clock::time_point until) {
+    return sluice::perf::in_rounds(until, subscribers, [&](std::uint64_t count) {
+      for (; count != 0; --count) {
+        check(natsConnection_Publish(connection_, subject.c_str(), payload.data(),
+                                     static_cast<int>(payload.size())));
+      }
+      send_request(subject.c_str(), "?");
+      check(natsConnection_Flush(connection_));
+      for (std::uint64_t i = 0; i < subscribers; ++i)
+        await_reply();
+    });
+  }
+
+  void send_request(const char* subject, const std::string& payload) {
+    if (replies_ == nullptr) check(natsConnection_SubscribeSync(&replies_, connection_, kReplies));
+    check(natsConnection_PublishRequest(connection_, subject, kReplies, payload.data(),
+                                        static_cast<int>(payload.size())));
+  }
+
+  void await_reply() {
+    natsMsg* reply = nullptr;
+    check(natsSubscription_NextMsg(&reply, replies_, 10'000));
+    natsMsg_Destroy(reply);
+  }
+
+  void subscribe(const std::string& subject) {
+    natsSubscription* subscription = nullptr;
+    check(natsConnection_Subscribe(&subscription, connection_, subject.c_str(), answer, nullptr));
+    check(natsSubscription_SetPendingLimits(subscription, -1, -1));
+  }
+
   static void answer(natsConnection* connection, natsSubscription*, natsMsg* message, void*) {
     if (natsMsg_GetReply(message) != nullptr) {
       natsConnection_Publish(connection, natsMsg_GetReply(message), natsMsg_GetData(message),
@@ -74,6 +113,7 @@ class Connection {
   }
 
   natsConnection* connection_ = nullptr;
+  natsSubscription* replies_ = nullptr;
 };
 
 }  // namespace

@@ -3,22 +3,29 @@
 //   PROGRAM serve WHERE                       answers each request with what it got, until killed
 //   PROGRAM ask WHERE requests BYTES SECONDS  asks again and again; prints requests per second
 //   PROGRAM ask WHERE KIND BYTES SECONDS      prints how many per second have arrived: one-way
-//                                             `messages`, replies to `64` requests at a time, or
-//                                             `parts` of long replies
+//                                             `messages`, replies to `64` requests at a time,
+//                                             `parts` of long replies, or published `records`
 //
 // Each program defines a client with the function request(payload), which returns the size of the
-// reply. For each kind that the system has, the client has messages(), at_once() or parts(), which
-// take the payload and the end, and return how many have arrived. One thread.
+// reply. For each kind that the system has, the client has messages(), at_once(), parts() or
+// records(), which take the payload and the end, and return how many have arrived. One thread.
+//
+// A record's topic is the number of its subscribers, which the variable SUBSCRIBERS gives to the
+// client. A server subscribes to the topics in the variable TOPICS, and then prints "ready".
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
 #include <exception>
+#include <iterator>
+#include <sstream>
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace sluice::perf {
 
@@ -30,6 +37,50 @@ inline constexpr std::uint64_t kAtOnce = 64;
 inline constexpr char kInParts = 'p';
 inline constexpr std::uint64_t kParts = 1000;
 
+inline std::string variable(const char* name, const char* fallback = "") {
+  const char* value = std::getenv(name);
+  return value != nullptr ? value : fallback;
+}
+
+inline std::uint64_t subscribers() {
+  return std::stoull(variable("SUBSCRIBERS", "1"));
+}
+
+inline std::vector<std::string> topics() {
+  std::istringstream words(variable("TOPICS"));
+  return {std::istream_iterator<std::string>(words), {}};
+}
+
+inline void report_ready() {
+  std::fputs("ready\n", stderr);
+}
+
+// Repeats round(count), which sends that many messages and waits until all receivers have them. The
+// wait keeps a system without flow control from dropping messages. Rounds start short, so that a
+// slow system ends on time. Returns the number of messages.
+template <class Round>
+std::uint64_t in_rounds(Clock::time_point until, std::uint64_t receivers, const Round& round) {
+  const std::uint64_t longest = std::max<std::uint64_t>(10'000 / receivers, 500);
+  std::uint64_t sent = 0;
+  for (std::uint64_t count = 16; Clock::now() < until; count = std::min(2 * count, longest)) {
+    round(count);
+    sent += count;
+  }
+  return sent;
+}
+
+// Keeps kAtOnce requests in flight, and returns the number of replies.
+template <class Send, class Await>
+std::uint64_t pipelined(Clock::time_point until, const Send& send, const Await& await_reply) {
+  std::uint64_t sent = 0;
+  for (std::uint64_t replies = 0;; ++replies) {
+    for (; sent < replies + kAtOnce && Clock::now() < until; ++sent)
+      send();
+    if (replies == sent) return replies;
+    await_reply();
+  }
+}
+
 template <class Client>
 std::uint64_t count(Client& client, std::string_view what, const std::string& payload,
                     Clock::time_point until) {
@@ -39,6 +90,8 @@ std::uint64_t count(Client& client, std::string_view what, const std::string& pa
     if (what == "64") return client.at_once(payload, until);
   if constexpr (requires { client.parts(payload, until); })
     if (what == "parts") return client.parts(std::string(payload.size(), kInParts), until);
+  if constexpr (requires { client.records(payload, until); })
+    if (what == "records") return client.records(payload, until);
   if (what != "requests") throw std::runtime_error("this system has no such kind");
   std::uint64_t replies = 0;
   do {
@@ -54,7 +107,7 @@ void ask(const char* where, std::string_view what, std::size_t bytes, Seconds ti
   const std::string payload(bytes, 'x');
   const auto length = std::chrono::duration_cast<Clock::duration>(time);
   // The first round sets up connections, memory and windows.
-  (void)client.request(payload);
+  if (what != "records") (void)client.request(payload);
   (void)count(client, what, payload, Clock::now() + length);
   const auto begin = Clock::now();
   const auto arrived = static_cast<double>(count(client, what, payload, begin + length));

@@ -2,17 +2,20 @@
 """Requests per second of one Python program with asyncio: python_peer.py FILE BYTES SECONDS [AT-ONCE]"""
 
 import asyncio
+import os
 import sys
 import time
 
 import sluice
+
+SERVER = os.environ.get("SERVER", "bench/agent/server/1")
 
 
 async def ask(agent, payload, until):
     """Sends requests one after the other, and returns how many were answered."""
     count = 0
     while time.monotonic() < until:
-        if len(await agent.request("bench/agent/server/1", payload)) != len(payload):
+        if len(await agent.request(SERVER, payload)) != len(payload):
             sys.exit("a wrong reply")
         count += 1
     return count

@@ -48,10 +48,24 @@ class Agent {
   std::uint64_t parts(const std::string& payload, Clock::time_point until) {
     return call_until(payload, SLUICE_ANSWER_WANTED | SLUICE_PART, 1, until) * sluice::perf::kParts;
   }
+  std::uint64_t records(const std::string& payload, Clock::time_point until) {
+    const std::uint64_t subscribers = sluice::perf::subscribers();
+    const std::string record = R"({"topic":"to-)" + std::to_string(subscribers) + R"("})";
+    return sluice::perf::in_rounds(until, subscribers, [&](std::uint64_t count) {
+      if (publish(record, payload, count) != count * subscribers)
+        throw std::runtime_error("a subscriber has missed a record");
+    });
+  }
 
   void serve() {
     if (const char* capability = std::getenv("OFFER"))
       check(sluice_serve(agent_, capability, &error_) == 0);
+    for (const std::string& topic : sluice::perf::topics()) {
+      const std::string selector = "topic=to-" + topic;
+      const char* text = selector.c_str();
+      check(sluice_want(agent_, &text, 1, 10'000, &error_) == 0);
+    }
+    sluice::perf::report_ready();
     sluice_event event;
     while (sluice_next(agent_, &event, -1) == 1) {
       if (event.kind != SLUICE_EVENT_MESSAGE) continue;
@@ -61,6 +75,21 @@ class Agent {
   }
 
  private:
+  // Publishes the record `count` times, and returns the number of confirmed deliveries.
+  std::uint64_t publish(const std::string& record, const std::string& payload,
+                        std::uint64_t count) {
+    std::uint64_t delivered = 0;
+    for (; count != 0; --count) {
+      sluice_recipients* recipients = nullptr;
+      check(sluice_publish(agent_, record.data(), record.size(), payload.data(), payload.size(),
+                           10'000, &recipients, &error_) == 0);
+      for (std::size_t i = 0; i < recipients->count; ++i)
+        if (recipients->agents[i].error == nullptr) ++delivered;
+      sluice_free_recipients(recipients);
+    }
+    return delivered;
+  }
+
   // Keeps `most` calls on their way, and returns how many have ended.
   std::uint64_t call_until(const std::string& payload, std::uint32_t flags, std::uint64_t most,
                            Clock::time_point until) {
