@@ -85,6 +85,7 @@ for system in "${systems[@]}"; do
   for kind in requests 64 messages; do add_row "$system" $kind 1000 "@${place}eight" 8; done
 done
 add_row sluice-python 64 1000
+[ "$mtu-$offloads" != 1500-on ] || add_row sealed values 1000 shares 8 # ever different values among 1 M selectors
 [ ${#rows[@]} != 0 ] || { check "no row matches with MTU $mtu and offloads $offloads" true && finish; }
 
 # ---- The machines. The router has the first cable of each host, Linux the second.
@@ -114,7 +115,7 @@ ports:
   - {name: p2, device: "net_af_packet2,iface=port2$slots", mtu: $mtu, addresses: [10.77.2.1/24]}
   - {name: local, device: local, mtu: 9000, addresses: [169.254.1.1/24]}
 $tenants
-  - {id: 3, name: sealed, token-key: 0123456789abcdef0123456789abcdef, seal: required}
+  - {id: 3, name: sealed, token-key: 0123456789abcdef0123456789abcdef, seal: required, selectors: 2000000}
 YAML
 start_dataplane r
 start_controlplane r
@@ -173,6 +174,7 @@ serve_row() {
   case ${4:-} in
     '') serve "${1%-python}" server ;;
     @*) for ((n = 1; n <= $5; n++)); do serve "$1" "${4#@}$n" "OFFER=${4#@}"; done ;;
+    shares) for ((n = 0; n < $5; n++)); do serve "$1" "share$n" "SHARE=$n" "SUBSCRIBERS=$5"; done ;;
     subscribers)
       for ((n = 1; n <= $5; n++)); do
         case $n in 1) topics='1 8 100' ;; [2-8]) topics='8 100' ;; *) topics=100 ;; esac
@@ -211,7 +213,7 @@ report() {
     map(if $unit == "ms" then 1000 / . else . end) | sort |
     {name: "agent_\($name)", unit: $unit, min: first, median: .[length / 2 | floor], max: last, runs: length,
      params: ({system: ($system | sub("-python"; "")), bytes: $bytes,
-               (if $kind == "records" then "subscribers" else "members" end): $members,
+               (if $kind == "records" or $kind == "values" then "subscribers" else "members" end): $members,
                agents: (1 + ($members // 1)), mtu: (if $system | endswith("-local") then null else $mtu end),
                at_once: (if $kind == "64" then 64 else null end),
                asker: (if $system == "sluice-python" then "python" else null end),

@@ -92,6 +92,8 @@ std::uint64_t count(Client& client, std::string_view what, const std::string& pa
     if (what == "parts") return client.parts(std::string(payload.size(), kInParts), until);
   if constexpr (requires { client.records(payload, until); })
     if (what == "records") return client.records(payload, until);
+  if constexpr (requires { client.values(payload, until); })
+    if (what == "values") return client.values(payload, until);
   if (what != "requests") throw std::runtime_error("this system has no such kind");
   std::uint64_t replies = 0;
   do {

@@ -1,8 +1,10 @@
 // The agents' library. WHERE is an agent's file. The environment variable SERVER names the agent
 // or capability that answers, and OFFER a capability that a server offers.
+#include <algorithm>
 #include <cstddef>
 #include <cstdlib>
 #include <string>
+#include <vector>
 
 #include "perf/agent/peer.hpp"
 #include "sluice/agent.h"
@@ -10,6 +12,9 @@
 namespace {
 
 using sluice::perf::Clock;
+
+// A server subscribes to the values whose remainder modulo SUBSCRIBERS is its variable SHARE.
+constexpr std::uint64_t kValues = 1'000'000;
 
 const char* server() {
   const char* name = std::getenv("SERVER");
@@ -51,20 +56,26 @@ class Agent {
   std::uint64_t records(const std::string& payload, Clock::time_point until) {
     const std::uint64_t subscribers = sluice::perf::subscribers();
     const std::string record = R"({"topic":"to-)" + std::to_string(subscribers) + R"("})";
-    return sluice::perf::in_rounds(until, subscribers, [&](std::uint64_t count) {
-      if (publish(record, payload, count) != count * subscribers)
-        throw std::runtime_error("a subscriber has missed a record");
+    return publish(payload, subscribers, until, [&]() -> const std::string& { return record; });
+  }
+  // No value repeats before all others have been used, and each has one subscriber.
+  std::uint64_t values(const std::string& payload, Clock::time_point until) {
+    return publish(payload, 1, until, [this] {
+      return R"({"topic":)" + std::to_string(++value_ * 7919 % kValues) + "}";
     });
   }
 
   void serve() {
     if (const char* capability = std::getenv("OFFER"))
       check(sluice_serve(agent_, capability, &error_) == 0);
-    for (const std::string& topic : sluice::perf::topics()) {
-      const std::string selector = "topic=to-" + topic;
-      const char* text = selector.c_str();
-      check(sluice_want(agent_, &text, 1, 10'000, &error_) == 0);
+    std::vector<std::string> selectors;
+    for (const std::string& topic : sluice::perf::topics())
+      selectors.push_back("topic=to-" + topic);
+    if (const char* share = std::getenv("SHARE")) {
+      for (std::uint64_t n = std::stoull(share); n < kValues; n += sluice::perf::subscribers())
+        selectors.push_back("topic=" + std::to_string(n));
     }
+    want(selectors);
     sluice::perf::report_ready();
     sluice_event event;
     while (sluice_next(agent_, &event, -1) == 1) {
@@ -75,19 +86,33 @@ class Agent {
   }
 
  private:
-  // Publishes the record `count` times, and returns the number of confirmed deliveries.
-  std::uint64_t publish(const std::string& record, const std::string& payload,
-                        std::uint64_t count) {
-    std::uint64_t delivered = 0;
-    for (; count != 0; --count) {
+  // The last record of each round waits for its result, which shows that it had all subscribers.
+  template <class Next>
+  std::uint64_t publish(const std::string& payload, std::uint64_t subscribers,
+                        Clock::time_point until, const Next& next_record) {
+    return sluice::perf::in_rounds(until, subscribers, [&](std::uint64_t count) {
+      while (--count != 0) {
+        const std::string& json = next_record();
+        const sluice_record record{sizeof record,  json.data(),    json.size(),
+                                   payload.data(), payload.size(), nullptr};
+        check(sluice_enqueue(agent_, &record, &error_) == 0);
+      }
+      const std::string& json = next_record();
       sluice_recipients* recipients = nullptr;
-      check(sluice_publish(agent_, record.data(), record.size(), payload.data(), payload.size(),
-                           10'000, &recipients, &error_) == 0);
-      for (std::size_t i = 0; i < recipients->count; ++i)
-        if (recipients->agents[i].error == nullptr) ++delivered;
+      std::uint64_t unconfirmed = 0;
+      check(sluice_publish(agent_, json.data(), json.size(), payload.data(), payload.size(), 10'000,
+                           &recipients, &error_) == 0);
+      check(sluice_flush(agent_, 10'000, &unconfirmed, &error_) == 0);
+      const bool is_complete = unconfirmed == 0 && recipients->count == subscribers;
       sluice_free_recipients(recipients);
-    }
-    return delivered;
+      if (!is_complete) throw std::runtime_error("a subscriber has missed a record");
+    });
+  }
+
+  void want(const std::vector<std::string>& selectors) {
+    std::vector<const char*> texts(selectors.size());
+    std::ranges::transform(selectors, texts.begin(), &std::string::c_str);
+    check(sluice_want(agent_, texts.data(), texts.size(), 0, &error_) == 0);
   }
 
   // Keeps `most` calls on their way, and returns how many have ended.
@@ -133,6 +158,7 @@ class Agent {
 
   const char* server_ = server();
   sluice_agent* agent_ = nullptr;
+  std::uint64_t value_ = 0;
   sluice_error error_{};
 };
 

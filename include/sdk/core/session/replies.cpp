@@ -101,6 +101,7 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
     kFailback = 23,
     kAlone = 24,
     kPinned = 25,
+    kCaches = 26,
   };
   RegisterReply reply;
   bool is_inner_whole = true;
@@ -112,6 +113,7 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
     if (field.number == kRouter) reply.router = value_in<Id>(field.bytes).value_or(Id{});
     if (field.number == kLeaving) reply.leaving = field.value != 0;
     if (field.number == kPinned) reply.pinned = field.value != 0;
+    if (field.number == kCaches) reply.caches_subscribers = field.value != 0;
     if (field.number == kFailback) reply.failback = field.value != 0;
     if (field.number == kAlone) reply.alone = field.value != 0;
     if (field.number == kStandby) reply.standby = field.value != 0;

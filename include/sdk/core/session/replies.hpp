@@ -32,6 +32,7 @@ struct RegisterReply : RouterReply {
   bool failback = false;
   bool alone = false;
   bool pinned = false;
+  bool caches_subscribers = false;
   bool standby = false;
   bool knows_passes = false;
   bool previous_key = false;

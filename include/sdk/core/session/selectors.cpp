@@ -118,7 +118,7 @@ void Selectors::fail_all(const Error& error) {
 }
 
 void Selectors::withdraw_all() {
-  if (!wants_any() || !changes_.empty()) return;
+  if (!may_be_cached_ || !wants_any() || !changes_.empty()) return;
   sync_ = {};
   sync_.restart();
   part_.reset();
@@ -190,6 +190,7 @@ std::optional<Selectors::Request> Selectors::next_part(std::size_t room, std::ui
 void Selectors::take(const RegisterReply& reply, std::uint32_t sequence, std::uint32_t latest,
                      std::uint64_t now_ns) {
   due_ns_ = 0;
+  may_be_cached_ = reply.caches_subscribers;
   if (!part_ || part_->sequence != sequence) {
     if (stale_sequence_ && static_cast<std::int32_t>(sequence - *stale_sequence_) <= 0) return;
     stale_sequence_.reset();
@@ -258,9 +259,10 @@ bool Selectors::take(const ResolveReply& reply, std::uint32_t sequence, std::uin
     search->moved_ns = search->due_ns = due_ns_ = now_ns;
     return true;
   }
-  outcomes_.emplace(search->job, reply.is_ok() ? Outcome(Found{std::move(search->pages).result(),
-                                                               std::move(search->leased)})
-                                               : std::unexpected(reply.error()));
+  Found found = std::move(search->pages).result();
+  found.leased = std::move(search->leased);
+  outcomes_.emplace(search->job,
+                    reply.is_ok() ? Outcome(std::move(found)) : std::unexpected(reply.error()));
   searches_.erase(search);
   return true;
 }

@@ -32,7 +32,9 @@ class Selectors {
     std::uint64_t lease_ns = UINT64_MAX;  // is 0 if a router grants none
   };
   struct Found : agent::Affected {
-    Leased leased = {};
+    // NOLINTNEXTLINE(google-explicit-constructor): a plain result is a valid outcome
+    Found(agent::Affected plain = {}) : agent::Affected(std::move(plain)) {}
+    Leased leased;
   };
   using Outcome = Result<Found>;  // of a change: empty
 
@@ -121,6 +123,7 @@ class Selectors {
   std::map<Job, Outcome> outcomes_;
   std::optional<Error> problem_;
   bool has_told_problem_ = false;
+  bool may_be_cached_ = false;  // by publishers
   Job last_job_ = 0;
   std::vector<std::uint64_t> to_release_;  // numbers of recalls
   std::uint64_t recalls_ = 0;

@@ -19,7 +19,7 @@ class RunsTest : public ServiceFixture {
       for (; asked_ < last && asked_ < ended() + at_once; ++asked_) {
         const auto key =
             static_cast<std::uint16_t>(conversations == 0 ? 0 : 1 + asked_ % conversations);
-        ask({.to = capability_, .flags = SLUICE_ANSWER_WANTED, .type = key, .conversation = key});
+        ask({.to = capability_, .flags = flags_, .type = key, .conversation = key});
       }
       run(25'000);
     }
@@ -36,6 +36,7 @@ class RunsTest : public ServiceFixture {
   }
 
   std::size_t asked_ = 0;
+  std::uint32_t flags_ = SLUICE_ANSWER_WANTED;
 };
 
 TEST_F(RunsTest, ACallTakesLittleMoreThanTwoDatagrams) {
@@ -195,6 +196,28 @@ TEST_F(RunsTest, LossAndCopiesLetNoRequestRunTwice) {
   run(kNsPerSecond);
   EXPECT_TRUE(failures_.empty());
   EXPECT_EQ(members_[0].begun + members_[1].begun + members_[2].begun, asked_);
+}
+
+TEST_F(RunsTest, OneWayMessagesNeedFewOffersAndKeepTheShares) {
+  flags_ = 0;
+  add_members(8);
+  call(4100);
+  EXPECT_LT(datagrams_per_call(), 2.1);
+  for (const Member& one : members_)
+    EXPECT_NEAR(static_cast<double>(one.begun), 4740.0 / 8, 40);
+  world_.withdraw(members_[0].agent, capability_.id);
+  engine(members_[0]).drain(world_.now_ns, world_.now_ns);
+  call(500, 16);
+  EXPECT_TRUE(failures_.empty());
+}
+
+TEST_F(RunsTest, OneWayMessagesDoNotPileUpAtASlowMember) {
+  flags_ = 0;
+  const Member& quick = member(0);
+  call(4100);
+  member(kNsPerSecond, 1);
+  call(1000);
+  EXPECT_GE(quick.begun, 5090U);
 }
 
 }  // namespace

@@ -1,0 +1,169 @@
+// Published records between engines: their order, batches, groups and unresponsive subscribers.
+#include <gtest/gtest.h>
+
+#include <map>
+#include <numeric>
+#include <string>
+#include <vector>
+
+#include "sdk/core/engine/record_batch.hpp"
+#include "sdk/core/pubsub/dispatcher.hpp"
+#include "tests/unit/include/sdk/world.hpp"
+
+namespace sluice::agentlib {
+namespace {
+
+// Agent 0 publishes numbered records to the subscribers 1 and 2.
+struct RecordWorld {
+  explicit RecordWorld(std::uint64_t seed = 1, Weather weather = {}, std::uint64_t group = 0)
+      : world(seed, weather) {
+    const Id first = world.id(world.add());
+    const Id second = world.id(world.add({.max_waiting = 20}));
+    audience = std::make_shared<Audience>(Audience{{{group, first}, {group, second}}, {}});
+  }
+
+  std::shared_ptr<Publication> publish(bool is_queued = false, std::size_t bytes = 10,
+                                       std::uint64_t timeout_ns = 0) {
+    const std::string text = std::to_string(count) + std::string(bytes, ' ');
+    auto record = std::make_shared<OutgoingRecord>();
+    record->payload = Payload::copy(std::as_bytes(std::span(text)));
+    if (timeout_ns != 0) record->deadline_ns = world.now_ns + timeout_ns;
+    record->number = ++count;
+    record->published_ns = world.now_ns;
+    record->is_queued = is_queued;
+    record->publication = std::make_shared<Publication>();
+    record->audience = audience;
+    dispatcher.add(record, 0, world.now_ns);
+    return record->publication;
+  }
+  void step() {
+    dispatcher.advance(world.now_ns);
+    world.flush(0);
+    world.step(std::min(dispatcher.next_ns(), world.now_ns + kNsPerMs));
+    for (const std::size_t agent : {1U, 2U}) {
+      while (const auto event = world[agent].take_event())
+        got[agent].push_back(std::stoul(static_cast<const char*>(event->message->data)));
+    }
+  }
+  // Returns how long the publisher has waited.
+  std::uint64_t wait() {
+    const std::uint64_t begin_ns = world.now_ns;
+    while (dispatcher.is_awaited() && world.now_ns < begin_ns + (100 * kNsPerSecond))
+      step();
+    return world.now_ns - begin_ns;
+  }
+  void run(std::uint64_t ns) {
+    for (const std::uint64_t end_ns = world.now_ns + ns; world.now_ns < end_ns;)
+      step();
+  }
+  std::vector<std::size_t> all() const {
+    std::vector<std::size_t> numbers(count);
+    std::iota(numbers.begin(), numbers.end(), 0);
+    return numbers;
+  }
+
+  World world;
+  Dispatcher dispatcher{world[world.add()]};
+  AudiencePtr audience;
+  std::size_t count = 0;
+  std::map<std::size_t, std::vector<std::size_t>> got;
+};
+
+TEST(Records, StayInOrderOnABadNetwork) {
+  for (std::uint64_t seed = 0; seed < 12; ++seed) {
+    RecordWorld w(seed, {.loss = 0.05, .twice = 0.05, .late = 0.1});
+    if (seed % 2 == 0) w.world[0].router().shares_until_ns = kNever;
+    for (int n = 0; n < 400; ++n)
+      w.publish(w.world.random()() % 8 != 0, w.world.random()() % 40 == 0 ? 70'000 : 100);
+    w.wait();
+    EXPECT_EQ(w.dispatcher.take_unconfirmed(), 0U);
+    for (const std::size_t agent : {1U, 2U}) {
+      ASSERT_EQ(w.got[agent], w.all()) << "seed " << seed;
+      EXPECT_EQ(w.world[agent].status().memory, 0U);
+    }
+  }
+}
+
+TEST(Records, ShareMessagesOnlyIfNoRuleMustSeeThem) {
+  for (const bool has_rules : {false, true}) {
+    RecordWorld w;
+    if (!has_rules) w.world[0].router().shares_until_ns = kNever;
+    for (int n = 0; n < 1000; ++n)
+      w.publish(true);
+    w.wait();
+    EXPECT_EQ(w.world.datagrams() > 2000, has_rules) << w.world.datagrams();
+    EXPECT_EQ(w.world[0].tally()[Counter::kSent], 2000U);
+  }
+}
+
+TEST(Records, DoNotWaitForOneThatWillNeverCome) {
+  for (const bool publisher_dies : {false, true}) {
+    RecordWorld w;
+    w.publish();
+    w.wait();
+    w.world.loses = [](const std::string& datagram) { return datagram.size() > 200; };
+    w.publish(false, 200, kNsPerSecond);
+    w.publish();
+    w.run(100 * kNsPerMs);
+    EXPECT_EQ(w.got[1].size(), 1U);
+    if (publisher_dies) w.world.stop(0);
+    w.run((publisher_dies ? 16 : 2) * kNsPerSecond);
+    EXPECT_EQ(w.got[1], (std::vector<std::size_t>{0, 2}));
+  }
+}
+
+TEST(Records, AnUnresponsiveSubscriberIsAwaitedOnceAndAgainAfterItsRestart) {
+  for (const std::uint64_t timeout_ns : {std::uint64_t{0}, 2 * kNsPerSecond}) {
+    RecordWorld w;
+    w.publish();
+    w.wait();
+    w.world.stop(2);
+    for (int n = 0; n < 300; ++n) {
+      const auto result = w.publish(false, 10, timeout_ns);
+      ASSERT_EQ(w.wait() > 30 * kNsPerMs, n == 0) << n;
+      ASSERT_EQ(result->outcomes.at(w.world.id(2)).reason, SLUICE_TIMEOUT);
+      w.run(100 * kNsPerMs);
+    }
+    w.run(30 * kNsPerSecond);
+    w.world.start(2);
+    const auto result = w.publish();
+    w.wait();
+    EXPECT_EQ(result->outcomes.at(w.world.id(2)).reason, SLUICE_OK);
+    EXPECT_EQ(w.got[1], w.all());
+  }
+}
+
+TEST(Records, MembersOfAGroupTakeTurnsAndStandInForEachOther) {
+  RecordWorld w(1, {}, 7);
+  const auto publish_ten = [&w] {
+    for (int n = 0; n < 10; ++n) {
+      w.publish(true);
+      w.wait();
+    }
+    return std::pair(w.got[1].size(), w.got[2].size());
+  };
+  EXPECT_EQ(publish_ten(), std::pair(5UZ, 5UZ));
+  w.world[1].drain(w.world.now_ns, w.world.now_ns);
+  EXPECT_EQ(publish_ten(), std::pair(5UZ, 15UZ));
+  EXPECT_EQ(w.dispatcher.take_unconfirmed(), 0U);
+  w.world.start(1);
+  w.run(kNsPerSecond);
+  EXPECT_GE(publish_ten().first, 9U);
+  w.world.stop(2);
+  publish_ten();
+  EXPECT_EQ(w.dispatcher.take_unconfirmed(), 1U) << "The dead member may have received this one.";
+}
+
+TEST(Records, ATruncatedBatchYieldsNothing) {
+  const std::string payload = "payload";
+  const BatchedRecord record{std::as_bytes(std::span(payload)), TraceContext{.flags = 1}};
+  std::vector<std::byte> bytes(record.size());
+  record.write(bytes.data());
+  for (std::size_t size = 0; size <= bytes.size(); ++size) {
+    Bytes rest(bytes.data(), size);
+    EXPECT_EQ(BatchedRecord::take(rest).has_value(), size == bytes.size());
+  }
+}
+
+}  // namespace
+}  // namespace sluice::agentlib
