@@ -45,21 +45,24 @@ Dispatcher::Route& Dispatcher::route_to(const Id& subscriber) {
   return at->second;
 }
 
-// Also probes an unresponsive subscriber, and notices its recovery.
+// Also notices the recovery of a subscriber.
 bool Dispatcher::is_troubled(Route& route) {
-  constexpr std::uint64_t kProbeNs = 100 * kNsPerMs;
   if (!route.trouble) return false;
   const Peer* peer = engine_.known_peer(route.subscriber());
   if (peer != nullptr && peer->incarnation != 0 && peer->heard_ns > route.trouble_ns &&
       (route.trouble->reason != SLUICE_BUSY || peer->stated_room.value_or(2) > 1)) {
     route.trouble.reset();
-    return false;
   }
-  if (now_ns_ >= route.probed_ns + kProbeNs) {
-    route.probed_ns = now_ns_;
-    engine_.probe(route.subscriber(), now_ns_);
-  }
-  return true;
+  return route.trouble.has_value();
+}
+
+// A member that gets no records needs probes to show its recovery. A probe must not precede a
+// record: if the member has restarted, the answer would leave that record's delivery in doubt.
+void Dispatcher::probe_if_avoided(Route& route) {
+  if (!route.trouble || route.backlog() != 0 || now_ns_ < route.probed_ns + (100 * kNsPerMs))
+    return;
+  route.probed_ns = now_ns_;
+  engine_.probe(route.subscriber(), now_ns_);
 }
 
 // Members take turns, unless they have a backlog. A retry needs a responsive one that was not
@@ -74,7 +77,11 @@ const Subscriber* Dispatcher::choose(const OutgoingRecord& record, std::uint64_t
     const std::tuple rank(member.is_unreachable, is_troubled(route), route.backlog(), route.turn);
     if (is_retry && (member.is_unreachable || route.trouble || is_recipient(record, member.agent)))
       continue;
-    if (best != nullptr && rank >= best_rank) continue;
+    if (best != nullptr && rank >= best_rank) {
+      probe_if_avoided(route);
+      continue;
+    }
+    if (best != nullptr) probe_if_avoided(route_to(best->agent));
     best = &member;
     best_rank = rank;
   }
@@ -110,10 +117,9 @@ void Dispatcher::begin(const RecordPtr& record, const Subscriber& to) {
                        "not answer"));
   }
   route.last_record = record->number;
-  // The subscriber may have just restarted, which the answer to a probe shows.
+  // The subscriber may have just restarted, and then acknowledges the record quickly.
   if (route.trouble &&
       (route.recalls != recalls_ || now_ns_ >= route.used_ns + (kNsPerSecond / 2))) {
-    route.probed_ns = 0;
     route.grace_ns = now_ns_ + (20 * kNsPerMs) + (2 * engine_.router().farthest_ns());
     review_ns_ = std::min(review_ns_, route.grace_ns);
   }

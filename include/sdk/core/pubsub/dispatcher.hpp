@@ -42,8 +42,7 @@ class Dispatcher {
     std::optional<Failure> trouble;  // why nobody waits for this subscriber
     std::uint64_t trouble_ns = 0;
     std::uint64_t probed_ns = 0;
-    std::uint64_t grace_ns =
-        0;  // Until then, the answer to a probe is awaited in spite of the trouble.
+    std::uint64_t grace_ns = 0;  // Until then, records are awaited in spite of the trouble.
     std::uint64_t used_ns = 0;
     std::uint64_t recalls = 0;  // at that time
     std::uint64_t last_record = 0;
@@ -53,6 +52,7 @@ class Dispatcher {
 
   Route& route_to(const Id& subscriber);
   bool is_troubled(Route& route);
+  void probe_if_avoided(Route& route);
   const Subscriber* choose(const OutgoingRecord& record, std::uint64_t group, bool is_retry);
   void begin(const RecordPtr& record, const Subscriber& to);
   void queue(Route& route, Delivery delivery);
