@@ -246,7 +246,7 @@ void ControlPlane::Impl::connect_exchange(replication::Replication& replication)
   replication.finder().set_availability(
       [this](std::uint32_t slot) { return forwarding->is_available(slot); });
   selectors->selectors().on_pinned([this](const Id& id) { reminder->remind(id); });
-  selectors->messages().set_finder(&replication.finder());
+  selectors->messages().set_finder(&replication.finder(), config_now.router.name);
   CacheLeases& cache_leases = selectors->selectors().leases();
   cache_leases.set_finder(&replication.finder());
   cache_leases.expect_earlier_leases(monotonic_ns());

@@ -24,7 +24,10 @@ class SelectorMessages final : public SelectorRequests {
       : selectors_(selectors), agents_(agents), is_available_(std::move(is_available)) {}
 
   // Null: this router exchanges no agents with others.
-  void set_finder(SelectorFinder* finder) { finder_ = finder; }
+  void set_finder(SelectorFinder* finder, std::string_view own_name = {}) {
+    finder_ = finder;
+    own_name_hash_ = short_hash(own_name);
+  }
 
   // Sets the function that reads the elements of a set of selectors from the store.
   using Elements = Result<std::vector<std::vector<std::uint8_t>>>;
@@ -60,6 +63,7 @@ class SelectorMessages final : public SelectorRequests {
   Read read_;
   QuickRandom random_{1};
   SelectorFinder* finder_ = nullptr;
+  std::uint32_t own_name_hash_ = 0;
 };
 
 }  // namespace sluice::controlplane

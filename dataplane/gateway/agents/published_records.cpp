@@ -1,9 +1,6 @@
 #include "dataplane/gateway/agents/published_records.hpp"
 
-#include <utility>
-
 #include "dataplane/gateway/agents/agent.hpp"
-#include "sdk/core/pubsub/publisher.hpp"
 #include "sluice/base/json_writer.hpp"
 
 namespace sluice::gateway {
@@ -21,26 +18,17 @@ std::optional<std::string_view> take_sized(std::string_view& rest) noexcept {
 
 }  // namespace
 
-Result<std::vector<ClientRecord>> records_of(const Ask& ask) {
+Result<std::vector<ClientRecord>> records_of(std::string_view payload) {
   constexpr std::size_t kMaxRecords = 1000;
   std::vector<ClientRecord> records;
-  if (ask.mode == Mode::kPublish) {
-    auto selectors = agentlib::selectors_of_record(
-        ask.payload.substr(0, ask.record_bytes.value_or(std::string_view::npos)));
-    if (!selectors) return std::unexpected(selectors.error());
-    records.push_back(
-        {*std::move(selectors), ask.payload.substr(ask.record_bytes.value_or(0)), ask.context});
-    return records;
-  }
-  for (std::string_view rest = ask.payload; !rest.empty();) {
+  for (std::string_view rest = payload; !rest.empty();) {
     const auto json = take_sized(rest);
     const auto message = take_sized(rest);
     const auto traceparent = take_sized(rest);
     if (!json || !message || !traceparent || records.size() == kMaxRecords)
       return fail(ErrorCode::kInvalidArgument,
                   "the payload must consist of at most 1000 complete records");
-    records.push_back(
-        {agentlib::selectors_of_record(*json), *message, parse_traceparent(*traceparent)});
+    records.push_back({*json, *message, parse_traceparent(*traceparent)});
   }
   return records;
 }

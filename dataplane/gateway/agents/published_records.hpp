@@ -13,13 +13,13 @@
 namespace sluice::gateway {
 
 struct ClientRecord {
-  Result<std::vector<std::string>> selectors;  // An invalid queued record does not fail the others.
+  std::string_view json;
   std::string_view message;
   std::optional<TraceContext> trace;
 };
 
-// Reads the payload of a call with the mode kPublish or kEnqueue.
-Result<std::vector<ClientRecord>> records_of(const Ask& ask);
+// Splits the payload of a call with the mode kEnqueue.
+Result<std::vector<ClientRecord>> records_of(std::string_view payload);
 std::expected<std::string, Failure> recipients_json(const agentlib::Publication& result);
 
 }  // namespace sluice::gateway

@@ -18,7 +18,9 @@ class SelectorJobs::JobCall final : public Call {
     job->call = this;
   }
   ~JobCall() override {
-    if (job != nullptr) job->call = nullptr;
+    if (job == nullptr) return;
+    job->call = nullptr;
+    if (job->publication) job->publication->is_cancelled = true;
   }
   JobCall(const JobCall&) = delete;
   JobCall& operator=(const JobCall&) = delete;
@@ -44,6 +46,9 @@ std::optional<Failure> SelectorJobs::refusal_of(const Ask& ask) const {
     return refused(
         Refusal::kDenied,
         "a pass that is limited by --call cannot publish records or look up their subscribers");
+  const auto& limits = account_->pool.limits();
+  if (jobs_.size() >= limits.pass_calls + 4 * std::max(limits.pass_connections, 100U))
+    return refused(Refusal::kPassCalls, "this agent has too many open publish/subscribe calls");
   return agent_.refusal_of_call();
 }
 
@@ -64,10 +69,13 @@ std::expected<std::unique_ptr<Call>, Failure> SelectorJobs::begin(const Ask& ask
 }
 
 std::optional<Failure> SelectorJobs::begin_job(Job& job, const Ask& ask) {
-  if (ask.mode == Mode::kPublish || ask.mode == Mode::kEnqueue) return publish(job, ask);
-  if (ask.mode == Mode::kFlush) {
+  if (ask.mode >= Mode::kPublish) {
+    if (auto refusal = job.memory.excess(kJobBytes + ask.payload.size())) return refusal;
+    job.memory.set(kJobBytes);
+    if (ask.mode == Mode::kPublish) return publish(job, ask);
+    if (ask.mode == Mode::kEnqueue) return enqueue(job, ask);
     job.id = agent_.driver().publisher().begin_flush();
-    return job.memory.try_set(kJobBytes);
+    return std::nullopt;
   }
   if (auto refusal = account_->pool.count_request(*account_)) return refusal;
   return ask.mode == Mode::kAffected ? begin_search(job, ask) : begin_change(job, ask);
@@ -75,36 +83,50 @@ std::optional<Failure> SelectorJobs::begin_job(Job& job, const Ask& ask) {
 
 // Records whose subscribers are cached do not count as queries to the router.
 std::optional<Failure> SelectorJobs::publish(Job& job, const Ask& ask) {
-  if (auto refusal = job.memory.excess(kJobBytes + ask.payload.size())) return refusal;
-  auto records = records_of(ask);
+  auto selectors = agentlib::selectors_of_record(
+      ask.payload.substr(0, ask.record_bytes.value_or(std::string_view::npos)));
+  if (!selectors) return refused(Refusal::kInvalid, selectors.error().message());
+  agentlib::Publisher& publisher = agent_.driver().publisher();
+  const std::uint64_t now_ns = account_->pool.clock().now_ns();
+  if (publisher.count_unknown(*selectors, now_ns) != 0) {
+    if (auto refusal = account_->pool.count_request(*account_)) return refusal;
+  }
+  job.publication = publisher.publish(
+      *std::move(selectors),
+      {.payload =
+           agentlib::Payload::copy(bytes_in(ask.payload.substr(ask.record_bytes.value_or(0)))),
+       .deadline_ns = job.deadline_ns,
+       .flags = ask.wants_records ? std::uint32_t{SLUICE_TRACE} : 0,
+       .priority = ask.priority,
+       .trace = ask.context},
+      now_ns);
+  return std::nullopt;
+}
+
+// The reply waits until the pass's rate has allowed for the lookups, which slows the client down. A
+// query counts for as many values as a single record may have.
+std::optional<Failure> SelectorJobs::enqueue(Job& job, const Ask& ask) {
+  constexpr std::size_t kMaxOwedQueries = 1000;
+  if (owed_queries_ >= kMaxOwedQueries)
+    return refused(Refusal::kPassRequests,
+                   "too many queued records are waiting for lookups of their subscribers");
+  const auto records = records_of(ask.payload);
   if (!records) return refused(Refusal::kInvalid, records.error().message());
   agentlib::Publisher& publisher = agent_.driver().publisher();
   const std::uint64_t now_ns = account_->pool.clock().now_ns();
-  const bool needs_query = std::ranges::any_of(*records, [&](const ClientRecord& record) {
-    return record.selectors && !publisher.knows(*record.selectors, now_ns);
-  });
-  if (auto refusal = needs_query ? account_->pool.count_request(*account_) : std::nullopt) {
-    constexpr int kMaxDelayed = 64;
-    if (ask.mode == Mode::kPublish || std::ranges::count_if(jobs_, &Job::is_delayed) >= kMaxDelayed)
-      return refusal;
-    job.is_delayed = true;
-  }
-  job.memory.set(kJobBytes);
-  for (ClientRecord& record : *records) {
-    agentlib::RecordOptions options{.payload = agentlib::Payload::copy(bytes_in(record.message)),
-                                    .deadline_ns = job.deadline_ns,
-                                    .flags = ask.wants_records ? std::uint32_t{SLUICE_TRACE} : 0,
-                                    .priority = ask.priority,
-                                    .trace = record.trace};
-    if (!record.selectors) {
+  std::size_t unknown = 0;
+  for (const ClientRecord& record : *records) {
+    auto selectors = agentlib::selectors_of_record(record.json);
+    if (!selectors) {
       publisher.count_dropped();
-      job.problem = record.selectors.error().message();
-    } else if (ask.mode == Mode::kEnqueue) {
-      publisher.enqueue(*std::move(record.selectors), std::move(options), now_ns);
-    } else {
-      job.publication = publisher.publish(*std::move(record.selectors), std::move(options), now_ns);
+      job.problem = selectors.error().message();
+      continue;
     }
+    unknown += publisher.count_unknown(*selectors, now_ns);
+    publisher.enqueue(*std::move(selectors), agentlib::Payload::copy(bytes_in(record.message)),
+                      record.trace, now_ns);
   }
+  owed_queries_ += (unknown + Record::kMaxValues - 1) / Record::kMaxValues;
   return std::nullopt;
 }
 
@@ -155,14 +177,12 @@ void SelectorJobs::note_change(const Job& job) {
 // Returns nullopt until the job has ended.
 std::optional<SelectorJobs::Reply> SelectorJobs::take_reply(const Job& job) {
   AgentPool& pool = account_->pool;
-  if (job.is_delayed && pool.count_request(*account_)) return std::nullopt;
-  if (job.mode == Mode::kEnqueue) return job.problem;
+  if (job.mode == Mode::kEnqueue)
+    return owed_queries_ == 0 ? std::optional<Reply>(job.problem) : std::nullopt;
   if (job.mode == Mode::kFlush) {
     agentlib::Publisher& publisher = agent_.driver().publisher();
     if (job.call == nullptr) return std::string();  // The next flush reports its count.
-    const auto first =
-        std::ranges::find_if(jobs_, [&](const Job& one) { return one.is_delayed || &one == &job; });
-    if (&*first == &job && publisher.is_flushed(job.id))
+    if (owed_queries_ == 0 && publisher.is_flushed(job.id))
       return std::to_string(publisher.take_unconfirmed());
     if (pool.clock().now_ns() < job.deadline_ns) return std::nullopt;
     return std::unexpected(failure_from(agentlib::flush_timeout()));
@@ -184,6 +204,8 @@ std::optional<SelectorJobs::Reply> SelectorJobs::take_reply(const Job& job) {
 }
 
 void SelectorJobs::hand_out() {
+  while (owed_queries_ != 0 && !account_->pool.count_request(*account_))
+    --owed_queries_;
   for (auto job = jobs_.begin(); job != jobs_.end();) {
     const std::optional<Reply> reply = take_reply(*job);
     if (!reply) {
@@ -203,11 +225,10 @@ void SelectorJobs::hand_out() {
 }
 
 std::uint64_t SelectorJobs::next_ns() const noexcept {
-  std::uint64_t next = kNever;
-  for (const Job& job : jobs_) {
+  std::uint64_t next =
+      owed_queries_ == 0 ? kNever : account_->pool.clock().now_ns() + 10 * kNsPerMs;
+  for (const Job& job : jobs_)
     if (job.mode == Mode::kFlush) next = std::min(next, job.deadline_ns);
-    if (job.is_delayed) next = std::min(next, account_->pool.clock().now_ns() + 10 * kNsPerMs);
-  }
   return next;
 }
 

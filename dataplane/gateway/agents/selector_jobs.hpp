@@ -29,7 +29,7 @@ class SelectorJobs {
   std::expected<std::unique_ptr<Call>, Failure> begin(const Ask& ask, OnReply on_reply);
   // Call this in each turn of the agent.
   void hand_out();
-  // When a flush times out.
+  // When hand_out() must be called, even if nothing happens.
   std::uint64_t next_ns() const noexcept;
   // The agent has another pass.
   void move_to(const std::shared_ptr<Account>& account) noexcept {
@@ -50,8 +50,7 @@ class SelectorJobs {
     JobCall* call = nullptr;
     std::uint64_t deadline_ns = kNever;
     std::shared_ptr<agentlib::Publication> publication;
-    std::string problem;      // why a queued record is invalid
-    bool is_delayed = false;  // Its reply waits for the pass's rate of queries, to slow the client.
+    std::string problem;  // why a queued record is invalid
   };
 
   using Reply = std::expected<std::string, Failure>;
@@ -61,12 +60,14 @@ class SelectorJobs {
   std::optional<Failure> begin_change(Job& job, const Ask& ask);
   std::optional<Failure> begin_search(Job& job, const Ask& ask);
   std::optional<Failure> publish(Job& job, const Ask& ask);
+  std::optional<Failure> enqueue(Job& job, const Ask& ask);
   std::optional<Reply> take_reply(const Job& job);
   void note_change(const Job& job);
 
   Agent& agent_;
   std::shared_ptr<Account> account_;
   std::list<Job> jobs_;
+  std::size_t owed_queries_ = 0;  // that do not count against the pass's rate yet
   std::unordered_set<Id, IdHash> wanted_;
   MemoryCharge wanted_memory_;
 };

@@ -135,7 +135,7 @@ struct Frame {
   // Of the piece in the message. In an offer, it is the number of earlier offers. In an
   // acknowledgement, it is the number of further messages that the agent can queue, plus 1.
   Big32 offset;
-  Big32 size;    // of the message
+  Big32 size;    // of the message; acknowledgement: the messages that wait, if the agent is slow
   Big32 extra;   // message: ms left, 0: no limit; part: its number; refusal: the reason
   Big16 credit;  // KiB that the receiver of this frame may have in flight to its sender
   Big16 key;     // number of the key that seals the payload; 0: not sealed

@@ -72,7 +72,7 @@ struct SubscriberMatch {
   Id agent;
   Big64 selectors;  // Bit n stands for the query's selector n.
   Big64 group;      // is 0 without a group
-  Big32 router;     // short_hash() of the name of the agent's router; 0 for the answering one
+  Big32 router;     // short_hash() of the name of the agent's router
   std::uint8_t is_available;
 };
 static_assert(sizeof(SubscriberMatch) == 37);

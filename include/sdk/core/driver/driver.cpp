@@ -116,19 +116,17 @@ void Driver::drain(std::uint64_t now_ns) {
   engine_.drain(is_member ? now_ns + kLeavingNs + session_.cluster_round_trip_ns() : now_ns,
                 now_ns);
   session_.leave(now_ns);
-  if (!drained_ns_) drained_ns_ = now_ns;
 }
 
 bool Driver::finish_records(std::uint64_t now_ns) {
-  const std::uint64_t waited_ns = now_ns - drained_ns_.value_or(now_ns);
-  const std::uint64_t linger_ns = 500 * kNsPerMs + 2 * engine_.router().farthest_ns();
+  linger_until_ns_ =
+      std::min(linger_until_ns_, now_ns + 500 * kNsPerMs + 2 * engine_.router().farthest_ns());
   if (publisher_) {
-    if (publisher_->is_busy() && session_.is_registered() &&
-        waited_ns < std::max(engine_.options().close_timeout_ns, linger_ns))
-      return true;
+    const bool has_time = now_ns < std::max(engine_.drain_deadline_ns(), linger_until_ns_);
+    if (publisher_->is_busy() && session_.is_registered() && has_time) return true;
     publisher_->close(now_ns);
   }
-  return session_.selectors().wanted().has_work() && waited_ns < linger_ns;
+  return session_.selectors().wanted().has_work() && now_ns < linger_until_ns_;
 }
 
 bool Driver::finish_reports(std::uint64_t now_ns) {

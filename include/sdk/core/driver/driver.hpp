@@ -168,7 +168,7 @@ class Driver {
   // Calls whose expression the router has not resolved yet.
   std::vector<std::pair<std::uint64_t, std::string>> unresolved_;
   std::unique_ptr<Publisher> publisher_;
-  std::optional<std::uint64_t> drained_ns_;  // the first call of drain()
+  std::uint64_t linger_until_ns_ = kNever;  // see finish_records()
   std::map<std::uint32_t, OpenLookup> lookups_;
   std::uint64_t lookups_due_ns_ = kNever;
   agent::LoadReport load_;

@@ -45,7 +45,7 @@ constexpr CounterRow kCounterRows[] = {
     {"dropped_post",
      "outgoing posts dropped because too many are waiting to be encrypted and sent"},
     {"dropped_records",
-     "published records dropped because a subscriber or the router is slow or unreachable"},
+     "published records dropped or not confirmed, for example because a subscriber is too slow"},
     {"published_partly",
      "queued records that may have missed subscribers because a control plane did not answer"},
 };

@@ -316,6 +316,7 @@ void Engine::restarted(Peer& peer, std::uint32_t first_new, std::uint64_t now_ns
   release_records(peer, true);
   peer.early = {};
   peer.stated_room.reset();
+  peer.stated_backlog = 0;
   peer.packets = {};
   peer.overdue.clear();
   peer.features = 0;

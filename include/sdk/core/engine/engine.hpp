@@ -116,6 +116,7 @@ class Engine {
   // without confirmation until `posts_until_ns`, which further calls can make earlier.
   void drain(std::uint64_t posts_until_ns, std::uint64_t now_ns);
   bool is_draining() const noexcept { return closing_.until_ns != kNever; }
+  std::uint64_t drain_deadline_ns() const noexcept { return closing_.until_ns; }
   // Whether all accepted messages are handled, or close_timeout_ns has passed.
   bool is_drained() const noexcept { return closing_.is_drained; }
   // Call this when the program handles nothing any more. Returns requests that have not begun,
@@ -464,7 +465,7 @@ class Engine {
   bool fits(std::uint64_t size, Share share, std::uint64_t beside = 0) const noexcept;
 
   // records.cpp: published records
-  std::uint32_t room() const noexcept;
+  void state_room(Frame& acknowledgement, std::uint64_t now_ns) noexcept;
   void take_record_piece(Peer& peer, const Received& in, Frame frame, std::uint64_t now_ns);
   void release_records(Peer& peer, bool gives_up);
   void split_batch(Message& batch);

@@ -73,7 +73,7 @@ void Engine::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* peer,
   if (peer == nullptr || peer->incarnation == 0) f.map.set(features);
   if (peer == nullptr) return;
   if (kind == FrameKind::kAck) {
-    if ((options_.features & agent_feature::kShared) != 0) f.offset.set(room() + 1);
+    if ((options_.features & agent_feature::kShared) != 0) state_room(f, now_ns);
     if (peer->may_run) f.flags = frame_flag::kAgain;
   }
   f.next.set(peer->packets.next());

@@ -148,8 +148,10 @@ struct Incoming {
 // Published records that wait for earlier transfers of their publisher.
 struct EarlyRecords {
   Fifo<std::pair<std::uint64_t, MessagePtr>> messages;  // in the order of their transfers
-  std::uint64_t next = 0;                               // All transfers before this one have ended.
-  std::uint64_t due_ns = kNever;                        // when the wait ends
+  std::size_t records = 0;
+  std::uint64_t bytes = 0;
+  std::uint64_t next = 0;         // All transfers before this one have ended.
+  std::uint64_t due_ns = kNever;  // when the wait ends
 };
 
 struct Peer : Timed {
@@ -206,6 +208,7 @@ struct Peer : Timed {
   TurnedAway turned_away;
   EarlyRecords early;
   std::optional<std::uint32_t> stated_room;  // Frame::offset of its latest acknowledgement
+  std::uint32_t stated_backlog = 0;          // Frame::size of that acknowledgement
   bool allows_run = false;  // Its latest frame was an acknowledgement with frame_flag::kAgain.
   bool may_run = false;     // This agent's acknowledgements have that flag.
 

@@ -125,7 +125,10 @@ void Engine::take_frame(const Received& in, std::uint64_t now_ns) {
     if (peer->knew_me_ns == 0 && me != 0) peer->knew_me_ns = in.envelope.timestamp_ns.get();
     peer->sender.path().set_credit(frame.credit.get());
     const bool is_ack = frame.kind() == FrameKind::kAck;
-    if (is_ack) peer->stated_room = frame.offset.get();
+    if (is_ack) {
+      peer->stated_room = frame.offset.get();
+      peer->stated_backlog = frame.size.get();
+    }
     peer->allows_run = is_ack && (frame.flags & frame_flag::kAgain) != 0;
     peer->sender.acknowledge(frame.next.get(), frame.map.get(), now_ns, arrived_);
     for (const auto& message : arrived_)
@@ -287,18 +290,27 @@ MessagePtr Engine::take_request_piece(Peer& peer, const Received& in, const Fram
   if (finished.has(number) && !is_new) {
     ++counters_.repeated;
     if (std::ranges::find(peer.abandoned, transfer) != peer.abandoned.end()) {
-      return refuse(peer.id, frame, RefuseReason::kAbandoned), nullptr;
+      refuse(peer.id, frame, RefuseReason::kAbandoned);
+      return nullptr;
     }
     if (confirm && peer.requests.find(transfer) != nullptr) peer.accepted.push_back(transfer);
-    return acknowledge_later(peer, frame, true, now_ns), nullptr;
+    acknowledge_later(peer, frame, true, now_ns);
+    return nullptr;
   }
-  if (!takes_first(frame)) return refuse(peer.id, frame, RefuseReason::kBusy), nullptr;
-  if (!admits(peer, in, frame, now_ns)) return note_refused(peer, frame, now_ns), nullptr;
+  if (!takes_first(frame)) {
+    refuse(peer.id, frame, RefuseReason::kBusy);
+    return nullptr;
+  }
+  if (!admits(peer, in, frame, now_ns)) {
+    note_refused(peer, frame, now_ns);
+    return nullptr;
+  }
   Assembled got = assemble(peer, frame, in, now_ns);
   if (got.refused != RefuseReason::kNone) {
     if (got.refused == RefuseReason::kBusy) note_refused(peer, frame, now_ns);
     admission_.withdraw(peer.id, transfer);
-    return refuse(peer.id, frame, got.refused), nullptr;
+    refuse(peer.id, frame, got.refused);
+    return nullptr;
   }
   const bool is_request = (frame.flags & frame_flag::kAnswerWanted) != 0;
   const bool has_more = (frame.flags & frame_flag::kMore) != 0;
@@ -472,7 +484,7 @@ void Engine::take_mirrored(Received in) {
   const auto frame = load<Frame>(in.payload.data());
   if (frame.kind() != FrameKind::kPiece && frame.kind() != FrameKind::kOffer) return;
   in.payload = in.payload.subspan(sizeof frame);
-  in.envelope.message_type = frame.message_type;
+  in.envelope.message_type = frame.flags == frame_flag::kRecords ? Big16(0) : frame.message_type;
   take_post(in);
 }
 

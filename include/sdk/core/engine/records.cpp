@@ -9,10 +9,27 @@
 
 namespace sluice::agentlib {
 
-std::uint32_t Engine::room() const noexcept {
-  const std::size_t limit =
-      is_draining() ? 0 : std::min<std::size_t>(options_.max_waiting, UINT16_MAX + waiting());
-  return static_cast<std::uint32_t>(limit - std::min(limit, waiting()));
+namespace {
+
+std::size_t records_in(Message& message) noexcept {
+  if ((message.type & record_type::kBatch) == 0) return 1;
+  std::size_t count = 0;
+  for (Bytes rest(message.bytes(), message.size);
+       count < BatchedRecord::kMaxPerBatch && BatchedRecord::take(rest);)
+    ++count;
+  return count;
+}
+
+}  // namespace
+
+// The room limits a publisher's window, and the backlog steers it to other members of a group.
+void Engine::state_room(Frame& acknowledgement, std::uint64_t now_ns) noexcept {
+  const auto queued = static_cast<std::uint32_t>(waiting());
+  const std::uint32_t limit = is_draining() ? 0 : options_.max_waiting;
+  acknowledgement.offset.set(std::min<std::uint32_t>(limit - std::min(limit, queued), UINT16_MAX) +
+                             1);
+  if (admission_.wait(load<Big64>(options_.self.bytes.data()).get(), now_ns) != Wait::kNone)
+    acknowledgement.size.set(admission_.is_stalled() ? kStalledQueue : queued);
 }
 
 void Engine::take_record_piece(Peer& peer, const Received& in, Frame frame, std::uint64_t now_ns) {
@@ -27,12 +44,22 @@ void Engine::take_record_piece(Peer& peer, const Received& in, Frame frame, std:
     return refuse(peer.id, frame, RefuseReason::kAbandoned);
   early.next = std::max(early.next, transfer - distance);
   frame.flags = 0;
+  const bool is_next = transfer <= early.next;
+  if (!is_next && early.records != 0 && early.records >= options_.max_waiting &&
+      !peer.finished.has(transfer) && !peer.has_begun(false, transfer, 0))
+    return refuse(peer.id, frame, RefuseReason::kBusy);
+  // The records that wait for this one must not take its memory.
+  const std::uint64_t exempt_bytes = is_next ? early.bytes : 0;
+  memory_ -= exempt_bytes;
   MessagePtr message = take_request_piece(peer, in, frame, now_ns);
+  memory_ += exempt_bytes;
   if (!message) return;
   message->type = frame.message_type.get();
   message->sent_to = addressed(in.envelope);
   message->priority = in.envelope.traffic_class();
   if (frame.extra.get() != 0) message->deadline_ns = now_ns + (frame.extra.get() * kNsPerMs);
+  early.records += records_in(*message);
+  early.bytes += message->size;
   if (early.messages.empty()) early.due_ns = now_ns + kOutageNs;
   early.messages.push_in_order(
       {transfer, std::move(message)},
@@ -47,6 +74,8 @@ void Engine::release_records(Peer& peer, bool gives_up) {
       if (!gives_up && !peer.finished.has(early.next)) return;
     early.due_ns = now_ns_ + kOutageNs;
     MessagePtr message = early.messages.pop().second;
+    early.records -= records_in(*message);
+    early.bytes -= message->size;
     (message->type & record_type::kBatch) != 0 ? split_batch(*message)
                                                : admit_record(std::move(message));
   }

@@ -76,8 +76,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   ReadOutcome read(std::uint64_t request, std::uint64_t deadline_ns, MessagePtr& part);
   bool join(MessagePtr& first);
   void accept_parts();
-  // Selectors (publishing.cpp); each waits for the outcome. send_each() sends a confirmed message
-  // to each agent, and returns what became of each.
+  // Publish/subscribe (publishing.cpp).
   Status change_selectors(agent::SelectorChanges changes, std::uint64_t deadline_ns);
   Result<agent::Affected> affected(std::vector<Id> selectors, std::uint64_t deadline_ns);
   // Returns a number for await_publication(), which must be called once.

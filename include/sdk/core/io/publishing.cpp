@@ -63,7 +63,7 @@ Status Core::enqueue(std::vector<std::string> selectors, RecordOptions options) 
   const std::lock_guard guard(mutex_);
   if (const Error* denial = session_.denial()) return std::unexpected(*denial);
   const std::uint64_t now = monotonic_ns();
-  driver_.publisher().enqueue(std::move(selectors), std::move(options), now);
+  driver_.publisher().enqueue(std::move(selectors), std::move(options.payload), options.trace, now);
   if (++records_ % kRecordsPerStep == 0 || now >= batch_due_ns_) {
     step(now);
   } else if (batched_ == 0) {

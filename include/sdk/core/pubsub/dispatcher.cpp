@@ -56,10 +56,16 @@ bool Dispatcher::is_troubled(Route& route) {
   return route.trouble.has_value();
 }
 
+std::size_t Dispatcher::stated_backlog(const Route& route) const {
+  const Peer* peer = engine_.known_peer(route.subscriber());
+  return peer != nullptr ? peer->stated_backlog : 0;
+}
+
 // A member that gets no records needs probes to show its recovery. A probe must not precede a
 // record: if the member has restarted, the answer would leave that record's delivery in doubt.
 void Dispatcher::probe_if_avoided(Route& route) {
-  if (!route.trouble || route.backlog() != 0 || now_ns_ < route.probed_ns + (100 * kNsPerMs))
+  if (route.backlog() != 0 || now_ns_ < route.probed_ns + (20 * kNsPerMs) ||
+      (!route.trouble && stated_backlog(route) == 0))
     return;
   route.probed_ns = now_ns_;
   engine_.probe(route.subscriber(), now_ns_);
@@ -74,7 +80,8 @@ const Subscriber* Dispatcher::choose(const OutgoingRecord& record, std::uint64_t
   for (const Subscriber& member :
        std::ranges::equal_range(record.audience->subscribers, group, {}, &Subscriber::group)) {
     Route& route = route_to(member.agent);
-    const std::tuple rank(member.is_unreachable, is_troubled(route), route.backlog(), route.turn);
+    const std::tuple rank(member.is_unreachable, is_troubled(route),
+                          route.backlog() + stated_backlog(route), route.turn);
     if (is_retry && (member.is_unreachable || route.trouble || is_recipient(record, member.agent)))
       continue;
     if (best != nullptr && rank >= best_rank) {
@@ -165,15 +172,30 @@ void Dispatcher::count_dropped() noexcept {
   ++unconfirmed_;
 }
 
-// Gives a record that has certainly not arrived to another member of its group.
-bool Dispatcher::pass_on(Delivery& delivery) {
-  if (delivery.group == 0 || now_ns_ >= delivery.record->deadline_ns) return false;
-  const Subscriber* member = choose(*delivery.record, delivery.group, true);
-  if (member == nullptr) return false;
-  delivery.record->members.push_back(member->agent);
-  review_ns_ = std::min(review_ns_, delivery.record->deadline_ns);
-  queue(route_to(member->agent), std::move(delivery));
-  return true;
+// The members of a group may have changed since a record was published, so they are looked up
+// again.
+void Dispatcher::pass_on_returned() {
+  while (!returned_.empty()) {
+    OutgoingRecord& record = *returned_.front().delivery.record;
+    const std::uint64_t since_ns = returned_.front().since_ns;
+    if (AudiencePtr current = find_audience_(record, since_ns)) {
+      record.audience = std::move(current);
+    } else if (const auto end_ns = std::min(record.deadline_ns, since_ns + kNsPerSecond);
+               now_ns_ < end_ns) {
+      review_ns_ = std::min(review_ns_, end_ns);
+      return;
+    }
+    Returned one = returned_.pop();
+    const Subscriber* member =
+        now_ns_ < record.deadline_ns ? choose(record, one.delivery.group, true) : nullptr;
+    if (member == nullptr) {
+      drop(one.delivery, one.member, one.why);
+      continue;
+    }
+    record.members.push_back(member->agent);
+    review_ns_ = std::min(review_ns_, record.deadline_ns);
+    queue(route_to(member->agent), std::move(one.delivery));
+  }
 }
 
 void Dispatcher::take_ended(const Event& event) {
@@ -201,21 +223,30 @@ void Dispatcher::take_ended(const Event& event) {
   }
   const bool may_pass_on =
       failure.delivered == SLUICE_NOT_DELIVERED && failure.reason != SLUICE_CANCELLED;
-  for (Delivery& delivery : sent.deliveries)
-    if (!may_pass_on || !pass_on(delivery)) drop(delivery, route.subscriber(), failure);
+  for (Delivery& delivery : sent.deliveries) {
+    if (may_pass_on && delivery.group != 0) {
+      returned_.push({std::move(delivery), route.subscriber(), failure, now_ns_});
+    } else {
+      drop(delivery, route.subscriber(), failure);
+    }
+  }
 }
 
 // Ends the waits for an unresponsive subscriber, and drops queued records that are too old.
 void Dispatcher::review(Route& route) {
   if (now_ns_ < route.grace_ns) review_ns_ = std::min(review_ns_, route.grace_ns);
   std::optional<Failure> trouble;
-  if (route.backlog() != 0 && is_troubled(route) && now_ns_ >= route.grace_ns)
+  if (is_troubled(route) && now_ns_ >= route.grace_ns)
     trouble = route.trouble.transform(still_unresponsive);
   const Failure late =
       unsent(SLUICE_TIMEOUT, "the call timed out before the record could be sent to this agent");
   route.queue().erase_if([&](Delivery& delivery) {
     const OutgoingRecord& record = *delivery.record;
-    if (trouble && pass_on(delivery)) return true;
+    if (trouble && delivery.group != 0 && !delivery.is_reported) {
+      returned_.push({std::move(delivery), route.subscriber(),
+                      unsent(trouble->reason, "no member of the group accepts records"), now_ns_});
+      return true;
+    }
     if (now_ns_ >= record.deadline_ns ||
         (trouble && now_ns_ >= record.published_ns + engine_.options().accept_timeout_ns)) {
       drop(delivery, route.subscriber(), late);
@@ -241,11 +272,8 @@ void Dispatcher::review_all() {
     return route.backlog() == 0 && !route.is_ready && now_ns_ >= route.used_ns + kIdleRouteNs;
   });
   review_ns_ = routes_.empty() ? kNever : now_ns_ + kIdleRouteNs;
-  std::vector<Route*> busy;  // A review can add routes.
   for (auto& [id, route] : routes_)
-    if (route.backlog() != 0) busy.push_back(&route);
-  for (Route* route : busy)
-    review(*route);
+    if (route.backlog() != 0) review(route);
 }
 
 // A record for thousands of subscribers must not overflow the socket. Calls that stay open for long
@@ -261,6 +289,7 @@ void Dispatcher::advance(std::uint64_t now_ns) {
     while (!ended_.empty())
       take_ended(ended_.pop());
     if (now_ns >= review_ns_) review_all();
+    pass_on_returned();
     if (ready_.empty() || burst_ == kMaxBurst) return;
     Route& route = *ready_.pop();
     route.is_ready = false;
@@ -270,19 +299,31 @@ void Dispatcher::advance(std::uint64_t now_ns) {
   }
 }
 
-bool Dispatcher::shed() {
-  const auto may_drop_first = [](Route& route) {
-    return !route.queue().empty() &&
-           (route.queue().front().is_reported || route.queue().front().record->is_queued);
+// Records in flight are given up only if they are stuck.
+bool Dispatcher::shed(std::uint64_t now_ns) {
+  const auto may_drop = [](const Delivery& delivery) {
+    return delivery.is_reported || delivery.record->is_queued;
+  };
+  const auto may_drop_first = [&](Route& route) {
+    return !route.queue().empty() && may_drop(route.queue().front());
   };
   Route* slowest = nullptr;
+  std::uint64_t oldest = UINT64_MAX;
   for (auto& [id, route] : routes_) {
-    if (may_drop_first(route) &&
-        (slowest == nullptr ||
-         route.queue().front().record->number < slowest->queue().front().record->number))
-      slowest = &route;
+    const Delivery* first = may_drop_first(route) ? &route.queue().front() : nullptr;
+    if (first == nullptr && !route.sent().empty() &&
+        now_ns >= route.sent().front().time_ns + kNsPerSecond)
+      first = route.sent().front().deliveries.data();
+    if (first == nullptr || !may_drop(*first) || first->record->number >= oldest) continue;
+    oldest = first->record->number;
+    slowest = &route;
   }
   if (slowest == nullptr) return false;
+  if (!may_drop_first(*slowest)) {
+    engine_.cancel(slowest->sent().front().call, now_ns);
+    advance(now_ns);
+    return true;
+  }
   const Failure full = unsent(SLUICE_BUSY, "the publisher's queue is full");
   for (std::size_t left = (slowest->queue().size() / 16) + 1; left != 0 && may_drop_first(*slowest);
        --left) {
@@ -294,6 +335,11 @@ bool Dispatcher::shed() {
 
 void Dispatcher::close(std::uint64_t now_ns) {
   const Failure closed = unsent(SLUICE_CLOSED, "the agent was closed");
+  advance(now_ns);
+  while (!returned_.empty()) {
+    Returned one = returned_.pop();
+    drop(one.delivery, one.member, closed);
+  }
   for (auto& [id, route] : routes_) {
     while (!route.queue().empty()) {
       Delivery delivery = route.queue().pop();

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <unordered_map>
 #include <utility>
@@ -15,7 +16,11 @@ namespace sluice::agentlib {
 
 class Dispatcher {
  public:
-  explicit Dispatcher(Engine& engine) noexcept : engine_(engine) {}
+  // Returns a record's audience as of a later time, or null while that is being looked up.
+  using FindAudience = std::function<AudiencePtr(const OutgoingRecord&, std::uint64_t time_ns)>;
+
+  Dispatcher(Engine& engine, FindAudience find_audience)
+      : engine_(engine), find_audience_(std::move(find_audience)) {}
 
   // The record must have its audience. `recalls` changes whenever subscriptions have changed.
   void add(const RecordPtr& record, std::uint64_t recalls, std::uint64_t now_ns);
@@ -26,7 +31,7 @@ class Dispatcher {
     return std::min(review_ns_, ready_.empty() ? kNever : refill_ns_);
   }
   // Drops old records of the subscriber that is furthest behind. Returns false if there are none.
-  bool shed();
+  bool shed(std::uint64_t now_ns);
   // Gives up all records.
   void close(std::uint64_t now_ns);
   // Whether anybody waits for a delivery.
@@ -50,8 +55,17 @@ class Dispatcher {
     bool is_ready = false;   // It is in `ready_`.
   };
 
+  // A group's record that has certainly not arrived at the chosen member.
+  struct Returned {
+    Delivery delivery;
+    Id member;
+    Failure why;
+    std::uint64_t since_ns = 0;
+  };
+
   Route& route_to(const Id& subscriber);
   bool is_troubled(Route& route);
+  std::size_t stated_backlog(const Route& route) const;
   void probe_if_avoided(Route& route);
   const Subscriber* choose(const OutgoingRecord& record, std::uint64_t group, bool is_retry);
   void begin(const RecordPtr& record, const Subscriber& to);
@@ -59,12 +73,14 @@ class Dispatcher {
   void make_ready(Route& route);
   void report(Delivery& delivery, const Id& subscriber, const Failure& outcome);
   void drop(Delivery& delivery, const Id& subscriber, const Failure& why);
-  bool pass_on(Delivery& delivery);
+  void pass_on_returned();
   void take_ended(const Event& event);
   void review(Route& route);
   void review_all();
 
   Engine& engine_;
+  FindAudience find_audience_;
+  Fifo<Returned> returned_;
   std::unordered_map<Id, Route, IdHash> routes_;
   Fifo<Route*> ready_;
   Fifo<Event> ended_;

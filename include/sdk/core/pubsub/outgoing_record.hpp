@@ -53,6 +53,7 @@ struct Publication {
   std::optional<Error> error;  // of the lookup
   std::map<Id, Failure> outcomes;
   std::vector<std::string> silent_routers;
+  bool is_cancelled = false;  // If this is set during the lookup, nothing is sent.
 
   bool is_done() const noexcept { return open == 0; }
   // Presents the result of a mere lookup in the same form.
@@ -80,7 +81,7 @@ struct OutgoingRecord : RecordOptions {
   std::uint64_t published_ns = 0;
   bool is_queued = false;  // The program does not wait for this record alone.
   std::shared_ptr<Publication> publication = nullptr;
-  std::vector<std::string> selectors = {};  // until the audience is known
+  std::vector<std::string> selectors = {};  // until the audience is known, unless that has groups
   AudiencePtr audience = nullptr;
   std::vector<Id> members = {};  // that have been chosen for their groups
   Counted memory = {};

@@ -40,26 +40,35 @@ Publisher::Publisher(Engine& engine, Session& session)
 
 std::shared_ptr<Publication> Publisher::publish(std::vector<std::string> selectors,
                                                 RecordOptions options, std::uint64_t now_ns) {
-  make_room(options.payload.size());  // The waiting callers bound the rest.
+  make_room(options.payload.size(), now_ns);  // The waiting callers bound the rest.
   auto record = std::make_shared<OutgoingRecord>(std::move(options));
   auto publication = record->publication = std::make_shared<Publication>();
   add(std::move(record), std::move(selectors), now_ns);
   return publication;
 }
 
-void Publisher::enqueue(std::vector<std::string> selectors, RecordOptions options,
-                        std::uint64_t now_ns) {
-  if (!make_room(options.payload.size())) return dispatcher_.count_dropped();
+void Publisher::enqueue(std::vector<std::string> selectors, Payload payload,
+                        const std::optional<TraceContext>& trace, std::uint64_t now_ns) {
+  if (!make_room(payload.size(), now_ns)) return dispatcher_.count_dropped();
   auto record = std::make_shared<OutgoingRecord>(
-      RecordOptions{.payload = std::move(options.payload), .trace = options.trace});
+      RecordOptions{.payload = std::move(payload), .trace = trace});
   record->is_queued = true;
   record->publication = periods_.back();
   add(std::move(record), std::move(selectors), now_ns);
 }
 
-bool Publisher::make_room(std::size_t bytes) {
-  while (record_bytes_ != 0 && record_bytes_ + bytes > engine_.options().max_memory / 4)
-    if (!dispatcher_.shed()) return false;
+// Records that wait for a silent control plane go first, because they may have no subscriber at
+// all.
+bool Publisher::make_room(std::size_t bytes, std::uint64_t now_ns) {
+  while (record_bytes_ != 0 && record_bytes_ + bytes > engine_.options().max_memory / 4) {
+    const auto oldest = std::ranges::find_if(unresolved_, &OutgoingRecord::is_queued);
+    if (oldest != unresolved_.end() && (*oldest)->number <= parked_) {
+      reject(**oldest, Selectors::timeout());
+      unresolved_.erase(oldest);
+    } else if (!dispatcher_.shed(now_ns)) {
+      return false;
+    }
+  }
   return true;
 }
 
@@ -69,9 +78,9 @@ void Publisher::add(RecordPtr record, std::vector<std::string> selectors, std::u
   record->published_ns = now_ns;
   ++record->publication->open;
   if (const Error* denial = session_.denial()) return reject(*record, *denial);
-  if (AudiencePtr audience = unresolved_.empty() ? cache_.find(selectors, now_ns) : nullptr)
-    return resolve(record, std::move(audience), now_ns);
   record->selectors = std::move(selectors);
+  if (AudiencePtr audience = unresolved_.empty() ? cache_.find(record->selectors, now_ns) : nullptr)
+    return resolve(record, std::move(audience), now_ns);
   record->memory = Counted(record_bytes_, memory_of(*record));
   review_ns_ = std::min({review_ns_, record->deadline_ns, now_ns + kLookupReviewNs});
   unresolved_.push_back(std::move(record));
@@ -83,10 +92,12 @@ void Publisher::resolve(const RecordPtr& record, AudiencePtr audience, std::uint
   } else if (!audience->silent_routers.empty()) {
     engine_.tally().lose(Counter::kPublishedPartly);
   }
-  record->selectors = std::vector<std::string>();
+  if (audience->subscribers.empty() || audience->subscribers.back().group == 0)
+    record->selectors = std::vector<std::string>();
   record->audience = std::move(audience);
   record->memory = Counted(record_bytes_, memory_of(*record));
-  dispatcher_.add(record, session_.selectors().recalls(), now_ns);
+  if (!record->publication->is_cancelled)
+    dispatcher_.add(record, session_.selectors().recalls(), now_ns);
   has_finished_ |= --record->publication->open == 0;
   cache_.trim();
 }
@@ -95,6 +106,7 @@ void Publisher::reject(const OutgoingRecord& record, const Error& error) {
   if (record.is_queued) dispatcher_.count_dropped();
   record.publication->error = error;
   has_finished_ |= --record.publication->open == 0;
+  cache_.trim();
 }
 
 void Publisher::reject_all(const Error& error) {
@@ -113,6 +125,7 @@ bool Publisher::advance(std::uint64_t now_ns) {
   if (cache_.silence_ns(now_ns) >= kNsPerSecond + (4 * engine_.router().farthest_ns()))
     use_known_subscribers(now_ns);
   dispatcher_.advance(now_ns);
+  cache_.ask(now_ns);  // for records that move to another member of their group
   note_flushed();
   has_finished_ |= dispatcher_.take_finished();
   return std::exchange(has_finished_, false);

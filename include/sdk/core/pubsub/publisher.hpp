@@ -27,17 +27,18 @@ class Publisher {
   // Returns the outcome, which advance() completes.
   std::shared_ptr<Publication> publish(std::vector<std::string> selectors, RecordOptions options,
                                        std::uint64_t now_ns);
-  // Queues a record without an outcome of its own. Only the payload and the trace context apply.
-  void enqueue(std::vector<std::string> selectors, RecordOptions options, std::uint64_t now_ns);
+  // Queues a record without an outcome of its own.
+  void enqueue(std::vector<std::string> selectors, Payload payload,
+               const std::optional<TraceContext>& trace, std::uint64_t now_ns);
   void count_dropped() noexcept { dispatcher_.count_dropped(); }
   // Returns a mark behind the records that were queued so far.
   std::uint64_t begin_flush();
   bool is_flushed(std::uint64_t mark) const noexcept { return mark <= flushed_; }
   // Returns how many deliveries of queued records have gone unconfirmed since the last call.
   std::uint64_t take_unconfirmed() noexcept { return dispatcher_.take_unconfirmed(); }
-  // Whether publishing this record now would need no lookup.
-  bool knows(SubscriberCache::Texts selectors, std::uint64_t now_ns) {
-    return cache_.knows(selectors, now_ns);
+  // How many of these values would have to be looked up now.
+  std::size_t count_unknown(SubscriberCache::Texts selectors, std::uint64_t now_ns) {
+    return cache_.count_unknown(selectors, now_ns);
   }
 
   // Returns whether a publication or a flush may have ended.
@@ -49,7 +50,7 @@ class Publisher {
   std::size_t memory() const noexcept { return record_bytes_ + cache_.memory(); }
 
  private:
-  bool make_room(std::size_t bytes);
+  bool make_room(std::size_t bytes, std::uint64_t now_ns);
   void add(RecordPtr record, std::vector<std::string> selectors, std::uint64_t now_ns);
   void resolve(const RecordPtr& record, AudiencePtr audience, std::uint64_t now_ns);
   void reject(const OutgoingRecord& record, const Error& error);
@@ -63,7 +64,9 @@ class Publisher {
   Session& session_;
   std::uint64_t record_bytes_ = 0;  // must outlive the records
   SubscriberCache cache_;
-  Dispatcher dispatcher_{engine_};
+  Dispatcher dispatcher_{engine_, [this](const OutgoingRecord& record, std::uint64_t time_ns) {
+                           return cache_.find(record.selectors, time_ns);
+                         }};
   std::deque<RecordPtr> unresolved_;
   std::uint64_t records_ = 0;
   // Records up to these numbers have had their lookups planned, or have no known subscriber.

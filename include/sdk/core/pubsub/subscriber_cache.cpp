@@ -13,7 +13,12 @@ namespace {
 constexpr std::size_t kValuesPerLookup = 64;
 constexpr std::size_t kMaxLookups = 32;
 constexpr std::size_t kMaxWanted = 4096;
+constexpr unsigned kRenewalPercent = 50;  // of a lease
 constexpr std::size_t kEntryBytes = 200;  // without its key and its subscribers
+
+bool is_record_key(const std::string& key) noexcept {
+  return key.ends_with('\n');
+}
 
 std::size_t subscriber_bytes(const AudiencePtr& audience) noexcept {
   return audience ? audience->subscribers.size() * sizeof(Subscriber) : 0;
@@ -33,6 +38,8 @@ AudiencePtr tidied(Audience audience) {
 class AudienceUnion {
  public:
   void add(const AudiencePtr& audience) {
+    for (const std::string& router : audience->silent_routers)
+      if (std::ranges::find(silent_, router) == silent_.end()) silent_.push_back(router);
     if (first_ == nullptr || (*first_)->subscribers.empty()) {
       first_ = &audience;
     } else {
@@ -41,14 +48,15 @@ class AudienceUnion {
   }
   AudiencePtr take() {
     if (first_ == nullptr) return nullptr;
-    if (more_.empty()) return *first_;
+    if (more_.empty() && silent_.size() == (*first_)->silent_routers.size()) return *first_;
     add(*first_);
-    return tidied({std::move(more_), (*first_)->silent_routers});
+    return tidied({std::move(more_), std::move(silent_)});
   }
 
  private:
   const AudiencePtr* first_ = nullptr;
   std::vector<Subscriber> more_;
+  std::vector<std::string> silent_;
 };
 
 Subscriber subscriber_of(const SubscriberMatch& match) noexcept {
@@ -126,16 +134,20 @@ bool SubscriberCache::covers(const Entry* entry, std::uint64_t published_ns,
 const AudiencePtr* SubscriberCache::use(const std::string& key, std::uint64_t published_ns) {
   const bool may_ask = wanted_.size() < kMaxWanted;
   Entry* entry = may_ask ? &entry_of(key) : find_entry(key);
-  if (may_ask && !covers(entry, published_ns, 50) && !std::exchange(entry->is_wanted, true))
+  if (may_ask && !covers(entry, published_ns, kRenewalPercent) &&
+      !std::exchange(entry->is_wanted, true))
     wanted_.push(key);
   return covers(entry, published_ns) ? &entry->audience : nullptr;
 }
 
-bool SubscriberCache::knows(Texts texts, std::uint64_t published_ns) {
-  bool is_complete = true;
-  for_each_key(
-      texts, [&](const std::string& key) { is_complete &= covers(find_entry(key), published_ns); });
-  return is_complete;
+std::size_t SubscriberCache::count_unknown(Texts texts, std::uint64_t published_ns) {
+  std::size_t count = 0;
+  for_each_key(texts, [&](const std::string& key) {
+    const Entry* entry = find_entry(key);
+    if (!covers(entry, published_ns, kRenewalPercent) && (entry == nullptr || !entry->is_wanted))
+      count += is_record_key(key) ? std::max(texts.size(), kValuesPerLookup) : 1;
+  });
+  return count;
 }
 
 AudiencePtr SubscriberCache::find(Texts texts, std::uint64_t published_ns) {
@@ -172,7 +184,7 @@ void SubscriberCache::ask(std::uint64_t now_ns) {
     if (lookups_.empty() && !continues_silence) asking_since_ns_ = now_ns;
     Lookup& lookup = lookups_.emplace_back();
     lookup.lease = {.asked_ns = now_ns, .recalls = selectors_.recalls()};
-    while (!wanted_.empty() && !wanted_.front().ends_with('\n') &&
+    while (!wanted_.empty() && !is_record_key(wanted_.front()) &&
            lookup.texts.size() < kValuesPerLookup)
       lookup.texts.push_back(wanted_.pop());
     if (lookup.texts.empty()) lookup.record_key = wanted_.pop();

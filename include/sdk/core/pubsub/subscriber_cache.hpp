@@ -27,8 +27,8 @@ class SubscriberCache {
 
   // Returns all who had subscribed at `published_ns`, or null if ask() must look some of them up.
   AudiencePtr find(Texts texts, std::uint64_t published_ns);
-  // Whether find() would succeed. This plans no lookup.
-  bool knows(Texts texts, std::uint64_t published_ns);
+  // For how many values find() would plan a lookup.
+  std::size_t count_unknown(Texts texts, std::uint64_t published_ns);
   // Ignores the leases. Returns nullopt if it knows no subscriber, but cannot rule them out.
   std::optional<Audience> find_expired(Texts texts);
   // Whether ask() could begin at once with what find() misses next.

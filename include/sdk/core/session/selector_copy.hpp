@@ -14,14 +14,15 @@ namespace sluice::agentlib {
 
 class SelectorCopy {
  public:
-  // The copy ends at `limit_ns`, or when the router has not answered for a second.
+  // The copy ends at `limit_ns`, or when the router has not answered for longer than a publisher's
+  // lease can delay it.
   SelectorCopy(agent::SelectorSync selectors, std::uint64_t limit_ns, std::uint64_t now_ns)
       : sync_(std::move(selectors)), limit_ns_(limit_ns), answered_ns_(now_ns) {
     sync_.restart();
   }
 
   bool has_ended(std::uint64_t now_ns) const noexcept {
-    return !sync_.has_work() || now_ns >= std::min(limit_ns_, answered_ns_ + kNsPerSecond);
+    return !sync_.has_work() || now_ns >= std::min(limit_ns_, answered_ns_ + (2 * kNsPerSecond));
   }
   std::uint64_t next_ns() const noexcept { return due_ns_; }
 

@@ -84,14 +84,14 @@ std::optional<Selectors::Request> Selectors::next(std::optional<std::size_t> roo
     return Request{false, ProtobufWriter().bytes(kSelectorsField, query).take(), ++sequence};
   }
   end_overdue(now_ns);
-  auto request = room ? next_part(*room, sequence, now_ns) : std::nullopt;
+  auto request = room && !holds_changes_ ? next_part(*room, sequence, now_ns) : std::nullopt;
   if (room && !request) request = next_question(sequence, now_ns);
   if (!request) set_due(room.has_value());
   return request;
 }
 
 void Selectors::set_due(bool is_registered) {
-  due_ns_ = is_registered ? sync_.next_ns() : UINT64_MAX;
+  due_ns_ = is_registered && !holds_changes_ ? sync_.next_ns() : UINT64_MAX;
   for (const Change& change : changes_)
     due_ns_ = std::min(due_ns_, change.end_ns());
   for (const Search& search : searches_)
@@ -119,10 +119,14 @@ void Selectors::fail_all(const Error& error) {
 
 void Selectors::withdraw_all() {
   if (!may_be_cached_ || !wants_any() || !changes_.empty()) return;
-  sync_ = {};
+  abandon();
   sync_.restart();
-  part_.reset();
   due_ns_ = 0;
+}
+
+void Selectors::abandon() {
+  sync_ = {};
+  part_.reset();
 }
 
 void Selectors::change_router() {

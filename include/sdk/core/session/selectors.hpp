@@ -51,6 +51,12 @@ class Selectors {
   std::uint64_t answered_ns() const noexcept { return answered_ns_; }
   // Removes all selectors of an agent that closes, so that publishers stop sending to it.
   void withdraw_all();
+  // Sends no selectors any more, because another session has the agent's name.
+  void abandon();
+  // While this is set, changes wait and searches go on.
+  void hold_changes(bool holds) noexcept {
+    if (std::exchange(holds_changes_, holds) != holds) due_ns_ = 0;
+  }
   void set_pass_bytes(std::size_t bytes) noexcept { pass_bytes_ = bytes; }
   // Returns the outcome of a job that has ended, once.
   std::optional<Outcome> take_outcome(Job job);
@@ -123,6 +129,7 @@ class Selectors {
   std::map<Job, Outcome> outcomes_;
   std::optional<Error> problem_;
   bool has_told_problem_ = false;
+  bool holds_changes_ = false;
   bool may_be_cached_ = false;  // by publishers
   Job last_job_ = 0;
   std::vector<std::uint64_t> to_release_;  // numbers of recalls

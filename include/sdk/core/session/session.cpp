@@ -152,6 +152,7 @@ std::optional<Session::Request> Session::next_for_trust(const Time& now) {
 // Changes of selectors travel with registrations: protobuf reads two messages in a row as one.
 std::optional<Session::Request> Session::next_for_selectors(const Time& now) {
   if (const Error* error = denial()) selectors_.fail_all(*error);
+  selectors_.hold_changes(copy_.has_value());
   if (now.steady_ns < selectors_.next_ns()) return std::nullopt;
   const std::size_t router = failover_.first();
   const std::string body = registration(router, false);

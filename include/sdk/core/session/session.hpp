@@ -59,7 +59,10 @@ class Session {
 
   // For an agent that the operator has defined on the router: it only asks questions. Call this
   // before next().
-  void forgo_registration() noexcept { registers_ = false; }
+  void forgo_registration() {
+    registers_ = false;
+    selectors_.abandon();
+  }
 
   const Identity& identity() const noexcept { return identity_; }
   // The address of a router on this host is known once the agent is attached to it.

@@ -27,8 +27,10 @@ class Publishing(Asking):
         self._queue_room = (options.get("max_memory") or 256 << 20) // 4
         self._queued: collections.deque[bytes] = collections.deque()
         self._batches: dict[int, tuple[int, int]] = {}  # the records and bytes of each open call
-        self._carrier: Connection | None = None  # has accepted the `_unflushed` records
-        self._unflushed = self._unconfirmed = 0
+        # So many records have been queued, answered by a gateway, and accounted for by a flush or as unconfirmed.
+        self._total = self._answered = self._settled = 0
+        self._carrier: Connection | None = None  # has the answered records that are not settled
+        self._unconfirmed = 0
 
     def affected(self, record: bytes, timeout: float | None) -> Recipients:
         call = self._selector_call({"mode": "affected"}, AWAITED | REPEATABLE, timeout)
@@ -57,23 +59,24 @@ class Publishing(Asking):
                 return
             self._queue_room -= len(entry)
             self._queued.append(entry)
+            self._total += 1
             if len(self._batches) < _OPEN_BATCHES:
                 self._send_batch()
 
     def flush(self, timeout: float | None) -> int:
         call = self._selector_call({"mode": "flush"}, AWAITED | REPEATABLE, timeout)
         with self._lock:
-            covered = self._unflushed + len(self._queued) + sum(records for records, _ in self._batches.values())
+            mark = self._total
             self._begin_behind_queue(call, b"")
         at_gateway = int(self._await_result(call))
         with self._lock:
             self._note_carrier(call.connection)
-            self._unflushed -= min(covered, self._unflushed)
+            self._settled = max(self._settled, mark)
             count, self._unconfirmed = self._unconfirmed + at_gateway, 0
         return count
 
     def _flush_before_close(self, seconds: float) -> None:
-        if self._batches or self._unflushed:
+        if self._settled < self._total:
             with contextlib.suppress(Error):
                 if count := self.flush(seconds):
                     self._warn(f"{count} deliveries of published records were dropped or not confirmed")
@@ -102,23 +105,21 @@ class Publishing(Asking):
         self._queue_room += size
         self._end(call)
         del self._asked[call.id]
-        if kind == EVENT_FAILED:
-            self._drop_records(records + len(self._queued), str(value))
-            self._queue_room += sum(map(len, self._queued))
-            self._queued.clear()
-            return
-        if problem := bytes(value).decode(errors="replace"):
-            self._warn(f"a queued record was dropped: {problem}")
         self._note_carrier(call.connection)
-        self._unflushed += records
+        self._answered += records
+        if kind == EVENT_FAILED:
+            self._settled += records
+            self._drop_records(records, str(value))
+        elif problem := bytes(value).decode(errors="replace"):
+            self._warn(f"a queued record was dropped: {problem}")
         if self._queued and len(self._batches) < _OPEN_BATCHES and not self._is_closed:
             self._send_batch()
 
     def _note_carrier(self, connection: Connection | None) -> None:
         """A flush confirms only the records of its own connection."""
         if connection is not self._carrier:
-            self._unconfirmed += self._unflushed
-            self._carrier, self._unflushed = connection, 0
+            self._unconfirmed += max(self._answered - self._settled, 0)
+            self._carrier, self._settled = connection, max(self._settled, self._answered)
 
     def _drop_records(self, count: int, why: str) -> None:
         self._counters["dropped_records"] += count

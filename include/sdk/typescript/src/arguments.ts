@@ -12,6 +12,7 @@ const KNOWN = {
   'post()': ['lifetimeMs', ...MESSAGE],
   'serve()': ['parallel', 'parts', 'callers'],
   'publish/subscribe': ['timeoutMs'],
+  'want()': ['timeoutMs', 'group'],
   'enqueue()': ['traceparent'],
   'App.serve()': ['input', 'output', 'description', 'tool', 'parallel', 'callers'],
   'a tool': ['title', 'annotations', 'inputSchema'],

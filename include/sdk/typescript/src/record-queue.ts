@@ -23,16 +23,18 @@ export class RecordQueue {
   readonly #batches: Batch[] = [];
   #bytes = 0;
   #open = 0;
-  /** The connection that has accepted the `#unflushed` records. */
+  /** So many records have been queued, answered by a gateway, and accounted for by a flush or as unconfirmed. */
+  #total = 0;
+  #answered = 0;
+  #settled = 0;
+  /** The connection that has the answered records that are not settled. */
   #carrier: Call['connection'];
-  #unflushed = 0;
-  #unanswered = 0;
   #unconfirmed = 0;
 
   constructor(readonly asking: Asking) {}
 
   get isFlushed(): boolean {
-    return this.#unanswered + this.#unflushed === 0;
+    return this.#settled >= this.#total;
   }
 
   /** The fields are the record, the payload and the trace context. They are copied. */
@@ -51,7 +53,7 @@ export class RecordQueue {
     }
     batch.records += 1;
     this.#bytes += bytes;
-    this.#unanswered += 1;
+    this.#total += 1;
     this.send(OPEN_BATCHES);
   }
 
@@ -61,13 +63,13 @@ export class RecordQueue {
   }
 
   async flush(timeoutMs?: number): Promise<number> {
-    const covered = this.#unflushed + this.#unanswered;
+    const mark = this.#total;
     this.send();
     const call = this.asking.call({mode: 'flush'}, EMPTY, {timeoutMs, repeatable: true});
     const atGateway = Number(decoder.decode(await call.whole(Infinity) ?? EMPTY));
     this.#noteCarrier(call.connection);
     const count = this.#unconfirmed + atGateway;
-    this.#unflushed -= Math.min(covered, this.#unflushed);
+    this.#settled = Math.max(this.#settled, mark);
     this.#unconfirmed = 0;
     return count;
   }
@@ -92,21 +94,21 @@ export class RecordQueue {
       const problem = decoder.decode(await call.whole(Infinity) ?? EMPTY);
       if (problem) this.asking.reporter.warn(`a queued record was dropped: ${problem}`);
       this.#noteCarrier(call.connection);
-      this.#unflushed += records;
     } catch (error) {
+      this.#settled += records;
       this.#drop(records, textOf(error));
     }
     this.#open -= 1;
     this.#bytes -= bytes;
-    this.#unanswered -= records;
+    this.#answered += records;
     this.send(OPEN_BATCHES);
   }
 
   /** A flush confirms only the records of its own connection. */
   #noteCarrier(connection: Call['connection']): void {
     if (connection === this.#carrier) return;
-    this.#unconfirmed += this.#unflushed;
-    this.#unflushed = 0;
+    this.#unconfirmed += Math.max(this.#answered - this.#settled, 0);
+    this.#settled = Math.max(this.#settled, this.#answered);
     this.#carrier = connection;
   }
 

@@ -53,7 +53,7 @@ export class Selectors {
   async change(mode: 'want' | 'unwant', given: unknown[]): Promise<void> {
     const all = given.flat();
     const {group, ...options}: WantOptions = typeof all.at(-1) === 'object' ? all.pop() ?? {} : {};
-    this.asking.reporter.checkOptions('publish/subscribe', options);
+    this.asking.reporter.checkOptions('want()', options);
     if (group !== undefined && !/^[^=\n]+$/.test(group)) {
       throw new SluiceError("the name of a group must not be empty or contain '='");
     }

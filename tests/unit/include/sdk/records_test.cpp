@@ -63,7 +63,7 @@ struct RecordWorld {
   }
 
   World world;
-  Dispatcher dispatcher{world[world.add()]};
+  Dispatcher dispatcher{world[world.add()], [this](const auto&, auto) { return audience; }};
   AudiencePtr audience;
   std::size_t count = 0;
   std::map<std::size_t, std::vector<std::size_t>> got;
@@ -152,6 +152,44 @@ TEST(Records, MembersOfAGroupTakeTurnsAndStandInForEachOther) {
   w.world.stop(2);
   publish_ten();
   EXPECT_EQ(w.dispatcher.take_unconfirmed(), 1U) << "The dead member may have received this one.";
+}
+
+TEST(Records, TheBacklogOfAClosingMemberGoesToOneThatHasJoinedSince) {
+  RecordWorld w(1, {}, 7);
+  const AudiencePtr both =
+      std::exchange(w.audience, std::make_shared<Audience>(Audience{{{7, w.world.id(1)}}, {}}));
+  for (int n = 0; n < 50; ++n)
+    w.publish(true);
+  w.audience = both;
+  w.world[1].drain(w.world.now_ns, w.world.now_ns);
+  w.wait();
+  EXPECT_EQ(w.got[2], w.all());
+}
+
+TEST(Records, ThoseBehindAGapAreBoundedAndLeaveRoomForIt) {
+  RecordWorld w;
+  w.world[2].options().max_memory = 3000;
+  w.publish();
+  w.wait();
+  w.world.loses = [](const std::string& datagram) { return datagram.size() > 1000; };
+  w.publish(true, 1200);
+  for (int n = 0; n < 200; ++n)
+    w.publish(true, 100);
+  w.run(100 * kNsPerMs);
+  EXPECT_LT(w.world[2].status().memory, 21 * 103U);
+  w.world.loses = nullptr;
+  w.wait();
+  EXPECT_EQ(w.got[2], w.all());
+}
+
+TEST(Records, AGroupAvoidsAMemberWhoseHandlerIsOccupied) {
+  RecordWorld w(1, {}, 7);
+  w.world[1].limit(0, 1);  // Its first handler never ends.
+  for (int n = 0; n < 100; ++n) {
+    w.publish(true);
+    w.run(4 * kNsPerMs);
+  }
+  EXPECT_GE(w.got[2].size(), 98U);
 }
 
 TEST(Records, ATruncatedBatchYieldsNothing) {
