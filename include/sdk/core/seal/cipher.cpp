@@ -7,6 +7,7 @@
 #include <chrono>
 #include <thread>
 
+#include "sdk/core/seal/gcm_context.hpp"
 #include "sluice/base/bytes.hpp"
 
 namespace sluice::agentlib {
@@ -24,17 +25,11 @@ std::atomic<bool> libcrypto_is_gone = false;
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
 }
 
-bool update(EVP_CIPHER_CTX* context, std::byte* out, std::span<const std::byte> in) noexcept {
-  int size = 0;
-  return in.empty() || EVP_CipherUpdate(context, reinterpret_cast<unsigned char*>(out), &size,
-                                        reinterpret_cast<const unsigned char*>(in.data()),
-                                        static_cast<int>(in.size())) == 1;
-}
-
-bool end_text(EVP_CIPHER_CTX* context) noexcept {
-  unsigned char none = 0;
-  int size = 0;
-  return EVP_CipherFinal_ex(context, &none, &size) == 1;
+// Takes constant time. CRYPTO_memcmp() compares 16 bytes at once, but other lengths byte by byte.
+bool is_same_key(const Key& a, const Key& b) noexcept {
+  constexpr std::size_t kHalf = sizeof(Key) / 2;
+  return (CRYPTO_memcmp(a.data(), b.data(), kHalf) | CRYPTO_memcmp(&a[kHalf], &b[kHalf], kHalf)) ==
+         0;
 }
 
 void free_key(EVP_PKEY* key) noexcept {
@@ -58,38 +53,32 @@ LibcryptoUse::operator bool() const noexcept {
   return !libcrypto_is_gone;
 }
 
-void Gcm::Free::operator()(EVP_CIPHER_CTX* context) const noexcept {
-  if (const LibcryptoUse use; use) EVP_CIPHER_CTX_free(context);
+void Gcm::Free::operator()(GcmContext* context) const noexcept {
+  if (const LibcryptoUse use; use) std::default_delete<GcmContext>()(context);
 }
 
 bool Gcm::run(const Job& job, std::byte* out, bool seals) {
   std::array<std::uint8_t, 12> nonce{};
   store(nonce.data() + 4, Big64(job.counter));
-  if (!context_) context_.reset(EVP_CIPHER_CTX_new());
-  const bool has_key = key_ && CRYPTO_memcmp(key_->data(), job.key.data(), sizeof(Key)) == 0;
-  if (!context_ ||
-      EVP_CipherInit_ex(context_.get(), key_ ? nullptr : EVP_aes_256_gcm(), nullptr,
-                        has_key ? nullptr : job.key.data(), nonce.data(), seals ? 1 : 0) != 1) {
+  if (!context_) context_.reset(GcmContext::create().release());
+  const bool has_key = key_ && is_same_key(*key_, job.key);
+  if (!context_ || !context_->begin(seals, {job.key.data(), has_key ? 0 : sizeof(Key)}, nonce)) {
     key_.reset();
     return false;
   }
   key_ = job.key;
-  return update(context_.get(), nullptr, job.known) &&
-         update(context_.get(), nullptr, job.more_known) && update(context_.get(), out, job.text);
+  return context_->update(nullptr, job.known) && context_->update(nullptr, job.more_known) &&
+         context_->update(out, job.text);
 }
 
 bool Gcm::seal(const Job& job, std::byte* out, std::byte* tag) {
   const LibcryptoUse use;
-  return use && run(job, out, true) && end_text(context_.get()) &&
-         EVP_CIPHER_CTX_ctrl(context_.get(), EVP_CTRL_GCM_GET_TAG, kTagBytes, tag) == 1;
+  return use && run(job, out, true) && context_->end_sealing({tag, kTagBytes});
 }
 
 bool Gcm::open(const Job& job, std::byte* out, const std::byte* tag) {
   const LibcryptoUse use;
-  return use && run(job, out, false) &&
-         EVP_CIPHER_CTX_ctrl(context_.get(), EVP_CTRL_GCM_SET_TAG, kTagBytes,
-                             const_cast<std::byte*>(tag)) == 1 &&
-         end_text(context_.get());
+  return use && run(job, out, false) && context_->end_opening({tag, kTagBytes});
 }
 
 std::optional<KeyPair> KeyPair::of(const Key& secret) {

@@ -14,6 +14,8 @@
 
 namespace sluice::agentlib {
 
+class GcmContext;
+
 using Key = std::array<std::uint8_t, 32>;
 
 // exit() frees libcrypto's state while the threads of open agents still run. It waits for those
@@ -48,13 +50,13 @@ class Gcm {
 
  private:
   struct Free {
-    void operator()(EVP_CIPHER_CTX* context) const noexcept;
+    void operator()(GcmContext* context) const noexcept;
   };
 
   bool run(const Job& job, std::byte* out, bool seals);
 
-  std::unique_ptr<EVP_CIPHER_CTX, Free> context_;  // made at the first use
-  std::optional<Key> key_;                         // that it has
+  std::unique_ptr<GcmContext, Free> context_;  // made at the first use
+  std::optional<Key> key_;                     // that it has
 };
 
 // A key pair of X25519. Copies share the secret.
