@@ -24,10 +24,12 @@ bool Engine::output(Datagram& out, std::uint64_t now_ns) {
   while (!ready_.empty()) {
     Peer& peer = *ready_.front();
     if (write_for(peer, out, now_ns)) {
-      if (ready_.size() > 1) ready_.push(ready_.pop());
+      if (ready_.size() > 1 && peer.sender.ends_turn(out.head_bytes + out.body.size()))
+        ready_.push(ready_.pop());
       return true;
     }
     ready_.pop();
+    peer.sender.begin_turn();
     peer.ready = false;
     set_timer(peer);
   }

@@ -115,6 +115,15 @@ class Sender {
   // The packets that were in the datagram behind this one, as far as their messages are open.
   std::vector<std::uint32_t> followers_of(std::uint32_t packet) const;
   bool may_send() const noexcept { return probes_ != 0 || in_flight_bytes_ < path_.window(); }
+  // Receivers take turns of several datagrams, which a router can then pass on as one packet, and
+  // which are sealed with the same key. Counts a datagram, and returns whether it ends the turn.
+  bool ends_turn(std::size_t datagram_bytes) noexcept {
+    turn_bytes_ += static_cast<std::uint32_t>(datagram_bytes);
+    if (turn_bytes_ < kTurnBytes) return false;
+    begin_turn();
+    return true;
+  }
+  void begin_turn() noexcept { turn_bytes_ = 0; }
 
   // Takes the fields `next` and `map` of a frame. Appends the messages that have arrived
   // completely.
@@ -156,6 +165,7 @@ class Sender {
 
  private:
   static constexpr std::uint32_t kOverhead = 120;  // bytes that each piece counts in addition
+  static constexpr std::uint32_t kTurnBytes = 32 << 10;
 
   struct Sent {
     Outgoing* message = nullptr;  // nullptr: acknowledged, lost or removed
@@ -226,6 +236,7 @@ class Sender {
   std::uint32_t highest_ = 0;       // packet that was acknowledged
   std::uint64_t loss_ns_ = kNever;  // when a packet before that one counts as lost
   std::uint32_t in_flight_bytes_ = 0;
+  std::uint32_t turn_bytes_ = 0;
   std::uint32_t recovery_ = 0;       // losses below this packet have been answered already
   std::uint32_t probes_ = 0;         // packets that may be sent beyond the window
   std::uint64_t held_ns_ = kNever;   // the first time at which a held message may go on

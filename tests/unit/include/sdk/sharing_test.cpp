@@ -59,6 +59,28 @@ class SharingTest : public ServiceFixture {
   std::size_t longest_ = 0;
 };
 
+TEST_F(SharingTest, ReceiversTakeTurnsOfSeveralDatagrams) {
+  const std::array receivers{name(known({})), name(known({}))};
+  const std::string text(1'000'000, 'x');
+  const auto submit = [&] {
+    for (const auto& to : receivers) {
+      world_[asker_].submit({.to = to, .payload = Payload::copy(std::as_bytes(std::span(text)))},
+                            world_.now_ns);
+    }
+  };
+  submit();
+  run(kNsPerSecond);  // The congestion windows grow.
+  submit();
+  std::vector<unsigned> turns;
+  Id last{};
+  for (Datagram out; world_[asker_].output(out, world_.now_ns); ++turns.back()) {
+    const Id to = out.head.envelope.destination;
+    if (std::exchange(last, to) != to) turns.push_back(0);
+  }
+  ASSERT_GE(turns.size(), 4U) << "neither receiver waits for the other's whole window";
+  EXPECT_GE(std::min(turns[0], turns[1]), 16U);
+}
+
 TEST_F(SharingTest, MessagesShareADatagramAsFarAsBothAgentsAndTheRouterAllow) {
   EXPECT_EQ(send(known(), 8, 1000), 1U);
   EXPECT_EQ(send(known(), 8, 0), 1U);
