@@ -308,7 +308,7 @@ def script_options(path: pathlib.Path) -> set[str]:
     """Options that a script's text has; of scripts/bench also those of the programs it runs."""
     texts = [read(path)]
     if path.name == "bench":
-        texts += [read(source) for kind in ("*.cpp", "*.py") for source in (ROOT / "perf").rglob(kind)]
+        texts += [read(source) for kind in ("*.cpp", "*.py", "*.sh") for source in (ROOT / "perf").rglob(kind)]
     return {option for text in texts for option in re.findall(r"--[a-z][a-z0-9-]*", text)}
 
 
