@@ -31,6 +31,7 @@ enum class BondMode : std::uint8_t { kLacp, kActiveBackup };
 enum class LacpRate : std::uint8_t { kFast, kSlow };
 enum class Fec : std::uint8_t { kDefault, kAuto, kOff, kBaseR, kRs };
 enum class Pause : std::uint8_t { kDefault, kOff, kRx, kTx, kOn };
+enum class Offload : std::uint8_t { kAuto, kOff, kOn };
 enum class StoreSync : std::uint8_t { kEach, kInterval, kNever };
 enum class ClusterProfile : std::uint8_t { kLan, kWan, kLocal };
 // How one member of a capability is chosen for a message, and which members are preferred.
@@ -129,6 +130,7 @@ struct Port {
   std::optional<std::uint32_t> speed_mbps;  // nullopt: negotiated
   Fec fec = Fec::kDefault;
   Pause pause = Pause::kDefault;
+  Offload segmentation_offload = Offload::kAuto;
 
   std::uint32_t queue_count() const noexcept {
     return rx_queues.value_or(static_cast<std::uint32_t>(workers.size()));
@@ -425,6 +427,7 @@ std::string_view to_string(BondMode value) noexcept;
 std::string_view to_string(LacpRate value) noexcept;
 std::string_view to_string(Fec value) noexcept;
 std::string_view to_string(Pause value) noexcept;
+std::string_view to_string(Offload value) noexcept;
 std::string_view to_string(StoreSync value) noexcept;
 std::string_view to_string(ClusterProfile value) noexcept;
 std::string_view to_string(CapabilityPolicy value) noexcept;

@@ -45,8 +45,6 @@ void check_devices(const Node& document, Report& report, const Config& config) {
       const std::string& device = devices[d];
       if (device.empty()) continue;  // already reported
       auto why = why_unusable(device, port.mtu);
-      if (is_bond(port) && port.mtu > Port().mtu && device.starts_with("net_af_packet"))
-        why = "in a bond, the mtu of net_af_packet must not exceed 1500";
       const auto same = std::ranges::find_if(
           earlier, [&](const auto& other) { return is_other_spelling(device, other.first); });
       if (why.empty() && same != earlier.end()) {

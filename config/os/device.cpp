@@ -41,7 +41,6 @@ constexpr std::array kSoftwareDrivers = {
                    .needs_net_raw = true,
                    .equal_queues = true,
                    .partial_checksums = true,
-                   .max_mtu = 1500,
                    .shares_wire = true,
                    .interface_argument = "iface"},
     SoftwareDriver{.name = "net_memif",
@@ -224,16 +223,8 @@ std::string why_unusable(std::string_view text, std::uint32_t mtu) {
                        device->name, key);
   }
   if (driver.max_mtu == 0 || mtu <= driver.max_mtu) return {};
-  auto why = fmt::format("{} truncates or drops longer frames, so its mtu must not exceed {}",
-                         driver.name, driver.max_mtu);
-  if (driver.name != "net_af_packet") return why;
-  // A slot of its ring has a header and the frame, and four slots fill whole pages.
-  const std::uint32_t slot_bytes = (mtu + 84 + 1023) / 1024 * 1024;
-  if (device->argument("framesz") == std::to_string(slot_bytes) &&
-      device->argument("blocksz") == std::to_string(4 * slot_bytes))
-    return {};
-  return fmt::format("{}, unless the device has framesz={},blocksz={}", why, slot_bytes,
-                     4 * slot_bytes);
+  return fmt::format("{} truncates or drops longer frames, so its mtu must not exceed {}",
+                     driver.name, driver.max_mtu);
 }
 
 bool is_local_device(std::string_view device) {

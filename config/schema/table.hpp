@@ -282,6 +282,11 @@ inline constexpr std::tuple kPortKeys{
         {.help = "Ethernet flow control. default: leave it to the driver; rx: obey pause frames; "
                  "tx: send them; on: both.",
          .change = Change::kLive}},
+    Key{"segmentation-offload",
+        &Port::segmentation_offload,
+        {.help = "Whether an AF_PACKET port sends several messages as one UDP GSO packet. auto: "
+                 "only to agents on this machine; on: also to other machines and routers.",
+         .change = Change::kLive}},
 };
 
 inline constexpr std::tuple kHoldKeys{

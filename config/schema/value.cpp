@@ -49,6 +49,10 @@ struct Words<Pause> {
   static constexpr std::array<std::string_view, 5> kAll{"default", "off", "rx", "tx", "on"};
 };
 template <>
+struct Words<Offload> {
+  static constexpr std::array<std::string_view, 3> kAll{"auto", "off", "on"};
+};
+template <>
 struct Words<StoreSync> {
   static constexpr std::array<std::string_view, 3> kAll{"each", "interval", "never"};
 };
@@ -211,6 +215,9 @@ std::string_view to_string(Fec value) noexcept {
 std::string_view to_string(Pause value) noexcept {
   return word_of(value);
 }
+std::string_view to_string(Offload value) noexcept {
+  return word_of(value);
+}
 std::string_view to_string(StoreSync value) noexcept {
   return word_of(value);
 }
@@ -275,6 +282,9 @@ std::string allowed(const Rule&, Fec) {
 }
 std::string allowed(const Rule&, Pause) {
   return words_of<Pause>();
+}
+std::string allowed(const Rule&, Offload) {
+  return words_of<Offload>();
 }
 std::string allowed(const Rule&, StoreSync) {
   return words_of<StoreSync>();
@@ -397,6 +407,9 @@ void read(const Place& place, const Node& node, const Rule&, Fec& out) {
   read_word(place, node, out);
 }
 void read(const Place& place, const Node& node, const Rule&, Pause& out) {
+  read_word(place, node, out);
+}
+void read(const Place& place, const Node& node, const Rule&, Offload& out) {
   read_word(place, node, out);
 }
 void read(const Place& place, const Node& node, const Rule&, StoreSync& out) {
@@ -528,6 +541,9 @@ Value write(const Rule&, Fec value) {
   return text_value(std::string(to_string(value)));
 }
 Value write(const Rule&, Pause value) {
+  return text_value(std::string(to_string(value)));
+}
+Value write(const Rule&, Offload value) {
   return text_value(std::string(to_string(value)));
 }
 Value write(const Rule&, StoreSync value) {

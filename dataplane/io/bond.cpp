@@ -50,6 +50,8 @@ Bond::~Bond() {
   if (!id_) return;
   const std::uint16_t own = *id_;
   stop();
+  for (const auto& member : members_)
+    if (member) member->set_offload(nullptr);
   ::rte_eth_dev_stop(own);
   ::rte_eth_dev_close(own);
   ::rte_eth_bond_free(name_.c_str());

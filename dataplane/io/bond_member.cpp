@@ -81,6 +81,7 @@ BondMember::BondMember(std::string device, std::uint16_t id)
 
 BondMember::~BondMember() {
   leave();
+  offload_.reset();
   resets_.reset();
   ::rte_eth_dev_stop(id_);
   ::rte_eth_dev_close(id_);

@@ -17,6 +17,7 @@
 #include "dataplane/io/card/reset_watch.hpp"
 #include "dataplane/io/interface_watch.hpp"
 #include "dataplane/io/kernel_filter.hpp"
+#include "dataplane/io/packet/offload.hpp"
 #include "sluice/base/result.hpp"
 #include "sluice/wire/inet.hpp"
 
@@ -39,6 +40,10 @@ class BondMember {
   Status start(const MacAddress& bond_mac);
   // Takes over the control path of the started device, until stop().
   void attach(std::unique_ptr<Nic> control) noexcept { nic_ = std::move(control); }
+  // Keeps the offload of an AF_PACKET device. Pass null before the bond is closed.
+  void set_offload(std::unique_ptr<PacketOffload> offload) noexcept {
+    offload_ = std::move(offload);
+  }
   Nic* nic() const noexcept { return nic_.get(); }
   // Call this before the bond is stopped.
   void stop() noexcept;
@@ -84,6 +89,7 @@ class BondMember {
   std::optional<InterfaceWatch> shared_;  // if the frames go through that interface
   KernelFilter filter_;
   std::optional<ResetWatch> resets_;
+  std::unique_ptr<PacketOffload> offload_;
   std::unique_ptr<Nic> nic_;
   rte_ring* heard_ = nullptr;  // LACP frames, from DPDK's thread
   bool refuses_address_ = false;

@@ -47,6 +47,14 @@ inline std::optional<std::string> interface_name(int control, unsigned index) {
   return errno == ENODEV ? std::optional(std::string()) : std::nullopt;
 }
 
+// Waits for the kernel. Returns 0, or the negative error.
+inline int set_interface_mtu(const std::string& name, unsigned mtu) noexcept {
+  const UniqueFd control = control_socket();
+  auto request = request_for(name);
+  request.ifr_mtu = static_cast<int>(mtu);
+  return control && ::ioctl(control.get(), SIOCSIFMTU, &request) == 0 ? 0 : -errno;
+}
+
 // Sets an interface up. Waits for the kernel; errno tells why it has failed.
 inline bool switch_on(const std::string& name) noexcept {
   const UniqueFd control = control_socket();

@@ -1,11 +1,11 @@
 // Cuts apart the messages that reach an AF_PACKET port as one datagram. A sender can hand Linux
 // many datagrams joined into one (UDP_SEGMENT), as the agents' library does, and leave the cutting
 // to the network card. A veth has no card, so they arrive joined. Their envelopes tell where each
-// one ends.
+// one ends. PACKET_VNET_HDR would tell that too, but Linux before 6.2 then drops these packets.
 //
 // DPDK gets only the beginning of a frame that is longer than a slot of its ring. The kernel is
-// asked to queue the whole of such frames at the socket, where this class reads them. The order of
-// frames stays. One object for each receive queue, used by the worker that polls it.
+// asked to queue the whole of such frames at the socket, where this class reads them. This also
+// completes jumbo frames. The order of frames stays. Each receive queue has one, for its worker.
 #pragma once
 
 #include <rte_mbuf.h>
@@ -14,25 +14,15 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
-#include <optional>
-#include <span>
 
-#include "dataplane/io/card/receive_hook.hpp"
+#include "dataplane/io/packet/udp_frame.hpp"
 #include "sluice/base/cacheline.hpp"
-#include "sluice/base/result.hpp"
 
 namespace sluice::dataplane {
 
 class alignas(kCacheLineBytes) JoinedDatagrams {
  public:
-  // Cuts what a queue of a started AF_PACKET port receives from the interface `ifindex`.
-  // `slot_bytes`: the driver's argument framesz.
-  static Result<std::unique_ptr<JoinedDatagrams>> create(std::uint16_t dpdk_port,
-                                                         std::uint16_t queue, unsigned ifindex,
-                                                         std::size_t slot_bytes,
-                                                         std::uint16_t message_port);
-  // `socket`: has the whole frames; it stays the caller's.
+  // `socket` has the whole frames, and stays the caller's. `slot_bytes` is the driver's framesz.
   JoinedDatagrams(int socket, std::size_t slot_bytes, std::uint16_t message_port) noexcept
       : socket_(socket), slot_bytes_(slot_bytes), message_port_(message_port) {}
   ~JoinedDatagrams();
@@ -49,22 +39,12 @@ class alignas(kCacheLineBytes) JoinedDatagrams {
   static constexpr std::size_t kUsualSlotBytes = 2048;
 
  private:
-  // Where the headers of an IP packet are in its frame.
-  struct Layout {
-    std::size_t ip = 0;
-    std::size_t udp = 0;  // 0: it is no datagram for the message port
-    std::size_t end = 0;  // as the IP header has it
-    bool is_v4 = false;
-  };
-  using Bytes = std::span<const std::uint8_t>;
-
-  Layout layout_of(Bytes frame) const noexcept;
-  bool is_beginning(Bytes frame, const Layout& layout) const noexcept;
+  UdpLayout layout_of(FrameBytes frame) const noexcept;
+  bool is_beginning(FrameBytes frame, const UdpLayout& layout) const noexcept;
   bool is_suspect(const rte_mbuf& frame) const noexcept;
-  Bytes read_whole(Bytes beginning, const Layout& layout) noexcept;
+  FrameBytes read_whole(const rte_mbuf& frame, const UdpLayout& layout) noexcept;
   bool begin_cutting(rte_mbuf* frame) noexcept;
   rte_mbuf* cut_next() noexcept;
-  void write_lengths(std::uint8_t* frame, std::size_t message_bytes) noexcept;
   void count_lost() noexcept { lost_.store(lost() + 1, std::memory_order_relaxed); }
 
   int socket_;
@@ -74,12 +54,11 @@ class alignas(kCacheLineBytes) JoinedDatagrams {
   std::size_t first_ = 0;
   std::size_t count_ = 0;
   rte_mbuf* joined_ = nullptr;  // is being cut, and has the headers for the pieces
-  Layout layout_;               // of joined_
-  Bytes rest_;                  // its remaining messages
+  UdpLayout layout_;            // of joined_
+  FrameBytes rest_;             // its remaining messages
   std::uint16_t pieces_ = 0;
   std::atomic<std::uint64_t> lost_{0};
   std::array<std::uint8_t, (1 << 16) + 64> whole_{};  // the longest IP packet, and its headers
-  std::optional<ReceiveHook> hook_;
 };
 
 }  // namespace sluice::dataplane

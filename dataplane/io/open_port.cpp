@@ -7,8 +7,6 @@
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
 #include <spdlog/spdlog.h>
-#include <sys/ioctl.h>
-#include <sys/socket.h>
 
 #include <algorithm>
 #include <array>
@@ -21,10 +19,10 @@
 
 #include "dataplane/io/buffer_room.hpp"
 #include "dataplane/io/device.hpp"
+#include "dataplane/io/interface_request.hpp"
 #include "dataplane/io/multicast_groups.hpp"
 #include "dataplane/io/partial_checksum.hpp"
 #include "dataplane/io/xdp_program.hpp"
-#include "sluice/base/unique_fd.hpp"
 #include "sluice/route/limits.hpp"
 
 // Special properties of the drivers in DPDK 22.11:
@@ -176,7 +174,7 @@ OpenPort::~OpenPort() {
   resets_.reset();
   gate_.reset();
   tag_hooks_.clear();
-  cutters_.clear();
+  offload_.reset();
   if (!bond && id != RTE_MAX_ETHPORTS) ::rte_eth_dev_close(id);
 }
 
@@ -196,6 +194,7 @@ Status OpenPort::configure() {
     start_hint_ = software->start_hint;
     own_mac_ = software->neighbour_mac || (software->random_mac && !device->argument("mac"));
     partial_checksums_ = software->partial_checksums;
+    peers_ = std::make_shared<OffloadPeers>(options_.config->router.message_port);
   }
   if (driver == "net_tap") {
     char name[IF_NAMESIZE] = {};
@@ -264,19 +263,19 @@ Status OpenPort::apply_plan() {
   return {};
 }
 
-// net_af_packet refuses an MTU above 1500, but passes whatever fits its slots.
+// net_af_packet refuses an MTU above 1500, but PacketOffload carries longer frames.
 bool OpenPort::is_beyond_driver(std::uint32_t mtu) const {
-  return driver == "net_af_packet" && mtu > RTE_ETHER_MTU;
+  return device_driver_ == "net_af_packet" && mtu > RTE_ETHER_MTU;
 }
 
 // Returns 0, or the negative error.
 int OpenPort::tell_mtu(std::uint32_t mtu) const {
   if (!is_beyond_driver(mtu)) return ::rte_eth_dev_set_mtu(id, static_cast<std::uint16_t>(mtu));
-  ifreq request{};
-  interface.copy(request.ifr_name, IF_NAMESIZE - 1);
-  request.ifr_mtu = static_cast<int>(mtu);
-  const UniqueFd socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-  return socket && ::ioctl(socket.get(), SIOCSIFMTU, &request) == 0 ? 0 : -errno;
+  if (!bond) return set_interface_mtu(interface, mtu);
+  int code = 0;
+  for (const auto& member : bond->members())
+    if (member && code == 0) code = set_interface_mtu(member->interface(), mtu);
+  return code;
 }
 
 // Replaces a plan that the device has rejected, or returns false if there is no smaller one.
@@ -374,7 +373,6 @@ Status OpenPort::start() {
   }
   if (plan.conf.intr_conf.rxq != 0) interrupts.find(id, queues.rx_queues);
   if (driver == "net_tap") tap_fd = ::rte_eth_dev_rx_intr_ctl_q_get_fd(id, 0);
-  if (driver == "net_af_packet") cut_joined_datagrams();
   if (driver == "net_af_xdp" && !had_xdp_program_) xdp_program = xdp_program_of(interface_index);
   accept_multicast();
   if (auto ok = bond ? bond->start(mac) : Status(); !ok) return ok;
@@ -411,24 +409,6 @@ Status OpenPort::accept_vlan() {
   return {};
 }
 
-void OpenPort::cut_joined_datagrams() {
-  const auto device = parse_device(wanted.device);
-  const auto given = device ? device->argument("framesz") : std::nullopt;
-  const std::size_t slot_bytes =
-      given ? std::strtoul(given->c_str(), nullptr, 10) : JoinedDatagrams::kUsualSlotBytes;
-  for (std::uint16_t queue = 0; queue < plan.queues.rx_queues; ++queue) {
-    auto cutter = JoinedDatagrams::create(id, queue, interface_index, slot_bytes,
-                                          options_.config->router.message_port);
-    if (!cutter) {
-      return spdlog::warn(
-          "event=joined_datagrams_not_cut port={} error=\"{}\" effect=\"agents behind a veth send "
-          "parts of long messages twice\"",
-          wanted.name, cutter.error().message());
-    }
-    cutters_.push_back(std::move(*cutter));
-  }
-}
-
 NicLink OpenPort::poll_link() {
   const NicLink known = nic_->poll_link();
   if (resets_) resets_->note_link(known.up);
@@ -449,8 +429,7 @@ Status OpenPort::admit(BondMember& member) const {
   reservations->clear();
   ask_for_vlan(member.id());
   if (has_groups_) accept_groups({member.id()});
-  member.attach(make_nic(member.id(), member.device(), member.driver()));
-  return {};
+  return equip(member);
 }
 
 // A dead member must leave even if the driver of another one does not respond.
@@ -471,8 +450,6 @@ Losses OpenPort::losses() const {
   for (const auto& [device, position] : nics())
     all += device->reading()->counters.losses;
   if (local_) all.frames += local_->lost();  // programs on this host have not read them in time
-  for (const auto& cutter : cutters_)
-    all.frames += cutter->lost();
   return all;
 }
 

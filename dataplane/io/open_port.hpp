@@ -22,9 +22,9 @@
 #include "dataplane/io/card/reset_watch.hpp"
 #include "dataplane/io/device_plan.hpp"
 #include "dataplane/io/interface_watch.hpp"
-#include "dataplane/io/joined_datagrams.hpp"
 #include "dataplane/io/local_port.hpp"
 #include "dataplane/io/mempools.hpp"
+#include "dataplane/io/packet/offload.hpp"
 #include "dataplane/io/wires.hpp"
 #include "sluice/base/result.hpp"
 #include "sluice/wire/inet.hpp"
@@ -134,13 +134,15 @@ struct OpenPort {
   void find_mac();
   void ask_for_vlan(std::uint16_t device) const;
   Status accept_vlan();
-  void cut_joined_datagrams();
   void accept_multicast();
   bool accept_groups(const std::vector<std::uint16_t>& devices) const;
   void choose_speed(const rte_eth_dev_info& info);
   bool give_up_speed(int code);
   std::unique_ptr<Nic> make_nic(std::uint16_t dpdk_port, const std::string& device,
-                                const std::string& driver_name) const;
+                                const std::string& driver_name, const PacketOffload* offload) const;
+  std::unique_ptr<PacketOffload> make_offload(std::uint16_t dpdk_port,
+                                              const std::string& device) const;
+  Status equip(BondMember& member) const;
   Status start_nics();
   Result<std::vector<Nic::Reservation>> reserve_drivers() const;
 
@@ -159,7 +161,8 @@ struct OpenPort {
   std::string device_driver_;         // of a bond: that of its members
   std::optional<ResetWatch> resets_;  // members have their own
   std::deque<ReceiveHook> tag_hooks_;
-  std::vector<std::unique_ptr<JoinedDatagrams>> cutters_;
+  std::shared_ptr<OffloadPeers> peers_;                             // null for a NIC
+  std::unique_ptr<PacketOffload> offload_;                          // members have their own
   std::vector<config::Prefix> group_addresses_ = wanted.addresses;  // as the devices know them
   std::uint32_t settable_speeds_ = 0;
   std::uint32_t link_speeds_ = RTE_ETH_LINK_SPEED_AUTONEG;

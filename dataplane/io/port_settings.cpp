@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "dataplane/io/device.hpp"
+#include "dataplane/io/interface_request.hpp"
 #include "dataplane/io/open_port.hpp"
 
 namespace sluice::dataplane {
@@ -47,25 +48,60 @@ bool OpenPort::give_up_speed(int code) {
 }
 
 std::unique_ptr<Nic> OpenPort::make_nic(std::uint16_t dpdk_port, const std::string& device,
-                                        const std::string& driver_name) const {
+                                        const std::string& driver_name,
+                                        const PacketOffload* offload) const {
   const auto parsed = parse_device(device);
   // During a replacement, the settings are meant for the device that replaces the stand-in.
   const bool stands_in = device == stand_in(wanted.name);
+  const auto amend = [offload](DriverCounters& counters) {
+    if (offload != nullptr) offload->amend(counters);
+  };
   return std::make_unique<Nic>(Nic::Options{.dpdk_port = dpdk_port,
                                             .driver = driver_name,
                                             .is_physical = parsed && parsed->is_pci(),
                                             .is_member = bond != nullptr,
                                             .speed_refusal = stands_in ? "" : speed_refusal_,
-                                            .events = options_.events},
+                                            .events = options_.events,
+                                            .amend = amend},
                                stands_in ? config::Port() : wanted);
+}
+
+// Returns null for other drivers than AF_PACKET, and if the device must do without.
+std::unique_ptr<PacketOffload> OpenPort::make_offload(std::uint16_t dpdk_port,
+                                                      const std::string& device) const {
+  if (!peers_ || !device.starts_with("net_af_packet")) return nullptr;
+  auto made = PacketOffload::create(dpdk_port, device, peers_);
+  if (made) return std::move(*made);
+  spdlog::warn(
+      "event=joined_datagrams_not_cut port={} error={:?} effect=\"the port has no segmentation "
+      "offload, and loses frames that are longer than the device's framesz\"",
+      wanted.name, made.error().message());
+  return nullptr;
+}
+
+// Call this when the bonding driver has started the member.
+Status OpenPort::equip(BondMember& member) const {
+  const int code =
+      is_beyond_driver(wanted.mtu) ? set_interface_mtu(member.interface(), wanted.mtu) : 0;
+  if (code != 0) {
+    return fail(
+        ErrorCode::kUnavailable,
+        fmt::format("cannot set the MTU of {}: {}", member.interface(), ::rte_strerror(-code)),
+        ErrorSource::kDataplane);
+  }
+  auto offload = make_offload(member.id(), member.device());
+  member.attach(make_nic(member.id(), member.device(), member.driver(), offload.get()));
+  member.set_offload(std::move(offload));
+  return {};
 }
 
 Status OpenPort::start_nics() {
   if (bond) {
     for (const auto& member : bond->members())
-      if (member) member->attach(make_nic(member->id(), member->device(), member->driver()));
+      if (auto ok = member ? equip(*member) : Status(); !ok) return ok;
   } else {
-    nic_ = make_nic(id, first_device_, driver);
+    offload_ = make_offload(id, first_device_);
+    nic_ = make_nic(id, first_device_, driver, offload_.get());
   }
   gate_.emplace(id, plan.queues.rx_queues);
   return change(wanted);
@@ -102,6 +138,7 @@ Result<std::vector<Nic::Reservation>> OpenPort::reserve_drivers() const {
 Status OpenPort::change(const config::Port& next) {
   if (gate_ && !gate_->set_open(next.enabled))
     return fail(ErrorCode::kExhausted, "there is not enough memory to disable the port");
+  if (peers_) peers_->set_mode(next.segmentation_offload);
   // The other settings are meant for the device that will replace a stand-in.
   if (first_device_ == stand_in(wanted.name)) return {};
   for (const auto& [device, position] : nics()) {

@@ -154,8 +154,9 @@ void Nic::read_link() {
 }
 
 void Nic::read_counters() {
-  if (update_counters(options_.dpdk_port, options_.driver, next_.counters))
-    next_.info.counted_ns = monotonic_ns();
+  if (!update_counters(options_.dpdk_port, options_.driver, next_.counters)) return;
+  if (options_.amend) options_.amend(next_.counters);
+  next_.info.counted_ns = monotonic_ns();
 }
 
 void Nic::read_modes() {

@@ -9,6 +9,7 @@
 
 #include <condition_variable>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -49,6 +50,7 @@ class Nic {
     bool is_member = false;    // the bonding driver polls its link
     std::string speed_refusal;
     NicEvents events;
+    std::function<void(DriverCounters&)> amend = {};  // completes each reading of the counters
   };
   using Reservation = std::unique_lock<std::timed_mutex>;
 

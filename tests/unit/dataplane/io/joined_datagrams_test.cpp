@@ -184,6 +184,20 @@ TEST_F(Joined, LongFramesOfOthersDoNotStayInTheSocket) {
   EXPECT_EQ(::recv(socket_.get(), &byte, 1, 0), -1);
 }
 
+TEST_F(Joined, AFrameBeyondItsSlotIsCompletedIfItFitsItsBuffer) {
+  for (const std::uint16_t port : {kDefaultMessagePort, std::uint16_t{443}}) {
+    for (const bool v4 : {true, false}) {
+      Packet packet = message(v4, v4 ? 0 : 7, 1900);
+      packet.to_port = port;
+      const std::vector<Bytes> frames{golden::build(packet)};
+      ASSERT_GT(frames[0].size(), kSlotBytes);
+      EXPECT_EQ(receive(frames), frames);
+      packet.payload.resize(3000);
+      EXPECT_EQ(receive({golden::build(packet)}).at(0).size(), kSlotBytes);
+    }
+  }
+}
+
 TEST_F(Joined, WhatFindsNoRoomIsCounted) {
   const Packet packet = message(true, 0, 10);
   const std::vector<Bytes> burst(8, joined(packet, apart(packet, 8)));

@@ -48,6 +48,7 @@ ports:
   - {name: g, members: [eth2, "3B:00.0", "0000:3b:00.8"]}
   - {name: h, device: "local,x=1"}
   - {name: i, device: "eth3,x=1"}
+  - {name: j, device: net_tap0, mtu: 9000}
 )",
                                           "x.yaml");
   Words found;
@@ -56,11 +57,11 @@ ports:
   EXPECT_THAT(found, ElementsAre(HasSubstr("3 ports[0].device: a bond is not a device"),
                                  HasSubstr("4 ports[1].device: 'net_tapp0' is neither"),
                                  HasSubstr("5 ports[2].device: net_af_packet needs iface="),
-                                 HasSubstr("6 ports[3].device: net_af_packet truncates"),
                                  HasSubstr("7 ports[4].device: is the same device as"),
                                  HasSubstr("9 ports[6].members[1]: is the same device as"),
                                  HasSubstr("9 ports[6].members[2]: '0000:3b:00.8' is neither"),
-                                 HasSubstr("10 ports[7].device: device 'local' has no options")));
+                                 HasSubstr("10 ports[7].device: device 'local' has no options"),
+                                 HasSubstr("12 ports[9].device: net_tap truncates")));
 }
 
 TEST(TakenRecord, IsReadAsWrittenAndNeverNamesAPathElsewhere) {

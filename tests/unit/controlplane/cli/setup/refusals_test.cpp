@@ -137,7 +137,7 @@ TEST_F(SetupRefusals, MistakesInTheOptionsChangeNothing) {
       {{"a=eth1,10.0.0.1/33"}, "ports[0].addresses"},
       {{"a=eth1,10.0.0.1/24,vlan=5000"}, "ports[0].vlan"},
       {{"a: b #=eth1,10.0.0.1/24"}, "ports[0].name"},
-      {{"a=br0,10.0.0.1/24,mtu=9000"}, "must not exceed 1500"}};
+      {{"a=br0,10.0.0.1/24,mtu=90000"}, "ports[0].mtu"}};
   for (const auto& [ports, message] : rows)
     EXPECT_THAT(set_up(wish(ports)), HasSubstr(message));
   wishes_.tenant = "../x";

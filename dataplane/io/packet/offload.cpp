@@ -1,0 +1,172 @@
+#include "dataplane/io/packet/offload.hpp"
+
+#include <fmt/format.h>
+#include <linux/if_packet.h>
+#include <rte_mbuf_dyn.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <string_view>
+
+#include "dataplane/io/device.hpp"
+#include "sluice/link/status.hpp"
+
+namespace sluice::dataplane {
+namespace {
+
+// A limit, not an allocation: for a longest frame in each slot of DPDK's ring.
+constexpr int kWholeFramesBytes = 32 << 20;
+
+// DPDK does not report a queue's socket. It is the first member of the driver's structure for the
+// queue, from 22.11 to 25.11. Returns -1 if what is there is no packet socket of the interface.
+int socket_of_queue(std::uint16_t dpdk_port, std::uint16_t queue, unsigned ifindex) noexcept {
+  const int socket = load<int>(rte_eth_fp_ops[dpdk_port].rxq.data[queue]);
+  sockaddr_ll address{};
+  socklen_t bytes = sizeof address;
+  const bool fits = ::getsockname(socket, reinterpret_cast<sockaddr*>(&address), &bytes) == 0 &&
+                    address.sll_family == AF_PACKET && std::cmp_equal(address.sll_ifindex, ifindex);
+  return fits ? socket : -1;
+}
+
+bool set_option(int socket, int level, int option, int value) noexcept {
+  return ::setsockopt(socket, level, option, &value, sizeof value) == 0;
+}
+
+bool copy_option(int from, int to, int level, int option) noexcept {
+  int value = 0;
+  socklen_t bytes = sizeof value;
+  return ::getsockopt(from, level, option, &value, &bytes) == 0 &&
+         (value == 0 || set_option(to, level, option, value));
+}
+
+std::unexpected<Error> socket_failed() {
+  return fail(ErrorCode::kUnavailable,
+              fmt::format("cannot set up a packet socket: {}", std::strerror(errno)));
+}
+
+// Returns false if there is no such counter.
+bool set_extended(DriverCounters& counters, std::string_view name, std::uint64_t value) {
+  auto& all = counters.extended;
+  const auto found =
+      std::ranges::find_if(all, [name](const auto& one) { return one.name.get() == name; });
+  if (found != all.end()) found->value = value;
+  return found != all.end();
+}
+
+// The counter appears when it is no longer 0.
+void add_extended(DriverCounters& counters, std::string_view name, std::uint64_t value) {
+  if (value == 0 || set_extended(counters, name, value)) return;
+  counters.extended.push_back({.name = {}, .value = value});
+  counters.extended.back().name.set(name);
+}
+
+}  // namespace
+
+Result<std::unique_ptr<PacketOffload>> PacketOffload::create(std::uint16_t dpdk_port,
+                                                             const std::string& device,
+                                                             std::shared_ptr<OffloadPeers> peers) {
+  const auto parsed = parse_device(device);
+  rte_eth_dev_info info{};
+  if (!parsed || ::rte_eth_dev_info_get(dpdk_port, &info) != 0)
+    return fail(ErrorCode::kUnavailable, "cannot read the capabilities of the device");
+  const auto given = parsed->argument("framesz");
+  const std::size_t slot_bytes =
+      given ? std::strtoul(given->c_str(), nullptr, 10) : JoinedDatagrams::kUsualSlotBytes;
+  std::unique_ptr<PacketOffload> made(new PacketOffload(dpdk_port, std::move(peers)));
+  Status ok;
+  for (std::uint16_t queue = 0; ok && queue < info.nb_rx_queues; ++queue)
+    ok = made->add_receiver(queue, info.if_index, slot_bytes);
+  for (std::uint16_t queue = 0; ok && queue < info.nb_tx_queues; ++queue)
+    ok = made->add_sender(info.if_index);
+  if (!ok) return std::unexpected(ok.error());
+  // A worker may already poll a bond's new member, so a hook cannot be taken back. If DPDK has no
+  // memory for one, that queue works as the plain driver does.
+  for (std::uint16_t queue = 0; queue < info.nb_rx_queues; ++queue)
+    made->hooks_.emplace_back(dpdk_port, queue, receive, &made->receivers_[queue]);
+  // A transmit callback cannot take frames away from the driver and report them as sent.
+  auto& functions = rte_eth_fp_ops[dpdk_port];
+  made->drivers_queues_ = std::exchange(functions.txq.data, made->queues_.data());
+  made->drivers_transmit_ = std::exchange(functions.tx_pkt_burst, &transmit);
+  return made;
+}
+
+// DPDK resets the functions itself when it stops the device.
+PacketOffload::~PacketOffload() {
+  auto& functions = rte_eth_fp_ops[dpdk_port_];
+  if (functions.tx_pkt_burst != transmit) return;
+  functions.tx_pkt_burst = drivers_transmit_;
+  functions.txq.data = drivers_queues_;
+}
+
+Status PacketOffload::add_receiver(std::uint16_t queue, unsigned ifindex, std::size_t slot_bytes) {
+  const int socket = socket_of_queue(dpdk_port_, queue, ifindex);
+  if (socket < 0) return fail(ErrorCode::kUnsupported, "the driver's socket was not found");
+  if (!set_option(socket, SOL_PACKET, PACKET_COPY_THRESH, 1)) return socket_failed();
+  // In a user namespace, net.core.rmem_max is the limit.
+  for (const int option : {SO_RCVBUF, SO_RCVBUFFORCE})
+    set_option(socket, SOL_SOCKET, option, kWholeFramesBytes);
+  receivers_.emplace_back(socket, slot_bytes, *peers_);
+  return {};
+}
+
+// The driver's socket cannot get PACKET_VNET_HDR, because it already has its rings. The new socket
+// stays unbound, so it receives nothing and is not handed to a replacement dataplane (wires.hpp).
+Status PacketOffload::add_sender(unsigned ifindex) {
+  static constexpr rte_mbuf_dynflag kSent{"sluice_packet_sent", 0};
+  const int bit = ::rte_mbuf_dynflag_register(&kSent);
+  if (bit < 0)
+    return fail(ErrorCode::kExhausted, "DPDK has no memory left; raise dataplane.memory-mb");
+  const int drivers = socket_of_queue(dpdk_port_, 0, ifindex);
+  UniqueFd socket(::socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0));
+  if (!socket || !set_option(socket.get(), SOL_PACKET, PACKET_VNET_HDR, 1) ||
+      !copy_option(drivers, socket.get(), SOL_PACKET, PACKET_QDISC_BYPASS) ||
+      !copy_option(drivers, socket.get(), SOL_SOCKET, SO_MARK)) {
+    return socket_failed();
+  }
+  const PacketSender::Options options{.ifindex = ifindex, .sent_flag = std::uint64_t{1} << bit};
+  queues_.push_back(&senders_.emplace_back(std::move(socket), *peers_, options));
+  return {};
+}
+
+std::uint16_t PacketOffload::receive(std::uint16_t /*port*/, std::uint16_t /*queue*/,
+                                     rte_mbuf** frames, std::uint16_t n, std::uint16_t capacity,
+                                     void* receiver) {
+  auto& own = *static_cast<Receiver*>(receiver);
+  for (const rte_mbuf* frame : std::span(frames, n))
+    own.peers.learn(first_segment(*frame));
+  return own.splitter.pass(frames, n, capacity);
+}
+
+std::uint16_t PacketOffload::transmit(void* sender, rte_mbuf** frames, std::uint16_t n) {
+  return static_cast<PacketSender*>(sender)->transmit(frames, n);
+}
+
+void PacketOffload::amend(DriverCounters& counters) const {
+  using Sent = PacketSender::Counters;
+  const auto total = [&](std::uint64_t Sent::* field) {
+    std::uint64_t sum = 0;
+    for (const PacketSender& sender : senders_)
+      sum += link::read(sender.counters().*field);
+    return sum;
+  };
+  counters.sent += total(&Sent::frames);
+  counters.losses.unsent += total(&Sent::errors);
+  for (const Receiver& receiver : receivers_)
+    counters.losses.frames += receiver.splitter.lost();
+  set_extended(counters, "tx_good_packets", total(&Sent::frames));
+  set_extended(counters, "tx_good_bytes", total(&Sent::bytes));
+  set_extended(counters, "tx_errors", total(&Sent::errors));
+  for (std::size_t queue = 0; queue < senders_.size(); ++queue) {
+    const Sent& sent = senders_[queue].counters();
+    set_extended(counters, fmt::format("tx_q{}_packets", queue), link::read(sent.frames));
+    set_extended(counters, fmt::format("tx_q{}_bytes", queue), link::read(sent.bytes));
+  }
+  add_extended(counters, "tx_gso_packets", total(&Sent::joined_packets));
+  add_extended(counters, "tx_gso_segments", total(&Sent::joined_frames));
+  add_extended(counters, "tx_gso_rejected", total(&Sent::rejected_packets));
+}
+
+}  // namespace sluice::dataplane
