@@ -190,6 +190,7 @@ class Engine {
     needs_terms_ = true;
     return now_ns < router_.shares_until_ns;
   }
+  bool is_rate_limited() const noexcept { return throttle_.is_on(); }
   const Peer* known_peer(const Id& id) const { return find_peer(id); }
   // Resends everything unacknowledged. Call this after a change of the router.
   void repeat_all(std::uint64_t now_ns);

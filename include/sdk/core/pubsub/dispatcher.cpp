@@ -210,12 +210,11 @@ void Dispatcher::take_ended(const Event& event) {
       report(delivery, route.subscriber(), failure);
     return;
   }
-  // A time limit can also be too short for a subscriber that responds.
+  // A record can also time out although its subscriber responds.
   const Peer* peer = engine_.known_peer(route.subscriber());
-  const bool was_hurried = failure.reason == SLUICE_TIMEOUT &&
-                           now_ns_ >= sent.deliveries.front().record->deadline_ns &&
-                           peer != nullptr && peer->heard_ns > sent.time_ns;
-  if (is_lack_of_response(failure.reason) && !was_hurried) {
+  const bool responds = failure.reason == SLUICE_TIMEOUT && peer != nullptr &&
+                        peer->heard_ns > (sent.time_ns + now_ns_) / 2;
+  if (is_lack_of_response(failure.reason) && !responds) {
     // Later failures only age the queue, which need not be reviewed for each of them.
     review_ns_ = std::min(review_ns_, now_ns_ + (route.trouble ? kNsPerSecond : 0));
     route.trouble = failure;

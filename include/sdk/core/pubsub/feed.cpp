@@ -30,7 +30,7 @@ Payload batch_of(std::span<const Delivery> deliveries) {
 // keeps their order, and a single one also probes a subscriber that is full.
 std::size_t Feed::window(const Peer* peer) const noexcept {
   constexpr std::size_t kMaxBytes = 4 << 20;
-  if (sent_.size() >= TransferWindow::kTransfers || sent_bytes_ >= kMaxBytes) return 0;
+  if (sent_.size() >= max_calls_ || sent_bytes_ >= kMaxBytes) return 0;
   std::size_t limit = 1;
   if (peer != nullptr && peer->stated_room)
     limit =
@@ -53,6 +53,7 @@ std::size_t Feed::batchable(std::size_t limit) const noexcept {
 
 bool Feed::send_next(Engine& engine, Fifo<Event>& events, std::uint64_t now_ns) {
   if (queue_.empty()) return false;
+  if (engine.is_rate_limited()) max_calls_ = kMinCalls;
   const Peer* peer = engine.known_peer(subscriber_);
   const std::size_t room = window(peer);
   if (room == 0) return false;
@@ -86,6 +87,7 @@ Feed::Sent Feed::take_ended(std::uint64_t call) {
   const auto at = std::ranges::find(sent_, call, &Sent::call);
   Sent sent = std::move(*at);
   sent_.erase(at);
+  if (!queue_.empty() && max_calls_ < TransferWindow::kTransfers) ++max_calls_;
   sent_bytes_ -= sent.bytes;
   sent_records_ -= sent.deliveries.size();
   return sent;

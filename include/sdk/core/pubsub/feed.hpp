@@ -39,12 +39,16 @@ class Feed {
   Sent take_ended(std::uint64_t call);
 
  private:
+  static constexpr std::size_t kMinCalls = 8;
+
   std::size_t window(const Peer* peer) const noexcept;
   std::size_t batchable(std::size_t limit) const noexcept;
 
   Id subscriber_;
   Fifo<Delivery, 1024> queue_;
   std::vector<Sent> sent_;
+  // Open calls time out, so under a rate limit the records must wait in the queue instead.
+  std::size_t max_calls_ = kMinCalls;
   std::size_t sent_records_ = 0;
   std::size_t sent_bytes_ = 0;
 };
