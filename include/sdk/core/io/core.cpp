@@ -276,9 +276,10 @@ std::uint64_t Core::submit(CallOptions&& options, std::uint64_t now_ns) {
   options.own = (options.flags & SLUICE_AWAITED) != 0;
   const bool is_awaited = options.own;
   const bool may_wait = (options.flags & SLUICE_BATCH) != 0;
+  const bool is_one_way = (options.flags & SLUICE_ANSWER_WANTED) == 0;
   const std::uint64_t id = driver_.submit(std::move(options), now_ns);
   if (is_awaited) awaited_.try_emplace(id);
-  may_wait ? add_to_batch(now_ns) : go_on(now_ns);
+  may_wait ? add_to_batch(now_ns, is_one_way) : go_on(now_ns);
   return id;
 }
 

@@ -192,7 +192,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   // Sends datagrams and wakes waiting threads. Call this after each change of the engine or the
   // session.
   void go_on(std::uint64_t now_ns);
-  void add_to_batch(std::uint64_t now_ns);
+  void add_to_batch(std::uint64_t now_ns, bool is_one_way = false);
   void follow_timers();
   void wake(Waiter& waiter);
   void wake_reader() noexcept;

@@ -59,7 +59,7 @@ Result<Publication> Core::await_publication(std::uint64_t number) {
 
 // A program that only queues records must also read their acknowledgements from time to time.
 Status Core::enqueue(std::vector<std::string> selectors, RecordOptions options) {
-  constexpr std::uint64_t kRecordsPerStep = 128;
+  constexpr std::uint64_t kRecordsPerStep = 256;
   const std::lock_guard guard(mutex_);
   if (const Error* denial = session_.denial()) return std::unexpected(*denial);
   const std::uint64_t now = monotonic_ns();

@@ -73,9 +73,9 @@ void Core::go_on(std::uint64_t now_ns) {
 }
 
 // Defers go_on(), so that several calls share one system call, or one hand-over to a local router.
-void Core::add_to_batch(std::uint64_t now_ns) {
-  constexpr unsigned kMost = 32;
-  if (++batched_ == kMost) return go_on(now_ns);
+// Nobody waits for a reply to one-way messages, so their batches are longer.
+void Core::add_to_batch(std::uint64_t now_ns, bool is_one_way) {
+  if (++batched_ >= (is_one_way ? 128 : 32)) return go_on(now_ns);
   if (batched_ != 1) return;
   batch_due_ns_ = now_ns + kNsPerMs;
   follow_timers();
