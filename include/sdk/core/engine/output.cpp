@@ -74,10 +74,10 @@ void Engine::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* peer,
   if (kind == FrameKind::kAck || kind == FrameKind::kAccept) f.extra.set(features);
   if (peer == nullptr || peer->incarnation == 0) f.map.set(features);
   if (peer == nullptr) return;
-  if (kind == FrameKind::kAck) {
-    if ((options_.features & agent_feature::kShared) != 0) state_room(f, now_ns);
-    if (peer->may_run) f.flags = frame_flag::kAgain;
-  }
+  if (kind == FrameKind::kAck && (options_.features & agent_feature::kShared) != 0)
+    state_room(f, now_ns);
+  if (peer->may_run && (kind == FrameKind::kAck || kind == FrameKind::kAccept))
+    f.flags = frame_flag::kAgain;
   f.next.set(peer->packets.next());
   if (peer->incarnation != 0) f.map.set(peer->packets.map());
   f.heard.set(static_cast<std::uint32_t>(peer->incarnation));

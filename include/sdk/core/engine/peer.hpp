@@ -209,7 +209,7 @@ struct Peer : Timed {
   EarlyRecords early;
   std::optional<std::uint32_t> stated_room;  // Frame::offset of its latest acknowledgement
   std::uint32_t stated_backlog = 0;          // Frame::size of that acknowledgement
-  bool allows_run = false;  // Its latest frame was an acknowledgement with frame_flag::kAgain.
+  bool allows_run = false;  // Its latest frame was an acknowledgement or accept with kAgain.
   bool may_run = false;     // This agent's acknowledgements have that flag.
 
   bool orders_records() const noexcept { return stated_room.value_or(0) != 0; }

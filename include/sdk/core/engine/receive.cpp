@@ -129,7 +129,8 @@ void Engine::take_frame(const Received& in, std::uint64_t now_ns) {
       peer->stated_room = frame.offset.get();
       peer->stated_backlog = frame.size.get();
     }
-    peer->allows_run = is_ack && (frame.flags & frame_flag::kAgain) != 0;
+    peer->allows_run =
+        (is_ack || frame.kind() == FrameKind::kAccept) && (frame.flags & frame_flag::kAgain) != 0;
     peer->sender.acknowledge(frame.next.get(), frame.map.get(), now_ns, arrived_);
     for (const auto& message : arrived_)
       arrived(*peer, *message, now_ns);
