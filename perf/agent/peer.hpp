@@ -109,7 +109,7 @@ void ask(const char* where, std::string_view what, std::size_t bytes, Seconds ti
   const std::string payload(bytes, 'x');
   const auto length = std::chrono::duration_cast<Clock::duration>(time);
   // The first round sets up connections, memory and windows.
-  if (what != "records") (void)client.request(payload);
+  if (what != "records" && what != "values") (void)client.request(payload);
   (void)count(client, what, payload, Clock::now() + length);
   const auto begin = Clock::now();
   const auto arrived = static_cast<double>(count(client, what, payload, begin + length));
