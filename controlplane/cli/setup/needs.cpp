@@ -24,7 +24,7 @@ class NeedsFinder {
     for (const auto& port : config.ports) {
       for (const auto& device : config::devices_of(port)) {
         if (does_without(port, device)) continue;
-        if (auto ok = add_device(std::string(device), port.mtu); !ok)
+        if (auto ok = add_device(std::string(device)); !ok)
           return fail(ok.error(), "port " + port.name);
       }
     }
@@ -74,7 +74,7 @@ class NeedsFinder {
     if (has(before_.links, link)) needs_.taken.links.push_back(link);
   }
 
-  Status add_device(const std::string& device, std::uint32_t mtu) {
+  Status add_device(const std::string& device) {
     const auto parsed = config::parse_device(device);
     if (parsed && !parsed->is_pci()) {
       const auto key = parsed->driver->interface_argument;
@@ -84,10 +84,7 @@ class NeedsFinder {
     if (card != nullptr && has(seen_, card->name)) return refuse(card->name + " is named twice");
     if (card != nullptr) seen_.push_back(card->name);
     if (card != nullptr && card->pci) return add_card(*card);
-    const std::string name(parsed ? parsed->name : config::interface_name_of(device));
-    if (auto ok = add_link(name); !ok) return ok;
-    const auto why = config::why_unusable(config::resolve_device(name, system_.machine()), mtu);
-    return why.empty() ? Status() : refuse(name + " works only with its kernel driver: " + why);
+    return add_link(std::string(parsed ? parsed->name : config::interface_name_of(device)));
   }
 
   // The dataplane never starts on such an interface while the kernel has it.

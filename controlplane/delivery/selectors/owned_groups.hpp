@@ -1,4 +1,5 @@
-// The subscriptions that one owner has in subscriber groups. Control thread only.
+// The subscriptions that one owner has in subscriber groups.
+// Only the control thread uses it.
 #pragma once
 
 #include <algorithm>

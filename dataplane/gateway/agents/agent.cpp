@@ -311,6 +311,9 @@ void Agent::set_timer() {
 void Agent::count_memory() {
   constexpr std::size_t kMuch = 64 << 10;
   const std::size_t before = memory_.bytes();
+  // The caches of many publishers must leave room for the messages of their pass.
+  if (driver_.publisher_memory() > kMuch / 4 && memory_.excess(0, 25))
+    driver_.release_subscriber_cache();
   memory_.set(engine().status().memory + engine().call_counts().memory() +
               driver_.publisher_memory() + unsent_bytes_);
   engine().options().max_waiting = memory_.bytes() != 0 && memory_.excess() ? 0 : most_waiting_;

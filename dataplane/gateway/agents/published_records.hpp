@@ -1,4 +1,5 @@
-// The formats in which clients publish records and get the results. Plain functions; any thread.
+// The formats in which clients publish records and get the results.
+// These functions keep no state, so any thread can call them.
 #pragma once
 
 #include <expected>

@@ -73,6 +73,15 @@ async def many_values_and_subscribers():
             agent.got.clear()
 
 
+async def caches_leave_room_for_messages():
+    await subscriber(1, "long=0")
+    for _ in range(60):  # Together, these caches would exceed the memory limit of the pass.
+        client = await agent_at("g1")
+        for first in range(0, 5000, 1000):
+            await client.publish({"long": [f"{first + n:0220}" for n in range(1000)]}, "0")
+    assert len((await client.publish({"long": 0}, "0")).agents) == 1
+
+
 async def slow_subscriber():
     gate = asyncio.Event()
     healthy, slow = await subscriber(1, "t=1"), await subscriber(2, "t=1", gate=gate, max_waiting=10)

@@ -46,6 +46,9 @@ class Driver {
   // The publisher advances in send(). It exists from its first use, because most agents need none.
   Publisher& publisher();
   std::size_t publisher_memory() const noexcept { return publisher_ ? publisher_->memory() : 0; }
+  void release_subscriber_cache() {
+    if (publisher_) publisher_->release_cache();
+  }
   struct Lookup {
     std::string query;  // a serialised Resolve message (agent.proto)
     // take() calls this once, with a serialised ResolveReply or the router's refusal.

@@ -48,6 +48,10 @@ class Publisher {
   // Gives up all records.
   void close(std::uint64_t now_ns);
   std::size_t memory() const noexcept { return record_bytes_ + cache_.memory(); }
+  // Frees the cache, unless a record still needs it.
+  void release_cache() {
+    if (record_bytes_ == 0) cache_.clear();
+  }
 
  private:
   bool make_room(std::size_t bytes, std::uint64_t now_ns);

@@ -122,6 +122,12 @@ void SubscriberCache::trim() {
   older_bytes_ = std::exchange(recent_bytes_, 0);
 }
 
+void SubscriberCache::clear() {
+  recent_ = decltype(recent_)();
+  older_ = decltype(older_)();
+  recent_bytes_ = older_bytes_ = 0;
+}
+
 // An answer is valid for all records from before its question, and for this share of its lease.
 bool SubscriberCache::covers(const Entry* entry, std::uint64_t published_ns,
                              unsigned percent) const noexcept {

@@ -45,6 +45,8 @@ class SubscriberCache {
   // Forgets the values that were not used for longest, if there are too many. Call this only after
   // progress, so that a record with many values gets all of its answers.
   void trim();
+  // Forgets all values.
+  void clear();
   std::size_t memory() const noexcept { return recent_bytes_ + older_bytes_; }
 
  private:

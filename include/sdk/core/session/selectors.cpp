@@ -79,7 +79,7 @@ std::optional<Selectors::Request> Selectors::next(std::optional<std::size_t> roo
                                                   std::uint32_t& sequence, std::uint64_t now_ns) {
   if (now_ns < due_ns_) return std::nullopt;
   if (!to_release_.empty()) {
-    const auto query = ProtobufWriter().number(4, to_release_.back()).take();
+    const auto query = ProtobufWriter().fixed64(4, to_release_.back()).take();
     to_release_.pop_back();
     return Request{false, ProtobufWriter().bytes(kSelectorsField, query).take(), ++sequence};
   }

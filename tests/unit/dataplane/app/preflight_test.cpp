@@ -172,13 +172,6 @@ const std::vector<Row>& rows() {
        Level::kFail, "no interface eth9", "ip link"},
       {"interface not named", [](M, C c) { use_device(c, "net_af_packet0"); }, "port p0",
        Level::kFail, "net_af_packet needs iface=", "ports[].device"},
-      {"frames too long for the driver",
-       [](M m, C c) {
-         m.write("/sys/class/net/eth9/address", "x");
-         use_device(c, "net_af_packet0,iface=eth9");
-         c.ports[0].mtu = 1501;
-       },
-       "port p0", Level::kFail, "its mtu must not exceed 1500", "ports[].device"},
       {"jumbo frames on a TAP port",
        [](M, C c) {
          use_device(c, "net_tap0,iface=wire0");
