@@ -140,7 +140,7 @@ local messages = {
     [11] = {"moving", "bool"}, [12] = {"arriving", "bool"},
     [20] = {"selectors", "SelectorChange"}},
   Unregister = {},
-  SelectorChange = {{"replace", "bool"}, {"add", "string"}, {"remove", "string"}},
+  SelectorChange = {{"replace", "bool"}, {"add", "string"}, {"remove", "string"}, {"more", "bool"}},
   SelectorState = {{"status", "status"}, {"message", "string"}, {"count", "number"}, {"sum", "fixed"}},
   Resolve = {{"agent", "string"}, {"id", "ids"}, {"capability", "string"}, [20] = {"record", "RecordQuery"},
     [21] = {"names", "NameQuery"}, [22] = {"trust", "number"}},

@@ -25,6 +25,7 @@ struct Selectors::Plan {
   std::unordered_map<std::uint16_t, std::size_t> planned;   // by tenant: selectors to add
   std::map<std::uint32_t, std::set<std::uint64_t>> groups;  // by owner, after the change
   std::set<std::uint16_t> tenants;
+  bool awaits_publishers = true;
   SelectorEdited result;
   std::function<void(SelectorEdited)> done;
 };
@@ -126,6 +127,7 @@ void Selectors::edit(SelectorEdit edit, std::function<void(SelectorEdited)> done
   write_forgotten();  // must come before new selectors of the same agent
   auto plan = std::make_shared<Plan>();
   plan->source = edit.source;
+  plan->awaits_publishers = edit.awaits_publishers;
   plan->done = std::move(done);
   SelectorEdited& result = plan->result;
   store::WriteBatch batch;
@@ -193,6 +195,7 @@ void Selectors::finish(Plan& plan, const Status& durable) {
   plan.result.removed += table_.remove(plan.remove);
   plan.result.added += table_.add(plan.add);
   counters_.changes += plan.result.removed + plan.result.added;
+  if (!plan.awaits_publishers) std::exchange(plan.done, [](const SelectorEdited&) {})(plan.result);
   const auto confirm = [left = std::make_shared<std::size_t>(changes.size() + 1),
                         done = std::move(plan.done), result = std::move(plan.result)] {
     if (--*left == 0) done(result);

@@ -38,8 +38,9 @@ struct SelectorEdit {
   };
 
   SelectorSource source = SelectorSource::kCommand;
-  std::optional<Id> replace;  // first forgets all selectors that this agent has from the source
-  bool in_part = false;       // makes the possible changes even if others are refused
+  std::optional<Id> replace;      // first forgets all selectors that this agent has from the source
+  bool in_part = false;           // makes the possible changes even if others are refused
+  bool awaits_publishers = true;  // If false, the next edit that waits also waits for this one.
   std::vector<Item> add;
   std::vector<Item> remove;
 };

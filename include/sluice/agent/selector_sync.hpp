@@ -100,6 +100,9 @@ class SelectorSync {
     return part;
   }
 
+  // Whether another part follows the one that next() has returned.
+  bool has_more_parts() const noexcept { return sent_ < steps_.size(); }
+
   // Takes the answer to the last part. After an error the part remains to be sent.
   Status answered(const SelectorReport& report) {
     const std::size_t sent = std::exchange(sent_, 0);

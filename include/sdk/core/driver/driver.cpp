@@ -374,8 +374,9 @@ void Driver::measure(std::size_t index, const Envelope& answer, std::uint64_t no
   if (type == MessageType::kRegisterReply || type == MessageType::kResolveReply) {
     router.id = answer.source;
     if (router.asked_ns != 0) router.watch.measured(now_ns - std::exchange(router.asked_ns, 0));
-    // A registration also waits for the router's disk, and an echo does not.
-    if (index == session_.target() && router.watch.round_trip_ns() > kNearNs)
+    // A registration also waits for the router's disk, and an echo does not. A standby rejects it.
+    if (index == session_.target() && !session_.is_copying_selectors() &&
+        router.watch.round_trip_ns() > kNearNs)
       send_echo(index, now_ns);
   } else if (type == MessageType::kHeartbeatReply) {
     if (router.asked_ns != 0) router.watch.measured(now_ns - std::exchange(router.asked_ns, 0));

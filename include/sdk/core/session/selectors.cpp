@@ -12,11 +12,11 @@ namespace {
 constexpr std::uint64_t kRepeatNs = 200 * kNsPerMs;
 constexpr std::uint64_t kAfterRefusalNs = 5 * kNsPerSecond;
 constexpr std::uint32_t kSelectorsField = 20;  // of Register and of Resolve
-constexpr std::size_t kAroundPartBytes = 6;
+constexpr std::size_t kAroundPartBytes = 8;
 
-std::string fields_of(const agent::SelectorPart& part) {
+std::string fields_of(const agent::SelectorPart& part, bool has_more) {
   ProtobufWriter change;
-  change.number(1, part.replace ? 1 : 0);
+  change.number(1, part.replace ? 1 : 0).number(4, has_more ? 1 : 0);
   for (const std::string& text : part.add)
     change.bytes(2, text);
   for (const std::string& text : part.remove)
@@ -170,7 +170,8 @@ Selectors::Request Selectors::request_for(agent::SelectorSync& sync, std::size_t
   // With the registration around it, a part of this size passes every tunnel.
   constexpr std::size_t kSpareBytes = 1472 - 1232;
   const std::size_t most = room - std::min(room, kSpareBytes + kAroundPartBytes);
-  return {true, fields_of(sync.next(std::min<std::size_t>(most, 1100))), sequence};
+  const agent::SelectorPart part = sync.next(std::min<std::size_t>(most, 1100));
+  return {true, fields_of(part, sync.has_more_parts()), sequence};
 }
 
 std::optional<Selectors::Request> Selectors::next_part(std::size_t room, std::uint32_t& sequence,

@@ -174,6 +174,7 @@ class Session {
   std::optional<std::size_t> standby() const noexcept { return failover_.standby(); }
   // router(), or the one that will replace it.
   std::size_t target() const noexcept { return failover_.target(); }
+  bool is_copying_selectors() const noexcept { return copy_.has_value(); }
   // Something indicates that the first router is down, or that the host has another address.
   void suspect(std::uint64_t now_ns) { failover_.suspect_first(now_ns); }
   void renew(std::uint64_t now_ns) { failover_.renew(now_ns); }

@@ -56,6 +56,18 @@ TEST_F(CacheLeasesTest, AChangeAndItsRepetitionWaitForTheAffectedPublisher) {
   EXPECT_EQ(confirmed_, 3);
 }
 
+TEST_F(CacheLeasesTest, OnlyTheLastPartOfAChangeWaitsAndCoversTheEarlierOnes) {
+  ask({"a=1"});
+  selectors_->edit({.awaits_publishers = false, .add = items("a/b/c/2", {"a=1"})},
+                   [this](const auto&) { ++confirmed_; });
+  run();
+  subscribe("a=2");
+  EXPECT_EQ(confirmed_, 1);
+  ASSERT_EQ(recalls_.size(), 1U);
+  selectors_->leases().release(publisher_, recalls_[0]);
+  EXPECT_EQ(confirmed_, 2);
+}
+
 TEST_F(CacheLeasesTest, ANewFieldAffectsEverybodyButASilentPublisherOnlyUntilItsLeaseExpires) {
   const std::uint64_t before_ns = monotonic_ns();
   EXPECT_FALSE(SmallFilter::from(ask({"a=1"}).fields()).may_contain(field_hash("b=")));
