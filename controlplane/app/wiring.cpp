@@ -276,6 +276,7 @@ void ControlPlane::Impl::connect_exchange(replication::Replication& replication)
   auto& rosters = replication.rosters();
   rosters.set_source(std::bind_front(&MemberGroups::roster, &groups->any_size()));
   groups->any_size().on_roster([&rosters](const RosterKey& key) { rosters.changed(key); });
+  replication.on_departing(std::bind_front(&MemberGroups::note_departing, &groups->any_size()));
   call_desk->set_routers(members);
   replication.expressions().connect(groups->shared());
   share_name_patterns(replication.patterns());

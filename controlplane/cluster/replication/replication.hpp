@@ -133,6 +133,7 @@ class Replication final : public controlplane::OtherRouters,
   Expressions& expressions() { return expressions_; }
   PatternExchange& patterns() { return patterns_; }
   RosterExchange& rosters() { return rosters_; }
+  void on_departing(Handover::Departing callback) { handover_.on_departing(std::move(callback)); }
   RemoteMembers& members() { return *members_; }
   // Returns the name of the router that receives messages at this address; empty: none.
   std::string router_at(const IpAddress& address) const;

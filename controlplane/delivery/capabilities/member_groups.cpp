@@ -218,6 +218,7 @@ std::size_t MemberGroups::tidy(Leaver& leaver, std::size_t most) {
 void MemberGroups::remove_member(std::uint32_t member) {
   shares_.members.remove(programmer_.members().at(member).tenant);
   writer_.forget(member);
+  departing_until_ns_.erase(member);
   programmer_.members().remove(member);
 }
 
@@ -323,6 +324,7 @@ bool MemberGroups::drain(std::uint32_t slot) {
 void MemberGroups::tick(std::uint64_t now_ns) {
   now_ns_ = now_ns;
   retry_crowded();
+  expire_departures();
   for (auto& [member, state] : drains_) {
     if (state.done) continue;
     const std::uint32_t slot = agents_.find(programmer_.members().at(member).id);

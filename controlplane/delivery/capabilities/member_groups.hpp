@@ -121,6 +121,9 @@ class MemberGroups final : public GroupKeeper {
   const std::map<RosterKey, std::uint8_t>& loads() const { return loads_; }
   // Takes a member out of the choice, or back into it. The member keeps its slots.
   void set_usable(std::uint32_t slot, bool usable);
+  // Makes other routers stop choosing an agent that is about to be removed here. If the agent
+  // stays, they resume a second after `remove_ns`.
+  void note_departing(const Id& agent, std::uint64_t remove_ns);
   const GroupWriter& writer() const { return writer_; }
   // Returns the handle that this agent has as a member; kNoIndex if it is none.
   std::uint32_t member_of(std::uint32_t slot) const {
@@ -189,6 +192,8 @@ class MemberGroups final : public GroupKeeper {
   bool is_usable(std::uint32_t slot) const;
   void note_roster(std::uint32_t number, std::uint16_t tenant) const;
   void note_rosters(std::uint32_t number) const;
+  void announce_usability(std::uint32_t slot);
+  void expire_departures();
   void usability_changed(std::uint32_t slot);
 
   // Implemented in member_addresses.cpp:
@@ -242,8 +247,9 @@ class MemberGroups final : public GroupKeeper {
     std::uint64_t since_ns = 0;
     bool done = false;  // the member has no routing keys any more
   };
-  std::unordered_map<std::uint32_t, Drain> drains_;  // by member
-  std::unordered_map<std::uint32_t, Fits> fits_;     // by expression
+  std::unordered_map<std::uint32_t, Drain> drains_;                      // by member
+  std::unordered_map<std::uint32_t, std::uint64_t> departing_until_ns_;  // by member
+  std::unordered_map<std::uint32_t, Fits> fits_;                         // by expression
   std::map<RosterKey, std::uint8_t> loads_;
   std::function<void(const Id&)> fits_changed_;
   std::function<void(const RosterKey&)> roster_changed_;

@@ -34,7 +34,8 @@ bool MemberGroups::is_usable(std::uint32_t slot) const {
   if (slot >= seats_.size()) return false;
   const Seat& seat = seats_[slot];
   if (seat.place != Place::kMember) return seat.place == Place::kUndecided;
-  return !seat.away && programmer_.members().is_usable(seat.member);
+  return !seat.away && programmer_.members().is_usable(seat.member) &&
+         !departing_until_ns_.contains(seat.member);
 }
 
 OwnRoster MemberGroups::roster(const RosterKey& key) const {
@@ -115,6 +116,27 @@ void MemberGroups::note_rosters(std::uint32_t number) const {
 
 void MemberGroups::set_usable(std::uint32_t slot, bool usable) {
   programmer_.members().set_usable(seats_[slot].member, usable);
+  announce_usability(slot);
+}
+
+void MemberGroups::note_departing(const Id& agent, std::uint64_t remove_ns) {
+  const std::uint32_t slot = agents_.find(agent);
+  if (slot >= seats_.size() || seats_[slot].place != Place::kMember) return;
+  departing_until_ns_[seats_[slot].member] = remove_ns + kNsPerSecond;
+  announce_usability(slot);
+}
+
+void MemberGroups::expire_departures() {
+  for (auto at = departing_until_ns_.begin(); at != departing_until_ns_.end();) {
+    const auto [member, until_ns] = *at++;
+    if (now_ns_ < until_ns) continue;
+    departing_until_ns_.erase(member);
+    const std::uint32_t slot = agents_.find(programmer_.members().at(member).id);
+    if (slot < seats_.size() && seats_[slot].member == member) announce_usability(slot);
+  }
+}
+
+void MemberGroups::announce_usability(std::uint32_t slot) {
   if (!roster_changed_) return;
   for (const std::uint32_t number : cohorts_[seats_[slot].set].addresses)
     addresses_[number].needs_roster = true;

@@ -164,8 +164,7 @@ class Failover {
     return_ns_ = now_ns + between((2 * heartbeat_ns_) << std::min(recent_returns_, 4U), 50, 100);
   }
   void begin_return(std::uint64_t now_ns) noexcept {
-    // A standby registration would end the old one before all routers know of the move.
-    avoid_until_ns_[first_] = now_ns + 2 * kNsPerSecond;
+    is_returning_ = true;
     ++recent_returns_;
     returned_ns_ = now_ns;
     return_ns_ = 0;
@@ -225,6 +224,8 @@ class Failover {
       return;
     }
     const bool is_new = accepted_ns_ == 0 || first_ != normal_.router;
+    // A standby registration would end the old one before all routers know of the move.
+    if (std::exchange(is_returning_, false)) avoid_until_ns_[first_] = now_ns + 2 * kNsPerSecond;
     first_ = normal_.router;
     accepted_ns_ = now_ns;
     heartbeat_ns_ = answer.heartbeat_ns;
@@ -269,6 +270,7 @@ class Failover {
   Registration normal_;
   Registration standby_;
   bool is_standby_accepted_ = false;
+  bool is_returning_ = false;
   std::size_t first_ = 0;
   std::size_t failures_ = 0;       // since a router last accepted the agent
   std::uint64_t accepted_ns_ = 0;  // last normal registration; 0: none yet

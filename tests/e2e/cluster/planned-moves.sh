@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # An agent leaves a draining router and returns later. It must lose or repeat none of the posts and records that it
-# sends and receives meanwhile. With DELAY_MS, the other agent is behind a slow link.
+# sends and receives meanwhile. The other agent is behind a slow link, whose round-trip time is DELAY_MS.
 # shellcheck source=tests/e2e/cluster/site.sh
 . "$(dirname "$0")/site.sh"
 
 site_leases+=', min-s: 1, default-s: 9'
 start_site 3
-[ -z "${DELAY_MS:-}" ] || slow_trunk 3 "$DELAY_MS"
+[ "${DELAY_MS:=100}" = 0 ] || slow_trunk 3 "$DELAY_MS"
 cd "$work"
 site_file mover 1 2
 site_file steady 3

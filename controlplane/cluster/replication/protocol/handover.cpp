@@ -18,7 +18,7 @@ constexpr std::uint64_t kAskAgainNs = kNsPerSecond;   // about a contested agent
 // than this.
 constexpr std::uint64_t kGivenNs = 10 * kNsPerSecond;
 // An agent that moves keeps sending through its old router until the new one has answered it.
-constexpr std::uint64_t kOverlapNs = 250 * kNsPerMs;
+constexpr std::uint64_t kOverlapNs = 125 * kNsPerMs;
 
 Frame take_frame(const Id& id, std::uint16_t tenant, const Endpoint& endpoint,
                  std::uint64_t request_ns) {
@@ -219,6 +219,11 @@ bool Handover::is_settled(const Id& id, Contest& contest, controlplane::Time now
     // All routers must learn of the new registration before they learn that this one has ended.
     if (contest.remove_ns == 0)
       contest.remove_ns = now.monotonic_ns + travel_ns_ + contest.overlap_ns;
+    // Messages for its capabilities must stop arriving first, because they cannot be passed on.
+    if (now.monotonic_ns >= contest.remove_ns && contest.overlap_ns != 0) {
+      contest.remove_ns = now.monotonic_ns + travel_ns_ + std::exchange(contest.overlap_ns, 0);
+      if (departing_) departing_(id, contest.remove_ns);
+    }
     if (now.monotonic_ns < contest.remove_ns) {
       contest.next_ns = contest.remove_ns;
       return false;

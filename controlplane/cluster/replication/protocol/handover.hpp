@@ -37,6 +37,10 @@ class Handover final : public controlplane::OtherRouters {
   void on_displaced(std::function<void(const controlplane::Agent&, std::uint32_t claim)> callback) {
     displaced_ = std::move(callback);
   }
+  // Sets the callback for an agent that all routers can now reach at its new router. This router
+  // removes the agent at `remove_ns`.
+  using Departing = std::function<void(const Id& agent, std::uint64_t remove_ns)>;
+  void on_departing(Departing callback) { departing_ = std::move(callback); }
 
   // Lengthens the wait for a router that was asked for an agent.
   void set_round_trip(std::uint64_t ns) { travel_ns_ = 2 * ns; }
@@ -80,7 +84,7 @@ class Handover final : public controlplane::OtherRouters {
     std::uint32_t given_to = kNoIndex;  // the router that the agent was given to
     std::uint64_t request_ns = 0;       // the request for which it was given
     std::uint64_t until_ns = 0;         // how long to wait for that router to claim it
-    std::uint64_t overlap_ns = 0;       // for which both routers serve the agent
+    std::uint64_t overlap_ns = 0;       // for each of the two steps in which it leaves
     std::uint64_t remove_ns = 0;        // set when that router has claimed the agent
   };
 
@@ -99,6 +103,7 @@ class Handover final : public controlplane::OtherRouters {
   Send send_;
   std::function<void(const Move&)> moved_;
   std::function<void(const controlplane::Agent&, std::uint32_t)> displaced_;
+  Departing departing_;
   std::map<Request, Question> questions_;
   std::unordered_map<Id, Contest, IdHash> contested_;
   std::set<std::pair<std::uint32_t, Id>> postponed_;  // contested with a router that is down
