@@ -54,6 +54,9 @@ class Router : public MemberGroupsTest {
   void set_usable(const std::string& name, bool usable) {
     capabilities_.any_size().set_usable(slot(name), usable);
   }
+  void depart(const std::string& name) {
+    capabilities_.any_size().note_departing(id_of_name(name), 0);
+  }
   void set_load(std::uint8_t mean) {
     capabilities_.any_size().set_load({id_of_name("work"), 4}, mean);
   }
@@ -175,6 +178,25 @@ class ClusterChoiceTest : public ::testing::TestWithParam<unsigned> {
   std::map<std::string, std::uint32_t> places_;
   GroupPolicy policy_ = GroupPolicy::kRoundRobin;
 };
+
+TEST(ClusterChoice, ADepartingReplicaIsNotChosenButGetsMessagesInFlight) {
+  std::array<Router, kRouterCount> cluster;
+  for (Router& router : cluster)
+    router.set_policy(GroupPolicy::kRoundRobin);
+  cluster[0].start("a/b/c/1", {"work"});
+  cluster[1].start("a/b/c/1", {"work"});
+  const auto uses_old_router = [&](std::uint64_t now_ns) {
+    for (Router& router : cluster)
+      router.tick(now_ns);
+    cluster[2].learn(cluster, 2);
+    return std::ranges::count(cluster[2].slots(false), router_id(0)) != 0;
+  };
+  EXPECT_TRUE(uses_old_router(0));
+  cluster[0].depart("a/b/c/1");
+  EXPECT_FALSE(uses_old_router(1));
+  EXPECT_NE(std::ranges::count(cluster[0].slots(true), id_of_name("a/b/c/1")), 0);
+  EXPECT_TRUE(uses_old_router(kNsPerSecond)) << "the agent has stayed";
+}
 
 TEST_P(ClusterChoiceTest, EveryRouterChoosesLikeASingleRouter) {
   for (unsigned step = 0; step < 40 && !HasFailure(); ++step) {
