@@ -6,6 +6,7 @@ import socket
 import sys
 
 ALL_PROTOCOLS = 3
+SO_RCVBUFFORCE = 33
 
 
 def deliver(to, frame):
@@ -23,6 +24,7 @@ def receive(source, to):
 loop = asyncio.new_event_loop()
 ends = [socket.socket(socket.AF_PACKET, socket.SOCK_RAW) for _ in range(2)]
 for name, end, other in zip(sys.argv[1:], ends, reversed(ends)):
+    end.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 8 << 20)  # A busy machine must not make the link lossy.
     end.bind((name, ALL_PROTOCOLS))
     loop.add_reader(end, receive, end, other)
 print("ready", flush=True)
