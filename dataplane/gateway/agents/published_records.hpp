@@ -10,6 +10,7 @@
 
 #include "dataplane/gateway/agents/caller.hpp"
 #include "sdk/core/pubsub/outgoing_record.hpp"
+#include "sluice/base/result.hpp"
 
 namespace sluice::gateway {
 
