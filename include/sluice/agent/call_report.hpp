@@ -96,6 +96,13 @@ constexpr bool is_client_error(CallFailure reason, std::uint16_t code) noexcept 
   return reason == CallFailure::kHandlerError && code / 100 == 4;
 }
 
+// The one rule for whose fault a failed call is. Only the service's faults decide its health, its
+// error rate and the status of a server span. The caller's faults are counted separately.
+constexpr bool is_caller_fault(CallFailure reason, std::uint16_t code = 0) noexcept {
+  return is_client_error(reason, code) || reason == CallFailure::kDenied ||
+         reason == CallFailure::kTooLarge || reason == CallFailure::kCancelled;
+}
+
 struct BucketCount {
   std::uint32_t bucket = 0;  // below kTimeBuckets
   std::uint32_t count = 0;
