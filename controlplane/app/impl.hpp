@@ -20,7 +20,7 @@
 #include "controlplane/app/pause_watch.hpp"
 #include "controlplane/cluster/replication/agent_exchange.hpp"
 #include "controlplane/cluster/replication/cluster_parts.hpp"
-#include "controlplane/delivery/calls/call_desk.hpp"
+#include "controlplane/delivery/calls/call_stats.hpp"
 #include "controlplane/delivery/capabilities/capability.hpp"
 #include "controlplane/delivery/capabilities/linked_groups.hpp"
 #include "controlplane/delivery/capabilities/load_sampler.hpp"
@@ -95,7 +95,7 @@ struct ControlPlane::Impl final : public Runtime {
   std::unique_ptr<LinkedGroups> linked_groups;
   std::unique_ptr<Events> events;
   std::unique_ptr<LinkedRenewals> renewals;
-  std::unique_ptr<calls::CallDesk> call_desk;
+  std::unique_ptr<calls::CallStats> call_stats;
   std::unique_ptr<LinkedImageManager> images;
   std::unique_ptr<LinkedRuleManager> rules;
   std::unique_ptr<PortAgreement> ports;
@@ -176,7 +176,7 @@ struct ControlPlane::Impl final : public Runtime {
     persistence->tenants().forget(tenant);
     groups->book().forget(tenant);
     dead_letters->letters.forget(tenant);
-    call_desk->table().forget(tenant);
+    call_stats->table().forget(tenant);
     images->manager().want_build();
   }
   void when_durable(std::function<void(Status)> callback) override {

@@ -111,8 +111,8 @@ Status ControlPlane::Impl::make_link_observers() {
   renewals = std::make_unique<LinkedRenewals>(LinkedRenewals::Parts{
       registry, *inband, selectors->messages(), programmer, *link, config::router_id(config_now),
       capability_secrets(persistence->hash_key())});
-  call_desk = std::make_unique<calls::CallDesk>(
-      calls::CallDesk::Parts{registry, tenants, renewals->reports(), groups.get()}, now());
+  call_stats = std::make_unique<calls::CallStats>(
+      calls::CallStats::Parts{registry, tenants, renewals->reports(), groups.get()}, now());
   images = std::make_unique<LinkedImageManager>(io, programmer, *link, persistence->fs(),
                                                 persistence->hash_key(), config_now);
   rules = std::make_unique<LinkedRuleManager>(registry, programmer, *link);
@@ -263,7 +263,7 @@ void ControlPlane::Impl::connect_exchange(replication::Replication& replication)
     return own;
   });
   replication.finder().set_calls(
-      [this](const std::string& question) { return call_desk->answer(question, monotonic_ns()); });
+      [this](const std::string& question) { return call_stats->answer(question, monotonic_ns()); });
   auto& routes = replication.routes();
   routes.set_own(*forwarding);
   routes.on_released([this](const Id& id) { groups->refresh(id); });
@@ -277,7 +277,7 @@ void ControlPlane::Impl::connect_exchange(replication::Replication& replication)
   rosters.set_source(std::bind_front(&MemberGroups::roster, &groups->any_size()));
   groups->any_size().on_roster([&rosters](const RosterKey& key) { rosters.changed(key); });
   replication.on_departing(std::bind_front(&MemberGroups::note_departing, &groups->any_size()));
-  call_desk->set_routers(members);
+  call_stats->set_routers(members);
   replication.expressions().connect(groups->shared());
   share_name_patterns(replication.patterns());
 }
@@ -377,7 +377,7 @@ Status ControlPlane::Impl::start_servers() {
          [this] { return log->lost(); }, [this] { return persistence->info(); },
          [this] { return images->manager().info(); }, cluster_parts, rules->manager(), wanted,
          &dead_letters->letters, [this] { return pauses.longest_ns(); },
-         [this] { return health_watch->problems(); }, call_desk.get()},
+         [this] { return health_watch->problems(); }, call_stats.get()},
         [this](const std::function<void()>& work) { ControlThread(io).run(work); });
     if (!exporter) return fail(std::move(exporter.error()), "metrics");
     metrics = std::move(*exporter);
@@ -401,7 +401,7 @@ Status ControlPlane::Impl::start_servers() {
                         wanted,
                         dead_letters.get(),
                         committer.get(),
-                        call_desk.get()};
+                        call_stats.get()};
   health_watch = std::make_unique<HealthWatch>(io, subsystems);
   subsystems.health = health_watch.get();
   auto server = ApiServer::create({config_now.api.socket, config_now.api.group}, io, subsystems);

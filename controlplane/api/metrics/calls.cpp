@@ -125,12 +125,12 @@ void collect_reports(const CallMetrics& figures, Families& families) {
 }  // namespace
 }  // namespace called
 
-CallMetrics copy_calls(const calls::CallDesk& desk) {
-  CallMetrics figures{desk.table().exported(), {}, desk.reports().counters()};
-  for (const auto& [tenant, info] : desk.tenants()) {
-    figures.tenants[tenant] = {desk.reports().count(tenant, Reporting::kYes),
-                               desk.reports().count(tenant, Reporting::kNo),
-                               desk.table().calls_without_row().of(tenant)};
+CallMetrics copy_calls(const calls::CallStats& stats) {
+  CallMetrics figures{stats.table().exported(), {}, stats.reports().counters()};
+  for (const auto& [tenant, info] : stats.tenants()) {
+    figures.tenants[tenant] = {stats.reports().count(tenant, Reporting::kYes),
+                               stats.reports().count(tenant, Reporting::kNo),
+                               stats.table().calls_without_row().of(tenant)};
   }
   return figures;
 }

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "controlplane/api/metrics/family.hpp"
-#include "controlplane/delivery/calls/call_desk.hpp"
+#include "controlplane/delivery/calls/call_stats.hpp"
 
 namespace sluice::controlplane {
 
@@ -23,7 +23,7 @@ struct CallMetrics {
   ReportCounters reports;
 };
 
-CallMetrics copy_calls(const calls::CallDesk& desk);  // control thread
-Families collect_calls(const CallMetrics& figures);   // any thread
+CallMetrics copy_calls(const calls::CallStats& stats);  // control thread
+Families collect_calls(const CallMetrics& figures);     // any thread
 
 }  // namespace sluice::controlplane

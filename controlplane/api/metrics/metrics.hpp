@@ -29,7 +29,7 @@ struct MetricFamily;
 }
 
 namespace sluice::calls {
-class CallDesk;
+class CallStats;
 }
 
 namespace sluice::controlplane {
@@ -51,7 +51,7 @@ struct MetricSources {
   const DeadLetters* dead_letters = nullptr;  // null only in tests
   std::function<std::uint64_t()> longest_pause_ns = [] { return std::uint64_t{0}; };
   std::function<health::Findings()> problems = {};  // waits for the control thread
-  const calls::CallDesk* calls = nullptr;           // null only in tests
+  const calls::CallStats* calls = nullptr;          // null only in tests
 };
 
 std::vector<prometheus::MetricFamily> collect_metrics(const MetricSources& sources);

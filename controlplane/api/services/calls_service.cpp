@@ -5,7 +5,7 @@
 
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/services.hpp"
-#include "controlplane/delivery/calls/call_desk.hpp"
+#include "controlplane/delivery/calls/call_stats.hpp"
 #include "controlplane/registry/tenants.hpp"
 #include "sluice/base/clock.hpp"
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "calls.grpc.pb.h"
-#include "controlplane/api/services/call_survey.hpp"
+#include "controlplane/api/calls/call_survey.hpp"
 #include "controlplane/api/services/control_thread.hpp"
 #include "controlplane/api/services/subsystems.hpp"
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "config/change/named_files.hpp"
+#include "controlplane/api/calls/service_log.hpp"
 #include "controlplane/api/health/facts.hpp"
 #include "controlplane/api/health/probe.hpp"
 #include "controlplane/api/health/probes.hpp"
@@ -18,8 +19,7 @@
 #include "controlplane/api/services/cluster_view.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/health_facts.hpp"
-#include "controlplane/api/services/service_log.hpp"
-#include "controlplane/delivery/calls/call_desk.hpp"
+#include "controlplane/delivery/calls/call_stats.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::controlplane {

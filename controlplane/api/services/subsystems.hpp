@@ -16,7 +16,7 @@
 
 // The subsystems are only declared, so that each service compiles only the ones that it uses.
 namespace sluice::calls {
-class CallDesk;
+class CallStats;
 }
 namespace sluice::config {
 struct LoadedFiles;
@@ -96,7 +96,7 @@ struct Subsystems {
   Selectors* selectors = nullptr;          // likewise
   DeadLetterDesk* dead_letters = nullptr;  // null only in tests
   Committer* committer = nullptr;          // likewise; any thread but the control thread
-  calls::CallDesk* calls = nullptr;        // null only in tests
+  calls::CallStats* calls = nullptr;       // null only in tests
   HealthWatch* health = nullptr;           // likewise
 };
 

@@ -87,7 +87,7 @@ ServiceCalls* CallTable::new_row(std::uint16_t tenant, OfTenant& own, ServiceKin
       if (own.weakest.empty()) return nullptr;
       const auto [weak_kind, weak] = own.weakest.back();
       own.weakest.pop_back();
-      without_row_.add(tenant, weak->second.ledger().total.all_calls());
+      without_row_.add(tenant, weak->second.counts().total.all_calls());
       erase(tenant, own, weak_kind, weak);
       spare_.add(tenant);
     }
@@ -118,7 +118,7 @@ void CallTable::add_tool(std::uint16_t tenant, OfTenant& own, ServiceCalls& call
       tool = calls.tools.try_emplace(std::string(kOtherName)).first;
     }
   }
-  tool->second.ledger.add(row, now_s);
+  tool->second.counts.add(row, now_s);
   tool->second.used_s = now_s;
   if (!tool->second.is_exported) own.tools_not_exported.add(row);
 }
@@ -177,7 +177,7 @@ void CallTable::review(std::uint16_t tenant, OfTenant& own, std::uint32_t now_s)
   }
   std::ranges::sort(own.weakest, std::greater(), [&](const auto& one) {
     const ServiceCalls& calls = one.second->second;
-    return std::pair(calls.ledger().recent_calls(now_s), calls.used_s());
+    return std::pair(calls.counts().recent_calls(now_s), calls.used_s());
   });
   const auto kept = static_cast<std::ptrdiff_t>(own.weakest.size() / 2);
   own.weakest.erase(own.weakest.begin(), own.weakest.begin() + kept);
@@ -218,9 +218,9 @@ std::vector<Exported> CallTable::exported() const {
   std::vector<Exported> all;
   for_each([&](auto tenant, ServiceKind kind, const std::string& name, const ServiceCalls& calls) {
     if (!calls.is_exported) return;
-    all.push_back({tenant, kind, name, {}, calls.ledger().total});
+    all.push_back({tenant, kind, name, {}, calls.counts().total});
     for (const auto& [tool_name, tool] : calls.tools)
-      if (tool.is_exported) all.push_back({tenant, kind, name, tool_name, tool.ledger.total});
+      if (tool.is_exported) all.push_back({tenant, kind, name, tool_name, tool.counts.total});
   });
   const std::string other(kOtherName);
   for (const auto& [tenant, own] : tenants_) {

@@ -149,7 +149,7 @@ class Ring {
 };
 
 // The calls to a service or a tool.
-struct Ledger {
+struct WindowedCounts {
   Figures total;
   Ring<BasicFigures<std::uint32_t>, kRecentSteps> steps;
 

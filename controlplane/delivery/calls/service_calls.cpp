@@ -54,7 +54,7 @@ void ServiceCalls::add(const CallRow& row, std::string_view caller, Arrival at) 
   used_s_ = at.now_s;
   interval_s_ = at.interval_s;
   const std::uint64_t faults = faults_in(row.failed);
-  ledger_.add(row, at.now_s);
+  counts_.add(row, at.now_s);
   spread(row, faults, at);
   const std::uint64_t client_errors = client_errors_in(row);
   judge(row, faults - client_errors, at);

@@ -51,7 +51,7 @@ class ServiceCalls {
     Tally tally;
   };
   struct Tool {
-    Ledger ledger;
+    WindowedCounts counts;
     std::uint32_t used_s = 0;
     bool is_exported = false;  // as a metric
   };
@@ -85,7 +85,7 @@ class ServiceCalls {
   }
 
   std::uint32_t used_s() const { return used_s_; }
-  const Ledger& ledger() const { return ledger_; }
+  const WindowedCounts& counts() const { return counts_; }
   Rates rates(std::uint32_t now_s) const;
   const Step* step(std::uint32_t number) const { return history_.find(number); }
   Standing standing(const Tally& tally, std::uint32_t now_s) const {
@@ -123,7 +123,7 @@ class ServiceCalls {
   std::uint32_t interval_s_ = 0;
   std::uint32_t absent_s_ = 0;   // since when it has no member; 0: it has, or nobody has looked
   std::uint32_t excused_s_ = 0;  // until then, reports can tell of an absence that is over
-  Ledger ledger_;
+  WindowedCounts counts_;
   Tally faults_;
   Tally absences_;
   Tally reached_;

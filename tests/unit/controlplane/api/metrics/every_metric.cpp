@@ -160,7 +160,7 @@ std::vector<prometheus::MetricFamily> every_metric() {
   calls::ReportingRouter router;
   for (const auto reason : {CallFailure::kToolError, CallFailure::kCancelled})
     router.report({.to = "files", .failed = 1, .reason = reason, .tool = "read"});
-  add(collect_calls(copy_calls(router.desk)));
+  add(collect_calls(copy_calls(router.call_stats)));
   replication::FleetStatus fleet;
   fleet.routers.resize(1);
   add(collect_exchange(fleet, {}));

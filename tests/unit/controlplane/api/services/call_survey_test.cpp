@@ -1,6 +1,6 @@
 // Calls by service over several routers, in virtual time: sums, verdicts, and routers that do not
 // answer as they should.
-#include "controlplane/api/services/call_survey.hpp"
+#include "controlplane/api/calls/call_survey.hpp"
 
 #include <gtest/gtest.h>
 
@@ -11,7 +11,7 @@
 #include <string>
 
 #include "controlplane/api/metrics/calls.hpp"
-#include "controlplane/delivery/calls/sheet.hpp"
+#include "controlplane/delivery/calls/stats_messages.hpp"
 #include "tests/unit/controlplane/delivery/calls/reporting_router.hpp"
 
 namespace sluice::calls::survey_test {
@@ -67,9 +67,10 @@ class CallSurvey : public testing::Test {
   int asked_of_silent_ = 0;
   AskRouters ask_ = [this](const replication::SoughtCalls& sought) {
     replication::FoundCalls found;
-    found.answers.emplace_back("a", a_.desk.answer(sought.question, a_.now_ns));
+    found.answers.emplace_back("a", a_.call_stats.answer(sought.question, a_.now_ns));
     if (!sought.without.contains("b"))
-      spoil_b_(found.answers.emplace_back("b", b_.desk.answer(sought.question, b_.now_ns)).second);
+      spoil_b_(
+          found.answers.emplace_back("b", b_.call_stats.answer(sought.question, b_.now_ns)).second);
     if (has_bad_routers_ && !sought.without.contains("silent")) {
       ++asked_of_silent_;
       found.silent = {"silent"};
@@ -215,8 +216,8 @@ TEST_F(CallSurvey, FailuresComeAndGoWithinTwoReports) {
   round(100, 0);
   round(100, 0);
   EXPECT_EQ(problems(), "price: its replica a/b/orders/1 fails 93 % of its calls");
-  EXPECT_TRUE(b_.desk.table().has_suspects());
-  EXPECT_FALSE(a_.desk.table().has_suspects());
+  EXPECT_TRUE(b_.call_stats.table().has_suspects());
+  EXPECT_FALSE(a_.call_stats.table().has_suspects());
   round(100, 100);
   round(100, 100);
   EXPECT_EQ(problems(),
@@ -300,7 +301,7 @@ TEST_F(CallSurvey, RoutersWithoutAnAnswerAreNamedAndAskedOnce) {
 TEST_F(CallSurvey, AHostileSheetIsBoundedAndStaysText) {
   a_.report({.to = "price"});
   spoil_b_ = [](std::string& bytes) {
-    sheet::Sheet sheet;
+    stats::Reply sheet;
     ASSERT_TRUE(sheet.ParseFromString(bytes));
     sheet.add_ranks()->mutable_key()->set_name("\x1b[2J");
     for (auto& service : *sheet.mutable_services()) {
@@ -342,7 +343,7 @@ TEST_F(CallSurvey, DamagedSheetsLeaveTheOwnFigures) {
 
 TEST_F(CallSurvey, CountersOfFailuresBeginAtZero) {
   a_.report({.to = "files", .tool = "read"});
-  const auto families = controlplane::collect_calls(controlplane::copy_calls(a_.desk));
+  const auto families = controlplane::collect_calls(controlplane::copy_calls(a_.call_stats));
   for (const char* name :
        {"sluice_service_failed_calls_total", "sluice_service_tool_failed_calls_total"}) {
     const auto family = std::ranges::find(families, name, &prometheus::MetricFamily::name);
@@ -354,7 +355,7 @@ TEST_F(CallSurvey, CountersOfFailuresBeginAtZero) {
 TEST_F(CallSurvey, HistogramsOfMetricsCountEachCallBelowItsBounds) {
   for (const std::uint64_t us : {1U, 1023U, 1024U, 4'000'000'000U})
     a_.report({.to = "price", .took_us = us});
-  const auto families = controlplane::collect_calls(controlplane::copy_calls(a_.desk));
+  const auto families = controlplane::collect_calls(controlplane::copy_calls(a_.call_stats));
   const auto family =
       std::ranges::find(families, "sluice_service_taken_seconds", &prometheus::MetricFamily::name);
   const auto& times = family->metric.at(0).histogram;

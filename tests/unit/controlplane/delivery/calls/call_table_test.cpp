@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "controlplane/delivery/calls/sheet.hpp"
+#include "controlplane/delivery/calls/stats_messages.hpp"
 #include "tests/unit/controlplane/delivery/calls/reporting_router.hpp"
 
 namespace sluice::calls::table_test {
@@ -13,7 +13,7 @@ constexpr std::uint32_t kIntervalS = controlplane::CallReports::kLeastIntervalS;
 
 std::size_t rows_of(const ReportingRouter& router) {
   std::size_t rows = 0;
-  router.desk.table().for_each([&](auto, auto, const auto&, const auto&) { ++rows; });
+  router.call_stats.table().for_each([&](auto, auto, const auto&, const auto&) { ++rows; });
   return rows;
 }
 
@@ -40,8 +40,8 @@ TEST(CallTable, ASteadyCallerHasALevelRateFromItsFirstReportOn) {
     EXPECT_NEAR(calls.step(router.now_s() / kStepS - age)->sums.calls, 12 * kStepS, 1e-9) << age;
   router.pass(kWindowS + 2 * kStepS);
   EXPECT_EQ(calls.rates(router.now_s()).calls, 0);
-  EXPECT_EQ(calls.ledger().recent_calls(router.now_s()), 0U);
-  EXPECT_EQ(calls.ledger().total.all_calls(), 12U * 700);
+  EXPECT_EQ(calls.counts().recent_calls(router.now_s()), 0U);
+  EXPECT_EQ(calls.counts().total.all_calls(), 12U * 700);
 }
 
 TEST(CallTable, ClientErrorsAreCountedButDoNotAffectHealth) {
@@ -51,7 +51,7 @@ TEST(CallTable, ClientErrorsAreCountedButDoNotAffectHealth) {
     router.report({.to = "price", .calls = 8, .failed = 8, .member = "a/b/c/1", .code = code});
     const ServiceCalls& calls = *router.row("price");
     EXPECT_EQ(calls.is_suspect(router.now_s()), code < 400 || code > 499) << code;
-    EXPECT_EQ(faults_in(calls.ledger().total.failed), 8U);
+    EXPECT_EQ(faults_in(calls.counts().total.failed), 8U);
     EXPECT_EQ(calls.standing(calls.members().at(0).tally, router.now_s()).failed, 8U);
   }
 }
@@ -65,19 +65,19 @@ TEST(CallTable, AFloodOfNamesIsCountedAndLeavesOtherTenantsTheirRows) {
   router.report({.to = "price", .calls = 1000, .failed = 1000, .tenant = 2});
   router.report({.to = "stock", .calls = 3});
   EXPECT_LE(rows_of(router), CallTable::kMostServices + 4);
-  EXPECT_EQ(router.row("price")->ledger().total.all_calls(), 7U);
-  EXPECT_EQ(faults_in(router.row("price")->ledger().total.failed), 0U);
-  EXPECT_EQ(router.row("stock")->ledger().total.all_calls(), 3U);
-  EXPECT_EQ(router.desk.table().calls_without_row().of(1), 0U);
-  EXPECT_EQ(router.desk.table().calls_without_row().of(2),
-            router.row(kOtherName, 2)->ledger().total.all_calls());
+  EXPECT_EQ(router.row("price")->counts().total.all_calls(), 7U);
+  EXPECT_EQ(faults_in(router.row("price")->counts().total.failed), 0U);
+  EXPECT_EQ(router.row("stock")->counts().total.all_calls(), 3U);
+  EXPECT_EQ(router.call_stats.table().calls_without_row().of(1), 0U);
+  EXPECT_EQ(router.call_stats.table().calls_without_row().of(2),
+            router.row(kOtherName, 2)->counts().total.all_calls());
 
   std::uint64_t in_rows = 0;
-  router.desk.table().for_each([&](auto, auto, const auto&, const ServiceCalls& calls) {
-    in_rows += calls.ledger().total.all_calls();
+  router.call_stats.table().for_each([&](auto, auto, const auto&, const ServiceCalls& calls) {
+    in_rows += calls.counts().total.all_calls();
   });
   EXPECT_EQ(in_rows, kNames + 1010);
-  const auto exported = router.desk.table().exported();
+  const auto exported = router.call_stats.table().exported();
   EXPECT_LE(exported.size(), CallTable::kMostExported + 3);
   std::uint64_t in_metrics = 0;
   for (const Exported& row : exported)
@@ -133,14 +133,14 @@ TEST(CallTable, OldRowsAreForgottenAndSoonerIfOthersWait) {
   EXPECT_EQ(rows_of(router), 0U);
   router.report({.to = "later"});
   EXPECT_TRUE(router.row("later")->is_exported) << "the shares are free again";
-  router.desk.table().forget(1);
+  router.call_stats.table().forget(1);
   EXPECT_EQ(rows_of(router), 0U);
 }
 
 TEST(CallTable, TheLongestSheetFitsIntoAFrame) {
   ReportingRouter router;
   const std::string name(240, 'x');
-  sheet::Question question;
+  stats::Question question;
   for (std::size_t service = 0; service < kMostServicesAsked; ++service) {
     const std::string to = name + std::to_string(service);
     write(ServiceKey{1, ServiceKind::kCapability, to}, *question.add_services());
@@ -162,11 +162,11 @@ TEST(CallTable, TheLongestSheetFitsIntoAFrame) {
   for (const bool deep : {false, true}) {
     question.set_deep(deep);
     const std::size_t bytes =
-        router.desk.answer(question.SerializeAsString(), router.now_ns).size();
+        router.call_stats.answer(question.SerializeAsString(), router.now_ns).size();
     EXPECT_GT(bytes, 100'000U);
     EXPECT_LT(bytes, 700'000U);
   }
-  EXPECT_EQ(router.desk.answer("\xff\xff", router.now_ns), "");
+  EXPECT_EQ(router.call_stats.answer("\xff\xff", router.now_ns), "");
 }
 
 }  // namespace

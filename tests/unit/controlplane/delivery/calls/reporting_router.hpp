@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "controlplane/delivery/calls/call_desk.hpp"
+#include "controlplane/delivery/calls/call_stats.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::calls {
@@ -50,7 +50,7 @@ struct ReportingRouter {
     if (made.failed != 0)
       row.last_error = {made.reason, made.code, made.member.empty() ? Id() : member.id,
                         "<b>no</b>"};
-    desk.table().calls_reported({{}, made.tenant, made.caller}, {&row, 1}, {now_ns, now_ns});
+    call_stats.table().calls_reported({{}, made.tenant, made.caller}, {&row, 1}, {now_ns, now_ns});
   }
   void offer(const std::string& name, const std::string& capability, std::uint16_t tenant = 1) {
     const std::vector<std::string> capabilities{capability};
@@ -64,19 +64,19 @@ struct ReportingRouter {
   void remove(const std::string& name) { ASSERT_TRUE(registry.remove(id_of_name(name), {})); }
   void pass(unsigned seconds) {
     for (unsigned second = 0; second < seconds; ++second)
-      desk.tick(now_ns += kNsPerSecond);
+      call_stats.tick(now_ns += kNsPerSecond);
   }
-  std::uint32_t now_s() const { return desk.table().seconds(now_ns); }
+  std::uint32_t now_s() const { return call_stats.table().seconds(now_ns); }
   const ServiceCalls* row(std::string_view name, std::uint16_t tenant = 1) const {
     const auto kind = name == kOtherName ? ServiceKind::kOther : ServiceKind::kCapability;
-    return desk.table().find(tenant, kind, name);
+    return call_stats.table().find(tenant, kind, name);
   }
 
   std::uint64_t now_ns = 3 * kNsPerSecond;
   controlplane::Tenants tenants{{1, {.name = "one"}}, {2, {.name = "two"}}};
   controlplane::Registry registry{SipKey{1, 2}};
   controlplane::CallReports reports{registry, {}};
-  CallDesk desk{{registry, tenants, reports}, {now_ns, now_ns}};
+  CallStats call_stats{{registry, tenants, reports}, {now_ns, now_ns}};
 };
 
 }  // namespace sluice::calls

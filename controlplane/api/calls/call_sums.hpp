@@ -1,4 +1,4 @@
-// The calls to one service, added up from the sheets of all routers, and the verdict on them. The
+// The calls to one service, added up from the replies of all routers, and the verdict on them. The
 // lists have bounds of their own, because other routers are not trusted. Plain values; any thread.
 #pragma once
 
@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "calls.pb.h"
-#include "controlplane/delivery/calls/sheet.hpp"
+#include "controlplane/delivery/calls/stats_messages.hpp"
 
 namespace sluice::calls {
 
@@ -21,7 +21,7 @@ struct KnownAgents {
     std::string router;  // empty: it has gone
     std::optional<bool> reporting;
   };
-  void add(const std::string& router, const sheet::Sheet& sheet);
+  void add(const std::string& router, const stats::Reply& reply);
   std::string name_of(const Id& id) const;  // or the id
   bool has_gone(const Id& id) const;
 
@@ -33,9 +33,9 @@ class ServiceSums {
  public:
   explicit ServiceSums(ServiceKey key) : key_(std::move(key)) {}
 
-  // This router's sheet comes first. A router that has another tenant under the same number adds
+  // This router's reply comes first. A router that has another tenant under the same number adds
   // nothing, and false is returned.
-  bool add(const sheet::Service& from);
+  bool add(const stats::Service& from);
   // Lists members that need not have had a call.
   void add_member(const Id& id);
   // The agents that describe() has to know: those that fail, and with `deep` all that it shows.
@@ -61,7 +61,7 @@ class ServiceSums {
     bool is_proven = false;
   };
 
-  void add_depth(const sheet::Service& from);
+  void add_depth(const stats::Service& from);
   Verdict judge(const KnownAgents& known) const;
   std::vector<std::pair<Id, Standing>> shown_members() const;
   void describe_callers(api::ServiceRow& to) const;
@@ -83,7 +83,7 @@ class ServiceSums {
   bool never_served_ = true;
   std::uint32_t tool_count_ = 0;
   std::map<std::string, Tool> tools_;
-  std::vector<sheet::Service::Error> errors_;  // latest first
+  std::vector<stats::Service::Error> errors_;  // latest first
   std::map<std::uint32_t, Step> history_;      // by age
 };
 

@@ -1,5 +1,5 @@
 // Asks all routers about the calls of their agents, and makes the answers of the API from their
-// sheets. A router that fails to answer is named, and not asked again within one survey. One
+// replies. A router that fails to answer is named, and not asked again within one survey. One
 // thread, which waits for the answers.
 #pragma once
 

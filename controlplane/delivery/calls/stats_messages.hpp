@@ -1,5 +1,5 @@
-// The limits of a sheet (sheet.proto), the order of its services, and the way of figures into it
-// and out of it. A sheet may come from another router, so reading one trusts nothing. Any thread.
+// The limits of a reply (stats.proto), the order of its services, and the way of figures into it
+// and out of it. A reply may come from another router, so reading one trusts nothing. Any thread.
 #pragma once
 
 #include <algorithm>
@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "controlplane/delivery/calls/service_calls.hpp"
-#include "sheet.pb.h"
+#include "stats.pb.h"
 
 namespace sluice::calls {
 
@@ -42,15 +42,15 @@ bool keep_first(std::vector<Rank>& ranks, std::size_t most);
 inline std::string bytes_of(const Id& id) {
   return {id.bytes.begin(), id.bytes.end()};
 }
-void write(const ServiceKey& key, sheet::Key& to);
-std::optional<ServiceKey> read(const sheet::Key& key);  // nullopt: it is invalid
+void write(const ServiceKey& key, stats::Key& to);
+std::optional<ServiceKey> read(const stats::Key& key);  // nullopt: it is invalid
 // `deep`: also tools, errors and history.
-void write(const ServiceCalls& calls, std::uint32_t now_s, bool deep, sheet::Service& to);
+void write(const ServiceCalls& calls, std::uint32_t now_s, bool deep, stats::Service& to);
 
 // Each adds what is valid.
-void add(const sheet::Histogram& from, Histogram<std::uint64_t>& to);
-void add(const sheet::Figures& from, Figures& to);
-void add(const sheet::Tally& from, Standing& to);
+void add(const stats::Histogram& from, Histogram<std::uint64_t>& to);
+void add(const stats::Figures& from, Figures& to);
+void add(const stats::Tally& from, Standing& to);
 void add(double from, double& to);
 // Cuts a text to the length of a name, and replaces what is not printable.
 std::string safe_text(const std::string& text);

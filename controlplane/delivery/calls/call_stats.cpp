@@ -1,4 +1,4 @@
-#include "controlplane/delivery/calls/call_desk.hpp"
+#include "controlplane/delivery/calls/call_stats.hpp"
 
 #include <algorithm>
 #include <functional>
@@ -6,7 +6,7 @@
 #include <set>
 #include <utility>
 
-#include "controlplane/delivery/calls/sheet.hpp"
+#include "controlplane/delivery/calls/stats_messages.hpp"
 #include "controlplane/registry/name_list.hpp"
 #include "controlplane/routing/tables/router_members.hpp"
 #include "sluice/base/bytes.hpp"
@@ -37,17 +37,17 @@ std::string_view service_of(const Agent& agent) {
   return name.empty() ? kUnnamed : name.substr(0, name.rfind('/'));
 }
 
-bool is_of(const sheet::Question::Ranking& wanted, std::uint16_t tenant) {
+bool is_of(const stats::Question::Ranking& wanted, std::uint16_t tenant) {
   return !wanted.has_tenant() || wanted.tenant() == tenant;
 }
 
-bool has_name(const sheet::Question::Ranking& wanted, const std::string& name) {
+bool has_name(const stats::Question::Ranking& wanted, const std::string& name) {
   return wanted.exact() ? name == wanted.prefix() : name.starts_with(wanted.prefix());
 }
 
 }  // namespace
 
-CallDesk::CallDesk(const Parts& parts, controlplane::Time start)
+CallStats::CallStats(const Parts& parts, controlplane::Time start)
     : parts_(parts),
       table_({.has_members = [this](std::uint16_t tenant, std::string_view name,
                                     const Id& id) { return count_members(tenant, name, id) != 0; },
@@ -60,21 +60,21 @@ CallDesk::CallDesk(const Parts& parts, controlplane::Time start)
   parts_.reports.observe(&table_);
 }
 
-void CallDesk::tick(std::uint64_t now_ns) {
+void CallStats::tick(std::uint64_t now_ns) {
   if (now_ns < next_review_ns_) return;
   next_review_ns_ = now_ns + kNsPerSecond;
   table_.review(now_ns);
 }
 
-void CallDesk::agent_added(std::uint32_t slot) {
+void CallStats::agent_added(std::uint32_t slot) {
   served_[served_bit(service_of(parts_.registry.agents().at(slot)))] = true;
 }
 
-void CallDesk::member_added(std::uint32_t capability, std::uint32_t /*slot*/) {
+void CallStats::member_added(std::uint32_t capability, std::uint32_t /*slot*/) {
   served_[served_bit(parts_.registry.agents().capabilities().at(capability).name)] = true;
 }
 
-void CallDesk::member_removed(std::uint32_t /*capability*/, std::uint32_t slot) {
+void CallStats::member_removed(std::uint32_t /*capability*/, std::uint32_t slot) {
   const Agent& agent = parts_.registry.agents().at(slot);
   if (departed_[last_departed_].id == agent.id) return;
   last_departed_ = (last_departed_ + 1) % kMostDeparted;
@@ -82,8 +82,8 @@ void CallDesk::member_removed(std::uint32_t /*capability*/, std::uint32_t slot) 
   departed_[last_departed_].name = agent.name_view();
 }
 
-std::uint64_t CallDesk::count_members(std::uint16_t tenant, std::string_view name,
-                                      const Id& id) const {
+std::uint64_t CallStats::count_members(std::uint16_t tenant, std::string_view name,
+                                       const Id& id) const {
   const auto serving = controlplane::serving_tenants(parts_.tenants, tenant, name);
   const auto& capabilities = parts_.registry.agents().capabilities();
   std::uint64_t elsewhere = 0;
@@ -103,21 +103,21 @@ std::uint64_t CallDesk::count_members(std::uint16_t tenant, std::string_view nam
   return here + std::max(elsewhere, behind_peers);  // a configured peer may be in the cluster, too
 }
 
-std::string CallDesk::answer(const std::string& question, std::uint64_t now_ns) {
-  sheet::Question asked;
+std::string CallStats::answer(const std::string& question, std::uint64_t now_ns) {
+  stats::Question asked;
   if (!asked.ParseFromString(question)) return {};
   const std::uint32_t now_s = table_.seconds(now_ns);
-  sheet::Sheet sheet;
+  stats::Reply reply;
   // Each status and each scrape, at any router, asks for suspects.
   if (asked.has_ranking() && (!asked.ranking().suspects() || table_.has_suspects())) {
     table_.review(now_ns);
-    rank(asked.ranking(), now_s, sheet);
+    rank(asked.ranking(), now_s, reply);
   }
-  if (asked.coverage()) cover(asked.ranking(), *sheet.mutable_coverage());
+  if (asked.coverage()) cover(asked.ranking(), *reply.mutable_coverage());
   const std::size_t most = asked.deep() ? 1 : kMostServicesAsked;
-  for (const sheet::Key& told : asked.services()) {
-    if (static_cast<std::size_t>(sheet.services_size()) == most) break;
-    sheet::Service& service = *sheet.add_services();
+  for (const stats::Key& told : asked.services()) {
+    if (static_cast<std::size_t>(reply.services_size()) == most) break;
+    stats::Service& service = *reply.add_services();
     const auto key = read(told);
     if (!key) continue;
     if (const auto tenant = parts_.tenants.find(key->tenant); tenant != parts_.tenants.end())
@@ -126,14 +126,14 @@ std::string CallDesk::answer(const std::string& question, std::uint64_t now_ns) 
     if (calls != nullptr) write(*calls, now_s, asked.deep(), service);
     service.set_never_served(!served_[served_bit(key->name)] &&
                              (calls == nullptr || !calls->was_served));
-    if (key->kind == ServiceKind::kCapability) describe_members(*key, asked.deep(), service, sheet);
+    if (key->kind == ServiceKind::kCapability) describe_members(*key, asked.deep(), service, reply);
   }
-  name_agents(asked, sheet);
-  return sheet.SerializeAsString();
+  name_agents(asked, reply);
+  return reply.SerializeAsString();
 }
 
-void CallDesk::rank(const sheet::Question::Ranking& wanted, std::uint32_t now_s,
-                    sheet::Sheet& to) const {
+void CallStats::rank(const stats::Question::Ranking& wanted, std::uint32_t now_s,
+                     stats::Reply& to) const {
   std::vector<Rank> ranks;
   table_.for_each([&](std::uint16_t tenant, ServiceKind kind, const std::string& name,
                       const ServiceCalls& calls) {
@@ -143,13 +143,13 @@ void CallDesk::rank(const sheet::Question::Ranking& wanted, std::uint32_t now_s,
       const Standing faults = calls.faults(now_s);
       ranks.push_back({{tenant, kind, name}, true, faults.is_fresh ? faults.failed : 0});
     } else if (!wanted.suspects()) {
-      ranks.push_back({{tenant, kind, name}, false, calls.ledger().recent_calls(now_s)});
+      ranks.push_back({{tenant, kind, name}, false, calls.counts().recent_calls(now_s)});
     }
   });
   const bool has_unseen = !wanted.suspects() && add_uncalled(wanted, ranks);
   to.set_more(keep_first(ranks, std::min<std::size_t>(wanted.most(), kMostRanks)) || has_unseen);
   for (const Rank& rank : ranks) {
-    sheet::Rank& told = *to.add_ranks();
+    stats::Rank& told = *to.add_ranks();
     write(rank.key, *told.mutable_key());
     told.set_suspect(rank.is_suspect);
     told.set_calls(rank.calls);
@@ -157,8 +157,8 @@ void CallDesk::rank(const sheet::Question::Ranking& wanted, std::uint32_t now_s,
 }
 
 // Adds the capabilities with members here that have no row. Returns whether there are more.
-bool CallDesk::add_uncalled(const sheet::Question::Ranking& wanted,
-                            std::vector<Rank>& ranks) const {
+bool CallStats::add_uncalled(const stats::Question::Ranking& wanted,
+                             std::vector<Rank>& ranks) const {
   const std::size_t askers = wanted.has_tenant() ? 1 : parts_.tenants.size() + 1;
   const std::size_t most_seen = std::max<std::size_t>(kMostCapabilitiesSeen / askers, 1);
   bool has_more = false;
@@ -182,8 +182,8 @@ bool CallDesk::add_uncalled(const sheet::Question::Ranking& wanted,
   return has_more;
 }
 
-void CallDesk::describe_members(const ServiceKey& key, bool deep, sheet::Service& service,
-                                sheet::Sheet& to) const {
+void CallStats::describe_members(const ServiceKey& key, bool deep, stats::Service& service,
+                                 stats::Reply& to) const {
   const auto expression = Expression::parse(key.name);
   if (!expression) return;
   const controlplane::AgentTable& agents = parts_.registry.agents();
@@ -210,10 +210,10 @@ void CallDesk::describe_members(const ServiceKey& key, bool deep, sheet::Service
     service.add_served_by(std::string(name));
 }
 
-void CallDesk::add_agent(std::uint32_t slot, sheet::Sheet& to) const {
+void CallStats::add_agent(std::uint32_t slot, stats::Reply& to) const {
   const Agent& agent = parts_.registry.agents().at(slot);
   if (agent.waits) return;  // its first router tells of it
-  sheet::Agent& told = *to.add_agents();
+  stats::Agent& told = *to.add_agents();
   told.set_id(bytes_of(agent.id));
   told.set_name(std::string(agent.name_view()));
   const Reporting reporting = parts_.reports.reporting(slot);
@@ -221,7 +221,7 @@ void CallDesk::add_agent(std::uint32_t slot, sheet::Sheet& to) const {
     told.set_reporting(reporting == Reporting::kYes);
 }
 
-void CallDesk::name_agents(const sheet::Question& question, sheet::Sheet& to) const {
+void CallStats::name_agents(const stats::Question& question, stats::Reply& to) const {
   std::set<Id> unknown;
   std::size_t seen = 0;
   for (const std::string& bytes : question.agents()) {
@@ -237,7 +237,7 @@ void CallDesk::name_agents(const sheet::Question& question, sheet::Sheet& to) co
   if (unknown.empty()) return;
   for (const Departed& departed : departed_) {
     if (departed.name.empty() || unknown.erase(departed.id) == 0) continue;
-    sheet::Agent& told = *to.add_agents();
+    stats::Agent& told = *to.add_agents();
     told.set_id(bytes_of(departed.id));
     told.set_name(departed.name);
     told.set_gone(true);
@@ -245,7 +245,7 @@ void CallDesk::name_agents(const sheet::Question& question, sheet::Sheet& to) co
 }
 
 // In a large fleet, the services that do not report are those of its first agents.
-void CallDesk::cover(const sheet::Question::Ranking& wanted, sheet::Coverage& to) const {
+void CallStats::cover(const stats::Question::Ranking& wanted, stats::Coverage& to) const {
   to.set_reports_refused(parts_.reports.counters().malformed);
   std::uint64_t quiet_agents = 0;
   for (const auto& [tenant, info] : parts_.tenants) {

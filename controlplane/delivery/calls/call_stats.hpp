@@ -1,5 +1,5 @@
 // The public face of this folder: takes the reports of this router's agents, and answers questions
-// (sheet.proto) about their calls and about the members of services. The work for an answer has a
+// (stats.proto) about their calls and about the members of services. The work for an answer has a
 // bound that does not grow with the number of agents or capabilities. Control thread only.
 #pragma once
 
@@ -20,33 +20,33 @@ class RouterMembers;
 
 namespace sluice::calls {
 
-namespace sheet {
+namespace stats {
 class Coverage;
 class Question;
 class Question_Ranking;  // NOLINT(readability-identifier-naming): protoc has chosen it
 class Service;
-class Sheet;
-}  // namespace sheet
+class Reply;
+}  // namespace stats
 struct Rank;
 struct ServiceKey;
 
-class CallDesk final : private controlplane::RegistryObserver {
+class CallStats final : private controlplane::RegistryObserver {
  public:
   struct Parts {
-    controlplane::Registry& registry;  // must not change after the desk is destroyed
+    controlplane::Registry& registry;  // must not change after this object is destroyed
     const controlplane::Tenants& tenants;
     controlplane::CallReports& reports;
     const controlplane::AddressLeases* expressions = nullptr;  // null: their members are unknown
   };
-  CallDesk(const Parts& parts, controlplane::Time start);
-  ~CallDesk() override { parts_.reports.observe(nullptr); }
-  CallDesk(const CallDesk&) = delete;
-  CallDesk& operator=(const CallDesk&) = delete;
+  CallStats(const Parts& parts, controlplane::Time start);
+  ~CallStats() override { parts_.reports.observe(nullptr); }
+  CallStats(const CallStats&) = delete;
+  CallStats& operator=(const CallStats&) = delete;
 
   void set_routers(const controlplane::RouterMembers& routers) { routers_ = &routers; }
   // Call this every second or more often.
   void tick(std::uint64_t now_ns);
-  // Both are serialized. A question that cannot be parsed gets an empty sheet.
+  // Both are serialized. A question that cannot be parsed gets an empty reply.
   std::string answer(const std::string& question, std::uint64_t now_ns);
 
   CallTable& table() { return table_; }
@@ -64,13 +64,13 @@ class CallDesk final : private controlplane::RegistryObserver {
   void member_added(std::uint32_t capability, std::uint32_t slot) override;
   void member_removed(std::uint32_t capability, std::uint32_t slot) override;
   std::uint64_t count_members(std::uint16_t tenant, std::string_view name, const Id& id) const;
-  void rank(const sheet::Question_Ranking& wanted, std::uint32_t now_s, sheet::Sheet& to) const;
-  bool add_uncalled(const sheet::Question_Ranking& wanted, std::vector<Rank>& ranks) const;
-  void describe_members(const ServiceKey& key, bool deep, sheet::Service& service,
-                        sheet::Sheet& to) const;
-  void add_agent(std::uint32_t slot, sheet::Sheet& to) const;
-  void name_agents(const sheet::Question& question, sheet::Sheet& to) const;
-  void cover(const sheet::Question_Ranking& wanted, sheet::Coverage& to) const;
+  void rank(const stats::Question_Ranking& wanted, std::uint32_t now_s, stats::Reply& to) const;
+  bool add_uncalled(const stats::Question_Ranking& wanted, std::vector<Rank>& ranks) const;
+  void describe_members(const ServiceKey& key, bool deep, stats::Service& service,
+                        stats::Reply& to) const;
+  void add_agent(std::uint32_t slot, stats::Reply& to) const;
+  void name_agents(const stats::Question& question, stats::Reply& to) const;
+  void cover(const stats::Question_Ranking& wanted, stats::Coverage& to) const;
 
   Parts parts_;
   const controlplane::RouterMembers* routers_ = nullptr;

@@ -1,4 +1,4 @@
-#include "controlplane/delivery/calls/sheet.hpp"
+#include "controlplane/delivery/calls/stats_messages.hpp"
 
 #include <tuple>
 #include <utility>
@@ -9,19 +9,19 @@ namespace sluice::calls {
 namespace {
 
 template <class Count>
-void write_times(const Histogram<Count>& times, sheet::Histogram& to) {
+void write_times(const Histogram<Count>& times, stats::Histogram& to) {
   to.set_first(static_cast<std::uint32_t>(times.first()));
   to.mutable_counts()->Add(times.counts().begin(), times.counts().end());
 }
 
-void write_figures(const Figures& figures, sheet::Figures& to) {
+void write_figures(const Figures& figures, stats::Figures& to) {
   to.mutable_calls()->Add(figures.calls.begin(), figures.calls.end());
   to.mutable_failed()->Add(figures.failed.begin(), figures.failed.end());
   write_times(figures.waited, *to.mutable_waited());
   write_times(figures.taken, *to.mutable_taken());
 }
 
-void write_standing(const Standing& standing, sheet::Tally& to) {
+void write_standing(const Standing& standing, stats::Tally& to) {
   to.set_calls(standing.calls);
   to.set_failed(standing.failed);
   to.set_latest_calls(standing.latest_calls);
@@ -29,12 +29,12 @@ void write_standing(const Standing& standing, sheet::Tally& to) {
   to.set_fresh(standing.is_fresh);
 }
 
-void write_depth(const ServiceCalls& calls, std::uint32_t now_s, sheet::Service& to) {
+void write_depth(const ServiceCalls& calls, std::uint32_t now_s, stats::Service& to) {
   for (const auto& [name, tool] : calls.tools) {
     auto& told = *to.add_tools();
     told.set_name(name);
-    write_figures(tool.ledger.recent(now_s), *told.mutable_recent());
-    write_figures(tool.ledger.total, *told.mutable_total());
+    write_figures(tool.counts.recent(now_s), *told.mutable_recent());
+    write_figures(tool.counts.total, *told.mutable_total());
   }
   for (const ServiceCalls::Failure& error : calls.errors()) {
     auto& told = *to.add_errors();
@@ -94,13 +94,13 @@ bool keep_first(std::vector<Rank>& ranks, std::size_t most) {
   return true;
 }
 
-void write(const ServiceKey& key, sheet::Key& to) {
+void write(const ServiceKey& key, stats::Key& to) {
   to.set_tenant(key.tenant);
   to.set_kind(static_cast<std::uint32_t>(key.kind));
   to.set_name(key.name);
 }
 
-std::optional<ServiceKey> read(const sheet::Key& key) {
+std::optional<ServiceKey> read(const stats::Key& key) {
   if (key.tenant() > UINT16_MAX || key.kind() >= kServiceKinds || key.name().empty() ||
       safe_text(key.name()) != key.name()) {
     return std::nullopt;
@@ -109,12 +109,12 @@ std::optional<ServiceKey> read(const sheet::Key& key) {
                     key.name()};
 }
 
-void write(const ServiceCalls& calls, std::uint32_t now_s, bool deep, sheet::Service& to) {
+void write(const ServiceCalls& calls, std::uint32_t now_s, bool deep, stats::Service& to) {
   const Rates rates = calls.rates(now_s);
   to.set_calls_per_second(rates.calls);
   to.set_failed_per_second(rates.failed);
-  write_figures(calls.ledger().recent(now_s), *to.mutable_recent());
-  write_figures(calls.ledger().total, *to.mutable_total());
+  write_figures(calls.counts().recent(now_s), *to.mutable_recent());
+  write_figures(calls.counts().total, *to.mutable_total());
   write_standing(calls.faults(now_s), *to.mutable_faults());
   write_standing(calls.absences(now_s), *to.mutable_absences());
   for (const ServiceCalls::Caller& caller : calls.callers()) {
@@ -136,20 +136,20 @@ void write(const ServiceCalls& calls, std::uint32_t now_s, bool deep, sheet::Ser
   if (deep) write_depth(calls, now_s, to);
 }
 
-void add(const sheet::Histogram& from, Histogram<std::uint64_t>& to) {
+void add(const stats::Histogram& from, Histogram<std::uint64_t>& to) {
   std::size_t bucket = from.first();
   for (const std::uint64_t count : from.counts())
     to.add(bucket++, count);
 }
 
-void add(const sheet::Figures& from, Figures& to) {
+void add(const stats::Figures& from, Figures& to) {
   add_list(from.calls(), to.calls);
   add_list(from.failed(), to.failed);
   add(from.waited(), to.waited);
   add(from.taken(), to.taken);
 }
 
-void add(const sheet::Tally& from, Standing& to) {
+void add(const stats::Tally& from, Standing& to) {
   to.calls += from.calls();
   to.failed += from.failed();
   add(from.latest_calls(), to.latest_calls);

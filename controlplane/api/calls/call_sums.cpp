@@ -1,4 +1,4 @@
-#include "controlplane/api/services/call_sums.hpp"
+#include "controlplane/api/calls/call_sums.hpp"
 
 #include <fmt/format.h>
 
@@ -55,7 +55,7 @@ void describe_figures(const Figures& figures, api::CallFigures& to) {
   if (!figures.taken.empty()) write_quantiles(figures.taken, *to.mutable_taken());
 }
 
-CallFailure reason_of(const sheet::Service::Error& error) {
+CallFailure reason_of(const stats::Service::Error& error) {
   return error.reason() < kCallFailures ? static_cast<CallFailure>(error.reason())
                                         : CallFailure::kOther;
 }
@@ -70,9 +70,9 @@ std::string main_reason(Figures figures) {
 
 }  // namespace
 
-void KnownAgents::add(const std::string& router, const sheet::Sheet& sheet) {
+void KnownAgents::add(const std::string& router, const stats::Reply& reply) {
   std::size_t seen = 0;
-  for (const sheet::Agent& told : sheet.agents()) {
+  for (const stats::Agent& told : reply.agents()) {
     if (seen++ == kMostAgentsAsked) break;
     if (told.id().size() != sizeof(Id)) continue;
     Agent& agent = agents[load<Id>(told.id().data())];
@@ -95,7 +95,7 @@ bool KnownAgents::has_gone(const Id& id) const {
 
 // ---- adding ------------------------------------------------------------------------------------
 
-bool ServiceSums::add(const sheet::Service& from) {
+bool ServiceSums::add(const stats::Service& from) {
   const std::string tenant_name = safe_text(from.tenant_name());
   if (tenant_name_.empty()) tenant_name_ = tenant_name;
   if (!tenant_name.empty() && tenant_name != tenant_name_) return false;
@@ -124,7 +124,7 @@ bool ServiceSums::add(const sheet::Service& from) {
   return true;
 }
 
-void ServiceSums::add_depth(const sheet::Service& from) {
+void ServiceSums::add_depth(const stats::Service& from) {
   for (const auto& tool : from.tools()) {
     Tool* to = entry_of(tools_, safe_text(tool.name()));
     if (to == nullptr) continue;
@@ -133,7 +133,7 @@ void ServiceSums::add_depth(const sheet::Service& from) {
   }
   const int errors = std::min(from.errors_size(), static_cast<int>(kMostErrors));
   errors_.insert(errors_.end(), from.errors().begin(), from.errors().begin() + errors);
-  std::ranges::stable_sort(errors_, {}, &sheet::Service::Error::age_s);
+  std::ranges::stable_sort(errors_, {}, &stats::Service::Error::age_s);
   errors_.resize(std::min(errors_.size(), kMostErrors));
   for (const auto& step : from.history()) {
     if (step.age() == 0 || step.age() > kHistorySteps) continue;

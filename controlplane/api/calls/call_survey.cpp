@@ -1,4 +1,4 @@
-#include "controlplane/api/services/call_survey.hpp"
+#include "controlplane/api/calls/call_survey.hpp"
 
 #include <fmt/format.h>
 
@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "controlplane/api/services/call_sums.hpp"
+#include "controlplane/api/calls/call_sums.hpp"
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/clock.hpp"
 
@@ -27,16 +27,16 @@ class Survey {
   Survey(const AskRouters& ask, std::uint64_t patience_ns) : ask_(ask), patience_ns_(patience_ns) {}
 
   // Returns the first services; `more` says whether there are others.
-  std::vector<Rank> rank(const sheet::Question::Ranking& wanted, bool with_coverage, bool& more);
+  std::vector<Rank> rank(const stats::Question::Ranking& wanted, bool with_coverage, bool& more);
   // At most kMostServicesAsked; with `deep`, one.
   std::vector<ServiceSums> sum(std::span<const Rank> ranks, bool deep);
   const KnownAgents& known() const { return known_; }
   void describe(api::CallCoverage& to) const;
 
  private:
-  using Sheets = std::vector<std::pair<std::string, sheet::Sheet>>;
-  Sheets ask(const sheet::Question& question);
-  void add_coverage(const sheet::Coverage& told);
+  using Replies = std::vector<std::pair<std::string, stats::Reply>>;
+  Replies ask(const stats::Question& question);
+  void add_coverage(const stats::Coverage& told);
 
   const AskRouters& ask_;
   std::uint64_t patience_ns_;
@@ -44,51 +44,51 @@ class Survey {
   std::set<std::string> silent_;
   std::set<std::string> old_;
   KnownAgents known_;
-  sheet::Coverage coverage_;
+  stats::Coverage coverage_;
   std::map<std::pair<std::uint32_t, std::string>, std::uint64_t> quiet_;
 };
 
-Survey::Sheets Survey::ask(const sheet::Question& question) {
+Survey::Replies Survey::ask(const stats::Question& question) {
   replication::SoughtCalls sought{question.SerializeAsString(), silent_, patience_ns_};
   sought.without.insert(old_.begin(), old_.end());
   const replication::FoundCalls found = ask_(sought);
   silent_.insert(found.silent.begin(), found.silent.end());
   old_.insert(found.unable.begin(), found.unable.end());
-  Sheets sheets;
+  Replies replies;
   answered_.clear();
   for (const auto& [router, bytes] : found.answers) {
-    sheet::Sheet sheet;
-    if (!sheet.ParseFromString(bytes) || sheet.services_size() != question.services_size()) {
+    stats::Reply reply;
+    if (!reply.ParseFromString(bytes) || reply.services_size() != question.services_size()) {
       silent_.insert(router);
       continue;
     }
     answered_.push_back(router);
-    known_.add(router, sheet);
-    sheets.emplace_back(router, std::move(sheet));
+    known_.add(router, reply);
+    replies.emplace_back(router, std::move(reply));
   }
   known_.is_complete = silent_.empty() && old_.empty();
-  return sheets;
+  return replies;
 }
 
-std::vector<Rank> Survey::rank(const sheet::Question::Ranking& wanted, bool with_coverage,
+std::vector<Rank> Survey::rank(const stats::Question::Ranking& wanted, bool with_coverage,
                                bool& more) {
-  sheet::Question question;
+  stats::Question question;
   *question.mutable_ranking() = wanted;
   question.set_coverage(with_coverage);
   std::map<ServiceKey, Rank> all;
-  for (const auto& [router, sheet] : ask(question)) {
-    more = more || sheet.more();
-    add_coverage(sheet.coverage());
-    const int count = std::min(sheet.ranks_size(), static_cast<int>(wanted.most()));
+  for (const auto& [router, reply] : ask(question)) {
+    more = more || reply.more();
+    add_coverage(reply.coverage());
+    const int count = std::min(reply.ranks_size(), static_cast<int>(wanted.most()));
     for (int i = 0; i < count; ++i) {
-      const auto key = read(sheet.ranks(i).key());
+      const auto key = read(reply.ranks(i).key());
       if (!key || (wanted.has_tenant() && key->tenant != wanted.tenant())) continue;
       if (wanted.exact() ? key->name != wanted.prefix() : !key->name.starts_with(wanted.prefix()))
         continue;
       Rank& rank = all[*key];
       rank.key = *key;
-      rank.is_suspect = rank.is_suspect || sheet.ranks(i).suspect();
-      rank.calls += sheet.ranks(i).calls();
+      rank.is_suspect = rank.is_suspect || reply.ranks(i).suspect();
+      rank.calls += reply.ranks(i).calls();
     }
   }
   std::vector<Rank> ranks;
@@ -100,21 +100,21 @@ std::vector<Rank> Survey::rank(const sheet::Question::Ranking& wanted, bool with
 }
 
 std::vector<ServiceSums> Survey::sum(std::span<const Rank> ranks, bool deep) {
-  sheet::Question question;
+  stats::Question question;
   question.set_deep(deep);
   std::vector<ServiceSums> sums;
   for (const Rank& rank : ranks) {
     write(rank.key, *question.add_services());
     sums.emplace_back(rank.key);
   }
-  for (const auto& [router, sheet] : ask(question)) {
+  for (const auto& [router, reply] : ask(question)) {
     for (std::size_t i = 0; i < sums.size(); ++i) {
-      if (!sums[i].add(sheet.services(static_cast<int>(i))) || !deep) continue;
-      for (const sheet::Agent& agent : sheet.agents())
+      if (!sums[i].add(reply.services(static_cast<int>(i))) || !deep) continue;
+      for (const stats::Agent& agent : reply.agents())
         if (agent.id().size() == sizeof(Id)) sums[i].add_member(load<Id>(agent.id().data()));
     }
   }
-  sheet::Question for_names;
+  stats::Question for_names;
   for (const ServiceSums& service : sums) {
     for (const Id& id : service.agents_wanted(deep))
       if (!known_.agents.contains(id)) for_names.add_agents(bytes_of(id));
@@ -123,7 +123,7 @@ std::vector<ServiceSums> Survey::sum(std::span<const Rank> ranks, bool deep) {
   return sums;
 }
 
-void Survey::add_coverage(const sheet::Coverage& told) {
+void Survey::add_coverage(const stats::Coverage& told) {
   coverage_.set_not_reporting(coverage_.not_reporting() + told.not_reporting());
   coverage_.set_calls_without_row(coverage_.calls_without_row() + told.calls_without_row());
   coverage_.set_reports_refused(coverage_.reports_refused() + told.reports_refused());
@@ -156,7 +156,7 @@ ServiceKey key_of(const api::ServiceRow& row) {
           row.name()};
 }
 
-api::ListServicesReply list(Survey& survey, const sheet::Question::Ranking& wanted) {
+api::ListServicesReply list(Survey& survey, const stats::Question::Ranking& wanted) {
   api::ListServicesReply reply;
   bool more = false;
   const std::vector<Rank> ranks = survey.rank(wanted, !wanted.suspects(), more);
@@ -181,9 +181,9 @@ api::ListServicesReply list(Survey& survey, const sheet::Question::Ranking& want
 }
 
 template <class Request>
-sheet::Question::Ranking ranking_for(const Request& request, const std::string& prefix,
+stats::Question::Ranking ranking_for(const Request& request, const std::string& prefix,
                                      std::size_t most) {
-  sheet::Question::Ranking wanted;
+  stats::Question::Ranking wanted;
   if (request.filter_tenant()) wanted.set_tenant(request.tenant());
   if (prefix.size() <= kMaxRowNameBytes) {
     wanted.set_prefix(prefix);
@@ -204,7 +204,7 @@ api::ListServicesReply list_services(const AskRouters& ask,
 
 api::ListServicesReply troubled_services(const AskRouters& ask) {
   Survey survey(ask, kStatusPatienceNs);
-  sheet::Question::Ranking wanted;
+  stats::Question::Ranking wanted;
   wanted.set_suspects(true);
   wanted.set_most(kMostSuspects);
   api::ListServicesReply reply = list(survey, wanted);
@@ -228,7 +228,7 @@ Result<api::ShowServiceReply> show_service(const AskRouters& ask,
   Survey survey(ask, 0);
   // Callers write a capability with this sign.
   const std::string name = request.name().substr(request.name().starts_with('@') ? 1 : 0);
-  sheet::Question::Ranking wanted = ranking_for(request, name, 0);
+  stats::Question::Ranking wanted = ranking_for(request, name, 0);
   wanted.set_exact(true);
   bool more = false;
   std::vector<Rank> ranks = survey.rank(wanted, true, more);

@@ -1,4 +1,4 @@
-#include "controlplane/api/services/service_log.hpp"
+#include "controlplane/api/calls/service_log.hpp"
 
 #include <spdlog/spdlog.h>
 

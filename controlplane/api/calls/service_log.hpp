@@ -11,7 +11,7 @@
 #include <tuple>
 #include <utility>
 
-#include "controlplane/api/services/call_survey.hpp"
+#include "controlplane/api/calls/call_survey.hpp"
 #include "controlplane/registry/shares.hpp"
 
 namespace sluice::controlplane {

@@ -1,0 +1,2 @@
+# Call statistics and service health, summed over all routers.
+server_sources += files('call_sums.cpp', 'call_survey.cpp', 'service_log.cpp')
