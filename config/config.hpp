@@ -215,6 +215,8 @@ struct Capability {
   CapabilityPolicy policy = CapabilityPolicy::kTurn;
   std::vector<CapabilityPlace> prefer;  // members that are preferred to all others
   std::uint32_t drain_s = 30;
+  std::uint32_t error_percent = 10;
+  std::uint32_t slow_factor = 4;
 
   friend bool operator==(const Capability&, const Capability&) = default;
 };

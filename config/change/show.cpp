@@ -43,6 +43,11 @@ bool follows(const Tenant& tenant, std::string_view key) {
   return (key == "token-key" && !tenant.token_key_file.empty()) ||
          (key == "previous-token-key" && !tenant.previous_token_key_file.empty());
 }
+// Earlier releases cannot read the health thresholds, so their defaults are omitted.
+bool follows(const Capability& capability, std::string_view key) {
+  return (key == "error-percent" && capability.error_percent == Capability().error_percent) ||
+         (key == "slow-factor" && capability.slow_factor == Capability().slow_factor);
+}
 // The keys of bonds and gateways are omitted for other ports. Link settings are omitted while
 // they have their defaults, so that earlier releases can read the output.
 bool follows(const Port& port, std::string_view key) {

@@ -408,6 +408,18 @@ inline constexpr std::tuple kCapabilityKeys{
          .change = Change::kLive,
          .max = 86'400,
          .unit = "s"}},
+    Key{"error-percent",
+        &Capability::error_percent,
+        {.help = "Error rate at which the service or one of its replicas becomes unhealthy. It "
+                 "recovers below half of this rate. 0: errors and hangs are ignored.",
+         .change = Change::kLive,
+         .max = 100}},
+    Key{"slow-factor",
+        &Capability::slow_factor,
+        {.help = "How many times slower than the other replicas a replica must be to degrade the "
+                 "service. 0: latency is ignored.",
+         .change = Change::kLive,
+         .max = 1000}},
 };
 
 inline constexpr Key kAgentNameKey{

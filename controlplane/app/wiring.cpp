@@ -112,7 +112,9 @@ Status ControlPlane::Impl::make_link_observers() {
       registry, *inband, selectors->messages(), programmer, *link, config::router_id(config_now),
       capability_secrets(persistence->hash_key())});
   call_stats = std::make_unique<calls::CallStats>(
-      calls::CallStats::Parts{registry, tenants, renewals->reports(), groups.get()}, now());
+      calls::CallStats::Parts{registry, tenants, renewals->reports(), groups.get(),
+                              &config_now.capabilities},
+      now());
   images = std::make_unique<LinkedImageManager>(io, programmer, *link, persistence->fs(),
                                                 persistence->hash_key(), config_now);
   rules = std::make_unique<LinkedRuleManager>(registry, programmer, *link);

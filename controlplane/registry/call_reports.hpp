@@ -14,7 +14,7 @@
 #include "controlplane/registry/call_observer.hpp"
 #include "controlplane/registry/chunked_array.hpp"
 #include "controlplane/registry/registry.hpp"
-#include "sluice/agent/call_report_reader.hpp"
+#include "controlplane/registry/report_reader.hpp"
 #include "sluice/link/report_messages.hpp"
 #include "sluice/route/ticket.hpp"
 

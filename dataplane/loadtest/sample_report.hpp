@@ -8,7 +8,7 @@
 #include <string_view>
 #include <utility>
 
-#include "sluice/agent/call_report_reader.hpp"
+#include "controlplane/registry/report_reader.hpp"
 #include "sluice/base/protobuf.hpp"
 
 namespace sluice::loadtest {

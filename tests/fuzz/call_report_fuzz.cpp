@@ -6,9 +6,10 @@
 #include <string>
 #include <string_view>
 
+#include "controlplane/registry/report_reader.hpp"
 #include "sdk/core/driver/report_writer.hpp"
-#include "sluice/agent/call_report_reader.hpp"
 #include "sluice/base/text.hpp"
+#include "sluice/base/utf8.hpp"
 #include "tests/fuzz/fuzz.hpp"
 
 namespace sluice::agentlib {
@@ -18,13 +19,9 @@ void check_text(std::string_view text, std::size_t most_bytes) {
   FUZZ_REQUIRE(text.size() <= most_bytes && without_controls(text) == text);
 }
 
-std::uint64_t checked_sum(const CallTimes& times) {
-  std::uint64_t sum = 0;
-  for (const BucketCount& one : times.buckets) {
-    FUZZ_REQUIRE(one.bucket < kTimeBuckets);
-    sum += one.count;
-  }
-  return sum;
+std::uint64_t checked_sum(const Histogram<std::uint32_t>& times) {
+  FUZZ_REQUIRE(times.first + times.counts.size() <= kTimeBuckets);
+  return times.total();
 }
 
 void check(const CallRow& row) {
@@ -46,7 +43,7 @@ void try_writing(CallReportReader& reader, std::string_view input) {
     std::string_view line = cut(input, '\n');
     const std::string_view name = cut(line, '\t');
     const std::string_view tool = cut(line, '\t');
-    CountedCalls& row = counts.row(
+    CallRow& row = counts.row(
         {CallKind::kRequest, name.empty() ? CallTarget::kId : CallTarget::kExpression, name, tool},
         1);
     for (const char one : line) {
@@ -58,7 +55,7 @@ void try_writing(CallReportReader& reader, std::string_view input) {
       ++(member != nullptr ? member->calls : row.calls_at_other_members);
     }
     const Id failed{{1}};
-    counts.fail(row, CallFailure::kHandlerError, UINT16_MAX, &failed, line, 1);
+    counts.fail(row, CallFailure::kHandlerError, UINT16_MAX, &failed, line, 1, failed);
   }
   std::uint64_t read = 0;
   std::uint64_t timed = 0;

@@ -12,7 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "sluice/agent/call_report_reader.hpp"
+#include "controlplane/registry/report_reader.hpp"
 #include "sluice/base/text.hpp"
 #include "tests/fuzz/fuzz.hpp"
 #include "tests/unit/dataplane/gateway/decoded_spans.hpp"

@@ -9,7 +9,7 @@ if get_option('fuzzing')
   # Name: linked dependencies, directory of seeds.
   fuzz_targets = {
     'agent': [[agent_engine_dep], meson.current_source_dir() / 'corpus' / 'agent'],
-    'call_report': [[agent_dep], meson.current_source_dir() / 'corpus' / 'call_report'],
+    'call_report': [[agent_dep, report_reader_dep], meson.current_source_dir() / 'corpus' / 'call_report'],
     'config': [[config_dep], meson.project_source_root() / 'config/deploy/examples'],
     'dead_letter': [[core_dep], meson.current_source_dir() / 'corpus' / 'dead_letter'],
     'frame': [[pipeline_dep], meson.current_source_dir() / 'corpus' / 'frame'],
@@ -37,7 +37,8 @@ if get_option('fuzzing')
     fuzz_targets += {'gateway_token': [[gateway_dep], meson.current_source_dir() / 'corpus' / 'gateway_token']}
     fuzz_targets += {'gateway': [[gateway_dep], meson.current_source_dir() / 'corpus' / 'gateway']}
     fuzz_targets += {
-      'gateway_connection': [[gateway_dep], meson.current_source_dir() / 'corpus' / 'gateway_connection']}
+      'gateway_connection': [[gateway_dep, report_reader_dep],
+        meson.current_source_dir() / 'corpus' / 'gateway_connection']}
   endif
   foreach name, target : fuzz_targets
     fuzz_program = executable(name + '_fuzz', name + '_fuzz.cpp', dependencies: target[0],

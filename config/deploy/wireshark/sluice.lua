@@ -166,11 +166,13 @@ local messages = {
     {"fields", "bytes"}, {"lease_ms", "number"}, {"recall", "wide"}},
   Member = {{"id", "ids"}, {"name", "string"}, {"tenant", "number"}, {"available", "bool"},
     {"capabilities", "string"}},
-  CallReport = {{"rows", "CallRow"}},
+  CallReport = {{"rows", "CallRow"}, {"delay_ms", "number"}},
   CallRow = {{"kind", "number"}, {"target", "number"}, {"name", "string"}, {"tool", "string"}, {"calls", "number"},
     {"failed", "bytes"}, {"waited", "bytes"}, {"waited_sum_us", "long"}, {"taken", "bytes"}, {"taken_sum_us", "long"},
-    {"members", "bytes"}, {"calls_at_other_members", "number"}, {"last_error", "CallError"}},
-  CallError = {{"reason", "number"}, {"code", "number"}, {"member", "ids"}, {"text", "string"}},
+    {"members", "bytes"}, {"calls_at_other_members", "number"}, {"last_error", "CallError"},
+    {"client_errors", "number"}, {"period_ms", "number"}, {"abandoned", "number"}, {"open", "number"},
+    {"overdue", "number"}},
+  CallError = {{"reason", "number"}, {"code", "number"}, {"member", "ids"}, {"text", "string"}, {"trace_id", "bytes"}},
 }
 local payload_of = {"Register", [REGISTER_REPLY] = "RegisterReply", [3] = "Unregister", [4] = "Resolve",
   [RESOLVE_REPLY] = "ResolveReply"}

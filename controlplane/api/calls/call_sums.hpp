@@ -1,4 +1,4 @@
-// The calls to one service, added up from the replies of all routers, and the verdict on them. The
+// The calls to one service, added up from the replies of all routers. The
 // lists have bounds of their own, because other routers are not trusted. Plain values; any thread.
 #pragma once
 
@@ -9,7 +9,6 @@
 #include <string>
 #include <vector>
 
-#include "calls.pb.h"
 #include "controlplane/delivery/calls/stats_messages.hpp"
 
 namespace sluice::calls {
@@ -29,24 +28,10 @@ struct KnownAgents {
   bool is_complete = true;  // all routers have answered
 };
 
-class ServiceSums {
- public:
-  explicit ServiceSums(ServiceKey key) : key_(std::move(key)) {}
-
-  // This router's reply comes first. A router that has another tenant under the same number adds
-  // nothing, and false is returned.
-  bool add(const stats::Service& from);
-  // Lists members that need not have had a call.
-  void add_member(const Id& id);
-  // The agents that describe() has to know: those that fail, and with `deep` all that it shows.
-  std::vector<Id> agents_wanted(bool deep) const;
-
-  // Returns whether it has a problem: its health is bad, and enough calls have failed of late.
-  bool describe(const KnownAgents& known, api::ServiceRow& to) const;
-  void describe_depth(const KnownAgents& known, std::uint64_t realtime_ns,
-                      api::ShowServiceReply& to) const;
-
- private:
+struct ServiceSums {
+  struct Replica : RecentOutcomes {
+    std::uint64_t open = 0;
+  };
   struct Tool {
     Figures recent;
     Figures total;
@@ -55,36 +40,43 @@ class ServiceSums {
     Rates sums;
     Histogram<std::uint64_t> taken;
   };
-  struct Verdict {
-    api::ServiceHealth health = api::HEALTH_GOOD;
-    std::string problem;
-    bool is_proven = false;
+  // Only a question about one service gets these.
+  struct Details {
+    std::map<std::string, Tool> tools;
+    std::vector<stats::Service::Error> errors;  // latest first
+    std::map<std::uint32_t, Step> history;      // by age
+
+    void add(const stats::Service& from);
   };
 
-  void add_depth(const stats::Service& from);
-  Verdict judge(const KnownAgents& known) const;
-  std::vector<std::pair<Id, Standing>> shown_members() const;
-  void describe_callers(api::ServiceRow& to) const;
-  void describe_members(const KnownAgents& known, api::ShowServiceReply& to) const;
-  double rate_of(std::uint64_t calls) const;
+  explicit ServiceSums(ServiceKey service);
 
-  ServiceKey key_;
-  std::string tenant_name_;
-  std::optional<std::uint64_t> member_count_;
-  std::set<std::string> served_by_;
-  Rates rates_;
-  Figures recent_;
-  Figures total_;
-  Standing faults_;
-  Standing absences_;
-  std::map<std::string, Standing> callers_;
-  std::map<Id, Standing> members_;
-  std::uint64_t reached_ = 0;
-  bool never_served_ = true;
-  std::uint32_t tool_count_ = 0;
-  std::map<std::string, Tool> tools_;
-  std::vector<stats::Service::Error> errors_;  // latest first
-  std::map<std::uint32_t, Step> history_;      // by age
+  // This router's reply comes first. A router that has another tenant under the same number adds
+  // nothing, and false is returned.
+  bool add(const stats::Service& from);
+  // Lists members that need not have had a call.
+  void add_member(const Id& id);
+
+  ServiceKey key;
+  std::string tenant_name;
+  std::optional<std::uint64_t> member_count;
+  std::set<std::string> served_by;
+  // All routers use the highest thresholds that any of them has configured.
+  std::optional<std::uint32_t> error_percent;
+  std::optional<std::uint32_t> slow_factor;
+  std::vector<Incident> stored;  // by the routers
+  Incident before;               // is the most severe of these
+  Rates rates;
+  Figures recent;
+  Figures total;
+  RecentOutcomes judged;
+  RecentOutcomes absences;
+  std::map<std::string, RecentOutcomes> callers;
+  std::map<Id, Replica> members;
+  std::uint64_t reached = 0;
+  bool never_served = true;
+  std::uint32_t tool_count = 0;
+  Details details;
 };
 
 }  // namespace sluice::calls

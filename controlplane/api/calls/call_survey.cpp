@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "controlplane/api/calls/call_sums.hpp"
+#include "controlplane/api/calls/service_rows.hpp"
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/clock.hpp"
 
@@ -28,14 +28,17 @@ class Survey {
 
   // Returns the first services; `more` says whether there are others.
   std::vector<Rank> rank(const stats::Question::Ranking& wanted, bool with_coverage, bool& more);
-  // At most kMostServicesAsked; with `deep`, one.
-  std::vector<ServiceSums> sum(std::span<const Rank> ranks, bool deep);
+  // With `deep`, there must be only one service.
+  std::vector<JudgedService> judge_all(std::span<const Rank> ranks, bool deep);
+  // Tells the routers of the incidents that differ from the ones that they have.
+  void store_incidents(std::span<const JudgedService> services);
   const KnownAgents& known() const { return known_; }
   void describe(api::CallCoverage& to) const;
 
  private:
   using Replies = std::vector<std::pair<std::string, stats::Reply>>;
   Replies ask(const stats::Question& question);
+  std::vector<ServiceSums> sum(std::span<const Rank> ranks, bool deep);
   void add_coverage(const stats::Coverage& told);
 
   const AskRouters& ask_;
@@ -116,11 +119,37 @@ std::vector<ServiceSums> Survey::sum(std::span<const Rank> ranks, bool deep) {
   }
   stats::Question for_names;
   for (const ServiceSums& service : sums) {
-    for (const Id& id : service.agents_wanted(deep))
+    for (const Id& id : agents_wanted(service, deep))
       if (!known_.agents.contains(id)) for_names.add_agents(bytes_of(id));
   }
   if (!for_names.agents().empty()) ask(for_names);
   return sums;
+}
+
+std::vector<JudgedService> Survey::judge_all(std::span<const Rank> ranks, bool deep) {
+  std::vector<JudgedService> services;
+  for (std::size_t at = 0; at < ranks.size(); at += kMostServicesAsked) {
+    for (ServiceSums& sums :
+         sum(ranks.subspan(at, std::min(kMostServicesAsked, ranks.size() - at)), deep)) {
+      Verdict verdict = judge(sums, known_);
+      services.push_back({std::move(sums), std::move(verdict)});
+    }
+  }
+  return services;
+}
+
+void Survey::store_incidents(std::span<const JudgedService> services) {
+  stats::Question question;
+  for (const JudgedService& service : services) {
+    const Incident& incident = service.verdict.incident;
+    if (std::ranges::all_of(service.sums.stored,
+                            [&](const Incident& one) { return one == incident; }))
+      continue;
+    stats::Incident& told = *question.add_incidents();
+    write(service.sums.key, *told.mutable_key());
+    write(incident, told);
+  }
+  if (!question.incidents().empty()) ask(question);
 }
 
 void Survey::add_coverage(const stats::Coverage& told) {
@@ -156,21 +185,26 @@ ServiceKey key_of(const api::ServiceRow& row) {
           row.name()};
 }
 
+// Causes come first, then the services that they affect, then the healthy ones.
+auto urgency_of(const api::ServiceRow& row) {
+  return std::tuple(row.problem().empty(), !row.affected_by().empty(), row.never_served(),
+                    -row.health());
+}
+
 api::ListServicesReply list(Survey& survey, const stats::Question::Ranking& wanted) {
   api::ListServicesReply reply;
   bool more = false;
   const std::vector<Rank> ranks = survey.rank(wanted, !wanted.suspects(), more);
-  for (std::size_t at = 0; at < ranks.size(); at += kMostServicesAsked) {
-    const auto part = std::span(ranks).subspan(at, std::min(kMostServicesAsked, ranks.size() - at));
-    for (const ServiceSums& sums : survey.sum(part, false)) {
-      const bool has_problem = sums.describe(survey.known(), *reply.add_services());
-      if (wanted.suspects() && !has_problem) reply.mutable_services()->RemoveLast();
-    }
-  }
+  std::vector<JudgedService> services = survey.judge_all(ranks, false);
+  if (wanted.suspects()) find_causes(services);
+  survey.store_incidents(services);
+  for (const JudgedService& service : services)
+    if (!wanted.suspects() || service.verdict.incident.health != Health::kIdle)
+      describe(service, *reply.add_services());
   std::sort(reply.mutable_services()->pointer_begin(), reply.mutable_services()->pointer_end(),
             [](const api::ServiceRow* a, const api::ServiceRow* b) {
               const auto place = [](const api::ServiceRow& row) {
-                return std::tuple(-row.health(), ~row.recent().calls(), row.tenant(),
+                return std::tuple(urgency_of(row), ~row.recent().calls(), row.tenant(),
                                   std::string_view(row.name()), row.kind());
               };
               return place(*a) < place(*b);
@@ -210,14 +244,14 @@ api::ListServicesReply troubled_services(const AskRouters& ask) {
   api::ListServicesReply reply = list(survey, wanted);
   std::vector<Rank> ranks;
   for (const api::ServiceRow& row : reply.services())
-    ranks.push_back({key_of(row), true, row.recent().failed()});
+    ranks.push_back({key_of(row), row.affected_by().empty(), row.recent().errors()});
   reply.set_more(keep_first(ranks, kMostProblems));
   auto& rows = *reply.mutable_services();
   for (auto row = rows.begin(); row != rows.end();)
     row = std::ranges::count(ranks, key_of(*row), &Rank::key) == 0 ? rows.erase(row) : row + 1;
   // By their calls, problems would change places all the time.
   std::sort(rows.pointer_begin(), rows.pointer_end(), [](const auto* a, const auto* b) {
-    return std::pair(-a->health(), key_of(*a)) < std::pair(-b->health(), key_of(*b));
+    return std::pair(urgency_of(*a), key_of(*a)) < std::pair(urgency_of(*b), key_of(*b));
   });
   return reply;
 }
@@ -252,9 +286,10 @@ Result<api::ShowServiceReply> show_service(const AskRouters& ask,
                 fmt::format("the tenants {} each have a service '{}'; choose one with --tenant",
                             fmt::join(tenants, ", "), safe_text(name)));
   }
-  const ServiceSums sums = std::move(survey.sum(std::span(ranks).first(1), true).front());
-  sums.describe(survey.known(), *reply.mutable_service());
-  sums.describe_depth(survey.known(), realtime_ns, reply);
+  const auto services = survey.judge_all(std::span(ranks).first(1), true);
+  survey.store_incidents(services);
+  describe(services.front(), *reply.mutable_service());
+  describe_details(services.front(), survey.known(), realtime_ns, reply);
   survey.describe(*reply.mutable_coverage());
   return reply;
 }

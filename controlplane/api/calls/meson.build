@@ -1,2 +1,2 @@
 # Call statistics and service health, summed over all routers.
-server_sources += files('call_sums.cpp', 'call_survey.cpp', 'service_log.cpp')
+server_sources += files('call_sums.cpp', 'call_survey.cpp', 'service_log.cpp', 'service_rows.cpp', 'verdict.cpp')

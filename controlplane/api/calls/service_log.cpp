@@ -23,26 +23,26 @@ void ServiceLog::survey() {
   const auto may_log = [&](const Key& key) {
     return lines_.allow(static_cast<std::uint16_t>(std::get<0>(key)), monotonic_ns());
   };
-  std::map<Key, api::ServiceHealth> now;
+  std::map<Key, std::string_view> now;
   for (const api::ServiceRow& service : troubled.services()) {
     const Key key{service.tenant(), service.kind(), service.name()};
     const auto before = told_.extract(key);
-    const bool is_told = !before.empty() && before.mapped() == service.health();
+    const std::string_view event = health::problem_name(service);
+    const bool is_told = !before.empty() && before.mapped() == event;
     if (!is_told && !may_log(key)) continue;  // the next survey tries again
-    now.emplace(key, service.health());
+    now.emplace(key, event);
     if (is_told) continue;
-    const char* const event = service.health() == api::HEALTH_MISSING   ? "service_missing"
-                              : service.health() == api::HEALTH_FAILING ? "service_failing"
-                                                                        : "service_degraded";
     spdlog::warn("event={} service={} tenant={} problem={} callers={}", event,
                  quoted_value(service.name()), service.tenant(), quoted_value(service.problem()),
                  quoted_value(health::failing_callers(service)));
   }
   // A service may still have its problem if a full list leaves it out, or a router is silent.
-  const bool is_whole = troubled.coverage().silent_routers().empty();
-  for (const auto& [key, health] : told_) {
+  constexpr unsigned kMostSilentSurveys = 30;  // After these, the router is probably down.
+  silent_surveys_ = troubled.coverage().silent_routers().empty() ? 0 : silent_surveys_ + 1;
+  const bool is_whole = silent_surveys_ == 0 || silent_surveys_ > kMostSilentSurveys;
+  for (const auto& [key, event] : told_) {
     if (!is_whole && now.size() < kMostKept) {
-      now.emplace(key, health);
+      now.emplace(key, event);
       continue;
     }
     if (troubled.more() || !may_log(key)) continue;

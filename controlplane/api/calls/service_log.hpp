@@ -34,7 +34,8 @@ class ServiceLog {
   // While it is set, the members below belong to the thread. Its release store pairs with the
   // acquire load in tick().
   std::atomic<bool> is_running_{false};
-  std::map<Key, api::ServiceHealth> told_;
+  std::map<Key, std::string_view> told_;
+  unsigned silent_surveys_ = 0;
   TenantLines lines_{40, kNsPerSecond};
   std::jthread thread_;
 };

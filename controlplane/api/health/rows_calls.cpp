@@ -24,11 +24,11 @@ std::string show_command(const api::ServiceRow& service) {
                      service.tenant());
 }
 
-void add_services(const Facts& facts, api::ServiceHealth health, std::string_view remedy,
+void add_services(const Facts& facts, std::string_view name, std::string_view remedy,
                   Found& found) {
   const auto& services = facts.troubled_services.services();
   for (const api::ServiceRow& service : services) {
-    if (service.health() != health) continue;
+    if (problem_name(service) != name) continue;
     const std::string tenant =
         service.tenant_name().empty() ? std::to_string(service.tenant()) : service.tenant_name();
     const std::string callers = failing_callers(service);
@@ -43,7 +43,7 @@ void add_services(const Facts& facts, api::ServiceHealth health, std::string_vie
     if (service.never_served()) finding.severity = Severity::kNote;
   }
   if (facts.troubled_services.more() && !services.empty() &&
-      services.rbegin()->health() == health) {
+      problem_name(*services.rbegin()) == name) {
     Finding& more = found.add("services", "more services have problems", "sluice service list");
     more.service = "(other)";
     if (std::ranges::all_of(services, &api::ServiceRow::never_served))
@@ -52,17 +52,21 @@ void add_services(const Facts& facts, api::ServiceHealth health, std::string_vie
 }
 
 void service_missing(const Facts& facts, Found& found) {
-  add_services(facts, api::HEALTH_MISSING,
+  add_services(facts, "service_missing",
                "start the service, or correct the name that its callers use", found);
 }
 
 void service_failing(const Facts& facts, Found& found) {
-  add_services(facts, api::HEALTH_FAILING, "check its recent errors", found);
+  add_services(facts, "service_failing", "check its recent errors", found);
 }
 
 void service_degraded(const Facts& facts, Found& found) {
-  add_services(facts, api::HEALTH_DEGRADED, "repair or stop that replica; check its recent errors",
+  add_services(facts, "service_degraded", "repair or stop that replica; check its recent errors",
                found);
+}
+
+void service_affected(const Facts& facts, Found& found) {
+  add_services(facts, "service_affected", "fix the service that it depends on first", found);
 }
 
 // clang-format off
@@ -71,25 +75,34 @@ constexpr Row kRows[] = {
      "A service is being called but has no replica. If it never had one, the level is note",
      "start the service; `sluice service list` names it and its callers", service_missing},
     {"service_failing", Severity::kHarms, {"SluiceServiceFailing"},
-     "Most calls to a service fail",
+     "The error rate of a service is above its threshold, or its handlers hang",
      "`sluice service show NAME` shows its recent errors", service_failing},
     {"service_degraded", Severity::kHarms, {"SluiceServiceDegraded"},
-     "One of several replicas of a service fails most of its calls",
+     "One of several replicas of a service fails, hangs or is much slower than the others",
      "`sluice service show NAME` names the replica", service_degraded},
+    {"service_affected", Severity::kNote, {},
+     "A service is unhealthy because of a problem of a service that it calls",
+     "fix the deeper service, which is listed first", service_affected},
 };
 // clang-format on
 
 }  // namespace
 }  // namespace called
 
+std::string_view problem_name(const api::ServiceRow& service) {
+  if (!service.affected_by().empty()) return "service_affected";
+  if (service.health() == api::HEALTH_MISSING) return "service_missing";
+  return service.health() == api::HEALTH_FAILING ? "service_failing" : "service_degraded";
+}
+
 // Posts and cancelled calls are no failures, so all callers count if none has any.
 std::string failing_callers(const api::ServiceRow& service) {
   constexpr std::size_t kNamed = 3;
   std::vector<std::string> names;
   const bool takes_all = service.health() == api::HEALTH_MISSING ||
-                         std::ranges::none_of(service.callers(), &api::ServiceCaller::failed);
+                         std::ranges::none_of(service.callers(), &api::ServiceCaller::errors);
   for (const api::ServiceCaller& caller : service.callers())
-    if (caller.failed() != 0 || takes_all) names.push_back(caller.name());
+    if (caller.errors() != 0 || takes_all) names.push_back(caller.name());
   if (names.size() > kNamed) {
     names[kNamed] = fmt::format("and {} more", names.size() - kNamed);
     names.resize(kNamed + 1);

@@ -88,6 +88,8 @@ const std::vector<Row>& all_rows();
 // Returns what is wrong, worst first.
 Findings find_problems(const Facts& facts);
 
+// Returns the name of the row that reports a service in trouble.
+std::string_view problem_name(const api::ServiceRow& service);
 // Those whose calls to a service in trouble fail: three names at most, and the number of the rest.
 std::string failing_callers(const api::ServiceRow& service);
 

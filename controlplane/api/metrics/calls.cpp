@@ -2,7 +2,6 @@
 
 #include <limits>
 #include <string>
-#include <type_traits>
 #include <utility>
 
 namespace sluice::controlplane {
@@ -20,33 +19,29 @@ prometheus::MetricFamily histograms(const char* name, const char* help) {
   return {name, help, prometheus::MetricType::Histogram, {}};
 }
 
-void add_times(const calls::Histogram<std::uint64_t>& times, std::uint64_t sum_us,
-               const Labels& labels, prometheus::MetricFamily& to) {
-  if (times.empty()) return;
+void add_times(const Histogram<std::uint64_t>& times, const Labels& labels,
+               prometheus::MetricFamily& to) {
   prometheus::ClientMetric& metric = to.metric.emplace_back();
   metric.label = labels;
   std::uint64_t count = 0;
   std::size_t next = 0;
   const auto add_below = [&](std::size_t bound, double seconds) {
-    for (; next < times.counts().size() && times.first() + next < bound; ++next)
-      count += times.counts()[next];
+    for (; next < times.counts.size() && times.first + next < bound; ++next)
+      count += times.counts[next];
     metric.histogram.bucket.push_back({count, seconds});
   };
   for (std::size_t bound = kFirstBound; bound <= kLastBound; bound += kBucketsPerBound)
     add_below(bound, static_cast<double>(bucket_begin_us(bound)) / 1e6);
   add_below(kTimeBuckets, std::numeric_limits<double>::infinity());
   metric.histogram.sample_count = count;
-  metric.histogram.sample_sum = static_cast<double>(sum_us) / 1e6;
+  metric.histogram.sample_sum = static_cast<double>(times.sum_us) / 1e6;
 }
 
-// rate() misses the count with which a series appears. So failures, which come in bursts, begin at
-// zero; a kind of call appears with its first count.
 template <class Label, std::size_t Size>
 void add_counts(const std::array<std::uint64_t, Size>& counts, const char* label, Labels labels,
                 Family& to) {
   labels.push_back({label, {}});
   for (std::size_t index = 0; index < Size; ++index) {
-    if (counts[index] == 0 && !std::is_same_v<Label, CallFailure>) continue;
     labels.back().value = to_string(static_cast<Label>(index));
     to.add(static_cast<double>(counts[index]), labels);
   }
@@ -57,6 +52,14 @@ void collect_services(const CallMetrics& figures, Families& families) {
              Kind::kCounter);
   Family failed("sluice_service_failed_calls_total", "Calls that failed or were cancelled",
                 Kind::kCounter);
+  Family errors(
+      "sluice_service_errors_total",
+      "Failures that are the service's fault, including those of handlers of one-way messages",
+      Kind::kCounter);
+  Family caller_errors(
+      "sluice_service_caller_errors_total",
+      "Failures that are the caller's fault: codes 400 to 499, denied and too large",
+      Kind::kCounter);
   auto waited = histograms("sluice_service_waited_seconds", "Time until a replica accepted a call");
   auto taken = histograms("sluice_service_taken_seconds", "Duration of a call");
   for (const calls::Exported& row : figures.rows) {
@@ -66,11 +69,15 @@ void collect_services(const CallMetrics& figures, Families& families) {
                         {"kind", kKinds[static_cast<std::size_t>(row.kind)]}};
     add_counts<CallKind>(row.total.calls, "call", labels, all);
     add_counts<CallFailure>(row.total.failed, "reason", labels, failed);
-    add_times(row.total.waited, row.total.waited_us, labels, waited);
-    add_times(row.total.taken, row.total.taken_us, labels, taken);
+    errors.add(static_cast<double>(row.total.errors()), labels);
+    caller_errors.add(static_cast<double>(row.total.caller_faults), labels);
+    add_times(row.total.waited, labels, waited);
+    add_times(row.total.taken, labels, taken);
   }
   all.into(families);
   failed.into(families);
+  errors.into(families);
+  caller_errors.into(families);
   families.push_back(std::move(waited));
   families.push_back(std::move(taken));
 }
@@ -89,7 +96,7 @@ void collect_tools(const CallMetrics& figures, Families& families) {
                         {"tool", row.tool}};
     all.add(static_cast<double>(row.total.all_calls()), labels);
     add_counts<CallFailure>(row.total.failed, "reason", labels, failed);
-    add_times(row.total.taken, row.total.taken_us, labels, taken);
+    add_times(row.total.taken, labels, taken);
   }
   all.into(families);
   failed.into(families);
@@ -133,6 +140,19 @@ CallMetrics copy_calls(const calls::CallStats& stats) {
                                stats.table().calls_without_row().of(tenant)};
   }
   return figures;
+}
+
+void NewSeries::start_at_zero(CallMetrics& figures) {
+  constexpr unsigned kZeroScrapes = 2;  // Prometheus servers often run in pairs.
+  std::map<Key, unsigned> present;
+  for (calls::Exported& row : figures.rows) {
+    Key key{row.tenant, row.kind, row.name, row.tool};
+    const unsigned scrapes = was_scraped_ ? scrapes_[key] : kZeroScrapes;
+    if (scrapes < kZeroScrapes) row.total = {};
+    present.emplace(std::move(key), std::min(scrapes + 1, kZeroScrapes));
+  }
+  scrapes_ = std::move(present);
+  was_scraped_ = true;
 }
 
 Families collect_calls(const CallMetrics& figures) {

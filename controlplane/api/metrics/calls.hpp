@@ -5,6 +5,8 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <string>
+#include <tuple>
 #include <vector>
 
 #include "controlplane/api/metrics/family.hpp"
@@ -21,6 +23,18 @@ struct CallMetrics {
   std::vector<calls::Exported> rows;
   std::map<std::uint16_t, OfTenant> tenants;
   ReportCounters reports;
+};
+
+// rate() and increase() miss the count with which a series appears. A series that the previous
+// scrape did not have is therefore exported as 0 at first. Control thread only.
+class NewSeries {
+ public:
+  void start_at_zero(CallMetrics& figures);
+
+ private:
+  using Key = std::tuple<std::uint16_t, calls::ServiceKind, std::string, std::string>;
+  std::map<Key, unsigned> scrapes_;
+  bool was_scraped_ = false;
 };
 
 CallMetrics copy_calls(const calls::CallStats& stats);  // control thread

@@ -97,6 +97,7 @@ class Collector final : public prometheus::Collectable {
     run_([&] {
       families = collect_metrics(sources_);
       if (sources_.calls != nullptr) call_figures = copy_calls(*sources_.calls);
+      new_series_.start_at_zero(call_figures);
       if (exchange != nullptr) fleet = exchange->status();
     });
     const auto add = [&families](Families more) {
@@ -114,6 +115,7 @@ class Collector final : public prometheus::Collectable {
  private:
   MetricSources sources_;
   MetricsServer::RunOnControl run_;
+  mutable NewSeries new_series_;
 };
 
 }  // namespace

@@ -26,6 +26,12 @@ std::string failed_text(std::uint64_t failed, std::uint64_t calls) {
   return calls == 0 ? "-" : percent_text(std::min(failed, calls), calls);
 }
 
+std::string errors_text(double rate, std::uint64_t calls) {
+  constexpr std::uint64_t kWhole = 1'000'000;
+  return calls == 0 && rate == 0 ? "-"
+                                 : failed_text(static_cast<std::uint64_t>(rate * kWhole), kWhole);
+}
+
 std::string time_cell(bool is_known, std::uint64_t ns) {
   return is_known ? duration_text(ns) : "-";
 }
@@ -108,8 +114,8 @@ std::string what_is_left_out(const api::CallCoverage& coverage, const Paint& pai
 }
 
 std::string render_list(const api::ListServicesReply& reply, const Paint& paint) {
-  Table table({"SERVICE", "TENANT", "HEALTH", ">MEMBERS", ">CALLS/S", ">FAILED", ">P50", ">P99",
-               ">WAITED P99", "CALLERS"});
+  Table table({"SERVICE", "TENANT", "HEALTH", ">MEMBERS", ">CALLS/S", ">FAILED", ">ERRORS", ">P50",
+               ">P99", ">WAITED P99", "CALLERS"});
   std::string problems;
   int troubled = 0;
   for (const auto& row : reply.services()) {
@@ -117,6 +123,7 @@ std::string render_list(const api::ListServicesReply& reply, const Paint& paint)
     table.row({name_of(row), tenant_of(row), health_text(row.health(), paint),
                row.has_members() ? with_commas(row.members()) : "-",
                rate_text(row.calls_per_second()), failed_text(recent.failed(), recent.calls()),
+               errors_text(row.error_rate(), recent.calls()),
                time_cell(recent.has_taken(), recent.taken().p50_ns()),
                time_cell(recent.has_taken(), recent.taken().p99_ns()),
                time_cell(recent.has_waited(), recent.waited().p99_ns()), first_callers(row)});
@@ -146,6 +153,7 @@ std::string headline(const api::ShowServiceReply& reply, const Paint& paint) {
   fields.add("per second", fmt::format("{} calls, {} failures", rate_text(row.calls_per_second()),
                                        rate_text(row.failed_per_second())));
   fields.add(fmt::format("last {} s", reply.coverage().window_s()), figures_text(row.recent()));
+  fields.add("error rate", errors_text(row.error_rate(), row.recent().calls()));
   if (row.recent().has_waited()) fields.add("waited", times_text(row.recent().waited()));
   if (row.recent().has_taken()) fields.add("taken", times_text(row.recent().taken()));
   fields.add("in all", figures_text(row.total()));
@@ -162,21 +170,28 @@ Table caller_table(const api::ServiceRow& row) {
 }
 
 Table member_table(const api::ShowServiceReply& reply, const Paint& paint) {
-  Table table({"MEMBER", "ROUTER", ">SHARE", ">CALLS", ">FAILED", "NOTE"});
+  Table table({"MEMBER", "ROUTER", ">SHARE", ">CALLS", ">FAILED", ">ERRORS", ">HANDLER FAILURES",
+               ">ABANDONED", ">OPEN", ">LATENCY", "NOTE"});
   for (const auto& member : reply.members()) {
     const bool has_gone = member.router().empty() && !member.id().empty();
     const bool is_quiet = member.has_reporting() && !member.reporting();
     const bool is_missed = !member.id().empty() && reply.service().health() == api::HEALTH_MISSING;
-    const std::string note = member.failing() ? paint.bad("fails its calls")
-                             : has_gone       ? "has gone"
-                             : is_missed      ? paint.bad("not reached")
-                             : is_quiet       ? "does not report its own calls"
-                                              : "";
+    const std::string note = member.failing()            ? paint.bad("fails its calls")
+                             : !member.problem().empty() ? paint.bad(printable(member.problem()))
+                             : has_gone                  ? "has gone"
+                             : is_missed                 ? paint.bad("not reached")
+                             : is_quiet                  ? "does not report its own calls"
+                                                         : "";
     table.row({name_or_id(member.name(), member.id()),
                member.router().empty() ? "-" : printable(member.router()),
                fmt::format("{:.1f} %", 100 * member.share()), with_commas(member.calls()),
-               failed_text(member.failed(), member.calls()), note});
+               failed_text(member.failed(), member.calls()),
+               errors_text(member.error_rate(), member.calls()),
+               member.handler_failures() == 0 ? "" : with_commas(member.handler_failures()),
+               with_commas(member.abandoned()), with_commas(member.open()),
+               time_cell(member.has_latency_ns(), member.latency_ns()), note});
   }
+  table.drop_if_empty("HANDLER FAILURES");
   table.drop_if_empty("NOTE");
   return table;
 }
@@ -195,13 +210,14 @@ Table tool_table(const api::ShowServiceReply& reply) {
 }
 
 Table error_table(const api::ShowServiceReply& reply) {
-  Table table({"REPORTED", "ERROR", "CODE", "CALLER", "TOOL", "MEMBER", "TEXT"});
+  Table table({"REPORTED", "ERROR", "CODE", "CALLER", "TOOL", "MEMBER", "TRACE", "TEXT"});
   for (const auto& error : reply.errors()) {
     table.row({time_text(error.time_ns()), words(printable(error.reason())),
                error.code() == 0 ? "" : std::to_string(error.code()), printable(error.caller()),
-               printable(error.tool()), printable(error.member()), printable(error.text())});
+               printable(error.tool()), printable(error.member()), printable(error.trace_id()),
+               printable(error.text())});
   }
-  for (const char* heading : {"CODE", "TOOL", "MEMBER", "TEXT"})
+  for (const char* heading : {"CODE", "TOOL", "MEMBER", "TRACE", "TEXT"})
     table.drop_if_empty(heading);
   return table;
 }

@@ -165,14 +165,16 @@ void Replication::add_agents(FleetStatus& fleet) const {
 std::vector<KnownRouter> Replication::known_routers(std::uint32_t number) const {
   const auto known = [this](const Id& id, const Peer& peer) -> KnownRouter {
     const bool is_known = peer.number != kNoIndex;
-    return {.id = id,
-            .name = peer.router.name,
-            .number = peer.number,
-            .connected = peer.connected,
-            .should_be = peer.router.up && peer.router.streams.port != 0,
-            .is_old = peer.router.up && peer.router.streams.port == 0,
-            .is_reached = is_known && routes_->delivers(peer.number),
-            .agents = is_known ? claims_.size_of(peer.number) : 0};
+    return {
+        .id = id,
+        .name = peer.router.name,
+        .number = peer.number,
+        .connected = peer.connected,
+        .should_be = peer.router.up && peer.router.streams.port != 0,
+        .is_old = peer.router.up && peer.router.streams.port == 0,
+        .is_reached = is_known && routes_->delivers(peer.number),
+        .agents = is_known ? claims_.size_of(peer.number) : 0,
+        .has_failed = !peer.router.up && !peer.router.left && !peer.removed && !peer.said_farewell};
   };
   if (number != kNoIndex) return {known(by_number_[number], peers_.at(by_number_[number]))};
   std::vector<KnownRouter> all;

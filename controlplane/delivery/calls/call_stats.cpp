@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "config/config.hpp"
 #include "controlplane/delivery/calls/stats_messages.hpp"
 #include "controlplane/registry/name_list.hpp"
 #include "controlplane/routing/tables/router_members.hpp"
@@ -49,11 +50,12 @@ bool has_name(const stats::Question::Ranking& wanted, const std::string& name) {
 
 CallStats::CallStats(const Parts& parts, controlplane::Time start)
     : parts_(parts),
-      table_({.has_members = [this](std::uint16_t tenant, std::string_view name,
-                                    const Id& id) { return count_members(tenant, name, id) != 0; },
-              .interval_s =
-                  [this](std::uint16_t tenant) { return parts_.reports.interval_s(tenant); }},
-             start),
+      table_(
+          {.has_members = [this](std::uint16_t tenant, std::string_view name,
+                                 const Id& id) { return count_members(tenant, name, id) != 0; },
+           .interval_s = [this](std::uint16_t tenant) { return parts_.reports.interval_s(tenant); },
+           .thresholds = std::bind_front(&CallStats::thresholds_of, this)},
+          start),
       departed_(kMostDeparted),
       served_(kServedBits) {
   parts_.registry.directory.observe(*this);
@@ -103,11 +105,34 @@ std::uint64_t CallStats::count_members(std::uint16_t tenant, std::string_view na
   return here + std::max(elsewhere, behind_peers);  // a configured peer may be in the cluster, too
 }
 
+// An entry for the tenant overrides one for all tenants.
+Thresholds CallStats::thresholds_of(std::uint16_t tenant, std::string_view capability) const {
+  Thresholds found;
+  if (parts_.configured == nullptr) return found;
+  for (const config::Capability& entry : *parts_.configured) {
+    if (entry.address != capability || entry.tenant.value_or(tenant) != tenant) continue;
+    found = {entry.error_percent, entry.slow_factor};
+    if (entry.tenant) break;
+  }
+  return found;
+}
+
+void CallStats::store_incidents(const stats::Question& question, std::uint32_t now_s) {
+  for (const stats::Incident& incident : question.incidents()) {
+    const auto key = read(incident.key());
+    if (ServiceCalls* calls = key ? table_.find(key->tenant, key->kind, key->name) : nullptr) {
+      calls->incident = read(incident);
+      calls->incident_s = now_s;
+    }
+  }
+}
+
 std::string CallStats::answer(const std::string& question, std::uint64_t now_ns) {
   stats::Question asked;
   if (!asked.ParseFromString(question)) return {};
   const std::uint32_t now_s = table_.seconds(now_ns);
   stats::Reply reply;
+  store_incidents(asked, now_s);
   // Each status and each scrape, at any router, asks for suspects.
   if (asked.has_ranking() && (!asked.ranking().suspects() || table_.has_suspects())) {
     table_.review(now_ns);
@@ -126,7 +151,12 @@ std::string CallStats::answer(const std::string& question, std::uint64_t now_ns)
     if (calls != nullptr) write(*calls, now_s, asked.deep(), service);
     service.set_never_served(!served_[served_bit(key->name)] &&
                              (calls == nullptr || !calls->was_served));
-    if (key->kind == ServiceKind::kCapability) describe_members(*key, asked.deep(), service, reply);
+    if (key->kind != ServiceKind::kCapability) continue;
+    describe_members(*key, asked.deep(), service, reply);
+    const Thresholds own = thresholds_of(key->tenant, key->name);
+    if (own.error_percent != Thresholds().error_percent)
+      service.set_error_percent(own.error_percent);
+    if (own.slow_factor != Thresholds().slow_factor) service.set_slow_factor(own.slow_factor);
   }
   name_agents(asked, reply);
   return reply.SerializeAsString();
@@ -139,9 +169,13 @@ void CallStats::rank(const stats::Question::Ranking& wanted, std::uint32_t now_s
                       const ServiceCalls& calls) {
     if (!is_of(wanted, tenant) || !has_name(wanted, name)) return;
     if (calls.is_suspect(now_s)) {
-      // Failures that are over must not push present ones out of a full list.
-      const Standing faults = calls.faults(now_s);
-      ranks.push_back({{tenant, kind, name}, true, faults.is_fresh ? faults.failed : 0});
+      // Failures that are over must not push present ones, or incidents, out of a full list.
+      constexpr std::uint64_t kIncidentWeight = 1000;
+      const RecentOutcomes recent = calls.recent(calls.judged(), now_s);
+      const std::uint64_t weight =
+          (recent.is_fresh ? recent.minute.errors() + recent.minute.abandoned : 0) +
+          (calls.incident.health == Health::kIdle ? 0 : kIncidentWeight);
+      ranks.push_back({{tenant, kind, name}, true, weight});
     } else if (!wanted.suspects()) {
       ranks.push_back({{tenant, kind, name}, false, calls.counts().recent_calls(now_s)});
     }

@@ -14,6 +14,9 @@
 #include "controlplane/registry/registry.hpp"
 #include "controlplane/registry/tenants.hpp"
 
+namespace sluice::config {
+struct Capability;
+}
 namespace sluice::controlplane {
 class RouterMembers;
 }
@@ -37,6 +40,7 @@ class CallStats final : private controlplane::RegistryObserver {
     const controlplane::Tenants& tenants;
     controlplane::CallReports& reports;
     const controlplane::AddressLeases* expressions = nullptr;  // null: their members are unknown
+    const std::vector<config::Capability>* configured = nullptr;
   };
   CallStats(const Parts& parts, controlplane::Time start);
   ~CallStats() override { parts_.reports.observe(nullptr); }
@@ -64,6 +68,8 @@ class CallStats final : private controlplane::RegistryObserver {
   void member_added(std::uint32_t capability, std::uint32_t slot) override;
   void member_removed(std::uint32_t capability, std::uint32_t slot) override;
   std::uint64_t count_members(std::uint16_t tenant, std::string_view name, const Id& id) const;
+  Thresholds thresholds_of(std::uint16_t tenant, std::string_view capability) const;
+  void store_incidents(const stats::Question& question, std::uint32_t now_s);
   void rank(const stats::Question_Ranking& wanted, std::uint32_t now_s, stats::Reply& to) const;
   bool add_uncalled(const stats::Question_Ranking& wanted, std::vector<Rank>& ranks) const;
   void describe_members(const ServiceKey& key, bool deep, stats::Service& service,

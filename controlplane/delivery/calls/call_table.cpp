@@ -41,21 +41,54 @@ CallTable::CallTable(Parts parts, controlplane::Time start)
 void CallTable::calls_reported(const controlplane::Reporter& reporter,
                                std::span<const CallRow> rows, controlplane::Time now) {
   const std::uint16_t tenant = reporter.tenant;
-  const Arrival at{seconds(now.monotonic_ns), parts_.interval_s(tenant)};
+  const Arrival at{reporter.id, reporter.service.empty() ? kUnnamed : reporter.service,
+                   seconds(now.monotonic_ns), parts_.interval_s(tenant)};
   OfTenant& own = tenants_[tenant];
   for (const CallRow& row : rows) {
-    ServiceCalls& calls = row_for(tenant, own, row, at.now_s);
-    const bool may_be_absent = row.kind == CallKind::kPost || absences_in(row) != 0 ||
-                               row.failed[static_cast<std::size_t>(CallFailure::kCancelled)] != 0;
-    if (!calls.capability.is_nil() && (may_be_absent || calls.is_absent()) &&
-        std::exchange(calls.looked_s, at.now_s) != at.now_s)
-      calls.set_has_members(parts_.has_members(tenant, row.name, calls.capability), at.now_s);
-    calls.add(row, reporter.service.empty() ? kUnnamed : reporter.service, at);
-    if (!has_suspects_ && (may_be_absent || faults_in(row.failed) != 0))
-      has_suspects_ = calls.is_suspect(at.now_s);
-    if (!calls.is_exported) own.not_exported.add(row);
-    if (!row.tool.empty()) add_tool(tenant, own, calls, row, at.now_s);
+    if (row.kind != CallKind::kHandled || row.target == CallTarget::kCapability) {
+      add(tenant, own, row, at);
+    } else if (row.last_error || find(tenant, ServiceKind::kName, at.service) != nullptr) {
+      // These messages, such as published records, were addressed to the agent itself.
+      CallRow by_name = row;
+      by_name.target = CallTarget::kService;
+      by_name.name = at.service;
+      add(tenant, own, by_name, at);
+    }
   }
+}
+
+void CallTable::add(std::uint16_t tenant, OfTenant& own, const CallRow& row, const Arrival& at) {
+  ServiceCalls& calls = row_for(tenant, own, row, at.now_s);
+  const bool may_be_absent = row.kind == CallKind::kPost || absences_in(row) != 0 ||
+                             row.failed_as(CallFailure::kCancelled) != 0;
+  if (!calls.capability.is_nil() && (may_be_absent || calls.is_absent()) &&
+      std::exchange(calls.looked_s, at.now_s) != at.now_s)
+    calls.set_has_members(parts_.has_members(tenant, row.name, calls.capability), at.now_s);
+  calls.add(row, at);
+  has_suspects_ = has_suspects_ || calls.judged().has_failed(at.now_s, 0);
+  if (row.kind == CallKind::kHandled && !row.last_error) return;
+  if (!calls.exported && is_named(calls.kind())) give_labels(tenant, own, calls, row);
+  (calls.exported ? *calls.exported : own.not_exported).add(row);
+  if (!row.tool.empty()) add_tool(tenant, own, calls, row, at.now_s);
+}
+
+// Mistyped or generated names must leave some labels for real services.
+void CallTable::give_labels(std::uint16_t tenant, OfTenant& own, ServiceCalls& calls,
+                            const CallRow& row) {
+  if (!calls.is_spare && exported_services_.may_take(tenant) &&
+      (!row.members.empty() || exported_services_.of(tenant) < kMostExported / 2 ||
+       (!calls.capability.is_nil() && parts_.has_members(tenant, row.name, calls.capability)))) {
+    exported_services_.add(tenant);
+    calls.exported = std::make_unique<Figures>();
+  } else {
+    own.lacks_labels = true;
+  }
+}
+
+void CallTable::free_labels(std::uint16_t tenant, ServiceCalls& calls) {
+  if (std::exchange(calls.exported, nullptr)) exported_services_.remove(tenant);
+  for (auto& [name, tool] : calls.tools)
+    if (std::exchange(tool.exported, nullptr)) exported_tools_.remove(tenant);
 }
 
 ServiceCalls& CallTable::row_for(std::uint16_t tenant, OfTenant& own, const CallRow& row,
@@ -71,7 +104,8 @@ ServiceCalls& CallTable::row_for(std::uint16_t tenant, OfTenant& own, const Call
   Rows& rows = own.rows[index_of(kind)];
   if (rows.empty()) {
     const bool is_by_id = kind == ServiceKind::kId;
-    rows.emplace(is_by_id ? kByIdName : kOtherName, kind).first->second.is_exported = is_by_id;
+    rows.emplace(is_by_id ? kByIdName : kOtherName, kind);
+    if (is_by_id) rows.begin()->second.exported = std::make_unique<Figures>();
   }
   return rows.begin()->second;
 }
@@ -96,11 +130,6 @@ ServiceCalls* CallTable::new_row(std::uint16_t tenant, OfTenant& own, ServiceKin
   calls.is_spare = is_spare;
   if (kind == ServiceKind::kCapability && check_capability_name(row.name))
     calls.capability = id_of_name(row.name);
-  // A row keeps its labels, so mistyped or generated names must leave some for real services.
-  const bool may_have_labels =
-      !row.members.empty() || exported_services_.of(tenant) < kMostExported / 2 ||
-      (!calls.capability.is_nil() && parts_.has_members(tenant, row.name, calls.capability));
-  calls.is_exported = !is_spare && may_have_labels && take_room(exported_services_, tenant);
   return &calls;
 }
 
@@ -112,7 +141,6 @@ void CallTable::add_tool(std::uint16_t tenant, OfTenant& own, ServiceCalls& call
     if (row.tool != kOtherName && calls.tools.size() + 1 < kMostTools &&
         take_room(tools_, tenant)) {
       tool = calls.tools.try_emplace(std::string(row.tool)).first;
-      tool->second.is_exported = calls.is_exported && take_room(exported_tools_, tenant);
     } else {
       own.crowded_s = now_s;
       tool = calls.tools.try_emplace(std::string(kOtherName)).first;
@@ -120,14 +148,18 @@ void CallTable::add_tool(std::uint16_t tenant, OfTenant& own, ServiceCalls& call
   }
   tool->second.counts.add(row, now_s);
   tool->second.used_s = now_s;
-  if (!tool->second.is_exported) own.tools_not_exported.add(row);
+  auto& exported = tool->second.exported;
+  if (!exported && calls.exported && tool->first != kOtherName &&
+      take_room(exported_tools_, tenant))
+    exported = std::make_unique<Figures>();
+  (exported ? *exported : own.tools_not_exported).add(row);
 }
 
 void CallTable::forget_tools(std::uint16_t tenant, ServiceCalls& calls, std::uint32_t before_s) {
   std::erase_if(calls.tools, [&](const auto& tool) {
     if (tool.second.used_s >= before_s) return false;
     if (tool.first != kOtherName) tools_.remove(tenant);
-    if (tool.second.is_exported) exported_tools_.remove(tenant);
+    if (tool.second.exported) exported_tools_.remove(tenant);
     return true;
   });
 }
@@ -138,7 +170,7 @@ CallTable::Rows::iterator CallTable::erase(std::uint16_t tenant, OfTenant& own, 
   forget_tools(tenant, calls, UINT32_MAX);
   if (is_named(kind)) {
     (calls.is_spare ? spare_ : services_).remove(tenant);
-    if (calls.is_exported) exported_services_.remove(tenant);
+    free_labels(tenant, calls);
   }
   return own.rows[index_of(kind)].erase(row);
 }
@@ -164,9 +196,7 @@ void CallTable::review(std::uint16_t tenant, OfTenant& own, std::uint32_t now_s)
         continue;
       }
       forget_tools(tenant, calls, before_s);
-      if (!calls.capability.is_nil() && calls.watches_members(now_s))
-        calls.set_has_members(parts_.has_members(tenant, row->first, calls.capability), now_s);
-      has_suspects_ = has_suspects_ || calls.is_suspect(now_s);
+      if (is_named(kind)) review(tenant, own, row->first, calls, now_s);
       if (calls.is_spare && take_room(services_, tenant)) {
         spare_.remove(tenant);
         calls.is_spare = false;
@@ -175,12 +205,29 @@ void CallTable::review(std::uint16_t tenant, OfTenant& own, std::uint32_t now_s)
       ++row;
     }
   }
+  own.lacks_labels = false;
   std::ranges::sort(own.weakest, std::greater(), [&](const auto& one) {
     const ServiceCalls& calls = one.second->second;
     return std::pair(calls.counts().recent_calls(now_s), calls.used_s());
   });
   const auto kept = static_cast<std::ptrdiff_t>(own.weakest.size() / 2);
   own.weakest.erase(own.weakest.begin(), own.weakest.begin() + kept);
+}
+
+void CallTable::review(std::uint16_t tenant, const OfTenant& own, const std::string& name,
+                       ServiceCalls& calls, std::uint32_t now_s) {
+  const bool is_single = !calls.capability.is_nil();
+  const auto has_members = [&] { return parts_.has_members(tenant, name, calls.capability); };
+  if (is_single && calls.watches_members(now_s)) calls.set_has_members(has_members(), now_s);
+  const std::uint32_t idle_s = now_s - calls.used_s();
+  // The members of other destinations are not known, so these keep their labels while there are
+  // enough.
+  if (calls.exported && idle_s > (own.lacks_labels && is_single ? kStepS : kForgetCrowdedS) &&
+      (is_single ? !has_members() : own.lacks_labels))
+    free_labels(tenant, calls);
+  if (calls.kind() == ServiceKind::kCapability && idle_s <= kWindowS)
+    calls.thresholds = parts_.thresholds(tenant, name);
+  has_suspects_ = has_suspects_ || calls.is_suspect(now_s);
 }
 
 void CallTable::forget(std::uint16_t tenant) {
@@ -213,14 +260,14 @@ void CallTable::for_each(const Visit& visit) const {
   }
 }
 
-// A row has its labels from its first call on or never, so each call is in exactly one series.
+// Each call is counted in exactly one series.
 std::vector<Exported> CallTable::exported() const {
   std::vector<Exported> all;
   for_each([&](auto tenant, ServiceKind kind, const std::string& name, const ServiceCalls& calls) {
-    if (!calls.is_exported) return;
-    all.push_back({tenant, kind, name, {}, calls.counts().total});
+    if (!calls.exported) return;
+    all.push_back({tenant, kind, name, {}, *calls.exported});
     for (const auto& [tool_name, tool] : calls.tools)
-      if (tool.is_exported) all.push_back({tenant, kind, name, tool_name, tool.counts.total});
+      if (tool.exported) all.push_back({tenant, kind, name, tool_name, *tool.exported});
   });
   const std::string other(kOtherName);
   for (const auto& [tenant, own] : tenants_) {

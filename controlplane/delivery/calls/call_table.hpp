@@ -42,6 +42,7 @@ class CallTable final : public controlplane::CallObserver {
     // Whether the capability has a member, at any router, that this tenant may call.
     std::function<bool(std::uint16_t tenant, std::string_view name, const Id& id)> has_members;
     std::function<std::uint32_t(std::uint16_t tenant)> interval_s;  // between reports
+    std::function<Thresholds(std::uint16_t tenant, std::string_view capability)> thresholds;
   };
   // Steps begin when the wall clock of `start` has a multiple of kStepS, like those of all routers.
   CallTable(Parts parts, controlplane::Time start);
@@ -57,6 +58,9 @@ class CallTable final : public controlplane::CallObserver {
     return static_cast<std::uint32_t>((monotonic_ns + shift_ns_) / kNsPerSecond);
   }
   const ServiceCalls* find(std::uint16_t tenant, ServiceKind kind, std::string_view name) const;
+  ServiceCalls* find(std::uint16_t tenant, ServiceKind kind, std::string_view name) {
+    return const_cast<ServiceCalls*>(std::as_const(*this).find(tenant, kind, name));
+  }
   using Visit = std::function<void(std::uint16_t tenant, ServiceKind kind, const std::string& name,
                                    const ServiceCalls& calls)>;
   void for_each(const Visit& visit) const;
@@ -76,8 +80,12 @@ class CallTable final : public controlplane::CallObserver {
     // Spare rows that may give way: those with the fewest calls at the last review, last.
     std::vector<std::pair<ServiceKind, Rows::iterator>> weakest;
     std::uint32_t crowded_s = 0;  // when it last found no room
+    bool lacks_labels = false;    // since the last review
   };
 
+  void add(std::uint16_t tenant, OfTenant& own, const CallRow& row, const Arrival& at);
+  void give_labels(std::uint16_t tenant, OfTenant& own, ServiceCalls& calls, const CallRow& row);
+  void free_labels(std::uint16_t tenant, ServiceCalls& calls);
   ServiceCalls& row_for(std::uint16_t tenant, OfTenant& own, const CallRow& row,
                         std::uint32_t now_s);
   ServiceCalls* new_row(std::uint16_t tenant, OfTenant& own, ServiceKind kind, const CallRow& row,
@@ -85,6 +93,8 @@ class CallTable final : public controlplane::CallObserver {
   void add_tool(std::uint16_t tenant, OfTenant& own, ServiceCalls& calls, const CallRow& row,
                 std::uint32_t now_s);
   void review(std::uint16_t tenant, OfTenant& own, std::uint32_t now_s);
+  void review(std::uint16_t tenant, const OfTenant& own, const std::string& name,
+              ServiceCalls& calls, std::uint32_t now_s);
   void forget_tools(std::uint16_t tenant, ServiceCalls& calls, std::uint32_t before_s);
   Rows::iterator erase(std::uint16_t tenant, OfTenant& own, ServiceKind kind, Rows::iterator row);
 

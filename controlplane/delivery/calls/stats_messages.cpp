@@ -1,8 +1,10 @@
 #include "controlplane/delivery/calls/stats_messages.hpp"
 
+#include <cmath>
 #include <tuple>
 #include <utility>
 
+#include "sluice/base/bytes.hpp"
 #include "sluice/base/utf8.hpp"
 
 namespace sluice::calls {
@@ -10,23 +12,43 @@ namespace {
 
 template <class Count>
 void write_times(const Histogram<Count>& times, stats::Histogram& to) {
-  to.set_first(static_cast<std::uint32_t>(times.first()));
-  to.mutable_counts()->Add(times.counts().begin(), times.counts().end());
+  to.set_first(static_cast<std::uint32_t>(times.first));
+  to.mutable_counts()->Add(times.counts.begin(), times.counts.end());
 }
 
 void write_figures(const Figures& figures, stats::Figures& to) {
   to.mutable_calls()->Add(figures.calls.begin(), figures.calls.end());
   to.mutable_failed()->Add(figures.failed.begin(), figures.failed.end());
+  to.set_caller_faults(figures.caller_faults);
+  to.set_handler_failures(figures.handler_failures);
   write_times(figures.waited, *to.mutable_waited());
   write_times(figures.taken, *to.mutable_taken());
 }
 
-void write_standing(const Standing& standing, stats::Tally& to) {
-  to.set_calls(standing.calls);
-  to.set_failed(standing.failed);
-  to.set_latest_calls(standing.latest_calls);
-  to.set_latest_failed(standing.latest_failed);
-  to.set_fresh(standing.is_fresh);
+void write_outcomes(const RecentOutcomes& recent, stats::Outcomes& to) {
+  for (const auto field : Outcomes<std::uint64_t>::kFields) {
+    to.add_minute(recent.minute.*field);
+    to.add_latest(recent.latest.*field);
+  }
+  to.set_streak(recent.streak);
+  to.set_fresh(recent.is_fresh);
+  to.set_calls(recent.minute.calls);
+  to.set_failed(recent.minute.failed);
+  to.set_latest_calls(static_cast<double>(error_ratio(recent.latest).all));
+  to.set_latest_failed(static_cast<double>(recent.latest.errors()));
+}
+
+void add_fields(const google::protobuf::RepeatedField<std::uint64_t>& from,
+                Outcomes<std::uint64_t>& to) {
+  int index = 0;
+  for (const auto field : Outcomes<std::uint64_t>::kFields)
+    if (index < from.size()) add_saturating(to.*field, from[index++]);
+}
+
+std::uint64_t rounded(double count) {
+  double valid = 0;
+  add(count, valid);
+  return static_cast<std::uint64_t>(std::round(valid));
 }
 
 void write_depth(const ServiceCalls& calls, std::uint32_t now_s, stats::Service& to) {
@@ -45,6 +67,7 @@ void write_depth(const ServiceCalls& calls, std::uint32_t now_s, stats::Service&
     told.set_caller(error.caller);
     told.set_tool(error.tool);
     if (!error.member.is_nil()) told.set_member(bytes_of(error.member));
+    if (!error.trace.is_nil()) told.set_trace_id(bytes_of(error.trace));
   }
   for (std::uint32_t age = 1; age <= kHistorySteps; ++age) {
     const ServiceCalls::Step* step = calls.step(now_s / kStepS - age);
@@ -109,29 +132,53 @@ std::optional<ServiceKey> read(const stats::Key& key) {
                     key.name()};
 }
 
+void write(const Incident& incident, stats::Incident& to) {
+  to.set_health(std::to_underlying(incident.health));
+  to.set_cause(incident.cause);
+  for (const auto& [id, fault] : incident.replicas) {
+    auto& replica = *to.add_replicas();
+    replica.set_id(bytes_of(id));
+    replica.set_fault(std::to_underlying(fault));
+  }
+}
+
+Incident read(const stats::Incident& incident) {
+  if (incident.health() > std::to_underlying(Health::kMissing)) return {};
+  Incident found{.health = static_cast<Health>(incident.health()),
+                 .cause = safe_text(incident.cause())};
+  for (const auto& replica : incident.replicas()) {
+    if (found.replicas.size() < kMostNamedReplicas && replica.id().size() == sizeof(Id) &&
+        replica.fault() <= std::to_underlying(ReplicaFault::kFails))
+      found.replicas[load<Id>(replica.id().data())] = static_cast<ReplicaFault>(replica.fault());
+  }
+  return found;
+}
+
 void write(const ServiceCalls& calls, std::uint32_t now_s, bool deep, stats::Service& to) {
   const Rates rates = calls.rates(now_s);
   to.set_calls_per_second(rates.calls);
   to.set_failed_per_second(rates.failed);
   write_figures(calls.counts().recent(now_s), *to.mutable_recent());
   write_figures(calls.counts().total, *to.mutable_total());
-  write_standing(calls.faults(now_s), *to.mutable_faults());
-  write_standing(calls.absences(now_s), *to.mutable_absences());
+  write_outcomes(calls.recent(calls.judged(), now_s), *to.mutable_judged());
+  write_outcomes(calls.recent(calls.absences(), now_s), *to.mutable_absences());
+  write(calls.incident, *to.mutable_incident());
   for (const ServiceCalls::Caller& caller : calls.callers()) {
-    const Standing standing = calls.standing(caller.tally, now_s);
-    if (standing.calls == 0 && standing.failed == 0) continue;
+    const RecentOutcomes recent = calls.recent(caller.outcomes, now_s);
+    if (!recent.is_active()) continue;
     auto& told = *to.add_callers();
     told.set_name(caller.name);
-    write_standing(standing, *told.mutable_tally());
+    write_outcomes(recent, *told.mutable_outcomes());
   }
   for (const ServiceCalls::Member& member : calls.members()) {
-    const Standing standing = calls.standing(member.tally, now_s);
-    if (standing.calls == 0 && standing.failed == 0) continue;
+    const RecentOutcomes recent = calls.recent(member.outcomes, now_s);
+    if (!recent.is_active() && calls.open_at(member, now_s) == 0) continue;
     auto& told = *to.add_called_members();
     told.set_id(bytes_of(member.id));
-    write_standing(standing, *told.mutable_tally());
+    told.set_open(calls.open_at(member, now_s));
+    write_outcomes(recent, *told.mutable_outcomes());
   }
-  to.set_reached(calls.standing(calls.reached(), now_s).calls);
+  to.set_reached(calls.recent(calls.reached(), now_s).minute.calls);
   to.set_tool_count(static_cast<std::uint32_t>(calls.tools.size()));
   if (deep) write_depth(calls, now_s, to);
 }
@@ -145,15 +192,21 @@ void add(const stats::Histogram& from, Histogram<std::uint64_t>& to) {
 void add(const stats::Figures& from, Figures& to) {
   add_list(from.calls(), to.calls);
   add_list(from.failed(), to.failed);
+  to.caller_faults += from.caller_faults();
+  to.handler_failures += from.handler_failures();
   add(from.waited(), to.waited);
   add(from.taken(), to.taken);
 }
 
-void add(const stats::Tally& from, Standing& to) {
-  to.calls += from.calls();
-  to.failed += from.failed();
-  add(from.latest_calls(), to.latest_calls);
-  add(from.latest_failed(), to.latest_failed);
+void add(const stats::Outcomes& from, RecentOutcomes& to) {
+  if (from.minute().empty()) {
+    to.minute.add<std::uint64_t>({.calls = from.calls(), .failed = from.failed()});
+    to.latest.add<std::uint64_t>(
+        {.calls = rounded(from.latest_calls()), .failed = rounded(from.latest_failed())});
+  }
+  add_fields(from.minute(), to.minute);
+  add_fields(from.latest(), to.latest);
+  to.streak += from.streak();
   to.is_fresh = to.is_fresh || from.fresh();
 }
 

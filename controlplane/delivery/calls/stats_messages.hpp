@@ -19,6 +19,7 @@ namespace sluice::calls {
 inline constexpr std::size_t kMostRanks = 1000;
 inline constexpr std::size_t kMostServicesAsked = 32;
 inline constexpr std::size_t kMostAgentsAsked = 256;
+inline constexpr std::size_t kMostNamedReplicas = kMostAgentsAsked / kMostServicesAsked;
 inline constexpr std::size_t kMostServedBy = 8;
 inline constexpr std::size_t kMostQuiet = 10;
 
@@ -44,13 +45,15 @@ inline std::string bytes_of(const Id& id) {
 }
 void write(const ServiceKey& key, stats::Key& to);
 std::optional<ServiceKey> read(const stats::Key& key);  // nullopt: it is invalid
+void write(const Incident& incident, stats::Incident& to);
+Incident read(const stats::Incident& incident);
 // `deep`: also tools, errors and history.
 void write(const ServiceCalls& calls, std::uint32_t now_s, bool deep, stats::Service& to);
 
 // Each adds what is valid.
 void add(const stats::Histogram& from, Histogram<std::uint64_t>& to);
 void add(const stats::Figures& from, Figures& to);
-void add(const stats::Tally& from, Standing& to);
+void add(const stats::Outcomes& from, RecentOutcomes& to);
 void add(double from, double& to);
 // Cuts a text to the length of a name, and replaces what is not printable.
 std::string safe_text(const std::string& text);

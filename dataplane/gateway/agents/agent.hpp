@@ -157,7 +157,8 @@ class Agent final : public Caller, private agentlib::Network {
   static std::shared_ptr<const std::string> tool_of(const Ask& ask);
   // `to`: as in Ask. `member`: that has answered; none: the engine never had the call.
   void count_failure(std::string_view to, std::shared_ptr<const std::string> tool,
-                     CallFailure failure, const std::optional<Id>& member, std::string_view why);
+                     CallFailure failure, const std::optional<Id>& member, std::string_view why,
+                     const std::optional<TraceContext>& trace);
   void end_concluded();
 
   std::shared_ptr<Account> account_;

@@ -76,6 +76,7 @@ class Agent::OpenCall final : public Call {
                                               : agentlib::Payload::copy(payload);
     to_ = ask.to;
     tool_ = options.tool;
+    trace_ = options.trace;
     is_reported_ = ask.is_reported;
     may_move_ = ask.may_move;
     lifetime_ms_ = ask.lifetime_ms;
@@ -110,7 +111,7 @@ class Agent::OpenCall final : public Call {
   }
   void conclude(std::optional<CallFailure> failure, std::string_view why) override {
     is_concluded_ = true;
-    if (failure && is_reported_) agent_.count_failure(to_, tool_, *failure, from_, why);
+    if (failure && is_reported_) agent_.count_failure(to_, tool_, *failure, from_, why, trace_);
   }
   void tell_room() {
     if (on_room_) std::exchange(on_room_, nullptr)();
@@ -221,7 +222,7 @@ class Agent::OpenCall final : public Call {
     std::string why =
         fmt::format("no agent {} offers '{}'", to_string(waiting_->to.id), address.text());
     if (is_reported_ && !may_move_)
-      agent_.count_failure(to_, tool_, CallFailure::kUnreachable, std::nullopt, why);
+      agent_.count_failure(to_, tool_, CallFailure::kUnreachable, std::nullopt, why, trace_);
     end_with(SLUICE_EVENT_FAILED, {.reason = SLUICE_UNREACHABLE, .text = std::move(why)});
   }
 
@@ -272,6 +273,7 @@ class Agent::OpenCall final : public Call {
   OnReply on_reply_;
   std::string to_;                                    // as in the Ask
   std::optional<std::pair<Id, std::string>> member_;  // the key in Agent::members_
+  std::optional<TraceContext> trace_;
   std::shared_ptr<const std::string> tool_;
   Id from_;  // of the last part
   std::function<void()> on_room_;

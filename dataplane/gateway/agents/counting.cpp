@@ -15,10 +15,11 @@ std::shared_ptr<const std::string> Agent::tool_of(const Ask& ask) {
 
 void Agent::count_failure(std::string_view to, std::shared_ptr<const std::string> tool,
                           CallFailure failure, const std::optional<Id>& member,
-                          std::string_view why) {
+                          std::string_view why, const std::optional<TraceContext>& trace) {
   auto options = target_of(to);
   if (!options) return;
   options->tool = std::move(tool);
+  options->trace = trace;
   engine().count_failure(*options, failure, member, why, now_ns());
   touch();
 }
@@ -27,7 +28,7 @@ void Agent::count_unmade(const Ask& ask, const Failure& failure) {
   if (failure.refusal) return;
   const bool is_missing = ask.to.starts_with('@') && !ask.member;
   count_failure(ask.to, tool_of(ask), agentlib::counted_as(failure.reason, is_missing),
-                std::nullopt, {});
+                std::nullopt, {}, ask.context);
 }
 
 // The end of a reply follows its answer at once, but perhaps in a datagram of its own.

@@ -131,6 +131,7 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
     std::uint64_t request = 0;  // 0: a whole message without reply, which has only these:
     std::uint32_t place = 0;
     std::size_t size = 0;
+    std::uint64_t sent_to = 0;
     std::optional<TraceContext> context;
     std::uint8_t priority = SLUICE_NORMAL_PRIORITY;
     bool wants_reply = false;
@@ -200,7 +201,7 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   void download(std::uint32_t call);
   void take_answer(Served& served, const ClientFrame& frame);
   void take_failure(const Served& served, const ClientFrame& frame);
-  void done(const Served& served, bool has_failed);
+  void done(const Served& served, bool has_failed, std::uint16_t code = 0);
   void give_up(const Served& served, bool has_begun, std::string_view why);
 
   AgentPool& pool_;

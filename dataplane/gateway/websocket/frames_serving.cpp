@@ -41,6 +41,7 @@ FrameClient::Served FrameClient::served_of(const agentlib::Message& message) noe
   served.request = message.id;
   served.place = message.place;
   served.size = message.size;
+  served.sent_to = message.sent_to;
   served.context = message.trace;
   served.priority = static_cast<std::uint8_t>(message.priority);
   served.wants_reply = (message.flags & SLUICE_ANSWER_WANTED) != 0;
@@ -182,26 +183,29 @@ void FrameClient::take_answer(Served& served, const ClientFrame& frame) {
 }
 
 void FrameClient::take_failure(const Served& served, const ClientFrame& frame) {
-  if (served.request == 0) return done(served, true);
+  const auto code =
+      static_cast<std::uint16_t>(number_up_to(frame.json["code"], SLUICE_MAX_CODE).value_or(0));
+  if (served.request == 0) return done(served, true, code);
   Agent& agent = authentication_.agent();
   agent.touch();
   const bool is_returned =
       frame.json["reason"].text() == "busy" && frame.json["delivered"].text() == "no";
   if (is_returned && !served.has_answer && agent.engine().turn_back(served.request)) return;
-  const auto code = number_up_to(frame.json["code"], SLUICE_MAX_CODE).value_or(0);
   agent.reply(served.request,
               agentlib::shortened(frame.json["detail"].text().value_or(""), SLUICE_MAX_ERROR_BYTES),
-              SLUICE_REFUSE, static_cast<std::uint16_t>(code));
+              SLUICE_REFUSE, code);
 }
 
 // Frees the place of a message without reply.
-void FrameClient::done(const Served& served, bool has_failed) {
+void FrameClient::done(const Served& served, bool has_failed, std::uint16_t code) {
   agentlib::Message message{};
   message.place = served.place;
   message.size = served.size;
+  message.sent_to = served.sent_to;
+  message.trace = served.context;
   Agent& agent = authentication_.agent();
   agent.engine().set_time(pool_.clock().now_ns());
-  agent.engine().done(message, has_failed);
+  agent.engine().done(message, has_failed, code);
   agent.touch();
 }
 

@@ -170,7 +170,8 @@ void sluice_done(const sluice_message* message, uint32_t flags) {
       message->id != 0 && !message_of(message).is_answered.load(std::memory_order_relaxed);
   if (message_of(message).place == 0 && !is_unanswered) return;
   if (const auto owner = message_of(message).owner.lock()) {
-    owner->done(message_of(message), (flags & SLUICE_REFUSE) != 0);
+    owner->done(message_of(message), (flags & SLUICE_REFUSE) != 0,
+                static_cast<std::uint16_t>(flags >> 16));
   }
 }
 

@@ -62,7 +62,7 @@ class TestRequester final : public sluice_test_reply, public RequestOwner {
   }
 
   void freed(std::uint64_t, bool) noexcept override {}
-  void done(Message&, bool) noexcept override {}
+  void done(Message&, bool, std::uint16_t /*code*/) noexcept override {}
   bool is_awaited(std::uint64_t) noexcept override { return true; }
 
  private:

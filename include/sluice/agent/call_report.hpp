@@ -1,18 +1,19 @@
-// What a caller tells its router about the calls that have ended since its last report: the kinds
-// of rows, the reasons, the buckets for times, and a row as the router reads it. All figures can be
-// added, also those of several rows with one key. agent.proto has the bytes (CallReport), and
-// sluice/wire/heartbeat.hpp the exchange. Plain values; any thread.
+// What an agent tells its router about the calls since its last report. The agent counts in these
+// rows, and the router reads them back. All figures can be added, also those of several rows with
+// one key. agent.proto defines the bytes (CallReport), and sluice/wire/heartbeat.hpp the exchange.
+// Plain values; any thread.
 #pragma once
 
 #include <algorithm>
 #include <array>
-#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <span>
+#include <string>
 #include <string_view>
+#include <vector>
 
+#include "sluice/agent/time_histogram.hpp"
 #include "sluice/base/ids.hpp"
 
 namespace sluice {
@@ -20,11 +21,12 @@ namespace sluice {
 // The numbers of these three enumerations are on the wire, so they only grow at their ends.
 enum class CallKind : std::uint8_t {
   kRequest = 0,
-  kSend = 1,   // ends when the other agent has the message
-  kPost = 2,   // only counted: nothing is known of its failures, times and members
-  kToAll = 3,  // a request to all members; it lasts until its deadline, so no times and members
+  kSend = 1,     // ends when the other agent has the message
+  kPost = 2,     // only counted: nothing is known of its failures, times and members
+  kToAll = 3,    // a request to all members; it lasts until its deadline, so no times and members
+  kHandled = 4,  // The reporter is a replica. The row has its one-way messages and open requests.
 };
-inline constexpr std::size_t kCallKinds = 4;
+inline constexpr std::size_t kCallKinds = 4;  // that callers report
 
 // What the name of a row is.
 enum class CallTarget : std::uint8_t {
@@ -53,7 +55,8 @@ enum class CallFailure : std::uint8_t {
 inline constexpr std::size_t kCallFailures = 12;
 
 constexpr std::string_view to_string(CallKind kind) noexcept {
-  constexpr std::array<std::string_view, kCallKinds> kNames = {"request", "send", "post", "to_all"};
+  constexpr std::array<std::string_view, kCallKinds + 1> kNames = {"request", "send", "post",
+                                                                   "to_all", "handled"};
   return kNames[static_cast<std::size_t>(kind)];
 }
 constexpr std::string_view to_string(CallTarget target) noexcept {
@@ -67,23 +70,6 @@ constexpr std::string_view to_string(CallFailure failure) noexcept {
       "timeout", "lost_contact", "restarted",   "too_large",     "denied",     "cancelled"};
   return kNames[static_cast<std::size_t>(failure)];
 }
-
-// Times are counted in microseconds, in four buckets for each power of two, so the middle of a
-// bucket is within 12.5 % of all times in it. The last one also has all above 71 minutes.
-inline constexpr std::size_t kTimeBuckets = 124;
-
-constexpr std::uint8_t time_bucket(std::uint64_t time_us) noexcept {
-  const auto us = static_cast<std::uint32_t>(std::min<std::uint64_t>(time_us, UINT32_MAX));
-  const auto shift = static_cast<std::uint32_t>(29 - std::countl_zero(us | 4U));
-  return static_cast<std::uint8_t>(4 * shift + (us >> shift));
-}
-// The shortest time in a bucket, which is also where the one before ends. `bucket` may be
-// kTimeBuckets. For every fourth bucket from 4 on, it is a power of two.
-constexpr std::uint64_t bucket_begin_us(std::size_t bucket) noexcept {
-  return bucket < 4 ? bucket : std::uint64_t{4 + bucket % 4} << (bucket / 4 - 1);
-}
-static_assert(time_bucket(UINT64_MAX) == kTimeBuckets - 1 && time_bucket(3) == 3 &&
-              time_bucket(bucket_begin_us(50)) == 50 && time_bucket(bucket_begin_us(50) - 1) == 49);
 
 inline constexpr std::size_t kMaxReportBytes = 1100;  // of payload; fits into an MTU of 1280
 inline constexpr std::size_t kMaxReportRows = 64;
@@ -103,42 +89,95 @@ constexpr bool is_caller_fault(CallFailure reason, std::uint16_t code = 0) noexc
          reason == CallFailure::kTooLarge || reason == CallFailure::kCancelled;
 }
 
-struct BucketCount {
-  std::uint32_t bucket = 0;  // below kTimeBuckets
-  std::uint32_t count = 0;
+inline constexpr std::uint64_t kAbandonedAfterUs = 1'000'000;
+inline constexpr std::uint64_t kOverdueAfterUs = 10'000'000;
+
+// How the calls to a service or to one replica have fared.
+template <class Count>
+struct Outcomes {
+  Count calls = 0;          // that have ended
+  Count failed = 0;         // excluding the cancelled calls
+  Count caller_faults = 0;  // among the failed calls
+  Count cancelled = 0;
+  Count abandoned = 0;  // were cancelled after kAbandonedAfterUs, without having lost a race
+  Count timed = 0;      // requests that were answered, cancelled or timed out
+  // The sum of the time_bucket() of their times at the replica. It yields a geometric mean, which a
+  // few long calls hardly change.
+  Count bucket_sum = 0;
+  // Each report counts these two again while the calls last.
+  Count open = 0;
+  Count overdue = 0;  // are open without any reply after kOverdueAfterUs
+  // Only a replica knows the outcome of a one-way message.
+  Count handled = 0;
+  Count handler_failures = 0;
+
+  // This order is part of the wire protocols, so new fields go at the end.
+  static constexpr std::array kFields{
+      &Outcomes::calls,     &Outcomes::failed,  &Outcomes::caller_faults,   &Outcomes::cancelled,
+      &Outcomes::abandoned, &Outcomes::timed,   &Outcomes::bucket_sum,      &Outcomes::open,
+      &Outcomes::overdue,   &Outcomes::handled, &Outcomes::handler_failures};
+
+  template <class Other>
+  void add(const Outcomes<Other>& other) noexcept {
+    for (std::size_t i = 0; i < kFields.size(); ++i)
+      add_saturating(this->*kFields[i], other.*Outcomes<Other>::kFields[i]);
+  }
+  // The failures that are the service's fault.
+  std::uint64_t errors() const noexcept {
+    return std::uint64_t{failed} - std::min(failed, caller_faults) + handler_failures;
+  }
 };
-struct CallTimes {
-  std::span<const BucketCount> buckets;
-  std::uint64_t sum_us = 0;
-};
-struct MemberCalls {
+
+struct MemberCalls : Outcomes<std::uint32_t> {
   Id id;
-  std::uint32_t calls = 0;   // that ended at this member
-  std::uint32_t failed = 0;  // of these, without those that the caller has cancelled
 };
+
 struct LastError {
   CallFailure reason = CallFailure::kOther;
   std::uint16_t code = 0;  // the handler's own
-  Id member;               // nil: none had the call
-  std::string_view text;   // empty if it may be from a sealed or encrypted reply
+  Id member = {};          // nil: none had the call
+  std::string text = {};   // empty if it may be from a sealed or encrypted reply
+  Id trace = {};           // nil: the call had no trace context
 };
 
-// Texts are valid UTF-8 without control characters, but otherwise the reporter's choice. A long row
-// is split into several with the same key, and a tool's error can come one report after its call.
-// So the parts of one row need not agree: it can have times, members or failures without calls.
+// At a router, texts are valid UTF-8 without control characters, but otherwise the reporter's
+// choice. A long row is split into several with the same key, and a tool's error can come one
+// report after its call. So the parts of one row need not agree: it can have times, members or
+// failures without calls.
 struct CallRow {
+  static constexpr std::size_t kMostMembers = 32;
+
   CallKind kind = CallKind::kRequest;  // with the next three: the key
   CallTarget target = CallTarget::kCapability;
-  std::string_view name;
-  std::string_view tool;  // of an MCP server; such calls are in no other row
+  std::string name = {};
+  std::string tool = {};  // of an MCP server; such calls are in no other row
 
   std::uint32_t calls = 0;  // with the failed ones
   std::array<std::uint32_t, kCallFailures> failed{};
-  CallTimes waited;  // from a call's begin until a member took it, or until its end if none did
-  CallTimes taken;   // from its begin to its end, so with the wait
-  std::span<const MemberCalls> members;
+  std::uint32_t client_errors = 0;  // among the handler errors
+  std::uint32_t abandoned = 0;      // See Outcomes for these three.
+  std::uint32_t open = 0;
+  std::uint32_t overdue = 0;
+  // The time that the row covers. Agents before release 0.5.0 send 0 here and in the four counts
+  // above.
+  std::uint32_t period_ms = 0;
+  std::uint32_t delay_ms = 0;  // from the end of that time until the report was sent
+  Histogram<std::uint32_t> waited =
+      {};  // until a member took the call, or until its end if none did
+  Histogram<std::uint32_t> taken = {};  // from its begin to its end, so with the wait
+  std::vector<MemberCalls> members = {};
   std::uint32_t calls_at_other_members = 0;  // for which the caller had no more room
-  std::optional<LastError> last_error;       // never kCancelled
+  std::optional<LastError> last_error = {};  // never kCancelled
+
+  std::uint32_t failed_as(CallFailure reason) const noexcept {
+    return failed[static_cast<std::size_t>(reason)];
+  }
+  // Returns nullptr if there is no room for this one.
+  MemberCalls* member(const Id& id) {
+    for (MemberCalls& known : members)
+      if (known.id == id) return &known;
+    return members.size() < kMostMembers ? &members.emplace_back(MemberCalls{{}, id}) : nullptr;
+  }
 };
 
 }  // namespace sluice

@@ -6,7 +6,7 @@
 #include <numeric>
 #include <utility>
 
-#include "sluice/agent/call_report_reader.hpp"
+#include "sdk/core/driver/report_writer.hpp"
 #include "sluice/agent/refusal.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/protobuf.hpp"
@@ -46,6 +46,20 @@ Registration registration_in(Bytes payload) {
     }
   }
   return found;
+}
+
+// Adds up every second varint.
+std::uint64_t sum_of_pairs(std::string_view bytes) {
+  std::uint64_t sum = 0;
+  unsigned shift = 0;
+  bool is_count = false;
+  for (const char one : bytes) {
+    const auto byte = static_cast<std::uint8_t>(one);
+    if (is_count) sum += std::uint64_t{byte & 0x7fU} << shift;
+    shift = byte < 0x80 ? 0 : shift + 7;
+    if (shift == 0) is_count = !is_count;
+  }
+  return sum;
 }
 
 }  // namespace
@@ -196,17 +210,18 @@ void Routers::take_report(const Arrival& in) {
   reply(HeartbeatState::kReported);
   if (!is_later_report(envelope.message_type.get(), agent.report[in.router])) return;
   agent.report[in.router] = envelope.message_type.get();
-  CallReportReader reader;
-  const auto rows = reader.read(
+  // The control plane's reader needs protobuf, which a build of only the agent library lacks.
+  ProtobufReader rows(
       {reinterpret_cast<const char*>(in.message.payload.data()), in.message.payload.size()});
-  EXPECT_TRUE(rows);
-  const auto read = rows.value_or(std::span<const CallRow>());
-  for (const CallRow& row : read) {
-    reported.calls += row.calls;
-    reported.failed += std::accumulate(row.failed.begin(), row.failed.end(), std::uint64_t{0});
-    for (const BucketCount& one : row.taken.buckets)
-      reported.timed += one.count;
+  while (const auto row = rows.next()) {
+    for (ProtobufReader fields(row->bytes); const auto field = fields.next();) {
+      if (field->number == report_field::kKind && field->value >= kCallKinds) break;
+      if (field->number == report_field::kCalls) reported.calls += field->value;
+      if (field->number == report_field::kFailed) reported.failed += sum_of_pairs(field->bytes);
+      if (field->number == report_field::kTaken) reported.timed += sum_of_pairs(field->bytes);
+    }
   }
+  EXPECT_FALSE(rows.is_damaged());
 }
 
 void Routers::forward(const Arrival& in, const std::string& datagram) {

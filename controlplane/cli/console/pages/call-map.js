@@ -2,7 +2,7 @@
 // out the lines of one card or service. One unit is a pixel at the usual size of the type.
 
 import {link} from './api.js';
-import {addressOf, failedShare, healthOf, kindOf} from './calls.js';
+import {addressOf, errorRate, healthOf, kindOf} from './calls.js';
 import {h, patch} from './dom.js';
 import {counted, latency, number, percent, rate} from './format.js';
 import {graphOf, inTrouble, keyOf} from './graph.js';
@@ -43,7 +43,7 @@ const firstFitting = (texts, width, font) =>
 // Says less where there is less room.
 function summaries(row) {
   const {word} = healthOf(row);
-  const [calls, share] = [rate(row.calls_per_second), failedShare(row.recent)];
+  const [calls, share] = [rate(row.calls_per_second), errorRate(row)];
   if (row.health === 'idle') return [[word, row.members > 0 && counted(row.members, 'replica')], [word]];
   if (row.health === 'missing') return [[word, calls], [word]];
   if (inTrouble(row)) return [[word, `${percent(share)} of ${calls}`], [word, percent(share)], [word]];
@@ -97,8 +97,8 @@ function card(one, {x, y}, width, {focus, withTenant, isDim}) {
 }
 
 function toneOf({row, caller}) {
-  if (failedShare(caller) >= 0.5) return 'fail';
-  return caller.failed > 0 && inTrouble(row) ? healthOf(row).tone : 'flow';
+  if (errorRate(caller) >= 0.5) return 'fail';
+  return caller.errors > 0 && inTrouble(row) ? healthOf(row).tone : 'flow';
 }
 
 function line(edge, {path, tip}, busiest, isDim) {

@@ -27,7 +27,8 @@ export async function askServices(values) {
   return reply;
 }
 
-export const healthOf = ({health}) => HEALTH.get(health) ?? {tone: 'warn', sign: 'warn', word: health};
+export const healthOf = ({health, affected_by: cause}) =>
+  (!cause && HEALTH.get(health)) || {tone: 'warn', sign: 'warn', word: cause ? 'affected' : health};
 export const kindOf = ({kind}) => KINDS.get(kind) ?? '';
 export const addressOf = ({name, tenant}) => link('service', {name, tenant});
 export const serviceLink = (row, text = row.name) => h('a.name', {href: addressOf(row)}, text);
@@ -35,20 +36,20 @@ export const serviceLink = (row, text = row.name) => h('a.name', {href: addressO
 export const signed = ({tone, sign, word}) => h(`span.health.${tone}`, h('span.badge', icon(sign)), word);
 export const health = (row) => signed(healthOf(row));
 
-export const failedShare = ({calls, failed}) => (calls > 0 ? failed / calls : 0);
+// Only the service's own faults are errors. Services and replicas come with the rate that decides their health.
+export const errorRate = ({error_rate: share, calls, errors}) => share ?? Math.min(errors / Math.max(calls, 1), 1);
 export const toneOfShare = (share) => (share >= 0.5 ? 'fail' : share >= 0.01 ? 'warn' : '');
 
-// A cell for the share of the calls that failed.
-export function failures(figures) {
-  if (figures.calls === 0) return '–';
-  const tone = toneOfShare(failedShare(figures));
-  return h(tone ? `b.toned.${tone}` : 'span', percent(failedShare(figures)));
+export function errorCell(figures) {
+  if (figures.calls === 0 && figures.errors === 0) return '–';
+  const tone = toneOfShare(errorRate(figures));
+  return h(tone ? `b.toned.${tone}` : 'span', percent(errorRate(figures)));
 }
 
 export const timeOf = (times, key) => (times ? latency(times[key]) : '–');
 
-// The cells "Calls", "Failed", "p50" and "p99" of a service or tool.
-export const figureCells = ({calls_per_second: calls, recent}) => [
-  recent.calls > 0 ? rate(calls) : '–', failures(recent), timeOf(recent.taken, 'p50_ns'),
+// The cells "Calls", "Errors", "p50" and "p99" of a service or tool.
+export const figureCells = ({calls_per_second: calls, error_rate: share, recent}) => [
+  recent.calls > 0 ? rate(calls) : '–', errorCell({...recent, error_rate: share}), timeOf(recent.taken, 'p50_ns'),
   timeOf(recent.taken, 'p99_ns'),
 ];

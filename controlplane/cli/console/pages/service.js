@@ -3,11 +3,11 @@
 import {ask, link} from './api.js';
 import {callMap} from './call-map.js';
 import {
-  askServices, failedShare, failures, figureCells, healthOf, kindOf, pauseAfter, signed, timeOf, toneOfShare,
+  askServices, errorCell, errorRate, figureCells, healthOf, kindOf, pauseAfter, signed, timeOf, toneOfShare,
 } from './calls.js';
 import {callsChart, timesChart} from './charts.js';
 import {h, patch} from './dom.js';
-import {counted, duration, number, percent, rate, scaled, sentence, time, words} from './format.js';
+import {counted, duration, latency, number, percent, rate, scaled, sentence, time, words} from './format.js';
 import {keyOf, neighbours} from './graph.js';
 import {agentLink, bar, empty, icon, panel, prose, table, tile} from './parts.js';
 import {gaps} from './surroundings.js';
@@ -25,6 +25,7 @@ function header(name, row) {
     h(`header.verdict.${tone}`, h('span.badge', icon(sign)), h('div', h('h1', name), h('p', about)),
       h('a.back', {href: link('')}, 'All services')),
     row?.problem && h(`p.finding.brief.${tone}`, h('span', prose(sentence(row.problem.replace(/^is /, 'it is ')))),
+      row.affected_by && h('a', {href: link('service', {name: row.affected_by, tenant: row.tenant})}, 'See the cause'),
       row.health === 'missing' && row.kind === 'capability' &&
         h('a', {href: link('capabilities', {address: row.name, tenant: row.tenant})}, 'Why no replica?')),
   ];
@@ -35,17 +36,18 @@ function tiles({service: row, coverage}) {
   const times = (label, both) => tile(`${label}, p50`, timeOf(both, 'p50_ns'), `p99 ${timeOf(both, 'p99_ns')}`);
   return [
     tile('Calls', scaled(row.calls_per_second), `per second · ${number(row.total.calls)} in total`),
-    tile('Failed', recent.calls > 0 ? percent(failedShare(recent)) : '–',
-      `${number(recent.failed)} in the last ${coverage.window_s} s`, {tone: toneOfShare(failedShare(recent))}),
+    tile('Errors', recent.calls + recent.errors > 0 ? percent(errorRate(row)) : '–',
+      `${number(recent.errors)} in the last ${coverage.window_s} s`, {tone: toneOfShare(errorRate(row))}),
     times('Latency', recent.taken), times('Queue time', recent.waited),
   ];
 }
 
 // A member that is killed or hangs stays until its lease ends, and calls that it never took are not its failures.
-function memberState({id, router, failing, calls}, row) {
+function memberState({id, router, failing, problem, calls}, row) {
   if (!id) return '';
   if (!router) return signed({tone: 'quiet', sign: 'idle', word: 'has gone'});
   if (failing) return signed(healthOf({health: 'failing'}));
+  if (problem) return signed(healthOf({health: problem}));
   if (row.health === 'missing') return signed({tone: 'fail', sign: 'missing', word: 'not reached'});
   const isProven = calls > 0 && row.health !== 'failing';
   return signed({...healthOf({health: isProven ? 'good' : 'idle'}), word: `at ${router}`});
@@ -56,27 +58,30 @@ function memberTable({service: row, members}) {
   const largest = Math.max(...members.map((member) => member.share), 1e-9);
   const present = members.filter(({id, router}) => id && router).length;
   // Equal shares would swap their places all the time.
-  const sorted = members.toSorted((a, b) => b.failing - a.failing || !a.id - !b.id || a.name.localeCompare(b.name));
-  return [table(['Replica', 'State?', 'Share', '>Failed'], sorted.map((member) => [
+  const sorted = members.toSorted((a, b) => !a.problem - !b.problem || !a.id - !b.id || a.name.localeCompare(b.name));
+  const headings = ['Replica', 'State?', 'Share?', '>Errors', '>Abandoned?', '>Open', '>Latency'];
+  return [table(headings, sorted.map((member) => [
     [member.id ? agentLink(member.name, member.id) : 'all others',
       member.reporting === false && h('small', 'does not report its own calls'),
       h('div.narrow', memberState(member, row))],
     memberState(member, row),
-    bar(percent(member.share), member.share / largest, 'Share', member.failing ? 'fail' : 'flow'), failures(member),
+    bar(percent(member.share), member.share / largest, 'Share', member.failing ? 'fail' : 'flow'),
+    [errorCell(member), member.handler_failures > 0 && h('small', counted(member.handler_failures, 'handler failure'))],
+    number(member.abandoned), number(member.open), member.latency_ns ? latency(member.latency_ns) : '–',
   ])), row.members > present && h('p.hint', `And ${number(row.members - present)} more.`)];
 }
 
 function callerTable({service: {callers, recent}}) {
   if (callers.length === 0) return empty(NO_CALLS);
-  return [table(['Caller', 'Calls', '>Failed'], callers.map((caller) => [
+  return [table(['Caller', 'Calls', '>Errors'], callers.map((caller) => [
     h('a.name', {href: link('', {search: caller.name})}, caller.name),
     bar(rate(caller.calls_per_second), caller.calls / Math.max(callers[0].calls, 1), 'Calls', 'second'),
-    failures(caller),
+    errorCell(caller),
   ])), recent.sends + recent.posts > 0 && h('p.hint', `Of ${counted(recent.calls, 'call')}, ` +
     `${counted(recent.sends, 'is a send', 'are sends')} and ${counted(recent.posts, 'is a post', 'are posts')}.`)];
 }
 
-const toolTable = ({tools}) => table(['Tool', '>Calls', '>Failed', '>p50?', '>p99', '>Total?'], tools.map((tool) =>
+const toolTable = ({tools}) => table(['Tool', '>Calls', '>Errors', '>p50?', '>p99', '>Total?'], tools.map((tool) =>
   [h('b.name', tool.name), ...figureCells(tool), number(tool.total.calls)]));
 
 function reasonTable({service: {recent, total}, coverage}) {
@@ -91,7 +96,8 @@ function errorList({errors}, nowNs) {
     h('div', h('b', words(error.reason), error.code > 0 && ` ${error.code}`),
       error.tool && [' in ', h('b', error.tool)],
       error.text && h('code', error.text),
-      h('small', error.caller, error.member && [' → ', agentLink(error.member)])),
+      h('small', error.caller, error.member && [' → ', agentLink(error.member)],
+        error.trace_id && ` · trace ${error.trace_id}`)),
     h('small', {title: time(error.time_ns)}, `${duration(Math.max(nowNs - error.time_ns, 1e9))} ago`))));
 }
 
@@ -110,7 +116,7 @@ export function service(page) {
   const [map, calls, times] = [callMap(), callsChart(SPANS_S.at(-1)), timesChart(SPANS_S.at(-1))];
   const picture = panel('Callers and dependencies', {kind: '.wide', fixed: map.element});
   const [rates, taken] = [panel('Calls', {fixed: calls.element}), panel('Latency', {fixed: times.element})];
-  const [members, callers] = [panel('Replicas'), panel('Callers')];
+  const [members, callers] = [panel('Replicas', {kind: '.wide'}), panel('Callers', {kind: '.wide'})];
   const tools = panel('Tools', {kind: '.wide'});
   const errors = panel('Last errors', {kind: '.two-thirds'});
   const reasons = panel('Failures by reason', {kind: '.third'});

@@ -3,7 +3,7 @@
 import {ask, link} from './api.js';
 import {callMap} from './call-map.js';
 import {
-  addressOf, askServices, failedShare, figureCells, health, healthOf, kindOf, LISTED, pauseAfter, serviceLink,
+  addressOf, askServices, errorRate, figureCells, health, healthOf, kindOf, LISTED, pauseAfter, serviceLink,
   toneOfShare,
 } from './calls.js';
 import {h, patch} from './dom.js';
@@ -18,19 +18,21 @@ const CALLERS_NAMED = 3;
 
 function tiles({services: rows, more, coverage: {window_s: seconds}}) {
   const troubled = rows.filter(inTrouble);
-  const all = {calls: sum(rows.map((row) => row.recent.calls)), failed: sum(rows.map((row) => row.recent.failed))};
+  const all = {calls: sum(rows.map((row) => row.recent.calls)), errors: sum(rows.map((row) => row.recent.errors))};
   const [slowest] = rows.filter((row) => row.recent.taken && row.health !== 'missing')
     .sort((a, b) => b.recent.taken.p99_ns - a.recent.taken.p99_ns);
-  const [mostFailed] = rows.toSorted((a, b) => b.recent.failed - a.recent.failed);
+  const [mostFailed] = rows.toSorted((a, b) => b.recent.errors - a.recent.errors);
+  const affected = troubled.filter((row) => row.affected_by).length;
+  const unhealthy = `${number(troubled.length - affected)} unhealthy${affected > 0 ? `, ${affected} affected` : ''}`;
   const idle = rows.filter((row) => row.health === 'idle').length;
   return [
     tile('Services', `${number(rows.length)}${more ? '+' : ''}`,
-      troubled.length > 0 ? `${number(troubled.length)} unhealthy` : idle > 0 ? `${number(idle)} idle` :
-        'none unhealthy', {noteTone: troubled.length > 0 && healthOf(troubled[0]).tone}),
+      troubled.length > 0 ? unhealthy : idle > 0 ? `${number(idle)} idle` : 'none unhealthy',
+      {noteTone: troubled.length > 0 && healthOf(troubled[0]).tone}),
     tile('Calls', scaled(sum(rows.map((row) => row.calls_per_second))),
       more ? `per second, to these ${number(rows.length)}` : 'per second'),
-    tile('Failed', all.calls > 0 ? percent(failedShare(all)) : '–', `${number(all.failed)} in the last ${seconds} s`,
-      {tone: toneOfShare(failedShare(all)), href: all.failed > 0 && addressOf(mostFailed)}),
+    tile('Errors', all.calls > 0 ? percent(errorRate(all)) : '–', `${number(all.errors)} in the last ${seconds} s`,
+      {tone: toneOfShare(errorRate(all)), href: all.errors > 0 && addressOf(mostFailed)}),
     tile('Slowest, p99', slowest ? latency(slowest.recent.taken.p99_ns) : '–', slowest?.name ?? 'no calls',
       {href: slowest && addressOf(slowest)}),
   ];
@@ -48,7 +50,7 @@ function serviceTable(rows, isPart, page) {
   const withTenant = new Set(rows.map((row) => row.tenant)).size > 1;
   const remark = (row) => [withTenant && `tenant ${row.tenant_name || row.tenant}`, kindOf(row)].filter(Boolean);
   return [
-    table(['Service', 'Health?', 'Called by?', '>Replicas?', '>Calls', '>Failed', '>p50?', '>p99'], shown.map((row) => [
+    table(['Service', 'Health?', 'Called by?', '>Replicas?', '>Calls', '>Errors', '>p50?', '>p99'], shown.map((row) => [
       [serviceLink(row), remark(row).length > 0 && h('small', remark(row).join(' · ')), h('div.narrow', health(row))],
       health(row), callersOf(row), row.members === null ? '–' : number(row.members), ...figureCells(row),
     ])),

@@ -38,11 +38,13 @@ const isNote = ({severity}) => severity === 'note';
 
 // Many services can fail at once, and must not push the map off the page.
 function findings(all) {
-  const further = all.filter(({service}) => service).slice(SERVICES_IN_FULL);
-  const shown = all.filter((one) => !further.includes(one));
+  const affected = all.filter(({name}) => name === 'service_affected');
+  const further = all.filter((one) => one.service && !affected.includes(one)).slice(SERVICES_IN_FULL);
+  const shown = all.filter((one) => !further.includes(one) && !affected.includes(one));
+  const summary = (tone, title, list) => list.length > 0 && h(`li.finding.${tone}`, h('span.badge', icon(tone)),
+    h('div.what', h('p', title, list.map((one, i) => [i > 0 && ', ', toService(one)]))));
   return h('ul.findings', shown.filter((one) => !isNote(one)).map(finding),
-    further.length > 0 && h('li.finding.warn', h('span.badge', icon('warn')), h('div.what',
-      h('p', 'Also unhealthy: ', further.map((one, i) => [i > 0 && ', ', toService(one)])))),
+    summary('warn', 'Also unhealthy: ', further), summary('note', 'Affected callers: ', affected),
     shown.filter(isNote).map(finding));
 }
 

@@ -15,7 +15,7 @@ void Finder::find_calls(const SoughtCalls& sought, std::function<void(FoundCalls
     if (sought.without.contains(router.name)) continue;
     if (router.connected) {
       asked.push_back(router.number);
-    } else if (router.should_be || router.is_old) {
+    } else if (router.should_be || router.is_old || router.has_failed || router.agents != 0) {
       (router.is_old ? found.unable : found.silent).push_back(router.name);
     }
   }

@@ -29,6 +29,7 @@ struct KnownRouter {
   bool is_old = false;      // it is up, but does not exchange agents
   bool is_reached = false;  // messages for its agents can be sent to it
   std::size_t agents = 0;
+  bool has_failed = false;  // It is down, but has neither left nor been removed.
 };
 
 // A message that was sent with the trace flag.

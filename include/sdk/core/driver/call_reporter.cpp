@@ -5,11 +5,19 @@
 #include "sdk/core/driver/report_writer.hpp"
 #include "sdk/core/engine/path_size.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/base/protobuf.hpp"
 
 namespace sluice::agentlib {
+namespace {
 
-CallReporter::CallReporter(CallCounts& counts, Session& session, std::uint64_t seed)
-    : counts_(counts), session_(session), random_(seed) {}
+std::size_t report_bytes(std::uint32_t datagram_bytes) noexcept {
+  return std::min(std::max(datagram_bytes, PathSize::kLeast) - kEnvelopeBytes, kMaxReportBytes);
+}
+
+}  // namespace
+
+CallReporter::CallReporter(Engine& engine, Session& session, std::uint64_t seed)
+    : engine_(engine), session_(session), random_(seed) {}
 
 void CallReporter::follow(std::uint64_t now_ns) {
   const Session::ReportTerms& terms = session_.report_terms();
@@ -55,20 +63,30 @@ void CallReporter::go_on(std::uint64_t now_ns) {
   due_ns_ = now_ns;
 }
 
-void CallReporter::write(std::uint32_t datagram_bytes) {
+void CallReporter::write(std::uint32_t datagram_bytes, std::uint64_t now_ns) {
   had_failures_ = counts_.failed_ns() != kNever;
-  const std::size_t most = std::max(datagram_bytes, PathSize::kLeast) - kEnvelopeBytes;
-  const auto reports = write_reports(counts_.take(), std::min(most, kMaxReportBytes));
+  const std::uint64_t period_ms = (now_ns - std::min(now_ns, counts_.first_ns())) / kNsPerMs;
+  const bool has_open = finish_ns_ == kNever && engine_.count_open(now_ns);
+  auto rows =
+      counts_.take([this](std::uint64_t sent_to) { return session_.capability_of(sent_to); });
+  for (CallRow& row : rows)
+    add_saturating(row.period_ms, period_ms + 1);
+  if (has_open) counts_.note_open(now_ns);
+  written_ns_ = now_ns;
+  const auto reports = write_reports(rows, report_bytes(datagram_bytes));
   waiting_.insert(waiting_.begin(), reports.rbegin(), reports.rend());
 }
 
-std::string CallReporter::first_datagram() {
+std::string CallReporter::first_datagram(std::uint32_t datagram_bytes, std::uint64_t now_ns) {
   if (tries_++ == 0) {
     sequence_ = session_.new_question();
     number_ = static_cast<std::uint16_t>(number_ % kReportNumbers + 1);
   }
   const Identity& identity = session_.identity();
-  const std::string& payload = waiting_.back();
+  const std::uint64_t delay_ms = (now_ns - std::min(now_ns, written_ns_)) / kNsPerMs;
+  std::string payload =
+      waiting_.back() + ProtobufWriter().number(report_field::kDelay, delay_ms).take();
+  if (payload.size() > report_bytes(datagram_bytes)) payload = waiting_.back();
   const Envelope e = make_report(identity.id, identity.tenant, ticket_.value_or(Ticket{}),
                                  {.sequence = sequence_,
                                   .number = number_,
@@ -83,12 +101,12 @@ std::optional<std::string> CallReporter::next(std::uint32_t datagram_bytes,
   constexpr std::uint32_t kMostTries = 30;
   if (now_ns < next_ns()) return std::nullopt;
   if (tries_ >= kMostTries) go_on(now_ns);
-  if (waiting_.empty()) write(datagram_bytes);
+  if (waiting_.empty()) write(datagram_bytes, now_ns);
   if (waiting_.empty()) return std::nullopt;
   const std::uint64_t usual_ns =
       std::min((200 * kNsPerMs) << std::min(tries_, kBackOffSteps), wait_ns_);
   due_ns_ = now_ns + 2 * round_trip_ns + (finish_ns_ == kNever ? usual_ns : 30 * kNsPerMs);
-  return first_datagram();
+  return first_datagram(datagram_bytes, now_ns);
 }
 
 bool CallReporter::finish(std::uint64_t round_trip_ns, std::uint64_t now_ns) {
@@ -100,12 +118,13 @@ bool CallReporter::finish(std::uint64_t round_trip_ns, std::uint64_t now_ns) {
   return now_ns < finish_ns_ && next_ns() != kNever;
 }
 
-std::vector<std::string> CallReporter::take_rest(std::uint32_t datagram_bytes) {
+std::vector<std::string> CallReporter::take_rest(std::uint32_t datagram_bytes,
+                                                 std::uint64_t now_ns) {
   std::vector<std::string> datagrams;
   if (!ticket_) return datagrams;
   finish_ns_ = 0;
-  for (write(datagram_bytes); !waiting_.empty(); go_on(0))
-    datagrams.push_back(first_datagram());
+  for (write(datagram_bytes, now_ns); !waiting_.empty(); go_on(0))
+    datagrams.push_back(first_datagram(datagram_bytes, now_ns));
   return datagrams;
 }
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "sdk/core/engine/call_counts.hpp"
+#include "sdk/core/engine/engine.hpp"
 #include "sdk/core/session/session.hpp"
 #include "sluice/base/quick_random.hpp"
 
@@ -18,7 +18,7 @@ namespace sluice::agentlib {
 
 class CallReporter {
  public:
-  CallReporter(CallCounts& counts, Session& session, std::uint64_t seed);
+  CallReporter(Engine& engine, Session& session, std::uint64_t seed);
 
   // Call this after each input for the session.
   void follow(std::uint64_t now_ns);
@@ -43,17 +43,18 @@ class CallReporter {
   // confirmation is worth waiting for.
   bool finish(std::uint64_t round_trip_ns, std::uint64_t now_ns);
   // Returns the datagrams for all that is not confirmed, and forgets it.
-  std::vector<std::string> take_rest(std::uint32_t datagram_bytes);
+  std::vector<std::string> take_rest(std::uint32_t datagram_bytes, std::uint64_t now_ns);
 
  private:
   static constexpr std::uint32_t kBackOffSteps = 12;
 
   void set_interval(std::uint64_t interval_ms);
-  void write(std::uint32_t datagram_bytes);
-  std::string first_datagram();
+  void write(std::uint32_t datagram_bytes, std::uint64_t now_ns);
+  std::string first_datagram(std::uint32_t datagram_bytes, std::uint64_t now_ns);
   void go_on(std::uint64_t now_ns);
 
-  CallCounts& counts_;
+  Engine& engine_;
+  CallCounts& counts_ = engine_.call_counts();
   Session& session_;
   QuickRandom random_;
   std::optional<Ticket> ticket_;
@@ -63,6 +64,7 @@ class CallReporter {
   std::uint64_t wait_ns_ = 0;         // about as long; drawn anew for each round
   std::vector<std::string> waiting_;  // payloads; the last one is sent first
   std::uint64_t due_ns_ = 0;          // of that one
+  std::uint64_t written_ns_ = 0;
   std::uint32_t tries_ = 0;
   std::uint32_t sequence_ = 0;
   std::uint16_t number_ = 0;

@@ -141,7 +141,7 @@ void Driver::report_calls(std::uint64_t now_ns) {
 }
 
 void Driver::unregister(std::uint64_t now_ns) {
-  for (std::string& report : reporter_.take_rest(engine_.options().datagram_bytes))
+  for (std::string& report : reporter_.take_rest(engine_.options().datagram_bytes, now_ns))
     send_request({session_.router(), std::move(report)});
   for (const auto& request : session_.unregister(time_at(now_ns)))
     send_request(request);

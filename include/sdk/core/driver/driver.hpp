@@ -162,7 +162,7 @@ class Driver {
   Engine engine_;
   Session session_;
   Channels channels_{engine_, session_};
-  CallReporter reporter_{engine_.call_counts(), session_,
+  CallReporter reporter_{engine_, session_,
                          load<std::uint64_t>(session_.identity().id.bytes.data())};
   std::vector<Router> routers_;
   std::optional<Sealer> sealer_;

@@ -7,7 +7,6 @@
 
 #include "sdk/core/engine/failure.hpp"
 #include "sdk/core/session/identity.hpp"
-#include "sluice/agent/call_report_reader.hpp"
 #include "sluice/base/protobuf.hpp"
 #include "sluice/base/utf8.hpp"
 
@@ -35,7 +34,7 @@ class ReportPacker {
  public:
   explicit ReportPacker(std::size_t most_bytes) : most_bytes_(most_bytes) {}
 
-  void add(const CountedCalls& row) {
+  void add(const CallRow& row) {
     key_ = ProtobufWriter()
                .number(field::kKind, std::to_underlying(row.kind))
                .number(field::kTarget, std::to_underlying(row.target))
@@ -49,8 +48,10 @@ class ReportPacker {
     add_times(field::kTaken, field::kTakenSum, row.taken);
     for (const MemberCalls& member : row.members) {
       std::string bytes(text_of_id(member.id));
-      append_count(bytes, member.calls);
-      append_count(bytes, member.failed);
+      for (const auto count : MemberCalls::kFields)
+        append_count(bytes, member.*count);
+      while (bytes.size() > sizeof(Id) + 2 && bytes.ends_with(std::string_view("\0\0", 2)))
+        bytes.pop_back();
       add_fields(ProtobufWriter().bytes(field::kMember, bytes).take());
     }
     add_fields(ProtobufWriter().number(field::kAtOtherMembers, row.calls_at_other_members).take());
@@ -83,18 +84,25 @@ class ReportPacker {
     rows_ = 0;
   }
 
-  void add_calls(const CountedCalls& row) {
+  void add_calls(const CallRow& row) {
     std::string pairs;
     for (std::size_t reason = 0; reason < row.failed.size(); ++reason) {
       if (row.failed[reason] == 0) continue;
       append_count(pairs, reason);
       append_count(pairs, row.failed[reason]);
     }
-    add_fields(
-        ProtobufWriter().number(field::kCalls, row.calls).bytes(field::kFailed, pairs).take());
+    add_fields(ProtobufWriter()
+                   .number(field::kCalls, row.calls)
+                   .bytes(field::kFailed, pairs)
+                   .number(field::kClientErrors, row.client_errors)
+                   .number(field::kPeriod, row.period_ms)
+                   .number(field::kAbandoned, row.abandoned)
+                   .number(field::kOpen, row.open)
+                   .number(field::kOverdue, row.overdue)
+                   .take());
   }
-  void add_error(const CountedCalls::Error& error) {
-    constexpr std::size_t kBesideText = 32;
+  void add_error(const LastError& error) {
+    constexpr std::size_t kBesideText = 50;
     const std::size_t room = std::min(kMaxErrorTextBytes, most_field_bytes() - kBesideText);
     const std::string bytes =
         ProtobufWriter()
@@ -103,11 +111,14 @@ class ReportPacker {
             .bytes(field::kErrorMember,
                    error.member == Id{} ? std::string_view() : text_of_id(error.member))
             .bytes(field::kErrorText, fit_for_report(error.text, room))
+            .bytes(field::kErrorTrace,
+                   error.trace.is_nil() ? std::string_view() : text_of_id(error.trace))
             .take();
     add_fields(ProtobufWriter().bytes(field::kError, bytes).take());
   }
   // A row has each field of times only once, so more buckets than fit begin another row.
-  void add_times(std::uint32_t number, std::uint32_t sum_field, const TimeCounts& times) {
+  void add_times(std::uint32_t number, std::uint32_t sum_field,
+                 const Histogram<std::uint32_t>& times) {
     constexpr std::size_t kBesidePairs = kFieldHeadBytes + 11 + 6;  // the sum, and one more pair
     std::string pairs;
     for (std::size_t i = 0; i < times.counts.size(); ++i) {
@@ -132,10 +143,10 @@ class ReportPacker {
 
 }  // namespace
 
-std::vector<std::string> write_reports(std::span<const CountedCalls> rows, std::size_t most_bytes) {
+std::vector<std::string> write_reports(std::span<const CallRow> rows, std::size_t most_bytes) {
   ReportPacker packer(most_bytes);
   for (const bool has_failed : {true, false}) {
-    for (const CountedCalls& row : rows)
+    for (const CallRow& row : rows)
       if (row.last_error.has_value() == has_failed) packer.add(row);
   }
   return packer.take();

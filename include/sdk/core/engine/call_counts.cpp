@@ -15,21 +15,11 @@ std::string_view at_most(std::string_view text, std::size_t bytes) noexcept {
 
 }  // namespace
 
-void TimeCounts::widen(std::size_t bucket) {
-  if (counts.empty()) first = bucket;
-  if (bucket < first) {
-    counts.insert(counts.begin(), first - bucket, 0);
-    first = bucket;
-  } else {
-    counts.resize(bucket - first + 1);
-  }
-}
-
 void CallCounts::turn(bool is_on) {
   if (std::exchange(is_on_, is_on) && !is_on) take();
 }
 
-CountedCalls& CallCounts::another_row(const CallKey& key, std::uint64_t now_ns) {
+CallRow& CallCounts::another_row(const CallKey& key, std::uint64_t now_ns) {
   last_ = find_or_add({key.kind, key.target, at_most(key.name, kMaxRowNameBytes),
                        at_most(key.tool, kMaxToolBytes)});
   first_ns_ = std::min(first_ns_, now_ns);
@@ -41,7 +31,7 @@ std::size_t CallCounts::find_or_add(const CallKey& wanted) {
   for (CallKey key = wanted;; key = {.kind = key.kind, .target = CallTarget::kOther}) {
     const auto hash = static_cast<std::uint32_t>(kHash(key.name) + 31 * kHash(key.tool));
     for (std::size_t i = 0; i < hashes_.size(); ++i)
-      if (hashes_[i] == hash && rows_[i].has(key)) return i;
+      if (hashes_[i] == hash && key.matches(rows_[i])) return i;
     if (rows_.size() >= kMostRows && key.target != CallTarget::kOther) continue;
     hashes_.reserve(std::bit_ceil(rows_.size() + 1));  // so that both grow, or neither
     rows_.push_back({.kind = key.kind,
@@ -53,26 +43,48 @@ std::size_t CallCounts::find_or_add(const CallKey& wanted) {
   }
 }
 
-void CallCounts::fail(CountedCalls& row, CallFailure reason, std::uint16_t code, const Id* member,
-                      std::string_view text, std::uint64_t now_ns) {
-  ++row.failed[std::to_underlying(reason)];
-  if (reason == CallFailure::kCancelled) return;
-  failed_ns_ = std::min(failed_ns_, now_ns);
-  if (MemberCalls* one = member == nullptr ? nullptr : row.member(*member)) ++one->failed;
-  // The router judges all failures of the row by this one, so a client error must not hide a crash.
-  if (row.last_error && is_client_error(reason, code) &&
-      !is_client_error(row.last_error->reason, row.last_error->code))
-    return;
-  if (!row.last_error) row.last_error = CountedCalls::Error{};
-  CountedCalls::Error& error = *row.last_error;
-  error.reason = reason;
-  error.code = code;
-  error.member = member == nullptr ? Id{} : *member;
-  // More than is reported, so that a secret at the end can still be recognised.
-  error.text = at_most(text, 2 * kMaxErrorTextBytes);
+// Senders choose the address, so the last row takes the messages for all further addresses.
+CallRow& CallCounts::handled(std::uint64_t sent_to, std::uint64_t now_ns) {
+  constexpr std::size_t kMaxAddresses = 64;
+  for (auto& [address, known] : handled_)
+    if (address == sent_to) return known;
+  if (handled_.size() == kMaxAddresses) return handled_.back().second;
+  note_open(now_ns);
+  const std::uint64_t address = handled_.size() + 1 == kMaxAddresses ? 0 : sent_to;
+  return handled_.emplace_back(address, CallRow{CallKind::kHandled, CallTarget::kId}).second;
 }
 
-std::vector<CountedCalls> CallCounts::take() {
+void CallCounts::fail(CallRow& row, CallFailure reason, std::uint16_t code, const Id* member,
+                      std::string_view text, std::uint64_t now_ns, const Id& trace) {
+  ++row.failed[std::to_underlying(reason)];
+  MemberCalls* one = member == nullptr ? nullptr : row.member(*member);
+  if (reason == CallFailure::kCancelled) {
+    if (one != nullptr) ++one->cancelled;
+    return;
+  }
+  failed_ns_ = std::min(failed_ns_, now_ns);
+  const bool blames_caller = is_caller_fault(reason, code);
+  if (is_client_error(reason, code)) ++row.client_errors;
+  if (one != nullptr) ++one->failed;
+  if (one != nullptr && blames_caller) ++one->caller_faults;
+  // The most useful error is a fault of the service, preferably with a trace.
+  if (const auto& kept = row.last_error;
+      kept && std::pair(!blames_caller, !trace.is_nil()) <
+                  std::pair(!is_caller_fault(kept->reason, kept->code), !kept->trace.is_nil()))
+    return;
+  // The text is longer than what is reported, so that a secret at the end can still be recognised.
+  row.last_error = {reason, code, member == nullptr ? Id{} : *member,
+                    std::string(at_most(text, 2 * kMaxErrorTextBytes)), trace};
+}
+
+std::vector<CallRow> CallCounts::take(const CapabilityOf& capability_of) {
+  for (auto& [sent_to, handled] : std::exchange(handled_, {})) {
+    if (const auto name = capability_of ? capability_of(sent_to) : nullptr) {
+      handled.target = CallTarget::kCapability;
+      handled.name = *name;
+    }
+    rows_.push_back(std::move(handled));
+  }
   hashes_ = std::vector<std::uint32_t>();
   first_ns_ = failed_ns_ = kNever;
   return std::exchange(rows_, {});

@@ -3,10 +3,11 @@
 // only for a new row, member or range of times. Has no clock; one thread.
 #pragma once
 
-#include <array>
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <optional>
+#include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -15,6 +16,7 @@
 #include "sdk/core/engine/timers.hpp"
 #include "sluice/agent.h"
 #include "sluice/agent/call_report.hpp"
+#include "sluice/base/clock.hpp"
 
 namespace sluice::agentlib {
 
@@ -26,56 +28,9 @@ struct CallKey {
   CallTarget target = CallTarget::kId;
   std::string_view name = {};
   std::string_view tool = {};
-};
 
-// Keeps only the buckets from the shortest time to the longest, because a gateway has thousands of
-// agents.
-struct TimeCounts {
-  std::vector<std::uint32_t> counts;
-  std::size_t first = 0;  // the bucket of counts[0]
-  std::uint64_t sum_us = 0;
-
-  void add(std::uint64_t time_us) {
-    const std::size_t bucket = time_bucket(time_us);
-    if (bucket - first >= counts.size()) widen(bucket);
-    ++counts[bucket - first];
-    sum_us += time_us;
-  }
-
- private:
-  void widen(std::size_t bucket);
-};
-
-struct CountedCalls {
-  static constexpr std::size_t kMostMembers = 32;
-
-  struct Error {
-    CallFailure reason = CallFailure::kOther;
-    std::uint16_t code = 0;
-    Id member;
-    std::string text;
-  };
-
-  CallKind kind = CallKind::kRequest;
-  CallTarget target = CallTarget::kId;
-  std::string name;
-  std::string tool;
-  std::uint32_t calls = 0;
-  std::array<std::uint32_t, kCallFailures> failed{};
-  TimeCounts waited;
-  TimeCounts taken;
-  std::vector<MemberCalls> members;
-  std::uint32_t calls_at_other_members = 0;
-  std::optional<Error> last_error;
-
-  bool has(const CallKey& key) const noexcept {
-    return kind == key.kind && target == key.target && name == key.name && tool == key.tool;
-  }
-  // Returns nullptr if there is no room for this one.
-  MemberCalls* member(const Id& id) {
-    for (MemberCalls& known : members)
-      if (known.id == id) return &known;
-    return members.size() < kMostMembers ? &members.emplace_back(MemberCalls{.id = id}) : nullptr;
+  bool matches(const CallRow& row) const noexcept {
+    return kind == row.kind && target == row.target && name == row.name && tool == row.tool;
   }
 };
 
@@ -91,28 +46,44 @@ class CallCounts {
   bool reveals_errors() const noexcept { return reveals_errors_; }
 
   // The row is valid until the next call of this function or of take().
-  CountedCalls& row(const CallKey& key, std::uint64_t now_ns) {
-    return last_ < rows_.size() && rows_[last_].has(key) ? rows_[last_] : another_row(key, now_ns);
+  CallRow& row(const CallKey& key, std::uint64_t now_ns) {
+    return last_ < rows_.size() && key.matches(rows_[last_]) ? rows_[last_]
+                                                             : another_row(key, now_ns);
   }
   // Counts a failure, but not its call. `member` may be nullptr.
-  void fail(CountedCalls& row, CallFailure reason, std::uint16_t code, const Id* member,
-            std::string_view text, std::uint64_t now_ns);
+  void fail(CallRow& row, CallFailure reason, std::uint16_t code, const Id* member,
+            std::string_view text, std::uint64_t now_ns, const Id& trace = {});
+  // The row for the messages that this agent handles. `sent_to` is as in Message.
+  CallRow& handled(std::uint64_t sent_to, std::uint64_t now_ns);
+  // Makes a report due even if no call ends, so that open calls are reported.
+  void note_open(std::uint64_t now_ns) noexcept { first_ns_ = std::min(first_ns_, now_ns); }
+
+  // A call has lost a race if it is cancelled right after another long call has succeeded.
+  void note_success(std::uint64_t taken_us, std::uint64_t now_ns) noexcept {
+    if (taken_us >= kAbandonedAfterUs / 2) race_end_ns_ = now_ns + (100 * kNsPerMs);
+  }
+  bool is_abandoned(std::uint64_t taken_us, std::uint64_t now_ns) const noexcept {
+    return taken_us >= kAbandonedAfterUs && now_ns > race_end_ns_;
+  }
 
   // When the first call, and the first failure, were counted; kNever: none was.
   std::uint64_t first_ns() const noexcept { return first_ns_; }
   std::uint64_t failed_ns() const noexcept { return failed_ns_; }
   // About what rows with long texts take.
-  std::size_t memory() const noexcept { return rows_.size() * 1024; }
-  // Returns all rows, and begins anew.
-  std::vector<CountedCalls> take();
+  std::size_t memory() const noexcept { return (rows_.size() + handled_.size()) * 1024; }
+  // Returns all rows, and begins anew. `capability_of` names the rows of handled messages.
+  using CapabilityOf = std::function<std::shared_ptr<const std::string>(std::uint64_t sent_to)>;
+  std::vector<CallRow> take(const CapabilityOf& capability_of = {});
 
  private:
-  CountedCalls& another_row(const CallKey& key, std::uint64_t now_ns);
+  CallRow& another_row(const CallKey& key, std::uint64_t now_ns);
   std::size_t find_or_add(const CallKey& key);
 
-  std::vector<CountedCalls> rows_;
+  std::vector<CallRow> rows_;
   std::vector<std::uint32_t> hashes_;  // of their keys
   std::size_t last_ = 0;               // the last row in use
+  std::vector<std::pair<std::uint64_t, CallRow>> handled_;
+  std::uint64_t race_end_ns_ = 0;
   std::uint64_t first_ns_ = kNever;
   std::uint64_t failed_ns_ = kNever;
   bool is_on_ = false;

@@ -19,6 +19,7 @@ std::uint64_t Engine::submit(CallOptions&& options, std::uint64_t now_ns) {
     ns = std::clamp(ns, kAskNs + kNsPerSecond, kMostSilenceNs);
   }
   call->attempts.first_ns = now_ns;
+  call_counts_.note_open(now_ns);
   // Time limit for collecting the replies of all members.
   std::uint64_t& deadline_ns = call->options.deadline_ns;
   if (call->options.to.all && call->options.is_post) {

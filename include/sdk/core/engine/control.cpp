@@ -216,7 +216,8 @@ void Engine::end_request(Peer& peer, std::uint64_t transfer) {
     } else if (request->is_fetched) {
       push_event({.kind = SLUICE_EVENT_CANCELLED, .id = request->id});
       if (options_.holds_cancelled_slots && request->place != 0)
-        cancelled_slots_[request->id] = {std::exchange(request->place, 0), request->handled_bytes};
+        cancelled_slots_[request->id] = {std::exchange(request->place, 0), request->handled_bytes,
+                                         request->sent_to};
       erase(*request);
     } else {
       request->peer = nullptr;  // the program has yet to fetch the message

@@ -1,4 +1,4 @@
-// Counts each call of the program when it ends, for the reports to the router.
+// Counts the calls that the program makes and handles, for the reports to the router.
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -7,6 +7,8 @@
 
 namespace sluice::agentlib {
 namespace {
+
+constexpr std::uint64_t kNsPerUs = 1000;
 
 // A2A bridges greet each other with an empty request of this type. Any other message of the type is
 // a program's own.
@@ -23,6 +25,45 @@ CallKey key_of(CallKind kind, const Options& options) noexcept {
   if (!options.expression.empty()) return {kind, CallTarget::kExpression, options.expression};
   if (options.service) return {kind, CallTarget::kService, *options.service};
   return {kind, CallTarget::kId};
+}
+
+CallKey key_of(const Call& call) noexcept {
+  const CallKind to_one = call.wants_reply() ? CallKind::kRequest : CallKind::kSend;
+  CallKey key = key_of(call.options.to.all ? CallKind::kToAll : to_one, call.options);
+  if (call.options.tool) key.tool = *call.options.tool;
+  return key;
+}
+
+bool is_counted(const Call& call) noexcept {
+  return call.options.is_counted && call.collector == 0 && !call.options.is_post;
+}
+
+// An agent that was called by name is no member if nothing was ever heard of it.
+const Id* member_of(const Call& call) noexcept {
+  const Peer* peer = call.peer();
+  return peer != nullptr && peer->incarnation != 0 ? &peer->id : nullptr;
+}
+
+std::uint64_t microseconds_between(std::uint64_t begin_ns, std::uint64_t end_ns) noexcept {
+  return (end_ns - std::min(end_ns, begin_ns)) / kNsPerUs;
+}
+
+// A trace that is not sampled has no spans, but its id can still be found in logs.
+Id trace_id_of(const std::optional<TraceContext>& trace) noexcept {
+  return trace ? Id{trace->trace_id} : Id{};
+}
+
+// The round trip is excluded, so that a distant replica does not look slow. Other failures are
+// often immediate, and would make the healthy replicas look slow.
+void count_time_at_member(const Call& call, sluice_reason reason, std::uint64_t now_ns,
+                          MemberCalls& member) noexcept {
+  if (!call.wants_reply() ||
+      (reason != SLUICE_OK && reason != SLUICE_CANCELLED && reason != SLUICE_TIMEOUT))
+    return;
+  const std::uint64_t travel_ns = call.peer()->sender.path().round_trip_ns();
+  ++member.timed;
+  member.bucket_sum +=
+      time_bucket(microseconds_between(call.attempts.started_ns + travel_ns, now_ns));
 }
 
 }  // namespace
@@ -65,43 +106,71 @@ void Engine::count(const Call& call, const Failure* failure, std::uint64_t now_n
 }
 
 void Engine::count_one(const Call& call, const Failure* failure, std::uint64_t now_ns) {
-  constexpr std::uint64_t kNsPerUs = 1000;
   const CallOptions& given = call.options;
-  if (!call_counts_.is_on() || !given.is_counted || call.collector != 0 || given.is_post) return;
+  if (!call_counts_.is_on() || !is_counted(call)) return;
   const Peer* peer = call.peer();
   const bool is_missing = given.to.capability && call.attempts.missing_ns != 0 && peer == nullptr;
   // A bridge greets before the call itself, which is not made if the greeting finds nobody.
   if (is_greeting(call) && !(failure != nullptr && is_missing)) return;
-  CallKey key = key_of(given.to.all         ? CallKind::kToAll
-                       : call.wants_reply() ? CallKind::kRequest
-                                            : CallKind::kSend,
-                       given);
-  if (given.tool) key.tool = *given.tool;
-  CountedCalls& row = call_counts_.row(key, now_ns);
+  CallRow& row = call_counts_.row(key_of(call), now_ns);
   ++row.calls;
-  // An agent that was called by name is no member if nothing was ever heard of it.
-  const Id* member = peer != nullptr && peer->incarnation != 0 ? &peer->id : nullptr;
-  if (member != nullptr) {
-    MemberCalls* one = row.member(*member);
-    ++(one != nullptr ? one->calls : row.calls_at_other_members);
-  }
+  const Id* member = member_of(call);
+  MemberCalls* one = member != nullptr ? row.member(*member) : nullptr;
+  if (member != nullptr) ++(one != nullptr ? one->calls : row.calls_at_other_members);
+  const sluice_reason reason = failure != nullptr ? failure->reason : SLUICE_OK;
+  if (one != nullptr) count_time_at_member(call, reason, now_ns, *one);
+  const std::uint64_t begin_ns = call.attempts.first_ns;
+  const std::uint64_t taken_us = microseconds_between(begin_ns, now_ns);
   if (!given.to.all) {
-    const std::uint64_t begin_ns = call.attempts.first_ns;
-    const std::uint64_t taken_ns = now_ns - std::min(now_ns, begin_ns);
-    const std::uint64_t waited_ns =
-        call.attempts.started_ns - std::min(call.attempts.started_ns, begin_ns);
-    row.waited.add((member != nullptr ? waited_ns : taken_ns) / kNsPerUs);
-    row.taken.add(taken_ns / kNsPerUs);
+    row.waited.add(member != nullptr ? microseconds_between(begin_ns, call.attempts.started_ns)
+                                     : taken_us);
+    row.taken.add(taken_us);
   }
   // A reader that leaves a stream has had its answer.
-  if (failure == nullptr || (failure->reason == SLUICE_CANCELLED && call.has_parts)) return;
+  if (failure == nullptr || (reason == SLUICE_CANCELLED && call.has_parts))
+    return call_counts_.note_success(taken_us, now_ns);
+  if (reason == SLUICE_CANCELLED && !given.to.all && call_counts_.is_abandoned(taken_us, now_ns)) {
+    ++row.abandoned;
+    if (one != nullptr) ++one->abandoned;
+  }
   // By default, routers do not learn from a report what they cannot read in a reply.
   const bool has_replies = peer != nullptr || call.attempts.rejections != 0 ||
                            (call.is<FanOut>() && call.as<FanOut>()->has_replicas());
   const bool is_hidden =
       options_.sealed_bytes != 0 && has_replies && !call_counts_.reveals_errors();
   call_counts_.fail(row, counted_as(failure->reason, is_missing), failure->code, member,
-                    is_hidden ? std::string_view() : failure->text, now_ns);
+                    is_hidden ? std::string_view() : failure->text, now_ns,
+                    trace_id_of(given.trace));
+}
+
+void Engine::count_handled(const Message& message, bool has_failed, std::uint16_t code) {
+  if (!call_counts_.is_on()) return;
+  CallRow& row = call_counts_.handled(message.sent_to, now_ns_);
+  ++row.calls;
+  if (has_failed)
+    call_counts_.fail(row, CallFailure::kHandlerError, code, nullptr, {}, now_ns_,
+                      trace_id_of(message.trace));
+}
+
+bool Engine::count_open(std::uint64_t now_ns) {
+  constexpr std::uint64_t kLongCallUs = 1'000'000;  // Shorter calls are counted soon enough.
+  calls_.for_each([&](const Call& call) {
+    if (!is_counted(call) || is_greeting(call) || !call.takes_turns() || member_of(call) == nullptr)
+      return;
+    const std::uint64_t age_us = microseconds_between(call.attempts.started_ns, now_ns);
+    if (age_us < kLongCallUs) return;
+    CallRow& row = call_counts_.row(key_of(call), now_ns);
+    ++row.open;
+    if (age_us < kOverdueAfterUs || call.has_parts || call.upload) return;
+    ++row.overdue;
+    if (MemberCalls* one = row.member(*member_of(call))) ++one->overdue;
+  });
+  requests_.for_each([&](const Request& request) {
+    if (request.is_fetched) ++call_counts_.handled(request.sent_to, now_ns).open;
+  });
+  for (const auto& [request, slot] : cancelled_slots_)
+    ++call_counts_.handled(slot.sent_to, now_ns).open;
+  return calls_.size() + requests_.size() + cancelled_slots_.size() != 0;
 }
 
 void Engine::count_post(const PostOptions& options, std::uint64_t now_ns) {
@@ -114,9 +183,10 @@ void Engine::count_failure(const CallOptions& given, CallFailure failure,
   if (!call_counts_.is_on()) return;
   CallKey key = key_of(CallKind::kRequest, given);
   if (given.tool) key.tool = *given.tool;
-  CountedCalls& row = call_counts_.row(key, now_ns);
+  CallRow& row = call_counts_.row(key, now_ns);
   if (!member) ++row.calls;
-  call_counts_.fail(row, failure, 0, member && *member != Id{} ? &*member : nullptr, why, now_ns);
+  call_counts_.fail(row, failure, 0, member && *member != Id{} ? &*member : nullptr, why, now_ns,
+                    trace_id_of(given.trace));
 }
 
 }  // namespace sluice::agentlib

@@ -92,7 +92,7 @@ class Engine {
   void limit(std::uint64_t capability, std::uint32_t count) {
     admission_.limit(capability, count, now_ns_);
   }
-  void done(Message& message, bool has_failed);
+  void done(Message& message, bool has_failed, std::uint16_t code = 0);
   // With holds_cancelled_slots, a fetched request that is cancelled keeps its place, because its
   // handler may still be running. This frees the place, as do done() and a final reply().
   void release_slot(std::uint64_t request);
@@ -148,6 +148,8 @@ class Engine {
   void submit_post(CallOptions&& options, std::uint64_t now_ns);
   // Counting for reports (counting.cpp). All calls but posts are counted when they end.
   CallCounts& call_counts() noexcept { return call_counts_; }
+  // Counts the calls that are open now. Returns false if the next report cannot have any of them.
+  bool count_open(std::uint64_t now_ns);
   void count_post(const PostOptions& options, std::uint64_t now_ns);
   // Counts a failure that the engine does not see. With a `member`, which may be nil, it is written
   // in the reply to a request that is counted anyway. Without one, the request was never made.
@@ -273,6 +275,7 @@ class Engine {
   struct HeldSlot {
     std::uint32_t place = 0;
     std::uint64_t bytes = 0;
+    std::uint64_t sent_to = 0;
   };
   struct Assembled {
     MessagePtr message;
@@ -492,6 +495,7 @@ class Engine {
   void take_frames(Received in, std::uint64_t now_ns);
 
   void count(const Call& call, const Failure* failure, std::uint64_t now_ns);
+  void count_handled(const Message& message, bool has_failed, std::uint16_t code);
   void count_one(const Call& call, const Failure* failure, std::uint64_t now_ns);
   void tell(sluice_event_kind kind, const Call& call, MessagePtr message, Failure&& failure);
 

@@ -40,7 +40,7 @@ class RequestOwner {
   virtual ~RequestOwner() = default;
   virtual void freed(std::uint64_t request, bool wants_answer) noexcept = 0;
   // The handler of a message that is no request has ended.
-  virtual void done(Message& message, bool has_failed) noexcept = 0;
+  virtual void done(Message& message, bool has_failed, std::uint16_t code) noexcept = 0;
   virtual bool is_awaited(std::uint64_t request) noexcept = 0;
 };
 

@@ -126,6 +126,7 @@ struct Request : InBlock {
   std::uint64_t bytes_on_way = 0;
   bool wants_room = false;
   std::uint64_t handled_bytes = 0;  // of its message, while that takes a place
+  std::uint64_t sent_to = 0;        // is set together with `place`
   std::uint32_t place = 0;          // from its message, once the program has fetched that
   bool is_movable = false;          // its sender can ask another member if it is returned
   bool is_fetched = false;          // by the program

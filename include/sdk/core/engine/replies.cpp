@@ -98,7 +98,9 @@ void Engine::hand_over_last(Call& call, PartsIn& reply, MessagePtr message) {
 }
 
 void Engine::tell_part(Call& call, MessagePtr message) {
-  call.has_parts = true;
+  if (!std::exchange(call.has_parts, true))  // The first part can win a race.
+    call_counts_.note_success((now_ns_ - std::min(now_ns_, call.attempts.first_ns)) / 1000,
+                              now_ns_);
   ++call.unread_parts;
   tell(SLUICE_EVENT_PART, call, std::move(message), {});
 }

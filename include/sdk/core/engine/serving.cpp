@@ -174,6 +174,8 @@ bool Engine::begin_handler(Message& message) {
   request.is_fetched = true;
   request.place = std::exchange(message.place, 0);
   request.handled_bytes = message.size;
+  request.sent_to = message.sent_to;
+  call_counts_.note_open(now_ns_);
   if (request.peer != nullptr) return true;
   tally_.count(Counter::kDroppedCancelled);  // nobody waits for the answer any more
   erase(request);
@@ -191,12 +193,13 @@ void Engine::release_slot(std::uint64_t request) {
     admission_.leave(held.mapped().place, held.mapped().bytes, now_ns_);
 }
 
-void Engine::done(Message& message, bool has_failed) {
+void Engine::done(Message& message, bool has_failed, std::uint16_t code) {
   if (message.id != 0) return release_slot(message.id);
   if (message.place == 0) return;
   --posts_waiting_;
   note_outcome(has_failed);
   admission_.leave(message.place, message.size, now_ns_);
+  count_handled(message, has_failed, code);
 }
 
 void Engine::note_outcome(bool has_failed) noexcept {

@@ -101,7 +101,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   std::uint16_t tenant() const noexcept { return engine_.options().tenant; }
   // `callers` nullopt removes the list.
   Status allow(const char* capability, const std::optional<std::vector<std::string>>& callers);
-  void done(Message& message, bool has_failed) noexcept override;
+  void done(Message& message, bool has_failed, std::uint16_t code) noexcept override;
   std::vector<sluice_counter> counters();
 
  private:

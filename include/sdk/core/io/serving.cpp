@@ -52,12 +52,12 @@ Status Core::allow(const char* capability, const std::optional<std::vector<std::
   return driver_.allow(capability, callers);
 }
 
-void Core::done(Message& message, bool has_failed) noexcept {
+void Core::done(Message& message, bool has_failed, std::uint16_t code) noexcept {
   try {
     if (!is_usable()) return;
     const std::lock_guard guard(mutex_);
     engine_.set_time(monotonic_ns());
-    engine_.done(message, has_failed);
+    engine_.done(message, has_failed, code);
     hand_out_events();
     follow_timers();
   } catch (const std::exception&) {  // no memory: the next message in the queue is lost

@@ -10,7 +10,7 @@ void fill_services(FakeState& state) {
     service {
       tenant: 1 tenant_name: "research" name: "files" health: HEALTH_DEGRADED members: 2
       problem: "its member acme/prod/files/b fails 100 % of its calls" served_by: "acme/prod/files"
-      calls_per_second: 12 failed_per_second: 4 tools: 1
+      calls_per_second: 12 failed_per_second: 4 tools: 1 error_rate: 0.334
       recent {
         calls: 720 failed: 240 sends: 20
         failures { reason: "tool_error" calls: 240 } failures { reason: "cancelled" calls: 3 }
@@ -26,6 +26,7 @@ void fill_services(FakeState& state) {
     members {
       id: "bbbbbbbbbbbbbbbb" name: "acme/prod/files/b" router: "r2"
       calls: 240 failed: 240 share: 0.333 failing: true
+      errors: 240 error_rate: 1 handler_failures: 7 abandoned: 3 open: 2 latency_ns: 22528000
     }
     members { id: "cccccccccccccccc" calls: 120 share: 0.167 }
     tools {
@@ -35,6 +36,7 @@ void fill_services(FakeState& state) {
     errors {
       time_ns: 1798527000000000000 reason: "handler_error" code: 500 text: "no\ndisk"
       caller: "acme/prod/shop" member: "acme/prod/files/b"
+      trace_id: "4bf92f3577b34da6a3ce929d0e0e4736"
     }
     step_s: 10
     history { time_ns: 1798527000000000000 calls_per_second: 12 }

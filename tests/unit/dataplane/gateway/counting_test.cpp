@@ -5,7 +5,7 @@
 
 #include <map>
 
-#include "sluice/agent/call_report_reader.hpp"
+#include "controlplane/registry/report_reader.hpp"
 #include "tests/unit/dataplane/gateway/sign_in_gateway.hpp"
 
 namespace sluice::gateway::toy::counting_test {

@@ -1,15 +1,12 @@
-// What the engine counts of its calls, and how that is written and read as reports.
+// What the engine counts of its calls.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <map>
 #include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "sdk/core/driver/report_writer.hpp"
-#include "sluice/agent/call_report_reader.hpp"
 #include "sluice/base/names.hpp"
 #include "tests/unit/include/sdk/world.hpp"
 
@@ -19,7 +16,7 @@ namespace {
 std::shared_ptr<const std::string> shared(const char* text) {
   return std::make_shared<const std::string>(text);
 }
-std::uint32_t failed(const CountedCalls& row, CallFailure reason) {
+std::uint32_t failed(const CallRow& row, CallFailure reason) {
   return row.failed[std::to_underlying(reason)];
 }
 
@@ -55,10 +52,10 @@ struct CallCounting : ::testing::Test {
 
 TEST(CallCounts, AClientErrorDoesNotHideACrash) {
   CallCounts counts;
-  CountedCalls& row = counts.row({}, 0);
+  CallRow& row = counts.row({}, 0);
   const auto code_after = [&](std::uint16_t code) {
     counts.fail(row, CallFailure::kHandlerError, code, nullptr, "", 0);
-    return row.last_error.value_or(CountedCalls::Error{}).code;
+    return row.last_error.value_or(LastError{}).code;
   };
   EXPECT_EQ(code_after(404), 404);
   EXPECT_EQ(code_after(422), 422);
@@ -72,7 +69,7 @@ TEST_F(CallCounting, ARowHasCallsTimesMembersAndTheLastError) {
   call(to("work"), 40, SLUICE_REFUSE);
   const auto rows = counts().take();
   ASSERT_EQ(rows.size(), 1U);
-  const CountedCalls& row = rows[0];
+  const CallRow& row = rows[0];
   EXPECT_EQ(row.name, "work");
   EXPECT_EQ(row.calls, 2U);
   EXPECT_EQ(failed(row, CallFailure::kHandlerError), 1U);
@@ -83,7 +80,7 @@ TEST_F(CallCounting, ARowHasCallsTimesMembersAndTheLastError) {
   ASSERT_EQ(row.members.size(), 1U);
   EXPECT_EQ(row.members[0].id, world.id(member));
   EXPECT_EQ(std::pair(row.members[0].calls, row.members[0].failed), std::pair(2U, 1U));
-  EXPECT_EQ(row.last_error.value_or(CountedCalls::Error{}).text, "no such order");
+  EXPECT_EQ(row.last_error.value_or(LastError{}).text, "no such order");
   EXPECT_EQ(counts().first_ns(), kNever);
 }
 
@@ -106,7 +103,7 @@ TEST_F(CallCounting, ARepeatableCallToNobodyFailsAfterItsWait) {
   options.flags |= SLUICE_REPEATABLE;
   options.wait_ns = kNsPerSecond;
   call(std::move(options));
-  const CountedCalls row = counts().take().at(0);
+  const CallRow row = counts().take().at(0);
   EXPECT_EQ(failed(row, CallFailure::kNoMember), 1U);
   EXPECT_LT(row.taken.sum_us, 2'000'000U);
 }
@@ -137,7 +134,7 @@ TEST_F(CallCounting, KindsAndToolsHaveRowsOfTheirOwn) {
   call(std::move(options));
   std::vector<std::string> keys;
   const auto rows = counts().take();
-  for (const CountedCalls& row : rows) {
+  for (const CallRow& row : rows) {
     EXPECT_EQ(row.calls, 1U);
     keys.push_back(std::string(to_string(row.kind)) + " " + std::string(to_string(row.target)) +
                    " " + row.name + " " + row.tool);
@@ -155,10 +152,10 @@ TEST_F(CallCounting, ACancelledCallIsNoErrorAndAnEncryptedErrorHasNoText) {
   EXPECT_EQ(counts().failed_ns(), kNever);
   world[caller].options().sealed_bytes = sizeof(SealOption);
   call(to("work"), 0, SLUICE_REFUSE);
-  const CountedCalls row = counts().take().at(0);
+  const CallRow row = counts().take().at(0);
   EXPECT_EQ(failed(row, CallFailure::kCancelled), 1U);
   EXPECT_EQ(failed(row, CallFailure::kHandlerError), 1U);
-  EXPECT_EQ(row.last_error.value_or(CountedCalls::Error{.text = "none"}).text, "");
+  EXPECT_EQ(row.last_error.value_or(LastError{.text = "none"}).text, "");
 }
 
 TEST_F(CallCounting, NothingIsKeptForARouterThatTakesNoReports) {
@@ -178,86 +175,36 @@ TEST(CallReport, TheMiddleOfABucketIsNearAllItsTimes) {
   }
 }
 
-TEST(CallReport, ManyAndLongRowsAreBoundedSplitAndAddUp) {
-  for (const std::size_t most_bytes : {std::size_t{480}, kMaxReportBytes}) {
-    CallCounts counts;
-    const std::string longest(300, 'n');
-    for (std::uint8_t i = 0; i < kTimeBuckets; ++i) {
-      CountedCalls& row =
-          counts.row({.target = CallTarget::kExpression, .name = longest, .tool = longest}, 1);
-      ++row.calls;
-      row.taken.add(bucket_begin_us(kTimeBuckets - 1 - i));
-      const Id id{{i}};
-      MemberCalls* member = row.member(id);
-      ++(member != nullptr ? member->calls : row.calls_at_other_members);
-      counts.fail(row, CallFailure::kBusy, 7, &id, longest, 1);
-    }
-    for (int i = 0; i < 100'000; i += 50)
-      ++counts.row({.target = CallTarget::kCapability, .name = std::to_string(i)}, 1).calls;
-    std::map<std::string, std::uint64_t> sums;
-    CallReportReader reader;
-    for (const std::string& report : write_reports(counts.take(), most_bytes)) {
-      EXPECT_LE(report.size(), most_bytes);
-      const auto read = reader.read(report).value_or(std::span<const CallRow>());
-      for (const CallRow& row : read) {
-        sums[std::string(to_string(row.target))] += row.calls;
-        sums["busy"] += row.failed[std::to_underlying(CallFailure::kBusy)];
-        sums["unlisted"] += row.calls_at_other_members;
-        sums["code"] += row.last_error.value_or(LastError{}).code;
-        for (const BucketCount& one : row.taken.buckets)
-          sums["timed"] += one.count;
-        for (const MemberCalls& one : row.members)
-          sums["listed"] += one.calls;
-      }
-    }
-    const std::map<std::string, std::uint64_t> expected{
-        {"expression", 124}, {"capability", 255}, {"other", 2000 - 255}, {"busy", 124},
-        {"timed", 124},      {"listed", 32},      {"unlisted", 92},      {"code", 7}};
-    EXPECT_EQ(sums, expected);
-  }
+TEST_F(CallCounting, OnlyALongWaitThatHasLostNoRaceIsAbandoned) {
+  const auto abandons = [&](std::uint64_t wait_ms, bool has_rival) {
+    const std::uint64_t id = world[caller].submit(to("work"), world.now_ns);
+    world.flush(caller);
+    EXPECT_TRUE(world.next(member, kNsPerSecond));
+    has_rival ? call(to("work"), wait_ms) : void(world.next(member, wait_ms * kNsPerMs));
+    world[caller].cancel(id, world.now_ns);
+    EXPECT_TRUE(world[caller].take_event());
+    world.flush(caller);
+    EXPECT_TRUE(world.next(member, kNsPerSecond));
+    return counts().take().at(0).members.at(0).abandoned;
+  };
+  EXPECT_EQ(abandons(500, false), 0U);
+  EXPECT_EQ(abandons(2000, true), 0U);
+  EXPECT_EQ(abandons(2000, false), 1U);
 }
 
-TEST(CallReport, TextsLoseControlCharactersAndSecrets) {
-  CallCounts counts;
-  CountedCalls& row = counts.row({.target = CallTarget::kExpression, .name = "<b>\n\xff"}, 1);
-  counts.fail(row, CallFailure::kOther, 0, nullptr, std::string(140, '.') + std::string(64, 'a'),
-              1);
-  const std::string report = write_reports(counts.take(), kMaxReportBytes).at(0);
-  CallReportReader reader;
-  const auto rows = reader.read(report).value_or(std::span<const CallRow>());
-  ASSERT_EQ(rows.size(), 1U);
-  EXPECT_EQ(rows[0].name, "<b>??");
-  EXPECT_THAT(std::string(rows[0].last_error.value_or(LastError{}).text),
-              ::testing::EndsWith("**"));
-}
-
-TEST(CallReport, ADamagedOneIsRefusedWholeAndRowsOfLaterReleasesAreSkipped) {
-  using namespace report_field;
-  CallReportReader reader;
-  const auto row = [](ProtobufWriter& fields) {
-    return ProtobufWriter().bytes(kRow, fields.take()).take();
-  };
-  const auto named = [&](std::uint32_t field, const std::string& bytes) {
-    return row(ProtobufWriter().bytes(kName, "work").bytes(field, bytes));
-  };
-  const std::string good = named(kTaken, "\x7b\x01");
-  const auto rows_in = [&](const std::string& report) {
-    const auto rows = reader.read(report);
-    return rows ? std::ssize(*rows) : -1;
-  };
-  EXPECT_EQ(rows_in(good + row(ProtobufWriter().number(kKind, 99)) + named(50, "x")), 2);
-  std::string many;
-  for (std::size_t i = 0; i < kMaxReportRows; ++i)
-    many += good;
-  for (const std::string& bad :
-       {named(kTaken, "\x7c\x01"), named(kTaken, "\x01"), named(kMember, "short"),
-        named(kFailed, "\x01\xff\xff\xff\xff\x7f"), named(kTool, "a\nb"), named(kTool, "\xc3"),
-        named(kTool, std::string(kMaxToolBytes + 1, 't')), named(kError, "\x08"),
-        named(50, std::string(kMaxReportBytes, 'x')), row(ProtobufWriter().number(kCalls, 1)),
-        row(ProtobufWriter().bytes(kName, "work").number(kCalls, 1ULL << 32)), many,
-        good.substr(0, 5)}) {
-    EXPECT_EQ(rows_in(good + bad), -1) << ::testing::PrintToString(bad);
+TEST_F(CallCounting, BothSidesCountAnOpenCall) {
+  world[caller].submit(to("work"), world.now_ns);
+  world.flush(caller);
+  EXPECT_TRUE(world.next(member, kNsPerSecond));
+  for (const std::uint32_t overdue : {0U, 1U}) {
+    EXPECT_FALSE(world.next(member, 6 * kNsPerSecond));
+    EXPECT_TRUE(world[caller].count_open(world.now_ns));
+    const CallRow row = counts().take().at(0);
+    EXPECT_EQ(std::tuple(row.calls, row.open, row.overdue), std::tuple(0U, 1U, overdue));
   }
+  EXPECT_TRUE(world[member].count_open(world.now_ns));
+  const CallRow row = world[member].call_counts().take().at(0);
+  EXPECT_EQ(std::pair(row.kind, row.open), std::pair(CallKind::kHandled, 1U));
 }
 
 }  // namespace

@@ -10,6 +10,10 @@ test('agent_session', executable('agent_session_test', 'session_changes_test.cpp
   'call_counts_test.cpp', 'call_reporter_test.cpp', 'traces_test.cpp', 'records_test.cpp',
   dependencies: [agent_dep, gtest_dep, gmock_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit', timeout: 120)
+if not get_option('agent-only')
+  test('call_report', executable('call_report_test', 'call_report_test.cpp',
+    dependencies: [agent_dep, report_reader_dep, gtest_dep, gmock_dep]), protocol: 'gtest', suite: 'unit')
+endif
 # A router without DPDK on 127.0.0.1, also for tests in other languages and by hand.
 toy_router_lib = static_library('toy_router', 'toy_router.cpp', dependencies: agent_dep)
 toy_router = executable('toy-router', 'toy_router_main.cpp', link_with: toy_router_lib, dependencies: agent_dep)

@@ -271,6 +271,11 @@ const std::vector<Cause>& all_causes() {
        [](R& r) { toy::add_service(r, api::HEALTH_FAILING, "calls fail"); }},
       {"service_degraded", "member fails; called by a/b/shop",
        [](R& r) { toy::add_service(r, api::HEALTH_DEGRADED, "member fails"); }},
+      {"service_affected", "calls fail",
+       [](R& r) {
+         toy::add_service(r, api::HEALTH_FAILING, "calls fail");
+         r.facts.troubled_services.mutable_services()->rbegin()->set_affected_by("stock");
+       }},
       // The dataplane.
       {"dataplane_down", "not connected", [](R& r) { r.facts.status.clear_dataplane(); }},
       {"dataplane_hangs", "has not responded",

@@ -181,6 +181,7 @@ TEST_F(CallSurvey, CallersThatGiveUpOnNobodyAreNoticed) {
   EXPECT_EQ(problems(), "");
   pass(20);
   given_up.member = "a/b/orders/2";
+  given_up.took_us = 2'000'000;
   a_.report(given_up);
   EXPECT_EQ(problems(), "price: its callers cancel 100 % of its calls before the reply");
 }
@@ -208,23 +209,21 @@ TEST_F(CallSurvey, PostsToNobodyAreNoticed) {
   EXPECT_EQ(problems(), "events: is being called but has no replica");
 }
 
-TEST_F(CallSurvey, FailuresComeAndGoWithinTwoReports) {
+TEST_F(CallSurvey, FailuresComeAndGoWithinHalfAMinute) {
   offer_three();
-  for (int i = 0; i < 20; ++i)
-    round(30, 30);
-  EXPECT_EQ(problems(), "");
-  round(100, 0);
-  round(100, 0);
-  EXPECT_EQ(problems(), "price: its replica a/b/orders/1 fails 93 % of its calls");
+  const auto problems_after = [&](int rounds, std::uint32_t first, std::uint32_t others) {
+    for (int i = 0; i < rounds; ++i)
+      round(first, others);
+    return problems();
+  };
+  EXPECT_EQ(problems_after(20, 3, 3), "");
+  EXPECT_EQ(problems_after(4, 100, 0), "price: its replica a/b/orders/1 fails 100 % of its calls");
   EXPECT_TRUE(b_.call_stats.table().has_suspects());
   EXPECT_FALSE(a_.call_stats.table().has_suspects());
-  round(100, 100);
-  round(100, 100);
-  EXPECT_EQ(problems(),
-            "price: 93 % of its calls fail; most frequent error in the last minute: handler error");
-  round(0, 0);
-  round(0, 0);
-  EXPECT_EQ(problems(), "");
+  EXPECT_EQ(
+      problems_after(4, 100, 100),
+      "price: 100 % of its calls fail; most frequent error in the last minute: handler error");
+  EXPECT_EQ(problems_after(5, 0, 0), "");
 }
 
 TEST_F(CallSurvey, AMemberThatWasStoppedIsNoProblem) {
@@ -310,7 +309,7 @@ TEST_F(CallSurvey, AHostileSheetIsBoundedAndStaysText) {
       for (std::uint32_t i = 0; i < 3000; ++i) {
         auto& caller = *service.add_callers();
         caller.set_name("\n" + std::to_string(i) + std::string(300, 'x'));
-        caller.mutable_tally()->set_calls(UINT64_MAX);
+        caller.mutable_outcomes()->set_calls(UINT64_MAX);
         service.add_called_members()->set_id(std::string(i % 20, 'i'));
         service.add_errors()->set_reason(i);
         service.add_history()->set_age(i);
@@ -364,6 +363,38 @@ TEST_F(CallSurvey, HistogramsOfMetricsCountEachCallBelowItsBounds) {
   for (const auto& [count, bound] : times.bucket)
     EXPECT_EQ(count, bound < 0.001 ? 1U : bound < 0.002 ? 2U : bound < 4000 ? 3U : 4U) << bound;
   EXPECT_GT(times.bucket.rbegin()[1].upper_bound, 1800) << "streams take many minutes";
+}
+
+TEST_F(CallSurvey, AJobThatFailsEveryNinetySecondsIsOneProblem) {
+  for (int call = 1; call <= 8; ++call) {
+    a_.report(to_nobody("price", 1));
+    for (int step = 0; step < 9; ++step, pass(10))
+      ASSERT_EQ(problems().empty(), call < 3) << call;
+  }
+  a_.offer("a/b/orders/1", "price");
+  EXPECT_EQ(problems(), "");
+}
+
+TEST_F(CallSurvey, AReplicaReportsTheFailuresOfOneWayMessages) {
+  offer_three();
+  b_.report({.to = "price", .calls = 40, .kind = CallKind::kSend});
+  a_.report({.to = "price", .calls = 40, .failed = 10, .kind = CallKind::kHandled});
+  EXPECT_TRUE(problems().starts_with("price: 25 % of its calls fail")) << problems();
+  const auto recent = show("price").service().recent();
+  EXPECT_EQ(std::tuple(recent.calls(), recent.failed(), recent.errors()), std::tuple(40U, 0U, 10U));
+}
+
+TEST_F(CallSurvey, ASeriesThatAppearsBetweenScrapesBeginsAtZero) {
+  controlplane::NewSeries series;
+  const auto scrape = [&] {
+    auto figures = controlplane::copy_calls(a_.call_stats);
+    series.start_at_zero(figures);
+    return figures.rows.back().total.all_calls();
+  };
+  a_.report({.to = "early", .calls = 7});
+  EXPECT_EQ(scrape(), 7U);
+  a_.report({.to = "nightly", .calls = 200});
+  EXPECT_EQ((std::vector{scrape(), scrape(), scrape()}), (std::vector<std::uint64_t>{0, 0, 200}));
 }
 
 }  // namespace

@@ -52,7 +52,7 @@ TEST(CallTable, ClientErrorsAreCountedButDoNotAffectHealth) {
     const ServiceCalls& calls = *router.row("price");
     EXPECT_EQ(calls.is_suspect(router.now_s()), code < 400 || code > 499) << code;
     EXPECT_EQ(faults_in(calls.counts().total.failed), 8U);
-    EXPECT_EQ(calls.standing(calls.members().at(0).tally, router.now_s()).failed, 8U);
+    EXPECT_EQ(calls.recent(calls.members().at(0).outcomes, router.now_s()).minute.failed, 8U);
   }
 }
 
@@ -92,9 +92,9 @@ TEST(CallTable, NamesWithoutMembersLeaveLabelsForRealServices) {
   router.offer("a/b/c/1", "events");
   router.report({.to = "events", .kind = CallKind::kPost});
   router.report({.to = "price", .member = "a/b/orders/1"});
-  EXPECT_TRUE(router.row("junk/0")->is_exported);
-  EXPECT_TRUE(router.row("events")->is_exported);
-  EXPECT_TRUE(router.row("price")->is_exported);
+  EXPECT_TRUE(router.row("junk/0")->exported);
+  EXPECT_TRUE(router.row("events")->exported);
+  EXPECT_TRUE(router.row("price")->exported);
 }
 
 TEST(CallTable, AFullTableTakesAServiceThatIsMissingAndKeepsIt) {
@@ -132,7 +132,7 @@ TEST(CallTable, OldRowsAreForgottenAndSoonerIfOthersWait) {
   router.pass(10);
   EXPECT_EQ(rows_of(router), 0U);
   router.report({.to = "later"});
-  EXPECT_TRUE(router.row("later")->is_exported) << "the shares are free again";
+  EXPECT_TRUE(router.row("later")->exported) << "the shares are free again";
   router.call_stats.table().forget(1);
   EXPECT_EQ(rows_of(router), 0U);
 }
@@ -167,6 +167,34 @@ TEST(CallTable, TheLongestSheetFitsIntoAFrame) {
     EXPECT_LT(bytes, 700'000U);
   }
   EXPECT_EQ(router.call_stats.answer("\xff\xff", router.now_ns), "");
+}
+
+TEST(CallTable, TheLabelsOfAServiceThatIsGoneGoToAnother) {
+  ReportingRouter router;
+  router.offer("a/b/c/1", "preview/0");
+  for (std::size_t i = 0; i < CallTable::kMostExported; ++i)
+    router.report({.to = "preview/" + std::to_string(i), .member = "a/b/c/1"});
+  for (int report = 0; report < 2; ++report) {
+    router.pass(15);
+    router.report({.to = "price", .member = "a/b/orders/1"});
+  }
+  ASSERT_TRUE(router.row("price")->exported);
+  EXPECT_EQ(router.row("price")->exported->all_calls(), 1U) << "the first call is in (other)";
+  EXPECT_TRUE(router.row("preview/0")->exported);
+  EXPECT_FALSE(router.row("preview/1")->exported);
+}
+
+TEST(CallTable, ReportsThatWereHeldUpKeepTheRateLevel) {
+  ReportingRouter router;
+  const std::array rows{
+      CallRow{.name = "price", .calls = 100, .period_ms = 5000, .delay_ms = 15'000},
+      CallRow{.name = "price", .calls = 300, .period_ms = 15'000}};
+  router.call_stats.table().calls_reported({{}, 1, "a/b/c"}, rows, {router.now_ns, router.now_ns});
+  for (int report = 0; report < 20; ++report) {
+    EXPECT_NEAR(router.row("price")->rates(router.now_s()).calls, 20, 1e-9) << report;
+    router.pass(5);
+    router.report({.to = "price", .calls = 100});
+  }
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "config/config.hpp"
 #include "controlplane/delivery/calls/call_stats.hpp"
 #include "sluice/base/names.hpp"
 
@@ -36,8 +37,8 @@ inline Made to_nobody(std::string to, std::uint32_t calls) {
 
 struct ReportingRouter {
   void report(const Made& made) {
-    const BucketCount time{time_bucket(made.took_us), made.calls};
-    const MemberCalls member{id_of_name(made.member), made.calls, made.failed};
+    const bool is_cancelled = made.reason == CallFailure::kCancelled;
+    const MemberCalls member{{made.calls, is_cancelled ? 0 : made.failed}, id_of_name(made.member)};
     CallRow row;
     row.kind = made.kind;
     row.target = made.target;
@@ -45,8 +46,8 @@ struct ReportingRouter {
     row.tool = made.tool;
     row.calls = made.calls;
     row.failed[static_cast<std::size_t>(made.reason)] = made.failed;
-    row.waited = row.taken = {{&time, 1}, made.took_us * made.calls};
-    if (!made.member.empty()) row.members = {&member, 1};
+    row.waited = row.taken = {{made.calls}, time_bucket(made.took_us), made.took_us * made.calls};
+    if (!made.member.empty()) row.members = {member};
     if (made.failed != 0)
       row.last_error = {made.reason, made.code, made.member.empty() ? Id() : member.id,
                         "<b>no</b>"};
@@ -76,7 +77,8 @@ struct ReportingRouter {
   controlplane::Tenants tenants{{1, {.name = "one"}}, {2, {.name = "two"}}};
   controlplane::Registry registry{SipKey{1, 2}};
   controlplane::CallReports reports{registry, {}};
-  CallStats call_stats{{registry, tenants, reports}, {now_ns, now_ns}};
+  std::vector<config::Capability> configured;
+  CallStats call_stats{{registry, tenants, reports, nullptr, &configured}, {now_ns, now_ns}};
 };
 
 }  // namespace sluice::calls

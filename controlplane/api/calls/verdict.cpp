@@ -1,0 +1,207 @@
+#include "controlplane/api/calls/verdict.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+namespace sluice::calls {
+namespace {
+
+HealthRules rules_of(const ServiceSums& service) {
+  Thresholds thresholds;
+  thresholds.error_percent = service.error_percent.value_or(thresholds.error_percent);
+  // Only the replicas of one capability do comparable work.
+  thresholds.slow_factor =
+      service.member_count ? service.slow_factor.value_or(thresholds.slow_factor) : 0;
+  return {thresholds, service.total.taken};
+}
+
+RecentOutcomes of_all_replicas(const ServiceSums& service) {
+  RecentOutcomes sum;
+  for (const auto& [id, replica] : service.members) {
+    sum.minute.add(replica.minute);
+    sum.latest.add(replica.latest);
+  }
+  return sum;
+}
+
+// A new problem has not yet filled the minute.
+std::string percent_of(const RecentOutcomes& calls,
+                       Ratio (*measure)(const Outcomes<std::uint64_t>&)) {
+  const double minute =
+      calls.minute.calls == 0 && calls.streak != 0 ? 1 : measure(calls.minute).share();
+  const double latest = measure(calls.latest).share();
+  return fmt::format("{:.0f} %", 100 * (latest > 1.5 * minute ? latest : minute));
+}
+
+std::string main_reason(const Figures& figures) {
+  auto errors = figures.failed;
+  errors[std::to_underlying(CallFailure::kCancelled)] = 0;
+  std::uint64_t client_errors = figures.caller_faults;
+  for (std::size_t i = 0; i < kCallFailures; ++i)
+    if (is_caller_fault(static_cast<CallFailure>(i)))
+      client_errors -= std::min(client_errors, std::exchange(errors[i], 0));
+  std::uint64_t& of_handlers = errors[std::to_underlying(CallFailure::kHandlerError)];
+  of_handlers += figures.handler_failures - std::min(of_handlers, client_errors);
+  const auto* most = std::ranges::max_element(errors);
+  if (*most == 0) return {};
+  std::string words(to_string(static_cast<CallFailure>(most - errors.begin())));
+  std::ranges::replace(words, '_', ' ');
+  return "; most frequent error in the last minute: " + words;
+}
+
+bool mostly_fails(const RecentOutcomes& calls, bool holds) {
+  const Ratio latest = error_ratio(calls.latest);
+  if (latest.all == 0 && calls.streak != 0) return true;
+  return (latest.all != 0 ? latest : error_ratio(calls.minute)).share() > (holds ? 0.25 : 0.5);
+}
+
+Verdict verdict_of(Health health, std::string problem, bool is_incident) {
+  return {health, std::move(problem), {.health = is_incident ? health : Health::kIdle}};
+}
+
+std::optional<Verdict> judge_absence(const ServiceSums& service) {
+  const bool holds = service.before.health == Health::kMissing;
+  const auto missing = [&](const char* problem, const RecentOutcomes& calls) {
+    return verdict_of(Health::kMissing, problem,
+                      calls.is_fresh && (holds || std::max(calls.minute.errors(), calls.streak) >=
+                                                      kLeastAbsences));
+  };
+  if (service.member_count == 0U &&
+      (service.absences.minute.failed != 0 || mostly_fails(service.judged, false)))
+    return missing("is being called but has no replica", service.judged);
+  if (service.member_count == 0U) return Verdict{Health::kIdle};
+  if (!mostly_fails(service.absences, holds)) return std::nullopt;
+  return missing(service.key.kind == ServiceKind::kName
+                     ? "its agents are called by name, and cannot be reached"
+                     : "is being called but has no replica that can be reached",
+                 service.absences);
+}
+
+Verdict failing(const ServiceSums& service, bool is_incident) {
+  return verdict_of(Health::kFailing,
+                    fmt::format("{} of its calls fail{}", percent_of(service.judged, error_ratio),
+                                main_reason(service.recent)),
+                    is_incident);
+}
+
+std::string symptom_of(const ServiceSums& service, const Id& id, ReplicaFault fault) {
+  const RecentOutcomes& replica = service.members.at(id);
+  if (fault == ReplicaFault::kFails)
+    return fmt::format("fails {} of its calls", percent_of(replica, error_ratio));
+  if (fault == ReplicaFault::kHangs) return "leaves its calls unanswered";
+  const auto milliseconds = [](std::uint64_t ns) { return static_cast<double>(ns) / 1e6; };
+  return fmt::format(
+      "takes {:.0f} ms per call, while the others take {:.1f} ms",
+      milliseconds(std::max(typical_time_ns(replica.minute), typical_time_ns(replica.latest))),
+      milliseconds(typical_time_ns(without(of_all_replicas(service), replica).minute)));
+}
+
+// The service as a whole is judged without its outliers. One bad replica therefore degrades it,
+// whatever its share of the calls, and stopping that replica ends the problem at once.
+Verdict judge_calls(const ServiceSums& service, const KnownAgents& known) {
+  auto outliers = find_outliers(service);
+  RecentOutcomes rest = service.judged;
+  for (const auto& [id, fault] : outliers)
+    rest = without(rest, service.members.at(id));
+  std::erase_if(outliers, [&](const auto& one) { return known.has_gone(one.first); });
+  const HealthRules rules = rules_of(service);
+  const bool holds = service.before.health == Health::kFailing;
+  if (rules.fails(rest, holds)) return failing(service, true);
+  if (rules.hangs(rest, holds)) {
+    return verdict_of(Health::kFailing,
+                      rest.minute.abandoned == 0
+                          ? "leaves its calls unanswered"
+                          : fmt::format("its callers cancel {} of its calls before the reply",
+                                        percent_of(rest, abandoned_ratio)),
+                      true);
+  }
+  // Too few failures for an incident are still shown, unless the operator has chosen a threshold.
+  if (outliers.empty())
+    return !service.error_percent && mostly_fails(rest, false) ? failing(service, false)
+                                                               : Verdict();
+  const auto& [id, fault] =
+      *std::ranges::max_element(outliers, {}, [](const auto& one) { return one.second; });
+  return {Health::kDegraded,
+          fmt::format("its replica {} {}{}", known.name_of(id), symptom_of(service, id, fault),
+                      outliers.size() == 1 ? "" : ", and other replicas are unhealthy too"),
+          {Health::kDegraded, outliers}};
+}
+
+bool is_only_slow(const Incident& incident) {
+  return incident.health == Health::kDegraded &&
+         std::ranges::all_of(incident.replicas,
+                             [](const auto& one) { return one.second == ReplicaFault::kSlow; });
+}
+
+// Whether the programs of `caller` lose enough calls to `callee` to account for its own problem. A
+// cause recovers first, but remains the cause while these calls are in the last minute.
+bool explains(const JudgedService& callee, const JudgedService& caller) {
+  const Incident& effect = caller.verdict.incident;
+  const bool is_candidate =
+      callee.verdict.incident.health != Health::kIdle || !caller.sums.before.cause.empty();
+  // A mistyped name is only a note, and must not hide the problem of its caller.
+  if (!is_candidate || callee.sums.never_served || &callee == &caller ||
+      callee.sums.key.tenant != caller.sums.key.tenant ||
+      (effect.health != Health::kFailing && effect.health != Health::kDegraded))
+    return false;
+  Outcomes<std::uint64_t> made;
+  for (const auto& [name, calls] : callee.sums.callers)
+    if (caller.sums.served_by.contains(name)) made.add(calls.minute);
+  if (is_only_slow(effect)) return made.calls != 0 && is_only_slow(callee.verdict.incident);
+  const auto& own = caller.sums.judged.minute;
+  const std::uint64_t lost = made.errors() + made.cancelled + made.overdue;
+  return lost != 0 && 4 * lost >= own.errors() + own.abandoned + own.overdue;
+}
+
+}  // namespace
+
+std::map<Id, ReplicaFault> find_outliers(const ServiceSums& service) {
+  const HealthRules rules = rules_of(service);
+  const RecentOutcomes all = of_all_replicas(service);
+  std::map<Id, ReplicaFault> found;
+  for (const auto& [id, replica] : service.members) {
+    const auto before = service.before.replicas.find(id);
+    const ReplicaFault fault = rules.fault_of(
+        replica, replica.open, without(all, replica),
+        before == service.before.replicas.end() ? ReplicaFault::kNone : before->second);
+    if (fault != ReplicaFault::kNone && found.size() < kMostNamedReplicas) found[id] = fault;
+  }
+  return found;
+}
+
+Verdict judge(const ServiceSums& service, const KnownAgents& known) {
+  if (service.recent.all_calls() == 0 && !service.judged.is_active()) return {Health::kIdle};
+  if (service.key.kind == ServiceKind::kId || service.key.kind == ServiceKind::kOther)
+    return mostly_fails(service.judged, false) ? failing(service, false) : Verdict();
+  if (auto verdict = judge_absence(service)) return *std::move(verdict);
+  Verdict verdict = judge_calls(service, known);
+  if (verdict.incident.health != Health::kIdle) verdict.incident.cause = service.before.cause;
+  return verdict;
+}
+
+// A root depends only on services that depend on it in turn, so all services of a cycle are roots.
+void find_causes(std::span<JudgedService> services) {
+  const std::size_t count = services.size();
+  std::vector<std::set<std::size_t>> below(count);
+  for (std::size_t i = 0; i < count; ++i) {
+    for (std::size_t j = 0; j < count; ++j)
+      if (explains(services[j], services[i])) below[i].insert(j);
+  }
+  for (std::size_t via = 0; via < count; ++via) {
+    for (std::size_t i = 0; i < count; ++i)
+      if (i != via && below[i].contains(via)) below[i].insert(below[via].begin(), below[via].end());
+  }
+  const auto is_root = [&](std::size_t i) {
+    return std::ranges::all_of(below[i], [&](std::size_t j) { return below[j].contains(i); });
+  };
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto root = is_root(i) ? below[i].end() : std::ranges::find_if(below[i], is_root);
+    services[i].verdict.incident.cause =
+        root == below[i].end() ? "" : services[*root].sums.key.name;
+  }
+}
+
+}  // namespace sluice::calls

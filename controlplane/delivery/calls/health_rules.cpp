@@ -1,0 +1,165 @@
+#include "controlplane/delivery/calls/health_rules.hpp"
+
+#include <cmath>
+
+#include "sluice/base/clock.hpp"
+
+namespace sluice::calls {
+namespace {
+
+using Sums = Outcomes<std::uint64_t>;
+using Measure = Ratio (*)(const Sums&);
+
+constexpr std::uint64_t kLeastSamples = 10;
+
+double real(std::uint64_t count) {
+  return static_cast<double>(count);
+}
+
+std::uint64_t answered(const Sums& sums) {
+  const Ratio errors = error_ratio(sums);
+  return errors.all - std::min(errors.all, errors.bad);
+}
+
+// Whether chance is an unlikely explanation for so many bad calls at this true share.
+bool is_clearly_above(Ratio ratio, double share, double deviations) {
+  const double expected = share * real(ratio.all);
+  return ratio.bad >= kLeastFaults &&
+         real(ratio.bad) > expected + (deviations * std::sqrt(expected * (1 - share)));
+}
+
+bool exceeds(const RecentOutcomes& calls, Measure measure, double limit, bool holds) {
+  constexpr double kMissedErrors = 8;
+  const Ratio minute = measure(calls.minute);
+  const Ratio latest = measure(calls.latest);
+  if (holds) {
+    // The errors need not leave the minute if they have stopped abruptly, or if the calls have.
+    const bool has_stopped =
+        !calls.is_fresh && (latest.all == 0 ? minute.share() > 0.5
+                                            : real(latest.all) * minute.share() >= kMissedErrors);
+    return !has_stopped && std::max(minute.share(), latest.share()) >= limit / 2;
+  }
+  return (latest.share() >= limit && is_clearly_above(latest, limit / 2, 3)) ||
+         (minute.share() >= limit && minute.bad >= kLeastFaults && latest.share() >= limit / 2);
+}
+
+bool stands_out(const RecentOutcomes& replica, const RecentOutcomes& others, Measure measure,
+                bool holds) {
+  const auto in = [&](Sums RecentOutcomes::* window) {
+    const Ratio own = measure(replica.*window);
+    const Ratio rest = measure(others.*window);
+    if (holds) return rest.all != 0 && own.share() > 2 * rest.share();
+    // The others need enough calls to show the same problem.
+    return own.share() >= 4 * rest.share() && is_clearly_above(own, rest.share(), 6) &&
+           real(rest.all) * own.share() >= 3;
+  };
+  return in(&RecentOutcomes::minute) || in(&RecentOutcomes::latest);
+}
+
+}  // namespace
+
+Ratio error_ratio(const Sums& outcomes) {
+  const std::uint64_t ended = outcomes.calls - std::min(outcomes.calls, outcomes.cancelled);
+  return {outcomes.errors(), std::max(ended, outcomes.handled)};
+}
+
+Ratio abandoned_ratio(const Sums& outcomes) {
+  return {outcomes.abandoned, outcomes.calls};
+}
+
+std::uint64_t typical_time_ns(const Sums& outcomes) {
+  if (outcomes.timed == 0) return 0;
+  return bucket_middle_ns(
+      std::min((outcomes.bucket_sum + (outcomes.timed / 2)) / outcomes.timed, kTimeBuckets - 1));
+}
+
+RecentOutcomes without(RecentOutcomes whole, const RecentOutcomes& part) {
+  for (const auto field : Sums::kFields) {
+    whole.minute.*field -= std::min(whole.minute.*field, part.minute.*field);
+    whole.latest.*field -= std::min(whole.latest.*field, part.latest.*field);
+  }
+  whole.streak -= std::min(whole.streak, part.streak);
+  return whole;
+}
+
+HealthRules::HealthRules(Thresholds thresholds, const Histogram<std::uint64_t>& times)
+    : thresholds_(thresholds),
+      is_quick_(times.total() >= kLeastSamples &&
+                times.quantile_ns(0.9) / 1000 < kOverdueAfterUs / 2) {
+  double sum = 0;
+  double squares = 0;
+  for (std::size_t i = 0; i < times.counts.size(); ++i) {
+    sum += real(times.counts[i]) * real(i);
+    squares += real(times.counts[i]) * real(i * i);
+  }
+  const double count = std::max(real(times.total()), 1.0);
+  spread_ = std::sqrt(std::max((squares / count) - std::pow(sum / count, 2), 0.0));
+}
+
+bool HealthRules::fails(const RecentOutcomes& calls, bool holds) const {
+  return thresholds_.error_percent != 0 &&
+         ((calls.streak >= kLeastFaults && answered(calls.minute) == 0) ||
+          exceeds(calls, error_ratio, thresholds_.error_percent / 100.0, holds));
+}
+
+// A caller that hedges its calls abandons up to half of them.
+bool HealthRules::hangs(const RecentOutcomes& calls, bool holds) const {
+  const bool is_overdue = is_quick_ && answered(calls.latest) == 0 &&
+                          calls.latest.overdue >= (holds ? 1 : kLeastSamples);
+  return thresholds_.error_percent != 0 &&
+         (is_overdue || exceeds(calls, abandoned_ratio, 0.7, holds));
+}
+
+ReplicaFault HealthRules::fault_of(const RecentOutcomes& replica, std::uint64_t open,
+                                   const RecentOutcomes& others, ReplicaFault before) const {
+  const bool holds = before >= ReplicaFault::kHangs;
+  if (fails(replica, holds) && stands_out(replica, others, error_ratio, holds))
+    return ReplicaFault::kFails;
+  const bool is_abandoned =
+      exceeds(replica, abandoned_ratio, thresholds_.error_percent / 100.0, holds) &&
+      stands_out(replica, others, abandoned_ratio, holds);
+  // Once all of its handlers are stuck, a replica gets no further calls that could fail.
+  const bool is_stuck =
+      answered(replica.latest) == 0 &&
+      (holds ? open + replica.latest.overdue != 0 && answered(others.minute) != 0
+             : is_quick_ && answered(others.latest) >= kLeastSamples &&
+                   (replica.latest.overdue != 0 ||
+                    (open != 0 && replica.minute.errors() + replica.minute.abandoned >= open)));
+  if (thresholds_.error_percent != 0 && (is_abandoned || is_stuck)) return ReplicaFault::kHangs;
+  return is_slow(replica, others, before == ReplicaFault::kSlow) ? ReplicaFault::kSlow
+                                                                 : ReplicaFault::kNone;
+}
+
+bool HealthRules::is_slow(const RecentOutcomes& replica, const RecentOutcomes& others,
+                          bool holds) const {
+  const auto in = [&](Sums RecentOutcomes::* window) {
+    const Sums& own = replica.*window;
+    const Sums& rest = others.*window;
+    if (std::min(own.timed, rest.timed) < (holds ? 1 : kLeastSamples)) return false;
+    if (holds)
+      return is_much_slower(2 * typical_time_ns(own), typical_time_ns(rest),
+                            std::max(thresholds_.slow_factor, 3U));
+    const double excess =
+        (real(own.bucket_sum) / real(own.timed)) - (real(rest.bucket_sum) / real(rest.timed));
+    return is_much_slower(typical_time_ns(own), typical_time_ns(rest), thresholds_.slow_factor) &&
+           excess >= 4 * spread_ * std::sqrt((1 / real(own.timed)) + (1 / real(rest.timed)));
+  };
+  return thresholds_.slow_factor != 0 &&
+         (in(&RecentOutcomes::minute) || in(&RecentOutcomes::latest));
+}
+
+bool may_be_unhealthy(const RecentOutcomes& calls, Thresholds thresholds) {
+  const auto in = [&](const Sums& sums) {
+    const double share = std::max(error_ratio(sums).share(), abandoned_ratio(sums).share());
+    return share > 0 && (100 * share >= thresholds.error_percent || answered(calls.latest) == 0);
+  };
+  return in(calls.minute) || in(calls.latest) || calls.streak != 0 ||
+         (calls.latest.overdue != 0 && answered(calls.latest) == 0);
+}
+
+// Scheduling alone causes differences of several milliseconds.
+bool is_much_slower(std::uint64_t time_ns, std::uint64_t others_ns, double factor) {
+  return real(time_ns) >= factor * real(others_ns) && time_ns >= others_ns + (20 * kNsPerMs);
+}
+
+}  // namespace sluice::calls

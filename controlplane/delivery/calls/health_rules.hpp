@@ -1,0 +1,78 @@
+// The rules that decide from recent outcomes whether a service or a replica is unhealthy. Each rule
+// has hysteresis: `holds` says that it applied last time, and then half of its threshold is enough.
+// The manual's monitoring reference states the same rules. Pure functions; any thread.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "controlplane/delivery/calls/figures.hpp"
+
+namespace sluice::calls {
+
+// Fewer failures than these can be a typing error.
+inline constexpr std::uint64_t kLeastAbsences = 3;
+inline constexpr std::uint64_t kLeastFaults = 5;
+
+// A threshold of 0 turns its rules off.
+struct Thresholds {
+  std::uint32_t error_percent = 10;
+  std::uint32_t slow_factor = 4;
+
+  friend bool operator==(const Thresholds&, const Thresholds&) = default;
+};
+
+// The numbers of these two enumerations travel between routers. Later values are more severe.
+enum class Health : std::uint8_t { kIdle, kGood, kDegraded, kFailing, kMissing };
+enum class ReplicaFault : std::uint8_t { kNone, kSlow, kHangs, kFails };
+
+// A service's current problem. Every router with callers of the service stores it, so that all
+// routers apply the same hysteresis.
+struct Incident {
+  Health health = Health::kIdle;  // kIdle: there is no problem
+  std::map<Id, ReplicaFault> replicas = {};
+  std::string cause = {};  // names a deeper service whose problem explains this one
+
+  friend bool operator==(const Incident&, const Incident&) = default;
+};
+
+struct Ratio {
+  std::uint64_t bad = 0;
+  std::uint64_t all = 0;
+
+  double share() const {
+    return bad == 0 ? 0 : static_cast<double>(bad) / static_cast<double>(std::max(all, bad));
+  }
+};
+Ratio error_ratio(const Outcomes<std::uint64_t>& outcomes);
+Ratio abandoned_ratio(const Outcomes<std::uint64_t>& outcomes);
+std::uint64_t typical_time_ns(const Outcomes<std::uint64_t>& outcomes);  // 0 if none was timed
+RecentOutcomes without(RecentOutcomes whole, const RecentOutcomes& part);
+
+// What the rules need to know about the whole service.
+class HealthRules {
+ public:
+  // `times` has the durations of all of the service's calls so far.
+  HealthRules(Thresholds thresholds, const Histogram<std::uint64_t>& times);
+
+  bool fails(const RecentOutcomes& calls, bool holds) const;
+  // Whether nearly all of these calls are abandoned or overdue.
+  bool hangs(const RecentOutcomes& calls, bool holds) const;
+  // Returns how a replica is clearly worse than the others. `open` counts its running handlers.
+  ReplicaFault fault_of(const RecentOutcomes& replica, std::uint64_t open,
+                        const RecentOutcomes& others, ReplicaFault before) const;
+
+ private:
+  bool is_slow(const RecentOutcomes& replica, const RecentOutcomes& others, bool holds) const;
+
+  Thresholds thresholds_;
+  double spread_ = 0;  // is the standard deviation of the durations, in buckets
+  bool is_quick_;      // An overdue call is unusual.
+};
+
+// These loose tests apply at some router if a rule applies to the sum of all routers.
+bool may_be_unhealthy(const RecentOutcomes& calls, Thresholds thresholds);
+bool is_much_slower(std::uint64_t time_ns, std::uint64_t others_ns, double factor);
+
+}  // namespace sluice::calls
