@@ -120,6 +120,12 @@ class Failover {
   // Call this when the first registration at target() has failed: the next router then becomes the
   // target.
   void try_next_target(std::uint64_t now_ns) { leave_target(now_ns, heartbeat_ns_); }
+  // Keeps the agent at its first router for now, unless that router is out of service.
+  void postpone_return(std::uint64_t now_ns) {
+    if (!is_returning_ || is_first_leaving_) return;
+    is_returning_ = false;
+    normal_ = {first_, now_ns, 0};
+  }
 
   // The router at which the agent is registered, and through which it sends.
   std::size_t first() const noexcept { return first_; }

@@ -21,8 +21,9 @@ class SelectorCopy {
     sync_.restart();
   }
 
+  bool is_complete() const noexcept { return limit_ns_ != 0 && !sync_.has_work(); }
   bool has_ended(std::uint64_t now_ns) const noexcept {
-    return !sync_.has_work() || now_ns >= std::min(limit_ns_, answered_ns_ + (2 * kNsPerSecond));
+    return is_complete() || now_ns >= std::min(limit_ns_, answered_ns_ + (2 * kNsPerSecond));
   }
   std::uint64_t next_ns() const noexcept { return due_ns_; }
 
@@ -45,7 +46,7 @@ class SelectorCopy {
  private:
   agent::SelectorSync sync_;
   std::optional<Selectors::Request> part_;  // that is not answered yet
-  std::uint64_t limit_ns_;
+  std::uint64_t limit_ns_;                  // 0 once the router has refused a part
   std::uint64_t answered_ns_;
   std::uint64_t due_ns_ = 0;
 };

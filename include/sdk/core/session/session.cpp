@@ -87,7 +87,10 @@ std::optional<Session::Request> Session::next(const Time& now) {
     renew_ns_ = UINT64_MAX;
     failover_.renew(now.steady_ns);
   }
-  if (copy_ && copy_->has_ended(now.steady_ns)) copy_.reset();
+  if (copy_ && copy_->has_ended(now.steady_ns)) {
+    if (!copy_->is_complete()) failover_.postpone_return(now.steady_ns);
+    copy_.reset();
+  }
   if (auto request = copy_ ? next_for_copy(now) : next_registration(now)) return request;
   if (auto question = next_for_trust(now)) return question;
   if (auto question = next_question(now)) return question;

@@ -385,6 +385,23 @@ TEST_F(FailbackTest, ASubscriberReturnsOnlyWhenItsSelectorsAreThere) {
   EXPECT_EQ(routers_[0].selectors.size(), 400U);
 }
 
+TEST_F(FailbackTest, ASubscriberStaysWhileItsSelectorsCannotBeCopiedInTime) {
+  ASSERT_TRUE(finish(want(0, 3000)));
+  lose_every_ = 3;
+  EXPECT_EQ(router_later(), 1U);
+  lose_every_ = 0;
+  run(30 * kS);
+  EXPECT_EQ(router_later(), 0U);
+}
+
+TEST_F(FailbackTest, ASubscriberMovesToARouterThatRefusesItsSelectorsOnlyIfItMust) {
+  ASSERT_TRUE(finish(want(0, 400)));
+  routers_[0].most_selectors = 399;
+  EXPECT_EQ(router_later(), 1U);
+  routers_[1].is_leaving = true;
+  EXPECT_EQ(router_later(), 0U);
+}
+
 TEST_F(FailbackTest, AnAgentStaysWithTheSelectorsOfAnOperator) {
   routers_[1].pins = true;
   EXPECT_EQ(router_later(), 1U);
