@@ -64,7 +64,8 @@ async def many_values_and_subscribers():
         publisher = await agent_at(place)
         for n in range(3000):
             publisher.enqueue({"id": n, "unwanted": n}, str(n))
-        assert len((await publisher.publish({"all": 1, "id": list(range(900))}, "-1")).agents) == 60
+        result = await publisher.publish({"all": 1, "id": list(range(900))}, "-1")
+        assert len(result.agents) == 60, (place, result.silent_routers, set(map(str, result.failed.values())))
         assert await publisher.flush() == 0
         publisher.enqueue({"all": 1}, "-2")
         await publisher.close()
@@ -138,6 +139,20 @@ async def bad_input():
     await receives(direct, [0, 1, 2, 4, 5, 6])
 
 
+async def control_plane_stalls():
+    reader, publisher = await subscriber(1, *(f"s={n}" for n in range(10))), await agent_at(1)
+    await publisher.publish({"s": 0}, "0")
+    os.kill(int(sys.argv[2]), signal.SIGSTOP)
+    try:
+        for n in range(1, 20):
+            publisher.enqueue({"s": n // 2 * (n % 2)}, str(n))  # Known and new values alternate.
+            await asyncio.sleep(0.1)
+    finally:
+        os.kill(int(sys.argv[2]), signal.SIGCONT)
+    assert await publisher.flush() == 0
+    await receives(reader, range(20))
+
+
 async def control_planes_down():
     subscribers = [await subscriber(place, "t=4") for place in (1, 2)]
     unknown, publisher = await subscriber(1, "t=5"), await agent_at(1)
@@ -151,7 +166,7 @@ async def control_planes_down():
                 await asyncio.sleep(0.1)
             assert len(result.agents) == 2 and result.silent_routers, result
             publisher.enqueue({"t": 5 if count > 1 else 6}, "0")  # It waits, but must not block the next record.
-            await publisher.publish({"t": 4}, str(count + 15))
+            await publisher.publish({"t": 4}, str(count + 15), timeout=3)
             count += 16
         finally:
             os.kill(pid, signal.SIGCONT)

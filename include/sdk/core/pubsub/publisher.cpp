@@ -9,6 +9,7 @@ namespace sluice::agentlib {
 namespace {
 
 constexpr std::uint64_t kLookupReviewNs = 100 * kNsPerMs;
+constexpr std::uint64_t kStallNs = 5 * kNsPerSecond;
 
 std::size_t memory_of(const OutgoingRecord& record) noexcept {
   std::size_t bytes = sizeof record + record.payload.size();
@@ -82,8 +83,13 @@ void Publisher::add(RecordPtr record, std::vector<std::string> selectors, std::u
   if (AudiencePtr audience = unresolved_.empty() ? cache_.find(record->selectors, now_ns) : nullptr)
     return resolve(record, std::move(audience), now_ns);
   record->memory = Counted(record_bytes_, memory_of(*record));
-  review_ns_ = std::min({review_ns_, record->deadline_ns, now_ns + kLookupReviewNs});
+  plan_review(*record, now_ns);
   unresolved_.push_back(std::move(record));
+}
+
+void Publisher::plan_review(const OutgoingRecord& record, std::uint64_t now_ns) noexcept {
+  earliest_deadline_ns_ = std::min(earliest_deadline_ns_, record.deadline_ns);
+  review_ns_ = std::min({review_ns_, record.deadline_ns, now_ns + kLookupReviewNs});
 }
 
 void Publisher::resolve(const RecordPtr& record, AudiencePtr audience, std::uint64_t now_ns) {
@@ -151,6 +157,13 @@ void Publisher::look_up(bool has_answers, std::uint64_t now_ns) {
   }
 }
 
+// A queued record with new values loses subscribers if it is sent now, or if later records pass it.
+// The queue therefore outwaits a short stall of the control plane, unless that endangers others.
+bool Publisher::outwaits_stall(std::uint64_t now_ns) const noexcept {
+  return cache_.silence_ns(now_ns) < kStallNs && now_ns + kStallNs < earliest_deadline_ns_ &&
+         record_bytes_ < engine_.options().max_memory / 8;
+}
+
 // Records without a known subscriber keep waiting for the control plane, and the others pass them.
 void Publisher::use_known_subscribers(std::uint64_t now_ns) {
   const auto send = [&](const RecordPtr& record) {
@@ -160,14 +173,18 @@ void Publisher::use_known_subscribers(std::uint64_t now_ns) {
     resolve(record, std::make_shared<const Audience>(*std::move(audience)), now_ns);
     return true;
   };
-  unresolved_.erase(std::remove_if(first_after(unresolved_, parked_), unresolved_.end(), send),
-                    unresolved_.end());
-  parked_ = records_;
+  const auto blocks = [&, is_patient = outwaits_stall(now_ns)](const RecordPtr& record) {
+    return is_patient && record->is_queued && !cache_.knows_all(record->selectors);
+  };
+  const auto begin = first_after(unresolved_, parked_);
+  const auto end = std::find_if(begin, unresolved_.end(), blocks);
+  parked_ = end == unresolved_.end() ? records_ : (*end)->number - 1;
+  unresolved_.erase(std::remove_if(begin, end, send), end);
 }
 
 void Publisher::end_overdue(std::uint64_t now_ns) {
   const Error error = session_.error().value_or(cache_.error().value_or(Selectors::timeout()));
-  review_ns_ = kNever;
+  review_ns_ = earliest_deadline_ns_ = kNever;
   std::erase_if(unresolved_, [&](const RecordPtr& record) {
     const std::uint64_t since_ns =
         std::max(record->published_ns, session_.selectors().answered_ns());
@@ -175,7 +192,7 @@ void Publisher::end_overdue(std::uint64_t now_ns) {
       reject(*record, error);
       return true;
     }
-    review_ns_ = std::min({review_ns_, record->deadline_ns, now_ns + kLookupReviewNs});
+    plan_review(*record, now_ns);
     return false;
   });
 }

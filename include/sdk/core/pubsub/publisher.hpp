@@ -56,10 +56,12 @@ class Publisher {
  private:
   bool make_room(std::size_t bytes, std::uint64_t now_ns);
   void add(RecordPtr record, std::vector<std::string> selectors, std::uint64_t now_ns);
+  void plan_review(const OutgoingRecord& record, std::uint64_t now_ns) noexcept;
   void resolve(const RecordPtr& record, AudiencePtr audience, std::uint64_t now_ns);
   void reject(const OutgoingRecord& record, const Error& error);
   void reject_all(const Error& error);
   void look_up(bool has_answers, std::uint64_t now_ns);
+  bool outwaits_stall(std::uint64_t now_ns) const noexcept;
   void use_known_subscribers(std::uint64_t now_ns);
   void end_overdue(std::uint64_t now_ns);
   void note_flushed();
@@ -77,6 +79,7 @@ class Publisher {
   std::uint64_t planned_ = 0;
   std::uint64_t parked_ = 0;
   std::uint64_t review_ns_ = kNever;
+  std::uint64_t earliest_deadline_ns_ = kNever;  // in unresolved_
   // Each flush ends one of these. New queued records belong to the last one.
   std::deque<std::shared_ptr<Publication>> periods_{std::make_shared<Publication>()};
   std::uint64_t flushed_ = 0;  // periods

@@ -169,15 +169,22 @@ AudiencePtr SubscriberCache::find(Texts texts, std::uint64_t published_ns) {
 
 std::optional<Audience> SubscriberCache::find_expired(Texts texts) {
   AudienceUnion all;
+  for_each_key(texts, [&](const std::string& key) {
+    const Entry* entry = find_entry(key);
+    if (entry != nullptr && entry->audience) all.add(entry->audience);
+  });
+  const AudiencePtr known = all.take();
+  if (!known || (known->subscribers.empty() && !knows_all(texts))) return std::nullopt;
+  return *known;
+}
+
+bool SubscriberCache::knows_all(Texts texts) {
   bool is_complete = true;
   for_each_key(texts, [&](const std::string& key) {
     const Entry* entry = find_entry(key);
-    if (entry != nullptr && entry->audience) return all.add(entry->audience);
-    is_complete = false;
+    is_complete = is_complete && entry != nullptr && entry->audience;
   });
-  const AudiencePtr known = all.take();
-  if (!known || (known->subscribers.empty() && !is_complete)) return std::nullopt;
-  return *known;
+  return is_complete;
 }
 
 bool SubscriberCache::has_room() const noexcept {

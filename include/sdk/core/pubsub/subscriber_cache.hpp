@@ -31,6 +31,8 @@ class SubscriberCache {
   std::size_t count_unknown(Texts texts, std::uint64_t published_ns);
   // Ignores the leases. Returns nullopt if it knows no subscriber, but cannot rule them out.
   std::optional<Audience> find_expired(Texts texts);
+  // Whether each value has ever been looked up, even if its lease has expired.
+  bool knows_all(Texts texts);
   // Whether ask() could begin at once with what find() misses next.
   bool has_room() const noexcept;
   std::size_t wanted() const noexcept { return wanted_.size(); }

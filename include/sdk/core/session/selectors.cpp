@@ -235,7 +235,10 @@ std::optional<Selectors::Request> Selectors::next_question(std::uint32_t& sequen
     if (!question) continue;
     if (!search.request)
       search.request = {false, fields_of(*question, search.wants_lease), ++sequence};
-    search.due_ns = now_ns + kRepeatNs;
+    // Repeating all searches at a fixed rate would keep a slow control plane overloaded.
+    const bool backs_off = &search != &searches_.front() && !search.refusal;
+    const std::uint64_t waited_ns = backs_off ? now_ns - std::min(now_ns, search.moved_ns) : 0;
+    search.due_ns = now_ns + std::min(kRepeatNs + (2 * waited_ns), kNsPerSecond);
     return search.request;
   }
   return std::nullopt;
