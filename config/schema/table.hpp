@@ -285,7 +285,7 @@ inline constexpr std::tuple kPortKeys{
     Key{"segmentation-offload",
         &Port::segmentation_offload,
         {.help = "Whether an AF_PACKET port sends several messages as one UDP GSO packet. auto: "
-                 "only to agents on this machine; on: also to other machines and routers.",
+                 "only to agents from which such packets arrive; on: to all agents and routers.",
          .change = Change::kLive}},
 };
 

@@ -109,8 +109,10 @@ echo 1 >/proc/sys/net/ipv4/ip_forward
 echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore  # Linux must not answer for the router's addresses
 write_router r <<YAML
 ports:
-  - {name: p1, device: "net_af_packet1,iface=port1", mtu: $mtu, addresses: [10.77.1.1/24]}
-  - {name: p2, device: "net_af_packet2,iface=port2", mtu: $mtu, addresses: [10.77.2.1/24]}
+  - {name: p1, device: "net_af_packet1,iface=port1", mtu: $mtu, segmentation-offload: $offloads,
+     addresses: [10.77.1.1/24]}
+  - {name: p2, device: "net_af_packet2,iface=port2", mtu: $mtu, segmentation-offload: $offloads,
+     addresses: [10.77.2.1/24]}
   - {name: local, device: local, mtu: 9000, addresses: [169.254.1.1/24]}
 $tenants
   - {id: 3, name: sealed, token-key: 0123456789abcdef0123456789abcdef, seal: required, selectors: 2000000}

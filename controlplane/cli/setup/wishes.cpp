@@ -11,9 +11,9 @@
 namespace sluice::cli::setup {
 namespace {
 
-constexpr std::array<std::string_view, 11> kPortKeys = {
-    "vlan",      "mtu",         "bond",       "lacp-rate", "role", "routers",
-    "rx-queues", "descriptors", "speed-mbps", "fec",       "pause"};
+constexpr std::array<std::string_view, 12> kPortKeys = {
+    "vlan",      "mtu",         "bond",       "lacp-rate", "role",  "routers",
+    "rx-queues", "descriptors", "speed-mbps", "fec",       "pause", "segmentation-offload"};
 
 // Adds what follows the cards; returns what is wrong with it.
 std::string add_part(const std::string& part, PortWish& port) {

@@ -7,6 +7,8 @@
 namespace sluice::dataplane {
 namespace {
 
+constexpr std::size_t kBeyondJumboBytes = 10'000;
+
 // Never returns 0, which marks an empty slot.
 std::uint64_t hash_of_socket(FrameBytes address, Big16 port) noexcept {
   constexpr std::uint64_t kGoldenRatio = 0x9e3779b97f4a7c15;
@@ -29,9 +31,7 @@ void OffloadPeers::learn(FrameBytes frame) noexcept {
   const bool is_known = slot.load(std::memory_order_relaxed) == hash;
   if (is_known == layout.has_partial_checksum(frame)) return;
   if (is_known) return slot.store(0, std::memory_order_relaxed);
-  // One complete checksum in 65,536 looks like a partial one.
-  if (layout.end <= frame.size() && !layout.has_valid_checksum(frame))
-    slot.store(hash, std::memory_order_relaxed);
+  if (layout.end > kBeyondJumboBytes) slot.store(hash, std::memory_order_relaxed);
 }
 
 bool OffloadPeers::accepts(FrameBytes frame, const UdpLayout& layout) const noexcept {

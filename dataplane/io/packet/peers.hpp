@@ -1,7 +1,9 @@
 // Decides which receivers may get joined datagrams from an AF_PACKET port. A veth or bridge passes
 // a joined packet on unsegmented. A kernel socket splits it, but a program that reads raw frames,
-// such as an older router or a traffic generator, loses it. Only a kernel socket sends messages
-// with partial checksums, so the port remembers the addresses and UDP ports from which those come.
+// such as an older router or a switch in user space, loses it. A received packet that is longer
+// than any jumbo frame proves that the path has no such program. The port remembers its address and
+// UDP port for as long as their checksums stay partial, which shows that the sender is a kernel
+// socket.
 //
 // All workers of a port share one object, and write to it only when an entry changes. All accesses
 // are relaxed, because no other data depends on them.

@@ -79,6 +79,7 @@ check "the dataplane is replaced" ask dataplane replace
 wait_ready r
 pid_of[r-dp]=$(get .dataplane.pid status)
 wait_for in_host h2 ping -c 1 -W 0.2 10.77.2.1
+echoed four near
 for n in 1 2; do is "the new process joins datagrams on p$n" "$(packets_on eth$n four near)" long; done
 
 ethtool -K eth1 tx-udp-segmentation off

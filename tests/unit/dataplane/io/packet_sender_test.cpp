@@ -192,28 +192,24 @@ TEST_F(PacketSending, ChainsAndOtherTrafficLeaveUnchanged) {
   EXPECT_EQ(kernel.wire, offered_);
 }
 
-TEST_F(PacketSending, ByDefaultOnlyKernelSocketsGetJoinedMessages) {
+TEST_F(PacketSending, ByDefaultOnlySendersOfJoinedMessagesGetThem) {
   for (const std::uint16_t agent : {std::uint16_t{1}, std::uint16_t{2}}) {
     peers_.set_mode(config::Offload::kAuto);
     EXPECT_FALSE(joins_for(agent));
+    Bytes joined = from_agent(agent, true);
+    UdpLayout::of(joined).resize(joined.data(), 20'000, 0);
+    peers_.learn(from_agent(agent, true));
+    EXPECT_FALSE(joins_for(agent)) << "a switch in user space also passes partial checksums";
+    peers_.learn(joined);
     peers_.learn(from_agent(agent, true));
     EXPECT_TRUE(joins_for(agent));
     EXPECT_FALSE(joins_for(static_cast<std::uint16_t>(agent + 4))) << "another port of the host";
     peers_.learn(from_agent(agent, false));
     EXPECT_FALSE(joins_for(agent));
-    peers_.learn(from_agent(agent, true));
+    peers_.learn(joined);
     peers_.set_mode(config::Offload::kOff);
     EXPECT_FALSE(joins_for(agent));
   }
-}
-
-TEST_F(PacketSending, ACompleteChecksumThatLooksPartialProvesNothing) {
-  peers_.set_mode(config::Offload::kAuto);
-  Bytes frame = from_agent(1, true);
-  for (std::uint16_t filler = 0; !UdpLayout::of(frame).has_valid_checksum(frame); ++filler)
-    store(&frame[frame.size() - 2], filler);
-  peers_.learn(frame);
-  EXPECT_FALSE(joins_for(1));
 }
 
 TEST_F(PacketSending, AnOlderKernelGetsSingleDatagramsAndFewAttempts) {
