@@ -40,4 +40,13 @@ std::string user_text(uid_t user, std::optional<uid_t> login) {
   return login && *login != user ? name_of(*login) + " as " + name_of(user) : name_of(user);
 }
 
+bool is_trusted_user(uid_t user, const char* name) {
+  if (user == 0 || user == ::geteuid()) return true;
+  passwd entry{};
+  passwd* found = nullptr;
+  std::array<char, 4096> texts{};
+  return ::getpwnam_r(name, &entry, texts.data(), texts.size(), &found) == 0 && found != nullptr &&
+         found->pw_uid == user;
+}
+
 }  // namespace sluice::config

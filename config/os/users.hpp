@@ -1,5 +1,5 @@
-// The users of this machine, for records of who did something. Any thread that may wait: names can
-// come from a directory service.
+// The users of this machine, for access checks and records of who did something. Any thread that
+// may wait: names can come from a directory service.
 #pragma once
 
 #include <sys/types.h>
@@ -15,5 +15,9 @@ std::optional<uid_t> login_of(pid_t process, uid_t owner);
 
 // "alice", "alice as root", or "user 4242" for one without a name.
 std::string user_text(uid_t user, std::optional<uid_t> login);
+
+// Returns whether the user is root, the user of this process, or the one with this name. The name
+// is looked up each time, because its user may have been created after the process started.
+bool is_trusted_user(uid_t user, const char* name);
 
 }  // namespace sluice::config

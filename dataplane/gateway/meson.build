@@ -41,7 +41,7 @@ gateway_dep = declare_dependency(link_with: [gateway_lib, gateway_codec_lib],
   dependencies: gateway_deps + [cjose_dep, config_dep, simdjson_dep])
 
 sluice_gateway = executable('sluice-gateway',
-  'certificate.cpp', 'check_token.cpp', 'issuer.cpp', 'main.cpp', 'server.cpp', 'sockets.cpp',
+  'certificate.cpp', 'check_token.cpp', 'issuer.cpp', 'main.cpp', 'server.cpp', 'sockets.cpp', 'state_reporter.cpp',
   'span_sender.cpp', 'web_client.cpp',
   dependencies: [gateway_dep, process_dep, curl_dep, dependency('libssl', include_type: 'system'), systemd_dep,
                  version_dep],

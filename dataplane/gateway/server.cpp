@@ -21,6 +21,7 @@
 #include "dataplane/gateway/issuer.hpp"
 #include "dataplane/gateway/sockets.hpp"
 #include "dataplane/gateway/span_sender.hpp"
+#include "dataplane/gateway/state_reporter.hpp"
 #include "sdk/core/local/attachment.hpp"
 #include "sluice/base/unique_fd.hpp"
 
@@ -141,6 +142,7 @@ class Loop final : public Server, private RouterLink {
   AgentPool& pool_ = services_.pool;
   SpanSender span_sender_{services_.calls.spans};
   ServerState state_{.settings = settings_, .services = services_, .codec = *codec_};
+  StateReporter reporter_{state_, clock_, file_};
   std::array<char, 16 << 10> buffer_{};  // the longest record of TLS
   std::deque<int> woken_;
   std::vector<int> unread_;                       // have had their share of this turn
@@ -193,6 +195,7 @@ void Loop::run() {
         "remedy=\"outside development, set certificate and key, and unset insecure\"");
   }
   apply_sign_in(services_.sign_in.pass());  // only now as the gateway's user
+  reporter_.report();
   ::sd_notify(0, "READY=1");
   std::array<epoll_event, 64> events{};
   for (int count = 0;;) {
@@ -257,6 +260,7 @@ void Loop::watch_attachment() {
     spdlog::info("event=attached router={}", quoted_value(settings_.router));
     told_.clear();
     pool_.attached();
+    reporter_.report();
     ::sd_notify(0, "X_SLUICE_ATTACHED=1");  // READY=1 does not wait for the router
   }
   if (was_attached && !is_attached) detached_ns_ = clock_.now_ns();
@@ -442,6 +446,7 @@ void Loop::take_signal() {
   if (signal.ssi_signo == SIGHUP) {
     const Status ok = reload();
     state_.reload_failed = !ok;
+    reporter_.report();
     if (!ok) spdlog::error("event=reload_failed error={}", quoted_value(ok.error().message()));
     return;
   }

@@ -4,7 +4,6 @@
 #include <fmt/format.h>
 #include <poll.h>
 #include <pthread.h>
-#include <pwd.h>
 #include <rte_cycles.h>
 #include <rte_errno.h>
 #include <rte_ethdev.h>
@@ -27,6 +26,7 @@
 #include <utility>
 #include <vector>
 
+#include "config/os/users.hpp"
 #include "dataplane/io/buffer_room.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/passed_descriptors.hpp"
@@ -46,16 +46,6 @@ static_assert(agent::kLastProgramPort + 1 == kFirstFlowPort);
 // With long frames a gateway gets fewer, because no program maps more than 64 MiB.
 std::uint32_t slots_for(const config::Port& port) noexcept {
   return !port.gateway ? 512 : port.mtu <= 8000 ? 4096 : 2048;
-}
-
-// The user may have been created after the start of the router.
-bool may_be_gateway(uid_t user) {
-  if (user == 0 || user == ::geteuid()) return true;
-  passwd entry{};
-  passwd* found = nullptr;
-  std::array<char, 4096> texts{};
-  return ::getpwnam_r(agent::kGatewayUser, &entry, texts.data(), texts.size(), &found) == 0 &&
-         found != nullptr && found->pw_uid == user;
 }
 
 std::unexpected<Error> system_error(const std::string& what) {
@@ -232,7 +222,7 @@ bool LocalPort::accept_program() {
   }
   is_exhausted_ = false;
   const uid_t user = peer_of(connection.get()).uid;
-  const bool is_refused = is_for_gateway_ && !may_be_gateway(user);
+  const bool is_refused = is_for_gateway_ && !config::is_trusted_user(user, agent::kGatewayUser);
   if (!std::exchange(has_refused_, is_refused) && is_refused) {
     spdlog::warn("event=local_attach_failed socket={} error=\"user {} is neither {} nor root\"",
                  options_.socket, user, agent::kGatewayUser);

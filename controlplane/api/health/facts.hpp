@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,6 +15,7 @@
 #include "controlplane/api/health/trends.hpp"
 #include "passes.pb.h"
 #include "sluice.pb.h"
+#include "sluice/link/gateway_report.hpp"
 
 namespace sluice::health {
 
@@ -58,34 +60,25 @@ struct DropKind {
   std::string remedy;
 };
 
-// What sluice-gateway says of itself, at the address for metrics that gateway.yaml names.
-struct GatewayFacts {
-  enum class Answer : std::uint8_t { kUnknown, kRefused, kSilent, kGiven };
-
-  std::string port;  // of the router; empty: there is no such file, or it is for another router
+// The latest report of a running gateway. Gateways before release 0.5.0 send none.
+struct GatewayFacts : link::GatewayState {
+  std::string port;
+  bool is_silent = false;
   std::string file;
-  std::string file_error;
-  std::string tls_error;     // why it cannot use the certificate and key that are on disk
-  std::string other_router;  // the socket in that file, if it is of no port for gateways
-  Answer answer = Answer::kUnknown;
-  bool is_attached = false;
-  bool reload_failed = false;
-  bool issuer_is_away = false;
-  bool users_pass_is_refused = false;
-  bool span_receiver_is_away = false;
-  std::uint64_t issuer_keys = 0;
-  bool issuer_keys_are_unusable = false;
-  std::uint64_t expired_pass_services = 0;
-  std::uint32_t users_pass_ends_s = 0;  // 0: it has none
-  std::uint32_t users_pass_lasts_s = 0;
-  std::string users_pass_file = "FILE";
-  std::uint64_t certificate_ends_s = 0;   // 0: it has none
-  std::uint64_t certificate_lasts_s = 0;  // 0: not known
-  bool certificate_is_foreign = false;
-  std::uint64_t log_lost = 0;
-  std::uint64_t log_waits_ns = 0;
-  std::vector<Use> limits;  // by their keys in gateway.limits
+  std::string users_pass_file;
+  std::string restart_error;
+  std::vector<Use> limits = {};  // by their keys in gateway.limits
 };
+
+// The gateway.yaml next to the router's configuration, which may explain why no gateway runs.
+struct GatewayFile {
+  std::string path;  // empty if there is no such file
+  std::string error;
+  std::string other_router;  // the socket that it names, unless that is a port for gateways
+};
+
+// The names of the router's ports for gateways, by the paths of their sockets.
+using GatewaySockets = std::map<std::string, std::string>;
 
 struct GatewayPort {
   std::string name;
@@ -134,7 +127,8 @@ struct Facts {
   api::ListPassesReply ending_passes;
   api::ListTenantsReply tenants;  // only doctor asks for them, because they lead only to advice
   std::vector<GatewayPort> gateway_ports;  // at which a gateway should be
-  GatewayFacts gateway;
+  GatewayFile gateway_file;
+  std::vector<GatewayFacts> gateways;
   std::vector<AgentUnit> agent_units;
   api::ListServicesReply troubled_services;  // of all routers; those with enough fresh failures
 };

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -27,15 +26,7 @@ FileVerdict look_at_files(const std::string& file, const config::LoadedFiles& lo
 // Returns the revision whose trial should have ended some seconds ago; 0 if there is none.
 std::uint32_t overdue_trial(const std::string& file);
 
-struct GatewayLook {
-  bool has_file = false;
-  GatewayFacts facts;
-  std::string tls_stamp;  // certificate and key are checked again only when this has changed
-};
-// `ports`: the names of the router's ports for gateways, by the paths of their sockets.
-GatewayLook look_at_gateway(const std::string& file,
-                            const std::map<std::string, std::string>& ports,
-                            const GatewayLook& before = {});
+GatewayFile look_at_gateway_file(const std::string& file, const GatewaySockets& ports);
 
 // Empty unless systemd runs, and the directory has a file for a unit.
 std::vector<AgentUnit> look_at_units(const std::string& directory);

@@ -18,7 +18,6 @@ using quantities::counted;
 using quantities::duration_text;
 using quantities::percent_text;
 using quantities::with_commas;
-using Answer = GatewayFacts::Answer;
 
 constexpr std::string_view kCorrectAndRestart =
     "fix the error that `sluice-gateway --check` or its log reports; if you need no gateway, "
@@ -27,48 +26,60 @@ constexpr std::string_view kCorrectAndReload =
     "fix the error that `sluice-gateway --check` or its log reports, then: systemctl reload "
     "sluice-gateway";
 
-std::string for_its_file(const Facts& facts, std::string_view remedy) {
-  const std::string& file = facts.gateway.file;
+std::string for_its_file(const std::string& file, std::string_view remedy) {
   std::string text(remedy);
   if (file.empty() || file == config::kDefaultGatewayPath) return text;
   return text.insert(text.find("--check"), fmt::format("--config {} ", file));
 }
 
-// The dataplane knows who is attached. The gateway's own word is newer, but its address for metrics
-// may be out of reach.
+// Applies a check to each gateway. If there are several, their files tell them apart.
+template <auto kCheck>
+void each_gateway(const Facts& facts, Found& found) {
+  for (const GatewayFacts& gateway : facts.gateways) {
+    Found own = found.with_suffix(facts.gateways.size() > 1 ? " (" + gateway.file + ")" : "");
+    if constexpr (requires { kCheck(gateway, own); }) {
+      kCheck(gateway, own);
+    } else {
+      kCheck(gateway, facts.status.now_ns() / kNsPerSecond, own);
+    }
+  }
+}
+
+// The dataplane knows how many gateways are attached, but a gateway's report may be more recent.
 void gateway_down(const Facts& facts, Found& found) {
+  const GatewayFile& file = facts.gateway_file;
   for (const GatewayPort& port : facts.gateway_ports) {
-    const Answer answer = port.name == facts.gateway.port ? facts.gateway.answer : Answer::kUnknown;
     if (port.attached.value_or(0) != 0) continue;
-    if (answer == Answer::kGiven && !facts.gateway.is_attached) {
+    const auto running = std::ranges::find(facts.gateways, port.name, &GatewayFacts::port);
+    if (running != facts.gateways.end()) {
+      if (running->is_attached) continue;
       found.add("gateway", "the gateway is running but is not attached to port " + port.name,
                 "its log says why (event=no_router)");
-    } else if (port.attached && !facts.gateway.other_router.empty()) {
+    } else if (port.attached && !file.other_router.empty()) {
       found.add(
           "gateway",
           fmt::format("no gateway is attached to port {}, because {} names another socket: {}",
-                      port.name, facts.gateway.file, facts.gateway.other_router),
+                      port.name, file.path, file.other_router),
           fmt::format("set gateway.router to local/{} in the router's run-dir, then: "
                       "systemctl restart sluice-gateway",
                       port.name));
-    } else if (answer == Answer::kRefused || (answer == Answer::kUnknown && port.attached)) {
+    } else if (port.attached) {
       found.add(
           "gateway",
           fmt::format(
               "no gateway is running on port {}, so HTTP, WebSocket and MCP clients are cut off",
               port.name),
-          for_its_file(facts, kCorrectAndRestart));
+          for_its_file(file.path, kCorrectAndRestart));
     }
   }
 }
 
-void gateway_hangs(const Facts& facts, Found& found) {
-  if (facts.gateway.answer == Answer::kSilent)
-    found.add("gateway", "the gateway is running but does not answer");
+void gateway_hangs(const GatewayFacts& gateway, Found& found) {
+  if (gateway.is_silent) found.add("gateway", "the gateway is running but does not answer");
 }
 
-void gateway_nearly_full(const Facts& facts, Found& found) {
-  for (const Use& use : facts.gateway.limits) {
+void gateway_nearly_full(const GatewayFacts& gateway, Found& found) {
+  for (const Use& use : gateway.limits) {
     if (!use.reaches(90)) continue;
     found.add("gateway",
               fmt::format("at {} of limits.{}: {} of {}", percent_text(use.used, use.limit),
@@ -78,30 +89,32 @@ void gateway_nearly_full(const Facts& facts, Found& found) {
   }
 }
 
-void gateway_files_bad(const Facts& facts, Found& found) {
-  if (!facts.gateway.file_error.empty()) {
-    found.add("gateway", "its configuration file is not valid: " + facts.gateway.file_error,
-              for_its_file(facts, kCorrectAndReload));
-  } else if (!facts.gateway.tls_error.empty()) {
-    found.add("gateway", "a restart of the gateway would fail: " + facts.gateway.tls_error,
-              for_its_file(facts, kCorrectAndReload));
-  } else if (facts.gateway.reload_failed) {
+void reported_files_bad(const GatewayFacts& gateway, Found& found) {
+  if (!gateway.restart_error.empty()) {
+    found.add("gateway", "a restart of the gateway would fail: " + gateway.restart_error,
+              for_its_file(gateway.file, kCorrectAndReload));
+  } else if (gateway.reload_failed) {
     found.add("gateway",
               "the gateway rejected its changed configuration or certificate, and continues with "
               "the old ones",
-              for_its_file(facts, kCorrectAndReload));
+              for_its_file(gateway.file, kCorrectAndReload));
   }
 }
 
-void users_pass_refused(const Facts& facts, Found& found) {
-  if (facts.gateway.users_pass_is_refused)
+void gateway_files_bad(const Facts& facts, Found& found) {
+  const GatewayFile& file = facts.gateway_file;
+  if (file.error.empty()) return each_gateway<reported_files_bad>(facts, found);
+  found.add("gateway", "its configuration file is not valid: " + file.error,
+            for_its_file(file.path, kCorrectAndReload));
+}
+
+void users_pass_refused(const GatewayFacts& gateway, Found& found) {
+  if (gateway.users_pass_is_refused)
     found.add("gateway",
               "the gateway's pass for users has expired or is rejected, so nobody can sign in");
 }
 
-void users_pass_expires(const Facts& facts, Found& found) {
-  const GatewayFacts& gateway = facts.gateway;
-  const std::uint64_t now_s = facts.status.now_ns() / kNsPerSecond;
+void users_pass_expires(const GatewayFacts& gateway, std::uint64_t now_s, Found& found) {
   const std::uint32_t ends_s = gateway.users_pass_ends_s;
   if (gateway.users_pass_is_refused || now_s >= ends_s ||
       now_s < agent::pass_warning_s(ends_s - gateway.users_pass_lasts_s, ends_s)) {
@@ -113,55 +126,54 @@ void users_pass_expires(const Facts& facts, Found& found) {
       "sluice pass renew " + gateway.users_pass_file);
 }
 
-void gateway_pass_expired(const Facts& facts, Found& found) {
-  if (facts.gateway.expired_pass_services == 0) return;
+void gateway_pass_expired(const GatewayFacts& gateway, Found& found) {
+  if (gateway.expired_pass_services == 0) return;
   found.add("gateway",
             fmt::format("the gateway rejects clients of {} because their pass has expired",
-                        counted(facts.gateway.expired_pass_services, "service")));
+                        counted(gateway.expired_pass_services, "service")));
 }
 
-void issuer_keys_unusable(const Facts& facts, Found& found) {
-  if (facts.gateway.issuer_keys_are_unusable)
+void issuer_keys_unusable(const GatewayFacts& gateway, Found& found) {
+  if (gateway.issuer_keys_are_unusable)
     found.add("gateway", "the OAuth issuer has no usable signing key, so nobody can sign in");
 }
 
-void issuer_away(const Facts& facts, Found& found) {
-  if (!facts.gateway.issuer_is_away) return;
+void issuer_away(const GatewayFacts& gateway, Found& found) {
+  if (!gateway.issuer_is_away) return;
   found.add("gateway",
-            facts.gateway.issuer_keys == 0
+            gateway.issuer_keys == 0
                 ? "the gateway cannot fetch the OAuth issuer's keys, so nobody can sign in"
                 : "the gateway cannot fetch the OAuth issuer's keys; the cached keys remain valid "
                   "for a day");
 }
 
-void span_receiver_away(const Facts& facts, Found& found) {
-  if (facts.gateway.span_receiver_is_away)
+void span_receiver_away(const GatewayFacts& gateway, Found& found) {
+  if (gateway.span_receiver_is_away)
     found.add("gateway",
               "the trace collector accepts no spans, so traces have gaps; calls are not affected");
 }
 
 // Returns the seconds until the end, which are negative after it; nothing without a certificate.
-std::optional<std::int64_t> certificate_left_s(const Facts& facts) {
-  if (facts.gateway.certificate_ends_s == 0) return std::nullopt;
-  return static_cast<std::int64_t>(facts.gateway.certificate_ends_s -
-                                   facts.status.now_ns() / kNsPerSecond);
+std::optional<std::int64_t> certificate_left_s(const GatewayFacts& gateway, std::uint64_t now_s) {
+  if (gateway.certificate_ends_s == 0) return std::nullopt;
+  return static_cast<std::int64_t>(gateway.certificate_ends_s - now_s);
 }
 
-void certificate_ended(const Facts& facts, Found& found) {
-  const auto left_s = certificate_left_s(facts);
+void certificate_ended(const GatewayFacts& gateway, std::uint64_t now_s, Found& found) {
+  const auto left_s = certificate_left_s(gateway, now_s);
   if (!left_s || *left_s > 0) return;
   found.add("certificate",
             fmt::format("the gateway's certificate expired {} ago, so clients reject it",
                         duration_text(static_cast<std::uint64_t>(1 - *left_s) * kNsPerSecond)));
 }
 
-void certificate_refused(const Facts& facts, Found& found) {
+void certificate_refused(const GatewayFacts& gateway, std::uint64_t now_s, Found& found) {
   constexpr std::int64_t kClocksDifferS = 300;  // of this machine and the authority
-  const auto left_s = certificate_left_s(facts);
-  const auto lasts_s = static_cast<std::int64_t>(facts.gateway.certificate_lasts_s);
-  if (facts.gateway.certificate_is_foreign) {
+  const auto left_s = certificate_left_s(gateway, now_s);
+  const auto lasts_s = static_cast<std::int64_t>(gateway.certificate_lasts_s);
+  if (gateway.certificate_is_foreign) {
     found.add("certificate", "the gateway's certificate is not for the host in gateway.url",
-              for_its_file(facts, kCorrectAndReload));
+              for_its_file(gateway.file, kCorrectAndReload));
   } else if (left_s && lasts_s != 0 && *left_s > lasts_s + kClocksDifferS) {
     found.add("certificate",
               "the gateway's certificate becomes valid only in " +
@@ -171,11 +183,11 @@ void certificate_refused(const Facts& facts, Found& found) {
 }
 
 // As for passes: certificates that last only days are renewed before their last fifth.
-void certificate_ends(const Facts& facts, Found& found) {
-  const auto left_s = certificate_left_s(facts);
+void certificate_ends(const GatewayFacts& gateway, std::uint64_t now_s, Found& found) {
+  const auto left_s = certificate_left_s(gateway, now_s);
   if (!left_s || *left_s <= 0) return;
   const auto left = static_cast<std::uint64_t>(*left_s);
-  const std::uint64_t lasts_s = facts.gateway.certificate_lasts_s;
+  const std::uint64_t lasts_s = gateway.certificate_lasts_s;
   if (left > agent::kLongestPassWarningS || (lasts_s != 0 && left > lasts_s / 5)) return;
   found.add("certificate",
             "the gateway's certificate expires in " + duration_text(left * kNsPerSecond));
@@ -205,43 +217,44 @@ constexpr Row kRows[] = {
      kCorrectAndRestart, gateway_down},
     {"gateway_hangs", Severity::kStops, {"SluiceGatewayHangs", "1m"},
      "The gateway has not answered for 4 s",
-     "systemctl restart sluice-gateway", gateway_hangs},
+     "systemctl restart sluice-gateway", each_gateway<gateway_hangs>},
     {"gateway_nearly_full", Severity::kHarms, {"SluiceGatewayNearlyFull", "5m"},
      "The gateway is at 90 % of its limit of connections, agents or memory",
-     "raise the limit with `sluice gateway set`", gateway_nearly_full},
+     "raise the limit with `sluice gateway set`", each_gateway<gateway_nearly_full>},
     {"gateway_files_bad", Severity::kHarms, {"SluiceGatewayFilesBad", "15m"},
      "The gateway's configuration, certificate or key is not valid, or its last reload has failed",
      kCorrectAndReload, gateway_files_bad},
     {"issuer_away", Severity::kHarms, {"SluiceIssuerAway", "5m"},
      "The gateway cannot fetch the signing keys of the OAuth issuer",
-     "fix the error that the gateway logs with event=issuer_away", issuer_away},
+     "fix the error that the gateway logs with event=issuer_away", each_gateway<issuer_away>},
     {"users_pass_refused", Severity::kStops, {"SluiceUsersPassRefused", "1m"},
      "The gateway's pass for signed-in users has expired, or the router rejects it",
      "run `sluice pass renew FILE` on gateway.sign-in.pass-file; replace a revoked pass with one "
-     "from `sluice pass create --users`", users_pass_refused},
+     "from `sluice pass create --users`", each_gateway<users_pass_refused>},
     {"users_pass_expires", Severity::kHarms, {"SluiceUsersPassExpires", "10m"},
      "The gateway's pass for users is in the last fifth of its lifetime and expires within 14 days",
-     "run `sluice pass renew FILE` on gateway.sign-in.pass-file", users_pass_expires},
+     "run `sluice pass renew FILE` on gateway.sign-in.pass-file", each_gateway<users_pass_expires>},
     {"gateway_pass_expired", Severity::kHarms, {"SluiceGatewayPassExpired", "1m"},
      "The gateway has rejected an expired pass in the last 5 minutes",
      "the gateway logs the pass with event=pass_expired; renew it with `sluice pass renew FILE`",
-     gateway_pass_expired},
+     each_gateway<gateway_pass_expired>},
     {"issuer_keys_unusable", Severity::kHarms, {"SluiceIssuerKeysUnusable", "5m"},
      "The OAuth issuer has no signing key that the gateway supports",
      "give the issuer an RSA or EC key; the gateway logs the cause with event=issuer_keys_unusable",
-     issuer_keys_unusable},
+     each_gateway<issuer_keys_unusable>},
     {"span_receiver_away", Severity::kHarms, {"SluiceSpanReceiverAway", "15m"},
      "The gateway cannot export its spans to gateway.traces.url",
-     "fix the error that the gateway logs with event=span_receiver_away", span_receiver_away},
+     "fix the error that the gateway logs with event=span_receiver_away",
+     each_gateway<span_receiver_away>},
     {"certificate_ended", Severity::kStops, {"SluiceCertificateEnded", "1m"},
      "The gateway's certificate or its CA certificate has expired",
-     kRenew, certificate_ended},
+     kRenew, each_gateway<certificate_ended>},
     {"certificate_refused", Severity::kHarms, {"SluiceCertificateRefused", "1m"},
      "The gateway's certificate is for another host, or not valid yet",
-     kCorrectAndReload, certificate_refused},
+     kCorrectAndReload, each_gateway<certificate_refused>},
     {"certificate_ends", Severity::kHarms, {"SluiceCertificateEnds"},
      "The gateway's certificate is in the last fifth of its lifetime and expires within 14 days",
-     kRenew, certificate_ends},
+     kRenew, each_gateway<certificate_ends>},
     {"agent_unit_down", Severity::kHarms, {"SluiceAgentUnitDown", "2m"},
      "A bridge or agent of this machine (sluice-agent@NAME) is not running, or keeps exiting",
      "check the unit's journal", agent_unit_down},

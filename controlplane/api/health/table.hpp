@@ -66,14 +66,21 @@ class Found {
   // Without a remedy, the finding has that of the row.
   Finding& add(std::string check, std::string message, std::string remedy = {}) {
     if (remedy.empty()) remedy = row_.remedy;
-    to_.push_back({row_.severity, std::move(check), std::move(message), std::move(remedy),
+    to_.push_back({row_.severity, std::move(check), std::move(message) + suffix_, std::move(remedy),
                    std::string(row_.name)});
     return to_.back();
+  }
+  // Returns a collector for the same row that appends this text to each message.
+  Found with_suffix(std::string suffix) const {
+    Found other(row_, to_);
+    other.suffix_ = std::move(suffix);
+    return other;
   }
 
  private:
   const Row& row_;
   Findings& to_;
+  std::string suffix_;
 };
 
 // The parts of the table, each in the file rows_PART.cpp.

@@ -4,7 +4,6 @@
 #include <chrono>
 #include <cstdlib>
 #include <filesystem>
-#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -12,6 +11,7 @@
 
 #include "config/change/named_files.hpp"
 #include "controlplane/api/health/facts.hpp"
+#include "controlplane/api/health/gateway_reports.hpp"
 #include "controlplane/api/health/probe.hpp"
 #include "controlplane/api/health/probes.hpp"
 #include "controlplane/api/services/calls_service.hpp"
@@ -59,9 +59,15 @@ void fill_gateways(const health::Facts& facts, api::StatusReply& reply) {
     api::GatewayStatus& gateway = *reply.add_gateways();
     gateway.set_port(port.name);
     if (port.attached) gateway.set_attached(*port.attached);
-    if (port.name != facts.gateway.port) continue;
-    gateway.set_certificate_ends_s(facts.gateway.certificate_ends_s);
-    for (const health::Use& use : facts.gateway.limits) {
+    // Of several gateways at one port, the status shows that of gateway.yaml, or else the first.
+    const health::GatewayFacts* shown = nullptr;
+    for (const health::GatewayFacts& one : facts.gateways) {
+      if (one.port == port.name && (shown == nullptr || one.file == facts.gateway_file.path))
+        shown = &one;
+    }
+    if (shown == nullptr) continue;
+    gateway.set_certificate_ends_s(shown->certificate_ends_s);
+    for (const health::Use& use : shown->limits) {
       api::GatewayStatus::Limit& limit = *gateway.add_limits();
       limit.set_key(use.name);
       limit.set_used(use.used);
@@ -79,7 +85,9 @@ struct HealthWatch::Probes {
   Disk log;
   health::Probe<health::FileVerdict> file;
   health::Probe<std::uint32_t> trial;
-  health::Probe<health::GatewayLook> gateway;
+  health::Probe<health::GatewayFile> gateway_file;
+  std::shared_ptr<health::GatewayReports> reports = std::make_shared<health::GatewayReports>();
+  health::Probe<std::vector<health::GatewayFacts>> gateways;  // only its jobs use `reports`
   health::Probe<std::vector<health::AgentUnit>> units;
 };
 
@@ -134,9 +142,8 @@ void HealthWatch::sample() {
     history.has_refused = false;
     if (!has_jumped) history.trusted_base_ns = base_ns;
   }
-  const health::GatewayFacts gateway = probes_->gateway.latest().answer.facts;
-  if (gateway.answer == health::GatewayFacts::Answer::kGiven)
-    now[health::key_of("log_lost", "gateway")] = gateway.log_lost;
+  for (const health::GatewayFacts& gateway : probes_->gateways.latest().answer)
+    now[health::key_of("log_lost", "gateway")] += gateway.log_lost;
   history.trends.add(now);
 }
 
@@ -155,13 +162,14 @@ void HealthWatch::ask_probes() {
       });
   probes_->trial.ask(
       [file = runtime.config_file()](const auto&) { return health::overdue_trial(file); });
-  std::map<std::string, std::string> ports;
+  health::GatewaySockets ports;
   for (const config::Port& port : config.ports)
     if (port.gateway) ports[config.router.run_dir + "/local/" + port.name] = port.name;
-  probes_->gateway.ask(
-      [file = watching::beside(runtime.config_file(), "gateway.yaml"), ports](const auto& before) {
-        return health::look_at_gateway(file, ports, before);
-      });
+  probes_->gateway_file.ask([file = watching::beside(runtime.config_file(), "gateway.yaml"), ports](
+                                const auto&) { return health::look_at_gateway_file(file, ports); });
+  probes_->gateways.ask([reports = probes_->reports, ports](const auto&) {
+    return reports->collect(ports, monotonic_ns());
+  });
 }
 
 health::Facts HealthWatch::gather() {
@@ -198,11 +206,13 @@ health::Facts HealthWatch::gather() {
   if (probes_->file.latest(kPatience).answer.is_invalid)
     facts.file_error = "`sluice config check` shows its errors";
   facts.overdue_trial = probes_->trial.latest(kPatience).answer;
-  auto gateway = probes_->gateway.latest(kPatience).answer;
-  facts.gateway = std::move(gateway.facts);
-  facts.logs.push_back({"gateway", facts.gateway.log_waits_ns});
+  facts.gateway_file = probes_->gateway_file.latest(kPatience).answer;
+  facts.gateways = probes_->gateways.latest(kPatience).answer;
+  facts.logs.push_back({"gateway", 0});
+  for (const health::GatewayFacts& gateway : facts.gateways)
+    facts.logs.back().waits_ns = std::max(facts.logs.back().waits_ns, gateway.log_waits_ns);
   // `sluice dev` has the port also where no gateway is installed.
-  if (!has_kernel && !gateway.has_file) facts.gateway_ports.clear();
+  if (!has_kernel && facts.gateway_file.path.empty()) facts.gateway_ports.clear();
   facts.agent_units = probes_->units.latest().answer;
   return facts;
 }

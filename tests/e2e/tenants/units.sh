@@ -121,6 +121,17 @@ pass=$(ask pass create e2e/test/web --tenant 1 --call echo)
 by_http() { [ "$(curl -s --noproxy '*' -H "Authorization: Bearer $pass" -d hello 127.0.0.1:7680/any/echo)" = hello ]; }
 check "its unit passes a request on" wait_for by_http
 check "and reloads" systemctl reload sluice-gateway
+check "and reports its state to the control plane" wait_for gets 3 '.gateways[0].limits | length' status
+
+# ---- The probe of the agents' units.
+unit_problems='[.problems[] | select(.name == "agent_unit_down") | .check] | join(" ")'
+mkdir -p /etc/sluice/agents
+touch /etc/sluice/agents/broken.env
+printf '[Service]\nExecStart=/bin/false\n' >"$unit_folder/sluice-agent@.service"
+systemctl start sluice-agent@broken
+becomes "an agent whose unit has failed is a problem" sluice-agent@broken get "$unit_problems" status
+systemctl reset-failed sluice-agent@broken
+becomes "the problem ends when the unit is reset" "" get "$unit_problems" status
 stop echo
 systemctl stop sluice-gateway sluice-controlplane sluice-dataplane
 stop_systemd

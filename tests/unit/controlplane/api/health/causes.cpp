@@ -67,14 +67,13 @@ void ToyRouter::heal() {
   facts.local_ports = {{"local", 63, 64}};
   facts.drop_kinds = {{"too_big", "too large", "send smaller messages"}};
   facts.gateway_ports = {{"gateway", 1}};
-  facts.gateway.port = "gateway";
-  facts.gateway.answer = GatewayFacts::Answer::kGiven;
-  facts.gateway.is_attached = true;
-  facts.gateway.certificate_ends_s = toy::kNowS + 2 * toy::kDayS;
-  facts.gateway.certificate_lasts_s = 6 * toy::kDayS;
-  facts.gateway.users_pass_ends_s = toy::kNowS + 15 * toy::kDayS;
-  facts.gateway.users_pass_lasts_s = 90 * toy::kDayS;
-  facts.gateway.limits = {{"agents", 89, 100}};
+  facts.gateways.emplace_back().port = "gateway";
+  facts.gateways[0].is_attached = true;
+  facts.gateways[0].certificate_ends_s = toy::kNowS + 2 * toy::kDayS;
+  facts.gateways[0].certificate_lasts_s = 6 * toy::kDayS;
+  facts.gateways[0].users_pass_ends_s = toy::kNowS + 15 * toy::kDayS;
+  facts.gateways[0].users_pass_lasts_s = 90 * toy::kDayS;
+  facts.gateways[0].limits = {{"agents", 89, 100}};
   facts.agent_units = {{"sluice-agent@files", true, "running", 9, 60 * kNsPerSecond},
                        {"sluice-agent@spare", false, "dead", 0, 0}};
   rates = {{"messages", 1000},   {"dropped/too_big", 10}, {"frames/agents", 1000},
@@ -186,49 +185,44 @@ const std::vector<Cause>& all_causes() {
       {"gateway_down", "no gateway is running on port gateway",
        [](R& r) {
          r.facts.gateway_ports[0].attached = 0;
-         r.facts.gateway = {};
-       }},
-      {"gateway_down", "no gateway is running",  // behind a dataplane of 0.3.0
-       [](R& r) {
-         r.facts.gateway_ports[0].attached.reset();
-         r.facts.gateway.answer = GatewayFacts::Answer::kRefused;
+         r.facts.gateways.clear();
        }},
       {"gateway_down", "is not attached",
        [](R& r) {
          r.facts.gateway_ports[0].attached = 0;
-         r.facts.gateway.is_attached = false;
+         r.facts.gateways[0].is_attached = false;
        }},
-      {"gateway_hangs", "does not answer",
-       [](R& r) { r.facts.gateway.answer = GatewayFacts::Answer::kSilent; }},
+      {"gateway_hangs", "does not answer", [](R& r) { r.facts.gateways[0].is_silent = true; }},
       {"gateway_nearly_full", "90 % of limits.agents",
-       [](R& r) { r.facts.gateway.limits[0].used = 90; }},
-      {"gateway_files_bad", "line 2", [](R& r) { r.facts.gateway.file_error = "line 2"; }},
-      {"gateway_files_bad", "no key", [](R& r) { r.facts.gateway.tls_error = "no key"; }},
-      {"gateway_files_bad", "the old ones", [](R& r) { r.facts.gateway.reload_failed = true; }},
+       [](R& r) { r.facts.gateways[0].limits[0].used = 90; }},
+      {"gateway_files_bad", "line 2", [](R& r) { r.facts.gateway_file.error = "line 2"; }},
+      {"gateway_files_bad", "no key", [](R& r) { r.facts.gateways[0].restart_error = "no key"; }},
+      {"gateway_files_bad", "the old ones", [](R& r) { r.facts.gateways[0].reload_failed = true; }},
       {"users_pass_refused", "nobody can sign in",
-       [](R& r) { r.facts.gateway.users_pass_is_refused = true; }},
+       [](R& r) { r.facts.gateways[0].users_pass_is_refused = true; }},
       {"span_receiver_away", "calls are not affected",
-       [](R& r) { r.facts.gateway.span_receiver_is_away = true; }},
+       [](R& r) { r.facts.gateways[0].span_receiver_is_away = true; }},
       {"users_pass_expires", "pass for users expires in",
-       [](R& r) { r.facts.gateway.users_pass_ends_s = kNowS + 13 * kDayS; }},
+       [](R& r) { r.facts.gateways[0].users_pass_ends_s = kNowS + 13 * kDayS; }},
       {"gateway_pass_expired", "clients of 2 services",
-       [](R& r) { r.facts.gateway.expired_pass_services = 2; }},
+       [](R& r) { r.facts.gateways[0].expired_pass_services = 2; }},
       {"issuer_keys_unusable", "no usable signing key",
-       [](R& r) { r.facts.gateway.issuer_keys_are_unusable = true; }},
-      {"issuer_away", "nobody can sign in", [](R& r) { r.facts.gateway.issuer_is_away = true; }},
+       [](R& r) { r.facts.gateways[0].issuer_keys_are_unusable = true; }},
+      {"issuer_away", "nobody can sign in",
+       [](R& r) { r.facts.gateways[0].issuer_is_away = true; }},
       {"issuer_away", "for a day",
        [](R& r) {
-         r.facts.gateway.issuer_is_away = true;
-         r.facts.gateway.issuer_keys = 2;
+         r.facts.gateways[0].issuer_is_away = true;
+         r.facts.gateways[0].issuer_keys = 2;
        }},
       {"certificate_ended", "expired 1 d ago",
-       [](R& r) { r.facts.gateway.certificate_ends_s = kNowS - kDayS; }},
+       [](R& r) { r.facts.gateways[0].certificate_ends_s = kNowS - kDayS; }},
       {"certificate_refused", "not for the host",
-       [](R& r) { r.facts.gateway.certificate_is_foreign = true; }},
+       [](R& r) { r.facts.gateways[0].certificate_is_foreign = true; }},
       {"certificate_refused", "valid only in 1 d",
-       [](R& r) { r.facts.gateway.certificate_ends_s = kNowS + 7 * kDayS; }},
+       [](R& r) { r.facts.gateways[0].certificate_ends_s = kNowS + 7 * kDayS; }},
       {"certificate_ends", "expires in 1 d",
-       [](R& r) { r.facts.gateway.certificate_ends_s = kNowS + kDayS; }},
+       [](R& r) { r.facts.gateways[0].certificate_ends_s = kNowS + kDayS; }},
       {"agent_unit_down", "keeps exiting", [](R& r) { r.facts.agent_units[0].runs_ns = 1; }},
       {"agent_unit_down", "is not running", [](R& r) { r.facts.agent_units[1].is_enabled = true; }},
       // Agents.

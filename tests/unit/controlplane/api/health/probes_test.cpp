@@ -10,7 +10,10 @@
 #include <fstream>
 #include <future>
 
+#include "controlplane/api/health/gateway_reports.hpp"
 #include "controlplane/api/health/probe.hpp"
+#include "sluice/base/clock.hpp"
+#include "sluice/base/unique_fd.hpp"
 
 namespace sluice::health::probes_test {
 namespace {
@@ -62,10 +65,61 @@ TEST(Probes, FilesCountIfTheNextStartWouldFail) {
 TEST(Probes, ReadTheFileOfTheGateway) {
   const std::string file = fmt::format("{}probed-{}.yaml", testing::TempDir(), ::getpid());
   std::ofstream(file) << "gateway: {router: /run/a/local/g, lisen: 1}\n";
-  EXPECT_TRUE(look_at_gateway(file, {{"/run/a/local/g", "g"}}).facts.file_error.contains("lisen"));
+  EXPECT_TRUE(look_at_gateway_file(file, {{"/run/a/local/g", "g"}}).error.contains("lisen"));
   std::ofstream(file) << "gateway: {router: /run/b/local/g}\n";
-  EXPECT_EQ(look_at_gateway(file, {{"/run/a/local/g", "g"}}).facts.port, "") << "another router's";
+  EXPECT_EQ(look_at_gateway_file(file, {{"/run/a/local/g", "g"}}).other_router, "/run/b/local/g");
   std::filesystem::remove(file);
+}
+
+class ReportingGateway : public testing::Test {
+ protected:
+  void SetUp() override {
+    collect(0);
+    ASSERT_EQ(
+        ::connect(socket_.get(), reinterpret_cast<const sockaddr*>(&address_), sizeof address_), 0);
+  }
+  std::vector<GatewayFacts> collect(std::uint64_t second) {
+    return reports_.collect({{port_, "g"}}, second * kNsPerSecond);
+  }
+  void send(const auto& message) {
+    ASSERT_GT(::send(socket_.get(), &message, sizeof message, 0), 0);
+  }
+
+  std::string port_ = fmt::format("/tmp/sluice-port-{}", ::getpid());
+  sockaddr_un address_ = link::gateway_report_address(port_).value_or(sockaddr_un{});
+  GatewayReports reports_;
+  UniqueFd socket_{::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0)};
+  link::GatewayReport report_;
+};
+
+TEST_F(ReportingGateway, IsSilentAfterFourSecondsAndGoneWithItsConnection) {
+  EXPECT_TRUE(collect(1).empty());
+  send(report_);
+  EXPECT_EQ(collect(1).at(0).port, "g");
+  EXPECT_FALSE(collect(4).at(0).is_silent);
+  EXPECT_TRUE(collect(5).at(0).is_silent);
+  send(report_);
+  EXPECT_FALSE(collect(60).at(0).is_silent) << "only the control plane was late";
+  socket_ = UniqueFd();
+  EXPECT_TRUE(collect(61).empty());
+  reports_.collect({}, 0);
+  EXPECT_FALSE(std::filesystem::exists(address_.sun_path));
+}
+
+TEST_F(ReportingGateway, MaySendLongerOrShorterReports) {
+  report_.agents = {9, 10};
+  send(std::array{report_, link::GatewayReport()});
+  EXPECT_TRUE(collect(1).at(0).limits.at(1).reaches(90));
+  send(report_.state);
+  EXPECT_FALSE(collect(2).at(0).limits.at(1).reaches(90));
+}
+
+TEST_F(ReportingGateway, CannotPutShellSyntaxIntoARemedy) {
+  report_.file = {"/etc/a; b"};
+  report_.restart_error.fill('x');
+  send(report_);
+  EXPECT_EQ(collect(1).at(0).file, "FILE");
+  EXPECT_EQ(collect(1).at(0).restart_error, std::string(512, 'x'));
 }
 
 TEST(Probes, ReadWhatSystemdShows) {

@@ -1,0 +1,43 @@
+// Reports the gateway's state to the control plane (sluice/link/gateway_report.hpp). The main loop
+// sends the reports, so they stop if it hangs. Sending never blocks, and nothing is sent to a
+// control plane that does not listen. The thread `files` checks whether a restart would succeed.
+// Call this class from the main thread only.
+#pragma once
+
+#include <unistd.h>
+
+#include <string>
+
+#include "dataplane/gateway/http/server_state.hpp"
+#include "dataplane/gateway/side_thread.hpp"
+
+namespace sluice::gateway {
+
+class StateReporter {
+ public:
+  struct FileCheck {
+    std::string stamp;  // The files are read again only when this has changed.
+    std::string error;
+  };
+
+  // Construct this before the process changes its user.
+  StateReporter(const ServerState& server, Clock& clock, const std::string& file);
+
+  // Sends a report now, and then once a second.
+  void report();
+
+ private:
+  void poll_file_check();
+
+  const ServerState& server_;
+  std::string file_;
+  std::string port_socket_;
+  const uid_t starting_user_ = ::geteuid();
+  UniqueFd socket_;
+  Timer timer_;
+  FileCheck files_;
+  bool is_checking_ = false;
+  SideThread<FileCheck> checker_{"files"};
+};
+
+}  // namespace sluice::gateway
