@@ -169,19 +169,25 @@ void calls_in_clear(const Facts& facts, Found& found) {
   }
 }
 
+constexpr Alert kNearLimits{.name = "SluiceNearAgentLimits", .after = "15m", .bridges_gaps = true};
+constexpr Alert kDeadAgentsStay{.name = "SluiceDeadAgentsStay",
+                                .after = "15m",
+                                .also = "increase(sluice_lease_excuses_total[5m]) > 0",
+                                .also_when = "lease expiry is suspended at least every 5 minutes"};
+
 // clang-format off
 constexpr Row kRows[] = {
-    {"agents_full", Severity::kHarms, {"SluiceNearAgentLimits"},
+    {"agents_full", Severity::kHarms, kNearLimits,
      "The router has reached its agent limit and rejects new agents",
      kMoreAgents, agents_full},
-    {"near_limit", Severity::kNote, {"SluiceNearAgentLimits"},
+    {"near_limit", Severity::kNote, kNearLimits,
      "Agents are at 95 % of their limit, or heartbeats or requests at 80 %",
      "raise the limit", near_limit},
-    {"overload", Severity::kHarms, {"SluiceDeadAgentsStay"},
+    {"overload", Severity::kHarms, kDeadAgentsStay,
      "Requests and heartbeats are dropped because the control plane is overloaded",
      "no action is needed if many agents have just started; otherwise `sluice drops` names the "
      "port, and `sluice status` the limit that is reached", overload},
-    {"pass_ends", Severity::kHarms, {"SluicePassEnds"},
+    {"pass_ends", Severity::kHarms, {"SluicePassEnds", "10m"},
      "A pass in use is in the last fifth of its lifetime and expires within 14 days",
      "renew it with `sluice pass renew FILE`", pass_ends},
     {"unused_pass_expires", Severity::kNote, {},

@@ -59,9 +59,12 @@ void worker_loses_core(const Facts& facts, Found& found) {
   for (const auto& worker : facts.status.dataplane().workers()) {
     const Trend waited = facts.recent[key_of("waited_ns", std::to_string(worker.core()))];
     if (!waited.keeps_growing() || waited.growth * 20 <= kWindowNs) continue;
-    found.add("dataplane", fmt::format("other programs take core {} from its worker for {} of the "
-                                       "time",
-                                       worker.core(), percent_text(waited.growth, kWindowNs)));
+    found
+        .add("dataplane", fmt::format("other programs take core {} from its worker for {} of the "
+                                      "time",
+                                      worker.core(), percent_text(waited.growth, kWindowNs)))
+        .labels = {{"worker", std::to_string(worker.index())},
+                   {"core", std::to_string(worker.core())}};
   }
 }
 
@@ -72,11 +75,13 @@ void add_tables(const Facts& facts, bool are_full, Found& found) {
                        Use{"groups", tables.groups(), tables.groups_capacity()}, facts.members};
   for (const Use& table : all) {
     if (!table.reaches(90) || table.reaches(95) != are_full) continue;
-    found.add(
-        table.name,
-        fmt::format("the table is {} full: {} of {}", percent_text(table.used, table.limit),
-                    with_commas(table.used), with_commas(table.limit)),
-        fmt::format("raise dataplane.{}, then: systemctl restart sluice-dataplane", table.name));
+    found
+        .add(
+            table.name,
+            fmt::format("the table is {} full: {} of {}", percent_text(table.used, table.limit),
+                        with_commas(table.used), with_commas(table.limit)),
+            fmt::format("raise dataplane.{}, then: systemctl restart sluice-dataplane", table.name))
+        .labels = {{"table", table.name}};
   }
 }
 
@@ -109,29 +114,45 @@ bool only_stuck_ports_are_congested(const Facts& facts) {
   return !stuck.empty() && std::ranges::none_of(facts.status.dataplane().ports(), is_overloaded);
 }
 
-// Whether calls to services that never had a replica explain the drops for this reason.
-bool is_caused_by_typos(const Facts& facts, std::string_view reason) {
-  const auto& services = facts.troubled_services.services();
-  return (reason == "unknown_destination" || reason == "hold_expired") && !services.empty() &&
-         std::ranges::all_of(services, &api::ServiceRow::never_served);
+enum class DropCause : std::uint8_t { kRouter, kSender, kMissingService };
+
+DropCause cause_of(const Facts& facts, std::string_view reason) {
+  constexpr std::string_view kOfSenders[] = {
+      "bad_version",   "bad_header_length", "bad_payload_length",
+      "unknown_type",  "reserved_bits",     "source_denied",
+      "tenant_denied", "rate_limited",      "too_many_members"};
+  if (std::ranges::count(kOfSenders, reason) != 0) return DropCause::kSender;
+  if (!is_drop_without_recipient(reason)) return DropCause::kRouter;
+  // The recipient may exist, but be out of this router's reach.
+  if (facts.agents_without_route != 0 || !facts.dead_next_hops.empty()) return DropCause::kRouter;
+  const bool is_missing = std::ranges::count(facts.troubled_services.services(),
+                                             api::HEALTH_MISSING, &api::ServiceRow::health) != 0;
+  return is_missing ? DropCause::kMissingService : DropCause::kSender;
 }
 
 // Every agent that ends or moves costs a few messages, so only a steady loss counts.
-void messages_dropped(const Facts& facts, Found& found) {
+template <DropCause kCause>
+void steady_drops(const Facts& facts, Found& found) {
   const std::uint64_t messages = facts.recent["messages"].growth;
   for (const DropKind& kind : facts.drop_kinds) {
     const Trend dropped = facts.recent[key_of("dropped", kind.reason)];
     if (!dropped.keeps_growing() || dropped.growth <= kTrendSeconds) continue;
-    if (dropped.growth * 100 <= messages) continue;
+    if (dropped.growth * 100 <= messages || cause_of(facts, kind.reason) != kCause) continue;
     if (kind.reason == "egress_full" && only_stuck_ports_are_congested(facts)) continue;
     Finding& finding = found.add(
         "drops " + kind.reason,
         fmt::format("{}: {} of {} dropped in {} s", kind.text, with_commas(dropped.growth),
                     counted(std::max(messages, dropped.growth), "message"), kTrendSeconds),
         kind.remedy);
-    if (is_caused_by_typos(facts, kind.reason)) finding.severity = Severity::kNote;
+    finding.labels = {{"reason", kind.reason}};
   }
 }
+
+constexpr Alert kWorkerLosesCore{
+    .name = "SluiceWorkerLosesCore", .after = "5m", .labels = "worker, core", .bridges_gaps = true};
+constexpr Alert kTableNearlyFull{"SluiceTableNearlyFull", "5m", "table"};
+constexpr Alert kMessagesDropped{
+    .name = "SluiceMessagesDropped", .after = "5m", .labels = "reason", .bridges_gaps = true};
 
 // clang-format off
 constexpr Row kRows[] = {
@@ -148,29 +169,41 @@ constexpr Row kRows[] = {
     {"worker_hangs", Severity::kStops, {"SluiceWorkerHangs", "1m"},
      "A worker has not polled its ports for 5 s",
      "stop the other programs on its core, or: systemctl restart sluice-dataplane", worker_hangs},
-    {"worker_loses_core", Severity::kHarms, {"SluiceWorkerLosesCore"},
+    {"worker_loses_core", Severity::kHarms, kWorkerLosesCore,
      "Other programs take more than 5 % of the core of a worker that polls",
      "`sluice doctor` says how to isolate the core", worker_loses_core},
-    {"table_full", Severity::kHarms, {"SluiceTableNearlyFull"},
+    {"table_full", Severity::kHarms, kTableNearlyFull,
      "A table of the dataplane is 95 % full",
      "raise its limit, and restart the dataplane", table_full},
-    {"table_filling", Severity::kNote, {"SluiceTableNearlyFull"},
+    {"table_filling", Severity::kNote, kTableNearlyFull,
      "A table of the dataplane is 90 % full",
      "raise its limit, and restart the dataplane", table_filling},
     {"buffers_low", Severity::kHarms, {"SluiceBuffersNearlyUsedUp"},
      "Less than 5 % of the packet buffers are free",
      "raise dataplane.mbufs, then: systemctl restart sluice-dataplane", buffers_low},
-    {"rules_not_in_use", Severity::kHarms, {"SluiceRulesNotInUse"},
+    {"rules_not_in_use", Severity::kHarms, {"SluiceRulesNotInUse", "5m"},
      "The dataplane does not use the configured content rules",
      "correct the rules, or: sluice dataplane replace", rules_not_in_use},
-    {"messages_dropped", Severity::kHarms, {"SluiceMessagesDropped"},
+    {"messages_dropped", Severity::kHarms, kMessagesDropped,
      "More than 1 % of the messages, and more than one a second, keep being dropped for one reason",
-     "`sluice drops` shows the remedy for each reason", messages_dropped},
+     "`sluice drops` shows the remedy for each reason", steady_drops<DropCause::kRouter>},
+    {"sender_errors", Severity::kNote, kMessagesDropped,
+     "Senders cause such drops with messages that are malformed, forbidden, over a limit or for an "
+     "unknown recipient",
+     "`sluice drops` shows the remedy for each reason", steady_drops<DropCause::kSender>},
+    {kNoRecipient, Severity::kNote, {},
+     "Messages keep being dropped for lack of a recipient while a called service has no replica",
+     "start the service", steady_drops<DropCause::kMissingService>},
 };
 // clang-format on
 
 }  // namespace
 }  // namespace forwarder
+
+bool is_drop_without_recipient(std::string_view reason) {
+  return reason == "unknown_destination" || reason == "empty_group" || reason == "hold_expired" ||
+         reason == "hold_full";
+}
 
 std::span<const Row> dataplane_rows() {
   return forwarder::kRows;

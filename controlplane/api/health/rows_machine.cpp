@@ -145,6 +145,11 @@ void old_program(const Facts& facts, Found& found) {
   }
 }
 
+constexpr Alert kLogLinesLost{.name = "SluiceLogLinesLost",
+                              .after = "0s",
+                              .also = "increase(sluice_log_lost_lines_total[15m]) > 0",
+                              .also_when = "a line was lost in the last 15 minutes"};
+
 // clang-format off
 constexpr Row kRows[] = {
     {"store_failing", Severity::kStops, {"SluiceStoreFailing"},
@@ -165,7 +170,7 @@ constexpr Row kRows[] = {
     {"few_inodes", Severity::kHarms, {"SluiceFewInodes", "5m"},
      "The disk of the store or the log has less than 1,000 inodes and 10 % of them free",
      "delete other files on the disk", few_inodes},
-    {"log_lines_lost", Severity::kHarms, {"SluiceLogLinesLost"},
+    {"log_lines_lost", Severity::kHarms, kLogLinesLost,
      "Log lines are being lost, or the log has been blocked for 5 s",
      "check the disk of log.file, or restart the program that reads the log, such as "
      "systemd-journald; if the log goes to a pipe, restart this process, too",

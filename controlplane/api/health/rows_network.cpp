@@ -105,9 +105,18 @@ void interface_down(const Facts& facts, Found& found) {
 void port_down(const Facts& facts, Found& found) {
   for (const auto& port : ports_of(facts)) {
     if (port.link_up() || port.disabled()) continue;
-    found.add("port " + port.name(), "has no link",
-              port.has_bond() ? "sluice port show " + port.name() : remedy_for_link(port.device()));
+    found
+        .add("port " + port.name(), "has no link",
+             port.has_bond() ? "sluice port show " + port.name() : remedy_for_link(port.device()))
+        .labels = {{"port", port.name()}};
   }
+}
+
+// As in the metrics of bonds, a member is identified by its position.
+std::map<std::string, std::string> labels_of(const api::Port& port, const api::BondMember& member) {
+  const auto& members = port.bond().members();
+  const auto at = std::ranges::find(members, member.device(), &api::BondMember::device);
+  return {{"port", port.name()}, {"member", std::to_string(at - members.begin())}};
 }
 
 void member_unusable(const Facts& facts, Found& found) {
@@ -115,7 +124,8 @@ void member_unusable(const Facts& facts, Found& found) {
     for (const auto& member : port.bond().members()) {
       const auto [fault, remedy] = fault_of(member, facts);
       if (fault.empty() || port.disabled()) continue;
-      found.add("port " + port.name(), fmt::format("member {} {}", member.device(), fault), remedy);
+      found.add("port " + port.name(), fmt::format("member {} {}", member.device(), fault), remedy)
+          .labels = labels_of(port, member);
     }
   }
 }
@@ -125,9 +135,10 @@ void member_flaps(const Facts& facts, Found& found) {
     for (const auto& member : port.bond().members()) {
       const Trend failures = facts.recent[key_of("failures", member.device())];
       if (failures.growth < 3) continue;
-      found.add("port " + port.name(),
-                fmt::format("member {} keeps failing: {} times in {} s", member.device(),
-                            failures.growth, kTrendSeconds));
+      found
+          .add("port " + port.name(), fmt::format("member {} keeps failing: {} times in {} s",
+                                                  member.device(), failures.growth, kTrendSeconds))
+          .labels = labels_of(port, member);
     }
   }
 }
@@ -139,16 +150,20 @@ void frames_missed(const Facts& facts, Found& found) {
     if (!missed.keeps_growing() || missed.growth * 1000 <= all) continue;
     const std::uint64_t damaged = facts.recent[key_of("damaged", port.name())].growth;
     if (damaged * 2 > missed.growth) {
-      found.add(
-          "port " + port.name(),
-          fmt::format("{} of its frames arrive damaged", percent_text(damaged, all)),
-          "check the cable, the optical levels and the FEC mode: sluice port show " + port.name());
+      found
+          .add("port " + port.name(),
+               fmt::format("{} of its frames arrive damaged", percent_text(damaged, all)),
+               "check the cable, the optical levels and the FEC mode: sluice port show " +
+                   port.name())
+          .labels = {{"port", port.name()}};
       continue;
     }
-    found.add("port " + port.name(),
-              fmt::format("loses {} of its frames: the receive queues overflow{}",
-                          percent_text(missed.growth, all),
-                          port.has_losses() ? "" : ", or frames arrive damaged"));
+    found
+        .add("port " + port.name(),
+             fmt::format("loses {} of its frames: the receive queues overflow{}",
+                         percent_text(missed.growth, all),
+                         port.has_losses() ? "" : ", or frames arrive damaged"))
+        .labels = {{"port", port.name()}};
   }
 }
 
@@ -244,10 +259,11 @@ void router_unreachable(const Facts& facts, Found& found) {
     bool is_told = false;
     for (const auto& obstacle : cluster.obstacles()) {
       if (!is_about(obstacle, router)) continue;
-      found.add("cluster", obstacle, remedy);
+      found.add("cluster", obstacle, remedy).labels = {{"router", router}};
       is_told = true;
     }
-    if (!is_told) found.add("cluster", router + ": it is not responding", remedy);
+    if (!is_told)
+      found.add("cluster", router + ": it is not responding", remedy).labels = {{"router", router}};
   }
 }
 
@@ -265,6 +281,36 @@ void link_silent(const Facts& facts, Found& found) {
                                    counted(facts.silent_links, "link")));
 }
 
+constexpr Alert kPortDown{.name = "SluicePortDown", .labels = "port", .is_critical = true};
+constexpr Alert kMemberFlaps{
+    .name = "SluiceBondMemberFlaps",
+    .after = "0s",
+    .labels = "port, member",
+    .also = "increase(sluice_bond_member_failures_total[15m]) > 3",
+    .also_when = "a member has failed more than three times in 15 minutes"};
+constexpr Alert kFramesMissed{
+    .name = "SluiceFramesMissed",
+    .after = "5m",
+    .labels = "port",
+    .also =
+        "rate(sluice_port_missed_frames_total[5m]) / (rate(sluice_port_missed_frames_total[5m]) + "
+        "rate(sluice_port_received_frames_total[5m])) > 0.001",
+    .also_when = "short bursts add up to that share over 5 minutes"};
+constexpr Alert kRouterUnreachable{.name = "SluiceRouterUnreachable",
+                                   .labels = "router",
+                                   .is_critical = true,
+                                   .is_cluster_wide = true,
+                                   .also = "sluice_sync_connected == 0 or sluice_sync_silent == 1",
+                                   .also_when = "only its replication connection is down"};
+// sluice_sync_findings counts the same findings as the row, and adds the label `kind`.
+constexpr Alert kReplicationDrift{
+    .name = "SluiceReplicationDrift",
+    .after = "10m",
+    .also =
+        "sum by (job, instance, kind) (sluice_sync_findings{kind!~\"down|obstacle\"}) > 0 or sum "
+        "by (job, instance, router) (increase(sluice_sync_repaired_agents_total[1h])) > 0",
+    .also_when = "replicated agents had to be repaired in the last hour"};
+
 // clang-format off
 constexpr Row kRows[] = {
     {"interface_missing", Severity::kStops, {"SluiceInterfaceMissing", "1m"},
@@ -273,16 +319,16 @@ constexpr Row kRows[] = {
     {"interface_down", Severity::kStops, {"SluiceInterfaceDown", "1m"},
      "The host interface of a port has been set down",
      "bring the interface up with `ip link`", interface_down},
-    {"port_down", Severity::kHarms, {"SluicePortDown"},
+    {"port_down", Severity::kHarms, kPortDown,
      "A port has no link",
      "check the cable and the port at its other end", port_down},
-    {"member_unusable", Severity::kHarms, {"SluiceBondDegraded"},
+    {"member_unusable", Severity::kHarms, {"SluiceBondDegraded", "2m", "port, member"},
      "A member of a bond is neither active nor on standby",
      "check its cable and its port on the switch", member_unusable},
-    {"member_flaps", Severity::kHarms, {"SluiceBondMemberFlaps"},
+    {"member_flaps", Severity::kHarms, kMemberFlaps,
      "A member of a bond keeps failing",
      "check its cable and its port on the switch", member_flaps},
-    {"frames_missed", Severity::kHarms, {"SluiceFramesMissed"},
+    {"frames_missed", Severity::kHarms, kFramesMissed,
      "A port keeps losing more than 0.1 % of its frames",
      "if `sluice stats --watch` shows busy workers, add workers; otherwise check the cable, or "
      "the programs at a local port", frames_missed},
@@ -307,13 +353,13 @@ constexpr Row kRows[] = {
      "A gateway through which agents or routers are reached is not responding",
      "check that gateway and the cable to it; `sluice neighbor list` shows its state",
      next_hop_down},
-    {"agents_without_route", Severity::kHarms, {"SluiceAgentsWithoutRoute"},
+    {"agents_without_route", Severity::kHarms, {"SluiceAgentsWithoutRoute", "10m"},
      "Some agents have no route through any port of the router",
      "compare their endpoints in `sluice agent list` with `ip route`", agents_without_route},
-    {"router_unreachable", Severity::kHarms, {"SluiceRouterUnreachable"},
+    {"router_unreachable", Severity::kHarms, kRouterUnreachable,
      "A router of the cluster is not responding",
      "run `sluice doctor` on it, and check the cables to it", router_unreachable},
-    {"cluster_obstacle", Severity::kHarms, {"SluiceReplicationDrift"},
+    {"cluster_obstacle", Severity::kHarms, kReplicationDrift,
      "Routers cannot discover each other, or disagree about agents, tenants, rules or the time",
      "sluice cluster check", cluster_obstacle},
     {"link_silent", Severity::kHarms, {"SluiceLinkSilent", "2m"},

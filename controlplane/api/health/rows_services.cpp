@@ -210,6 +210,14 @@ void agent_unit_down(const Facts& facts, Found& found) {
 constexpr std::string_view kRenew =
     "renew the certificate and its chain, then: systemctl reload sluice-gateway";
 
+constexpr Alert kCertificateEnds{.name = "SluiceCertificateEnds",
+                                 .after = "10m",
+                                 .also =
+                                     "sluice_gateway_certificate_end_seconds - time() < 14 * 86400 "
+                                     "unless sluice_gateway_certificate_end_seconds - time() > "
+                                     "sluice_gateway_certificate_lifetime_seconds / 5",
+                                 .also_when = "a gateway's own metrics show this"};
+
 // clang-format off
 constexpr Row kRows[] = {
     {"gateway_down", Severity::kStops, {"SluiceGatewayDown", "1m"},
@@ -252,7 +260,7 @@ constexpr Row kRows[] = {
     {"certificate_refused", Severity::kHarms, {"SluiceCertificateRefused", "1m"},
      "The gateway's certificate is for another host, or not valid yet",
      kCorrectAndReload, each_gateway<certificate_refused>},
-    {"certificate_ends", Severity::kHarms, {"SluiceCertificateEnds"},
+    {"certificate_ends", Severity::kHarms, kCertificateEnds,
      "The gateway's certificate is in the last fifth of its lifetime and expires within 14 days",
      kRenew, each_gateway<certificate_ends>},
     {"agent_unit_down", Severity::kHarms, {"SluiceAgentUnitDown", "2m"},

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -35,6 +36,8 @@ struct Finding {
   // If it is of a service, and so the same at all routers.
   std::string service = {};
   std::uint32_t tenant = 0;
+  // The values of Alert::labels. Only the metrics have them; the API does not.
+  std::map<std::string, std::string> labels = {};
 
   friend bool operator==(const Finding&, const Finding&) = default;
 };
@@ -43,11 +46,19 @@ using Findings = std::vector<Finding>;
 struct Facts;
 class Found;
 
+// The rule that is generated for prometheus-alerts.yml. Several rows may share one alert.
 struct Alert {
-  std::string_view name;  // empty only for a note
-  // For how long the row must hold, such as "1m". Empty: the rule is written by hand in
-  // prometheus-alerts.yml, because it has labels from other metrics.
-  std::string_view after = {};
+  std::string_view name;          // empty only for a note
+  std::string_view after = "1m";  // how long the problem must last
+  // The labels that each finding has, such as "port, member". Each combination is one alert.
+  std::string_view labels = {};
+  bool is_critical = false;      // Without this, only the level fail is critical.
+  bool is_cluster_wide = false;  // One alert covers all routers that report the same labels.
+  bool bridges_gaps = false;     // Gaps of under a minute do not interrupt a fluctuating problem.
+  // A PromQL condition that also fires the alert, for what only Prometheus knows, such as a long
+  // history. The manual lists `also_when`, which says it in words.
+  std::string_view also = {};
+  std::string_view also_when = {};
 };
 
 struct Row {
@@ -97,6 +108,10 @@ Findings find_problems(const Facts& facts);
 
 // Those whose calls to a service in trouble fail: three names at most, and the number of the rest.
 std::string failing_callers(const api::ServiceRow& service);
+
+// Returns whether calls to a service without replicas cause drops for this reason.
+bool is_drop_without_recipient(std::string_view reason);
+inline constexpr std::string_view kNoRecipient = "no_recipient";  // the row for those drops
 
 // The field StatusReply.problems.
 void set_problems(const Findings& findings, api::StatusReply& status);

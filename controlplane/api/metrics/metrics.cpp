@@ -57,6 +57,28 @@ std::vector<prometheus::MetricFamily> collect_metrics(const MetricSources& sourc
   return families;
 }
 
+namespace {
+
+Family problem_details(const health::Findings& problems) {
+  Family details(
+      "sluice_health_problem_details",
+      "Current problems by the part that they concern; each has only the labels that apply",
+      Kind::kGauge);
+  std::map<Labels, double> counts;
+  for (const health::Finding& problem : problems) {
+    if (problem.labels.empty()) continue;
+    Labels labels{{"problem", problem.name}};
+    for (const auto& [name, value] : problem.labels)
+      labels.push_back({name, value});
+    ++counts[labels];
+  }
+  for (const auto& [labels, count] : counts)
+    details.add(count, labels);
+  return details;
+}
+
+}  // namespace
+
 std::vector<prometheus::MetricFamily> collect_problems(const health::Findings& problems) {
   Family family("sluice_health_problems", "Problems that `sluice status` shows, by their name",
                 Kind::kGauge);
@@ -78,6 +100,7 @@ std::vector<prometheus::MetricFamily> collect_problems(const health::Findings& p
   Families families;
   family.into(families);
   services.into(families);
+  problem_details(problems).into(families);
   return families;
 }
 

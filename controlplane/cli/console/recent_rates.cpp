@@ -70,6 +70,7 @@ Findings RecentRates::findings(std::uint64_t now_ms) const {
                      counted(sum.count, "message"), sum.ports.size() == 1 ? "port" : "ports",
                      fmt::join(sum.ports, ", ")),
          known->second.remedy()});
+    if (health::is_drop_without_recipient(sum.reason)) found.back().name = health::kNoRecipient;
   }
   return found;
 }

@@ -7,9 +7,6 @@ const KEPT_MS = 600000;
 const PATIENCE_MS = 5000;  // the console itself gives up on the router after 2 s
 const ORDER = ['fail', 'warn', 'note'];
 
-// An outage shows as drops for several of these reasons, and perhaps as a missing service.
-const REACH_NOBODY = /^drops (unknown_destination|hold_expired|hold_full|empty_group)$/;
-
 // Findings with the same subject and remedy are one problem.
 function grouped(findings) {
   const groups = new Map();
@@ -21,9 +18,9 @@ function grouped(findings) {
   return [...groups.values()].sort((a, b) => ORDER.indexOf(a.severity) - ORDER.indexOf(b.severity));
 }
 
-// Such drops become `effects` of a missing service, or else of the first of them.
+// Drops without a recipient become `effects` of a missing service, or else of the first of them.
 function withOneOutage(findings) {
-  const drops = findings.filter(({check}) => REACH_NOBODY.test(check));
+  const drops = findings.filter(({name}) => name === 'no_recipient');
   const cause = findings.find(({name}) => name === 'service_missing') ?? drops[0];
   const effects = drops.filter((one) => one !== cause);
   cause?.effects.push(...effects.map(({check}) => check));

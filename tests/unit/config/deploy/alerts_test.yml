@@ -1,4 +1,5 @@
 # promtool test rules: which alerts fire for which metrics. Samples are 30 s apart; "a+bxn" is a, a+b, ... with n steps.
+# The test Problems.FireTheirAlertsUnderPromtool fires the alert of each problem; this file has the other cases.
 rule_files: [../../../../config/deploy/monitoring/prometheus-alerts.yml]
 evaluation_interval: 30s
 tests:
@@ -38,8 +39,8 @@ tests:
     interval: 30s
     input_series:
       - {series: 'up{job="sluice", instance="a"}', values: 1 0 1 1 1 1}
-      - {series: 'sluice_link_state{job="sluice", instance="a"}', values: 3 3 0 3 3 3}
-      - {series: 'sluice_port_link_up{job="sluice", instance="a", port="p1"}', values: 1 1 0 1 1 1}
+      - {series: 'sluice_health_problems{job="sluice", instance="a", problem="dataplane_down"}',
+         values: 0 0 1 0 0 0}
       - {series: 'sluice_sync_connected{job="sluice", instance="a", router="b"}', values: 1 0 1 1 1 1}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 1m}
@@ -49,10 +50,12 @@ tests:
     interval: 30s
     input_series:
       - {series: 'up{job="sluice", instance="a"}', values: 0+0x10}
-      - {series: 'sluice_link_state{job="sluice", instance="b"}', values: 0+0x10}
-      - {series: 'sluice_port_link_up{job="sluice", instance="b", port="p1"}', values: 0+0x10}  # does not fire, too
-      - {series: 'sluice_link_state{job="sluice", instance="c"}', values: 3+0x10}
-      - {series: 'sluice_link_stalled{job="sluice", instance="c"}', values: 1+0x10}
+      - {series: 'sluice_health_problems{job="sluice", instance="b", problem="dataplane_down"}',
+         values: 1 1 1 1 0 0}
+      - {series: 'sluice_health_problems{job="sluice", instance="b", problem="dataplane_not_ready"}',
+         values: 0 0 0 0 1 1}
+      - {series: 'sluice_health_problems{job="sluice", instance="c", problem="dataplane_hangs"}',
+         values: 1+0x10}
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 2m
@@ -61,80 +64,59 @@ tests:
           - {labels: '{alertname="SluiceDataplaneNotReady", instance="b"}', value: 1}
           - {labels: '{alertname="SluiceDataplaneNotReady", instance="c"}', value: 1}
 
-  - name: each fault of a router fires its alert
+  - name: intermittent faults fire from the history of their counters
     interval: 30s
     input_series:
-      - {series: 'sluice_link_state{job="sluice", instance="a"}', values: 3+0x80}
-      - {series: 'sluice_port_link_up{job="sluice", instance="a", port="p1"}', values: 1+0x80}
-      - {series: 'sluice_port_link_up{job="sluice", instance="a", port="p2"}', values: 0+0x80}
-      - {series: 'sluice_bond_member_usable{job="sluice", instance="a", port="p1", member="0"}', values: 1+0x80}
-      - {series: 'sluice_bond_member_usable{job="sluice", instance="a", port="p1", member="1"}', values: 0+0x80}
-      - {series: 'sluice_bond_member_usable{job="sluice", instance="a", port="p2", member="0"}', values: 0+0x80}
       - {series: 'sluice_bond_member_failures_total{job="sluice", instance="a", port="p1", member="0"}', values: 9+0x80}
       - {series: 'sluice_bond_member_failures_total{job="sluice", instance="a", port="p1", member="1"}', values: 0+1x80}
-      - {series: 'sluice_store_failing{job="sluice", instance="a"}', values: 1+0x80}
-      - {series: 'sluice_table_groups{job="sluice", instance="a"}', values: 95+0x80}
-      - {series: 'sluice_table_groups_capacity{job="sluice", instance="a"}', values: 100+0x80}
-      - {series: 'sluice_table_adjacencies{job="sluice", instance="a"}', values: 95+0x80}
-      - {series: 'sluice_table_adjacencies_capacity{job="sluice", instance="a"}', values: 100+0x80}
-      - {series: 'sluice_buffers_free{job="sluice", instance="a"}', values: 40+0x80}
-      - {series: 'sluice_buffers_capacity{job="sluice", instance="a"}', values: 1000+0x80}
-      - {series: 'sluice_port_received_messages_total{job="sluice", instance="a", port="p1"}', values: 0+30000x80}
-      - {series: 'sluice_port_received_messages_total{job="sluice", instance="a", port="p2"}', values: 0+30000x80}
-      # Together 2 % of the messages.
-      - {series: 'sluice_port_dropped_messages_total{job="sluice", instance="a", port="p1", reason="expired"}',
-         values: 0+600x80}
-      - {series: 'sluice_port_dropped_messages_total{job="sluice", instance="a", port="p2", reason="expired"}',
-         values: 0+600x80}
       - {series: 'sluice_port_received_frames_total{job="sluice", instance="a", port="p1"}', values: 0+40000x80}
       - {series: 'sluice_port_missed_frames_total{job="sluice", instance="a", port="p1"}', values: 0+400x80}
-      - {series: 'sluice_worker_waited_seconds_total{job="sluice", instance="a", worker="0", core="1"}',
-         values: 0+6x80}
       - {series: 'sluice_sync_findings{job="sluice", instance="a", kind="clock"}', values: 1+0x80}
-      - {series: 'sluice_rules_in_use{job="sluice", instance="a"}', values: 0+0x80}
-      - {series: 'sluice_registry_unreachable_agents{job="sluice", instance="a"}', values: 2+0x80}
       - {series: 'sluice_log_lost_lines_total{job="sluice", instance="a"}', values: 0+1x80}
-      - {series: 'sluice_registry_ending_pass_agents{job="sluice", instance="a"}', values: 3+0x80}
-    promql_expr_test:
-      - expr: count by (alertname, port, table, reason, core, kind) (ALERTS{alertstate="firing"})
-        eval_time: 30m
-        exp_samples:
-          - {labels: '{alertname="SluicePortDown", port="p2"}', value: 1}
-          - {labels: '{alertname="SluiceBondDegraded", port="p1"}', value: 1}
-          - {labels: '{alertname="SluiceBondMemberFlaps", port="p1"}', value: 1}
-          - {labels: '{alertname="SluiceStoreFailing"}', value: 1}
-          - {labels: '{alertname="SluiceTableNearlyFull", table="groups"}', value: 1}
-          - {labels: '{alertname="SluiceTableNearlyFull", table="adjacencies"}', value: 1}
-          - {labels: '{alertname="SluiceBuffersNearlyUsedUp"}', value: 1}
-          - {labels: '{alertname="SluiceMessagesDropped", reason="expired"}', value: 1}
-          - {labels: '{alertname="SluiceFramesMissed", port="p1"}', value: 1}
-          - {labels: '{alertname="SluiceWorkerLosesCore", core="1"}', value: 1}
-          - {labels: '{alertname="SluiceReplicationDrift", kind="clock"}', value: 1}
-          - {labels: '{alertname="SluiceRulesNotInUse"}', value: 1}
-          - {labels: '{alertname="SluiceAgentsWithoutRoute"}', value: 1}
-          - {labels: '{alertname="SluiceLogLinesLost"}', value: 1}
-          - {labels: '{alertname="SluicePassEnds"}', value: 1}
-
-  - name: near the limits on agents, and overloaded
-    interval: 30s
-    input_series:
-      - {series: 'sluice_registry_agents{job="sluice", instance="a", origin="registered"}', values: 95+0x80}
-      - {series: 'sluice_registry_agents_capacity{job="sluice", instance="a"}', values: 100+0x80}
-      - {series: 'sluice_heartbeat_accepted_total{job="sluice", instance="b"}', values: 0+2700x80}
-      - {series: 'sluice_heartbeat_rate_limit{job="sluice", instance="b"}', values: 100+0x80}
-      - {series: 'sluice_link_punts_total{job="sluice", instance="c"}', values: 0+2700x80}
-      - {series: 'sluice_request_rate_limit{job="sluice", instance="c"}', values: 100+0x80}
-      - {series: 'sluice_link_punts_total{job="sluice", instance="d"}', values: 0+1500x80}
-      - {series: 'sluice_request_rate_limit{job="sluice", instance="d"}', values: 100+0x80}
       - {series: 'sluice_lease_excuses_total{job="sluice", instance="d"}', values: 0+1x80}
     promql_expr_test:
-      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, port, kind) (ALERTS{alertstate="firing"})
         eval_time: 30m
         exp_samples:
-          - {labels: '{alertname="SluiceNearAgentLimits", instance="a"}', value: 1}
-          - {labels: '{alertname="SluiceNearAgentLimits", instance="b"}', value: 1}
-          - {labels: '{alertname="SluiceNearAgentLimits", instance="c"}', value: 1}
-          - {labels: '{alertname="SluiceDeadAgentsStay", instance="d"}', value: 1}
+          - {labels: '{alertname="SluiceBondMemberFlaps", port="p1"}', value: 1}
+          - {labels: '{alertname="SluiceFramesMissed", port="p1"}', value: 1}
+          - {labels: '{alertname="SluiceReplicationDrift", kind="clock"}', value: 1}
+          - {labels: '{alertname="SluiceLogLinesLost"}', value: 1}
+          - {labels: '{alertname="SluiceDeadAgentsStay"}', value: 1}
+
+  - name: the router's verdict decides, even with short gaps, and even without the details that release 0.4.0 lacks
+    interval: 30s
+    input_series:
+      - {series: 'sluice_worker_waited_seconds_total{job="sluice", instance="adaptive", worker="0", core="1"}',
+         values: 0+6x20}
+      - {series: 'sluice_port_received_messages_total{job="sluice", instance="outage"}',
+         values: 0+600x20}
+      - {series: 'sluice_port_dropped_messages_total{job="sluice", instance="outage", reason="empty_group"}',
+         values: 0+600x20}
+      - {series: 'sluice_health_problems{job="sluice", instance="outage", problem="no_recipient"}',
+         values: 1+0x20}
+      - {series: 'sluice_health_problem_details{job="sluice", instance="a", problem="messages_dropped", reason="x"}',
+         values: 1+0x5 stale 1+0x10}
+      - {series: 'sluice_health_problems{job="sluice", instance="older", problem="port_down"}',
+         values: 1+0x20}
+    promql_expr_test:
+      - expr: count by (alertname, instance, reason) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="SluiceMessagesDropped", instance="a", reason="x"}', value: 1}
+          - {labels: '{alertname="SluicePortDown", instance="older"}', value: 1}
+
+  - name: a service's alert continues while any router reports the problem
+    interval: 30s
+    input_series:
+      - {series: 'sluice_service_problems{job="sluice", instance="a", problem="service_failing", service="y"}',
+         values: 1+0x5 stale}
+      - {series: 'sluice_service_problems{job="sluice", instance="b", problem="service_failing", service="y"}',
+         values: _x6 1+0x5}
+    promql_expr_test:
+      - expr: count by (alertstate) (ALERTS)
+        eval_time: 3m
+        exp_samples: [{labels: '{alertstate="firing"}', value: 1}]
 
   - name: one alert names the dead router, whoever misses it; corrected agents are a fault, too
     interval: 30s
@@ -150,9 +132,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: sluice, router: c}
             exp_annotations:
-              summary: Router c is unreachable from 2 other routers
+              summary: 'router c: A router of the cluster is not responding'
               description: >-
-                Its agents may be unreachable. Run `sluice doctor` on it, and `sluice cluster check` on another router.
+                Run `sluice status` on any router. Remedy: run `sluice doctor` on it, and check the cables to it. This
+                alert also fires if only its replication connection is down.
     promql_expr_test:
       - expr: count by (instance, router) (ALERTS{alertname="SluiceReplicationDrift", alertstate="firing"})
         eval_time: 20m

@@ -20,6 +20,7 @@
 #include "config/os/read_file.hpp"
 #include "controlplane/api/metrics/metrics.hpp"
 #include "tests/support/source_tree.hpp"
+#include "tests/unit/controlplane/api/health/alert_rules.hpp"
 #include "tests/unit/controlplane/api/health/causes.hpp"
 
 namespace sluice::health::table_test {
@@ -53,18 +54,6 @@ void expect_end(const char* file, const std::string& end) {
   EXPECT_TRUE(text == made) << file << " is out of date. Write it anew: " << kWriteAnew;
 }
 
-// A block scalar of YAML, which needs no quoting.
-std::string folded(std::string_view text) {
-  constexpr std::size_t kColumns = 104;
-  std::string lines = ">-\n";
-  while (!text.empty()) {
-    const std::size_t end = text.size() <= kColumns ? text.size() : text.rfind(' ', kColumns);
-    lines += fmt::format("            {}\n", text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
-  }
-  return lines;
-}
-
 TEST(Problems, EachComesAndGoesWithinTenSeconds) {
   for (const Cause& cause : all_causes()) {
     SCOPED_TRACE(cause.row);
@@ -73,9 +62,10 @@ TEST(Problems, EachComesAndGoesWithinTenSeconds) {
     ASSERT_EQ(names_of(find_problems(router.facts)), "");
     cause.provoke(router);
     router.pass(kSeconds);
-    const Findings found = find_problems(router.facts);
+    Findings found = find_problems(router.facts);
     EXPECT_EQ(names_of(found), cause.row);
-    for (const Finding& finding : found) {
+    for (Finding& finding : found) {
+      finding.labels.clear();  // The API does not carry them.
       EXPECT_TRUE(finding.message.contains(cause.message)) << finding.message;
       EXPECT_FALSE(finding.check.empty() || finding.remedy.empty());
     }
@@ -92,6 +82,7 @@ TEST(Problems, EachRowHasACauseAndItsOwnName) {
   std::set<std::string_view> names;
   for (const Row& row : all_rows()) {
     EXPECT_TRUE(names.insert(row.name).second) << row.name;
+    if (row.name == kNoRecipient) continue;  // It never appears alone, and has its own test.
     EXPECT_NE(std::ranges::count(all_causes(), row.name, &Cause::row), 0)
         << "add a cause for " << row.name << " to causes.cpp";
   }
@@ -133,14 +124,16 @@ TEST(Problems, AServiceThatNeverHadAReplicaIsOnlyANote) {
   EXPECT_EQ(find_problems(facts).at(0).severity, Severity::kNote);
 }
 
-TEST(Problems, TheDropsOfARepeatedTypoAreOnlyANote) {
+TEST(Problems, DropsWithoutARecipientCountOnlyIfTheRouterLacksARoute) {
   ToyRouter router;
   router.facts.drop_kinds = {{"hold_expired", "held", "wait"}};
   router.rates["dropped/hold_expired"] = 500;
   router.pass(kSeconds);
-  EXPECT_EQ(find_problems(router.facts).at(0).severity, Severity::kHarms);
-  router.facts.troubled_services.add_services()->set_never_served(true);
-  EXPECT_EQ(find_problems(router.facts).at(0).severity, Severity::kNote);
+  EXPECT_EQ(names_of(find_problems(router.facts)), "sender_errors");
+  router.facts.troubled_services.add_services()->set_health(api::HEALTH_MISSING);
+  EXPECT_EQ(names_of(find_problems(router.facts)), "service_missing no_recipient");
+  router.facts.agents_without_route = 1;
+  EXPECT_EQ(names_of(find_problems(router.facts)), "service_missing messages_dropped");
 }
 
 TEST(Problems, ARemedyIsSafeToPaste) {
@@ -169,26 +162,15 @@ TEST(Trends, ACounterThatIsClearedHasNotGrown) {
 TEST(Problems, AreListedInTheManual) {
   std::string table = "\n| Name | Level | Meaning | Alert |\n|---|---|---|---|\n";
   for (const Row& row : all_rows()) {
-    table += fmt::format("| {} | {} | {} | {} |\n", row.name, word_of(row.severity), row.meaning,
-                         row.alert.name);
+    table += fmt::format("| {} | {} | {} | {}{}{} |\n", row.name, word_of(row.severity),
+                         row.meaning, row.alert.name, row.alert.also.empty() ? "" : ", also if ",
+                         row.alert.also_when);
   }
   expect_end("config/manual/problems.md", table);
 }
 
 TEST(Problems, MakeTheirAlerts) {
-  std::string rules;
-  for (const Row& row : all_rows()) {
-    if (row.alert.after.empty()) continue;
-    rules += fmt::format(
-        "      - alert: {}\n        expr: sluice_health_problems{{problem=\"{}\"}} > 0\n"
-        "        for: {}\n        labels: {{severity: {}}}\n        annotations:\n"
-        "          summary: {}          description: {}",
-        row.alert.name, row.name, row.alert.after,
-        row.severity == Severity::kStops ? "critical" : "warning",
-        folded(fmt::format("{{{{ $labels.instance }}}}: {}", row.meaning)),
-        folded(fmt::format("Run `sluice status` on the router. Remedy: {}.", row.remedy)));
-  }
-  expect_end(kAlerts, rules);
+  expect_end(kAlerts, alert_rules());
 }
 
 TEST(Problems, EachHasAnAlertAndEachAlertAProblem) {
@@ -197,7 +179,7 @@ TEST(Problems, EachHasAnAlertAndEachAlertAProblem) {
   for (const Row& row : all_rows()) {
     if (row.alert.name.empty() && row.severity == Severity::kNote) continue;
     of_rows.emplace(row.alert.name);
-    EXPECT_TRUE(!row.alert.after.empty() || tested.contains(row.alert.name))
+    EXPECT_TRUE(row.alert.also.empty() || tested.contains(row.alert.name))
         << "alerts_test.yml does not fire " << row.alert.name;
   }
   std::set<std::string> of_file;
@@ -206,35 +188,46 @@ TEST(Problems, EachHasAnAlertAndEachAlertAProblem) {
   EXPECT_EQ(of_file, of_rows);
 }
 
-// Each cause is a router of its own, which is healed after 20 minutes.
+// Returns promtool's input for a router that has these problems for 20 minutes.
+std::string series_of(const Findings& found, std::ptrdiff_t job) {
+  std::string series;
+  for (const auto& family : controlplane::collect_problems(found)) {
+    for (const auto& metric : family.metric) {
+      if (metric.gauge.value == 0) continue;
+      series += fmt::format("  - {{series: '{}{{job=\"{}\"", family.name, job);
+      for (const auto& label : metric.label)
+        series += fmt::format(", {}=\"{}\"", label.name, label.value);
+      series += "}', values: 1+0x20 stale}\n";
+    }
+  }
+  return series;
+}
+
+// Each cause is a job of its own, and must fire exactly one alert, with the labels of its finding.
 TEST(Problems, FireTheirAlertsUnderPromtool) {
-  const std::string rules = text_of(kAlerts);
   std::string series;
   std::string fired;
   for (const Cause& cause : all_causes()) {
-    // alerts_test.yml has the others.
-    if (!rules.contains(fmt::format("health_problems{{problem=\"{}\"", cause.row))) continue;
     ToyRouter router;
     cause.provoke(router);
     router.pass(kSeconds);
-    const auto instance = &cause - all_causes().data();
-    const auto families = controlplane::collect_problems(find_problems(router.facts));
-    for (const auto& metric : families.at(0).metric) {
-      if (metric.gauge.value == 0) continue;
-      series +=
-          fmt::format("  - {{series: '{}{{instance=\"{}\", {}=\"{}\"}}', values: {}+0x20 0+0x5}}\n",
-                      families[0].name, instance, metric.label[0].name, metric.label[0].value,
-                      metric.gauge.value);
-    }
-    fired +=
-        fmt::format("    - {{labels: '{{alertname=\"{}\", instance=\"{}\"}}', value: 1}}\n",
-                    std::ranges::find(all_rows(), cause.row, &Row::name)->alert.name, instance);
+    const auto job = &cause - all_causes().data();
+    const Findings found = find_problems(router.facts);
+    series += series_of(found, job);
+    const Alert& alert = std::ranges::find(all_rows(), cause.row, &Row::name)->alert;
+    if (alert.name.empty()) continue;
+    EXPECT_EQ(found.at(0).labels.empty(), alert.labels.empty()) << cause.row;
+    fired += fmt::format("    - {{labels: '{{alertname=\"{}\", job=\"{}\"", alert.name, job);
+    for (const auto& [name, value] : found.at(0).labels)
+      fired += fmt::format(", {}=\"{}\"", name, value);
+    fired += "}', value: 1}\n";
   }
   const std::string file = fmt::format("{}problems-{}.yml", testing::TempDir(), ::getpid());
   std::ofstream(file) << fmt::format(
       "rule_files: ['{}']\ntests:\n- interval: 1m\n  input_series:\n{}  promql_expr_test:\n"
       "  - {{expr: ALERTS, eval_time: 22m}}\n"
-      "  - expr: count by (alertname, instance) (ALERTS{{alertstate=\"firing\"}})\n"
+      "  - expr: count without (alertstate, severity, problem, level, tenant, service) "
+      "(ALERTS{{alertstate=\"firing\"}})\n"
       "    eval_time: 20m\n    exp_samples:\n{}",
       test::source_path(kAlerts), series, fired);
   auto run = config::CheckRun::start("/usr/bin/env", {"promtool", "test", "rules", file});

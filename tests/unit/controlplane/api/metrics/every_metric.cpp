@@ -156,6 +156,12 @@ std::vector<prometheus::MetricFamily> every_metric() {
   health::Findings problems;
   for (const health::Row& row : health::call_rows())
     problems.push_back({row.severity, "service files", {}, {}, std::string(row.name), "files", 1});
+  for (const health::Row& row : health::all_rows()) {
+    if (row.alert.labels.empty()) continue;
+    problems.emplace_back().name = row.name;
+    for (const char* label : {"core", "member", "port", "reason", "router", "table", "worker"})
+      problems.back().labels[label] = "1";
+  }
   add(collect_problems(problems));
   calls::ReportingRouter router;
   for (const auto reason : {CallFailure::kToolError, CallFailure::kCancelled})
