@@ -1,7 +1,7 @@
 // The small panels of the first page: MCP servers, gateways, passes that end soon, and what the figures lack.
 
 import {link} from './api.js';
-import {failures, health, serviceLink, signed} from './calls.js';
+import {errorCell, health, serviceLink, signed} from './calls.js';
 import {h} from './dom.js';
 import {amount, counted, duration, number, rate, time} from './format.js';
 import {gatewayCondition} from './hosts.js';
@@ -20,7 +20,7 @@ export function mcpServers({services, more}) {
   return [
     table(headings, servers.slice(0, SHOWN).map((row) => [
       serviceLink(row, row.name.slice('mcp/'.length)), health(row), row.members === null ? '–' : number(row.members),
-      number(row.tools), row.recent.calls > 0 ? rate(row.calls_per_second) : '–', failures(row.recent),
+      number(row.tools), row.recent.calls > 0 ? rate(row.calls_per_second) : '–', errorCell(row.recent),
     ])),
     andMore(servers, more),
   ];
@@ -45,7 +45,7 @@ export function gateways(status) {
         ends > 0 && h('small', {title: time(ends * 1e9)}, `its certificate ${endOf(ends, status.now_ns)}`)),
       limits.map(({key, used, limit}) =>
         gauge(LIMITS.get(key) ?? key, `${amount(used)} of ${amount(limit)}`, limit > 0 ? used / limit : 0)),
-      limits.length === 0 && tone === 'good' && h('p.hint', 'Statistics need the setting gateway.metrics-listen.'));
+      limits.length === 0 && tone === 'good' && h('p.hint', 'Statistics need a gateway of release 0.5.0 or later.'));
   });
 }
 
