@@ -414,14 +414,15 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.service }}: Most calls to a service fail'
+          summary: '{{ $labels.service }}: The error rate of a service is above its threshold, or its handlers hang'
           description: 'Run `sluice status` on any router. Remedy: `sluice service show NAME` shows its recent errors.'
       - alert: SluiceServiceDegraded
         expr: 'max by (job, tenant, service) (sluice_service_problems{problem="service_degraded"} > 0)'
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.service }}: One of several replicas of a service fails most of its calls'
+          summary: '{{ $labels.service }}: One of several replicas of a service fails, hangs or is much slower than the
+            others'
           description: 'Run `sluice status` on any router. Remedy: `sluice service show NAME` names the replica.'
       - alert: SluiceDataplaneNotReady
         expr: 'max without (problem, level)
