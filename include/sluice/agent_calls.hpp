@@ -131,7 +131,8 @@ struct CallOptions {
   std::chrono::milliseconds lifetime = {};  // of a post; 0: no limit
   // As W3C's header. Empty or not valid: that of the parent, if the call is not detached.
   std::string traceparent = {};
-  bool trace = false;  // routers record its first datagrams, for `sluice trace`
+  bool trace = false;           // routers record its first datagrams, for `sluice trace`
+  std::string tracestate = {};  // It is ignored without `traceparent`.
 };
 
 // The agents that a record concerns, by their ids.
@@ -313,8 +314,8 @@ class Calls {
   }
   Recipients publish(std::string_view record) { return publish(record, record); }
   Recipients publish(std::string_view record, std::string_view data, Timeout timeout,
-                     const std::string& traceparent) {
-    const sluice_record whole = record_of(record, data, traceparent);
+                     const std::string& traceparent, const std::string& tracestate = {}) {
+    const sluice_record whole = record_of(record, data, traceparent, tracestate);
     sluice_error error;
     sluice_recipients* found = nullptr;
     const std::uint64_t id = sluice_begin_publish(agent_, &whole, ms(timeout), &error);
@@ -322,9 +323,9 @@ class Calls {
     return take(found);
   }
   // Publishes in the background, and never waits.
-  void enqueue(std::string_view record, std::string_view data,
-               const std::string& traceparent = {}) {
-    const sluice_record whole = record_of(record, data, traceparent);
+  void enqueue(std::string_view record, std::string_view data, const std::string& traceparent = {},
+               const std::string& tracestate = {}) {
+    const sluice_record whole = record_of(record, data, traceparent, tracestate);
     sluice_error error;
     if (sluice_enqueue(agent_, &whole, &error) != 0) throw Error(error);
   }
@@ -366,6 +367,10 @@ class Calls {
       call.traceparent = options.traceparent.c_str();
       call.flags |= SLUICE_TRACEPARENT;
     }
+    if (!options.tracestate.empty()) {
+      call.tracestate = options.tracestate.c_str();
+      call.flags |= SLUICE_TRACESTATE;
+    }
     if (options.trace) call.flags |= SLUICE_TRACE;
     if (options.repeatable) call.flags |= SLUICE_REPEATABLE;
     if (call.wait_ms != 0 || call.silence_ms != 0) call.flags |= SLUICE_PATIENT;
@@ -404,9 +409,9 @@ class Calls {
     return selectors;
   }
   static sluice_record record_of(std::string_view json, std::string_view data,
-                                 const std::string& traceparent) {
-    return {sizeof(sluice_record), json.data(), json.size(),
-            data.data(),           data.size(), traceparent.c_str()};
+                                 const std::string& traceparent, const std::string& tracestate) {
+    return {sizeof(sluice_record), json.data(),         json.size(),       data.data(),
+            data.size(),           traceparent.c_str(), tracestate.c_str()};
   }
   static Recipients take(sluice_recipients* found) {
     const std::unique_ptr<sluice_recipients, decltype(&sluice_free_recipients)> owner(

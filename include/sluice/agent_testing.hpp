@@ -55,6 +55,10 @@ class TestMessage : public Message {
     sluice_error error;
     if (sluice_test_set_traceparent(fields_, traceparent.c_str(), &error) != 0) throw Error(error);
   }
+  void set_tracestate(const std::string& tracestate) {
+    sluice_error error;
+    if (sluice_test_set_tracestate(fields_, tracestate.c_str(), &error) != 0) throw Error(error);
+  }
   // To set `capability`, `from`, `type`, `priority` and `deadline_ns`.
   sluice_message& fields() noexcept { return *fields_; }
 

@@ -93,8 +93,8 @@ class Agent {
     return sluice::perf::in_rounds(until, subscribers, [&](std::uint64_t count) {
       while (--count != 0) {
         const std::string& json = next_record();
-        const sluice_record record{sizeof record,  json.data(),    json.size(),
-                                   payload.data(), payload.size(), nullptr};
+        const sluice_record record{sizeof record,  json.data(), json.size(), payload.data(),
+                                   payload.size(), nullptr,     nullptr};
         check(sluice_enqueue(agent_, &record, &error_) == 0);
       }
       const std::string& json = next_record();

@@ -11,7 +11,7 @@ local REGISTER_REPLY, RESOLVE_REPLY, NOTICE, LINK_PROBE, LOAD = 2, 5, 6, 9, 10
 local HEARTBEAT, HEARTBEAT_REPLY = 11, 12
 local PIECE, ACKNOWLEDGEMENT, OFFER, ACCEPT, REFUSE, AT_WORK = 1, 2, 3, 4, 5, 7
 local COMPRESSED, ENCRYPTED = 16, 32
-local SEAL, HELLO, WELCOME, TRACE = 1, 2, 3, 4
+local SEAL, HELLO, WELCOME, TRACE, TRACE_STATE = 1, 2, 3, 4, 5
 
 local types = {[0] = "data", "register", "register-reply", "unregister", "resolve", "resolve-reply", "notice", "echo",
   "echo-reply", "link-probe", "load", "heartbeat", "heartbeat-reply"}
@@ -21,7 +21,7 @@ local reasons = {[0] = "none", "unknown destination", "unreachable", "expired", 
 local kinds = {"piece", "acknowledgement", "offer", "accept", "refuse", "cancel", "at work", "probe"}
 local refusals = {[0] = "none", "busy", "too large", "expired", "restarted", "abandoned", "clock", "no key",
   "damaged", "superseded", "denied"}
-local option_kinds = {"seal", "hello", "welcome", "trace"}
+local option_kinds = {"seal", "hello", "welcome", "trace", "trace state"}
 local seal_modes = {[0] = "off", "offered", "required"}
 local statuses = {[0] = "OK", "BAD_REQUEST", "UNKNOWN_TENANT", "BAD_TOKEN", "BAD_TIME", "CONFLICT", "LIMIT",
   "NOT_FOUND", "NOT_READY", "UNAVAILABLE"}
@@ -78,6 +78,7 @@ define("option.trace_flags", "uint8", "Trace flags", base.HEX)
 define("option.trace_id", "bytes", "Trace id")
 define("option.parent_id", "bytes", "Parent id")
 define("option.traceparent", "string", "traceparent")
+define("option.tracestate", "string", "tracestate")
 define("handshake", "bytes", "Handshake of Noise IX")
 define("payload", "bytes", "Payload")
 define("undelivered", "none", "Undelivered message")
@@ -430,7 +431,9 @@ local function show_options(tvb, stop, parent)
     if size == 0 or at + size > stop then break end
     local item = tree:add(fields["option.kind"], tvb(at, 1))
     item:add(fields["option.units"], tvb(at + 1, 1))
-    if option_kinds[kind] and size ~= ((kind == SEAL or kind == TRACE) and 32 or 16) then
+    if kind == TRACE_STATE then
+      item:add(fields["option.tracestate"], tvb(at + 2, size - 2))
+    elseif option_kinds[kind] and size ~= ((kind == SEAL or kind == TRACE) and 32 or 16) then
       item:add_proto_expert_info(malformed, "The option has a wrong length")
     elseif kind == TRACE then
       show_trace(tvb, at, item)
@@ -560,7 +563,7 @@ end
 local function recognise(tvb, pinfo, root)
   if tvb:captured_len() < ENVELOPE_BYTES then return false end
   local units = tvb(0, 1):uint() - 0x10
-  if units < 4 or units > 8 or not types[tvb(1, 1):uint()] or tvb(2, 1):uint() >= 64
+  if units < 4 or units > 15 or not types[tvb(1, 1):uint()] or tvb(2, 1):uint() >= 64
     or units * 16 + tvb(6, 2):uint() ~= tvb:reported_len() then
     return false
   end

@@ -163,7 +163,8 @@ bool prepare(sluice_agent* agent, const sluice_call& given, CallOptions& call,
     call.silence_ns = given.silence_ms * kNsPerMs;
   }
   if ((given.flags & SLUICE_TRACEPARENT) != 0 && given.traceparent != nullptr) {
-    call.trace = parse_traceparent(given.traceparent);
+    const bool has_state = (given.flags & SLUICE_TRACESTATE) != 0 && given.tracestate != nullptr;
+    call.trace = parse_traceparent(given.traceparent, has_state ? given.tracestate : "");
   }
   if ((given.flags & SLUICE_NESTED) != 0 && given.parent != nullptr) {
     inherit(*agent, message_of(given.parent), call);

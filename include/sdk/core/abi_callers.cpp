@@ -53,6 +53,12 @@ int sluice_traceparent(const sluice_message* message, char text[SLUICE_TRACEPARE
   return 1;
 }
 
+const char* sluice_tracestate(const sluice_message* message) {
+  if (message == nullptr) return "";
+  const std::optional<TraceContext>& context = message_of(message).trace;
+  return context ? context->state.c_str() : "";
+}
+
 }  // extern "C"
 #pragma GCC visibility pop
 

@@ -55,11 +55,12 @@ Result<ParsedRecord> parse_record(const sluice_record* given) {
     return fail(ErrorCode::kExhausted, "a message can be at most 16 MiB long");
   auto selectors = selectors_of_record({given->json, given->json_size});
   if (!selectors) return std::unexpected(selectors.error());
+  const char* state = given->tracestate != nullptr ? given->tracestate : "";
   return ParsedRecord{
       *std::move(selectors),
       {.payload = Payload::copy(bytes_of(given->data, given->data_size)),
-       .trace =
-           given->traceparent != nullptr ? parse_traceparent(given->traceparent) : std::nullopt}};
+       .trace = given->traceparent != nullptr ? parse_traceparent(given->traceparent, state)
+                                              : std::nullopt}};
 }
 
 // Owns what the pointers of the program's part refer to.
@@ -136,7 +137,7 @@ int sluice_publish(sluice_agent* agent, const char* record, size_t record_size, 
   if (recipients == nullptr)
     return sluice_await_publish(agent, 0, recipients, error);  // which fails
   *recipients = nullptr;
-  const sluice_record whole{sizeof whole, record, record_size, data, size, nullptr};
+  const sluice_record whole{sizeof whole, record, record_size, data, size, nullptr, nullptr};
   const std::uint64_t id = sluice_begin_publish(agent, &whole, timeout_ms, error);
   return id == 0 ? kFailed : sluice_await_publish(agent, id, recipients, error);
 }

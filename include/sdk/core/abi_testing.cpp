@@ -196,6 +196,20 @@ int sluice_test_set_traceparent(sluice_message* message, const char* traceparent
   });
 }
 
+int sluice_test_set_tracestate(sluice_message* message, const char* tracestate,
+                               sluice_error* error) {
+  return guarded(error, kFailed, [&] {
+    if (is_made_by_hand(message) && tracestate != nullptr) {
+      if (std::optional<TraceContext>& context = message_of(message).trace) {
+        context->state = TraceState(tracestate);
+        return 0;
+      }
+    }
+    return tell(error, SLUICE_INVALID,
+                "this function needs a tracestate, and a test request that has a traceparent");
+  });
+}
+
 void sluice_test_free(const sluice_test_reply* reply) {
   if (reply != nullptr) static_cast<const TestRequester*>(reply)->destroy();
 }

@@ -19,6 +19,7 @@ enum class OptionKind : std::uint8_t {
   kHello = 2,    // the payload behind the frame is the first message of the handshake
   kWelcome = 3,  // the second one
   kTrace = 4,    // see trace_context.hpp
+  kTraceState = 5,
 };
 
 // A hello or a welcome, and the first half of a seal.

@@ -1,26 +1,70 @@
-// The context of a distributed trace: as the text `traceparent` of W3C Trace Context, and as the
-// option that carries it in a message. An invalid one is left out, and is never an error. Plain
-// values; any thread.
+// The context of a distributed trace: as the texts `traceparent` and `tracestate` of W3C Trace
+// Context, and as the options that carry them in a message. An invalid one is left out, and is
+// never an error. Plain values; any thread.
 #pragma once
 
 #include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
+#include <memory>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 
+#include "sluice/base/text.hpp"
 #include "sluice/wire/options.hpp"
 
 namespace sluice {
 
+// A valid `tracestate` of bounded length. Copies share the text.
+class TraceState {
+ public:
+  // This is the space that the longest header has left beside a seal and a trace option.
+  static constexpr std::size_t kMaxBytes = 110;
+
+  TraceState() = default;
+  // Skips invalid and oversized entries, and then drops entries from the end until the rest fits.
+  explicit TraceState(std::string_view list) {
+    std::string kept;  // lint: allow string: routers never parse a trace context
+    while (!list.empty()) {
+      std::string_view entry = cut(list, ',');
+      entry.remove_prefix(std::min(entry.find_first_not_of(" \t"), entry.size()));
+      entry = entry.substr(0, entry.find_last_not_of(" \t") + 1);
+      if (entry.size() > kMaxBytes || !is_entry(entry)) continue;
+      if (!kept.empty() && kept.size() + 1 + entry.size() > kMaxBytes) break;
+      kept.append(kept.empty() ? "" : ",").append(entry);
+    }
+    // lint: allow allocation: routers never parse a trace context
+    if (!kept.empty()) text_ = std::make_shared<decltype(kept)>(std::move(kept));
+  }
+
+  const char* c_str() const noexcept { return text_ ? text_->c_str() : ""; }
+  std::string_view text() const noexcept { return c_str(); }
+  bool operator==(const TraceState& other) const noexcept { return text() == other.text(); }
+
+ private:
+  static bool is_entry(std::string_view rest) noexcept {
+    const std::string_view key = cut(rest, '=');
+    return !key.empty() && !rest.empty() && key.find_first_of("_-*/@") != 0 &&
+           key.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_-*/@") ==
+               std::string_view::npos &&
+           std::ranges::all_of(rest, [](char c) { return c >= ' ' && c <= '~' && c != '='; });
+  }
+
+  std::shared_ptr<const std::string> text_;  // lint: allow string: routers never hold one
+};
+
 struct TraceContext {
-  static constexpr std::uint8_t kSampled = 1;  // a bit of `flags`
+  static constexpr std::uint8_t kSampled = 1;   // a bit of `flags`
+  static constexpr std::uint8_t kRandomId = 2;  // the only other bit that W3C defines
 
   std::array<std::uint8_t, 16> trace_id{};
   std::array<std::uint8_t, 8> parent_id{};  // the sender's span
   std::uint8_t flags = 0;
+  TraceState state = {};
 
   bool is_valid() const noexcept {
     return trace_id != decltype(trace_id){} && parent_id != decltype(parent_id){};
@@ -54,7 +98,8 @@ inline bool take_field(std::string_view& text, std::span<std::uint8_t> bytes) no
 }  // namespace trace_detail
 
 // Blanks around the text are ignored. Of a later version than 00, the fields of 00 are read.
-inline std::optional<TraceContext> parse_traceparent(std::string_view text) noexcept {
+inline std::optional<TraceContext> parse_traceparent(std::string_view text,
+                                                     std::string_view tracestate = {}) {
   using trace_detail::take_field;
   text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
   text = text.substr(0, text.find_last_not_of(" \t") + 1);
@@ -66,6 +111,7 @@ inline std::optional<TraceContext> parse_traceparent(std::string_view text) noex
       version == 0xff || (version == 0 && is_longer) || !context.is_valid()) {
     return std::nullopt;
   }
+  context.state = TraceState(tracestate);
   return context;
 }
 
@@ -101,13 +147,46 @@ inline TraceOption option_of(const TraceContext& context) noexcept {
   return {.flags = context.flags, .trace_id = context.trace_id, .parent_id = context.parent_id};
 }
 
+// The option kTraceState consists of its kind, its length, the text, and zeros as padding.
+inline constexpr std::size_t kTraceStateOffset = 2;
+static_assert(kEnvelopeBytes + sizeof(SealOption) + sizeof(TraceOption) + kTraceStateOffset +
+                  TraceState::kMaxBytes ==
+              15 * kHeaderUnitBytes);
+
+// Returns the size of the options that fit into `room`. The state is omitted first.
+inline std::uint32_t trace_option_bytes(const TraceContext& context,
+                                        std::size_t room = SIZE_MAX) noexcept {
+  const std::size_t text = context.state.text().size();
+  const std::size_t units = text == 0 ? 0 : (kTraceStateOffset + text - 1) / kHeaderUnitBytes + 1;
+  const std::size_t both = sizeof(TraceOption) + units * kHeaderUnitBytes;
+  if (both <= room) return static_cast<std::uint32_t>(both);
+  return sizeof(TraceOption) <= room ? sizeof(TraceOption) : 0;
+}
+
+// The size of `to` must be a result of trace_option_bytes() other than 0.
+inline void write_trace_options(std::span<std::byte> to, const TraceContext& context) noexcept {
+  store(to.data(), option_of(context));
+  const std::span<std::byte> state = to.subspan(sizeof(TraceOption));
+  if (state.empty()) return;
+  std::ranges::fill(state, std::byte{0});
+  state[0] = static_cast<std::byte>(OptionKind::kTraceState);
+  state[1] = static_cast<std::byte>(state.size() / kHeaderUnitBytes);
+  std::memcpy(&state[kTraceStateOffset], context.state.c_str(), context.state.text().size());
+}
+
 // `header`: envelope and options. A later release may make the option longer.
-inline std::optional<TraceContext> find_trace(std::span<const std::byte> header) noexcept {
+inline std::optional<TraceContext> find_trace(std::span<const std::byte> header) {
   const std::span<const std::byte> bytes = find_option(header, OptionKind::kTrace);
   if (bytes.size() < sizeof(TraceOption)) return std::nullopt;
   const auto option = load<TraceOption>(bytes.data());
-  const TraceContext context{option.trace_id, option.parent_id, option.flags};
-  return context.is_valid() ? std::optional(context) : std::nullopt;
+  TraceContext context{option.trace_id, option.parent_id, option.flags};
+  if (!context.is_valid()) return std::nullopt;
+  if (const auto state = find_option(header, OptionKind::kTraceState); !state.empty()) {
+    std::string_view padded(reinterpret_cast<const char*>(state.data()), state.size());
+    padded.remove_prefix(kTraceStateOffset);
+    context.state = TraceState(cut(padded, '\0'));
+  }
+  return context;
 }
 
 }  // namespace sluice

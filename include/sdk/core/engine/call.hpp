@@ -193,7 +193,9 @@ struct Call : Timed, InBlock {
   std::uint8_t priority() const noexcept {
     return options.priority.value_or(SLUICE_NORMAL_PRIORITY);
   }
-  std::uint32_t option_bytes() const noexcept { return options.trace ? sizeof(TraceOption) : 0; }
+  std::uint32_t option_bytes() const noexcept {
+    return options.trace ? trace_option_bytes(*options.trace) : 0;
+  }
   bool has(std::uint32_t flag) const noexcept { return (options.flags & flag) != 0; }
 };
 

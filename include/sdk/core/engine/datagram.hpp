@@ -32,7 +32,7 @@ struct Received {
   const Caller* caller = nullptr;  // the other end of its channel; nullptr: it came in clear
   Bytes header = {};               // the envelope with its options
 
-  std::optional<TraceContext> trace() const noexcept {
+  std::optional<TraceContext> trace() const {
     return header.size() > kEnvelopeBytes ? find_trace(header) : std::nullopt;
   }
 };

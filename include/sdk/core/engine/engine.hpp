@@ -482,7 +482,7 @@ class Engine {
   void write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out, std::uint64_t now_ns);
   static Bytes fill_frame(Peer& peer, const Sender::Piece& piece, Frame& frame,
                           std::uint64_t now_ns);
-  void add_trace(Datagram& out, const TraceContext& context);
+  void add_trace(Datagram& out, const TraceContext& context, std::size_t room);
   void write_list(Peer& peer, Datagram& out, std::uint64_t now_ns);
   std::uint16_t credit() const noexcept;
   std::uint32_t piece_bytes(std::uint32_t jumbo_bytes = 0) const noexcept;

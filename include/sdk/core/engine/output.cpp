@@ -178,9 +178,8 @@ bool Engine::write_offer(Datagram& out, std::uint64_t now_ns) {
   f.extra.set(left_ms(call->options.deadline_ns, now_ns));
   if (call->has(SLUICE_TRACE)) e.flags |= message_flag::kTrace;
   // A message to all members cannot be cut, so on a narrow path it goes without its context.
-  if (offer->is_direct && call->options.trace &&
-      payload.size() + call->option_bytes() <= piece_bytes())
-    add_trace(out, *call->options.trace);
+  if (offer->is_direct && call->options.trace && payload.size() < piece_bytes())
+    add_trace(out, *call->options.trace, piece_bytes() - payload.size());
   return true;
 }
 
@@ -256,20 +255,23 @@ void Engine::write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out,
   if (piece.bytes.from != 0) return;
   if (message.is_recorded) e.flags |= message_flag::kTrace;
   if (message.option_bytes != 0 && message.call->options.trace)
-    add_trace(out, *message.call->options.trace);
+    add_trace(out, *message.call->options.trace, message.option_bytes);
 }
 
 // Call this when the datagram is complete. The option lies between envelope and frame, so the frame
 // and the piece are copied behind it.
-void Engine::add_trace(Datagram& out, const TraceContext& context) {
+void Engine::add_trace(Datagram& out, const TraceContext& context, std::size_t room) {
+  const std::size_t option_bytes = trace_option_bytes(context, room);
+  if (option_bytes == 0) return;
   const std::size_t frame_bytes = out.head_bytes - kEnvelopeBytes;
-  const std::size_t bytes = sizeof(TraceOption) + frame_bytes + out.body.size();
+  const std::size_t bytes = option_bytes + frame_bytes + out.body.size();
   std::byte* body = shared_.emplace_back(make_block(bytes)).get();
-  store(body, option_of(context));
-  std::memcpy(body + sizeof(TraceOption), &out.head.frame, frame_bytes);
+  write_trace_options({body, option_bytes}, context);
+  std::memcpy(body + option_bytes, &out.head.frame, frame_bytes);
   if (!out.body.empty())
-    std::memcpy(body + sizeof(TraceOption) + frame_bytes, out.body.data(), out.body.size());
-  out.head.envelope.version_and_length = kVersionAndLength + sizeof(TraceOption) / kHeaderUnitBytes;
+    std::memcpy(body + option_bytes + frame_bytes, out.body.data(), out.body.size());
+  out.head.envelope.version_and_length =
+      static_cast<std::uint8_t>(kVersionAndLength + option_bytes / kHeaderUnitBytes);
   out.head_bytes = kEnvelopeBytes;
   out.body = {body, bytes};
 }
@@ -340,10 +342,10 @@ Datagram Engine::post(const Target& to, Bytes payload, std::uint16_t type, std::
   e.set_class_and_lifetime(options.priority,
                            ms == 0 ? 0 : static_cast<std::uint8_t>(std::bit_width(ms - 1) + 1));
   if (options.is_recorded) e.flags |= message_flag::kTrace;
-  const std::size_t traced_bytes = kEnvelopeBytes + sizeof(TraceOption) + payload.size();
-  if (options.trace && traced_bytes <= std::min(options_.datagram_bytes, path_bytes_)) {
+  const std::size_t max_payload = std::min(options_.datagram_bytes, path_bytes_) - kEnvelopeBytes;
+  if (options.trace && payload.size() < max_payload) {
     shared_.clear();  // a program may post for long without any input
-    add_trace(out, *options.trace);
+    add_trace(out, *options.trace, max_payload - payload.size());
   }
   return out;
 }

@@ -64,6 +64,7 @@ static void put_caller(const sluice_message* message) {
 static void put_traceparent(const sluice_message* message) {
   char text[SLUICE_TRACEPARENT_BYTES];
   if (sluice_traceparent(message, text)) put("traceparent", text);
+  if (*sluice_tracestate(message)) put("tracestate", sluice_tracestate(message));
 }
 static void begin(const char* what, const char* key, const char* value) {
   flockfile(stdout);
@@ -127,7 +128,8 @@ static int begin_call(Order* order, const sluice_message* parent) {
       .data_size = in_pieces ? piece_of(data) : strlen(data), .type = number(order, "type"), .parent = parent,
       .timeout_ms = number(order, is_post ? "lifetime" : "timeout"), .priority = number(order, "priority"),
       .wait_ms = number(order, "wait"), .silence_ms = number(order, "silence"),
-      .traceparent = field(order, "traceparent")};
+      .traceparent = field(order, "traceparent"), .tracestate = field(order, "tracestate")};
+  if (call.tracestate) call.flags |= SLUICE_TRACESTATE;
   if (call.traceparent) call.flags |= SLUICE_TRACEPARENT;
   if (field(order, "trace")) call.flags |= SLUICE_TRACE;
   if (field(order, "priority")) call.flags |= SLUICE_PRIORITY;
@@ -268,7 +270,8 @@ static int enqueue(sluice_record record, sluice_error* error) {
 
 static int publish(const Order* order, sluice_error* error) {
   const char *json = field(order, "record"), *data = field(order, "data");
-  const sluice_record record = {sizeof record, json, strlen(json), data, strlen(data), field(order, "traceparent")};
+  const sluice_record record = {sizeof record, json, strlen(json), data, strlen(data), field(order, "traceparent"),
+      field(order, "tracestate")};
   if (is(order, "enqueue")) return enqueue(record, error);
   sluice_recipients* found = NULL;
   const uint64_t id = sluice_begin_publish(agent, &record, 0, error);

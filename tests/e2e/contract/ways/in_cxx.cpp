@@ -107,6 +107,7 @@ sluice::CallOptions options_of(const Order& order) {
   options.detached = order.has("detached");
   options.lifetime = Milliseconds(order.number("lifetime"));
   options.traceparent = order.text("traceparent");
+  options.tracestate = order.text("tracestate");
   options.trace = order.has("trace");
   return options;
 }
@@ -176,12 +177,14 @@ class Program {
       return agent_.want_in_group(order.text("group"), {order.text("selector")});
     if (order.what == "want") return agent_.want({order.text("selector")});
     if (order.what == "publish") {
-      agent_.publish(order.text("record"), order.text("data"), {}, order.text("traceparent"));
+      agent_.publish(order.text("record"), order.text("data"), {}, order.text("traceparent"),
+                     order.text("tracestate"));
       return;
     }
     std::istringstream list(order.text("data"));
     for (std::string data; std::getline(list, data, ',');)
-      agent_.enqueue(order.text("record"), data, order.text("traceparent"));
+      agent_.enqueue(order.text("record"), data, order.text("traceparent"),
+                     order.text("tracestate"));
     say("flushed", {{"text", std::to_string(agent_.flush())}});
   }
 
@@ -266,6 +269,7 @@ class Program {
                   {"sender", message.sender()},
                   {"caller", caller_of(message)},
                   {"traceparent", message.traceparent()},
+                  {"tracestate", message.tracestate()},
                   {"capability", std::string(message.capability())},
                   {"type", std::to_string(message.type())},
                   {"priority", std::to_string(message.priority())},

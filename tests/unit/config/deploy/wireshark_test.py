@@ -246,10 +246,11 @@ class DissectorTest(unittest.TestCase):
         self.assertEqual(number(welcome["sluice.option.channel"]), 78)
         self.assertIn("sluice.malformed", wrong)
         self.assertNotIn("sluice.option.kind", empty)
-        trace = b"\4\2\1" + bytes(5) + ID + ID[:8]
+        trace = b"\4\2\1" + bytes(5) + ID + ID[:8] + b"\5\1a=1" + bytes(11)
         for shown in map(values, dissect([with_options(trace, 1, b"{}"), with_options(seal + trace, 1, b"x")], 9999)):
             self.assertNotIn("_ws.expert", shown)
             self.assertEqual(shown["sluice.option.traceparent"], f"00-{ID.hex()}-{ID[:8].hex()}-01")
+            self.assertEqual(shown["sluice.option.tracestate"], "a=1")
 
     def test_short_and_malformed_messages_get_a_note(self):
         whole = [bytes.fromhex(row["datagram"]) for row in VECTORS] + [

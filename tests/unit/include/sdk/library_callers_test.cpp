@@ -128,7 +128,7 @@ TEST(LibraryLayout, BelongsToItsInlineNamespace) {
                          sizeof(api::Error),      sizeof(api::Message),
                          sizeof(api::Parts),      sizeof(api::Pending),
                          sizeof(api::Reader),     sizeof(api::Recipients)};
-  EXPECT_EQ(sizes, (std::array<std::size_t, 10>{96, 352, 40, 128, 288, 16, 40, 16, 40, 96}))
+  EXPECT_EQ(sizes, (std::array<std::size_t, 10>{96, 352, 40, 160, 288, 16, 40, 16, 40, 96}))
       << "If this namespace has been released, give the new layout a new one.";
 }
 #endif

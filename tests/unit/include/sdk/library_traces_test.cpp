@@ -72,6 +72,14 @@ TEST_F(LibraryTracesTest, ANestedCallGoesOnInItsParentsTraceUnlessItNamesAnother
   EXPECT_EQ(asker_.request("@middle", "detached", traced(kFirst)).text(), "");
 }
 
+TEST(LibraryTraces, ATestRequestTakesAStateAfterItsParent) {
+  auto request = test_message("x");
+  EXPECT_THROW(request.set_tracestate("a=1"), Error);
+  request.set_traceparent(kFirst);
+  request.set_tracestate("a=1, b=2\r\n");
+  EXPECT_EQ(request.tracestate(), "a=1");
+}
+
 TEST_F(LibraryTracesTest, APostHasItsContext) {
   std::promise<std::string> got;
   Agent sink = agent("acme/test/sink/1");

@@ -194,7 +194,8 @@ TEST(Records, AGroupAvoidsAMemberWhoseHandlerIsOccupied) {
 
 TEST(Records, ATruncatedBatchYieldsNothing) {
   const std::string payload = "payload";
-  const BatchedRecord record{std::as_bytes(std::span(payload)), TraceContext{.flags = 1}};
+  const BatchedRecord record{std::as_bytes(std::span(payload)),
+                             TraceContext{.flags = 1, .state = TraceState("a=1")}};
   std::vector<std::byte> bytes(record.size());
   record.write(bytes.data());
   for (std::size_t size = 0; size <= bytes.size(); ++size) {

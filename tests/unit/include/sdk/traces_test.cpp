@@ -16,7 +16,7 @@ using sealed::bytes_in;
 using sealed::has;
 using sealed::Net;
 
-constexpr TraceContext kContext{{1, 2, 3}, {4, 5}, TraceContext::kSampled};
+const TraceContext kContext{{1, 2, 3}, {4, 5}, TraceContext::kSampled};
 
 struct Traces : ::testing::Test {
   void start(Seal seal) {
@@ -32,19 +32,20 @@ struct Traces : ::testing::Test {
     caller->driver.submit({.to = Net::target_of(to),
                            .payload = Payload::copy(bytes_in(text)),
                            .flags = SLUICE_ANSWER_WANTED | flags,
-                           .trace = kContext},
+                           .trace = context},
                           net.now_ns);
     net.run(300);
   }
   void post(std::size_t bytes) {
     ASSERT_TRUE(caller->driver.post(Net::target_of("@work"), bytes_in(std::string(bytes, 'p')), 0,
-                                    net.now_ns, {.trace = kContext}));
+                                    net.now_ns, {.trace = context}));
     net.run(300);
   }
   std::ptrdiff_t with_option() const {
     return std::ranges::count_if(sent, [](auto& one) { return has(one, OptionKind::kTrace); });
   }
 
+  TraceContext context = kContext;
   Net net;
   Net::Agent* member = nullptr;
   Net::Agent* caller = nullptr;
@@ -65,6 +66,23 @@ TEST_F(Traces, OnlyTheFirstPieceHasTheOptionAndNoDatagramGrows) {
       }
     }
   }
+}
+
+TEST_F(Traces, AStateOfAnyLengthArrivesAndIsOmittedBeforeTheParent) {
+  for (const Seal seal : {Seal::kRequired, Seal::kOff}) {
+    start(seal);
+    for (const std::size_t bytes : {3, 14, 15, 110}) {
+      context.state = TraceState("k=" + std::string(bytes - 2, 'v'));
+      ASSERT_EQ(context.state.text().size(), bytes);
+      call("@work", std::string(3000, 'x'));
+      EXPECT_EQ(member->handled.back().trace, context);
+      EXPECT_LE(std::ranges::max(sent, {}, &std::string::size).size(), 1472U);
+    }
+  }
+  post(1472 - kEnvelopeBytes - trace_option_bytes(context));
+  EXPECT_EQ(member->handled.back().trace, context);
+  post(1472 - kEnvelopeBytes - trace_option_bytes(context) + 1);
+  EXPECT_EQ(member->handled.back().trace, kContext);
 }
 
 TEST_F(Traces, TheSealCoversTheOption) {
