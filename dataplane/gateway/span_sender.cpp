@@ -4,7 +4,9 @@
 #include <spdlog/spdlog.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <utility>
 
 #include "config/os/read_file.hpp"
@@ -13,6 +15,23 @@
 #include "sluice/base/version.hpp"
 
 namespace sluice::gateway {
+namespace {
+
+// As OpenTelemetry specifies, a malformed list is ignored as a whole.
+Attributes attributes_from_environment() {
+  const char* const list = std::getenv("OTEL_RESOURCE_ATTRIBUTES");
+  const auto parsed = resource_attributes(list != nullptr ? list : "");
+  if (!parsed) {
+    spdlog::warn("event=variable_ignored name=OTEL_RESOURCE_ATTRIBUTES error=\"{}\"",
+                 parsed.error().message());
+  }
+  Attributes attributes = parsed.value_or(Attributes());
+  if (const char* name = std::getenv("OTEL_SERVICE_NAME"); name != nullptr && *name != '\0')
+    attributes["service.name"] = name;
+  return attributes;
+}
+
+}  // namespace
 
 Result<SpanReceiver> read_span_receiver(const config::GatewayTraces& settings) {
   if (settings.url.empty()) return SpanReceiver();
@@ -33,17 +52,25 @@ Result<SpanReceiver> read_span_receiver(const config::GatewayTraces& settings) {
 SpanSender::SpanSender(Spans& spans) : spans_(spans) {
   spans_.post = [this](std::vector<Span> batch) {
     thread_.begin([&client = client_, receiver = receiver_, origin = origin_,
-                   batch = std::move(batch)](const auto& is_needless) -> Result<std::uint64_t> {
+                   batch = std::move(batch)](const auto& is_needless) mutable -> Outcome {
       const std::string body = export_request(origin, batch);
+      WebFailure failure;
       const auto answer = client.ask({.url = receiver.url,
                                       .ca_file = receiver.ca_file,
                                       .headers = receiver.headers,
                                       .body = body,
                                       .until_ns = monotonic_ns() + 10 * kNsPerSecond,
                                       .most_kib = 64},
-                                     is_needless);
-      if (!answer) return std::unexpected(answer.error());
-      return spans_rejected_in(*answer);
+                                     is_needless, &failure);
+      const std::string message =
+          collector_message(answer.value_or(failure.body), receiver.headers);
+      if (answer) return {spans_rejected_in(*answer), message};
+      constexpr std::uint64_t kMaxRetryAfterS = 300;
+      return {.rejected =
+                  fail(answer.error().code(), fmt::format("{}{}{}", answer.error().message(),
+                                                          message.empty() ? "" : ": ", message)),
+              .to_retry = failure.is_transient ? std::optional(std::move(batch)) : std::nullopt,
+              .retry_after_ns = std::min(failure.retry_after_s, kMaxRetryAfterS) * kNsPerSecond};
     });
   };
 }
@@ -52,6 +79,7 @@ void SpanSender::configure(const config::Gateway& settings, SpanReceiver receive
   std::array<char, 256> host{};
   ::gethostname(host.data(), host.size() - 1);
   origin_ = {.version = std::string(build::version()), .host = host.data(), .url = settings.url};
+  if (!receiver.url.empty()) origin_.overrides = attributes_from_environment();
   spans_.configure(!receiver.url.empty(), settings.traces.sample);
   if (receiver == receiver_) return;
   receiver_ = std::move(receiver);
@@ -60,7 +88,11 @@ void SpanSender::configure(const config::Gateway& settings, SpanReceiver receive
 }
 
 void SpanSender::hand_over() {
-  if (const auto outcome = thread_.take()) spans_.posted(*outcome);
+  auto outcome = thread_.take();
+  if (!outcome) return;
+  auto& [rejected, message, to_retry, retry_after_ns] = *outcome;
+  if (!to_retry) return spans_.posted(rejected, message);
+  spans_.retry(*std::move(to_retry), rejected.error(), retry_after_ns);
 }
 
 void SpanSender::finish() {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -41,11 +42,18 @@ class SpanSender {
   void finish();
 
  private:
+  struct Outcome {
+    Result<std::uint64_t> rejected;
+    std::string message = {};
+    std::optional<std::vector<Span>> to_retry = std::nullopt;
+    std::uint64_t retry_after_ns = 0;
+  };
+
   Spans& spans_;
   SpanReceiver receiver_;
   SpanOrigin origin_;
   WebClient client_;  // of the thread
-  SideThread<Result<std::uint64_t>> thread_{"spans"};
+  SideThread<Outcome> thread_{"spans"};
 };
 
 }  // namespace sluice::gateway

@@ -34,7 +34,7 @@ int gives_up(void* context, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
 }  // namespace
 
 Result<std::string> WebClient::ask(const WebRequest& request,
-                                   const std::function<bool()>& is_needless) {
+                                   const std::function<bool()>& is_needless, WebFailure* failure) {
   const auto wrong = [&](std::string_view why, ErrorCode code = ErrorCode::kUnavailable) {
     return fail(code, fmt::format("{}: {}", request.url, why));
   };
@@ -76,7 +76,16 @@ Result<std::string> WebClient::ask(const WebRequest& request,
   const CURLcode result = ::curl_easy_perform(curl_.get());
   long status = 0;
   ::curl_easy_getinfo(curl_.get(), CURLINFO_RESPONSE_CODE, &status);
+  curl_off_t retry_after_s = 0;
+  ::curl_easy_getinfo(curl_.get(), CURLINFO_RETRY_AFTER, &retry_after_s);
   ::curl_easy_reset(curl_.get());  // it points to what ends here
+  if (result == CURLE_OK && (status == 200 || (request.body && status / 100 == 2)))
+    return std::move(transfer.body);
+  if (failure != nullptr) {
+    *failure = {.is_transient = status < 200 || status == 429 || (status >= 502 && status <= 504),
+                .retry_after_s = static_cast<std::uint64_t>(std::max<curl_off_t>(retry_after_s, 0)),
+                .body = std::move(transfer.body)};
+  }
   if (transfer.is_too_large) {
     return wrong(request.most_kib % 1024 == 0
                      ? fmt::format("the answer has more than {} MiB", request.most_kib >> 10)
@@ -84,7 +93,6 @@ Result<std::string> WebClient::ask(const WebRequest& request,
   }
   if (result != CURLE_OK)
     return wrong(error.front() != '\0' ? error.data() : ::curl_easy_strerror(result));
-  if (status == 200 || (request.body && status / 100 == 2)) return std::move(transfer.body);
   return wrong(fmt::format("status {}{}", status,
                            status / 100 == 3 ? ", and redirections are not followed" : ""),
                ErrorCode::kNotFound);

@@ -25,13 +25,21 @@ struct WebRequest {
   std::size_t most_kib = 0;  // of the answer
 };
 
+// The details of a failed request.
+struct WebFailure {
+  bool is_transient = false;  // There was no response, or the status was 429, 502, 503 or 504.
+  std::uint64_t retry_after_s = 0;
+  std::string body = {};
+};
+
 // Keeps its connection for the next request.
 class WebClient {
  public:
   // Returns the body of an answer with the status 200, or 2xx for a POST; another is kNotFound.
   // Gives up within a second once `is_needless` says so. An error has the URL, but no header and
   // nothing of the answer, which might repeat one.
-  Result<std::string> ask(const WebRequest& request, const std::function<bool()>& is_needless);
+  Result<std::string> ask(const WebRequest& request, const std::function<bool()>& is_needless,
+                          WebFailure* failure = nullptr);
 
  private:
   std::shared_ptr<void> curl_;

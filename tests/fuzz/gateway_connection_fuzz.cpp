@@ -41,7 +41,7 @@ const std::string& pass_number(unsigned digit) {
 void check_spans(const std::vector<Span>& batch) {
   const std::string request = export_request({}, batch);
   const std::vector<DecodedSpan> spans = spans_in(request);
-  FUZZ_REQUIRE(spans.size() == batch.size() && request.size() < 200 + 2500 * batch.size());
+  FUZZ_REQUIRE(spans.size() == batch.size() && request.size() < 200 + 3200 * batch.size());
   for (const DecodedSpan& span : spans) {
     FUZZ_REQUIRE(parse_traceparent(span.traceparent()) && span.began_ns <= span.ended_ns);
     FUZZ_REQUIRE(find_bad_utf8(span.text) == span.text.size());

@@ -127,6 +127,12 @@ class CallHandler final : public Handler {
 
   // ---- The reply.
 
+  // Only an internal error is a failure. The other errors are answers about tasks.
+  static std::optional<CallFailure> failure_for(std::string_view code) {
+    if (code != std::to_string(kInternalErrorCode)) return std::nullopt;
+    return CallFailure::kHandlerError;
+  }
+
   void take(const Outcome& part) {
     if (!part) return go_on(part.error());
     from_ = to_string(part->from);
@@ -134,10 +140,7 @@ class CallHandler final : public Handler {
     const std::string_view data = part->data;
     if (const auto code = std::exchange(has_reply_, true) ? "" : error_code_in(data);
         !code.empty()) {
-      // The other errors are answers about tasks.
-      const bool is_failure = code == std::to_string(kInternalErrorCode);
-      call_->conclude(is_failure ? std::optional(CallFailure::kHandlerError) : std::nullopt,
-                      rpc_error_text(code));
+      call_->conclude(failure_for(code), rpc_error_text(code));
       const bool may_be_elsewhere =
           code == kTaskNotFound && !rpc_.task.empty() && is_to_capability() && !has_searched_;
       return may_be_elsewhere ? search(0, data) : finish(data);
@@ -170,7 +173,9 @@ class CallHandler final : public Handler {
 
   void note_error(std::string_view response) {
     CallRecord* record = exchange_.record();
-    if (record != nullptr && !error_code_in(response).empty()) record->end("error");
+    if (record == nullptr) return;
+    if (const std::string_view code = error_code_in(response); !code.empty())
+      record->end_with_error(failure_for(code), code);
   }
 
   void take_event(const Part& part) {

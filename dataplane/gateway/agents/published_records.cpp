@@ -2,6 +2,7 @@
 
 #include "dataplane/gateway/agents/agent.hpp"
 #include "sluice/base/json_writer.hpp"
+#include "sluice/base/text.hpp"
 
 namespace sluice::gateway {
 namespace {
@@ -24,11 +25,12 @@ Result<std::vector<ClientRecord>> records_of(std::string_view payload) {
   for (std::string_view rest = payload; !rest.empty();) {
     const auto json = take_sized(rest);
     const auto message = take_sized(rest);
-    const auto traceparent = take_sized(rest);
-    if (!json || !message || !traceparent || records.size() == kMaxRecords)
+    auto context = take_sized(rest);
+    if (!json || !message || !context || records.size() == kMaxRecords)
       return fail(ErrorCode::kInvalidArgument,
                   "the payload must consist of at most 1000 complete records");
-    records.push_back({*json, *message, parse_traceparent(*traceparent)});
+    const std::string_view traceparent = cut(*context, '\n');
+    records.push_back({*json, *message, parse_traceparent(traceparent, *context)});
   }
   return records;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "dataplane/gateway/common/json.hpp"
+#include "sdk/core/engine/call_counts.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/text.hpp"
 
@@ -51,6 +52,12 @@ void CallRecord::read_payload(std::string_view payload) {
     method = for_record(name.value_or(method));
     tool = name ? "" : "?";
   }
+  if (!method.empty()) set_rpc_id(request["id"]);
+}
+
+void CallRecord::set_rpc_id(const Json& id) {
+  if (trace.has_span && !id.is_null())
+    rpc_id = for_record(id.text().value_or(for_record(id.raw())));
 }
 
 void CallRecord::end(std::string_view its_result, sluice_delivered was_delivered) noexcept {
@@ -60,8 +67,28 @@ void CallRecord::end(std::string_view its_result, sluice_delivered was_delivered
 }
 
 void CallRecord::end(const Failure& failure) noexcept {
+  if (!result.empty()) return;
+  code = failure.code;
+  // If the gateway rejects a request, it acts as the handler, and its HTTP status is the code.
+  is_service_fault = failure.refusal || failure.reason == SLUICE_INVALID
+                         ? !is_caller_fault(CallFailure::kHandlerError,
+                                            static_cast<std::uint16_t>(status_of(failure)))
+                         : !is_caller_fault(agentlib::counted_as(failure.reason, false), code);
   end(failure.refusal ? row_of(*failure.refusal).label : name_of(failure.reason),
       failure.delivered);
+}
+
+void CallRecord::end(Refusal refusal, sluice_delivered was_delivered) noexcept {
+  end(Failure{.delivered = was_delivered, .detail = {}, .refusal = refusal});
+}
+
+void CallRecord::end_with_error(std::optional<CallFailure> counted, std::string_view its_rpc_code) {
+  if (!result.empty()) return;
+  is_service_fault = counted && !is_caller_fault(*counted);
+  // A server could put any text there, and spans contain no payload.
+  if (its_rpc_code.find_first_not_of("-0123456789") == std::string_view::npos)
+    rpc_code = for_record(its_rpc_code);
+  end(counted == CallFailure::kToolError ? "tool_error" : "error");
 }
 
 std::string caller_fields(std::string_view user, std::string_view client, std::string_view service,

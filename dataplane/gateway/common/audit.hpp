@@ -13,10 +13,13 @@
 
 #include "dataplane/gateway/common/clock.hpp"
 #include "dataplane/gateway/common/refusals.hpp"
+#include "sluice/agent/call_report.hpp"
 #include "sluice/wire/inet.hpp"
 #include "sluice/wire/trace_context.hpp"
 
 namespace sluice::gateway {
+
+class Json;
 
 // As much of a client's text as a line can show. A record counts against no limit of memory.
 std::string for_record(std::string_view text);
@@ -45,12 +48,21 @@ struct CallRecord {
   std::size_t in_bytes = 0;
   std::size_t out_bytes = 0;
   bool is_call = true;  // if not, it has a line only if it is denied
+  // Only spans show the following members.
+  bool is_service_fault = false;
+  std::uint16_t code = 0;  // the handler's error code
+  std::string rpc_id = {};
+  std::string rpc_code = {};  // the code of a JSON-RPC error
 
   // Sets `method` and `tool` if a payload that the gateway only forwards to `to` is an MCP request.
   void read_payload(std::string_view payload);
-  // The first result holds.
+  void set_rpc_id(const Json& id);
+  // The first result holds. This overload is for results that are not the service's fault.
   void end(std::string_view its_result, sluice_delivered was_delivered = SLUICE_DELIVERED) noexcept;
   void end(const Failure& failure) noexcept;
+  void end(Refusal refusal, sluice_delivered was_delivered) noexcept;
+  // Ends a call whose reply contains an error. `counted` is the failure in the call statistics.
+  void end_with_error(std::optional<CallFailure> counted, std::string_view its_rpc_code = {});
 };
 
 // The fields of a line that say who calls. The holder of a pass has only a `service`, and a user

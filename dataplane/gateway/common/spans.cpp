@@ -43,6 +43,7 @@ void Spans::configure(bool is_on, double sample) {
 void Spans::forget_receiver() {
   dropped_ += std::exchange(on_way_, std::nullopt).value_or(0);
   is_paused_ = is_away_ = has_told_away_ = false;
+  attempts_ = 0;
   pause_timer_.stop();
   go_on();
 }
@@ -53,10 +54,7 @@ std::uint64_t Spans::draw() noexcept {
 }
 
 CallTrace Spans::follow(const std::optional<TraceContext>& of_caller) {
-  const auto is_chosen = [this] {
-    return sample_ > 0 && static_cast<double>(draw() >> 11) * 0x1p-53 < sample_;
-  };
-  if (!is_on_ || !(of_caller ? of_caller->is_sampled() : is_chosen())) return {.onward = of_caller};
+  if (!is_on_ || !(of_caller ? of_caller->is_sampled() : sample_ > 0)) return {.onward = of_caller};
   const auto fill = [this](auto& id) {
     for (std::size_t at = 0; at < id.size(); at += sizeof(std::uint64_t)) {
       const std::uint64_t word = std::max<std::uint64_t>(draw(), 1);  // no id is all zeros
@@ -66,11 +64,13 @@ CallTrace Spans::follow(const std::optional<TraceContext>& of_caller) {
   TraceContext own = of_caller.value_or(TraceContext());
   const auto parent = own.parent_id;
   fill(own.parent_id);
+  own.flags &= TraceContext::kSampled | TraceContext::kRandomId;
   if (!of_caller) {
     fill(own.trace_id);
-    own.flags = TraceContext::kSampled;
+    // A call that is not chosen gets a context too, or its handler would start a trace of its own.
+    if (static_cast<double>(draw() >> 11) * 0x1p-53 < sample_) own.flags = TraceContext::kSampled;
   }
-  return {.onward = own, .parent = parent, .has_span = true};
+  return {.onward = own, .parent = parent, .has_span = own.is_sampled()};
 }
 
 void Spans::add(Span span) {
@@ -111,21 +111,50 @@ void Spans::drop(std::size_t count, std::string_view why) {
     spdlog::warn("event=spans_dropped total={} reason=\"{}\"", dropped_, why);
 }
 
-void Spans::posted(const Result<std::uint64_t>& rejected) {
+void Spans::pause(const Error& error, std::uint64_t delay_ns, std::string_view effect) {
+  is_paused_ = is_away_ = true;
+  pause_timer_.after(delay_ns);
+  if (has_told_away_ || !away_lines_.allow(clock_.now_ns())) return;
+  has_told_away_ = true;
+  spdlog::warn("event=span_receiver_away error={} effect=\"{}\"", json_text(error.message()),
+               effect);
+}
+
+void Spans::posted(const Result<std::uint64_t>& rejected, std::string_view message) {
   const std::size_t count = std::exchange(on_way_, std::nullopt).value_or(0);
-  const std::size_t lost = std::min<std::uint64_t>(rejected.value_or(count), count);
-  is_paused_ = is_away_ = !rejected;
+  // A permanent failure that follows transient ones has another cause, which is logged too.
+  if (std::exchange(attempts_, 0) != 0 && !rejected) has_told_away_ = false;
+  if (!rejected) {
+    dropped_ += count;
+    return pause(rejected.error(), kSpansWaitNs, "spans are dropped");
+  }
+  const std::size_t lost = std::min<std::uint64_t>(*rejected, count);
+  is_paused_ = is_away_ = false;
+  pause_timer_.stop();
   exported_ += count - lost;
   drop(lost, "the collector rejected the spans");
-  pause_timer_.at(is_away_ ? clock_.now_ns() + kSpansWaitNs : kNever);
-  if (!rejected && !has_told_away_ && away_lines_.allow(clock_.now_ns())) {
-    has_told_away_ = true;
-    spdlog::warn("event=span_receiver_away error={} effect=\"spans are dropped\"",
-                 json_text(rejected.error().message()));
-  } else if (rejected && std::exchange(has_told_away_, false)) {
+  if (!message.empty() && message_lines_.allow(clock_.now_ns()))
+    spdlog::warn("event=span_receiver_message rejected={} message={}", lost, json_text(message));
+  if (std::exchange(has_told_away_, false))
     spdlog::info("event=span_receiver_back dropped={}", dropped_);
-  }
   go_on();
+}
+
+void Spans::retry(std::vector<Span> batch, const Error& error, std::uint64_t min_delay_ns) {
+  on_way_.reset();
+  std::uint64_t delay_ns = kSpansWaitNs;
+  if (batch.empty() || ++attempts_ == kMaxAttempts) {
+    dropped_ += batch.size();
+    attempts_ = 0;
+  } else {
+    delay_ns = kNsPerSecond << std::min(attempts_ - 1, 3U);
+    queued_ += batch.size();
+    batches_.push_front(std::move(batch));
+    is_due_ = true;
+  }
+  // The jitter keeps several gateways from returning at the same moment.
+  delay_ns = std::max(delay_ns, min_delay_ns);
+  pause(error, delay_ns + draw() % (delay_ns / 4), "spans are retried, and dropped if that fails");
 }
 
 }  // namespace sluice::gateway

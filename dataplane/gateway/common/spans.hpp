@@ -21,6 +21,7 @@ class Spans {
  public:
   static constexpr std::size_t kBatch = 512;
   static constexpr std::size_t kMostWaiting = 4096;  // beside the batch that is on its way
+  static constexpr unsigned kMaxAttempts = 10;       // They take about a minute.
 
   explicit Spans(Clock& clock);
 
@@ -36,11 +37,14 @@ class Spans {
   // What waits goes on now, also if it is no full batch, or if the last post has just failed.
   void flush();
 
-  // Must not wait. It is not called again before posted() or forget_receiver().
+  // Must not wait. It is not called again before posted(), retry() or forget_receiver().
   std::function<void(std::vector<Span> batch)> post;
-  // `rejected`: how many of the batch the receiver has not kept. No batch is posted twice. After a
-  // failure nothing is posted for 5 s, so that a receiver that refuses costs next to nothing.
-  void posted(const Result<std::uint64_t>& rejected);
+  // `rejected`: how many of the batch the receiver has not kept, which `message` may explain. After
+  // a failure nothing is posted for 5 s, so that a receiver that refuses costs next to nothing.
+  void posted(const Result<std::uint64_t>& rejected, std::string_view message = {});
+  // Takes the batch back after a transient failure, and posts it again with exponential backoff.
+  // `min_delay_ns` is the delay that the receiver has asked for.
+  void retry(std::vector<Span> batch, const Error& error, std::uint64_t min_delay_ns);
 
   bool is_on() const noexcept { return is_on_; }
   bool receiver_is_away() const noexcept { return is_away_; }
@@ -53,6 +57,7 @@ class Spans {
   std::uint64_t draw() noexcept;
   void drop(std::size_t count, std::string_view why);
   void go_on();
+  void pause(const Error& error, std::uint64_t delay_ns, std::string_view effect);
 
   Clock& clock_;
   Timer batch_timer_;
@@ -61,16 +66,18 @@ class Spans {
   std::uint64_t drawn_ = 0;
   bool is_on_ = false;
   double sample_ = 0;
-  std::deque<std::vector<Span>> batches_;  // all but the last are full
+  std::deque<std::vector<Span>> batches_;  // Only the last or a retried one can be partial.
   std::size_t queued_ = 0;                 // their spans
   bool is_due_ = false;                    // the last one goes as it is
   std::optional<std::size_t> on_way_;
+  unsigned attempts_ = 0;  // failed attempts to post the oldest batch
   bool is_paused_ = false;
   bool is_away_ = false;
   bool has_told_away_ = false;
   std::uint64_t exported_ = 0;
   std::uint64_t dropped_ = 0;
   RateLimit away_lines_{5, 60 * kNsPerSecond};
+  RateLimit message_lines_{1, 60 * kNsPerSecond};
   RateLimit drop_lines_{1, 60 * kNsPerSecond};
 };
 

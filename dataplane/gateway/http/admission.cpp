@@ -98,7 +98,11 @@ std::string Connection::challenge_after(const Failure& failure) const {
 // Two such headers are no context: nobody knows which is meant.
 std::optional<TraceContext> Connection::context_in_head() const {
   const auto text = request_.header("traceparent");
-  return text && request_.count("traceparent") == 1 ? parse_traceparent(*text) : std::nullopt;
+  if (!text || request_.count("traceparent") != 1) return std::nullopt;
+  std::string state;
+  for (const auto& [name, value] : request_.headers)
+    if (name == "tracestate") state.append(value).append(",");
+  return parse_traceparent(*text, state);
 }
 
 void Connection::follow(const std::optional<TraceContext>& of_caller) {

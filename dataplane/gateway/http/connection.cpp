@@ -61,7 +61,7 @@ void Connection::set_stranger(bool is_stranger) {
 void Connection::drop(std::optional<Refusal> why) {
   if (state_ == State::kOver) return;
   // One that is closing has had its reason.
-  if (why && record_) record_->end(row_of(*why).label, SLUICE_MAYBE_DELIVERED);
+  if (why && record_) record_->end(*why, SLUICE_MAYBE_DELIVERED);
   if (why && (state_ != State::kClosing || why == Refusal::kSlowReader)) count(*why);
   state_ = State::kOver;
   --server_.connections;

@@ -95,7 +95,7 @@ Caller& Connection::caller() {
 
 void Connection::count(Refusal refusal) {
   server_.pool.counters().count(refusal);
-  if (record_) record_->end(row_of(refusal).label, SLUICE_NOT_DELIVERED);
+  if (record_) record_->end(refusal, SLUICE_NOT_DELIVERED);
 }
 
 bool Connection::has_room() const {

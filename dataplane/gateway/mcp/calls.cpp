@@ -353,13 +353,13 @@ class CallHandler final : public RequestHandler {
       return;
     }
     if (const Json error = (*said)["error"]; error.is_object()) {
-      if (CallRecord* record = exchange_.record()) record->end("error");
       // Clients try out the other methods, and are often told that there is no such thing.
       const std::string_view code = members_of(error)["code"].raw();
       const bool is_failure =
           message_.method == "tools/call" || code == std::to_string(kInternalError);
-      call_->conclude(is_failure ? std::optional(CallFailure::kHandlerError) : std::nullopt,
-                      rpc_error_text(code));
+      const auto counted = is_failure ? std::optional(CallFailure::kHandlerError) : std::nullopt;
+      if (CallRecord* record = exchange_.record()) record->end_with_error(counted, code);
+      call_->conclude(counted, rpc_error_text(code));
       return respond(status_for(code), response_with_error(message_.id, error.raw()));
     }
     if (!(*said)["result"].is_object())
@@ -382,7 +382,7 @@ class CallHandler final : public RequestHandler {
         result.raw().contains("isError") && members_of(result)["isError"].is_true();
     call_->conclude(is_error ? std::optional(CallFailure::kToolError) : std::nullopt, {});
     if (CallRecord* record = exchange_.record(); record != nullptr && is_error)
-      record->end("tool_error");
+      record->end_with_error(CallFailure::kToolError);
     const auto marked = marks_links_ ? result_with_marks(server_, result) : std::nullopt;
     const std::string_view text = marked ? std::string_view(*marked) : result.raw();
     if (!message_.is_old && !message_.is_greeting()) return answer(text);

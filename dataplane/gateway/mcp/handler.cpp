@@ -103,6 +103,7 @@ unsigned RequestHandler::status_for(std::string_view code) const {
 
 void RequestHandler::refuse(Code code, std::string_view text) {
   exchange_.count(Refusal::kNotFound);
+  if (CallRecord* record = exchange_.record()) record->rpc_code = std::to_string(code);
   respond(status_for(std::to_string(code)), error_response(message_.id, code, text));
 }
 

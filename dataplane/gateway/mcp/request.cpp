@@ -142,10 +142,12 @@ std::string meta_with(const Message& message, const std::optional<TraceContext>&
   if (!context) return {};
   const auto given = message.context();
   if (context == given) return {};
+  const std::string_view state = context->state.text();
   // A tracestate belongs to the traceparent beside it.
   return JsonWriter::object()
       .fields(AllBut{message.meta, {"traceparent", given ? "traceparent" : "tracestate"}})
       .member("traceparent", std::string(traceparent_chars(*context).data()))
+      .raw("tracestate", given || state.empty() ? "" : json_text(state))
       .take();
 }
 

@@ -44,7 +44,8 @@ struct Message {
     return method == (is_old ? "initialize" : "server/discover");
   }
   std::optional<TraceContext> context() const {
-    return parse_traceparent(meta["traceparent"].text().value_or(""));
+    return parse_traceparent(meta["traceparent"].text().value_or(""),
+                             meta["tracestate"].text().value_or(""));
   }
 };
 

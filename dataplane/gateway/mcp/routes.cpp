@@ -55,6 +55,7 @@ void note_request(Exchange& exchange, const Message& message) {
   CallRecord* record = exchange.record();
   if (record == nullptr) return;
   record->is_call = static_cast<bool>(message.id);
+  record->set_rpc_id(message.id);
   record->method = for_record(message.method);
   if (message.method == "tools/call")
     record->tool = for_record(message.params["name"].text().value_or(""));

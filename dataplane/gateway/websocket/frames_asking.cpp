@@ -41,7 +41,8 @@ std::optional<Ask> ask_in(const ClientFrame& frame, std::string& to) {
     } else if (name == "trace") {
       ask.wants_records = value.is_true();
     } else if (name == "traceparent") {
-      ask.context = parse_traceparent(value.text().value_or(""));
+      ask.context = parse_traceparent(value.text().value_or(""),
+                                      frame.json["tracestate"].text().value_or(""));
     } else if (name == "record_bytes") {
       is_valid = value.is_null() || read(value, ask.record_bytes.emplace());
     } else {

@@ -114,6 +114,8 @@ void FrameClient::deliver(agentlib::Message& message) {
   if (is_revised_ && agent.engine().may_turn_back(message.id)) json.member("movable", true);
   if (message.trace)
     json.member("traceparent", std::string(traceparent_chars(*message.trace).data()));
+  if (message.trace && !message.trace->state.text().empty())
+    json.member("tracestate", message.trace->state.text());
   const std::uint32_t call = last_even_ += 2;
   pacer_.sent(call);
   ++pool_.counters().served;

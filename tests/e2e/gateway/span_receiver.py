@@ -4,6 +4,7 @@
     /take       only answers
     /hang       never answers
     /refuse     answers 401, and repeats the headers
+    /busy       answers 503 with an explanation once, and then accepts
     /flood      answers with 1 GB
 """
 import contextlib
@@ -15,6 +16,7 @@ import threading
 
 class Receiver(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
+    was_busy = False
 
     def log_message(self, *_):
         pass
@@ -37,6 +39,9 @@ class Receiver(http.server.BaseHTTPRequestHandler):
             threading.Event().wait()
         elif self.path == "/refuse":
             self.answer(401, self.headers.as_bytes())
+        elif self.path == "/busy" and not Receiver.was_busy:
+            Receiver.was_busy = True
+            self.answer(503, b"\x08\x0e\x12\x09no memory")
         elif self.path == "/flood":
             self.close_connection = True
             self.answer(200, b" " * 1_000_000, 1000)

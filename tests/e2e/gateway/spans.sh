@@ -31,6 +31,7 @@ has_records() { ask trace --recent | grep -q e2e/test/client; }
 start receiver /usr/bin/python3 -B "$here/span_receiver.py" 4318
 start_gateway_router
 printf '# of the receiver\nAuthorization: Bearer a-secret\n' >headers
+export OTEL_SERVICE_NAME=edge OTEL_RESOURCE_ATTRIBUTES=service.name=overridden,team=blue
 start_gateway g 7680 plain 'traces:' '  url: http://127.0.0.1:4318/v1/traces' '  headers-file: headers'
 ln -s g.yaml gateway.yaml # where the router looks
 pass=$(make_pass client)
@@ -56,6 +57,14 @@ is "all posts have the header of the file, and one connection" "$(received 'Auth
 $(received application/x-protobuf) $(grep '^post /' receiver.log | sort -u | wc -l)" "$posts $posts 1"
 check "its agent has reported the tool and its caller" wait_for gets 'whoami 1 e2e/test/client' \
   '"\(.tools[0].name) \(.service.total.calls) \(.service.callers[0].name)"' service show mcp/desk
+is "the environment sets the resource attributes" "$(received '"edge"') $(received '"blue"')" "$posts $posts"
+
+run_gateway g
+post_to busy
+echoes 512 >/dev/null
+check "a batch is posted again after status 503" wait_for has_spans exported 512
+check "the collector's explanation is logged" wait_for logged g 'status 503: no memory'
+stop g
 
 run_gateway g
 post_to refuse

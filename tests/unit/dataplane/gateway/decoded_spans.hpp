@@ -43,8 +43,11 @@ inline std::vector<DecodedSpan> spans_in(std::string_view request) {
     text += "; kind=" + std::to_string(one(span, 6).value);
     for (const ProtobufField& pair : fields_in(span, 9)) {
       text.append("; ").append(one(pair.bytes, 1).bytes) += '=';
-      text += one(one(pair.bytes, 2).bytes, 1).bytes;
+      const std::string_view value = one(pair.bytes, 2).bytes;
+      text += one(value, 1).bytes;
+      if (one(value, 3).value != 0) text += std::to_string(one(value, 3).value);
     }
+    if (!one(span, 3).bytes.empty()) text.append("; state=").append(one(span, 3).bytes);
     text += "; status=" + std::to_string(one(one(span, 15).bytes, 3).value);
     spans.push_back({hex_of(one(span, 1).bytes), hex_of(one(span, 2).bytes),
                      hex_of(one(span, 4).bytes), one(span, 7).value, one(span, 8).value, text});

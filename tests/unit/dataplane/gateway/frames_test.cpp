@@ -9,6 +9,7 @@
 
 #include "dataplane/gateway/http/connection.hpp"
 #include "tests/support/source_tree.hpp"
+#include "tests/unit/dataplane/gateway/golden_rows.hpp"
 #include "tests/unit/dataplane/gateway/toy_pool.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
@@ -21,20 +22,8 @@ using testing::Not;
 using toy::Client;
 using toy::Got;
 using toy::pass_of;
+using toy::rows_of;
 using enum Kind;
-
-std::vector<std::vector<std::string>> rows_of(const std::string& name) {
-  std::ifstream file(test::source_path("tests/golden/gateway/" + name));
-  std::vector<std::vector<std::string>> rows;
-  for (std::string line; std::getline(file, line);) {
-    if (line.starts_with('#')) continue;
-    std::istringstream cells(line);
-    rows.emplace_back();
-    for (std::string cell; std::getline(cells, cell, '\t');)
-      rows.back().push_back(cell == "-" ? "" : cell);
-  }
-  return rows;
-}
 
 std::string from_hex(const std::string& digits) {
   std::string bytes;

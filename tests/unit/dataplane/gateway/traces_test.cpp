@@ -6,6 +6,7 @@
 #include <set>
 
 #include "tests/unit/dataplane/gateway/decoded_spans.hpp"
+#include "tests/unit/dataplane/gateway/golden_rows.hpp"
 #include "tests/unit/dataplane/gateway/sign_in_gateway.hpp"
 
 namespace sluice::gateway::toy::traces_test {
@@ -48,13 +49,15 @@ class GatewayTraces : public testing::Test {
  protected:
   GatewayTraces() {
     spans_.post = [this](const std::vector<Span>& batch) {
+      last_batch_ = batch;
       posts_.push_back(spans_in(export_request({}, batch)));
     };
   }
   ~GatewayTraces() override { spans_.post = nullptr; }
 
   // Returns the call that the agent gets, and answers with this result of JSON-RPC.
-  Got relay(const std::string& request, std::string_view result = "{}") {
+  Got relay(const std::string& request, std::string_view result = "{}",
+            std::string_view key = "result") {
     Peer& peer = gateway_.accept();
     peer.send(request);
     gateway_.pass(30);
@@ -62,7 +65,7 @@ class GatewayTraces : public testing::Test {
     if (call.kind == kCall) {
       gateway_.answer(kPart, call.call, {},
                       at(call.json, {"mode"}) == "request"
-                          ? fmt::format(R"({{"jsonrpc":"2.0","id":7,"result":{}}})", result)
+                          ? fmt::format(R"({{"jsonrpc":"2.0","id":7,"{}":{}}})", key, result)
                           : "");
     }
     gateway_.settle();
@@ -95,6 +98,7 @@ class GatewayTraces : public testing::Test {
   sign_in_test::Gateway gateway_{64};
   Spans& spans_ = gateway_.world.services.calls.spans;
   std::vector<std::vector<DecodedSpan>> posts_;
+  std::vector<Span> last_batch_;
   std::uint32_t number_ = 3;
 };
 
@@ -204,8 +208,13 @@ TEST_F(GatewayTraces, AShareOfCallsWithoutAContextBeginsATrace) {
   for (const double share : {0.0, 0.25}) {
     spans_.configure(true, share);
     std::set<decltype(TraceContext::trace_id)> ids;
-    for (int i = 0; i < 10'000; ++i)
-      if (const auto context = spans_.follow(std::nullopt).onward) ids.insert(context->trace_id);
+    for (int i = 0; i < 10'000; ++i) {
+      const CallTrace trace = spans_.follow(std::nullopt);
+      const TraceContext context = trace.onward.value_or(TraceContext());
+      ASSERT_EQ(context.is_valid(), share > 0);
+      ASSERT_EQ(context.is_sampled(), trace.has_span);
+      if (trace.has_span) ids.insert(context.trace_id);
+    }
     EXPECT_NEAR(static_cast<double>(ids.size()), 10'000 * share, 1200 * share);  // 7 sigma
   }
 }
@@ -217,7 +226,8 @@ TEST_F(GatewayTraces, ASpanSaysWhatHasHappenedAndHasNoSecret) {
   relay(post_of("/any/web/a", "private"));
   const DecodedSpan span = take_spans().at(0);
   EXPECT_EQ(span.text,
-            "forward web/a; kind=2; messaging.system=sluice; messaging.destination.name=web/a; "
+            "forward web/a; kind=2; messaging.system=sluice; messaging.operation.name=forward; "
+            "messaging.operation.type=process; messaging.destination.name=web/a; "
             "sluice.caller=a/b/c; sluice.member=" +
                 member + "; status=0");
   EXPECT_EQ(span.began_ns, began_ns);
@@ -227,10 +237,12 @@ TEST_F(GatewayTraces, ASpanSaysWhatHasHappenedAndHasNoSecret) {
   const std::string tool = post_of("/mcp", rpc_of("tools/call", R"("name":"a__t")"), {}, token);
   relay(tool, R"({"isError":true})");
   EXPECT_EQ(take_spans().at(0).text,
-            "tools/call t; kind=2; messaging.system=sluice; messaging.destination.name=mcp/a; "
+            "tools/call t; kind=2; messaging.system=sluice; messaging.operation.name=forward; "
+            "messaging.operation.type=process; messaging.destination.name=mcp/a; "
             "sluice.caller=a/b/people; sluice.member=" +
                 member +
-                "; enduser.id=ann; mcp.method.name=tools/call; gen_ai.tool.name=t; "
+                "; enduser.id=ann; mcp.method.name=tools/call; jsonrpc.request.id=7; "
+                "gen_ai.tool.name=t; "
                 "gen_ai.operation.name=execute_tool; error.type=tool_error; sluice.delivered=yes; "
                 "status=2");
   gateway_.world.services.calls.audit.cover("off");
@@ -239,7 +251,7 @@ TEST_F(GatewayTraces, ASpanSaysWhatHasHappenedAndHasNoSecret) {
 
   relay(post_of("/any/web/b", "hi", {}, token));
   EXPECT_THAT(take_spans().at(0).text,
-              EndsWith("error.type=denied; sluice.delivered=no; status=2"));
+              EndsWith("error.type=denied; sluice.delivered=no; status=0"));
   gateway_.send(post_of("/agent/a/b/c/agent", "hang")).has_left = true;
   gateway_.settle();
   EXPECT_THAT(take_spans().at(0).text,
@@ -247,7 +259,7 @@ TEST_F(GatewayTraces, ASpanSaysWhatHasHappenedAndHasNoSecret) {
   relay(post_of("/any/%ff%0a" + pass_of(1) + "%20" + std::string(5000, 'x'), "hi"));
   const std::string odd = take_spans().at(0).text;
   EXPECT_THAT(odd, StartsWith("forward ??sluice-pass1.***"));
-  EXPECT_LT(odd.size(), 700U);
+  EXPECT_LT(odd.size(), 770U);
 }
 
 TEST_F(GatewayTraces, SpansGoInBatchesOrAfterFiveSeconds) {
@@ -307,6 +319,112 @@ TEST_F(GatewayTraces, AReloadTakesWhatWaitsToTheNewReceiver) {
   EXPECT_EQ(posts_.size(), 2U);
   EXPECT_EQ(spans_.waiting(), 0U);
   EXPECT_EQ(spans_.dropped(), 2 * Spans::kBatch + 1);
+}
+
+TEST_F(GatewayTraces, TracestateFollowsTheContextOnEachRoute) {
+  spans_.configure(true, 1);
+  const std::string state = "tracestate: a=1\r\nTraceState: b=2\r\n";
+  for (const std::string& request : requests_with(header_of(kSampled) + state)) {
+    const Got call = relay(request);
+    EXPECT_EQ(at(call.json, {"tracestate"}), "a=1,b=2") << request;
+    EXPECT_EQ(meta_of(call, "tracestate"), meta_of(call).empty() ? "" : "a=1,b=2") << request;
+    EXPECT_THAT(take_spans().at(0).text, HasSubstr("; state=a=1,b=2;"));
+  }
+  EXPECT_EQ(at(relay(post_of("/any/web/a", "hi", state)).json, {"tracestate"}), "");
+  Client client(gateway_.world);
+  client.hello(pass_of(1));
+  const auto rows = rows_of("tracestate.tsv");
+  ASSERT_FALSE(rows.empty());
+  for (const auto& row : rows) {
+    const Got call =
+        relay(client, R"("tracestate":)" + json_text(row[0]) + "," + member_of(kSampled));
+    EXPECT_EQ(at(call.json, {"tracestate"}), row[1]);
+  }
+}
+
+TEST_F(GatewayTraces, TheGatewaysOwnContextHasNoUnknownFlags) {
+  spans_.configure(true, 0);
+  const std::string all_flags = std::string(kSampled.substr(0, 53)) + "ff";
+  EXPECT_THAT(context_of(relay(post_of("/any/web/a", "hi", header_of(all_flags)))),
+              EndsWith("-03"));
+}
+
+TEST(GatewaySpans, OnlyTheServicesFaultIsAnError) {
+  const auto span_of = [](const Failure& failure) {
+    Span span;
+    span.call.end(failure);
+    return spans_in(export_request({}, {&span, 1})).at(0).text;
+  };
+  const auto rows = rows_of("faults.tsv");
+  ASSERT_FALSE(rows.empty());
+  for (const auto& row : rows) {
+    Failure failure{.detail = {}, .code = static_cast<std::uint16_t>(std::stoi(row[1]))};
+    while (name_of(failure.reason) != row[0] && failure.reason != SLUICE_CLOSED)
+      failure.reason = static_cast<sluice_reason>(failure.reason + 1);
+    ASSERT_EQ(name_of(failure.reason), row[0]);
+    EXPECT_THAT(span_of(failure), EndsWith(row[2] == "caller" ? "status=0" : "status=2"));
+    EXPECT_EQ(span_of(failure).contains("sluice.code=" + row[1]), failure.code != 0);
+  }
+  EXPECT_THAT(span_of(refused(Refusal::kPassCalls, "")), EndsWith("status=0"));
+  EXPECT_THAT(span_of(refused(Refusal::kNoRouter, "")), EndsWith("status=2"));
+}
+
+TEST_F(GatewayTraces, AJsonRpcErrorIsNamedByItsCode) {
+  spans_.configure(true, 1);
+  for (const std::string& request :
+       {post_of("/mcp/a", rpc_of("prompts/list")), post_of("/any/web/a", rpc_of("message/send"))}) {
+    relay(request, R"({"code":-32603})", "error");
+    EXPECT_THAT(take_spans().at(0).text, EndsWith("type=-32603; sluice.delivered=yes; status=2"));
+    relay(request, R"({"code":-32601})", "error");
+    EXPECT_THAT(take_spans().at(0).text, EndsWith("type=-32601; sluice.delivered=yes; status=0"));
+    relay(request, R"({"code":"private"})", "error");
+    EXPECT_THAT(take_spans().at(0).text, Not(HasSubstr("private")));
+  }
+}
+
+TEST_F(GatewayTraces, ATransientFailureIsRetriedWithBackoff) {
+  const Error error(ErrorCode::kUnavailable, "status 503");
+  const auto expect_retry_after = [&](unsigned seconds, unsigned asked_seconds) {
+    spans_.retry(last_batch_, error, asked_seconds * kNsPerSecond);
+    gateway_.pass(seconds * 1000 - 250, 250);
+    EXPECT_FALSE(spans_.is_posting()) << seconds;
+    gateway_.pass(seconds * 250 + 250, 250);
+    EXPECT_TRUE(spans_.is_posting()) << seconds;
+  };
+  spans_.configure(true, 0);
+  add_spans(3);
+  spans_.flush();
+  expect_retry_after(20, 20);
+  spans_.posted(0);
+  EXPECT_EQ(spans_.exported(), 3U);
+
+  add_spans(2);
+  spans_.flush();
+  for (const unsigned seconds : {1, 2, 4, 8, 8, 8, 8, 8, 8})
+    expect_retry_after(seconds, 0);
+  EXPECT_EQ(spans_.dropped(), 0U);
+  spans_.retry(last_batch_, error, 0);
+  EXPECT_EQ(spans_.dropped(), 2U);
+  EXPECT_EQ(spans_.waiting(), 0U);
+}
+
+TEST(GatewaySpans, TheCollectorsMessageIsReadWithoutSecrets) {
+  const auto headers = export_headers("Authorization: Bearer secret").value();
+  const std::string status = ProtobufWriter().number(1, 3).bytes(2, "bad key secret\n").take();
+  EXPECT_EQ(collector_message(status, headers), "bad key ******?");
+  EXPECT_EQ(collector_message(ProtobufWriter().bytes(1, status).take(), headers),
+            "bad key ******?");
+  EXPECT_EQ(collector_message("<html>", headers), "");
+}
+
+TEST(GatewaySpans, ResourceAttributesOverrideTheDefaults) {
+  SpanOrigin origin{.version = "1", .host = "default", .url = ""};
+  origin.overrides = resource_attributes(" host.name = a%2Cb ,, team=x+y=z").value();
+  EXPECT_EQ(origin.overrides, (Attributes{{"host.name", "a,b"}, {"team", "x+y=z"}}));
+  EXPECT_THAT(export_request(origin, {}),
+              testing::AllOf(HasSubstr("a,b"), HasSubstr("team"), Not(HasSubstr("default"))));
+  EXPECT_FALSE(resource_attributes("a=1,b"));
+  EXPECT_FALSE(resource_attributes("=1"));
 }
 
 TEST_F(GatewayTraces, McpTakesAPriority) {
