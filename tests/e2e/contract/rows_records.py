@@ -98,11 +98,11 @@ async def one_member_of_a_group_gets_each_record(s):
 @row(37, **NO_HTTP)
 async def records_carry_their_context(s):
     publisher, agent, given = await s.caller(), await subscriber(s), context()
-    await publish(s, publisher, "echo", traceparent=given).done()
+    await publish(s, publisher, "echo", traceparent=given, tracestate="a=1").done()
     for prefix in "echo-single", "echo-batched":
-        await enqueue(s, publisher, numbered(5, prefix), traceparent=given)
+        await enqueue(s, publisher, numbered(5, prefix), traceparent=given, tracestate="a=1")
     await s.until("all records", lambda: len(agent.jobs()) == 11)
-    assert {said.traceparent for said in agent.all("begun")} == {given}
+    assert {(said.traceparent, said.tracestate) for said in agent.all("begun")} == {(given, "a=1")}
 
 
 @row(38, together=True, alone=True, **NO_HTTP)

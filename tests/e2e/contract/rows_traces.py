@@ -75,6 +75,22 @@ async def nested_calls_stay_in_the_trace(s):
     await arrives(inner, job.agent.echo(inner.id), {"traceparent": None})
 
 
+@row(29)
+async def tracestate_arrives_and_is_bounded(s):
+    caller, server = await s.both()
+    longest = "a=1,k=" + "v" * 104
+    for kind in "request", "send", "post":
+        await arrives(server, *traced(caller, kind=kind, tracestate=longest + ",b=2"), tracestate=longest)
+    await arrives(server, caller.echo(tracestate="a=1"), {"tracestate": None})
+
+
+@row(30)
+async def tracestate_is_inherited_only_with_its_traceparent(s):
+    _, job, inner = await nesting(s, traceparent=context(), tracestate="a=1")
+    await arrives(inner, job.agent.echo(inner.id, job=job.message.job), {"tracestate": "a=1"})
+    await arrives(inner, job.agent.echo(inner.id, job=job.message.job, traceparent=context()), {"tracestate": None})
+
+
 @row(30, no_server=("c", "cxx"))
 async def a_detached_call_stays_in_the_trace(s):
     given = context()

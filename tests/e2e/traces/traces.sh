@@ -16,7 +16,12 @@ mkdir "$work/node_modules"
 ln -s "$sdk/sluice-agent" "$mcp/@modelcontextprotocol" "$for_node/@opentelemetry" "$work/node_modules"
 cp "$here"/*.mjs "$work"
 export SPANS=$work/spans.jsonl PYTHONDONTWRITEBYTECODE=1
-/usr/bin/python3 -c 'import opentelemetry.sdk.trace' 2>/dev/null || PYTHONPATH+=:$here/../../support/telemetry
+if /usr/bin/python3 -c 'import opentelemetry.sdk.trace' 2>/dev/null; then
+  echo "Python uses the real OpenTelemetry SDK."
+else
+  echo "Python uses a stand-in, because the OpenTelemetry SDK is not installed."
+  PYTHONPATH+=:$here/../../support/telemetry
+fi
 : >"$SPANS"
 
 more_ports=$gateway_ports

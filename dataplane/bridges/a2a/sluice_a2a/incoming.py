@@ -147,7 +147,7 @@ class Incoming:
         in_query = (value for name, value in request.query.items() if name.lower() == version.HEADER.lower())
         number = version.number_of(request.headers.get(version.HEADER, "") or next(in_query, ""))
         return rpc.Call(body, number, framing.select(request.headers.items(), self._passed),
-                        framing.select(request.headers.items(), ["traceparent"]).get("traceparent"))
+                        framing.select(request.headers.items(), ["traceparent", "tracestate"]))
 
     def _address(self, request: web.Request) -> str:
         """Returns the address of the request's destination, as the client reaches it."""

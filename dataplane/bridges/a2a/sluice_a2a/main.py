@@ -36,7 +36,7 @@ security:
   Whoever reaches the address of --listen can send messages as this agent. There is no
   password, so only programs of this host reach it unless you name another address.
   Requests of web pages are refused. Of the headers of clients, only those for the version
-  and the extensions of A2A, traceparent, and those of --pass-header, are passed on.
+  and the extensions of A2A, the trace context, and those of --pass-header, are passed on.
 
 exit status:
   0  stopped by SIGTERM, which lets running requests finish for up to 20 s, or by SIGINT

@@ -159,7 +159,7 @@ class Members:
             payload = framing.pack(call.body, capability=self.capability, version=call.version, headers=call.headers)
             kind = framing.FRAMED
         stream = self._agent.stream(member or self.address, payload, timeout, conversation=conversation, type=kind,
-                                    traceparent=call.traceparent)
+                                    traceparent=call.trace.get("traceparent"), tracestate=call.trace.get("tracestate"))
         try:
             async for part in stream:
                 yield self._head_of(part) if has_head else Body(bytes(part), part.sender)

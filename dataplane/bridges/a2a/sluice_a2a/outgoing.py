@@ -148,6 +148,8 @@ class Outgoing:
             headers |= callers.headers_for(caller.name, caller.tenant, caller.user)
         if message.traceparent is not None:
             headers["traceparent"] = message.traceparent
+        if message.tracestate is not None:
+            headers.setdefault("tracestate", message.tracestate)  # With --pass-header, it has arrived unshortened.
         call = rpc.Call(body, number, headers)
         async with contextlib.aclosing(server.answer(call, is_framed)) as parts:
             async for part in parts:

@@ -96,7 +96,7 @@ class Call:
     body: bytes
     version: int = 0
     headers: dict[str, str] = field(default_factory=dict)
-    traceparent: str | None = None  # of the client; it travels with the message, so it needs no frame
+    trace: dict[str, str] = field(default_factory=dict)  # The client's trace headers become options of the call.
 
     def __post_init__(self) -> None:
         request = parse(self.body)
@@ -137,4 +137,4 @@ class Call:
         tenant = {"tenant": self.params["tenant"]} if "tenant" in self.params else {}
         request = {"jsonrpc": "2.0", "id": 0 if self.id is None else self.id, "method": method,
                    "params": tenant | params}
-        return Call(encode(request), self.version if number is None else number, self.headers, self.traceparent)
+        return Call(encode(request), self.version if number is None else number, self.headers, self.trace)

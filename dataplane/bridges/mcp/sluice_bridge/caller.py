@@ -3,7 +3,7 @@
 import dataclasses
 
 import sluice
-from sluice._traces import valid_traceparent
+from sluice._trace_context import parse_context
 from sluice_bridge_common import callers
 
 from .messages import Json, Message
@@ -23,11 +23,11 @@ def without_claims(message: Message, place: str) -> Message:
     return message.patched({place: patch})
 
 
-def with_trace(request: Message, traceparent: str | None) -> Message:
+def with_trace(request: Message, traceparent: str | None, tracestate: str | None) -> Message:
     """A valid context of the request itself stays. A `tracestate` beside an invalid one is of another trace."""
-    if traceparent is None or valid_traceparent(request.get("params", "_meta", "traceparent")):
+    if traceparent is None or parse_context(request.get("params", "_meta", "traceparent")):
         return request
-    return request.patched({"params": {"_meta": {"traceparent": traceparent, "tracestate": None}}})
+    return request.patched({"params": {"_meta": {"traceparent": traceparent, "tracestate": tracestate}}})
 
 
 def meta_for(caller: sluice.Caller | None) -> Json:
@@ -38,5 +38,5 @@ def meta_for(caller: sluice.Caller | None) -> Json:
 def headers_of(message: Message) -> dict[str, str]:
     found = message.get("params", "_meta", KEY)
     headers = {} if found is None else callers.headers_for(found["name"], found["tenant"], found.get("user"))
-    traceparent = valid_traceparent(message.get("params", "_meta", "traceparent"))
-    return headers | ({"traceparent": traceparent} if traceparent else {})
+    context = parse_context(message.get("params", "_meta", "traceparent"), message.get("params", "_meta", "tracestate"))
+    return headers | (context.fields() if context else {})

@@ -111,7 +111,7 @@ class Server:
             yield refusal.text.encode()
             return
         try:
-            request = with_trace(without_claims(request, "params"), message.traceparent)
+            request = with_trace(without_claims(request, "params"), message.traceparent, message.tracestate)
             async with contextlib.aclosing(self._replies_to(request, message.sender, message.caller)) as replies:
                 async for reply in replies:
                     if len(data := reply.text.encode()) > MAX_BYTES:

@@ -14,6 +14,7 @@ from ._calls import Call, checked
 from ._connection import Connection
 from ._gateway_asking import Asking
 from ._message import AWAITED, EVENT_FAILED, REPEATABLE, Error, Recipients, closed
+from ._trace_context import TraceContext
 
 _BATCH_RECORDS, _BATCH_BYTES = 1000, 1 << 20
 _OPEN_BATCHES = 2
@@ -37,18 +38,18 @@ class Publishing(Asking):
         return _recipients(self._result(call, record))
 
     def begin_publish(self, record: bytes, payload: bytes, timeout: float | None,
-                      traceparent: str | None) -> Callable[[], Recipients]:
+                      context: TraceContext | None) -> Callable[[], Recipients]:
         call = self._selector_call({"mode": "publish"}, AWAITED, timeout)
         if payload != record:
             call.fields["record_bytes"], record = len(record), record + payload
-        if traceparent is not None:
-            call.fields["traceparent"] = traceparent
+        if context is not None:
+            call.fields.update(context.fields())
         self._begin_behind_queue(call, checked(record))
         return lambda: _recipients(self._await_result(call))
 
-    def enqueue(self, record: bytes, payload: bytes, traceparent: str | None) -> None:
+    def enqueue(self, record: bytes, payload: bytes, context: TraceContext | None) -> None:
         self.check()
-        fields = record, payload, (traceparent or "").encode()
+        fields = record, payload, "\n".join(context.fields().values()).encode() if context else b""
         entry = b"".join([len(field).to_bytes(4, "big") + field for field in fields])
         checked(entry)
         with self._lock:

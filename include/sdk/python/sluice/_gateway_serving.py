@@ -13,10 +13,11 @@ from ._connection import TICK_S, Connection
 from ._gateway_events import Events
 from ._message import (ANSWER_WANTED, EVENT_CANCELLED, EVENT_MESSAGE, EVENT_READABLE, LAST, PART, Error, Message,
                        closed)
-from ._traces import valid_traceparent
+from ._trace_context import parse_context
 
 _STALL_S = 1
-_KEPT = ("from", "caller", "capability", "type", "priority", "movable", "mode", "traceparent")  # fields of a call
+# These fields of a call are kept.
+_KEPT = ("from", "caller", "capability", "type", "priority", "movable", "mode", "traceparent", "tracestate")
 
 
 class Serving(Events):
@@ -192,7 +193,7 @@ class Serving(Events):
         self._unfetched[call.id] = call
         received = Received(self, call, flags, data)
         if "traceparent" in call.fields:
-            received.traceparent = valid_traceparent(call.fields["traceparent"])
+            received.context = parse_context(call.fields["traceparent"], call.fields.get("tracestate"))
         self._emit(EVENT_MESSAGE, call, received)
 
     def _fetch(self, call: Call) -> bool:

@@ -10,6 +10,7 @@ import gevent
 
 from ._message import DONT_WAIT, EVENT_FAILED, EVENT_ROUTER, EVENT_WARNING, Error, Message, Recipients
 from ._native import Native
+from ._trace_context import TraceContext
 
 _SPARE_THREADS = 4  # gevent also resolves names in its pool.
 
@@ -100,8 +101,8 @@ class Cooperative(Native):
         return _in_thread(super().affected, record, timeout)
 
     def begin_publish(self, record: bytes, payload: bytes, timeout: float | None,
-                      traceparent: str | None) -> Callable[[], Recipients]:
-        wait = super().begin_publish(record, payload, timeout, traceparent)
+                      context: TraceContext | None) -> Callable[[], Recipients]:
+        wait = super().begin_publish(record, payload, timeout, context)
         return lambda: _in_thread(wait)
 
     def flush(self, timeout: float | None) -> int:

@@ -6,18 +6,19 @@ import contextvars
 from typing import Any, NamedTuple
 
 from ._message import Error, Message, milliseconds
+from ._trace_context import TraceContext
 
 
 class Handling:
     """A handler's work on one message. Tasks that the handler starts share it with their context. `message` is None
     once their calls are independent; they stay in its trace."""
 
-    __slots__ = ("link", "message", "traceparent", "has_started", "is_in_thread")
+    __slots__ = ("link", "message", "context", "has_started", "is_in_thread")
 
     def __init__(self, link: Any, message: Message) -> None:
         self.link = link
         self.message: Message | None = message
-        self.traceparent: str | None = message._message.traceparent
+        self.context: TraceContext | None = message._message.context
         self.has_started = False
         self.is_in_thread = False  # A task of the asyncio agent is waiting for the handler's thread.
 
@@ -32,7 +33,7 @@ class Options(NamedTuple):
     wait_ms: int = 0
     silence_ms: int = 0
     parent: Message | None = None
-    traceparent: str | None = None  # a valid one
+    context: TraceContext | None = None
     trace: bool = False
 
 
@@ -55,11 +56,11 @@ def checked_lifetime(lifetime: float | None) -> float | None:
 
 
 def options_of(link: Any, timeout: float | None, is_request: bool, priority: int | None, wait: float | None,
-               silence: float | None, detached: bool, traceparent: str | None,
+               silence: float | None, detached: bool, context: TraceContext | None,
                trace: bool) -> tuple[float | None, Options | None]:
     """Returns the timeout of a call, and its options if it has any."""
     work = None if detached else handling.get()
-    if work is None and priority is None and wait is None and silence is None and traceparent is None and not trace:
+    if work is None and priority is None and wait is None and silence is None and context is None and not trace:
         return timeout, None
     if not ((wait or 0) >= 0 and (silence or 0) >= 0):
         raise Error("the options 'wait' and 'silence' must be numbers that are not negative")
@@ -75,13 +76,13 @@ def options_of(link: Any, timeout: float | None, is_request: bool, priority: int
                 timeout = left if timeout is None else min(timeout, left)
             parent = None
     return timeout, Options(checked_priority(priority), milliseconds(wait or None), milliseconds(silence or None),
-                            parent, traceparent, bool(trace))
+                            parent, context, bool(trace))
 
 
-def options_of_post(priority: int | None, traceparent: str | None, trace: bool) -> Options | None:
-    if priority is None and traceparent is None and not trace:
+def options_of_post(priority: int | None, context: TraceContext | None, trace: bool) -> Options | None:
+    if priority is None and context is None and not trace:
         return None
-    return Options(checked_priority(priority), traceparent=traceparent, trace=bool(trace))
+    return Options(checked_priority(priority), context=context, trace=bool(trace))
 
 
 def parent_cancelled(delivered: str) -> Error:

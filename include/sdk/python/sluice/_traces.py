@@ -1,52 +1,58 @@
-"""Trace context in the form of W3C, and the spans of calls and handlers. These are made by the program's own
-OpenTelemetry. The package never imports that: a program that has not done so has no spans, and pays nothing."""
+"""The spans of calls and handlers. These are made by the program's own OpenTelemetry. The package never imports that:
+a program that has not done so has no spans, and pays nothing."""
 
 from __future__ import annotations
 
 import asyncio
-import re
 import sys
 from typing import Any
 
 from ._message import Error, HandlerError, Message, without_secrets
 from ._options import Handling, handling
+from ._trace_context import TraceContext, bounded_state, parse_context
 
-_FORM = re.compile(r"(?!ff)([0-9a-f]{2})-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-([0-9a-f]{2})(-.*)?", re.S)
 RECORDS = "@records"  # The spans of published records have this destination.
 _MOST_TEXT = 256  # characters of a destination in a span
 _API = "opentelemetry.trace"
+_DEADLINE_SLACK_S = 0.02  # A caller that times out can cancel this much before the handler's own deadline.
 
 
 def valid_traceparent(text: Any) -> str | None:
-    """Returns it in version 00, or None. Only later versions may have more fields."""
-    found = _FORM.fullmatch(text) if isinstance(text, str) else None
-    if found is None or found[1] == "00" and found[5] is not None:
-        return None
-    return "00" + text[2:55]
+    """The MCP bridge of release 0.4.0 imports this function."""
+    return context.traceparent if (context := parse_context(text)) else None
 
 
-def _text_of(span: Any) -> str | None:
+def is_caller_fault(reason: str, code: int = 0) -> bool:
+    """This is a copy of the rule in include/sluice/agent/call_report.hpp."""
+    return reason == "refused" and code // 100 == 4 or reason in ("denied", "too large", "cancelled")
+
+
+def _trace_of(span: Any) -> TraceContext | None:
     ids = span.get_span_context()
-    return f"00-{ids.trace_id:032x}-{ids.span_id:016x}-{ids.trace_flags & 0xff:02x}" if ids.is_valid else None
+    if not ids.is_valid:
+        return None
+    return TraceContext(f"00-{ids.trace_id:032x}-{ids.span_id:016x}-{ids.trace_flags & 0xff:02x}",
+                        bounded_state(ids.trace_state.to_header()) if getattr(ids, "trace_state", None) else None)
 
 
-def _context_of(api: Any, traceparent: str | None) -> Any:
+def _context_of(api: Any, parent: TraceContext | None) -> Any:
     """Has nothing of the current context, which in a handler is that of whoever opened the agent."""
     empty = sys.modules["opentelemetry.context"].Context()
-    if traceparent is None:
+    if parent is None:
         return empty
-    _, trace_id, span_id, flags = traceparent.split("-")
-    ids = api.SpanContext(int(trace_id, 16), int(span_id, 16), True, api.TraceFlags(int(flags, 16)))
+    _, trace_id, span_id, flags = parent.traceparent.split("-")
+    state = [api.TraceState.from_header([parent.tracestate])] if parent.tracestate else []
+    ids = api.SpanContext(int(trace_id, 16), int(span_id, 16), True, api.TraceFlags(int(flags, 16)), *state)
     return api.set_span_in_context(api.NonRecordingSpan(ids), empty)
 
 
 class Step:
-    """A call, or a handler's work, for `with`. `traceparent` is what the call carries. This one has no span."""
+    """A call, or a handler's work, for `with`. `context` is what the call carries. This one has no span."""
 
-    __slots__ = ("traceparent",)
+    __slots__ = ("context",)
 
-    def __init__(self, traceparent: str | None) -> None:
-        self.traceparent = traceparent
+    def __init__(self, context: TraceContext | None) -> None:
+        self.context = context
 
     def __enter__(self) -> Step:
         return self
@@ -68,8 +74,8 @@ UNTRACED = Step(None)
 class _Sending(Step):
     __slots__ = ("_api", "_span", "_wants_member")
 
-    def __init__(self, api: Any, span: Any, traceparent: str | None, wants_member: bool = False) -> None:
-        super().__init__(traceparent)
+    def __init__(self, api: Any, span: Any, context: TraceContext | None, wants_member: bool = False) -> None:
+        super().__init__(context)
         self._api, self._span, self._wants_member = api, span, wants_member
 
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
@@ -89,25 +95,27 @@ class _Sending(Step):
         elif isinstance(error, (Error, HandlerError)):
             if error.code:
                 self._span.set_attribute("sluice.code", error.code)
-            self._fail(getattr(error, "reason", "refused").replace(" ", "_"))
+            # An Error that escapes from a handler's own call is a crash, and its code does not reach the caller.
+            self._fail(getattr(error, "reason", "refused"), error.code if isinstance(error, HandlerError) else 0)
         elif isinstance(error, Exception):  # a stream that the program has left is no failure
             self._fail(type(error).__name__)
         self._span.end()
 
-    def _fail(self, kind: str) -> None:
+    def _fail(self, kind: str, code: int = 0) -> None:
         """Without the error's text, which may tell what sealing hides."""
-        self._span.set_attribute("error.type", kind)
+        self._span.set_attribute("error.type", kind.replace(" ", "_"))
         self._span.set_status(self._api.Status(self._api.StatusCode.ERROR))
 
 
 class _Processing(_Sending):
     """Without a span, it only makes the sender's the current one, for tracers that are not global."""
 
-    __slots__ = ("_context", "_token")
+    __slots__ = ("_context", "_message", "_token")
 
-    def __init__(self, api: Any, span: Any, context: Any) -> None:
+    def __init__(self, api: Any, span: Any, context: Any, message: Message) -> None:
         super().__init__(api, span or api.INVALID_SPAN, None)
         self._context = api.set_span_in_context(span, context) if span else context
+        self._message = message
 
     def __enter__(self) -> Step:
         self._token = sys.modules["opentelemetry.context"].attach(self._context)
@@ -120,6 +128,16 @@ class _Processing(_Sending):
 
     def abandoned(self) -> None:
         self._fail("cancelled")
+
+    def _fail(self, kind: str, code: int = 0) -> None:
+        reason = "refused"  # This is how the call ends for the caller.
+        if kind == "cancelled" and self._message.cancelled:
+            left = self._message.time_left
+            reason = "timeout" if left is not None and left < _DEADLINE_SLACK_S else "cancelled"
+        if is_caller_fault(reason, code):
+            self._span.set_attribute("error.type", str(code or kind))
+        else:
+            super()._fail(kind)
 
 
 class Telemetry:
@@ -142,43 +160,44 @@ class Telemetry:
 
     def _start(self, api: Any, operation: str, kind: str, capability: str | None, context: Any,
                attributes: dict[str, str]) -> Any:
-        attributes.update({"messaging.system": "sluice", "messaging.operation.name": operation})
+        attributes.update({"messaging.system": "sluice", "messaging.operation.name": operation,
+                           "messaging.operation.type": operation})
         name = operation if capability is None else f"{operation} {capability}"
         return self._tracer.start_span(name, context, api.SpanKind[kind], attributes)
 
-    def sending(self, to: str, traceparent: Any, is_request: bool) -> Step:
+    def sending(self, to: str, traceparent: Any, tracestate: Any, is_request: bool) -> Step:
         """The parent is the one that is given, or else the current span, or else that of the handler's message."""
-        given = None if traceparent is None else valid_traceparent(traceparent)
+        given = None if traceparent is None else parse_context(traceparent, tracestate)
         work = handling.get()
-        parent = given or (work.traceparent if work else None)
+        parent = given or (work.context if work else None)
         if _API in sys.modules and (api := _imported_api()) and isinstance(to, str):
             span = api.INVALID_SPAN if given else api.get_current_span()
-            current = None if span is api.INVALID_SPAN else _text_of(span)
+            current = None if span is api.INVALID_SPAN else _trace_of(span)
             parent = current or parent
             if self._has_tracer(api):
                 return self._send(api, to, is_request, parent, None if current else _context_of(api, parent))
         return Step(parent) if parent else UNTRACED
 
-    def _send(self, api: Any, to: str, is_request: bool, parent: str | None, context: Any) -> Step:
+    def _send(self, api: Any, to: str, is_request: bool, parent: TraceContext | None, context: Any) -> Step:
         is_capability = to.startswith(("@", "*"))
         name = without_secrets(to[is_capability:])[:_MOST_TEXT]
         span = self._start(api, "send", "CLIENT" if is_request else "PRODUCER", name if is_capability else None,
                            context, {"messaging.destination.name": name})
-        return _Sending(api, span, _text_of(span) or parent, not to.startswith("*"))
+        return _Sending(api, span, _trace_of(span) or parent, not to.startswith("*"))
 
     def processing(self, message: Message, work: Handling) -> Step:
         if _API not in sys.modules or not (api := _imported_api()):
             return UNTRACED
         if not self._has_tracer(api):
-            is_plain = work.traceparent is None and api.get_current_span() is api.INVALID_SPAN
-            return UNTRACED if is_plain else _Processing(api, None, _context_of(api, work.traceparent))
-        context, capability = _context_of(api, work.traceparent), message.capability
+            is_plain = work.context is None and api.get_current_span() is api.INVALID_SPAN
+            return UNTRACED if is_plain else _Processing(api, None, _context_of(api, work.context), message)
+        context, capability = _context_of(api, work.context), message.capability
         attributes = {"sluice.sender": message.sender}
         if capability is not None:
             attributes["messaging.destination.name"] = capability
         span = self._start(api, "process", "SERVER" if message.wants_reply else "CONSUMER", capability, context,
                            attributes)
-        return _Processing(api, span, context)
+        return _Processing(api, span, context, message)
 
 
 def _imported_api() -> Any:

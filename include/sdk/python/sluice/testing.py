@@ -17,7 +17,8 @@ from ._message import (ANSWER_WANTED, LAST, NORMAL_PRIORITY, PART, Error, Incomi
                        milliseconds)
 from ._options import Handling, checked_priority
 from ._sync_handlers import answer
-from ._traces import Telemetry, valid_traceparent
+from ._trace_context import parse_context
+from ._traces import Telemetry
 
 __all__ = ["Reply", "Request", "handle", "handle_sync", "message"]
 
@@ -110,7 +111,7 @@ def _caller(name: str | None, tenant: int, user: str | None) -> dict[str, Any] |
 
 def message(payload: Any = b"", *, capability: str | None = None, sender: str = _NOBODY, type: int = 0,
             timeout: float | None = None, priority: int = NORMAL_PRIORITY, caller: str | None = None, tenant: int = 1,
-            user: str | None = None, traceparent: str | None = None) -> Request:
+            user: str | None = None, traceparent: str | None = None, tracestate: str | None = None) -> Request:
     """Makes a request. An iterator gives a message in parts, as a handler with parts=True gets it. `caller`: the whole
     name of an agent, which has sealed the request, with its `tenant` and `user`."""
     fields = {"from": sender, "capability": capability, "type": type, "priority": checked_priority(priority),
@@ -120,7 +121,7 @@ def message(payload: Any = b"", *, capability: str | None = None, sender: str = 
     request = Request(_Made(call, first))
     request._further = [Message(_Made(call, part)) for part in further]
     request._interrupt = None
-    request._message.traceparent = valid_traceparent(traceparent)
+    request._message.context = parse_context(traceparent, tracestate)
     if further:
         request._message.flags |= PART
     return request

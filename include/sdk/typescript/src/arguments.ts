@@ -4,7 +4,7 @@ import type {Options} from './options.js';
 /** A gateway's URL, the name of a credentials file (only in Node.js), or the options. */
 export type Source = string | URL | Options;
 
-const MESSAGE = ['conversation', 'type', 'priority', 'parent', 'detached', 'traceparent', 'trace'];
+const MESSAGE = ['conversation', 'type', 'priority', 'parent', 'detached', 'traceparent', 'tracestate', 'trace'];
 const KNOWN = {
   'connect()': ['routers', 'pass', 'file', 'name', 'maxWaiting', 'openTimeoutMs', 'acceptTimeoutMs', 'closeTimeoutMs',
     'onWarning', 'telemetry', 'https', 'failback'],
@@ -13,7 +13,7 @@ const KNOWN = {
   'serve()': ['parallel', 'parts', 'callers'],
   'publish/subscribe': ['timeoutMs'],
   'want()': ['timeoutMs', 'group'],
-  'enqueue()': ['traceparent'],
+  'enqueue()': ['traceparent', 'tracestate'],
   'App.serve()': ['input', 'output', 'description', 'tool', 'parallel', 'callers'],
   'a tool': ['title', 'annotations', 'inputSchema'],
 };

@@ -6,7 +6,7 @@ import {EMPTY, Kind, MOST_PAYLOAD} from './frames.js';
 import type {Gateways} from './gateways.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
 import type {Reporter} from './service.js';
-import {validTraceparent, type Spans, type Step} from './traces.js';
+import {parseContext, type Spans, type Step, type TraceContext} from './traces.js';
 
 interface MessageOptions {
   /** With policy hash or range, calls of one conversation get one member. */
@@ -21,6 +21,8 @@ interface MessageOptions {
   detached?: boolean;
   /** As in W3C's header; an invalid one is left out. Default: that of the active span, or of the handler's message. */
   traceparent?: string;
+  /** As in W3C's header. It is ignored without `traceparent`. */
+  tracestate?: string;
   /** The routers record the path of the first datagram, for `sluice trace --recent`. */
   trace?: boolean;
 }
@@ -101,9 +103,9 @@ export class Asking {
     this.reporter.checkOptions('post()', options);
     check(to, options);
     const data = bytesOf(payload);
-    const {step, traceparent} = this.#traced({to, mode: 'post'}, options);
+    const {step, context} = this.#traced({to, mode: 'post'}, options);
     try {
-      this.#post(to, data, options, traceparent);
+      this.#post(to, data, options, context);
     } catch (error) {
       step?.endCall({error});
       throw error;
@@ -111,7 +113,7 @@ export class Asking {
     step?.endCall();
   }
 
-  #post(to: string, data: Uint8Array, options: PostOptions, traceparent?: string): void {
+  #post(to: string, data: Uint8Array, options: PostOptions, context?: TraceContext): void {
     const {conversation, type, lifetimeMs} = options;
     const connection = this.gateways.current;
     if (this.isClosed) throw closed();
@@ -128,7 +130,8 @@ export class Asking {
     if (connection.posts.push(number) > 100) connection.posts.shift();
     connection.send(Kind.call, true, number, {to, mode: 'post', conversation, type,
       priority: priorityOf(options, this.#parentOf(options)), lifetime_ms: wholeMs(lifetimeMs || undefined),
-      traceparent, trace: options.trace ? true : undefined}, data);
+      traceparent: context?.traceparent, tracestate: context?.tracestate, trace: options.trace ? true : undefined},
+    data);
   }
 
   call(purpose: Purpose, payload: Payload, options: CallOptions): Call {
@@ -141,7 +144,7 @@ export class Asking {
     const data = parts ? EMPTY : bytesOf(payload);
     const parent = this.#parentOf(options);
     const followed = mode === 'request' && parent?.mode === 'request' ? parent : undefined;
-    const {step, traceparent} = this.#traced(purpose, options);
+    const {step, context} = this.#traced(purpose, options);
     const call = this.#open(purpose, options, followed, step);
     if (call.hasEnded) return call;
     // Returns false if there is no connection for it.
@@ -157,8 +160,8 @@ export class Asking {
       call.send(Kind.call, first, !parts, {to, mode, conversation, type, repeatable: repeatable ? true : undefined,
         timeout_ms: wholeMs(call.timeLeftMs()), priority: priorityOf(options, parent),
         wait_ms: wholeMs(waitMs || undefined), silence_ms: wholeMs(silenceMs || undefined),
-        parent: ofParent && followed?.number, record_bytes: purpose.record_bytes, traceparent,
-        trace: options.trace ? true : undefined});
+        parent: ofParent && followed?.number, record_bytes: purpose.record_bytes, traceparent: context?.traceparent,
+        tracestate: context?.tracestate, trace: options.trace ? true : undefined});
       return true;
     };
     if (parts) void this.#upload(call, parts, start, waitMs);
@@ -196,18 +199,18 @@ export class Asking {
   /** Returns the trace context of a queued record, whose span ends immediately. */
   contextOfRecord(options: MessageOptions): string | undefined {
     if (this.isClosed) throw closed();
-    const {step, traceparent} = this.#traced({mode: 'publish'}, options);
+    const {step, context} = this.#traced({mode: 'publish'}, options);
     step?.end();
-    return traceparent;
+    return context?.tracestate ? `${context.traceparent}\n${context.tracestate}` : context?.traceparent;
   }
 
   /** Begins the span of a call. It is in the trace of its handler, also if it is detached or outlives that. */
-  #traced({to, mode}: Purpose, options: MessageOptions): {step?: Step; traceparent?: string} {
+  #traced({to, mode}: Purpose, options: MessageOptions): {step?: Step; context?: TraceContext} {
     if (to === undefined && mode !== 'publish') return {};
-    const given = validTraceparent(options.traceparent);
+    const given = parseContext(options.traceparent, options.tracestate);
     const handled = options.parent ? Input.callOf(options.parent) : this.gateways.platform.context?.getStore();
-    const step = this.spans?.sending(to ?? '@records', mode === 'request', given, handled?.traceparent);
-    return {step, traceparent: step?.traceparent ?? given ?? handled?.traceparent};
+    const step = this.spans?.sending(to ?? '@records', mode === 'request', given, handled?.context);
+    return {step, context: step?.context ?? given ?? handled?.context};
   }
 
   /** Makes a call that ends at its time, by its signal, or with its parent, which may be at another gateway. */

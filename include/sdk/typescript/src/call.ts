@@ -4,7 +4,7 @@ import type {Connection} from './connection.js';
 import type {SluiceError} from './error.js';
 import {EMPTY, Kind, type Fields, type Frame} from './frames.js';
 import {Pacer} from './pacer.js';
-import {validTraceparent} from './traces.js';
+import {parseContext, type TraceContext} from './traces.js';
 
 export const NORMAL_PRIORITY = 3;
 const FIRST_CREDIT = 1 << 20;
@@ -22,12 +22,15 @@ export class Message {
   readonly type: number;
   /** The sender's trace context, as in W3C's header; undefined if it has given none, and in a reply. */
   readonly traceparent: string | undefined;
+  /** The vendor-specific part of that context, as in W3C's header. */
+  readonly tracestate?: string | undefined;
   readonly #chunkEnds: readonly number[] | undefined;
 
   /** @internal */
-  constructor(data: Uint8Array, fields: Fields, chunkEnds?: readonly number[], traceparent?: string) {
+  constructor(data: Uint8Array, fields: Fields, chunkEnds?: readonly number[], context?: TraceContext) {
     this.#chunkEnds = chunkEnds;
-    this.traceparent = traceparent;
+    this.traceparent = context?.traceparent;
+    this.tracestate = context?.tracestate;
     this.data = data;
     this.sender = fields.from ?? '';
     this.caller = callerOf(fields);
@@ -67,7 +70,7 @@ export class Input extends Message {
 
   /** @internal */
   constructor(data: Uint8Array, call: Call) {
-    super(data, call.fields, call.chunkEnds, validTraceparent(call.fields.traceparent));
+    super(data, call.fields, call.chunkEnds, parseContext(call.fields.traceparent, call.fields.tracestate));
     this.capability = call.fields.capability || undefined;
     this.wantsReply = call.mode === 'request';
     this.priority = call.priority;
@@ -109,7 +112,7 @@ export class Call {
   /** Of the agent, in a call to it. */
   ownTenant = 0;
   /** What the calls of its handler carry. */
-  traceparent: string | undefined;
+  context: TraceContext | undefined;
   /** Who has sent the latest part, read or not. */
   sender: string | undefined;
   /** Its handler has begun, and has not ended. */

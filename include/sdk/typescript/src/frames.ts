@@ -28,6 +28,7 @@ export interface Fields {
   revision?: number;
   priority?: number;
   traceparent?: unknown;
+  tracestate?: unknown;
   movable?: boolean;
   ping?: boolean;
   stopping?: boolean;

@@ -20,6 +20,8 @@ export interface WantOptions extends SelectorOptions {
 export interface RecordOptions {
   /** The trace context. Default: that of the current span, or of the handler's message. */
   traceparent?: string;
+  /** As in W3C's header. It is ignored without `traceparent`. */
+  tracestate?: string;
 }
 
 /** The agents that a record concerns, each once. */
@@ -72,7 +74,7 @@ export class Selectors {
   }
 
   async find(mode: 'affected' | 'publish', record: Payload, payload: Payload,
-    {traceparent, ...options}: SelectorOptions & RecordOptions): Promise<Recipients> {
+    {traceparent, tracestate, ...options}: SelectorOptions & RecordOptions): Promise<Recipients> {
     this.asking.reporter.checkOptions('publish/subscribe', options);
     const first = bytesOf(record);
     const second = payload === undefined ? EMPTY : bytesOf(payload);
@@ -81,7 +83,8 @@ export class Selectors {
     both.set(second, first.length);
     const purpose = {mode, record_bytes: payload === undefined ? undefined : first.length};
     this.queue.send();
-    const data = await this.asking.call(purpose, both, {timeoutMs: options.timeoutMs, traceparent}).whole(Infinity);
+    const data = await this.asking.call(purpose, both, {timeoutMs: options.timeoutMs, traceparent, tracestate})
+      .whole(Infinity);
     const found = new Message(data ?? EMPTY, {})
       .json<{agents: string[]; failed: Record<string, Fields>; silent_routers: string[]}>();
     const failed = Object.entries(found.failed).map(([id, fields]) => [id, errorOf({fields})] as const);

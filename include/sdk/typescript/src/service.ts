@@ -228,7 +228,7 @@ export class Service {
     }
     const {spans, gateways: {platform: {context}}} = this;
     const input = new Input(data, call);
-    call.traceparent = input.traceparent;
+    call.context = input.traceparent ? {traceparent: input.traceparent, tracestate: input.tracestate} : undefined;
     const run = () => spans ? answerInSpan(spans, handler, input, call) : answer(handler, input, call);
     served.running++;
     call.isRunning = true;
@@ -273,15 +273,15 @@ export function answer(handler: Handler, input: Input, call: Call): Promise<void
 }
 
 async function answerInSpan(spans: Spans, handler: Handler, input: Input, call: Call): Promise<void> {
-  const step = spans.processing(input.capability, input.sender, input.wantsReply, input.traceparent);
-  call.traceparent = step.traceparent;
+  const step = spans.processing(input.capability, input.sender, input.wantsReply, call.context);
+  call.context = step.context;
   try {
     await spans.within(step, () => answer(handler, input, call));
   } catch (error) {
-    step.end(call.failure ?? {error});
+    step.endHandler(call.failure, input.timeLeftMs, {error});
     throw error;
   }
-  step.end(call.failure);
+  step.endHandler(call.failure, input.timeLeftMs);
 }
 
 function reply(result: Payload, input: Input, call: Call): Promise<void> | undefined {

@@ -19,6 +19,7 @@ export interface MessageOptions {
   priority?: number;
   timeoutMs?: number;
   traceparent?: string;
+  tracestate?: string;
   /** Cancels the request, as a caller does. */
   signal?: AbortSignal;
 }
@@ -75,7 +76,8 @@ export function message(payload?: Payload, options: MessageOptions = {}): Input 
   };
   call.number = 2;
   call.priority = priority;
-  call.fields = {from: sender, caller: callerIn(options), capability, type, traceparent: options.traceparent};
+  call.fields = {from: sender, caller: callerIn(options), capability, type, traceparent: options.traceparent,
+    tracestate: options.tracestate};
   const frame = {call: call.number, last: false, fields: {}, payload: EMPTY};
   call.take({...frame, kind: Kind.credit, fields: {bytes: Infinity}});
   for (const part of further) call.take({...frame, kind: Kind.part, payload: part});

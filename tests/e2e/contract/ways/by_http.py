@@ -38,7 +38,7 @@ async def call_at(session, url, pass_, order, is_last):
              **{key: order[key] for key in ("priority", "type", "repeatable", "conversation", "trace") if key in order},
              "mode": "request" if kind == "stream" else kind}
     headers = {"Authorization": "Bearer " + pass_, "Accept": "text/event-stream" if kind == "stream" else "*/*"}
-    headers.update({key: order[key] for key in ("traceparent",) if key in order})
+    headers.update({key: order[key] for key in ("traceparent", "tracestate") if key in order})
     async with session.post(url + path, params=query, headers=headers, data=order["data"].encode(),
                             chunked=True if "pieces" in order else None) as response:
         if response.status >= 300:

@@ -26,6 +26,7 @@ const callerOf = ({caller: who} = {}) =>
 const sayMessage = (what, {id}, message) =>
   say(what, {id, text: message?.text, sender: message?.sender, caller: callerOf(message),
     traceparent: message?.traceparent});
+const contextOf = ({traceparent, tracestate}) => ({traceparent, tracestate});
 const sayError = (what, {id}, {reason, delivered, retryable, code, message}) =>
   say(what, {id, reason, delivered, retryable, code, text: message});
 const numbers = (order, names) =>
@@ -37,7 +38,7 @@ async function call(order) {
     priority: 'priority', type: 'type'});
   for (const flag of ['repeatable', 'detached', 'trace']) if (order[flag]) options[flag] = true;
   options.conversation = order.conversation;
-  options.traceparent = order.traceparent;
+  Object.assign(options, contextOf(order));
   cancellers.set(order.id, new AbortController());
   if (order.kind !== 'post') options.signal = cancellers.get(order.id).signal;
   try {
@@ -70,7 +71,7 @@ async function* inParts(message) {
   const {text, sender, capability, type, priority, wantsReply, timeLeftMs, signal} = message;
   const [job] = text.split(' ');
   say('begun', {job, text, sender, capability, type, priority, wants_reply: wantsReply, caller: callerOf(message),
-    time_left: timeLeftMs === undefined ? undefined : Math.floor(timeLeftMs), traceparent: message.traceparent});
+    time_left: timeLeftMs === undefined ? undefined : Math.floor(timeLeftMs), ...contextOf(message)});
   if (job.startsWith('echo')) return yield job;
   const orders = ordersOf(job);
   const aborted = once(signal, 'abort');
@@ -100,9 +101,9 @@ const report = (order, promise) =>
 const actions = {
   call,
   want: (order) => report(order, agent.want(order.selector, {group: order.group})),
-  publish: (order) => report(order, agent.publish(order.record, order.data, {traceparent: order.traceparent})),
+  publish: (order) => report(order, agent.publish(order.record, order.data, contextOf(order))),
   enqueue: (order) => {
-    for (const data of order.data.split(',')) agent.enqueue(order.record, data, {traceparent: order.traceparent});
+    for (const data of order.data.split(',')) agent.enqueue(order.record, data, contextOf(order));
     return report(order, agent.flush().then((count) => void say('flushed', {text: String(count)})));
   },
   about: ({id}) => say('done', {id, name: agent.name, agent: agent.id, registered: agent.registered}),

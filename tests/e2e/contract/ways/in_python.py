@@ -23,7 +23,7 @@ def arguments_of_agent(order):
 def options_of_call(order):
     return {**{key: int(order[key]) / 1000 for key in TIMES if key in order},
             **{key: int(order[key]) for key in ("priority", "type") if key in order},
-            **{key: order[key] for key in ("conversation", "traceparent") if key in order},
+            **{key: order[key] for key in ("conversation", "traceparent", "tracestate") if key in order},
             **{key: True for key in ("repeatable", "detached", "trace") if key in order}}
 
 
@@ -77,4 +77,5 @@ def say_begun(message):
     left = message.time_left
     say("begun", job=job_of(message), text=message.text, sender=message.sender, capability=message.capability,
         type=message.type, priority=message.priority, wants_reply=message.wants_reply, caller=caller_of(message),
-        time_left=None if left is None else int(left * 1000), traceparent=message.traceparent)
+        time_left=None if left is None else int(left * 1000), traceparent=message.traceparent,
+        tracestate=message.tracestate)

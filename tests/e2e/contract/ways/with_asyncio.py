@@ -83,12 +83,14 @@ class Program:
 
     async def publish(self, order):
         with shared.reported(order):
-            await self.agent.publish(order["record"], order["data"], traceparent=order.get("traceparent"))
+            await self.agent.publish(order["record"], order["data"], traceparent=order.get("traceparent"),
+                                     tracestate=order.get("tracestate"))
 
     async def enqueue(self, order):
         with shared.reported(order):
             for data in order["data"].split(","):
-                self.agent.enqueue(order["record"], data, traceparent=order.get("traceparent"))
+                self.agent.enqueue(order["record"], data, traceparent=order.get("traceparent"),
+                                   tracestate=order.get("tracestate"))
             say("flushed", text=str(await self.agent.flush()))
 
     async def run(self):

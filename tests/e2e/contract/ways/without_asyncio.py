@@ -94,12 +94,14 @@ class Program:
 
     def publish(self, order):
         with shared.reported(order):
-            self.agent.publish(order["record"], order["data"], traceparent=order.get("traceparent"))
+            self.agent.publish(order["record"], order["data"], traceparent=order.get("traceparent"),
+                               tracestate=order.get("tracestate"))
 
     def enqueue(self, order):
         with shared.reported(order):
             for data in order["data"].split(","):
-                self.agent.enqueue(order["record"], data, traceparent=order.get("traceparent"))
+                self.agent.enqueue(order["record"], data, traceparent=order.get("traceparent"),
+                                   tracestate=order.get("tracestate"))
             say("flushed", text=str(self.agent.flush()))
 
     def run(self):

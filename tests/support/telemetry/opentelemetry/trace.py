@@ -20,12 +20,22 @@ class Status:
     is_ok = property(lambda self: self.status_code != StatusCode.ERROR)
 
 
+class TraceState(str):
+    @classmethod
+    def from_header(cls, headers):
+        return cls(",".join(headers))
+
+    def to_header(self):
+        return str(self)
+
+
 @dataclasses.dataclass
 class SpanContext:
     trace_id: int
     span_id: int
     is_remote: bool
     trace_flags: int = 0
+    trace_state: TraceState = TraceState()
     is_valid = property(lambda self: self.trace_id != 0 and self.span_id != 0)
 
 

@@ -25,9 +25,9 @@ def context_in(body):
 
 
 class TracesTest(McpRig):
-    async def call(self, traceparent, meta):
+    async def call(self, traceparent, meta, tracestate=None):
         reply = await self.asker.request("@mcp/t", request("tools/call", meta, name="tell"), 30,
-                                         traceparent=traceparent)
+                                         traceparent=traceparent, tracestate=tracestate)
         return reply.json()["result"]
 
     async def test_by_stdio_the_context_is_in_meta(self):
@@ -35,6 +35,8 @@ class TracesTest(McpRig):
             bridge = await self.start("--mcp", "t", "--", *STDIO, kind)
             for traceparent, meta, wanted, _ in CASES:
                 self.assertEqual(context_in(json.loads((await self.call(traceparent, meta))["lines"][-1])), wanted)
+            lines = (await self.call(OF_CALL, {"tracestate": "stale=1"}, "a=1"))["lines"]
+            self.assertEqual(context_in(json.loads(lines[-1])), {"traceparent": OF_CALL, "tracestate": "a=1"})
             await self.stop(bridge)
 
     async def test_by_http_each_transport_also_has_the_header(self):
@@ -52,6 +54,7 @@ class TracesTest(McpRig):
             body = await http.json()
             if body["method"] == "tools/call":
                 seen.append((context_in(body), http.headers.get("traceparent")))
+                self.assertEqual(http.headers.get("tracestate"), context_in(body).get("tracestate"))
             reply = {"jsonrpc": "2.0", "id": body.get("id"), "result": {
                 "protocolVersion": "2025-11-25", "capabilities": {}, "supportedVersions": [http.path[1:]]}}
             if "id" in body and http.path != "/post":
@@ -77,8 +80,9 @@ class TracesTest(McpRig):
             for more in {}, {"A2A-Extensions": "framed"}:
                 for given, wanted in (OWN, [OWN]), ("nonsense", []), ("", []):
                     await self.result(listener, method, message() if "Send" in method else {},
-                                      {"A2A-Version": "1.0", "Traceparent": given, **more})
+                                      {"A2A-Version": "1.0", "Traceparent": given, "Tracestate": "a=1", **more})
                     self.assertEqual(poet.requests[-1].headers.getall("traceparent", []), wanted, (method, more))
+                    self.assertEqual(poet.requests[-1].headers.get("tracestate"), "a=1" if wanted else None)
 
     async def test_a2a_has_the_context_of_an_agent(self):
         poet = await self.served("poet")

@@ -65,6 +65,6 @@ if not get_option('agent-only') and get_option('b_sanitize') == 'none'
   test('agent_python_app', python, args: ['-B', files('python_app_test.py'), meson.project_source_root()],
     suite: 'unit', timeout: 60)
   test('agent_python_traces', python, args: ['-B', files('python_traces_test.py'), meson.project_source_root()],
-    suite: 'unit', timeout: 300)  # the first run installs OpenTelemetry
+    suite: 'unit', timeout: 300)
   test('agent_typescript', find_program('typescript.sh'), suite: 'unit', timeout: 600)  # the first run uses npm
 endif

@@ -10,6 +10,7 @@ from python_peer import FROM, PASS, SOURCE, Case
 
 import sluice
 from sluice._frames import CALL, CANCEL, FAIL, HELLO, PART
+from sluice._traces import is_caller_fault
 
 if subprocess.run([sys.executable, "-c", "import opentelemetry.sdk.trace"], capture_output=True).returncode != 0:
     sys.path.insert(0, str(SOURCE / "tests/support/telemetry"))
@@ -22,6 +23,11 @@ exporter, provider = InMemorySpanExporter(), TracerProvider()
 provider.add_span_processor(export.SimpleSpanProcessor(exporter))
 trace.set_tracer_provider(provider)
 tracer = trace.get_tracer("test")
+
+
+def rows(name):
+    lines = (SOURCE / "tests/golden/gateway" / name).read_text(encoding="utf-8").splitlines()
+    return [line.split("\t") for line in lines if not line.startswith("#")]
 
 
 def text_of(ids):
@@ -39,9 +45,9 @@ class SpansTest(Case):
         self.assertEqual(len(found), 1)
         return found[0]
 
-    async def has_failed(self, name, kind, **more):
+    async def has_failed(self, name, kind, status="ERROR", **more):
         span = await self.span(name)
-        self.assertEqual((span.status.status_code, span.status.description), (trace.StatusCode.ERROR, None))
+        self.assertEqual((span.status.status_code, span.status.description), (trace.StatusCode[status], None))
         wanted = {"error.type": kind, **{"sluice." + key: value for key, value in more.items()}}
         self.assertLessEqual(wanted.items(), dict(span.attributes).items())
 
@@ -71,6 +77,7 @@ class SpansTest(Case):
         self.assertEqual((span.parent, span.kind, frame.fields["traceparent"], frame.fields["trace"]),
                          (outer.get_span_context(), trace.SpanKind.CLIENT, text_of(span.context), True))
         self.assertEqual(span.attributes, {"messaging.system": "sluice", "messaging.operation.name": "send",
+                                           "messaging.operation.type": "send",
                                            "messaging.destination.name": "a/b", "sluice.member": FROM})
         span = await self.span("send")
         self.assertEqual((text_of(span.parent), span.kind, (await peer.expect(CALL)).fields["traceparent"]),
@@ -137,7 +144,7 @@ class SpansTest(Case):
                 await asyncio.Event().wait()
             raise sluice.HandlerError(404, "secret") if message.text == "code" else KeyError("secret")
         await peer.ask(2, b"code")
-        await self.has_failed("process", "refused", code=404)
+        await self.has_failed("process", "404", "UNSET", code=404)
         exporter.clear()
         with self.assertLogs("sluice"):
             await peer.ask(4)
@@ -146,7 +153,42 @@ class SpansTest(Case):
         await peer.ask(6, b"wait")
         await begun.wait()
         await peer.send(CANCEL, 6)
+        await self.has_failed("process", "cancelled", "UNSET")
+
+    async def test_a_timeout_or_an_escaped_error_is_the_handlers_fault(self):
+        agent, peer = await self.open(revision=2)
+
+        @agent.serve()
+        async def work(message):
+            if message.time_left is None:
+                raise sluice.Error("a nested call has failed", "refused", "yes", False, 404)
+            while message.time_left > 0:
+                await asyncio.sleep(0.01)
+            await peer.send(CANCEL, 4)
+            await asyncio.Event().wait()
+        with self.assertLogs("sluice"):
+            await peer.ask(2)
+            await self.has_failed("process", "refused", code=404)
+        exporter.clear()
+        await peer.ask(4, timeout_ms=2000)
         await self.has_failed("process", "cancelled")
+
+    def test_the_tables_that_all_languages_share(self):
+        for reason, code, fault in rows("faults.tsv"):
+            self.assertEqual(is_caller_fault(reason, int(code)), fault == "caller", (reason, code))
+        for given, kept in rows("tracestate.tsv"):
+            self.assertEqual(sluice.testing.message(traceparent=GIVEN, tracestate=given).tracestate or "-", kept)
+
+    async def test_tracestate_passes_through_spans(self):
+        agent, peer = await self.open(revision=2)
+
+        @agent.serve()
+        async def work(_):
+            agent.post("@inner")
+        await peer.confirm()
+        await peer.ask(2, traceparent=GIVEN, tracestate="a=1,b=2")
+        self.assertEqual((await peer.expect(CALL)).fields["tracestate"], "a=1,b=2")
+        self.assertEqual((await self.span("process")).context.trace_state.to_header(), "a=1,b=2")
 
     async def test_without_asyncio(self):
         agent, peer = await self.open_sync()
@@ -169,7 +211,7 @@ class SpansTest(Case):
         await peer.ask(4)
         await peer.expect(CALL)
         await peer.send(CANCEL, 4)
-        await self.has_failed("process", "cancelled")
+        await self.has_failed("process", "cancelled", "UNSET")
         await self.has_failed("send inner", "cancelled")
         await peer.expect(CANCEL)
         await peer.expect(FAIL)  # It confirms the cancellation.
@@ -212,4 +254,6 @@ class SpansTest(Case):
 
 
 if __name__ == "__main__":
+    used = "a stand-in for the" if "tests/support" in trace.__file__ else "the real"
+    print(f"These tests use {used} OpenTelemetry SDK: {trace.__file__}", flush=True)
     unittest.main(argv=sys.argv[:1], verbosity=2)

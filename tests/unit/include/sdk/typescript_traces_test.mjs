@@ -1,12 +1,14 @@
 // Trace context and spans in the TypeScript package, with OpenTelemetry's own SDK.
 import assert from 'node:assert/strict';
 import {once} from 'node:events';
+import {readFileSync} from 'node:fs';
 import {setTimeout as sleep} from 'node:timers/promises';
 import * as telemetry from '@opentelemetry/api';
 import {InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor} from '@opentelemetry/sdk-trace-node';
-import {HandlerError, connect} from 'sluice-agent';
+import {HandlerError, SluiceError, connect} from 'sluice-agent';
 import {message} from 'sluice-agent/testing';
 import {Kind} from './node_modules/sluice-agent/dist/frames.js';
+import {isCallerFault} from './node_modules/sluice-agent/dist/traces.js';
 import {FROM, it, open, text} from './typescript_peer.mjs';
 
 const GIVEN = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01';
@@ -16,6 +18,8 @@ const exporter = new InMemorySpanExporter();
 new NodeTracerProvider({spanProcessors: [new SimpleSpanProcessor(exporter)]}).register();
 const within = (name, action) => telemetry.trace.getTracer('test').startActiveSpan(name, action);
 const textOf = (ids) => ids && `00-${ids.traceId}-${ids.spanId}-0${ids.traceFlags}`;
+const rows = (name) => readFileSync(`${process.argv[2]}/${name}`, 'utf8').split('\n')
+  .filter((line) => line && !line.startsWith('#')).map((line) => line.split('\t'));
 
 /** Takes the span out of the exporter. */
 async function span(name) {
@@ -27,9 +31,9 @@ async function span(name) {
   }
 }
 
-async function failure(name) {
+async function failure(name, code = SpanStatusCode.ERROR) {
   const {status, attributes} = await span(name);
-  assert.deepEqual(status, {code: SpanStatusCode.ERROR});
+  assert.deepEqual(status, {code});
   return ['error.type', 'sluice.delivered', 'sluice.code'].map((key) => attributes[key]).join(' ').trim();
 }
 
@@ -43,7 +47,7 @@ it('a call has a span whose context goes along', async (t) => {
   assert.deepEqual([sent.above, sent.kind, fields.traceparent, fields.trace],
     [textOf(outer.spanContext()), SpanKind.CLIENT, sent.own, true]);
   assert.deepEqual(sent.attributes, {'messaging.system': 'sluice', 'messaging.operation.name': 'send',
-    'messaging.destination.name': 'a/b', 'sluice.member': FROM});
+    'messaging.operation.type': 'send', 'messaging.destination.name': 'a/b', 'sluice.member': FROM});
   within('outer', () => agent.post('x/y/z/1', '', {traceparent: GIVEN}));
   const posted = await span('send');
   assert.deepEqual([posted.above, posted.kind, (await peer.expect(Kind.call)).fields.traceparent],
@@ -96,11 +100,43 @@ it('the span of a handler says why it has failed', async (t) => {
   ask(2, 'wait');
   await peer.expect(Kind.part);
   peer.send(Kind.cancel, 2);
-  assert.equal(await failure('process'), 'cancelled');
+  assert.equal(await failure('process', SpanStatusCode.UNSET), 'cancelled');
   ask(4, 'code');
-  assert.equal(await failure('process'), 'refused  404');
+  assert.equal(await failure('process', SpanStatusCode.UNSET), '404  404');
   ask(6, '');
   assert.equal(await failure('process'), 'RangeError');
+});
+
+it('a timeout or an escaped error is the fault of the handler', async (t) => {
+  const {peer, serve, ask} = await open(t, TRACED);
+  await serve(async (input) => {
+    if (input.timeLeftMs === undefined) throw new SluiceError('a nested call has failed', 'refused', 'yes', false, 404);
+    const aborted = once(input.signal, 'abort');
+    while (input.timeLeftMs > 0) await sleep(10);
+    peer.send(Kind.cancel, 4);
+    await aborted;
+  });
+  ask(2, '');
+  assert.equal(await failure('process'), 'refused  404');
+  ask(4, '', {timeout_ms: 2000});
+  assert.equal(await failure('process'), 'cancelled');
+});
+
+it('faults and tracestate follow the tables that all languages share', () => {
+  for (const [reason, code, fault] of rows('faults.tsv')) {
+    assert.equal(isCallerFault(reason, +code), fault === 'caller', `${reason} ${code}`);
+  }
+  for (const [tracestate, kept] of rows('tracestate.tsv')) {
+    assert.equal(message('', {traceparent: GIVEN, tracestate}).tracestate ?? '-', kept);
+  }
+});
+
+it('tracestate passes through spans', async (t) => {
+  const {peer, agent, serve, ask} = await open(t, TRACED);
+  await serve(() => agent.post('@state'));
+  ask(2, '', {traceparent: GIVEN, tracestate: 'a=1,b=2'});
+  assert.equal((await peer.expect(Kind.call)).fields.tracestate, 'a=1,b=2');
+  assert.equal((await span('process')).spanContext().traceState.serialize(), 'a=1,b=2');
 });
 
 it('as in a browser, the option parent alone finds the span of the handler', async (t) => {

@@ -39,7 +39,7 @@ class TracerProvider:
         above = trace.get_current_span(context).get_span_context()
         parent = above if above.is_valid else None
         ids = trace.SpanContext(above.trace_id or random.getrandbits(128), random.getrandbits(64), False,
-                                above.trace_flags if parent else 1)
+                                above.trace_flags if parent else 1, above.trace_state)
         if not ids.trace_flags & 1:
             return trace.NonRecordingSpan(ids)
         return Span(self._processors, name, ids, parent, kind, attributes)
