@@ -140,7 +140,7 @@ class CallHandler final : public Handler {
     const std::string_view data = part->data;
     if (const auto code = std::exchange(has_reply_, true) ? "" : error_code_in(data);
         !code.empty()) {
-      call_->conclude(failure_for(code), rpc_error_text(code));
+      call_->conclude(failure_for(code), rpc_error_text(code), 0);
       const bool may_be_elsewhere =
           code == kTaskNotFound && !rpc_.task.empty() && is_to_capability() && !has_searched_;
       return may_be_elsewhere ? search(0, data) : finish(data);

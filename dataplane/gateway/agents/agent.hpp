@@ -158,7 +158,7 @@ class Agent final : public Caller, private agentlib::Network {
   // `to`: as in Ask. `member`: that has answered; none: the engine never had the call.
   void count_failure(std::string_view to, std::shared_ptr<const std::string> tool,
                      CallFailure failure, const std::optional<Id>& member, std::string_view why,
-                     const std::optional<TraceContext>& trace);
+                     const std::optional<TraceContext>& trace, std::uint16_t code = 0);
   void end_concluded();
 
   std::shared_ptr<Account> account_;

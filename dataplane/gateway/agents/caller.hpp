@@ -114,7 +114,8 @@ class Call {
   virtual bool write(std::string_view part, bool is_last, std::function<void()> on_room) = 0;
   // Call this once, when a part is the answer. The call then counts as answered, or as failed in
   // this way, also if it is destroyed before its last part. Routers get `why`: no word of a reply.
-  virtual void conclude(std::optional<CallFailure> /*failure*/, std::string_view /*why*/) {}
+  virtual void conclude(std::optional<CallFailure> /*failure*/, std::string_view /*why*/,
+                        std::uint16_t /*code*/) {}
 };
 
 // Destroying it gives up the lookup.

@@ -109,9 +109,11 @@ class Agent::OpenCall final : public Call {
     on_room_ = std::move(on_room);
     return false;
   }
-  void conclude(std::optional<CallFailure> failure, std::string_view why) override {
+  void conclude(std::optional<CallFailure> failure, std::string_view why,
+                std::uint16_t code) override {
     is_concluded_ = true;
-    if (failure && is_reported_) agent_.count_failure(to_, tool_, *failure, from_, why, trace_);
+    if (failure && is_reported_)
+      agent_.count_failure(to_, tool_, *failure, from_, why, trace_, code);
   }
   void tell_room() {
     if (on_room_) std::exchange(on_room_, nullptr)();

@@ -15,12 +15,13 @@ std::shared_ptr<const std::string> Agent::tool_of(const Ask& ask) {
 
 void Agent::count_failure(std::string_view to, std::shared_ptr<const std::string> tool,
                           CallFailure failure, const std::optional<Id>& member,
-                          std::string_view why, const std::optional<TraceContext>& trace) {
+                          std::string_view why, const std::optional<TraceContext>& trace,
+                          std::uint16_t code) {
   auto options = target_of(to);
   if (!options) return;
   options->tool = std::move(tool);
   options->trace = trace;
-  engine().count_failure(*options, failure, member, why, now_ns());
+  engine().count_failure(*options, failure, member, why, now_ns(), code);
   touch();
 }
 

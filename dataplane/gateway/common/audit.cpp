@@ -82,9 +82,16 @@ void CallRecord::end(Refusal refusal, sluice_delivered was_delivered) noexcept {
   end(Failure{.delivered = was_delivered, .detail = {}, .refusal = refusal});
 }
 
+std::uint16_t code_of_rpc_error(std::string_view rpc_code) noexcept {
+  // These mean invalid JSON, an invalid request, an unknown method and invalid parameters.
+  for (const std::string_view of_request : {"-32700", "-32600", "-32601", "-32602"})
+    if (rpc_code == of_request) return 400;
+  return 0;
+}
+
 void CallRecord::end_with_error(std::optional<CallFailure> counted, std::string_view its_rpc_code) {
   if (!result.empty()) return;
-  is_service_fault = counted && !is_caller_fault(*counted);
+  is_service_fault = counted && !is_caller_fault(*counted, code_of_rpc_error(its_rpc_code));
   // A server could put any text there, and spans contain no payload.
   if (its_rpc_code.find_first_not_of("-0123456789") == std::string_view::npos)
     rpc_code = for_record(its_rpc_code);

@@ -338,7 +338,7 @@ class CallHandler final : public RequestHandler {
   }
 
   void reject_server(std::string why) {
-    call_->conclude(CallFailure::kHandlerError, "the reply is not an MCP response");
+    call_->conclude(CallFailure::kHandlerError, "the reply is not an MCP response", 0);
     reject_reply(std::move(why));
   }
 
@@ -359,7 +359,7 @@ class CallHandler final : public RequestHandler {
           message_.method == "tools/call" || code == std::to_string(kInternalError);
       const auto counted = is_failure ? std::optional(CallFailure::kHandlerError) : std::nullopt;
       if (CallRecord* record = exchange_.record()) record->end_with_error(counted, code);
-      call_->conclude(counted, rpc_error_text(code));
+      call_->conclude(counted, rpc_error_text(code), code_of_rpc_error(code));
       return respond(status_for(code), response_with_error(message_.id, error.raw()));
     }
     if (!(*said)["result"].is_object())
@@ -380,7 +380,7 @@ class CallHandler final : public RequestHandler {
       lists->doubt(server_);
     const bool is_error =
         result.raw().contains("isError") && members_of(result)["isError"].is_true();
-    call_->conclude(is_error ? std::optional(CallFailure::kToolError) : std::nullopt, {});
+    call_->conclude(is_error ? std::optional(CallFailure::kToolError) : std::nullopt, {}, 0);
     if (CallRecord* record = exchange_.record(); record != nullptr && is_error)
       record->end_with_error(CallFailure::kToolError);
     const auto marked = marks_links_ ? result_with_marks(server_, result) : std::nullopt;

@@ -1,7 +1,6 @@
 // A subscription is a selector, such as "topic=orders", or a selector in a subscriber group, such
-// as
-// "=billing=topic=orders". No selector begins with '=', so the two forms cannot be confused. Any
-// thread; plain functions.
+// as "=billing=topic=orders". No selector begins with '=', so the two forms cannot be confused.
+// Plain functions; any thread.
 #pragma once
 
 #include <cstddef>

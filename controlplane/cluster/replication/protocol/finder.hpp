@@ -151,8 +151,8 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
   std::function<Findings()> findings_;
   Select select_;
   OnRecall on_recall_;
-  std::set<std::uint32_t>
-      unresponsive_;  // routers that have left a search for selectors unanswered
+  // These routers have left a search for selectors unanswered.
+  std::set<std::uint32_t> unresponsive_;
 };
 
 // Returns an agent as another router has described it.

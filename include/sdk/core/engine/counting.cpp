@@ -179,13 +179,13 @@ void Engine::count_post(const PostOptions& options, std::uint64_t now_ns) {
 
 void Engine::count_failure(const CallOptions& given, CallFailure failure,
                            const std::optional<Id>& member, std::string_view why,
-                           std::uint64_t now_ns) {
+                           std::uint64_t now_ns, std::uint16_t code) {
   if (!call_counts_.is_on()) return;
   CallKey key = key_of(CallKind::kRequest, given);
   if (given.tool) key.tool = *given.tool;
   CallRow& row = call_counts_.row(key, now_ns);
   if (!member) ++row.calls;
-  call_counts_.fail(row, failure, 0, member && *member != Id{} ? &*member : nullptr, why, now_ns,
+  call_counts_.fail(row, failure, code, member && *member != Id{} ? &*member : nullptr, why, now_ns,
                     trace_id_of(given.trace));
 }
 

@@ -154,7 +154,7 @@ class Engine {
   // Counts a failure that the engine does not see. With a `member`, which may be nil, it is written
   // in the reply to a request that is counted anyway. Without one, the request was never made.
   void count_failure(const CallOptions& given, CallFailure failure, const std::optional<Id>& member,
-                     std::string_view why, std::uint64_t now_ns);
+                     std::string_view why, std::uint64_t now_ns, std::uint16_t code = 0);
   Access& access() noexcept { return access_; }
   // How many messages the program has not fetched, not answered, or still has in a place.
   std::size_t waiting() const noexcept { return requests_.size() + posts_waiting_; }

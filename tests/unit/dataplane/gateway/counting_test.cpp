@@ -28,6 +28,7 @@ class GatewayCounting : public testing::Test {
       for (const CallRow& row : rows) {
         auto& sum = sums[std::string(trimmed(fmt::format("{} {}", row.name, row.tool)))];
         sum["calls"] += row.calls;
+        client_errors_ += row.client_errors;
         for (std::size_t i = 0; i < kCallFailures; ++i)
           if (row.failed[i] != 0) sum[to_string(static_cast<CallFailure>(i))] += row.failed[i];
         if (row.last_error) errors_.append(row.last_error->text) += '\n';
@@ -61,6 +62,7 @@ class GatewayCounting : public testing::Test {
   }
 
   sign_in_test::Gateway gateway_;
+  std::uint32_t client_errors_ = 0;
   std::string errors_;
 };
 
@@ -96,6 +98,7 @@ TEST_F(GatewayCounting, AnErrorInAReplyIsAFailureWithoutItsText) {
             "mcp/a u calls=1 handler_error=1; mcp/a v calls=1 handler_error=1; "
             "web/a calls=2 handler_error=1");
   EXPECT_THAT(errors_, HasSubstr("JSON-RPC error -32602\n"));
+  EXPECT_EQ(client_errors_, 1U);
   EXPECT_THAT(errors_, Not(HasSubstr("private")));
 }
 
