@@ -417,7 +417,7 @@ inline constexpr std::tuple kCapabilityKeys{
     Key{"slow-factor",
         &Capability::slow_factor,
         {.help = "How many times slower than the other replicas a replica must be to degrade the "
-                 "service. 0: latency is ignored.",
+                 "service. 0: latency is ignored; 1 acts as 2.",
          .change = Change::kLive,
          .max = 1000}},
 };

@@ -72,6 +72,7 @@ bool ServiceSums::add(const stats::Service& from) {
   if (from.has_slow_factor()) slow_factor = std::max(slow_factor.value_or(0), from.slow_factor());
   if (from.has_incident() && stored.emplace_back(read(from.incident())).health > before.health)
     before = stored.back();
+  incident_changed = incident_changed || from.incident_changed();
   reached += from.reached();
   never_served =
       never_served && from.never_served() && from.members() == 0 && from.served_by().empty();

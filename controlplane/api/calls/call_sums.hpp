@@ -64,8 +64,9 @@ struct ServiceSums {
   // All routers use the highest thresholds that any of them has configured.
   std::optional<std::uint32_t> error_percent;
   std::optional<std::uint32_t> slow_factor;
-  std::vector<Incident> stored;  // by the routers
-  Incident before;               // is the most severe of these
+  std::vector<Incident> stored;   // by the routers
+  Incident before;                // is the most severe of these
+  bool incident_changed = false;  // within the last minute
   Rates rates;
   Figures recent;
   Figures total;

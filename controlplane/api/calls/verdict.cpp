@@ -52,10 +52,10 @@ std::string main_reason(const Figures& figures) {
   return "; most frequent error in the last minute: " + words;
 }
 
-bool mostly_fails(const RecentOutcomes& calls, bool holds) {
+bool mostly_fails(const RecentOutcomes& calls, bool was_active) {
   const Ratio latest = error_ratio(calls.latest);
   if (latest.all == 0 && calls.streak != 0) return true;
-  return (latest.all != 0 ? latest : error_ratio(calls.minute)).share() > (holds ? 0.25 : 0.5);
+  return (latest.all != 0 ? latest : error_ratio(calls.minute)).share() > (was_active ? 0.25 : 0.5);
 }
 
 Verdict verdict_of(Health health, std::string problem, bool is_incident) {
@@ -63,17 +63,17 @@ Verdict verdict_of(Health health, std::string problem, bool is_incident) {
 }
 
 std::optional<Verdict> judge_absence(const ServiceSums& service) {
-  const bool holds = service.before.health == Health::kMissing;
+  const bool was_active = service.before.health == Health::kMissing;
   const auto missing = [&](const char* problem, const RecentOutcomes& calls) {
     return verdict_of(Health::kMissing, problem,
-                      calls.is_fresh && (holds || std::max(calls.minute.errors(), calls.streak) >=
-                                                      kLeastAbsences));
+                      calls.is_fresh && (was_active || std::max(calls.minute.errors(),
+                                                                calls.streak) >= kLeastAbsences));
   };
   if (service.member_count == 0U &&
       (service.absences.minute.failed != 0 || mostly_fails(service.judged, false)))
     return missing("is being called but has no replica", service.judged);
   if (service.member_count == 0U) return Verdict{Health::kIdle};
-  if (!mostly_fails(service.absences, holds)) return std::nullopt;
+  if (!mostly_fails(service.absences, was_active)) return std::nullopt;
   return missing(service.key.kind == ServiceKind::kName
                      ? "its agents are called by name, and cannot be reached"
                      : "is being called but has no replica that can be reached",
@@ -108,9 +108,9 @@ Verdict judge_calls(const ServiceSums& service, const KnownAgents& known) {
     rest = without(rest, service.members.at(id));
   std::erase_if(outliers, [&](const auto& one) { return known.has_gone(one.first); });
   const HealthRules rules = rules_of(service);
-  const bool holds = service.before.health == Health::kFailing;
-  if (rules.fails(rest, holds)) return failing(service, true);
-  if (rules.hangs(rest, holds)) {
+  const bool was_active = service.before.health == Health::kFailing;
+  if (rules.fails(rest, was_active)) return failing(service, true);
+  if (rules.hangs(rest, was_active)) {
     return verdict_of(Health::kFailing,
                       rest.minute.abandoned == 0
                           ? "leaves its calls unanswered"
@@ -136,24 +136,38 @@ bool is_only_slow(const Incident& incident) {
                              [](const auto& one) { return one.second == ReplicaFault::kSlow; });
 }
 
-// Whether the programs of `caller` lose enough calls to `callee` to account for its own problem. A
-// cause recovers first, but remains the cause while these calls are in the last minute.
-bool explains(const JudgedService& callee, const JudgedService& caller) {
-  const Incident& effect = caller.verdict.incident;
-  const bool is_candidate =
-      callee.verdict.incident.health != Health::kIdle || !caller.sums.before.cause.empty();
+// A cause recovers before its callers do. A service that fails as a whole cannot explain why only
+// one replica of its caller fails.
+bool can_cause(const JudgedService& callee, const JudgedService& caller) {
+  const Health effect = caller.verdict.incident.health;
+  const Health cause = callee.verdict.incident.health;
   // A mistyped name is only a note, and must not hide the problem of its caller.
-  if (!is_candidate || callee.sums.never_served || &callee == &caller ||
-      callee.sums.key.tenant != caller.sums.key.tenant ||
-      (effect.health != Health::kFailing && effect.health != Health::kDegraded))
+  if (callee.sums.never_served || callee.sums.key.tenant != caller.sums.key.tenant ||
+      (effect != Health::kFailing && effect != Health::kDegraded))
     return false;
-  Outcomes<std::uint64_t> made;
-  for (const auto& [name, calls] : callee.sums.callers)
-    if (caller.sums.served_by.contains(name)) made.add(calls.minute);
-  if (is_only_slow(effect)) return made.calls != 0 && is_only_slow(callee.verdict.incident);
+  if (cause == Health::kIdle)
+    return callee.sums.incident_changed && !caller.sums.before.cause.empty();
+  return effect == Health::kFailing || cause == Health::kDegraded;
+}
+
+// Whether the programs of `caller` lose enough calls to `callee` to account for its own problem.
+// Their calls are cancelled when their own callers give up.
+bool explains(const JudgedService& callee, const JudgedService& caller) {
+  constexpr std::uint64_t kTolerance =
+      4;  // The reports of the two services arrive at different times.
+  if (&callee == &caller || !can_cause(callee, caller)) return false;
+  std::uint64_t made = 0;
+  std::uint64_t lost = 0;
+  for (const auto& [name, calls] : callee.sums.callers) {
+    if (!caller.sums.served_by.contains(name)) continue;
+    made += calls.minute.calls;
+    lost += std::max(calls.streak, calls.minute.errors()) + calls.minute.cancelled +
+            calls.minute.overdue;
+  }
   const auto& own = caller.sums.judged.minute;
-  const std::uint64_t lost = made.errors() + made.cancelled + made.overdue;
-  return lost != 0 && 4 * lost >= own.errors() + own.abandoned + own.overdue;
+  if (is_only_slow(caller.verdict.incident))
+    return kTolerance * made >= own.calls && callee.verdict.incident.health == Health::kDegraded;
+  return lost != 0 && kTolerance * lost >= own.errors() + own.abandoned + own.overdue;
 }
 
 }  // namespace

@@ -56,8 +56,8 @@ void collect_services(const CallMetrics& figures, Families& families) {
       "sluice_service_errors_total",
       "Failures that are the service's fault, including those of handlers of one-way messages",
       Kind::kCounter);
-  Family caller_errors(
-      "sluice_service_caller_errors_total",
+  Family caller_faults(
+      "sluice_service_caller_faults_total",
       "Failures that are the caller's fault: codes 400 to 499, denied and too large",
       Kind::kCounter);
   auto waited = histograms("sluice_service_waited_seconds", "Time until a replica accepted a call");
@@ -70,14 +70,14 @@ void collect_services(const CallMetrics& figures, Families& families) {
     add_counts<CallKind>(row.total.calls, "call", labels, all);
     add_counts<CallFailure>(row.total.failed, "reason", labels, failed);
     errors.add(static_cast<double>(row.total.errors()), labels);
-    caller_errors.add(static_cast<double>(row.total.caller_faults), labels);
+    caller_faults.add(static_cast<double>(row.total.caller_faults), labels);
     add_times(row.total.waited, labels, waited);
     add_times(row.total.taken, labels, taken);
   }
   all.into(families);
   failed.into(families);
   errors.into(families);
-  caller_errors.into(families);
+  caller_faults.into(families);
   families.push_back(std::move(waited));
   families.push_back(std::move(taken));
 }

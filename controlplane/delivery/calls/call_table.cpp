@@ -8,6 +8,7 @@ namespace sluice::calls {
 namespace {
 
 constexpr std::uint64_t kStepNs = kStepS * kNsPerSecond;
+constexpr std::uint32_t kKeepLabelsS = 300;  // Prometheus must see a last burst of calls.
 
 ServiceKind kind_of(const CallRow& row) {
   if (row.target == CallTarget::kId) return ServiceKind::kId;
@@ -222,7 +223,7 @@ void CallTable::review(std::uint16_t tenant, const OfTenant& own, const std::str
   const std::uint32_t idle_s = now_s - calls.used_s();
   // The members of other destinations are not known, so these keep their labels while there are
   // enough.
-  if (calls.exported && idle_s > (own.lacks_labels && is_single ? kStepS : kForgetCrowdedS) &&
+  if (calls.exported && idle_s > (own.lacks_labels && is_single ? kStepS : kKeepLabelsS) &&
       (is_single ? !has_members() : own.lacks_labels))
     free_labels(tenant, calls);
   if (calls.kind() == ServiceKind::kCapability && idle_s <= kWindowS)
@@ -271,7 +272,7 @@ std::vector<Exported> CallTable::exported() const {
   });
   const std::string other(kOtherName);
   for (const auto& [tenant, own] : tenants_) {
-    if (own.not_exported.all_calls() != 0)
+    if (own.not_exported.all_calls() + own.not_exported.errors() != 0)
       all.push_back({tenant, ServiceKind::kOther, other, {}, own.not_exported});
     if (own.tools_not_exported.all_calls() != 0)
       all.push_back({tenant, ServiceKind::kOther, other, other, own.tools_not_exported});

@@ -23,6 +23,10 @@ Outcomes<std::uint64_t> outcomes_of(const CallRow& row) {
     if (reason != CallFailure::kCancelled && is_caller_fault(reason))
       sum.caller_faults += row.failed[i];
   }
+  for (const MemberCalls& member : row.members) {
+    sum.timed += member.timed;
+    sum.bucket_sum += member.bucket_sum;
+  }
   sum.caller_faults = std::min(sum.caller_faults, sum.failed);
   return sum;
 }
@@ -35,7 +39,7 @@ void OutcomeWindow::add(const Outcomes<std::uint64_t>& outcomes, std::uint32_t n
   if (errors + outcomes.abandoned + outcomes.overdue != 0 && failed_s_ != now_s) {
     if (now_s - failed_s_ > kLongestGapS) streak_ = 0;
     // The gap grows gradually, because two bursts of errors do not predict a third one.
-    gap_s_ = streak_ == 0 ? 0 : std::min(now_s - failed_s_, (2 * gap_s_) + 30);
+    gap_s_ = streak_ == 0 ? 0 : std::clamp(now_s - failed_s_, gap_s_, (2 * gap_s_) + 30);
     failed_s_ = now_s;
   }
   add_saturating(streak_, errors);

@@ -152,7 +152,7 @@ class OutcomeWindow {
  private:
   std::uint32_t added_s_ = 0;  // 0: never
   std::uint32_t failed_s_ = 0;
-  std::uint32_t gap_s_ = 0;  // is the usual time between the errors of the streak
+  std::uint32_t gap_s_ = 0;  // is about the longest time between the errors of the streak
   std::uint32_t streak_ = 0;
   Ring<Outcomes<std::uint32_t>, kRecentSteps> steps_;
 };

@@ -11,6 +11,12 @@ using Sums = Outcomes<std::uint64_t>;
 using Measure = Ratio (*)(const Sums&);
 
 constexpr std::uint64_t kLeastSamples = 10;
+constexpr double kOutlierFactor = 4;  // times the other replicas' share of bad calls
+constexpr double kHangFactor = 10;    // times the service's median duration
+// These numbers of standard deviations rule out chance. Many replicas give chance many attempts.
+constexpr double kServiceDeviations = 3;
+constexpr double kReplicaDeviations = 6;
+constexpr double kLatencyDeviations = 4;
 
 double real(std::uint64_t count) {
   return static_cast<double>(count);
@@ -28,29 +34,30 @@ bool is_clearly_above(Ratio ratio, double share, double deviations) {
          real(ratio.bad) > expected + (deviations * std::sqrt(expected * (1 - share)));
 }
 
-bool exceeds(const RecentOutcomes& calls, Measure measure, double limit, bool holds) {
+bool exceeds(const RecentOutcomes& calls, Measure measure, double limit, bool was_active) {
   constexpr double kMissedErrors = 8;
   const Ratio minute = measure(calls.minute);
   const Ratio latest = measure(calls.latest);
-  if (holds) {
+  if (was_active) {
     // The errors need not leave the minute if they have stopped abruptly, or if the calls have.
     const bool has_stopped =
         !calls.is_fresh && (latest.all == 0 ? minute.share() > 0.5
                                             : real(latest.all) * minute.share() >= kMissedErrors);
     return !has_stopped && std::max(minute.share(), latest.share()) >= limit / 2;
   }
-  return (latest.share() >= limit && is_clearly_above(latest, limit / 2, 3)) ||
+  return (latest.share() >= limit && is_clearly_above(latest, limit / 2, kServiceDeviations)) ||
          (minute.share() >= limit && minute.bad >= kLeastFaults && latest.share() >= limit / 2);
 }
 
 bool stands_out(const RecentOutcomes& replica, const RecentOutcomes& others, Measure measure,
-                bool holds) {
+                bool was_active) {
   const auto in = [&](Sums RecentOutcomes::* window) {
     const Ratio own = measure(replica.*window);
     const Ratio rest = measure(others.*window);
-    if (holds) return rest.all != 0 && own.share() > 2 * rest.share();
+    if (was_active) return rest.all != 0 && own.share() > kOutlierFactor / 2 * rest.share();
     // The others need enough calls to show the same problem.
-    return own.share() >= 4 * rest.share() && is_clearly_above(own, rest.share(), 6) &&
+    return own.share() >= kOutlierFactor * rest.share() &&
+           is_clearly_above(own, rest.share(), kReplicaDeviations) &&
            real(rest.all) * own.share() >= 3;
   };
   return in(&RecentOutcomes::minute) || in(&RecentOutcomes::latest);
@@ -84,8 +91,9 @@ RecentOutcomes without(RecentOutcomes whole, const RecentOutcomes& part) {
 
 HealthRules::HealthRules(Thresholds thresholds, const Histogram<std::uint64_t>& times)
     : thresholds_(thresholds),
+      median_ns_(times.quantile_ns(0.5)),
       is_quick_(times.total() >= kLeastSamples &&
-                times.quantile_ns(0.9) / 1000 < kOverdueAfterUs / 2) {
+                times.quantile_ns(0.99) / 1000 < kOverdueAfterUs / 2) {
   double sum = 0;
   double squares = 0;
   for (std::size_t i = 0; i < times.counts.size(); ++i) {
@@ -96,53 +104,62 @@ HealthRules::HealthRules(Thresholds thresholds, const Histogram<std::uint64_t>& 
   spread_ = std::sqrt(std::max((squares / count) - std::pow(sum / count, 2), 0.0));
 }
 
-bool HealthRules::fails(const RecentOutcomes& calls, bool holds) const {
+bool HealthRules::fails(const RecentOutcomes& calls, bool was_active) const {
   return thresholds_.error_percent != 0 &&
          ((calls.streak >= kLeastFaults && answered(calls.minute) == 0) ||
-          exceeds(calls, error_ratio, thresholds_.error_percent / 100.0, holds));
+          exceeds(calls, error_ratio, thresholds_.error_percent / 100.0, was_active));
 }
 
-// A caller that hedges its calls abandons up to half of them.
-bool HealthRules::hangs(const RecentOutcomes& calls, bool holds) const {
-  const bool is_overdue = is_quick_ && answered(calls.latest) == 0 &&
-                          calls.latest.overdue >= (holds ? 1 : kLeastSamples);
-  return thresholds_.error_percent != 0 &&
-         (is_overdue || exceeds(calls, abandoned_ratio, 0.7, holds));
+bool HealthRules::hangs(const RecentOutcomes& calls, bool was_active) const {
+  // A caller that hedges its calls abandons up to half of them, so even half of the limit is
+  // higher.
+  const double limit = was_active ? 1.1 : 0.7;
+  const Sums& latest = calls.latest;
+  const bool is_waited_for =
+      was_active ? latest.overdue + latest.cancelled != 0
+                 : (is_quick_ && latest.overdue >= kLeastSamples) ||
+                       (latest.cancelled >= kLeastSamples &&
+                        is_much_slower(typical_time_ns(latest), median_ns_, kHangFactor));
+  return thresholds_.error_percent != 0 && ((is_waited_for && answered(latest) == 0) ||
+                                            exceeds(calls, abandoned_ratio, limit, was_active));
 }
 
 ReplicaFault HealthRules::fault_of(const RecentOutcomes& replica, std::uint64_t open,
                                    const RecentOutcomes& others, ReplicaFault before) const {
-  const bool holds = before >= ReplicaFault::kHangs;
-  if (fails(replica, holds) && stands_out(replica, others, error_ratio, holds))
+  const bool was_active = before >= ReplicaFault::kHangs;
+  if (fails(replica, was_active) && stands_out(replica, others, error_ratio, was_active))
     return ReplicaFault::kFails;
   const bool is_abandoned =
-      exceeds(replica, abandoned_ratio, thresholds_.error_percent / 100.0, holds) &&
-      stands_out(replica, others, abandoned_ratio, holds);
+      exceeds(replica, abandoned_ratio, thresholds_.error_percent / 100.0, was_active) &&
+      stands_out(replica, others, abandoned_ratio, was_active);
   // Once all of its handlers are stuck, a replica gets no further calls that could fail.
   const bool is_stuck =
       answered(replica.latest) == 0 &&
-      (holds ? open + replica.latest.overdue != 0 && answered(others.minute) != 0
-             : is_quick_ && answered(others.latest) >= kLeastSamples &&
-                   (replica.latest.overdue != 0 ||
-                    (open != 0 && replica.minute.errors() + replica.minute.abandoned >= open)));
+      (was_active
+           ? open + replica.latest.overdue != 0 && answered(others.minute) != 0
+           : is_quick_ && answered(others.latest) >= kLeastSamples &&
+                 (replica.latest.overdue != 0 ||
+                  (open != 0 && replica.minute.errors() + replica.minute.abandoned >= open)));
   if (thresholds_.error_percent != 0 && (is_abandoned || is_stuck)) return ReplicaFault::kHangs;
   return is_slow(replica, others, before == ReplicaFault::kSlow) ? ReplicaFault::kSlow
                                                                  : ReplicaFault::kNone;
 }
 
 bool HealthRules::is_slow(const RecentOutcomes& replica, const RecentOutcomes& others,
-                          bool holds) const {
+                          bool was_active) const {
   const auto in = [&](Sums RecentOutcomes::* window) {
     const Sums& own = replica.*window;
     const Sums& rest = others.*window;
-    if (std::min(own.timed, rest.timed) < (holds ? 1 : kLeastSamples)) return false;
-    if (holds)
+    if (std::min(own.timed, rest.timed) < (was_active ? 1 : kLeastSamples)) return false;
+    if (was_active)
       return is_much_slower(2 * typical_time_ns(own), typical_time_ns(rest),
                             std::max(thresholds_.slow_factor, 3U));
     const double excess =
         (real(own.bucket_sum) / real(own.timed)) - (real(rest.bucket_sum) / real(rest.timed));
-    return is_much_slower(typical_time_ns(own), typical_time_ns(rest), thresholds_.slow_factor) &&
-           excess >= 4 * spread_ * std::sqrt((1 / real(own.timed)) + (1 / real(rest.timed)));
+    return is_much_slower(typical_time_ns(own), typical_time_ns(rest),
+                          std::max(thresholds_.slow_factor, 2U)) &&
+           excess >= kLatencyDeviations * spread_ *
+                         std::sqrt((1 / real(own.timed)) + (1 / real(rest.timed)));
   };
   return thresholds_.slow_factor != 0 &&
          (in(&RecentOutcomes::minute) || in(&RecentOutcomes::latest));
@@ -154,7 +171,7 @@ bool may_be_unhealthy(const RecentOutcomes& calls, Thresholds thresholds) {
     return share > 0 && (100 * share >= thresholds.error_percent || answered(calls.latest) == 0);
   };
   return in(calls.minute) || in(calls.latest) || calls.streak != 0 ||
-         (calls.latest.overdue != 0 && answered(calls.latest) == 0);
+         (calls.latest.overdue + calls.latest.cancelled != 0 && answered(calls.latest) == 0);
 }
 
 // Scheduling alone causes differences of several milliseconds.

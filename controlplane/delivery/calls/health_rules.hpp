@@ -1,6 +1,6 @@
 // The rules that decide from recent outcomes whether a service or a replica is unhealthy. Each rule
-// has hysteresis: `holds` says that it applied last time, and then half of its threshold is enough.
-// The manual's monitoring reference states the same rules. Pure functions; any thread.
+// has hysteresis: `was_active` says that it applied last time, and then half of its threshold is
+// enough. The manual's monitoring reference states the same rules. Pure functions; any thread.
 #pragma once
 
 #include <cstdint>
@@ -56,18 +56,19 @@ class HealthRules {
   // `times` has the durations of all of the service's calls so far.
   HealthRules(Thresholds thresholds, const Histogram<std::uint64_t>& times);
 
-  bool fails(const RecentOutcomes& calls, bool holds) const;
+  bool fails(const RecentOutcomes& calls, bool was_active) const;
   // Whether nearly all of these calls are abandoned or overdue.
-  bool hangs(const RecentOutcomes& calls, bool holds) const;
+  bool hangs(const RecentOutcomes& calls, bool was_active) const;
   // Returns how a replica is clearly worse than the others. `open` counts its running handlers.
   ReplicaFault fault_of(const RecentOutcomes& replica, std::uint64_t open,
                         const RecentOutcomes& others, ReplicaFault before) const;
 
  private:
-  bool is_slow(const RecentOutcomes& replica, const RecentOutcomes& others, bool holds) const;
+  bool is_slow(const RecentOutcomes& replica, const RecentOutcomes& others, bool was_active) const;
 
   Thresholds thresholds_;
-  double spread_ = 0;  // is the standard deviation of the durations, in buckets
+  std::uint64_t median_ns_;
+  double spread_ = 0;  // The durations have this standard deviation, in buckets.
   bool is_quick_;      // An overdue call is unusual.
 };
 

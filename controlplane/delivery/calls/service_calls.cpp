@@ -56,8 +56,8 @@ void ServiceCalls::add(const CallRow& row, const Arrival& at) {
     if (auto* entry = place_in(members_, kMostMembers, &Member::id, at.agent, has_trouble(outcomes),
                                at.now_s)) {
       entry->outcomes.add(outcomes, at.now_s);
-      entry->open = row.open;
-      entry->open_s = at.now_s;
+      if (std::exchange(entry->open_s, at.now_s) != at.now_s) entry->open = 0;
+      add_saturating(entry->open, row.open);
     }
     return;
   }
@@ -195,7 +195,9 @@ bool ServiceCalls::has_suspect_member(std::uint32_t now_s) const {
   const RecentOutcomes all = recent(reached_, now_s);
   return std::ranges::any_of(members_, [&](const Member& member) {
     const RecentOutcomes own = recent(member.outcomes, now_s);
-    const std::uint64_t others_ns = typical_time_ns(without(all, own).minute);
+    std::uint64_t others_ns = typical_time_ns(without(all, own).minute);
+    // With `prefer: local`, only other routers may know the other members.
+    if (others_ns == 0) others_ns = counts_.total.taken.quantile_ns(0.5);
     return may_be_unhealthy(own, thresholds) ||
            (others_ns != 0 && thresholds.slow_factor != 0 && !capability.is_nil() &&
             is_much_slower(typical_time_ns(own.latest), others_ns, thresholds.slow_factor));

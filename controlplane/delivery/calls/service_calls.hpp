@@ -100,8 +100,8 @@ class ServiceCalls {
 
   Thresholds thresholds;
   Incident incident;
-  std::uint32_t incident_s =
-      0;  // of its last change. The service's callers recover later than it does.
+  // The incident last changed at this time. For a while, it can still explain those of callers.
+  std::uint32_t incident_s = 0;
 
   // These belong to the table, which knows the tenant's shares.
   std::map<std::string, Tool, std::less<>> tools;

@@ -163,6 +163,7 @@ void write(const ServiceCalls& calls, std::uint32_t now_s, bool deep, stats::Ser
   write_outcomes(calls.recent(calls.judged(), now_s), *to.mutable_judged());
   write_outcomes(calls.recent(calls.absences(), now_s), *to.mutable_absences());
   write(calls.incident, *to.mutable_incident());
+  to.set_incident_changed(now_s <= calls.incident_s + kWindowS);
   for (const ServiceCalls::Caller& caller : calls.callers()) {
     const RecentOutcomes recent = calls.recent(caller.outcomes, now_s);
     if (!recent.is_active()) continue;
@@ -200,9 +201,13 @@ void add(const stats::Figures& from, Figures& to) {
 
 void add(const stats::Outcomes& from, RecentOutcomes& to) {
   if (from.minute().empty()) {
-    to.minute.add<std::uint64_t>({.calls = from.calls(), .failed = from.failed()});
-    to.latest.add<std::uint64_t>(
-        {.calls = rounded(from.latest_calls()), .failed = rounded(from.latest_failed())});
+    // Release 0.4.0 includes the callers' faults, so its failures count only under its own rule.
+    const bool mostly_fails = 2 * from.latest_failed() > from.latest_calls();
+    to.minute.add<std::uint64_t>({.calls = from.calls(),
+                                  .failed = from.failed(),
+                                  .caller_faults = mostly_fails ? 0 : from.failed()});
+    to.latest.add<std::uint64_t>({.calls = rounded(from.latest_calls()),
+                                  .failed = mostly_fails ? rounded(from.latest_failed()) : 0});
   }
   add_fields(from.minute(), to.minute);
   add_fields(from.latest(), to.latest);

@@ -14,6 +14,7 @@ declare -A alert_of=([stops]=Missing [errors]=Failing)
 incident=${INCIDENT:-crashes}
 fleet=$source_root/tests/e2e/services/incident_fleet.py
 start_site 2 'metrics: {listen: "0.0.0.0:9464"}'
+for n in 1 2; do start_site_gateway $n; done
 cd "$work"
 for name in user $(/usr/bin/python3 "$fleet" list); do
   for n in 1 2; do

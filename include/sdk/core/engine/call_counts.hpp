@@ -4,6 +4,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -58,13 +59,12 @@ class CallCounts {
   // Makes a report due even if no call ends, so that open calls are reported.
   void note_open(std::uint64_t now_ns) noexcept { first_ns_ = std::min(first_ns_, now_ns); }
 
-  // A call has lost a race if it is cancelled right after another long call has succeeded.
-  void note_success(std::uint64_t taken_us, std::uint64_t now_ns) noexcept {
-    if (taken_us >= kAbandonedAfterUs / 2) race_end_ns_ = now_ns + (100 * kNsPerMs);
+  // A cancelled call has lost a race if another one that began with it has just succeeded.
+  void note_success(std::uint64_t begin_ns, std::uint64_t now_ns) noexcept {
+    if (now_ns >= begin_ns + (kAbandonedAfterUs * 1000 / 2))
+      winners_[next_winner_++ % winners_.size()] = {begin_ns, now_ns};
   }
-  bool is_abandoned(std::uint64_t taken_us, std::uint64_t now_ns) const noexcept {
-    return taken_us >= kAbandonedAfterUs && now_ns > race_end_ns_;
-  }
+  bool is_abandoned(std::uint64_t begin_ns, std::uint64_t now_ns) const noexcept;
 
   // When the first call, and the first failure, were counted; kNever: none was.
   std::uint64_t first_ns() const noexcept { return first_ns_; }
@@ -76,6 +76,11 @@ class CallCounts {
   std::vector<CallRow> take(const CapabilityOf& capability_of = {});
 
  private:
+  struct Period {
+    std::uint64_t begin_ns;
+    std::uint64_t end_ns;
+  };
+
   CallRow& another_row(const CallKey& key, std::uint64_t now_ns);
   std::size_t find_or_add(const CallKey& key);
 
@@ -83,7 +88,8 @@ class CallCounts {
   std::vector<std::uint32_t> hashes_;  // of their keys
   std::size_t last_ = 0;               // the last row in use
   std::vector<std::pair<std::uint64_t, CallRow>> handled_;
-  std::uint64_t race_end_ns_ = 0;
+  std::array<Period, 16> winners_{};  // the latest long calls that have succeeded
+  std::size_t next_winner_ = 0;
   std::uint64_t first_ns_ = kNever;
   std::uint64_t failed_ns_ = kNever;
   bool is_on_ = false;

@@ -48,9 +48,9 @@ std::uint64_t microseconds_between(std::uint64_t begin_ns, std::uint64_t end_ns)
   return (end_ns - std::min(end_ns, begin_ns)) / kNsPerUs;
 }
 
-// A trace that is not sampled has no spans, but its id can still be found in logs.
+// A trace that is not sampled has no spans, so its id would lead nowhere.
 Id trace_id_of(const std::optional<TraceContext>& trace) noexcept {
-  return trace ? Id{trace->trace_id} : Id{};
+  return trace && trace->is_sampled() ? Id{trace->trace_id} : Id{};
 }
 
 // The round trip is excluded, so that a distant replica does not look slow. Other failures are
@@ -128,8 +128,8 @@ void Engine::count_one(const Call& call, const Failure* failure, std::uint64_t n
   }
   // A reader that leaves a stream has had its answer.
   if (failure == nullptr || (reason == SLUICE_CANCELLED && call.has_parts))
-    return call_counts_.note_success(taken_us, now_ns);
-  if (reason == SLUICE_CANCELLED && !given.to.all && call_counts_.is_abandoned(taken_us, now_ns)) {
+    return call_counts_.note_success(begin_ns, now_ns);
+  if (reason == SLUICE_CANCELLED && !given.to.all && call_counts_.is_abandoned(begin_ns, now_ns)) {
     ++row.abandoned;
     if (one != nullptr) ++one->abandoned;
   }

@@ -49,12 +49,13 @@ class Incidents : public testing::TestWithParam<unsigned> {
     const std::uint32_t fails =
         !deep.is_abandoned && std::bernoulli_distribution(deep.error_share)(random_) ? 1 : 0;
     const std::uint32_t excused = deep.code / 100 == 4 ? fails : 0;
-    const std::uint32_t abandoned = deep.is_abandoned ? 1 : 0;
+    const std::uint32_t cancelled = deep.is_abandoned ? 1 : 0;
+    const std::uint32_t abandoned = time_us >= kAbandonedAfterUs ? cancelled : 0;
     row.members[number].add<std::uint32_t>(
-        {1, fails, excused, abandoned, abandoned, 1, time_bucket(time_us)});
+        {1, fails, excused, cancelled, abandoned, 1, time_bucket(time_us)});
     ++row.calls;
     row.failed[std::to_underlying(CallFailure::kHandlerError)] += fails;
-    row.failed[std::to_underlying(CallFailure::kCancelled)] += abandoned;
+    row.failed[std::to_underlying(CallFailure::kCancelled)] += cancelled;
     row.client_errors += excused;
     row.abandoned += abandoned;
     row.taken.add(time_us);
@@ -132,6 +133,11 @@ TEST_P(Incidents, AllReplicasHang) {
   expect_incident("deep service_failing");
 }
 
+TEST_P(Incidents, AllReplicasHangAndCallersAreImpatient) {
+  deep_.fill({.time_us = 3e5, .is_abandoned = true});
+  expect_incident("deep service_failing");
+}
+
 TEST_P(Incidents, AllReplicasFailSomeCalls) {
   deep_.fill({.error_share = 0.15});
   expect_incident("deep service_failing");
@@ -160,6 +166,12 @@ TEST_P(Incidents, AThresholdAtOneRouterAppliesToItsCapabilityAtAll) {
   deep_.fill({.error_share = 0.03});
   run(120);
   EXPECT_EQ(run(30), Seen{"deep service_failing"});
+  entry.error_percent = 10;
+  deep_.fill({.error_share = 0.2});
+  run(60);
+  entry.error_percent = 0;
+  run(70);
+  EXPECT_EQ(run(30), Seen{"middle service_failing"}) << "a former cause must not hide it";
 }
 
 }  // namespace
