@@ -137,7 +137,8 @@ bool is_only_slow(const Incident& incident) {
 }
 
 // A cause recovers before its callers do. A service that fails as a whole cannot explain why only
-// one replica of its caller fails.
+// one replica of its caller fails, unless it passes on the failures of a deeper replica: round
+// robin can run in step over several levels.
 bool can_cause(const JudgedService& callee, const JudgedService& caller) {
   const Health effect = caller.verdict.incident.health;
   const Health cause = callee.verdict.incident.health;
@@ -147,7 +148,8 @@ bool can_cause(const JudgedService& callee, const JudgedService& caller) {
     return false;
   if (cause == Health::kIdle)
     return callee.sums.incident_changed && !caller.sums.before.cause.empty();
-  return effect == Health::kFailing || cause == Health::kDegraded;
+  return effect == Health::kFailing || cause == Health::kDegraded ||
+         !callee.sums.before.cause.empty();
 }
 
 // Whether the programs of `caller` lose enough calls to `callee` to account for its own problem.

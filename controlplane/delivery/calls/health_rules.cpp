@@ -27,6 +27,13 @@ std::uint64_t answered(const Sums& sums) {
   return errors.all - std::min(errors.all, errors.bad);
 }
 
+// A distant replica must not look slow. The round trip is only an estimate, so it is not
+// subtracted from the times that this one is compared with.
+std::uint64_t time_without_travel_ns(const Sums& sums) {
+  const std::uint64_t time_ns = typical_time_ns(sums);
+  return time_ns - std::min(time_ns, 2 * sums.round_trips_ms * kNsPerMs / sums.timed);
+}
+
 // Whether chance is an unlikely explanation for so many bad calls at this true share.
 bool is_clearly_above(Ratio ratio, double share, double deviations) {
   const double expected = share * real(ratio.all);
@@ -152,11 +159,11 @@ bool HealthRules::is_slow(const RecentOutcomes& replica, const RecentOutcomes& o
     const Sums& rest = others.*window;
     if (std::min(own.timed, rest.timed) < (was_active ? 1 : kLeastSamples)) return false;
     if (was_active)
-      return is_much_slower(2 * typical_time_ns(own), typical_time_ns(rest),
+      return is_much_slower(2 * time_without_travel_ns(own), typical_time_ns(rest),
                             std::max(thresholds_.slow_factor, 3U));
     const double excess =
         (real(own.bucket_sum) / real(own.timed)) - (real(rest.bucket_sum) / real(rest.timed));
-    return is_much_slower(typical_time_ns(own), typical_time_ns(rest),
+    return is_much_slower(time_without_travel_ns(own), typical_time_ns(rest),
                           std::max(thresholds_.slow_factor, 2U)) &&
            excess >= kLatencyDeviations * spread_ *
                          std::sqrt((1 / real(own.timed)) + (1 / real(rest.timed)));

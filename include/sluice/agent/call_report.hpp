@@ -104,6 +104,7 @@ struct Outcomes {
   // The sum of the time_bucket() of their times at the replica. It yields a geometric mean, which a
   // few long calls hardly change.
   Count bucket_sum = 0;
+  Count round_trips_ms = 0;  // sums the network round trip of the timed requests
   // Each report counts these two again while the calls last.
   Count open = 0;
   Count overdue = 0;  // are open without any reply after kOverdueAfterUs
@@ -113,9 +114,10 @@ struct Outcomes {
 
   // This order is part of the wire protocols, so new fields go at the end.
   static constexpr std::array kFields{
-      &Outcomes::calls,     &Outcomes::failed,  &Outcomes::caller_faults,   &Outcomes::cancelled,
-      &Outcomes::abandoned, &Outcomes::timed,   &Outcomes::bucket_sum,      &Outcomes::open,
-      &Outcomes::overdue,   &Outcomes::handled, &Outcomes::handler_failures};
+      &Outcomes::calls,      &Outcomes::failed,         &Outcomes::caller_faults,
+      &Outcomes::cancelled,  &Outcomes::abandoned,      &Outcomes::timed,
+      &Outcomes::bucket_sum, &Outcomes::round_trips_ms, &Outcomes::open,
+      &Outcomes::overdue,    &Outcomes::handled,        &Outcomes::handler_failures};
 
   template <class Other>
   void add(const Outcomes<Other>& other) noexcept {

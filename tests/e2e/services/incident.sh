@@ -26,7 +26,8 @@ global: {scrape_interval: 5s, evaluation_interval: 5s}
 rule_files: [$source_root/config/deploy/monitoring/prometheus-alerts.yml]
 scrape_configs: [{job_name: sluice, static_configs: [{targets: ["10.88.0.1:9464", "10.88.0.2:9464"]}]}]
 YAML
-start prometheus prometheus --storage.tsdb.path=/run/prometheus --web.listen-address=127.0.0.1:9090
+start prometheus prometheus --config.file=prometheus.yml --storage.tsdb.path=/run/prometheus \
+  --web.listen-address=127.0.0.1:9090
 start_console r1
 start_browser
 start fleet /usr/bin/python3 "$fleet" "$incident"

@@ -53,17 +53,15 @@ Id trace_id_of(const std::optional<TraceContext>& trace) noexcept {
   return trace && trace->is_sampled() ? Id{trace->trace_id} : Id{};
 }
 
-// The round trip is excluded, so that a distant replica does not look slow. Other failures are
-// often immediate, and would make the healthy replicas look slow.
+// Other failures are often immediate, and would make the healthy replicas look slow.
 void count_time_at_member(const Call& call, sluice_reason reason, std::uint64_t now_ns,
                           MemberCalls& member) noexcept {
   if (!call.wants_reply() ||
       (reason != SLUICE_OK && reason != SLUICE_CANCELLED && reason != SLUICE_TIMEOUT))
     return;
-  const std::uint64_t travel_ns = call.peer()->sender.path().round_trip_ns();
+  add_saturating(member.round_trips_ms, call.peer()->sender.path().round_trip_ns() / kNsPerMs);
   ++member.timed;
-  member.bucket_sum +=
-      time_bucket(microseconds_between(call.attempts.started_ns + travel_ns, now_ns));
+  member.bucket_sum += time_bucket(microseconds_between(call.attempts.started_ns, now_ns));
 }
 
 }  // namespace

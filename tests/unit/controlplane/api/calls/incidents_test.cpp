@@ -20,6 +20,7 @@ struct Behaviour {
   double time_us = 10'000;
   double spread = 0.3;  // of the logarithm of the time
   bool is_abandoned = false;
+  std::uint32_t round_trip_ms = 0;
 };
 
 // Users call "front", which calls "middle", which calls "deep". Each has two replicas.
@@ -52,7 +53,7 @@ class Incidents : public testing::TestWithParam<unsigned> {
     const std::uint32_t cancelled = deep.is_abandoned ? 1 : 0;
     const std::uint32_t abandoned = time_us >= kAbandonedAfterUs ? cancelled : 0;
     row.members[number].add<std::uint32_t>(
-        {1, fails, excused, cancelled, abandoned, 1, time_bucket(time_us)});
+        {1, fails, excused, cancelled, abandoned, 1, time_bucket(time_us), deep.round_trip_ms});
     ++row.calls;
     row.failed[std::to_underlying(CallFailure::kHandlerError)] += fails;
     row.failed[std::to_underlying(CallFailure::kCancelled)] += cancelled;
@@ -153,6 +154,13 @@ TEST_P(Incidents, ARateAroundTheThresholdDoesNotFlap) {
 TEST_P(Incidents, ClientErrorsAndWidelyVaryingTimesAreHealthy) {
   deep_ = {{{.error_share = 0.9, .code = 404, .spread = 3}, {.error_share = 0.03, .spread = 3}}};
   EXPECT_EQ(run(600), Seen{""});
+}
+
+TEST_P(Incidents, NeitherDistanceNorAWrongEstimateOfItMakesAReplicaSlow) {
+  deep_ = {{{.time_us = 210'000, .round_trip_ms = 160}, {.time_us = 50'000}}};
+  EXPECT_EQ(run(120), Seen{""});
+  deep_[0].time_us = 50'000;
+  EXPECT_EQ(run(120), Seen{""});
 }
 
 TEST_P(Incidents, AThresholdAtOneRouterAppliesToItsCapabilityAtAll) {
