@@ -70,8 +70,11 @@ bool ServiceSums::add(const stats::Service& from) {
   if (from.has_error_percent())
     error_percent = std::max(error_percent.value_or(0), from.error_percent());
   if (from.has_slow_factor()) slow_factor = std::max(slow_factor.value_or(0), from.slow_factor());
-  if (from.has_incident() && stored.emplace_back(read(from.incident())).health > before.health)
-    before = stored.back();
+  if (from.has_incident()) {
+    const Incident& its = stored.emplace_back(read(from.incident()));
+    if (std::pair(its.health, its.episodes) > std::pair(before.health, before.episodes))
+      before = its;
+  }
   incident_changed = incident_changed || from.incident_changed();
   reached += from.reached();
   never_served =

@@ -244,7 +244,8 @@ api::ListServicesReply troubled_services(const AskRouters& ask) {
   api::ListServicesReply reply = list(survey, wanted);
   std::vector<Rank> ranks;
   for (const api::ServiceRow& row : reply.services())
-    ranks.push_back({key_of(row), row.affected_by().empty(), row.recent().errors()});
+    ranks.push_back({key_of(row), row.affected_by().empty(),
+                     row.never_served() ? 0U : static_cast<unsigned>(row.health())});
   reply.set_more(keep_first(ranks, kMostProblems));
   auto& rows = *reply.mutable_services();
   for (auto row = rows.begin(); row != rows.end();)

@@ -151,7 +151,7 @@ void describe(const JudgedService& service, api::ServiceRow& to) {
   const std::string& cause = verdict.incident.cause;
   to.set_affected_by(cause);
   to.set_problem(cause.empty() ? verdict.problem
-                               : "is affected by " + cause + ": " + verdict.problem);
+                               : "is affected by " + cause + "; own symptom: " + verdict.problem);
   if (verdict.health == Health::kMissing) to.set_never_served(sums.never_served);
   if (sums.member_count) to.set_members(*sums.member_count);
   to.mutable_served_by()->Add(sums.served_by.begin(), sums.served_by.end());

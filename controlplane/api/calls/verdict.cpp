@@ -55,7 +55,8 @@ std::string main_reason(const Figures& figures) {
 bool mostly_fails(const RecentOutcomes& calls, bool was_active) {
   const Ratio latest = error_ratio(calls.latest);
   if (latest.all == 0 && calls.streak != 0) return true;
-  return (latest.all != 0 ? latest : error_ratio(calls.minute)).share() > (was_active ? 0.25 : 0.5);
+  return (latest.all >= kLeastAbsences ? latest : error_ratio(calls.minute)).share() >
+         (was_active ? 0.25 : 0.5);
 }
 
 Verdict verdict_of(Health health, std::string problem, bool is_incident) {
@@ -130,6 +131,16 @@ Verdict judge_calls(const ServiceSums& service, const KnownAgents& known) {
           {Health::kDegraded, outliers}};
 }
 
+Verdict judge_present(const ServiceSums& service, const KnownAgents& known) {
+  if (service.recent.all_calls() == 0 && !service.judged.is_active()) return {Health::kIdle};
+  if (service.key.kind == ServiceKind::kId || service.key.kind == ServiceKind::kOther)
+    return mostly_fails(service.judged, false) ? failing(service, false) : Verdict();
+  if (auto verdict = judge_absence(service)) return *std::move(verdict);
+  Verdict verdict = judge_calls(service, known);
+  if (verdict.incident.health != Health::kIdle) verdict.incident.cause = service.before.cause;
+  return verdict;
+}
+
 bool is_only_slow(const Incident& incident) {
   return incident.health == Health::kDegraded &&
          std::ranges::all_of(incident.replicas,
@@ -155,8 +166,6 @@ bool can_cause(const JudgedService& callee, const JudgedService& caller) {
 // Whether the programs of `caller` lose enough calls to `callee` to account for its own problem.
 // Their calls are cancelled when their own callers give up.
 bool explains(const JudgedService& callee, const JudgedService& caller) {
-  constexpr std::uint64_t kTolerance =
-      4;  // The reports of the two services arrive at different times.
   if (&callee == &caller || !can_cause(callee, caller)) return false;
   std::uint64_t made = 0;
   std::uint64_t lost = 0;
@@ -168,8 +177,16 @@ bool explains(const JudgedService& callee, const JudgedService& caller) {
   }
   const auto& own = caller.sums.judged.minute;
   if (is_only_slow(caller.verdict.incident))
-    return kTolerance * made >= own.calls && callee.verdict.incident.health == Health::kDegraded;
-  return lost != 0 && kTolerance * lost >= own.errors() + own.abandoned + own.overdue;
+    return 4 * made >= own.calls && callee.verdict.incident.health == Health::kDegraded;
+  // Each handler error needs a lost call, but a few stuck calls can make many others time out. The
+  // margin allows for reports that arrive at different times.
+  constexpr std::uint64_t kMargin = 25;
+  const Figures& figures = caller.sums.recent;
+  const std::uint64_t of_handlers =
+      std::min(own.errors(), figures.failed[std::to_underlying(CallFailure::kHandlerError)] +
+                                 figures.handler_failures);
+  return lost != 0 && (2 * lost) + kMargin >= of_handlers &&
+         20 * lost >= own.errors() + own.abandoned + own.overdue;
 }
 
 }  // namespace
@@ -188,14 +205,21 @@ std::map<Id, ReplicaFault> find_outliers(const ServiceSums& service) {
   return found;
 }
 
+// A service in a restart loop recovers again and again. From its third episode on, the incident
+// lasts until the service has been better for a minute.
 Verdict judge(const ServiceSums& service, const KnownAgents& known) {
-  if (service.recent.all_calls() == 0 && !service.judged.is_active()) return {Health::kIdle};
-  if (service.key.kind == ServiceKind::kId || service.key.kind == ServiceKind::kOther)
-    return mostly_fails(service.judged, false) ? failing(service, false) : Verdict();
-  if (auto verdict = judge_absence(service)) return *std::move(verdict);
-  Verdict verdict = judge_calls(service, known);
-  if (verdict.incident.health != Health::kIdle) verdict.incident.cause = service.before.cause;
-  return verdict;
+  constexpr std::uint32_t kRecurring = 3;
+  const Incident& before = service.before;
+  Verdict verdict = judge_present(service, known);
+  Incident& now = verdict.incident;
+  now.episodes = before.episodes;
+  if (now.health > before.health && !service.incident_changed) now.episodes = 0;
+  if (now.health >= before.health) return verdict;
+  now.episodes = service.incident_changed ? std::min(before.episodes + 1, kRecurring) : 0;
+  if (now.episodes < kRecurring) return verdict;
+  now = before;
+  now.is_cooling_down = true;
+  return {before.health, "keeps becoming unhealthy, although it is better at the moment", now};
 }
 
 // A root depends only on services that depend on it in turn, so all services of a cycle are roots.
@@ -214,6 +238,7 @@ void find_causes(std::span<JudgedService> services) {
     return std::ranges::all_of(below[i], [&](std::size_t j) { return below[j].contains(i); });
   };
   for (std::size_t i = 0; i < count; ++i) {
+    if (services[i].verdict.incident.is_cooling_down) continue;
     const auto root = is_root(i) ? below[i].end() : std::ranges::find_if(below[i], is_root);
     services[i].verdict.incident.cause =
         root == below[i].end() ? "" : services[*root].sums.key.name;

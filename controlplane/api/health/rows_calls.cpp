@@ -16,7 +16,7 @@ namespace {
 std::string show_command(const api::ServiceRow& service) {
   constexpr std::string_view kPlain =
       "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._:=-";
-  const std::string& name = service.name();
+  const std::string& name = service.affected_by().empty() ? service.name() : service.affected_by();
   if (name.starts_with('-') || name.find_first_of("'`") != std::string::npos)
     return fmt::format("sluice service list --tenant {}", service.tenant());
   const bool is_plain = name.find_first_not_of(kPlain) == std::string::npos;

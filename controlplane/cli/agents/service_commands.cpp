@@ -120,13 +120,15 @@ std::string render_list(const api::ListServicesReply& reply, const Paint& paint)
   int troubled = 0;
   for (const auto& row : reply.services()) {
     const api::CallFigures& recent = row.recent();
-    table.row({name_of(row), tenant_of(row), health_text(row.health(), paint),
-               row.has_members() ? with_commas(row.members()) : "-",
-               rate_text(row.calls_per_second()), failed_text(recent.failed(), recent.calls()),
-               errors_text(row.error_rate(), recent.calls()),
-               time_cell(recent.has_taken(), recent.taken().p50_ns()),
-               time_cell(recent.has_taken(), recent.taken().p99_ns()),
-               time_cell(recent.has_waited(), recent.waited().p99_ns()), first_callers(row)});
+    table.row(
+        {name_of(row), tenant_of(row),
+         row.affected_by().empty() ? health_text(row.health(), paint) : paint.warn("affected"),
+         row.has_members() ? with_commas(row.members()) : "-", rate_text(row.calls_per_second()),
+         failed_text(recent.failed(), recent.calls()),
+         errors_text(row.error_rate(), recent.calls()),
+         time_cell(recent.has_taken(), recent.taken().p50_ns()),
+         time_cell(recent.has_taken(), recent.taken().p99_ns()),
+         time_cell(recent.has_waited(), recent.waited().p99_ns()), first_callers(row)});
     if (!row.problem().empty() && ++troubled <= kProblemsSpelledOut)
       problems += fmt::format("{}: {}\n", name_of(row), printable(row.problem()));
   }
@@ -230,7 +232,7 @@ std::string render_shown(const api::ShowServiceReply& reply, const Paint& paint)
   }
   std::string left_out = what_is_left_out(reply.coverage(), paint);
   const auto lacks_text = [](const auto& error) {
-    return error.reason() == "handler_error" && error.text().empty();
+    return error.reason() == "handler_error" && error.text().empty() && !error.caller().empty();
   };
   if (std::ranges::any_of(reply.errors(), lacks_text))
     left_out += "encrypted calls report error texts only if metrics.error-texts is true\n";

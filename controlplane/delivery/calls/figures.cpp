@@ -33,6 +33,7 @@ Outcomes<std::uint64_t> outcomes_of(const CallRow& row) {
 
 void OutcomeWindow::add(const Outcomes<std::uint64_t>& outcomes, std::uint32_t now_s) {
   constexpr std::uint32_t kLongestGapS = 330;
+  constexpr std::uint64_t kLongestStreak = 10;
   steps_.at(now_s / kStepS).add(outcomes);
   added_s_ = now_s;
   const std::uint64_t errors = outcomes.errors();
@@ -42,8 +43,11 @@ void OutcomeWindow::add(const Outcomes<std::uint64_t>& outcomes, std::uint32_t n
     gap_s_ = streak_ == 0 ? 0 : std::clamp(now_s - failed_s_, gap_s_, (2 * gap_s_) + 30);
     failed_s_ = now_s;
   }
-  add_saturating(streak_, errors);
-  if (outcomes.calls + outcomes.handled > errors + outcomes.cancelled) streak_ = gap_s_ = 0;
+  const std::uint64_t ended = outcomes.calls + outcomes.handled;
+  const std::uint64_t answers = ended - std::min(ended, errors + outcomes.cancelled);
+  const std::uint64_t sum = streak_ + errors;
+  streak_ = static_cast<std::uint32_t>(std::min(sum - std::min(sum, answers), kLongestStreak));
+  if (streak_ == 0) gap_s_ = 0;
 }
 
 RecentOutcomes OutcomeWindow::recent(std::uint32_t now_s, std::uint32_t fresh_s) const {

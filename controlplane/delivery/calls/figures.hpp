@@ -128,7 +128,7 @@ struct WindowedCounts {
 struct RecentOutcomes {
   Outcomes<std::uint64_t> minute;
   Outcomes<std::uint64_t> latest;  // covers the last 10 to 20 s, and shows a change sooner
-  std::uint64_t streak = 0;  // counts consecutive errors beyond the minute, while they are fresh
+  std::uint64_t streak = 0;  // is the lead of fresh errors over answers, also beyond the minute
   bool is_fresh = false;     // The next error may simply not have been reported yet.
 
   bool is_active() const {

@@ -112,15 +112,16 @@ HealthRules::HealthRules(Thresholds thresholds, const Histogram<std::uint64_t>& 
 }
 
 bool HealthRules::fails(const RecentOutcomes& calls, bool was_active) const {
-  return thresholds_.error_percent != 0 &&
-         ((calls.streak >= kLeastFaults && answered(calls.minute) == 0) ||
-          exceeds(calls, error_ratio, thresholds_.error_percent / 100.0, was_active));
+  const double limit = thresholds_.error_percent / 100.0;
+  const bool is_rare_and_failing =
+      calls.streak >= kLeastFaults &&
+      (answered(calls.minute) == 0 || error_ratio(calls.minute).share() > std::max(limit, 0.5));
+  return limit > 0 && (is_rare_and_failing || exceeds(calls, error_ratio, limit, was_active));
 }
 
 bool HealthRules::hangs(const RecentOutcomes& calls, bool was_active) const {
-  // A caller that hedges its calls abandons up to half of them, so even half of the limit is
-  // higher.
-  const double limit = was_active ? 1.1 : 0.7;
+  // Callers also abandon calls for reasons of their own.
+  const double limit = std::max(0.4, thresholds_.error_percent / 100.0);
   const Sums& latest = calls.latest;
   const bool is_waited_for =
       was_active ? latest.overdue + latest.cancelled != 0
@@ -154,13 +155,14 @@ ReplicaFault HealthRules::fault_of(const RecentOutcomes& replica, std::uint64_t 
 
 bool HealthRules::is_slow(const RecentOutcomes& replica, const RecentOutcomes& others,
                           bool was_active) const {
-  const auto in = [&](Sums RecentOutcomes::* window) {
-    const Sums& own = replica.*window;
-    const Sums& rest = others.*window;
-    if (std::min(own.timed, rest.timed) < (was_active ? 1 : kLeastSamples)) return false;
-    if (was_active)
-      return is_much_slower(2 * time_without_travel_ns(own), typical_time_ns(rest),
-                            std::max(thresholds_.slow_factor, 3U));
+  if (thresholds_.slow_factor == 0) return false;
+  const auto is_slower = [&](const Sums& own, const Sums& rest) {
+    return own.timed != 0 && rest.timed != 0 &&
+           is_much_slower(2 * time_without_travel_ns(own), typical_time_ns(rest),
+                          std::max(thresholds_.slow_factor, 3U));
+  };
+  const auto is_clearly_slow = [&](const Sums& own, const Sums& rest) {
+    if (std::min(own.timed, rest.timed) < kLeastSamples) return false;
     const double excess =
         (real(own.bucket_sum) / real(own.timed)) - (real(rest.bucket_sum) / real(rest.timed));
     return is_much_slower(time_without_travel_ns(own), typical_time_ns(rest),
@@ -168,8 +170,10 @@ bool HealthRules::is_slow(const RecentOutcomes& replica, const RecentOutcomes& o
            excess >= kLatencyDeviations * spread_ *
                          std::sqrt((1 / real(own.timed)) + (1 / real(rest.timed)));
   };
-  return thresholds_.slow_factor != 0 &&
-         (in(&RecentOutcomes::minute) || in(&RecentOutcomes::latest));
+  const bool is_slower_now = is_slower(replica.latest, others.latest);
+  if (was_active) return is_slower_now || is_slower(replica.minute, others.minute);
+  return is_slower_now && (is_clearly_slow(replica.minute, others.minute) ||
+                           is_clearly_slow(replica.latest, others.latest));
 }
 
 bool may_be_unhealthy(const RecentOutcomes& calls, Thresholds thresholds) {

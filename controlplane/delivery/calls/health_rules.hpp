@@ -33,6 +33,9 @@ struct Incident {
   Health health = Health::kIdle;  // kIdle: there is no problem
   std::map<Id, ReplicaFault> replicas = {};
   std::string cause = {};  // names a deeper service whose problem explains this one
+  std::uint32_t episodes =
+      0;  // counts the recoveries while the incident changes at least every minute
+  bool is_cooling_down = false;  // The symptoms are gone, but are expected to return.
 
   friend bool operator==(const Incident&, const Incident&) = default;
 };
@@ -57,7 +60,7 @@ class HealthRules {
   HealthRules(Thresholds thresholds, const Histogram<std::uint64_t>& times);
 
   bool fails(const RecentOutcomes& calls, bool was_active) const;
-  // Whether nearly all of these calls are abandoned or overdue.
+  // Whether many of these calls are abandoned, or all are overdue.
   bool hangs(const RecentOutcomes& calls, bool was_active) const;
   // Returns how a replica is clearly worse than the others. `open` counts its running handlers.
   ReplicaFault fault_of(const RecentOutcomes& replica, std::uint64_t open,

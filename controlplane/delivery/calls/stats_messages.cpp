@@ -135,6 +135,8 @@ std::optional<ServiceKey> read(const stats::Key& key) {
 void write(const Incident& incident, stats::Incident& to) {
   to.set_health(std::to_underlying(incident.health));
   to.set_cause(incident.cause);
+  to.set_episodes(incident.episodes);
+  to.set_cooling_down(incident.is_cooling_down);
   for (const auto& [id, fault] : incident.replicas) {
     auto& replica = *to.add_replicas();
     replica.set_id(bytes_of(id));
@@ -145,7 +147,9 @@ void write(const Incident& incident, stats::Incident& to) {
 Incident read(const stats::Incident& incident) {
   if (incident.health() > std::to_underlying(Health::kMissing)) return {};
   Incident found{.health = static_cast<Health>(incident.health()),
-                 .cause = safe_text(incident.cause())};
+                 .cause = safe_text(incident.cause()),
+                 .episodes = incident.episodes(),
+                 .is_cooling_down = incident.cooling_down()};
   for (const auto& replica : incident.replicas()) {
     if (found.replicas.size() < kMostNamedReplicas && replica.id().size() == sizeof(Id) &&
         replica.fault() <= std::to_underlying(ReplicaFault::kFails))

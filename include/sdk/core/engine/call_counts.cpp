@@ -77,12 +77,14 @@ void CallCounts::fail(CallRow& row, CallFailure reason, std::uint16_t code, cons
                     std::string(at_most(text, 2 * kMaxErrorTextBytes)), trace};
 }
 
-bool CallCounts::is_abandoned(std::uint64_t begin_ns, std::uint64_t now_ns) const noexcept {
+bool CallCounts::is_abandoned(const Id& to, std::uint64_t begin_ns,
+                              std::uint64_t now_ns) const noexcept {
   constexpr std::uint64_t kMomentNs = 100 * kNsPerMs;
   return now_ns >= begin_ns + (kAbandonedAfterUs * 1000) &&
-         std::ranges::none_of(winners_, [&](const Period& winner) {
-           return now_ns < winner.end_ns + kMomentNs && begin_ns < winner.begin_ns + kMomentNs &&
-                  winner.begin_ns < begin_ns + kMomentNs;
+         std::ranges::none_of(winners_, [&](const Winner& winner) {
+           return now_ns < winner.end_ns + kMomentNs &&
+                  (winner.to == to || (begin_ns < winner.begin_ns + kMomentNs &&
+                                       winner.begin_ns < begin_ns + kMomentNs));
          });
 }
 

@@ -59,12 +59,13 @@ class CallCounts {
   // Makes a report due even if no call ends, so that open calls are reported.
   void note_open(std::uint64_t now_ns) noexcept { first_ns_ = std::min(first_ns_, now_ns); }
 
-  // A cancelled call has lost a race if another one that began with it has just succeeded.
-  void note_success(std::uint64_t begin_ns, std::uint64_t now_ns) noexcept {
+  // A cancelled call has lost a race if another one has just succeeded that began with it or had
+  // the same destination.
+  void note_success(const Id& to, std::uint64_t begin_ns, std::uint64_t now_ns) noexcept {
     if (now_ns >= begin_ns + (kAbandonedAfterUs * 1000 / 2))
-      winners_[next_winner_++ % winners_.size()] = {begin_ns, now_ns};
+      winners_[next_winner_++ % winners_.size()] = {to, begin_ns, now_ns};
   }
-  bool is_abandoned(std::uint64_t begin_ns, std::uint64_t now_ns) const noexcept;
+  bool is_abandoned(const Id& to, std::uint64_t begin_ns, std::uint64_t now_ns) const noexcept;
 
   // When the first call, and the first failure, were counted; kNever: none was.
   std::uint64_t first_ns() const noexcept { return first_ns_; }
@@ -76,7 +77,8 @@ class CallCounts {
   std::vector<CallRow> take(const CapabilityOf& capability_of = {});
 
  private:
-  struct Period {
+  struct Winner {
+    Id to;
     std::uint64_t begin_ns;
     std::uint64_t end_ns;
   };
@@ -88,7 +90,7 @@ class CallCounts {
   std::vector<std::uint32_t> hashes_;  // of their keys
   std::size_t last_ = 0;               // the last row in use
   std::vector<std::pair<std::uint64_t, CallRow>> handled_;
-  std::array<Period, 16> winners_{};  // the latest long calls that have succeeded
+  std::array<Winner, 8> winners_{};  // the latest long calls that have succeeded
   std::size_t next_winner_ = 0;
   std::uint64_t first_ns_ = kNever;
   std::uint64_t failed_ns_ = kNever;

@@ -53,6 +53,13 @@ Id trace_id_of(const std::optional<TraceContext>& trace) noexcept {
   return trace && trace->is_sampled() ? Id{trace->trace_id} : Id{};
 }
 
+// When an outer call times out, its cancellation races with the same deadline of a nested call.
+sluice_reason reason_of(const Call& call, const Failure& failure, std::uint64_t now_ns) noexcept {
+  const bool is_late =
+      call.options.parent != 0 && now_ns + (50 * kNsPerMs) >= call.options.deadline_ns;
+  return failure.reason == SLUICE_CANCELLED && is_late ? SLUICE_TIMEOUT : failure.reason;
+}
+
 // Other failures are often immediate, and would make the healthy replicas look slow.
 void count_time_at_member(const Call& call, sluice_reason reason, std::uint64_t now_ns,
                           MemberCalls& member) noexcept {
@@ -115,7 +122,7 @@ void Engine::count_one(const Call& call, const Failure* failure, std::uint64_t n
   const Id* member = member_of(call);
   MemberCalls* one = member != nullptr ? row.member(*member) : nullptr;
   if (member != nullptr) ++(one != nullptr ? one->calls : row.calls_at_other_members);
-  const sluice_reason reason = failure != nullptr ? failure->reason : SLUICE_OK;
+  const sluice_reason reason = failure != nullptr ? reason_of(call, *failure, now_ns) : SLUICE_OK;
   if (one != nullptr) count_time_at_member(call, reason, now_ns, *one);
   const std::uint64_t begin_ns = call.attempts.first_ns;
   const std::uint64_t taken_us = microseconds_between(begin_ns, now_ns);
@@ -126,8 +133,9 @@ void Engine::count_one(const Call& call, const Failure* failure, std::uint64_t n
   }
   // A reader that leaves a stream has had its answer.
   if (failure == nullptr || (reason == SLUICE_CANCELLED && call.has_parts))
-    return call_counts_.note_success(begin_ns, now_ns);
-  if (reason == SLUICE_CANCELLED && !given.to.all && call_counts_.is_abandoned(begin_ns, now_ns)) {
+    return call_counts_.note_success(given.to.id, begin_ns, now_ns);
+  if (reason == SLUICE_CANCELLED && !given.to.all &&
+      call_counts_.is_abandoned(given.to.id, begin_ns, now_ns)) {
     ++row.abandoned;
     if (one != nullptr) ++one->abandoned;
   }
@@ -136,7 +144,7 @@ void Engine::count_one(const Call& call, const Failure* failure, std::uint64_t n
                            (call.is<FanOut>() && call.as<FanOut>()->has_replicas());
   const bool is_hidden =
       options_.sealed_bytes != 0 && has_replies && !call_counts_.reveals_errors();
-  call_counts_.fail(row, counted_as(failure->reason, is_missing), failure->code, member,
+  call_counts_.fail(row, counted_as(reason, is_missing), failure->code, member,
                     is_hidden ? std::string_view() : failure->text, now_ns,
                     trace_id_of(given.trace));
 }

@@ -99,7 +99,7 @@ void Engine::hand_over_last(Call& call, PartsIn& reply, MessagePtr message) {
 
 void Engine::tell_part(Call& call, MessagePtr message) {
   if (!std::exchange(call.has_parts, true))  // The first part can win a race.
-    call_counts_.note_success(call.attempts.first_ns, now_ns_);
+    call_counts_.note_success(call.options.to.id, call.attempts.first_ns, now_ns_);
   ++call.unread_parts;
   tell(SLUICE_EVENT_PART, call, std::move(message), {});
 }

@@ -151,6 +151,18 @@ TEST_P(Incidents, ARateAroundTheThresholdDoesNotFlap) {
   expect_incident("deep service_failing");
 }
 
+TEST_P(Incidents, RecurringBurstsBecomeOneIncident) {
+  for (int burst = 0; burst < 8; ++burst) {
+    deep_.fill({.error_share = 1});
+    Seen seen = run(15);
+    deep_.fill({.error_share = 0});
+    seen.merge(run(35));
+    EXPECT_EQ(seen == Seen{"deep service_failing"}, burst >= 2) << burst;
+  }
+  run(70);
+  EXPECT_EQ(run(30), Seen{""});
+}
+
 TEST_P(Incidents, ClientErrorsAndWidelyVaryingTimesAreHealthy) {
   deep_ = {{{.error_share = 0.9, .code = 404, .spread = 3}, {.error_share = 0.03, .spread = 3}}};
   EXPECT_EQ(run(600), Seen{""});

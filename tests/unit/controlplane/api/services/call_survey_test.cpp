@@ -397,5 +397,23 @@ TEST_F(CallSurvey, ASeriesThatAppearsBetweenScrapesBeginsAtZero) {
   EXPECT_EQ((std::vector{scrape(), scrape(), scrape()}), (std::vector<std::uint64_t>{0, 0, 200}));
 }
 
+TEST_F(CallSurvey, AQuietServiceThatFailsTwoCallsInThreeIsNoticed) {
+  offer_three();
+  for (unsigned call = 0; call < 30; ++call, pass(10)) {
+    a_.report({.to = "price", .failed = call % 3 == 0 ? 0U : 1U});
+    EXPECT_TRUE(!problems().empty() || call < 12) << call;
+  }
+}
+
+TEST_F(CallSurvey, ASmallerFaultOfADependencyDoesNotHideAnOutage) {
+  a_.offer("a/b/front/1", "front");
+  a_.offer("a/b/extras/1", "extras");
+  a_.report({.to = "front", .calls = 120, .failed = 120});
+  a_.report({.to = "extras", .calls = 120, .failed = 40, .caller = "a/b/front"});
+  EXPECT_FALSE(problems().contains("affected"));
+  a_.report({.to = "extras", .calls = 80, .failed = 80, .caller = "a/b/front"});
+  EXPECT_TRUE(problems().contains("front: is affected by extras"));
+}
+
 }  // namespace
 }  // namespace sluice::calls::survey_test
