@@ -8,7 +8,8 @@
 #include <string_view>
 #include <utility>
 
-#include "controlplane/registry/report_reader.hpp"
+#include "sluice/agent/call_report.hpp"
+#include "sluice/agent/report_fields.hpp"
 #include "sluice/base/protobuf.hpp"
 
 namespace sluice::loadtest {

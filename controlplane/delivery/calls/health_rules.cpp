@@ -99,6 +99,7 @@ RecentOutcomes without(RecentOutcomes whole, const RecentOutcomes& part) {
 HealthRules::HealthRules(Thresholds thresholds, const Histogram<std::uint64_t>& times)
     : thresholds_(thresholds),
       median_ns_(times.quantile_ns(0.5)),
+      fastest_ns_(times.quantile_ns(0.001)),
       is_quick_(times.total() >= kLeastSamples &&
                 times.quantile_ns(0.99) / 1000 < kOverdueAfterUs / 2) {
   double sum = 0;
@@ -124,7 +125,8 @@ bool HealthRules::hangs(const RecentOutcomes& calls, bool was_active) const {
   const double limit = std::max(0.4, thresholds_.error_percent / 100.0);
   const Sums& latest = calls.latest;
   const bool is_waited_for =
-      was_active ? latest.overdue + latest.cancelled != 0
+      was_active ? latest.overdue != 0 ||
+                       is_much_slower(typical_time_ns(latest), fastest_ns_, kHangFactor / 2)
                  : (is_quick_ && latest.overdue >= kLeastSamples) ||
                        (latest.cancelled >= kLeastSamples &&
                         is_much_slower(typical_time_ns(latest), median_ns_, kHangFactor));
@@ -138,6 +140,7 @@ ReplicaFault HealthRules::fault_of(const RecentOutcomes& replica, std::uint64_t 
   if (fails(replica, was_active) && stands_out(replica, others, error_ratio, was_active))
     return ReplicaFault::kFails;
   const bool is_abandoned =
+      answered(others.minute) != 0 &&
       exceeds(replica, abandoned_ratio, thresholds_.error_percent / 100.0, was_active) &&
       stands_out(replica, others, abandoned_ratio, was_active);
   // Once all of its handlers are stuck, a replica gets no further calls that could fail.

@@ -71,8 +71,9 @@ class HealthRules {
 
   Thresholds thresholds_;
   std::uint64_t median_ns_;
-  double spread_ = 0;  // The durations have this standard deviation, in buckets.
-  bool is_quick_;      // An overdue call is unusual.
+  std::uint64_t fastest_ns_;  // Unlike the median, this does not follow a long hang.
+  double spread_ = 0;         // The durations have this standard deviation, in buckets.
+  bool is_quick_;             // An overdue call is unusual.
 };
 
 // These loose tests apply at some router if a rule applies to the sum of all routers.

@@ -84,7 +84,7 @@ async def use(router):
         return [part async for part in user.stream("@chat")]
 
     async with sluice.Agent(f"user-{router}.agent") as user:
-        await asyncio.gather(repeat(5, buy), repeat(0.5, hedge), repeat(0.5, browse), repeat(0.1, listen))
+        await asyncio.gather(repeat(5, buy), repeat(0.5, hedge), repeat(0.5, browse), repeat(0.2, listen))
 
 
 async def deploy(replicas):

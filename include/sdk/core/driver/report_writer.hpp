@@ -3,40 +3,14 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "sdk/core/engine/call_counts.hpp"
+#include "sluice/agent/report_fields.hpp"
 
 namespace sluice::agentlib {
-
-namespace report_field {
-enum : std::uint8_t { kRow = 1, kDelay };  // of CallReport
-// These are the fields of CallRow.
-enum : std::uint8_t {
-  kKind = 1,
-  kTarget,
-  kName,
-  kTool,
-  kCalls,
-  kFailed,
-  kWaited,
-  kWaitedSum,
-  kTaken,
-  kTakenSum,
-  kMember,
-  kAtOtherMembers,
-  kError,
-  kClientErrors,
-  kPeriod,
-  kAbandoned,
-  kOpen,
-  kOverdue
-};
-enum : std::uint8_t { kErrorReason = 1, kErrorCode, kErrorMember, kErrorText, kErrorTrace };
-}  // namespace report_field
 
 // Returns reports of at most `most_bytes` each, which must be at least 480. Rows with failures come
 // first.

@@ -80,12 +80,13 @@ void CallCounts::fail(CallRow& row, CallFailure reason, std::uint16_t code, cons
 bool CallCounts::is_abandoned(const Id& to, std::uint64_t begin_ns,
                               std::uint64_t now_ns) const noexcept {
   constexpr std::uint64_t kMomentNs = 100 * kNsPerMs;
-  return now_ns >= begin_ns + (kAbandonedAfterUs * 1000) &&
-         std::ranges::none_of(winners_, [&](const Winner& winner) {
-           return now_ns < winner.end_ns + kMomentNs &&
-                  (winner.to == to || (begin_ns < winner.begin_ns + kMomentNs &&
-                                       winner.begin_ns < begin_ns + kMomentNs));
-         });
+  const auto has_won = [&](const Winner& winner) {
+    const auto [first_ns, second_ns] = std::minmax(begin_ns, winner.begin_ns);
+    // A busy program may take a while to cancel the loser.
+    if (second_ns - first_ns < kMomentNs / 2) return now_ns < winner.end_ns + kNsPerSecond;
+    return winner.to == to && now_ns < winner.end_ns + kMomentNs;
+  };
+  return now_ns >= begin_ns + (kAbandonedAfterUs * 1000) && std::ranges::none_of(winners_, has_won);
 }
 
 std::vector<CallRow> CallCounts::take(const CapabilityOf& capability_of) {
