@@ -191,12 +191,31 @@ auto urgency_of(const api::ServiceRow& row) {
                     -row.health());
 }
 
+// Two degraded services can be connected through healthy ones, so the busiest of those are added.
+void add_go_betweens(Survey& survey, const std::vector<Rank>& suspects,
+                     std::vector<JudgedService>& services) {
+  const auto health_of = [](const JudgedService& one) { return one.verdict.incident.health; };
+  if (std::ranges::count(services, Health::kDegraded, health_of) < 2) return;
+  stats::Question::Ranking busiest;
+  busiest.set_most(kMostSuspects);
+  bool more = false;
+  std::vector<Rank> ranks = survey.rank(busiest, false, more);
+  std::erase_if(ranks, [&](const Rank& one) {
+    return std::ranges::count(suspects, one.key, &Rank::key) != 0;
+  });
+  for (JudgedService& service : survey.judge_all(ranks, false))
+    services.push_back(std::move(service));
+}
+
 api::ListServicesReply list(Survey& survey, const stats::Question::Ranking& wanted) {
   api::ListServicesReply reply;
   bool more = false;
   const std::vector<Rank> ranks = survey.rank(wanted, !wanted.suspects(), more);
   std::vector<JudgedService> services = survey.judge_all(ranks, false);
-  if (wanted.suspects()) find_causes(services);
+  if (wanted.suspects()) {
+    add_go_betweens(survey, ranks, services);
+    find_causes(services);
+  }
   survey.store_incidents(services);
   for (const JudgedService& service : services)
     if (!wanted.suspects() || service.verdict.incident.health != Health::kIdle)

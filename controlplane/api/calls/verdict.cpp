@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <optional>
+#include <set>
 #include <vector>
 
 namespace sluice::calls {
@@ -141,10 +143,44 @@ Verdict judge_present(const ServiceSums& service, const KnownAgents& known) {
   return verdict;
 }
 
-bool is_only_slow(const Incident& incident) {
+// Whether some replicas are slow or hang, but none fails.
+bool is_delayed(const JudgedService& service) {
+  const Incident& incident = service.verdict.incident;
   return incident.health == Health::kDegraded &&
-         std::ranges::all_of(incident.replicas,
-                             [](const auto& one) { return one.second == ReplicaFault::kSlow; });
+         std::ranges::none_of(incident.replicas,
+                              [](const auto& one) { return one.second == ReplicaFault::kFails; });
+}
+
+// Returns the calls that the programs of `caller` have made to `callee`.
+RecentOutcomes calls_between(const ServiceSums& caller, const ServiceSums& callee) {
+  RecentOutcomes sum;
+  for (const auto& [name, calls] : callee.callers) {
+    if (callee.key.tenant != caller.key.tenant || !caller.served_by.contains(name)) continue;
+    sum.minute.add(calls.minute);
+    sum.streak += calls.streak;
+  }
+  return sum;
+}
+
+// Returns the degraded services that many calls to `first` wait for. A service in between stays
+// healthy if the delay is spread evenly over its replicas.
+std::set<std::size_t> sources_of_delay(std::span<const JudgedService> services, std::size_t first) {
+  const auto is_degraded = [&](std::size_t i) {
+    return services[i].verdict.incident.health == Health::kDegraded;
+  };
+  std::set<std::size_t> reached;
+  for (std::vector<std::size_t> next{first}; !next.empty();) {
+    const ServiceSums& caller = services[next.back()].sums;
+    next.pop_back();
+    for (std::size_t i = 0; i < services.size(); ++i) {
+      if (4 * calls_between(caller, services[i].sums).minute.calls >
+              services[first].sums.judged.minute.calls &&
+          reached.insert(i).second)
+        next.push_back(i);
+    }
+  }
+  std::erase_if(reached, std::not_fn(is_degraded));
+  return reached;
 }
 
 // A cause recovers before its callers do. A service that fails as a whole cannot explain why only
@@ -154,8 +190,7 @@ bool can_cause(const JudgedService& callee, const JudgedService& caller) {
   const Health effect = caller.verdict.incident.health;
   const Health cause = callee.verdict.incident.health;
   // A mistyped name is only a note, and must not hide the problem of its caller.
-  if (callee.sums.never_served || callee.sums.key.tenant != caller.sums.key.tenant ||
-      (effect != Health::kFailing && effect != Health::kDegraded))
+  if (callee.sums.never_served || (effect != Health::kFailing && effect != Health::kDegraded))
     return false;
   if (cause == Health::kIdle)
     return callee.sums.incident_changed && !caller.sums.before.cause.empty();
@@ -167,17 +202,10 @@ bool can_cause(const JudgedService& callee, const JudgedService& caller) {
 // Their calls are cancelled when their own callers give up.
 bool explains(const JudgedService& callee, const JudgedService& caller) {
   if (&callee == &caller || !can_cause(callee, caller)) return false;
-  std::uint64_t made = 0;
-  std::uint64_t lost = 0;
-  for (const auto& [name, calls] : callee.sums.callers) {
-    if (!caller.sums.served_by.contains(name)) continue;
-    made += calls.minute.calls;
-    lost += std::max(calls.streak, calls.minute.errors()) + calls.minute.cancelled +
-            calls.minute.overdue;
-  }
+  const RecentOutcomes made = calls_between(caller.sums, callee.sums);
+  const std::uint64_t lost =
+      std::max(made.streak, made.minute.errors()) + made.minute.cancelled + made.minute.overdue;
   const auto& own = caller.sums.judged.minute;
-  if (is_only_slow(caller.verdict.incident))
-    return 4 * made >= own.calls && callee.verdict.incident.health == Health::kDegraded;
   // Each handler error needs a lost call, but a few stuck calls can make many others time out. The
   // margin allows for reports that arrive at different times.
   constexpr std::uint64_t kMargin = 25;
@@ -227,6 +255,7 @@ void find_causes(std::span<JudgedService> services) {
   const std::size_t count = services.size();
   std::vector<std::set<std::size_t>> below(count);
   for (std::size_t i = 0; i < count; ++i) {
+    if (is_delayed(services[i])) below[i] = sources_of_delay(services, i);
     for (std::size_t j = 0; j < count; ++j)
       if (explains(services[j], services[i])) below[i].insert(j);
   }

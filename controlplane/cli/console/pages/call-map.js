@@ -45,7 +45,7 @@ function summaries(row) {
   const {word} = healthOf(row);
   const [calls, share] = [rate(row.calls_per_second), errorRate(row)];
   if (row.health === 'idle') return [[word, row.members > 0 && counted(row.members, 'replica')], [word]];
-  if (row.health === 'missing') return [[word, calls], [word]];
+  if (row.health === 'missing' || (inTrouble(row) && share === 0)) return [[word, calls], [word]];
   if (inTrouble(row)) return [[word, `${percent(share)} of ${calls}`], [word, percent(share)], [word]];
   const failed = share >= 0.01 && `${percent(share)} fail`;
   return [[calls, failed, row.recent.taken && `p99 ${latency(row.recent.taken.p99_ns)}`], [calls, failed]];

@@ -68,7 +68,7 @@ class Incidents : public testing::TestWithParam<unsigned> {
     for (std::size_t level = 0; level < 3; ++level) {
       row.name = kChain[level];
       for (std::size_t i = 0; i < 2; ++i)
-        row.members[i].id = id_of_name(replica(level, i));
+        row.members[i].id = id_of_name(replica(level, is_middle_even_ && level == 1 ? 0 : i));
       router.call_stats.table().calls_reported({{}, 1, program(level + 1)}, {&row, 1},
                                                {router.now_ns, router.now_ns});
     }
@@ -103,6 +103,7 @@ class Incidents : public testing::TestWithParam<unsigned> {
   }
 
   std::mt19937 random_{GetParam()};
+  bool is_middle_even_ = false;
   std::array<Behaviour, 2> deep_;
   std::array<ReportingRouter, 2> routers_;
   AskRouters ask_ = [this](const replication::SoughtCalls& sought) {
@@ -122,6 +123,14 @@ TEST_P(Incidents, OneOfTwoReplicasCrashes) {
 TEST_P(Incidents, OneReplicaIsTenTimesSlower) {
   deep_[0].time_us *= 10;
   expect_incident("deep service_degraded");
+}
+
+TEST_P(Incidents, ADelayIsFollowedThroughAHealthyService) {
+  is_middle_even_ = true;
+  run(70);
+  deep_[0].time_us *= 10;
+  run(25);
+  EXPECT_EQ(run(120), Seen{"deep service_degraded"});
 }
 
 TEST_P(Incidents, OneReplicaHangs) {
