@@ -98,7 +98,7 @@ function card(one, {x, y}, width, {focus, withTenant, isDim}) {
 
 function toneOf({row, caller}) {
   if (errorRate(caller) >= 0.5) return 'fail';
-  return caller.errors > 0 && inTrouble(row) ? healthOf(row).tone : 'flow';
+  return caller.errors > 0 && inTrouble(row) ? 'warn' : 'flow';
 }
 
 function line(edge, {path, tip}, busiest, isDim) {

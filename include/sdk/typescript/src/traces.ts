@@ -142,13 +142,13 @@ export class Spans {
     const isCapability = /^[@*]/.test(to);
     const name = withoutPasses(to.slice(Number(isCapability))).slice(0, MOST_TEXT);
     return new Step(this.#start('send', isRequest ? SpanKind.client : SpanKind.producer, isCapability ? name : '',
-      {'messaging.destination.name': name}, current || !parent ? active : this.#contraceOf(parent)), parent);
+      {'messaging.destination.name': name}, current || !parent ? active : this.#contextOf(parent)), parent);
   }
 
   processing(capability: string | undefined, sender: string, isRequest: boolean, parent?: TraceContext): Step {
     const attributes = {'sluice.sender': sender, ...capability && {'messaging.destination.name': capability}};
     const kind = isRequest ? SpanKind.server : SpanKind.consumer;
-    return new Step(this.#start('process', kind, capability, attributes, this.#contraceOf(parent)), parent);
+    return new Step(this.#start('process', kind, capability, attributes, this.#contextOf(parent)), parent);
   }
 
   within<T>({span}: Step, action: () => T): T {
@@ -162,7 +162,7 @@ export class Spans {
   }
 
   /** Has nothing of the active context, which in a handler is that of whoever has connected. */
-  #contraceOf(parent?: TraceContext): Context {
+  #contextOf(parent?: TraceContext): Context {
     if (!parent) return this.api.ROOT_CONTEXT;
     const [, traceId = '', spanId = '', flags = ''] = parent.traceparent.split('-');
     const traceState = parent.tracestate ? this.api.createTraceState?.(parent.tracestate) : undefined;
