@@ -32,6 +32,7 @@ Id id_or_nil(const std::string& bytes) noexcept {
 
 bool read_times(const Pairs& pairs, std::uint64_t sum_us, Histogram<std::uint32_t>& to) {
   to.sum_us = sum_us;
+  if (!pairs.empty()) to.counts.reserve(kTimeBuckets);
   for (int i = 0; i + 1 < pairs.size(); i += 2) {
     if (pairs[i] >= kTimeBuckets) return false;
     to.add(pairs[i], pairs[i + 1]);
@@ -69,6 +70,7 @@ bool read_row(const agent::CallRow& from, CallRow& to) {
         .calls_at_other_members = from.calls_at_other_members()};
   for (int i = 0; i + 1 < from.failed_size(); i += 2)
     add_saturating(to.failed[std::to_underlying(failure_of(from.failed(i)))], from.failed(i + 1));
+  to.members.reserve(from.members_size());
   for (const std::string& member : from.members())
     if (!read_member(member, to.members.emplace_back())) return false;
   const bool has_name = to.target != CallTarget::kId && to.target != CallTarget::kOther;
