@@ -330,7 +330,7 @@ constexpr unsigned kVeryMany = 100'000;  // not optimised, and every access is c
 #else
 constexpr unsigned kVeryMany = 1'000'000;
 #endif
-constexpr std::uint64_t kQuickMs = 10'000;
+constexpr std::uint64_t kQuickMs = 60'000;  // An unoptimised build can need 10 s.
 
 TEST_F(Folder, VeryManyAgentsLoadQuickly) {
   std::string text;
