@@ -379,6 +379,10 @@ std::optional<InBand::Outcome> InBand::check_other_routers(const Request& reques
   const Id& id = request.envelope.source;
   const auto slot = registry_.agents().find(id);
   const bool is_here = slot != kNoIndex && !registry_.agents().at(slot).standby;
+  // The agent's retry can be accepted while this request waits for the other router.
+  if (is_here && request.answer &&
+      request.who().timestamp_ns < registry_.leases.last_request_ns(id))
+    return Outcome{};
   if (is_here || !others_->have(id)) return std::nullopt;
   if (!request.answer) return Outcome{.asks = request.who()};
   switch (*request.answer) {

@@ -96,6 +96,18 @@ TEST_F(InClusterTest, TheRouterThatHasTheAgentIsAskedFirst) {
   EXPECT_EQ(status(handle(request("10.0.0.1"))), agent::OK) << "it is here now";
 }
 
+TEST_F(InClusterTest, AWaitingRequestThatItsRetryHasOvertakenIsDroppedQuietly) {
+  others_.agent = id_of_name("a/b/c/1");
+  const auto first = request("10.0.0.1");
+  ASSERT_TRUE(handle(first).asks);
+  others_.agent = {};
+  ASSERT_EQ(status(handle(request("10.0.0.1"))), agent::OK);
+  const auto late = handle(first, OtherRouters::Answer::kGiven);
+  EXPECT_TRUE(late.reply.empty());
+  EXPECT_EQ(late.log, "");
+  EXPECT_EQ(status(handle(first)), agent::BAD_TIME) << "a replay is still rejected";
+}
+
 // Another router with agent a/b/c/8, which offers `echo`.
 struct OneOtherAgent final : AgentFinder {
   void find(const Sought&, std::function<void(FoundAgents)>) override {
