@@ -201,6 +201,7 @@ struct Tenant {
   bool seal_readable = false;  // sealed payloads are proven, but not encrypted
   // Not a setting: with `seal: offered`, a rule with a payload pattern has the same effect.
   bool readable_for_rules = false;
+  bool jobs = false;  // sluice-jobs may store calls, and make them as any service of the tenant.
 
   bool has_readable_payloads() const noexcept { return seal_readable || readable_for_rules; }
 
@@ -363,6 +364,20 @@ struct Cluster {
   friend bool operator==(const Cluster&, const Cluster&) = default;
 };
 
+// The control plane passes these settings to sluice-jobs, which cannot read the configuration.
+struct Jobs {
+  std::string directory = "/var/lib/sluice-jobs";
+  std::string database_file;  // has a PostgreSQL URL; empty: SQLite
+  std::uint32_t service_jobs = 100'000;
+  std::uint32_t service_mb = 1024;
+  std::uint32_t tenant_mb = 4096;
+  std::uint32_t min_free_mb = 1024;
+  std::uint32_t keep_done_s = 86'400;
+  std::uint32_t keep_failed_s = 14 * 86'400;
+
+  friend bool operator==(const Jobs&, const Jobs&) = default;
+};
+
 struct Api {
   std::string socket;  // default: <run-dir>/api.sock
   std::string group;   // empty: only root
@@ -409,6 +424,7 @@ struct Config {
   Api api;
   Metrics metrics;
   Log log;
+  Jobs jobs;
 
   friend bool operator==(const Config&, const Config&) = default;
 };

@@ -13,6 +13,8 @@ core_parts += [host_dep, image_file_dep, membership_dep]
 core_dep = declare_dependency(dependencies: core_parts,
   link_with: static_library('sluice_core', core_sources, dependencies: core_parts, override_options: grouped))
 
+subdir('jobs')
+
 server_sources = []
 subdir('api')
 subdir('app')

@@ -7,6 +7,7 @@
 #include "config/port_devices.hpp"
 #include "config/schema/table_control.hpp"
 #include "config/schema/table_entry.hpp"
+#include "config/schema/table_jobs.hpp"
 #include "config/schema/table_routes.hpp"
 #include "config/schema/table_rules.hpp"
 #include "config/schema/table_tenants.hpp"
@@ -572,6 +573,8 @@ inline constexpr std::tuple kConfigKeys{
     Section{"cluster", &Config::cluster, kClusterKeys, "Discovery of the other routers.",
             kControlplane},
     Section{"api", &Config::api, kApiKeys, "The socket that the sluice command connects to.",
+            kControlplane},
+    Section{"jobs", &Config::jobs, kJobsKeys, "Durable jobs, for tenants with 'jobs: true'.",
             kControlplane},
     Section{"metrics", &Config::metrics, kMetricsKeys, "The Prometheus endpoint.", kControlplane},
     Section{"log", &Config::log, kLogKeys, "The log of both processes.", kBoth},

@@ -66,6 +66,12 @@ inline constexpr std::tuple kTenantKeys{
         {.help = "Sealed payloads are authenticated but not encrypted, so that the patterns of "
                  "content rules can read them. With 'seal: offered', such a rule implies this.",
          .change = Change::kLive}},
+    Key{"jobs",
+        &Tenant::jobs,
+        {.help =
+             "Enables durable jobs. This allows sluice-jobs to call as any service of the tenant, "
+             "and reserves the names below sluice/jobs. It needs 'seal: offered' or 'required'.",
+         .change = Change::kLive}},
     Key{"allow",
         &Tenant::allow,
         {.help =

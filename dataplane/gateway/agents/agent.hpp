@@ -146,7 +146,6 @@ class Agent final : public Caller, private agentlib::Network {
   void set_timer();
 
   // options.cpp
-  static Result<agentlib::CallOptions> target_of(std::string_view text);
   std::expected<agentlib::CallOptions, Failure> options_of(const Ask& ask) const;
 
   // calls.cpp

@@ -17,7 +17,7 @@ void Agent::count_failure(std::string_view to, std::shared_ptr<const std::string
                           CallFailure failure, const std::optional<Id>& member,
                           std::string_view why, const std::optional<TraceContext>& trace,
                           std::uint16_t code) {
-  auto options = target_of(to);
+  auto options = agentlib::options_for(to);
   if (!options) return;
   options->tool = std::move(tool);
   options->trace = trace;

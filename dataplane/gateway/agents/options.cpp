@@ -1,38 +1,14 @@
 // The engine's options for a call.
 #include "dataplane/gateway/agents/agent.hpp"
-#include "sluice/base/expression.hpp"
-#include "sluice/base/names.hpp"
 
 namespace sluice::gateway {
-
-Result<agentlib::CallOptions> Agent::target_of(std::string_view text) {
-  agentlib::CallOptions options;
-  agentlib::Target& to = options.to;
-  to.all = text.starts_with('*');
-  to.capability = to.all || text.starts_with('@');
-  const std::string_view name = text.substr(to.capability ? 1 : 0);
-  if (!to.capability) {
-    const auto id = parse_agent(name);
-    if (!id) return std::unexpected(id.error());
-    to.id = *id;
-    options.service = agentlib::service_of(name);
-  } else if (check_capability_name(name)) {
-    to.id = id_of_name(name);
-    options.capability = std::make_shared<const std::string>(name);
-  } else if (const auto expression = Expression::parse(name)) {
-    options.expression = expression->text();
-  } else {
-    return std::unexpected(expression.error());
-  }
-  return options;
-}
 
 std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) const {
   constexpr std::size_t kOnePiece = 1000;  // as in the library
   const auto wrong = [](std::string text, Refusal refusal = Refusal::kInvalid) {
     return std::unexpected(refused(refusal, std::move(text)));
   };
-  auto target = target_of(ask.to);
+  auto target = agentlib::options_for(ask.to);
   if (!target) return wrong(target.error().message());
   agentlib::CallOptions options = *std::move(target);
   const agentlib::Target& to = options.to;

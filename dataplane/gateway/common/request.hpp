@@ -9,6 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "sluice/base/percent_encoding.hpp"
+
 namespace sluice::gateway {
 
 struct Request {
@@ -38,8 +40,5 @@ bool is_of_type(std::string_view value, std::string_view type) noexcept;
 // The host with its port, and the path of a URL that has "//".
 std::pair<std::string_view, std::string_view> parts_of_url(std::string_view url) noexcept;
 std::string_view without_last_slash(std::string_view text) noexcept;
-std::string percent_decoded(std::string_view text);
-// Encodes all but letters, digits, slashes and "-._~:".
-std::string percent_encoded(std::string_view text);
 
 }  // namespace sluice::gateway

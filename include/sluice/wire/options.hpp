@@ -20,6 +20,7 @@ enum class OptionKind : std::uint8_t {
   kWelcome = 3,  // the second one
   kTrace = 4,    // see trace_context.hpp
   kTraceState = 5,
+  kJob = 6,  // see job_option.hpp
 };
 
 // A hello or a welcome, and the first half of a seal.

@@ -123,9 +123,10 @@ std::uint16_t Access::judge(const Caller* caller, std::uint64_t sent_to) const {
   return capability && agent::may_reach(caller->claims(), *capability) ? 0 : denied_type::kPass;
 }
 
-bool Access::may_serve(const Caller& member, std::string_view capability) const {
-  return agent::lacks_for(member.claims(), capability) == agent::Lacks::kNothing &&
-         registry_->may_answer(member.claims().tenant, capability);
+bool Access::may_serve(const Caller* member, std::string_view capability) const {
+  return (member == nullptr ||
+          agent::lacks_for(member->claims(), capability) == agent::Lacks::kNothing) &&
+         (registry_ == nullptr || registry_->may_answer(member, capability));
 }
 
 }  // namespace sluice::agentlib

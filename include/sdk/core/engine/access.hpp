@@ -71,8 +71,9 @@ class Access {
    public:
     // The agent's own capability whose id begins with these 7 bytes, or nullptr.
     virtual std::shared_ptr<const std::string> capability_of(std::uint64_t id_begin) const = 0;
-    // Whether members of this tenant may take the agent's calls to the capability.
-    virtual bool may_answer(std::uint16_t tenant, std::string_view capability) const = 0;
+    // Whether this member, which is null in plaintext, may take the agent's calls to the
+    // capability.
+    virtual bool may_answer(const Caller* member, std::string_view capability) const = 0;
 
    protected:
     ~Registry() = default;
@@ -94,7 +95,7 @@ class Access {
     return is_free ? 0 : judge(caller, sent_to);
   }
   // Whether the agent that answers an offer to this capability may take the message.
-  bool may_serve(const Caller& member, std::string_view capability) const;
+  bool may_serve(const Caller* member, std::string_view capability) const;
 
  private:
   struct List {

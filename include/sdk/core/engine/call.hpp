@@ -15,6 +15,7 @@
 #include "sdk/core/engine/peer.hpp"
 #include "sdk/core/engine/replica_selection.hpp"
 #include "sdk/core/engine/runs.hpp"
+#include "sluice/base/result.hpp"
 
 namespace sluice::agentlib {
 
@@ -53,10 +54,14 @@ struct CallOptions {
   std::shared_ptr<const std::string> tool = nullptr;  // of an MCP server
   // Default: the parent's. The flag SLUICE_TRACE asks for the routers' own records.
   std::optional<TraceContext> trace = std::nullopt;
-  bool is_counted = true;         // not the gateway's own questions, which no caller has made
-  Fifo<Event>* events = nullptr;  // If set, this queue gets the events. It must outlive the call.
-  std::uint32_t records = 0;      // in the payload, which is a batch if there are several
+  bool is_counted = true;          // not the gateway's own questions, which no caller has made
+  Fifo<Event>* events = nullptr;   // If set, this queue gets the events. It must outlive the call.
+  std::uint32_t records = 0;       // in the payload, which is a batch if there are several
+  const JobOption* job = nullptr;  // marks an attempt of a job, and must outlive the call
 };
+
+// Returns the options that address an agent, "@ADDRESS" or "*ADDRESS".
+Result<CallOptions> options_for(std::string_view destination);
 
 // Returns organisation/namespace/service of an agent's name; nullptr for an id.
 std::shared_ptr<const std::string> service_of(std::string_view agent);
@@ -194,7 +199,9 @@ struct Call : Timed, InBlock {
     return options.priority.value_or(SLUICE_NORMAL_PRIORITY);
   }
   std::uint32_t option_bytes() const noexcept {
-    return options.trace ? trace_option_bytes(*options.trace) : 0;
+    constexpr std::size_t kRoom = 15 * kHeaderUnitBytes - kEnvelopeBytes - sizeof(SealOption);
+    const std::uint32_t job = options.job != nullptr ? sizeof(JobOption) : 0;
+    return job + (options.trace ? trace_option_bytes(*options.trace, kRoom - job) : 0);
   }
   bool has(std::uint32_t flag) const noexcept { return (options.flags & flag) != 0; }
 };

@@ -35,6 +35,11 @@ struct Received {
   std::optional<TraceContext> trace() const {
     return header.size() > kEnvelopeBytes ? find_trace(header) : std::nullopt;
   }
+  void copy_options_to(Message& message) const {
+    if (header.size() <= kEnvelopeBytes) return;
+    message.trace = find_trace(header);
+    if (const auto job = find_job(header)) message.job = std::make_unique<JobOption>(*job);
+  }
 };
 
 // Returns nullopt if the datagram is not a message of this version.

@@ -75,6 +75,7 @@ class Engine {
   // Remembers how the program has written a destination, for the texts of errors.
   void note_name(const Id& destination, std::string_view text);
   bool is_open(std::uint64_t call) const noexcept { return calls_.find(call) != nullptr; }
+  const Call* find_call(std::uint64_t call) const noexcept { return calls_.find(call); }
   void cancel(std::uint64_t call, std::uint64_t now_ns);
   // While it is set, open and new calls fail with this at once.
   void set_denial(std::optional<Failure> denial, std::uint64_t now_ns);
@@ -485,7 +486,8 @@ class Engine {
   void write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out, std::uint64_t now_ns);
   static Bytes fill_frame(Peer& peer, const Sender::Piece& piece, Frame& frame,
                           std::uint64_t now_ns);
-  void add_trace(Datagram& out, const TraceContext& context, std::size_t room);
+  void add_options(Datagram& out, const std::optional<TraceContext>& trace, const JobOption* job,
+                   std::size_t room);
   void write_list(Peer& peer, Datagram& out, std::uint64_t now_ns);
   std::uint16_t credit() const noexcept;
   std::uint32_t piece_bytes(std::uint32_t jumbo_bytes = 0) const noexcept;

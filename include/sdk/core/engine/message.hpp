@@ -17,6 +17,7 @@
 #include "sluice/agent.h"
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/ids.hpp"
+#include "sluice/wire/job_option.hpp"
 #include "sluice/wire/trace_context.hpp"
 
 namespace sluice::agentlib {
@@ -55,6 +56,7 @@ struct Message : sluice_message {
   std::atomic<bool> is_answered = false;  // by the program, which may ask from any thread
   bool was_read = false;                  // a first part: the program has read the last one
   std::optional<TraceContext> trace;
+  std::unique_ptr<const JobOption> job;  // is null unless this is an attempt of a job
   std::atomic<std::uint32_t> lends = 0;  // further owners: see Payload::lend()
 
   std::byte* bytes() noexcept { return reinterpret_cast<std::byte*>(this + 1); }

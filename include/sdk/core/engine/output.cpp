@@ -179,7 +179,7 @@ bool Engine::write_offer(Datagram& out, std::uint64_t now_ns) {
   if (call->has(SLUICE_TRACE)) e.flags |= message_flag::kTrace;
   // A message to all members cannot be cut, so on a narrow path it goes without its context.
   if (offer->is_direct && call->options.trace && payload.size() < piece_bytes())
-    add_trace(out, *call->options.trace, piece_bytes() - payload.size());
+    add_options(out, call->options.trace, nullptr, piece_bytes() - payload.size());
   return true;
 }
 
@@ -254,19 +254,23 @@ void Engine::write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out,
   if (message.key != 0) e.routing_key.set(message.key);
   if (piece.bytes.from != 0) return;
   if (message.is_recorded) e.flags |= message_flag::kTrace;
-  if (message.option_bytes != 0 && message.call->options.trace)
-    add_trace(out, *message.call->options.trace, message.option_bytes);
+  if (message.option_bytes != 0)
+    add_options(out, message.call->options.trace, message.call->options.job, message.option_bytes);
 }
 
-// Call this when the datagram is complete. The option lies between envelope and frame, so the frame
-// and the piece are copied behind it.
-void Engine::add_trace(Datagram& out, const TraceContext& context, std::size_t room) {
-  const std::size_t option_bytes = trace_option_bytes(context, room);
+// Call this when the datagram is complete. The options lie between envelope and frame, so the frame
+// and the piece are copied behind them.
+void Engine::add_options(Datagram& out, const std::optional<TraceContext>& trace,
+                         const JobOption* job, std::size_t room) {
+  const std::size_t job_bytes = job != nullptr ? sizeof(JobOption) : 0;
+  const std::size_t trace_bytes = trace ? trace_option_bytes(*trace, room - job_bytes) : 0;
+  const std::size_t option_bytes = trace_bytes + job_bytes;
   if (option_bytes == 0) return;
   const std::size_t frame_bytes = out.head_bytes - kEnvelopeBytes;
   const std::size_t bytes = option_bytes + frame_bytes + out.body.size();
   std::byte* body = shared_.emplace_back(make_block(bytes)).get();
-  write_trace_options({body, option_bytes}, context);
+  if (trace && trace_bytes != 0) write_trace_options({body, trace_bytes}, *trace);
+  if (job != nullptr) store(body + trace_bytes, *job);
   std::memcpy(body + option_bytes, &out.head.frame, frame_bytes);
   if (!out.body.empty())
     std::memcpy(body + option_bytes + frame_bytes, out.body.data(), out.body.size());
@@ -345,7 +349,7 @@ Datagram Engine::post(const Target& to, Bytes payload, std::uint16_t type, std::
   const std::size_t max_payload = std::min(options_.datagram_bytes, path_bytes_) - kEnvelopeBytes;
   if (options.trace && payload.size() < max_payload) {
     shared_.clear();  // a program may post for long without any input
-    add_trace(out, *options.trace, max_payload - payload.size());
+    add_options(out, options.trace, nullptr, max_payload - payload.size());
   }
   return out;
 }

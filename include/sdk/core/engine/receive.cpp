@@ -348,7 +348,7 @@ Engine::Assembled Engine::assemble(Peer& peer, const Frame& frame, const Receive
     std::copy_n(peer.id.bytes.begin(), sizeof message->from, message->from);
     message->caller = peer.caller;
     message->type = frame.message_type.get();
-    if (has_context) message->trace = in.trace();
+    if (has_context) in.copy_options_to(*message);
     copy_bytes(piece, message->bytes() + frame.offset.get());
     if (piece.size() == size) {
       const RefuseReason refused = is_compressed ? expand_message(message) : RefuseReason::kNone;
@@ -370,7 +370,7 @@ Engine::Assembled Engine::assemble(Peer& peer, const Frame& frame, const Receive
     return {nullptr, RefuseReason::kAbandoned};
   }
   copy_bytes(piece, incoming->message->bytes() + frame.offset.get());
-  if (has_context) incoming->message->trace = in.trace();
+  if (has_context) in.copy_options_to(*incoming->message);
   if (in.caller == nullptr) incoming->message->caller.reset();
   incoming->last_ns = now_ns;
   if (!incoming->have.covers(size)) return {};
@@ -398,6 +398,7 @@ RefuseReason Engine::expand_message(MessagePtr& message) {
   plain->caller = std::move(message->caller);
   plain->type = message->type;
   plain->trace = message->trace;
+  plain->job = std::move(message->job);
   memory_ += plain->size;
   memory_ -= message->size;
   message = std::move(plain);

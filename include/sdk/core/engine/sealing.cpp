@@ -74,7 +74,7 @@ bool Engine::drop_if_denied(Message& message) {
 // Routers choose only agents that may offer the capability, so any other has forged its address.
 bool Engine::may_take(Call& call, const Peer& member) {
   const auto& name = call.options.capability;
-  if (!member.caller || !name || access_.may_serve(*member.caller, *name)) return true;
+  if (!name || access_.may_serve(member.caller.get(), *name)) return true;
   tally_.count(Counter::kRefusedMember);
   ++call.attempts.rejections;
   call.offer()->hindrance = {

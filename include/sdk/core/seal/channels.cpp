@@ -1,5 +1,6 @@
 // Decides for each datagram whether it is sealed, waits for a channel, or may go in clear.
 #include "sdk/core/seal/channels.hpp"
+#include "sluice/agent/job_protocol.hpp"
 
 #include <algorithm>
 #include <optional>
@@ -44,8 +45,14 @@ std::shared_ptr<const std::string> Channels::capability_of(std::uint64_t id_begi
   return session_.capability_of(id_begin);
 }
 
-bool Channels::may_answer(std::uint16_t tenant, std::string_view capability) const {
-  if (tenant == session_.identity().tenant) return true;
+bool Channels::may_answer(const Caller* member, std::string_view capability) const {
+  const std::uint16_t own_tenant = session_.identity().tenant;
+  const std::uint16_t tenant = member != nullptr ? member->claims().tenant : own_tenant;
+  if (capability == jobs::kCapability) {
+    if (const Trust* own = session_.trust().find(own_tenant); own != nullptr && own->has_jobs)
+      return member != nullptr && tenant == own_tenant && member->service == jobs::kDaemonService;
+  }
+  if (tenant == own_tenant) return true;
   const Trust* trust = session_.trust().find(tenant);
   return trust != nullptr && std::ranges::any_of(trust->offers, [&](const std::string& offer) {
            return agent::detail::fits_offer(offer, capability);

@@ -50,7 +50,7 @@ class Channels final : Access::Registry {
 
   // channels.cpp
   std::shared_ptr<const std::string> capability_of(std::uint64_t id_begin) const override;
-  bool may_answer(std::uint16_t tenant, std::string_view capability) const override;
+  bool may_answer(const Caller* member, std::string_view capability) const override;
   void follow(std::uint64_t now_ns);
   bool is_required() const noexcept { return engine_.sealing().mode == Seal::kRequired; }
   std::uint64_t epoch_s(std::uint64_t now_ns) const noexcept;

@@ -79,6 +79,7 @@ std::expected<Vouchers::Claims, Doubt> Vouchers::check_voucher(std::string_view 
   if (!use || !agent::is_signed(*voucher, signer->public_key, key)) return doubt(kForged);
   auto claims = agent::read_claims(voucher->claims);
   if (!claims) return doubt(kForged);
+  claims->key = voucher->key;  // A pass need not state its key.
   if (checked_.size() == kMostChecked) checked_.clear();
   return checked_[hash] = std::make_shared<const agent::PassClaims>(std::move(*claims));
 }

@@ -153,7 +153,7 @@ std::optional<ResolveReply> read_resolve_reply(std::string_view payload) {
 }
 
 std::optional<Trust> read_trust(std::string_view payload) {
-  enum : std::uint8_t { kTenant = 1, kSigners, kVoucher, kSeal, kReadable, kOffers };
+  enum : std::uint8_t { kTenant = 1, kSigners, kVoucher, kSeal, kReadable, kOffers, kJobs };
   Trust trust;
   bool is_inner_whole = true;
   const bool is_whole = each_field(payload, [&](const ProtobufField& field) {
@@ -164,6 +164,7 @@ std::optional<Trust> read_trust(std::string_view payload) {
     if (field.number == kSeal) trust.seal = seal_in(field);
     if (field.number == kReadable) trust.is_readable = field.value != 0;
     if (field.number == kOffers) trust.offers.emplace_back(field.bytes);
+    if (field.number == kJobs) trust.has_jobs = field.value != 0;
   });
   return is_whole && is_inner_whole ? std::optional(std::move(trust)) : std::nullopt;
 }

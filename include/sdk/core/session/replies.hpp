@@ -72,6 +72,7 @@ struct Trust {
   Seal seal = Seal::kOff;
   bool is_readable = false;
   std::vector<std::string> offers;
+  bool has_jobs = false;
 };
 
 // These return nullopt if the payload is damaged.

@@ -64,6 +64,9 @@ class Session {
     selectors_.abandon();
   }
 
+  // Lets other agents use the same address and port. Call this before next().
+  void share_endpoint() noexcept { incarnation_ = 0; }
+
   const Identity& identity() const noexcept { return identity_; }
   // The address of a router on this host is known once the agent is attached to it.
   void set_address(std::size_t router, const Endpoint& address) {
