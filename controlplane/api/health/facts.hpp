@@ -60,7 +60,7 @@ struct DropKind {
   std::string remedy;
 };
 
-// The latest report of a running gateway. Gateways before release 0.5.0 send none.
+// The state of a running gateway, from its latest report or else from its metrics.
 struct GatewayFacts : link::GatewayState {
   std::string port;
   bool is_silent = false;
@@ -75,6 +75,12 @@ struct GatewayFile {
   std::string path;  // empty if there is no such file
   std::string error;
   std::string other_router;  // the socket that it names, unless that is a port for gateways
+  std::string port;
+  // The rest is set only while no gateway reports at that port, as before release 0.5.0.
+  std::string tls_error;  // why the certificate and key on disk are unusable
+  std::string tls_stamp;  // They are checked again only when this has changed.
+  bool refuses_scrapes = false;
+  std::optional<GatewayFacts> scraped;
 };
 
 // The names of the router's ports for gateways, by the paths of their sockets.

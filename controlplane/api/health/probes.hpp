@@ -26,7 +26,10 @@ FileVerdict look_at_files(const std::string& file, const config::LoadedFiles& lo
 // Returns the revision whose trial should have ended some seconds ago; 0 if there is none.
 std::uint32_t overdue_trial(const std::string& file);
 
-GatewayFile look_at_gateway_file(const std::string& file, const GatewaySockets& ports);
+// If no gateway reports at the file's port, this also checks the TLS files and scrapes the metrics.
+GatewayFile look_at_gateway_file(const std::string& file, const GatewaySockets& ports,
+                                 const std::vector<GatewayFacts>& reporting = {},
+                                 const GatewayFile& before = {});
 
 // Empty unless systemd runs, and the directory has a file for a unit.
 std::vector<AgentUnit> look_at_units(const std::string& directory);

@@ -25,6 +25,7 @@ constexpr std::string_view kCorrectAndRestart =
 constexpr std::string_view kCorrectAndReload =
     "fix the error that `sluice-gateway --check` or its log reports, then: systemctl reload "
     "sluice-gateway";
+constexpr const char* kRestartFails = "a restart of the gateway would fail: ";
 
 std::string for_its_file(const std::string& file, std::string_view remedy) {
   std::string text(remedy);
@@ -52,7 +53,7 @@ void gateway_down(const Facts& facts, Found& found) {
     if (port.attached.value_or(0) != 0) continue;
     const auto running = std::ranges::find(facts.gateways, port.name, &GatewayFacts::port);
     if (running != facts.gateways.end()) {
-      if (running->is_attached) continue;
+      if (running->is_attached || running->is_silent) continue;
       found.add("gateway", "the gateway is running but is not attached to port " + port.name,
                 "its log says why (event=no_router)");
     } else if (port.attached && !file.other_router.empty()) {
@@ -63,7 +64,7 @@ void gateway_down(const Facts& facts, Found& found) {
           fmt::format("set gateway.router to local/{} in the router's run-dir, then: "
                       "systemctl restart sluice-gateway",
                       port.name));
-    } else if (port.attached) {
+    } else if (port.attached || (file.refuses_scrapes && file.port == port.name)) {
       found.add(
           "gateway",
           fmt::format(
@@ -91,7 +92,7 @@ void gateway_nearly_full(const GatewayFacts& gateway, Found& found) {
 
 void reported_files_bad(const GatewayFacts& gateway, Found& found) {
   if (!gateway.restart_error.empty()) {
-    found.add("gateway", "a restart of the gateway would fail: " + gateway.restart_error,
+    found.add("gateway", kRestartFails + gateway.restart_error,
               for_its_file(gateway.file, kCorrectAndReload));
   } else if (gateway.reload_failed) {
     found.add("gateway",
@@ -103,8 +104,11 @@ void reported_files_bad(const GatewayFacts& gateway, Found& found) {
 
 void gateway_files_bad(const Facts& facts, Found& found) {
   const GatewayFile& file = facts.gateway_file;
-  if (file.error.empty()) return each_gateway<reported_files_bad>(facts, found);
-  found.add("gateway", "its configuration file is not valid: " + file.error,
+  if (file.error.empty() && file.tls_error.empty())
+    return each_gateway<reported_files_bad>(facts, found);
+  found.add("gateway",
+            file.error.empty() ? kRestartFails + file.tls_error
+                               : "its configuration file is not valid: " + file.error,
             for_its_file(file.path, kCorrectAndReload));
 }
 

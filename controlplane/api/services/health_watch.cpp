@@ -89,6 +89,15 @@ struct HealthWatch::Probes {
   std::shared_ptr<health::GatewayReports> reports = std::make_shared<health::GatewayReports>();
   health::Probe<std::vector<health::GatewayFacts>> gateways;  // only its jobs use `reports`
   health::Probe<std::vector<health::AgentUnit>> units;
+
+  // A gateway's first report can arrive while it is being scraped.
+  std::vector<health::GatewayFacts> all_gateways(std::chrono::nanoseconds patience = {}) const {
+    auto all = gateways.latest(patience).answer;
+    const auto scraped = gateway_file.latest(patience).answer.scraped;
+    if (scraped && std::ranges::count(all, scraped->port, &health::GatewayFacts::port) == 0)
+      all.push_back(*scraped);
+    return all;
+  }
 };
 
 struct HealthWatch::History {
@@ -142,7 +151,7 @@ void HealthWatch::sample() {
     history.has_refused = false;
     if (!has_jumped) history.trusted_base_ns = base_ns;
   }
-  for (const health::GatewayFacts& gateway : probes_->gateways.latest().answer)
+  for (const health::GatewayFacts& gateway : probes_->all_gateways())
     now[health::key_of("log_lost", "gateway")] += gateway.log_lost;
   history.trends.add(now);
 }
@@ -165,8 +174,10 @@ void HealthWatch::ask_probes() {
   health::GatewaySockets ports;
   for (const config::Port& port : config.ports)
     if (port.gateway) ports[config.router.run_dir + "/local/" + port.name] = port.name;
-  probes_->gateway_file.ask([file = watching::beside(runtime.config_file(), "gateway.yaml"), ports](
-                                const auto&) { return health::look_at_gateway_file(file, ports); });
+  probes_->gateway_file.ask([file = watching::beside(runtime.config_file(), "gateway.yaml"), ports,
+                             reporting = probes_->gateways.latest().answer](const auto& before) {
+    return health::look_at_gateway_file(file, ports, reporting, before);
+  });
   probes_->gateways.ask([reports = probes_->reports, ports](const auto&) {
     return reports->collect(ports, monotonic_ns());
   });
@@ -207,7 +218,7 @@ health::Facts HealthWatch::gather() {
     facts.file_error = "`sluice config check` shows its errors";
   facts.overdue_trial = probes_->trial.latest(kPatience).answer;
   facts.gateway_file = probes_->gateway_file.latest(kPatience).answer;
-  facts.gateways = probes_->gateways.latest(kPatience).answer;
+  facts.gateways = probes_->all_gateways(kPatience);
   facts.logs.push_back({"gateway", 0});
   for (const health::GatewayFacts& gateway : facts.gateways)
     facts.logs.back().waits_ns = std::max(facts.logs.back().waits_ns, gateway.log_waits_ns);

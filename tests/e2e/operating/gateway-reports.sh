@@ -40,4 +40,23 @@ check "the gateway that hangs is named" wait_for has_problem '^gateway_hangs.*se
 kill9 words
 kill9 second
 becomes "its problems end when it exits" "" problems
+
+# Through a hard link, a gateway finds its port but no socket for reports. SLUICE_OLD_GATEWAY can name one of 0.4.0.
+kill9 gateway
+write_gateway gateway 8443 tls 'limits: {agents: 1}'
+ln /run/r/local/gateway /run/r/alone
+sed 's|local/gateway|alone|' "$work/gateway.yaml" >"$work/alone.yaml"
+start gateway "${SLUICE_OLD_GATEWAY:-$gateway}" --config "$work/alone.yaml"
+wait_for is_healthy gateway
+becomes "a gateway without reports has its certificate checked" true get '.gateways[0].certificate_ends_s > 0' status
+becomes "it has no problem" "" problems
+serve_at gateway more
+check "its limits are checked" wait_for has_problem '^gateway_nearly_full.*limits.agents'
+rm "$work/gateway.key"
+check "its files are checked" wait_for has_problem '^gateway_files_bad.*gateway.key'
+kill -STOP "${pid_of[gateway]}"
+check "its hang is noticed" wait_for has_problem '^gateway_hangs'
+kill9 more
+kill9 gateway
+check "its exit is noticed" wait_for has_problem '^gateway_down: no gateway is running'
 finish
