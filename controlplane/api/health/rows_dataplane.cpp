@@ -114,30 +114,23 @@ bool only_stuck_ports_are_congested(const Facts& facts) {
   return !stuck.empty() && std::ranges::none_of(facts.status.dataplane().ports(), is_overloaded);
 }
 
-enum class DropCause : std::uint8_t { kRouter, kSender, kMissingService };
-
-DropCause cause_of(const Facts& facts, std::string_view reason) {
-  constexpr std::string_view kOfSenders[] = {
-      "bad_version",   "bad_header_length", "bad_payload_length",
-      "unknown_type",  "reserved_bits",     "source_denied",
-      "tenant_denied", "rate_limited",      "too_many_members"};
-  if (std::ranges::count(kOfSenders, reason) != 0) return DropCause::kSender;
-  if (!is_drop_without_recipient(reason)) return DropCause::kRouter;
-  // The recipient may exist, but be out of this router's reach.
-  if (facts.agents_without_route != 0 || !facts.dead_next_hops.empty()) return DropCause::kRouter;
-  const bool is_missing = std::ranges::count(facts.troubled_services.services(),
-                                             api::HEALTH_MISSING, &api::ServiceRow::health) != 0;
-  return is_missing ? DropCause::kMissingService : DropCause::kSender;
+// Without a route or a next hop, the recipient may exist but be out of this router's reach.
+bool is_caused_by_missing_service(const Facts& facts, std::string_view reason) {
+  return is_drop_without_recipient(reason) && facts.agents_without_route == 0 &&
+         facts.dead_next_hops.empty() &&
+         std::ranges::count(facts.troubled_services.services(), api::HEALTH_MISSING,
+                            &api::ServiceRow::health) != 0;
 }
 
 // Every agent that ends or moves costs a few messages, so only a steady loss counts.
-template <DropCause kCause>
+template <bool kOfMissingService>
 void steady_drops(const Facts& facts, Found& found) {
   const std::uint64_t messages = facts.recent["messages"].growth;
   for (const DropKind& kind : facts.drop_kinds) {
     const Trend dropped = facts.recent[key_of("dropped", kind.reason)];
     if (!dropped.keeps_growing() || dropped.growth <= kTrendSeconds) continue;
-    if (dropped.growth * 100 <= messages || cause_of(facts, kind.reason) != kCause) continue;
+    if (dropped.growth * 100 <= messages) continue;
+    if (is_caused_by_missing_service(facts, kind.reason) != kOfMissingService) continue;
     if (kind.reason == "egress_full" && only_stuck_ports_are_congested(facts)) continue;
     Finding& finding = found.add(
         "drops " + kind.reason,
@@ -186,14 +179,10 @@ constexpr Row kRows[] = {
      "correct the rules, or: sluice dataplane replace", rules_not_in_use},
     {"messages_dropped", Severity::kHarms, kMessagesDropped,
      "More than 1 % of the messages, and more than one a second, keep being dropped for one reason",
-     "`sluice drops` shows the remedy for each reason", steady_drops<DropCause::kRouter>},
-    {"sender_errors", Severity::kNote, kMessagesDropped,
-     "Senders cause such drops with messages that are malformed, forbidden, over a limit or for an "
-     "unknown recipient",
-     "`sluice drops` shows the remedy for each reason", steady_drops<DropCause::kSender>},
+     "`sluice drops` shows the remedy for each reason", steady_drops<false>},
     {kNoRecipient, Severity::kNote, {},
      "Messages keep being dropped for lack of a recipient while a called service has no replica",
-     "start the service", steady_drops<DropCause::kMissingService>},
+     "start the service", steady_drops<true>},
 };
 // clang-format on
 

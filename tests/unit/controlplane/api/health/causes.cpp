@@ -286,7 +286,7 @@ const std::vector<Cause>& all_causes() {
       {"buffers_low", "of 1,000", [](R& r) { r.conditions["few_buffers"] = 1; }},
       {"rules_not_in_use", "refused", [](R& r) { r.facts.rules_fault = "refused"; }},
       {"messages_dropped", "too large: 77 of 7,000", [](R& r) { r.rates["dropped/too_big"] = 11; }},
-      {"sender_errors", "no such id",
+      {"messages_dropped", "no such id",
        [](R& r) {
          r.facts.drop_kinds = {{"unknown_destination", "no such id", "correct it"}};
          r.rates["dropped/unknown_destination"] = 11;

@@ -124,12 +124,12 @@ TEST(Problems, AServiceThatNeverHadAReplicaIsOnlyANote) {
   EXPECT_EQ(find_problems(facts).at(0).severity, Severity::kNote);
 }
 
-TEST(Problems, DropsWithoutARecipientCountOnlyIfTheRouterLacksARoute) {
+TEST(Problems, DropsForAMissingServiceCountOnlyIfTheRouterLacksARoute) {
   ToyRouter router;
   router.facts.drop_kinds = {{"hold_expired", "held", "wait"}};
   router.rates["dropped/hold_expired"] = 500;
   router.pass(kSeconds);
-  EXPECT_EQ(names_of(find_problems(router.facts)), "sender_errors");
+  EXPECT_EQ(names_of(find_problems(router.facts)), "messages_dropped");
   router.facts.troubled_services.add_services()->set_health(api::HEALTH_MISSING);
   EXPECT_EQ(names_of(find_problems(router.facts)), "service_missing no_recipient");
   router.facts.agents_without_route = 1;
