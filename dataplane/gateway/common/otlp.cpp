@@ -48,7 +48,6 @@ ProtobufField field_of(std::string_view message, std::uint32_t number) {
 
 std::string error_type(const CallRecord& call) {
   if (!call.rpc_code.empty()) return call.rpc_code;
-  if (call.code != 0 && !call.is_service_fault) return std::to_string(call.code);
   return std::string(call.result.empty() ? "cancelled" : call.result);
 }
 

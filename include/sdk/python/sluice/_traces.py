@@ -135,7 +135,7 @@ class _Processing(_Sending):
             left = self._message.time_left
             reason = "timeout" if left is not None and left < _DEADLINE_SLACK_S else "cancelled"
         if is_caller_fault(reason, code):
-            self._span.set_attribute("error.type", str(code or kind))
+            self._span.set_attribute("error.type", kind)
         else:
             super()._fail(kind)
 

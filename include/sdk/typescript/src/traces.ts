@@ -105,7 +105,7 @@ export class Step {
     const isLate = reason === 'cancelled' && (timeLeftMs ?? Infinity) < DEADLINE_SLACK_MS;
     if (!isCallerFault(isLate ? 'timeout' : reason, code)) return this.end(ofCall ?? thrown);
     if (code) this.span.setAttribute('sluice.code', code);
-    this.span.setAttribute('error.type', code ? String(code) : reason.replace(' ', '_'));
+    this.span.setAttribute('error.type', reason.replace(' ', '_'));
     this.span.end();
   }
 

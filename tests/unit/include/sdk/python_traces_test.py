@@ -144,7 +144,7 @@ class SpansTest(Case):
                 await asyncio.Event().wait()
             raise sluice.HandlerError(404, "secret") if message.text == "code" else KeyError("secret")
         await peer.ask(2, b"code")
-        await self.has_failed("process", "404", "UNSET", code=404)
+        await self.has_failed("process", "refused", "UNSET", code=404)
         exporter.clear()
         with self.assertLogs("sluice"):
             await peer.ask(4)

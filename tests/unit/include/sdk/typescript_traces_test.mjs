@@ -102,7 +102,7 @@ it('the span of a handler says why it has failed', async (t) => {
   peer.send(Kind.cancel, 2);
   assert.equal(await failure('process', SpanStatusCode.UNSET), 'cancelled');
   ask(4, 'code');
-  assert.equal(await failure('process', SpanStatusCode.UNSET), '404  404');
+  assert.equal(await failure('process', SpanStatusCode.UNSET), 'refused  404');
   ask(6, '');
   assert.equal(await failure('process'), 'RangeError');
 });
