@@ -78,6 +78,9 @@ constexpr Option kStatusOptions[] = {
      "wait until the dataplane is connected and has all routes, the router is in service, and the "
      "kernel has resolved the "
      "address of every host or given up"}};
+constexpr Option kDoctorOptions[] = {{"strict", "", Form::kFlag, Kind::kText,
+                                      "also exit with status 1 if a service has an elevated error "
+                                      "rate or a slow or hanging replica"}};
 constexpr Option kListOptions[] = {
     {"origin", "ORIGIN", Form::kValue, Kind::kOrigin,
      "only agents of this origin: static, registered, peer, or standby (registered here in case "
@@ -300,7 +303,7 @@ constexpr Command kCommands[] = {
     {"doctor", "",
      "check this machine, the configuration and the running router, and show how to fix each "
      "problem; the exit status is 1 if a problem stops or impairs the router",
-     kNoParameters, kNoOptions, doctor},
+     kNoParameters, kDoctorOptions, doctor},
     {"console", "",
      "serve a read-only web console for the router and its cluster: problems, topology, rates and "
      "agents",

@@ -188,7 +188,13 @@ ServiceKey key_of(const api::ServiceRow& row) {
 // Causes come first, then the services that they affect, then the healthy ones.
 auto urgency_of(const api::ServiceRow& row) {
   return std::tuple(row.problem().empty(), !row.affected_by().empty(), row.never_served(),
-                    -row.health());
+                    row.partial(), -row.health());
+}
+
+// Notes must not push warnings out of a full list.
+unsigned weight_of(const api::ServiceRow& row) {
+  if (row.never_served()) return 0;
+  return row.partial() ? 1 : static_cast<unsigned>(row.health());
 }
 
 // Two degraded services can be connected through healthy ones, so the busiest of those are added.
@@ -263,8 +269,7 @@ api::ListServicesReply troubled_services(const AskRouters& ask) {
   api::ListServicesReply reply = list(survey, wanted);
   std::vector<Rank> ranks;
   for (const api::ServiceRow& row : reply.services())
-    ranks.push_back({key_of(row), row.affected_by().empty(),
-                     row.never_served() ? 0U : static_cast<unsigned>(row.health())});
+    ranks.push_back({key_of(row), row.affected_by().empty(), weight_of(row)});
   reply.set_more(keep_first(ranks, kMostProblems));
   auto& rows = *reply.mutable_services();
   for (auto row = rows.begin(); row != rows.end();)

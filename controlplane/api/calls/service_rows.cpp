@@ -150,6 +150,7 @@ void describe(const JudgedService& service, api::ServiceRow& to) {
   to.set_health(static_cast<api::ServiceHealth>(verdict.health));
   const std::string& cause = verdict.incident.cause;
   to.set_affected_by(cause);
+  to.set_partial(verdict.is_partial);
   to.set_problem(cause.empty() ? verdict.problem
                                : "is affected by " + cause + "; own symptom: " + verdict.problem);
   if (verdict.health == Health::kMissing) to.set_never_served(sums.never_served);

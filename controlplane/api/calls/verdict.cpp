@@ -143,6 +143,25 @@ Verdict judge_present(const ServiceSums& service, const KnownAgents& known) {
   return verdict;
 }
 
+// This is the threshold of release 0.4.0, on which exit statuses and users' alert rules depend. It
+// counts only what callers see, so it leaves out the handlers of one-way messages.
+bool has_outage(const ServiceSums& service) {
+  const auto fails_most = [](const RecentOutcomes& calls) {
+    const auto& sums = calls.latest.calls >= kLeastFaults ? calls.latest : calls.minute;
+    return std::max(calls.minute.errors(), calls.streak) >= kLeastFaults &&
+           2 * (sums.errors() - sums.handler_failures) > sums.calls;
+  };
+  const auto& latest = service.judged.latest;
+  return fails_most(service.judged) || (latest.calls != 0 && latest.cancelled == latest.calls) ||
+         std::ranges::any_of(service.members, [&](const auto& one) {
+           return one.second.is_fresh && fails_most(one.second);
+         });
+}
+
+bool is_partial(Health health, const ServiceSums& service) {
+  return (health == Health::kFailing || health == Health::kDegraded) && !has_outage(service);
+}
+
 // Whether some replicas are slow or hang, but none fails.
 bool is_delayed(const JudgedService& service) {
   const Incident& incident = service.verdict.incident;
@@ -240,6 +259,7 @@ Verdict judge(const ServiceSums& service, const KnownAgents& known) {
   const Incident& before = service.before;
   Verdict verdict = judge_present(service, known);
   Incident& now = verdict.incident;
+  verdict.is_partial = is_partial(now.health, service);
   now.episodes = before.episodes;
   if (now.health > before.health && !service.incident_changed) now.episodes = 0;
   if (now.health >= before.health) return verdict;
@@ -247,7 +267,8 @@ Verdict judge(const ServiceSums& service, const KnownAgents& known) {
   if (now.episodes < kRecurring) return verdict;
   now = before;
   now.is_cooling_down = true;
-  return {before.health, "keeps becoming unhealthy, although it is better at the moment", now};
+  return {before.health, "keeps becoming unhealthy, although it is better at the moment", now,
+          is_partial(before.health, service)};
 }
 
 // A root depends only on services that depend on it in turn, so all services of a cycle are roots.

@@ -15,6 +15,8 @@ struct Verdict {
   Health health = Health::kGood;
   std::string problem = {};
   Incident incident = {};  // is empty until enough calls have failed
+  // It is failing or degraded, but neither it nor a replica fails most of its calls.
+  bool is_partial = false;
 };
 
 struct JudgedService {

@@ -24,26 +24,42 @@ std::string show_command(const api::ServiceRow& service) {
                      service.tenant());
 }
 
+constexpr std::string_view kAffected = "service_affected";
+
+std::string_view row_of(const api::ServiceRow& service) {
+  return service.affected_by().empty() ? problem_name(service) : kAffected;
+}
+
+Finding& add_service(const api::ServiceRow& service, std::string_view text, std::string_view remedy,
+                     Found& found) {
+  const std::string tenant =
+      service.tenant_name().empty() ? std::to_string(service.tenant()) : service.tenant_name();
+  Finding& finding =
+      found.add("service " + service.name(), fmt::format("{} (tenant {})", text, tenant),
+                fmt::format("{}: `{}`", remedy, show_command(service)));
+  finding.service = service.name();
+  finding.tenant = service.tenant();
+  return finding;
+}
+
 void add_services(const Facts& facts, std::string_view name, std::string_view remedy,
                   Found& found) {
   const auto& services = facts.troubled_services.services();
   for (const api::ServiceRow& service : services) {
-    if (problem_name(service) != name) continue;
-    const std::string tenant =
-        service.tenant_name().empty() ? std::to_string(service.tenant()) : service.tenant_name();
+    if (row_of(service) != name) continue;
     const std::string callers = failing_callers(service);
     Finding& finding =
-        found.add("service " + service.name(),
-                  fmt::format("{}{}{} (tenant {})", service.problem(),
-                              callers.empty() ? "" : "; called by ", callers, tenant),
-                  fmt::format("{}: `{}`", remedy, show_command(service)));
-    finding.service = service.name();
-    finding.tenant = service.tenant();
+        add_service(service, service.problem() + (callers.empty() ? "" : "; called by ") + callers,
+                    remedy, found);
     // A caller's typo says nothing about the health of the router or of any service.
     if (service.never_served()) finding.severity = Severity::kNote;
+    if (problem_name(service) == name) continue;
+    // An affected service that fails most calls keeps its own problem, which follows all causes.
+    finding.name = problem_name(service);
+    finding.severity = Severity::kHarms;
+    add_service(service, "is affected by " + service.affected_by(), remedy, found);
   }
-  if (facts.troubled_services.more() && !services.empty() &&
-      problem_name(*services.rbegin()) == name) {
+  if (facts.troubled_services.more() && !services.empty() && row_of(*services.rbegin()) == name) {
     Finding& more = found.add("services", "more services have problems", "sluice service list");
     more.service = "(other)";
     if (std::ranges::all_of(services, &api::ServiceRow::never_served))
@@ -65,8 +81,16 @@ void service_degraded(const Facts& facts, Found& found) {
                found);
 }
 
+void service_impaired(const Facts& facts, Found& found) {
+  add_services(facts, "service_impaired", "check its recent errors", found);
+}
+
+void replica_impaired(const Facts& facts, Found& found) {
+  add_services(facts, "replica_impaired", "repair or stop that replica", found);
+}
+
 void service_affected(const Facts& facts, Found& found) {
-  add_services(facts, "service_affected", "fix the service that it depends on first", found);
+  add_services(facts, kAffected, "fix the service that it depends on first", found);
 }
 
 // clang-format off
@@ -75,12 +99,18 @@ constexpr Row kRows[] = {
      "A service is being called but has no replica. If it never had one, the level is note",
      "start the service; `sluice service list` names it and its callers", service_missing},
     {"service_failing", Severity::kHarms, {"SluiceServiceFailing"},
-     "The error rate of a service is above its threshold, or its handlers hang",
+     "Most calls to a service fail",
      "`sluice service show NAME` shows its recent errors", service_failing},
     {"service_degraded", Severity::kHarms, {"SluiceServiceDegraded"},
-     "One of several replicas of a service fails, hangs or is much slower than the others",
+     "One of several replicas of a service fails most of its calls",
      "`sluice service show NAME` names the replica", service_degraded},
-    {"service_affected", Severity::kNote, {},
+    {"service_impaired", Severity::kNote, {"SluiceServiceFailing"},
+     "The error rate of a service is above its threshold, or its handlers hang",
+     "`sluice service show NAME` shows its recent errors", service_impaired},
+    {"replica_impaired", Severity::kNote, {"SluiceServiceDegraded"},
+     "A replica hangs, is much slower than the others, or has many more errors",
+     "`sluice service show NAME` names the replica", replica_impaired},
+    {kAffected, Severity::kNote, {},
      "A service is unhealthy because of a problem of a service that it calls",
      "fix the deeper service, which is listed first", service_affected},
 };
@@ -90,9 +120,15 @@ constexpr Row kRows[] = {
 }  // namespace called
 
 std::string_view problem_name(const api::ServiceRow& service) {
-  if (!service.affected_by().empty()) return "service_affected";
   if (service.health() == api::HEALTH_MISSING) return "service_missing";
-  return service.health() == api::HEALTH_FAILING ? "service_failing" : "service_degraded";
+  const bool is_failing = service.health() == api::HEALTH_FAILING;
+  if (!service.partial()) return is_failing ? "service_failing" : "service_degraded";
+  if (!service.affected_by().empty()) return called::kAffected;
+  return is_failing ? "service_impaired" : "replica_impaired";
+}
+
+bool is_impairment(const Finding& finding) {
+  return finding.name == "service_impaired" || finding.name == "replica_impaired";
 }
 
 // Posts and cancelled calls are no failures, so all callers count if none has any.

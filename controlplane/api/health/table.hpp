@@ -108,6 +108,8 @@ Findings find_problems(const Facts& facts);
 
 // Returns the name of the row that reports a service in trouble.
 std::string_view problem_name(const api::ServiceRow& service);
+// Returns whether this is a real fault of a service, although its level is only note.
+bool is_impairment(const Finding& finding);
 // Those whose calls to a service in trouble fail: three names at most, and the number of the rest.
 std::string failing_callers(const api::ServiceRow& service);
 

@@ -175,7 +175,8 @@ std::string render(const Findings& findings, const Paint& paint) {
     if (!f.remedy.empty()) text += fmt::format("      {}\n", paint.strong(printable(f.remedy)));
   }
   if (passed == 0 && is_wrong(findings)) return text;
-  return text + fmt::format("{}{} passed\n", is_wrong(findings) ? "" : "nothing is wrong; ",
+  const bool has_fault = is_wrong(findings) || std::ranges::any_of(findings, health::is_impairment);
+  return text + fmt::format("{}{} passed\n", has_fault ? "" : "nothing is wrong; ",
                             counted(passed, "check"));
 }
 
@@ -215,7 +216,9 @@ Outcome doctor(Context& c) {
   if (!may_examine(c)) {
     return fail(ErrorCode::kPermissionDenied, "some checks need root; run: sudo sluice doctor");
   }
-  const auto findings = examine(c);
+  auto findings = examine(c);
+  for (auto& finding : findings)
+    if (health::is_impairment(finding) && c.args.has("strict")) finding.severity = Severity::kHarms;
   if (c.json) {
     JsonWriter json;
     json.begin_object().member("ok", !is_wrong(findings));

@@ -27,6 +27,14 @@ function withOneOutage(findings) {
   return findings.filter((one) => !effects.includes(one));
 }
 
+// The router's levels decide exit statuses. On screen, a culprit is always a warning, and its callers are only notes.
+function withCulpritsFirst(problems) {
+  const isEffect = (one) => one.name !== 'service_affected' && problems.some(({name, service, tenant}) =>
+    name === 'service_affected' && service === one.service && tenant === one.tenant);
+  return problems.filter((one) => !isEffect(one))
+    .map((one) => ['service_impaired', 'replica_impaired'].includes(one.name) ? {...one, severity: 'warn'} : one);
+}
+
 function judge({answer, error}, rates) {
   if (error?.code === 'no console') {
     return {tone: 'fail', verdict: 'The console is not answering', findings: grouped([{
@@ -44,7 +52,7 @@ function judge({answer, error}, rates) {
   }
   const notices = answer.notices.map((message) => ({severity: 'note', check: 'configuration', message, remedy: ''}));
   const drops = (rates.answer?.problems ?? []).filter(({check}) => !answer.problems.some((one) => one.check === check));
-  const findings = withOneOutage(grouped([...answer.problems, ...drops, ...notices]));
+  const findings = withOneOutage(grouped([...withCulpritsFirst(answer.problems), ...drops, ...notices]));
   const problems = findings.filter(({severity}) => severity !== 'note');
   return {
     findings, problems: problems.length, tone: problems[0]?.severity ?? 'good',

@@ -118,6 +118,18 @@ tests:
         eval_time: 3m
         exp_samples: [{labels: '{alertstate="firing"}', value: 1}]
 
+  - name: a culprit's alert continues when its error rate crosses one half, and its callers have none
+    interval: 30s
+    input_series:
+      - {series: 'sluice_service_problems{problem="service_impaired", service="deep"}', values: 1+0x5 stale}
+      - {series: 'sluice_service_problems{problem="service_failing", service="deep"}', values: _x6 1+0x5}
+      - {series: 'sluice_service_problems{problem="service_failing", service="front"}', values: 1+0x11}
+      - {series: 'sluice_service_problems{problem="service_affected", service="front"}', values: 1+0x11}
+    promql_expr_test:
+      - expr: count by (alertstate, service) (ALERTS)
+        eval_time: 3m
+        exp_samples: [{labels: '{alertstate="firing", service="deep"}', value: 1}]
+
   - name: one alert names the dead router, whoever misses it; corrected agents are a fault, too
     interval: 30s
     input_series:

@@ -122,7 +122,7 @@ TEST_P(Incidents, OneOfTwoReplicasCrashes) {
 
 TEST_P(Incidents, OneReplicaIsTenTimesSlower) {
   deep_[0].time_us *= 10;
-  expect_incident("deep service_degraded");
+  expect_incident("deep replica_impaired");
 }
 
 TEST_P(Incidents, ADelayIsFollowedThroughAHealthyService) {
@@ -130,12 +130,12 @@ TEST_P(Incidents, ADelayIsFollowedThroughAHealthyService) {
   run(70);
   deep_[0].time_us *= 10;
   run(25);
-  EXPECT_EQ(run(120), Seen{"deep service_degraded"});
+  EXPECT_EQ(run(120), Seen{"deep replica_impaired"});
 }
 
 TEST_P(Incidents, OneReplicaHangs) {
   deep_[0] = {.time_us = 2e6, .is_abandoned = true};
-  expect_incident("deep service_degraded");
+  expect_incident("deep replica_impaired");
 }
 
 TEST_P(Incidents, AllReplicasHang) {
@@ -150,14 +150,14 @@ TEST_P(Incidents, AllReplicasHangAndCallersAreImpatient) {
 
 TEST_P(Incidents, AllReplicasFailSomeCalls) {
   deep_.fill({.error_share = 0.15});
-  expect_incident("deep service_failing");
+  expect_incident("deep service_impaired");
 }
 
 TEST_P(Incidents, ARateAroundTheThresholdDoesNotFlap) {
   deep_.fill({.error_share = 0.2});
   run(30);
   deep_.fill({.error_share = 0.09});
-  expect_incident("deep service_failing");
+  expect_incident("deep service_impaired");
 }
 
 TEST_P(Incidents, RecurringBurstsBecomeOneIncident) {
@@ -166,6 +166,7 @@ TEST_P(Incidents, RecurringBurstsBecomeOneIncident) {
     Seen seen = run(15);
     deep_.fill({.error_share = 0});
     seen.merge(run(35));
+    seen.erase("deep service_impaired");  // It has the same alert.
     EXPECT_EQ(seen == Seen{"deep service_failing"}, burst >= 2) << burst;
   }
   run(70);
@@ -190,17 +191,17 @@ TEST_P(Incidents, AThresholdAtOneRouterAppliesToItsCapabilityAtAll) {
   entry.error_percent = 40;
   deep_.fill({.error_share = 0.2});
   run(30);
-  EXPECT_EQ(run(60), Seen{"middle service_failing"});
+  EXPECT_EQ(run(60), Seen{"middle service_impaired"});
   entry.error_percent = 2;
   deep_.fill({.error_share = 0.03});
   run(120);
-  EXPECT_EQ(run(30), Seen{"deep service_failing"});
+  EXPECT_EQ(run(30), Seen{"deep service_impaired"});
   entry.error_percent = 10;
   deep_.fill({.error_share = 0.2});
   run(60);
   entry.error_percent = 0;
   run(70);
-  EXPECT_EQ(run(30), Seen{"middle service_failing"}) << "a former cause must not hide it";
+  EXPECT_EQ(run(30), Seen{"middle service_impaired"}) << "a former cause must not hide it";
 }
 
 }  // namespace

@@ -55,8 +55,10 @@ std::string condition(const Rows& rows, std::string_view metric) {
 std::string expression(const Rows& rows) {
   const Alert& alert = rows[0].alert;
   if (is_about_services(rows[0]))
-    return fmt::format("max by (job, tenant, service) ({})",
-                       condition(rows, "sluice_service_problems"));
+    return fmt::format(
+        "max by (job, tenant, service) ({} unless ignoring (problem) "
+        "sluice_service_problems{{problem=\"service_affected\"}})",
+        condition(rows, "sluice_service_problems"));
   std::string terms = alert.labels.empty() ? "" : condition(rows, "sluice_health_problem_details");
   if (!alert.also.empty()) terms += fmt::format("{}({})", terms.empty() ? "" : " or ", alert.also);
   if (!terms.empty()) terms += " or on (job, instance) ";
@@ -79,7 +81,8 @@ std::string rule(const Rows& rows) {
   std::string description =
       fmt::format("Run `sluice status` on {} router.",
                   alert.is_cluster_wide || is_about_services(first) ? "any" : "the");
-  if (rows.size() == 1) description += fmt::format(" Remedy: {}.", first.remedy);
+  if (joined(rows, &Row::remedy, "") == first.remedy)
+    description += fmt::format(" Remedy: {}.", first.remedy);
   if (!alert.also.empty())
     description += fmt::format(" This alert also fires if {}.", alert.also_when);
   return fmt::format(

@@ -32,7 +32,7 @@ void fill_dataplane(api::DataplaneStatus& dataplane) {
   }
 }
 
-void add_service(ToyRouter& router, api::ServiceHealth health, const char* problem) {
+api::ServiceRow& add_service(ToyRouter& router, api::ServiceHealth health, const char* problem) {
   api::ServiceRow& service = *router.facts.troubled_services.add_services();
   service.set_tenant(1);
   service.set_name("orders/price");
@@ -40,6 +40,7 @@ void add_service(ToyRouter& router, api::ServiceHealth health, const char* probl
   service.set_problem(problem);
   service.add_callers()->set_name("a/b/shop");
   service.mutable_callers(0)->set_failed(9);
+  return service;
 }
 
 }  // namespace
@@ -265,9 +266,13 @@ const std::vector<Cause>& all_causes() {
        [](R& r) { toy::add_service(r, api::HEALTH_FAILING, "calls fail"); }},
       {"service_degraded", "member fails; called by a/b/shop",
        [](R& r) { toy::add_service(r, api::HEALTH_DEGRADED, "member fails"); }},
+      {"service_impaired", "calls fail",
+       [](R& r) { toy::add_service(r, api::HEALTH_FAILING, "calls fail").set_partial(true); }},
+      {"replica_impaired", "is slow",
+       [](R& r) { toy::add_service(r, api::HEALTH_DEGRADED, "is slow").set_partial(true); }},
       {"service_affected", "calls fail",
        [](R& r) {
-         toy::add_service(r, api::HEALTH_FAILING, "calls fail");
+         toy::add_service(r, api::HEALTH_FAILING, "calls fail").set_partial(true);
          r.facts.troubled_services.mutable_services()->rbegin()->set_affected_by("stock");
        }},
       // The dataplane.

@@ -124,6 +124,17 @@ TEST(Problems, AServiceThatNeverHadAReplicaIsOnlyANote) {
   EXPECT_EQ(find_problems(facts).at(0).severity, Severity::kNote);
 }
 
+TEST(Problems, AnAffectedServiceThatMostlyFailsKeepsItsOwnProblem) {
+  Facts facts;
+  facts.status.mutable_dataplane();
+  facts.troubled_services.add_services()->set_health(api::HEALTH_DEGRADED);
+  api::ServiceRow& caller = *facts.troubled_services.add_services();
+  caller.set_health(api::HEALTH_FAILING);
+  caller.set_affected_by("deep");
+  EXPECT_EQ(names_of(find_problems(facts)), "service_degraded service_failing service_affected");
+  EXPECT_EQ(find_problems(facts).at(1).severity, Severity::kHarms);
+}
+
 TEST(Problems, DropsForAMissingServiceCountOnlyIfTheRouterLacksARoute) {
   ToyRouter router;
   router.facts.drop_kinds = {{"hold_expired", "held", "wait"}};
