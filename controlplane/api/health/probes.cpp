@@ -78,7 +78,7 @@ Answer fetch_metrics(const Endpoint& listen, std::string& text) {
   return after(text, "sluice_gateway_attached ").empty() ? Answer::kUnknown : Answer::kGiven;
 }
 
-// These are the metrics of release 0.4.0. New state belongs only into the reports.
+// These are the metrics of release 0.4.0. New state belongs only in the reports.
 void read_metrics(std::string_view text, const config::GatewayLimits& limits, GatewayFacts& to) {
   const auto value = [&](std::string_view name) {
     return number_in(after(text, fmt::format("sluice_gateway_{} ", name)));

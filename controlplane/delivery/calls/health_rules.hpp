@@ -33,8 +33,8 @@ struct Incident {
   Health health = Health::kIdle;  // kIdle: there is no problem
   std::map<Id, ReplicaFault> replicas = {};
   std::string cause = {};  // names a deeper service whose problem explains this one
-  std::uint32_t episodes =
-      0;  // counts the recoveries while the incident changes at least every minute
+  // This counts the recoveries while the incident changes at least every minute.
+  std::uint32_t episodes = 0;
   bool is_cooling_down = false;  // The symptoms are gone, but are expected to return.
 
   friend bool operator==(const Incident&, const Incident&) = default;

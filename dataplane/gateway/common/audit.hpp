@@ -24,8 +24,7 @@ class Json;
 // As much of a client's text as a line can show. A record counts against no limit of memory.
 std::string for_record(std::string_view text);
 
-// Returns the handler's code that counts for a JSON-RPC error: 400 if it blames the request, else
-// 0.
+// Returns the handler's code for a JSON-RPC error: 400 if it blames the request, otherwise 0.
 std::uint16_t code_of_rpc_error(std::string_view rpc_code) noexcept;
 
 // A call's place in a distributed trace.

@@ -45,7 +45,8 @@ export function gateways(status) {
         ends > 0 && h('small', {title: time(ends * 1e9)}, `its certificate ${endOf(ends, status.now_ns)}`)),
       limits.map(({key, used, limit}) =>
         gauge(LIMITS.get(key) ?? key, `${amount(used)} of ${amount(limit)}`, limit > 0 ? used / limit : 0)),
-      limits.length === 0 && tone === 'good' && h('p.hint', 'Statistics need a gateway of release 0.5.0 or later.'));
+      limits.length === 0 && tone === 'good' &&
+        h('p.hint', 'Statistics need a gateway of release 0.5.0 or later, or the setting gateway.metrics-listen.'));
   });
 }
 
