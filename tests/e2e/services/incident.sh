@@ -4,6 +4,7 @@
 #
 #   INCIDENT     stops, crashes (default), slow, hangs, blocks, errors, or none: see incident_fleet.py
 #   HOLD_S       how long the alert, or the healthy state, is watched; default: 10
+#   DELAY_MS     the round-trip time between the routers; default: none
 #   SCREENSHOTS  a folder for pictures of the console
 # shellcheck source=tests/e2e/cluster/site.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../cluster/site.sh"
@@ -14,6 +15,7 @@ declare -A alert_of=([stops]=Missing [errors]=Failing)
 incident=${INCIDENT:-crashes}
 fleet=$source_root/tests/e2e/services/incident_fleet.py
 start_site 2 'metrics: {listen: "0.0.0.0:9464"}'
+[ -z "${DELAY_MS:-}" ] || slow_trunk 2 "$DELAY_MS"
 for n in 1 2; do start_site_gateway $n; done
 cd "$work"
 for name in user $(/usr/bin/python3 "$fleet" list); do
@@ -41,6 +43,11 @@ alerts_in() {
 }
 firing() { alerts_in 'ALERTS{alertstate="firing"}'; }
 marked() { get_of r2 '[.services[] | select(.problem != "") | "\(.name): \(.problem)"] | join(", ")' service list; }
+# warned_by_doctor [OPTION]: prints the services that make it fail.
+warned_by_doctor() {
+  { ask_of r1 --json doctor "$@" || true; } |
+    jq -r '[.problems[] | select(.service != "" and .severity == "warn") | .service] | sort | join(" ")'
+}
 # values_of COMMAND: prints each change of its output during HOLD_S.
 values_of() {
   local end=$((SECONDS + ${HOLD_S:-10}))
@@ -66,6 +73,13 @@ if [ "$incident" != none ]; then
   wait_for prints "$wanted" firing
   note "$(marked)"
   is "its alert is steady" "$(values_of firing)" "$wanted"
+  case $incident in
+    stops) is "its callers keep their own problems" "$(warned_by_doctor)" 'checkout ledger payments web' ;;
+    slow | errors)
+      is "no service fails doctor" "$(warned_by_doctor)" ''
+      is "the culprit fails doctor --strict" "$(warned_by_doctor --strict)" ledger
+      ;;
+  esac
   view 'service?name=ledger&tenant=1'
   check "its page shows the replicas" shows '[aria-label=Replicas]' eplica
   photograph service
