@@ -155,6 +155,7 @@ struct Passes final : Front<api::Passes> {
   SLUICE_CALL(Create, kSecret, "service tenant lasts_s offer weight instances users tools reply.id")
   SLUICE_CALL(Renew, kSecret, "reply.service reply.tenant lasts_s reply.id")
   SLUICE_CALL(Retire, kChanges, "")
+  SLUICE_CALL(IssueJobOperatorPass, kSecret, "tenant")
 };
 struct LoadTest final : Front<api::LoadTest> {
   using Front::Front;
