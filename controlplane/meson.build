@@ -18,7 +18,7 @@ subdir('jobs')
 server_sources = []
 subdir('api')
 subdir('app')
-server_parts = [core_dep, health_dep, prometheus_dep, systemd_dep]
+server_parts = [core_dep, health_dep, jobs_link_dep, prometheus_dep, systemd_dep]
 server_dep = declare_dependency(dependencies: server_parts,
   link_with: static_library('sluice_server', server_sources, dependencies: server_parts,
     override_options: grouped + seldom_run + (cpp.get_id() == 'gcc' ? ['unity_size=16'] : [])))  # or gcc needs 3 GB

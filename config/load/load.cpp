@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "config/load/agents_file.hpp"
+#include "config/load/check_jobs.hpp"
 #include "config/load/check_seal.hpp"
 #include "config/load/reachable.hpp"
 #include "config/load/reader.hpp"
@@ -247,6 +248,7 @@ Checked check_with(std::string_view text, const std::string& filename, Files fil
     loader.check_agents();
     loader.check_content_rules(files);
     check_seal(*document, loader.rule_sources(), checked.config, at_least, report);
+    check_jobs(*document, checked.config, report);
   }
   report_foreign_blank(text, report);
   report.finish(checked);

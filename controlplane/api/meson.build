@@ -2,5 +2,6 @@
 subdir('proto')
 subdir('health')
 subdir('calls')
+subdir('jobs')
 subdir('services')
 subdir('metrics')

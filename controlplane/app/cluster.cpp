@@ -147,6 +147,7 @@ void add_tenant_settings(const config::Tenant& tenant, SettingsWriter& writer) {
     writer.add(SettingItem::ACCESS, tenant.id, "allow", hash_text(sorted_text(allowed)));
   if (!tenant.names.empty())
     writer.add(SettingItem::ACCESS, tenant.id, "names", hash_text(sorted_text(tenant.names)));
+  if (tenant.jobs) writer.add(SettingItem::ACCESS, tenant.id, "jobs", "true");
   constexpr std::pair<const char*, std::uint32_t config::Tenant::*> kTenantLimits[] = {
       {"rate", &config::Tenant::rate},
       {"burst", &config::Tenant::burst},

@@ -77,6 +77,7 @@ void ControlPlane::Impl::tick() {
       now_ns, [this](std::uint16_t tenant) { return persistence->tenants().is_returning(tenant); });
   dead_letters->letters.tick(now_ns);
   call_stats->tick(now_ns);
+  job_link->monitor().tick(now_ns);
   tell_settings();
   exchange.tick(now_ns, config_now);
   exchange.watch_service(config_now, link->info(), now_ns);

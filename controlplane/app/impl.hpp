@@ -7,6 +7,7 @@
 #include <asio/steady_timer.hpp>
 
 #include "config/process/log.hpp"
+#include "controlplane/api/jobs/job_link.hpp"
 #include "controlplane/api/metrics/metrics.hpp"
 #include "controlplane/api/services/control_thread.hpp"
 #include "controlplane/api/services/health_watch.hpp"
@@ -110,6 +111,7 @@ struct ControlPlane::Impl final : public Runtime {
   replication::ClusterParts cluster_parts;
   std::unique_ptr<Reload> reloading;
   std::unique_ptr<Committer> committer;
+  std::unique_ptr<JobLink> job_link;
   std::unique_ptr<HealthWatch> health_watch;
   std::unique_ptr<ApiServer> api;
   std::unique_ptr<MetricsServer> metrics;
@@ -148,6 +150,7 @@ struct ControlPlane::Impl final : public Runtime {
   bool settle_image();
   Result<Reload::Join> prepare_join(const config::Config& next);
   void make_reload();
+  void make_job_link();
   Status start_servers();
   void begin_serving();
   void tick();

@@ -85,6 +85,7 @@ Status ControlPlane::Impl::wire() {
     }
   }
   make_reload();
+  make_job_link();
   return start_servers();
 }
 
@@ -368,6 +369,16 @@ void ControlPlane::Impl::make_reload() {
           .loaded = [this] { return ControlThread(io).run([&] { return in_effect.loaded; }); }});
 }
 
+// The router works without the socket. If it needs one, it reports the problem jobs_down.
+void ControlPlane::Impl::make_job_link() {
+  job_link = std::make_unique<JobLink>(
+      io, JobLink::Parts{config_now, {tenants, registry.revocations}, *call_stats, [this] {
+                           return !awaits_revocations;
+                         }});
+  if (const Status ok = job_link->listen(); !ok)
+    spdlog::warn("event=jobs_socket_failed error={}", quoted_value(ok.error().message()));
+}
+
 // Starts the servers. A server that ends waits for its calls, and these wait for run(), so the
 // servers accept calls only after everything that can fail.
 Status ControlPlane::Impl::start_servers() {
@@ -379,7 +390,7 @@ Status ControlPlane::Impl::start_servers() {
          [this] { return log->lost(); }, [this] { return persistence->info(); },
          [this] { return images->manager().info(); }, cluster_parts, rules->manager(), wanted,
          &dead_letters->letters, [this] { return pauses.longest_ns(); },
-         [this] { return health_watch->problems(); }, call_stats.get()},
+         [this] { return health_watch->problems(); }, call_stats.get(), &job_link->monitor()},
         [this](const std::function<void()>& work) { ControlThread(io).run(work); });
     if (!exporter) return fail(std::move(exporter.error()), "metrics");
     metrics = std::move(*exporter);
@@ -404,6 +415,7 @@ Status ControlPlane::Impl::start_servers() {
                         dead_letters.get(),
                         committer.get(),
                         call_stats.get()};
+  subsystems.jobs = job_link.get();
   health_watch = std::make_unique<HealthWatch>(io, subsystems);
   subsystems.health = health_watch.get();
   auto server = ApiServer::create({config_now.api.socket, config_now.api.group}, io, subsystems);

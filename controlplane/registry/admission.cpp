@@ -4,6 +4,8 @@
 
 #include <string>
 
+#include "config/jobs.hpp"
+
 namespace sluice::controlplane {
 
 Status Admission::check_new(const AgentSpec& spec, ClaimSource source, std::size_t agents) const {
@@ -15,6 +17,11 @@ Status Admission::check_new(const AgentSpec& spec, ClaimSource source, std::size
     if (checks_.storage) {
       if (auto ok = checks_.storage(); !ok) return ok;
     }
+  }
+  // For a registered agent, its credential decides.
+  if (spec.kind != AgentKind::kRegistered && with_jobs_.contains(spec.tenant)) {
+    if (auto error = config::reserved_name_error(spec.name, spec.capabilities); !error.empty())
+      return fail(ErrorCode::kInvalidArgument, std::move(error));
   }
   if (is_reserved(spec.id)) {
     return fail(ErrorCode::kAlreadyExists, "id " + to_string(spec.id) + " belongs to a router");
@@ -30,7 +37,9 @@ bool Admission::set_tenants(const Tenants& tenants) {
   const auto before = std::exchange(names_, {});
   limits_.clear();
   taken_.clear();
+  with_jobs_.clear();
   for (const auto& [id, tenant] : tenants) {
+    if (tenant.jobs) with_jobs_.insert(id);
     if (tenant.agents != 0) limits_.emplace(id, tenant.agents);
     if (!tenant.names.empty()) names_.emplace(id, tenant.names);
     for (const std::string& pattern : tenant.names)
@@ -40,7 +49,7 @@ bool Admission::set_tenants(const Tenants& tenants) {
 }
 
 Status Admission::check_name(std::uint16_t tenant, std::string_view name) const {
-  if (names_.empty()) return {};
+  if (names_.empty() || (jobs::is_reserved(name) && with_jobs_.contains(tenant))) return {};
   // An id does not show from which name it was made.
   if (name.empty()) {
     return fail(

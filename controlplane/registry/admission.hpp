@@ -68,6 +68,7 @@ class Admission {
   std::map<std::uint16_t, std::vector<std::string>> names_;  // of the tenants that have some
   // The patterns of all tenants by their first part, which may be a wildcard.
   std::map<std::string, std::vector<std::string>, std::less<>> taken_;
+  std::unordered_set<std::uint16_t> with_jobs_;
   std::size_t limit_ = SIZE_MAX;
   std::unordered_set<Id, IdHash> reserved_;
 };

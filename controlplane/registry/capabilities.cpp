@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sluice/agent/job_protocol.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::controlplane {
@@ -95,6 +96,11 @@ std::vector<std::string> Capabilities::names_of(std::uint32_t which) const {
 bool Capabilities::contains(std::uint32_t which, std::uint32_t capability) const {
   const auto content = set(which);
   return std::binary_search(content.begin(), content.end(), capability);
+}
+
+bool Capabilities::has_reserved(std::uint32_t which) const {
+  return std::ranges::any_of(set(which),
+                             [this](std::uint32_t one) { return jobs::is_reserved(at(one).name); });
 }
 
 void Capabilities::add_member(std::uint32_t capability, std::uint32_t slot, bool behind_peer,

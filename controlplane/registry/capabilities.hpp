@@ -55,6 +55,8 @@ class Capabilities {
   std::vector<std::string> names_of(std::uint32_t set) const;  // sorted
   std::uint16_t tenant_of(std::uint32_t set) const { return sets_[set].tenant; }
   bool contains(std::uint32_t set, std::uint32_t capability) const;
+  // Whether the set has a name that tenants with jobs reserve.
+  bool has_reserved(std::uint32_t set) const;
 
   // Call these when the agent in `slot` gained or lost a capability. `is_member` returns whether
   // the agent that is now in a given slot belongs into the same list.

@@ -110,6 +110,9 @@ InBand::Outcome InBand::complete_names(const Outcome& partial, FoundNames found)
   std::string reply;
   registry_.directory.admission().shares().time.run(tenant, [&] {
     add_names(found, std::move(search.found));
+    std::erase_if(found.names, [&](const FoundNames::Name& one) {
+      return hides(tenants_, one.tenant, one.name, search.sought.pattern);
+    });
     reply = reply_with_names(found, tenants_, tenant);
   });
   ++counters_.accepted;

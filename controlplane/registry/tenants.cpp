@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sluice/agent/job_protocol.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::controlplane {
@@ -45,6 +46,20 @@ bool cover_address(std::span<const std::string> patterns, std::string_view addre
 
 }  // namespace
 
+bool has_jobs(const Tenants& tenants, std::uint16_t tenant) {
+  const auto known = tenants.find(tenant);
+  return known != tenants.end() && known->second.jobs;
+}
+
+bool reserves(const Tenants& tenants, std::uint16_t tenant, std::string_view name) {
+  return jobs::is_reserved(name) && has_jobs(tenants, tenant);
+}
+
+bool hides(const Tenants& tenants, std::uint16_t tenant, std::string_view name,
+           std::string_view pattern) {
+  return reserves(tenants, tenant, name) && !jobs::is_reserved(pattern);
+}
+
 bool covers(std::span<const std::string> patterns, std::string_view name) {
   return std::ranges::any_of(
       patterns, [name](const std::string& pattern) { return pattern_covers(pattern, name); });
@@ -54,9 +69,10 @@ std::vector<std::uint16_t> serving_tenants(const Tenants& tenants, std::uint16_t
                                            std::string_view address) {
   std::vector<std::uint16_t> serving{sender};
   const auto known = tenants.find(sender);
-  if (known == tenants.end()) return serving;
+  if (known == tenants.end() || reserves(tenants, sender, address)) return serving;
   const TenantInfo& tenant = known->second;
   for (const auto other : tenant.allow) {
+    if (reserves(tenants, other, address)) continue;
     const auto only = tenant.allow_only.find(other);
     if (only != tenant.allow_only.end() && !cover_address(only->second, address)) continue;
     if (std::ranges::find(serving, other) == serving.end()) serving.push_back(other);
@@ -75,9 +91,9 @@ bool calls_only_sealed(const Tenants& tenants, const TenantInfo& tenant) {
 SealTerms seal_terms_of(const Tenants& tenants) {
   const auto text_of = [](const Tenants::value_type& one) {
     const auto& [number, tenant] = one;
-    return fmt::format("{} {} {} {} {} {}", number, std::to_underlying(tenant.seal),
-                       tenant.seal_readable, tenant.token_key.size(), tenant.token_key,
-                       tenant.previous_token_key);
+    return fmt::format("{}{} {} {} {} {} {}", tenant.jobs ? "jobs " : "", number,
+                       std::to_underlying(tenant.seal), tenant.seal_readable,
+                       tenant.token_key.size(), tenant.token_key, tenant.previous_token_key);
   };
   SealTerms terms;
   for (const auto& one : tenants)

@@ -30,11 +30,19 @@ struct TenantInfo {
   std::map<std::uint16_t, std::vector<std::string>> allow_only;
   Seal seal = Seal::kOff;
   bool seal_readable = false;
+  bool jobs = false;
 
   friend bool operator==(const TenantInfo&, const TenantInfo&) = default;
 };
 
 using Tenants = std::map<std::uint16_t, TenantInfo>;
+
+bool has_jobs(const Tenants& tenants, std::uint16_t tenant);
+// Whether the tenant reserves this name for sluice-jobs.
+bool reserves(const Tenants& tenants, std::uint16_t tenant, std::string_view name);
+// Whether a list of the names that fit this pattern or prefix omits the name.
+bool hides(const Tenants& tenants, std::uint16_t tenant, std::string_view name,
+           std::string_view pattern);
 
 // Whether one of the patterns fits the name. If that is a pattern, too: all names that fit it.
 bool covers(std::span<const std::string> patterns, std::string_view name);

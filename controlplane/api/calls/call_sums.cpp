@@ -80,11 +80,13 @@ bool ServiceSums::add(const stats::Service& from) {
   never_served =
       never_served && from.never_served() && from.members() == 0 && from.served_by().empty();
   tool_count = std::max(tool_count, from.tool_count());
+  is_job_daemon = is_job_daemon || from.is_job_daemon();
   details.add(from);
   return true;
 }
 
 void ServiceSums::Details::add(const stats::Service& from) {
+  if (from.has_jobs() && !jobs) jobs = from.jobs();
   for (const auto& tool : from.tools()) {
     Tool* to = entry_of(tools, safe_text(tool.name()));
     if (to == nullptr) continue;

@@ -45,6 +45,7 @@ struct ServiceSums {
     std::map<std::string, Tool> tools;
     std::vector<stats::Service::Error> errors;  // latest first
     std::map<std::uint32_t, Step> history;      // by age
+    std::optional<stats::Jobs> jobs;
 
     void add(const stats::Service& from);
   };
@@ -76,6 +77,7 @@ struct ServiceSums {
   std::map<Id, Replica> members;
   std::uint64_t reached = 0;
   bool never_served = true;
+  bool is_job_daemon = false;
   std::uint32_t tool_count = 0;
   Details details;
 };

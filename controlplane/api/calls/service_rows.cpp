@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "controlplane/delivery/calls/job_backlogs.hpp"
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/text.hpp"
@@ -171,6 +172,7 @@ void describe_details(const JudgedService& service, const KnownAgents& known,
                       std::uint64_t realtime_ns, api::ShowServiceReply& to) {
   const ServiceSums& sums = service.sums;
   describe_members(service, known, to);
+  if (const auto& backlog = sums.details.jobs) add_jobs(*backlog, *to.mutable_jobs());
   for (const auto& [name, tool] : sums.details.tools) {
     api::ServiceTool& shown = *to.add_tools();
     shown.set_name(name);

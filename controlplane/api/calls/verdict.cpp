@@ -258,6 +258,11 @@ Verdict judge(const ServiceSums& service, const KnownAgents& known) {
   constexpr std::uint32_t kRecurring = 3;
   const Incident& before = service.before;
   Verdict verdict = judge_present(service, known);
+  // sluice-jobs has its own problems. Its long polls and requests to resend are not faults.
+  if (service.is_job_daemon) {
+    const bool is_serving = verdict.health != Health::kIdle && verdict.health != Health::kMissing;
+    return is_serving ? Verdict() : Verdict{verdict.health, verdict.problem};
+  }
   Incident& now = verdict.incident;
   verdict.is_partial = is_partial(now.health, service);
   now.episodes = before.episodes;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "calls.pb.h"
+#include "controlplane/api/health/job_facts.hpp"
 #include "controlplane/api/health/trends.hpp"
 #include "passes.pb.h"
 #include "sluice.pb.h"
@@ -136,6 +137,7 @@ struct Facts {
   GatewayFile gateway_file;
   std::vector<GatewayFacts> gateways;
   std::vector<AgentUnit> agent_units;
+  JobFacts jobs;
   api::ListServicesReply troubled_services;  // of all routers; those with enough fresh failures
 };
 

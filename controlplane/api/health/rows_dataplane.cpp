@@ -118,8 +118,9 @@ bool only_stuck_ports_are_congested(const Facts& facts) {
 bool is_caused_by_missing_service(const Facts& facts, std::string_view reason) {
   return is_drop_without_recipient(reason) && facts.agents_without_route == 0 &&
          facts.dead_next_hops.empty() &&
-         std::ranges::count(facts.troubled_services.services(), api::HEALTH_MISSING,
-                            &api::ServiceRow::health) != 0;
+         (facts.jobs.has_vanished || !facts.jobs.unserved_tenants.empty() ||
+          std::ranges::count(facts.troubled_services.services(), api::HEALTH_MISSING,
+                             &api::ServiceRow::health) != 0);
 }
 
 // Every agent that ends or moves costs a few messages, so only a steady loss counts.

@@ -23,7 +23,7 @@ const std::vector<Row>& all_rows() {
   static const std::vector<Row> kAll = [] {
     std::vector<Row> rows;
     for (const auto part : {machine_rows(), network_rows(), service_rows(), agent_rows(),
-                            call_rows(), dataplane_rows()})
+                            call_rows(), job_rows(), dataplane_rows()})
       rows.insert(rows.end(), part.begin(), part.end());
     return rows;
   }();

@@ -101,6 +101,7 @@ std::span<const Row> network_rows();
 std::span<const Row> agent_rows();
 std::span<const Row> service_rows();
 std::span<const Row> call_rows();
+std::span<const Row> job_rows();
 
 const std::vector<Row>& all_rows();
 // Returns what is wrong, worst first.

@@ -52,8 +52,9 @@ void collect_credentials(const MetricSources& sources, Families& families) {
   Family ended("sluice_registry_cut_leases_total",
                "Leases terminated because their token or pass is no longer valid, by reason",
                Kind::kCounter);
-  for (const Denial reason : {Denial::kNoProof, Denial::kTokensOff, Denial::kKeyRemoved,
-                              Denial::kPassEnded, Denial::kRevoked, Denial::kSealNeeded})
+  for (const Denial reason :
+       {Denial::kNoProof, Denial::kTokensOff, Denial::kKeyRemoved, Denial::kPassEnded,
+        Denial::kRevoked, Denial::kSealNeeded, Denial::kReservedName, Denial::kJobsOff})
     add(ended, sources.registry.sweep.ended(), reason);
   ended.into(families);
 
@@ -62,6 +63,7 @@ void collect_credentials(const MetricSources& sources, Families& families) {
   std::uint64_t agents = 0;
   for (const auto& [expires_s, number] : table.passes()) {
     if (expires_s > now_s + agent::kLongestPassWarningS) break;
+    if (table.at(number).is_internal) continue;
     if (now_s >= agent::pass_warning_s(table.at(number).issued_s, expires_s))
       agents += table.leases(number);
   }

@@ -13,6 +13,7 @@
 #include <tuple>
 
 #include "config/os/missing_address.hpp"
+#include "controlplane/api/jobs/job_monitor.hpp"
 #include "controlplane/api/metrics/calls.hpp"
 #include "controlplane/api/metrics/cluster.hpp"
 #include "controlplane/api/metrics/credentials.hpp"
@@ -20,6 +21,7 @@
 #include "controlplane/api/metrics/dead_letters.hpp"
 #include "controlplane/api/metrics/exchange.hpp"
 #include "controlplane/api/metrics/family.hpp"
+#include "controlplane/api/metrics/jobs.hpp"
 #include "controlplane/api/metrics/nics.hpp"
 #include "controlplane/api/metrics/rules.hpp"
 #include "controlplane/api/metrics/selectors.hpp"
@@ -43,6 +45,7 @@ std::vector<prometheus::MetricFamily> collect_metrics(const MetricSources& sourc
   agents.into(families);
   collect_credentials(sources, families);
   collect_rules(sources.rules, families);
+  if (sources.jobs != nullptr) collect_jobs(sources.jobs->report(), families);
   if (sources.selectors != nullptr) collect_selectors(*sources.selectors, families);
   if (const auto* status = sources.link.status()) {
     auto more = collect_dataplane(*status, sources.ports, sources.link.info().is_live());
@@ -86,8 +89,10 @@ std::vector<prometheus::MetricFamily> collect_problems(const health::Findings& p
     family.add(static_cast<double>(std::ranges::count(problems, row.name, &health::Finding::name)),
                {{"problem", std::string(row.name)}, {"level", std::string(word_of(row.severity))}});
   }
-  Family services("sluice_service_problems",
-                  "Problems of services, by service name; identical on all routers", Kind::kGauge);
+  Family services(
+      "sluice_service_problems",
+      "Problems of services, by service name; identical on all routers, except for jobs",
+      Kind::kGauge);
   // A capability and a service that is called by name can have one name.
   std::map<std::tuple<std::string, std::uint32_t, std::string>, double> by_service;
   for (const health::Finding& problem : problems)

@@ -34,6 +34,8 @@ class CallStats;
 
 namespace sluice::controlplane {
 
+class JobMonitor;
+
 struct MetricSources {
   const Registry& registry;
   const Forwarding& forwarding;
@@ -52,6 +54,7 @@ struct MetricSources {
   std::function<std::uint64_t()> longest_pause_ns = [] { return std::uint64_t{0}; };
   std::function<health::Findings()> problems = {};  // waits for the control thread
   const calls::CallStats* calls = nullptr;          // null only in tests
+  const JobMonitor* jobs = nullptr;                 // likewise
 };
 
 std::vector<prometheus::MetricFamily> collect_metrics(const MetricSources& sources);

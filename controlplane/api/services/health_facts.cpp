@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "controlplane/api/jobs/job_link.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/passes_service.hpp"
 #include "controlplane/delivery/rules/rule_manager.hpp"
@@ -187,6 +188,7 @@ void fill_facts(const Subsystems& subsystems, health::Facts& facts) {
   const link::StatusRegion* status = facts_of::live_status(subsystems);
   if (status == nullptr) return;
   facts.logs.push_back({"dataplane", link::read(status->log.waits_ns)});
+  if (subsystems.jobs != nullptr) facts.jobs = subsystems.jobs->monitor().facts(monotonic_ns());
   facts.missing_members = facts_of::missing_members(subsystems, *status);
   facts.interfaces_down = facts_of::interfaces_down(subsystems);
   facts.missing_addresses = facts_of::missing_addresses(subsystems);

@@ -6,8 +6,10 @@
 #include <span>
 #include <vector>
 
+#include "config/jobs.hpp"
 #include "config/pass_renewal.hpp"
 #include "config/tool_passes.hpp"
+#include "controlplane/api/jobs/job_link.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/registry/registry.hpp"
 #include "controlplane/registry/tenants.hpp"
@@ -98,6 +100,14 @@ const Revocations::Record* revocation_of(const Registry& registry, const agent::
   return registry.revocations.check(presented).record;
 }
 
+Status check_not_reserved(const TenantInfo& tenant, const agent::PassClaims& claims) {
+  if (config::is_internal_pass(claims.offer))
+    return wrong("the internal passes of durable jobs cannot be renewed");
+  std::string error = config::reserved_name_error(claims.service, claims.offer);
+  if (tenant.jobs && !error.empty()) return wrong(std::move(error));
+  return {};
+}
+
 // Sets the dates of a new pass, and checks that agents could register with it.
 Status date_and_check(Registry& registry, agent::PassClaims& claims, std::uint64_t lasts_s) {
   claims.issued_s = static_cast<std::uint32_t>(
@@ -125,6 +135,7 @@ Result<std::string> create(const Subsystems& subsystems, const api::CreatePassRe
   const auto found = issuing_tenant(subsystems.tenants, request.tenant());
   if (!found) return std::unexpected(found.error());
   const TenantInfo& tenant = **found;
+  if (auto ok = check_not_reserved(tenant, *claims); !ok) return std::unexpected(ok.error());
   if (!claims->tools.empty() && claims->call.empty()) claims->call.emplace_back(config::kNoCall);
   if (request.any_selector()) claims->want.reset();
   claims->sealed = tenant.seal == Seal::kRequired;
@@ -174,6 +185,7 @@ Result<std::string> renew(const Subsystems& subsystems, const api::RenewPassRequ
   const std::uint64_t lasts_s =
       request.lasts_s() != 0 ? request.lasts_s() : claims.expires_s - claims.issued_s;
   Status ok = check_renewable(subsystems.registry, **tenant, *old, request.name());
+  if (ok) ok = check_not_reserved(**tenant, claims);
   if (ok) ok = check_lifetime(lasts_s);
   if (ok) ok = date_and_check(subsystems.registry, claims, lasts_s);
   if (!ok) return std::unexpected(ok.error());
@@ -250,6 +262,7 @@ void list_passes(const Subsystems& subsystems, const api::ListPassesRequest& req
   for (const auto& [expires_s, number] : table.passes()) {
     if (request.ending() && expires_s > now_s + agent::kLongestPassWarningS) break;
     const Credential& pass = table.at(number);
+    if (pass.is_internal) continue;
     if (request.tenant() != 0 && pass.tenant != request.tenant()) continue;
     if (request.ending() && !pass_calls::is_ending(pass, now_s)) continue;
     listed.push_back({pass, table.leases(number), 0});
@@ -301,6 +314,24 @@ grpc::Status PassesService::List(grpc::ServerContext*, const api::ListPassesRequ
                                  api::ListPassesReply* reply) {
   control_.run([&] { list_passes(subsystems_, *request, *reply); });
   return grpc::Status::OK;
+}
+
+grpc::Status PassesService::IssueJobOperatorPass(grpc::ServerContext*,
+                                                 const api::IssueJobOperatorPassRequest* request,
+                                                 api::IssueJobOperatorPassReply* reply) {
+  return control_.run([&]() -> grpc::Status {
+    JobPasses passes(subsystems_.tenants, subsystems_.registry.revocations);
+    const auto pass = passes.for_operator(request->tenant(), realtime_ns() / kNsPerSecond);
+    if (!pass) return to_grpc(pass.error());
+    reply->set_port(local_port_socket(subsystems_.runtime.config()));
+    if (reply->port().empty()) {
+      return {
+          grpc::StatusCode::FAILED_PRECONDITION,
+          "this router has no local port for agents; run the command on a router with sluice-jobs"};
+    }
+    reply->set_pass(*pass);
+    return grpc::Status::OK;
+  });
 }
 
 }  // namespace sluice::controlplane

@@ -25,6 +25,8 @@ class PassesService final : public api::Passes::Service {
                       api::RetirePassReply*) override;
   grpc::Status List(grpc::ServerContext*, const api::ListPassesRequest*,
                     api::ListPassesReply*) override;
+  grpc::Status IssueJobOperatorPass(grpc::ServerContext*, const api::IssueJobOperatorPassRequest*,
+                                    api::IssueJobOperatorPassReply*) override;
 
  private:
   ControlThread& control_;

@@ -38,6 +38,8 @@ class StoreService final : public api::Store::Service {
                             grpc::ServerWriter<api::DeleteTenantReply>*) override;
 
  private:
+  bool may_have_jobs(std::uint16_t tenant);
+  void delete_jobs(std::uint16_t tenant, api::TenantDeleted& report);
   bool is_unknown(std::uint16_t tenant);
   grpc::Status unknown(std::uint16_t tenant);
   grpc::Status confirm(std::uint16_t tenant, std::uint64_t agents, const store::Progress& progress);

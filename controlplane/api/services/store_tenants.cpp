@@ -2,12 +2,15 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
+#include <filesystem>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "controlplane/api/jobs/job_link.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/services.hpp"
 #include "controlplane/api/services/store_progress.hpp"
@@ -215,6 +218,36 @@ grpc::Status StoreService::Export(grpc::ServerContext* context,
 
 // ---- deletion ----------------------------------------------------------------------------------
 
+// A tenant keeps its jobs when it disables them or leaves the configuration.
+bool StoreService::may_have_jobs(std::uint16_t tenant) {
+  if (subsystems_.jobs == nullptr) return false;
+  std::string key_file;
+  const bool is_likely = control_.run([&] {
+    const config::Config& config = subsystems_.runtime.config();
+    key_file = config.jobs.directory + "/jobs.key";
+    return subsystems_.jobs->monitor().connection() || has_jobs(subsystems_.tenants, tenant) ||
+           (!subsystems_.tenants.contains(tenant) &&
+            std::ranges::any_of(config.tenants, &config::Tenant::jobs));
+  });
+  std::error_code ignored;
+  return is_likely || std::filesystem::exists(key_file, ignored);
+}
+
+void StoreService::delete_jobs(std::uint16_t tenant, api::TenantDeleted& report) {
+  auto deleted = control_.run([&] { return subsystems_.jobs->delete_tenant(tenant); });
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+  while (deleted.wait_for(std::chrono::milliseconds(100)) != std::future_status::ready) {
+    if (!stopping_ && std::chrono::steady_clock::now() < deadline) continue;
+    report.set_jobs_error("sluice-jobs has not confirmed the deletion");
+    return;
+  }
+  if (const auto count = deleted.get()) {
+    report.set_jobs(*count);
+  } else {
+    report.set_jobs_error(count.error().message());
+  }
+}
+
 // Returns the error for an unconfirmed deletion, which states what would be deleted.
 grpc::Status StoreService::confirm(std::uint16_t tenant, std::uint64_t agents,
                                    const store::Progress& progress) {
@@ -229,6 +262,7 @@ grpc::Status StoreService::confirm(std::uint16_t tenant, std::uint64_t agents,
       keys += of.keys;
     what = fmt::format("deletes {} records of tenant {} from the store", keys, tenant);
   }
+  if (may_have_jobs(tenant)) what += ", as well as its durable jobs";
   return {grpc::StatusCode::FAILED_PRECONDITION,
           fmt::format("this permanently {}; confirm it with --yes", what)};
 }
@@ -253,10 +287,14 @@ grpc::Status StoreService::DeleteTenant(grpc::ServerContext* context,
   const auto progress = progress_to(*context, *writer, streams_, stopping_);
   if (!request->confirmed()) return confirm(*tenant, count.all, progress);
   const bool no_agents = is_unknown(*tenant);
-  if (auto done = deletion.run(progress); !done) return to_grpc(done.error());
-  if (no_agents && deletion.agents() + deletion.records() == 0) return unknown(*tenant);
   api::DeleteTenantReply reply;
   auto& report = *reply.mutable_report();
+  // The jobs go first, because the records include the revocations of their passes.
+  if (may_have_jobs(*tenant)) delete_jobs(*tenant, report);
+  if (auto done = deletion.run(progress); !done) return to_grpc(done.error());
+  if (no_agents && deletion.agents() + deletion.records() + report.jobs() == 0 &&
+      report.jobs_error().empty())
+    return unknown(*tenant);
   report.set_tenant(*tenant);
   report.set_agents(deletion.agents());
   report.set_records(deletion.records());

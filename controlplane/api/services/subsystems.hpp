@@ -36,6 +36,7 @@ class Forwarding;
 class HealthWatch;
 class Host;
 class InBand;
+class JobLink;
 class Link;
 class NextHopTable;
 class Peers;
@@ -98,6 +99,7 @@ struct Subsystems {
   Committer* committer = nullptr;          // likewise; any thread but the control thread
   calls::CallStats* calls = nullptr;       // null only in tests
   HealthWatch* health = nullptr;           // likewise
+  JobLink* jobs = nullptr;                 // likewise
 };
 
 }  // namespace sluice::controlplane

@@ -8,6 +8,7 @@
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/watch.hpp"
+#include "sluice/base/clock.hpp"
 
 namespace sluice::cli {
 namespace service_calls {
@@ -140,6 +141,15 @@ std::string render_list(const api::ListServicesReply& reply, const Paint& paint)
          what_is_left_out(reply.coverage(), paint);
 }
 
+std::string jobs_text(const api::ServiceJobs& backlog, const Paint& paint) {
+  std::string text =
+      fmt::format("{} waiting, {} running, {} failed", with_commas(backlog.waiting()),
+                  with_commas(backlog.running()), with_commas(backlog.failed()));
+  if (backlog.oldest_s() != 0)
+    text += "; the oldest has been due for " + duration_text(backlog.oldest_s() * kNsPerSecond);
+  return backlog.stalled() || backlog.failed() != 0 ? paint.warn(text) : text;
+}
+
 std::string headline(const api::ShowServiceReply& reply, const Paint& paint) {
   const api::ServiceRow& row = reply.service();
   Fields fields;
@@ -159,6 +169,7 @@ std::string headline(const api::ShowServiceReply& reply, const Paint& paint) {
   if (row.recent().has_waited()) fields.add("waited", times_text(row.recent().waited()));
   if (row.recent().has_taken()) fields.add("taken", times_text(row.recent().taken()));
   fields.add("in all", figures_text(row.total()));
+  if (reply.has_jobs()) fields.add("jobs", jobs_text(reply.jobs(), paint));
   return fields.text(paint);
 }
 

@@ -40,6 +40,12 @@ std::string render_deletion(const api::TenantDeleted& r, const Paint& paint) {
   std::string text =
       fmt::format("tenant {}: {} removed, {} deleted\n", r.tenant(), counted(r.agents(), "agent"),
                   counted(r.records(), "other record"));
+  if (r.has_jobs()) text += counted(r.jobs(), "durable job") + " deleted\n";
+  if (!r.jobs_error().empty()) {
+    text += fmt::format("{}: {}; repeat this command on the router with the active sluice-jobs\n",
+                        paint.bad("the tenant's durable jobs may still exist"),
+                        printable(r.jobs_error()));
+  }
   if (r.configured()) {
     text += paint.warn("the tenant is still configured") +
             ": running agents will register again unless you remove the tenant from the "
@@ -137,8 +143,10 @@ Outcome store_delete(Context& c) {
   api::DeleteTenantRequest request;
   request.set_tenant(tenant_of(c));
   request.set_confirmed(c.args.has("yes"));
-  return outcome_of(follow<api::DeleteTenantReply>(c, request, {"deleting", "entry", "entries"},
-                                                   render_deletion));
+  const auto report =
+      follow<api::DeleteTenantReply>(c, request, {"deleting", "entry", "entries"}, render_deletion);
+  if (!report) return std::unexpected(report.error());
+  return report->jobs_error().empty() ? kDone : kFailed;
 }
 
 }  // namespace sluice::cli

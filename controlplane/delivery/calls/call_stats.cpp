@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "config/config.hpp"
+#include "controlplane/delivery/calls/job_backlogs.hpp"
 #include "controlplane/delivery/calls/stats_messages.hpp"
 #include "controlplane/registry/name_list.hpp"
 #include "controlplane/routing/tables/router_members.hpp"
@@ -151,6 +152,9 @@ std::string CallStats::answer(const std::string& question, std::uint64_t now_ns)
     if (calls != nullptr) write(*calls, now_s, asked.deep(), service);
     service.set_never_served(!served_[served_bit(key->name)] &&
                              (calls == nullptr || !calls->was_served));
+    service.set_is_job_daemon(controlplane::reserves(parts_.tenants, key->tenant, key->name));
+    if (jobs_ != nullptr && jobs_->services.contains(*key))
+      *service.mutable_jobs() = jobs_->services.at(*key);
     if (key->kind != ServiceKind::kCapability) continue;
     describe_members(*key, asked.deep(), service, reply);
     const Thresholds own = thresholds_of(key->tenant, key->name);
@@ -181,6 +185,7 @@ void CallStats::rank(const stats::Question::Ranking& wanted, std::uint32_t now_s
     }
   });
   const bool has_unseen = !wanted.suspects() && add_uncalled(wanted, ranks);
+  if (!wanted.suspects() && jobs_ != nullptr) add_job_destinations(wanted, ranks);
   to.set_more(keep_first(ranks, std::min<std::size_t>(wanted.most(), kMostRanks)) || has_unseen);
   for (const Rank& rank : ranks) {
     stats::Rank& told = *to.add_ranks();
@@ -206,6 +211,7 @@ bool CallStats::add_uncalled(const stats::Question::Ranking& wanted,
       has_more = has_more || seen == most_seen;
       if (seen++ == most_seen) return false;
       if (!controlplane::is_trait(name) &&
+          !controlplane::hides(parts_.tenants, tenant, name, wanted.prefix()) &&
           table_.find(tenant, ServiceKind::kCapability, name) == nullptr) {
         ranks.push_back({{tenant, ServiceKind::kCapability, name}, false, 0});
       }
@@ -214,6 +220,17 @@ bool CallStats::add_uncalled(const stats::Question::Ranking& wanted,
     parts_.registry.agents().capabilities().for_each_of_tenant(tenant, wanted.prefix(), visit);
   }
   return has_more;
+}
+
+void CallStats::add_job_destinations(const stats::Question::Ranking& wanted,
+                                     std::vector<Rank>& ranks) const {
+  std::set<ServiceKey> missing;
+  for (const auto& [key, backlog] : jobs_->services)
+    if (is_of(wanted, key.tenant) && has_name(wanted, key.name)) missing.insert(key);
+  for (const Rank& rank : ranks)
+    missing.erase(rank.key);
+  for (const ServiceKey& key : missing)
+    ranks.push_back({key, false, 0});
 }
 
 void CallStats::describe_members(const ServiceKey& key, bool deep, stats::Service& service,

@@ -30,6 +30,7 @@ class Question_Ranking;  // NOLINT(readability-identifier-naming): protoc has ch
 class Service;
 class Reply;
 }  // namespace stats
+struct JobBacklogs;
 struct Rank;
 struct ServiceKey;
 
@@ -48,11 +49,14 @@ class CallStats final : private controlplane::RegistryObserver {
   CallStats& operator=(const CallStats&) = delete;
 
   void set_routers(const controlplane::RouterMembers& routers) { routers_ = &routers; }
+  void set_jobs(const JobBacklogs* jobs) { jobs_ = jobs; }
   // Call this every second or more often.
   void tick(std::uint64_t now_ns);
   // Both are serialized. A question that cannot be parsed gets an empty reply.
   std::string answer(const std::string& question, std::uint64_t now_ns);
 
+  // Counts the replicas of a capability on all routers.
+  std::uint64_t count_members(std::uint16_t tenant, std::string_view name, const Id& id) const;
   CallTable& table() { return table_; }
   const CallTable& table() const { return table_; }
   const controlplane::CallReports& reports() const { return parts_.reports; }
@@ -67,11 +71,11 @@ class CallStats final : private controlplane::RegistryObserver {
   void agent_added(std::uint32_t slot) override;
   void member_added(std::uint32_t capability, std::uint32_t slot) override;
   void member_removed(std::uint32_t capability, std::uint32_t slot) override;
-  std::uint64_t count_members(std::uint16_t tenant, std::string_view name, const Id& id) const;
   Thresholds thresholds_of(std::uint16_t tenant, std::string_view capability) const;
   void store_incidents(const stats::Question& question, std::uint32_t now_s);
   void rank(const stats::Question_Ranking& wanted, std::uint32_t now_s, stats::Reply& to) const;
   bool add_uncalled(const stats::Question_Ranking& wanted, std::vector<Rank>& ranks) const;
+  void add_job_destinations(const stats::Question_Ranking& wanted, std::vector<Rank>& ranks) const;
   void describe_members(const ServiceKey& key, bool deep, stats::Service& service,
                         stats::Reply& to) const;
   void add_agent(std::uint32_t slot, stats::Reply& to) const;
@@ -80,6 +84,7 @@ class CallStats final : private controlplane::RegistryObserver {
 
   Parts parts_;
   const controlplane::RouterMembers* routers_ = nullptr;
+  const JobBacklogs* jobs_ = nullptr;
   CallTable table_;
   std::uint64_t next_review_ns_ = 0;
   // Members that have left, because callers know only their ids. A ring.

@@ -79,6 +79,9 @@ Candidacy explain_one(const ExplainParts& parts, const Expression& expression, s
     return offers(parts.agents, slot, expression.names()[i]);
   };
   if (!expression.holds(has)) return Candidacy::kNoMatch;
+  if (!expression.is_name() &&
+      Senders(parts.tenants).is_job_daemon(parts.agents.capabilities(), agent.capabilities))
+    return Candidacy::kNoMatch;
   const auto serving = serving_tenants(parts.tenants, tenant, expression.text());
   if (std::ranges::find(serving, agent.tenant) == serving.end()) return Candidacy::kOtherTenant;
   if (agent.id == source) return Candidacy::kSender;

@@ -443,7 +443,8 @@ void MemberGroups::enlist(std::uint32_t number, std::span<const std::uint32_t> s
     const Agent& agent = agents_.at(slot);
     Cohort& cohort = cohorts_[agent.capabilities];
     const auto [at, fresh] = fits.try_emplace(agent.capabilities, false);
-    if (fresh && index_.holds(number, agents_.capabilities().set(agent.capabilities))) {
+    if (fresh && !senders_.is_job_daemon(agents_.capabilities(), agent.capabilities) &&
+        index_.holds(number, agents_.capabilities().set(agent.capabilities))) {
       at->second = true;
       if (cohort.traits != MemberTraits{}) addresses_[number].needs_roster = true;
       cohort.addresses.insert(std::ranges::lower_bound(cohort.addresses, number), number);

@@ -77,7 +77,8 @@ MemberGroups::Cohort& MemberGroups::open(std::uint32_t set) {
   }
   const std::uint16_t tenant = agents_.capabilities().tenant_of(set);
   const auto find = [&] {
-    index_.find(capabilities, tenant, cohort.addresses);
+    if (!senders_.is_job_daemon(agents_.capabilities(), set))
+      index_.find(capabilities, tenant, cohort.addresses);
     std::ranges::sort(cohort.addresses);
   };
   if (book_.count_of(tenant) <= kLeaveAtOnce) {

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "controlplane/registry/agent_table.hpp"
 #include "controlplane/registry/tenants.hpp"
 
 namespace sluice::controlplane {
@@ -45,6 +46,10 @@ class Senders {
   }
   std::vector<std::uint16_t> serving(std::uint16_t sender, std::string_view address) const {
     return serving_tenants(tenants_, sender, address);
+  }
+  // Whether agents with this set of capabilities are sluice-jobs, which no expression selects.
+  bool is_job_daemon(const Capabilities& capabilities, std::uint32_t set) const {
+    return capabilities.has_reserved(set) && has_jobs(tenants_, capabilities.tenant_of(set));
   }
 
  private:

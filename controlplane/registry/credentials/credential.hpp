@@ -27,6 +27,8 @@ struct Credential {
   std::uint32_t issued_s = 0;  // since the Unix epoch
   std::uint32_t expires_s = 0;
   std::string_view service;  // whoever has handed out the credential owns the text
+  // A pass from job_passes.hpp. A job pass equals its submitter's pass in all other fields.
+  bool is_internal = false;
 
   bool is_pass() const noexcept { return kind == CredentialKind::kPass; }
   friend bool operator==(const Credential&, const Credential&) = default;
@@ -54,8 +56,10 @@ enum class Denial : std::uint8_t {
   kTenantNames,
   kRevoked,
   kSealNeeded,
+  kReservedName,
+  kJobsOff,
 };
-inline constexpr std::size_t kDenials = static_cast<std::size_t>(Denial::kSealNeeded) + 1;
+inline constexpr std::size_t kDenials = static_cast<std::size_t>(Denial::kJobsOff) + 1;
 
 // The label in metrics and logs.
 constexpr std::string_view to_string(Denial denial) noexcept {
@@ -63,7 +67,8 @@ constexpr std::string_view to_string(Denial denial) noexcept {
       "unknown_tenant", "no_proof",         "bad_token",    "tokens_off",  "key_removed",
       "clock",          "pass_damaged",     "pass_forged",  "pass_tenant", "pass_ended",
       "pass_early",     "pass_unsupported", "pass_name",    "pass_offer",  "pass_weight",
-      "pass_shard",     "pass_instances",   "tenant_names", "revoked",     "seal_needed"};
+      "pass_shard",     "pass_instances",   "tenant_names", "revoked",     "seal_needed",
+      "reserved_name",  "jobs_off"};
   return kNames[static_cast<std::size_t>(denial)];
 }
 

@@ -9,6 +9,7 @@
 #include <map>
 #include <vector>
 
+#include "config/jobs.hpp"
 #include "controlplane/registry/credentials/early_requests.hpp"
 #include "controlplane/registry/registry.hpp"
 #include "sluice/agent/hmac.hpp"
@@ -87,6 +88,8 @@ std::optional<SignedParts> read_signed(std::string_view payload) {
 
 int Denied::status() const {
   using agent::Refusal;
+  // A final rejection would fail the jobs, which must wait until the tenant enables them again.
+  if (reason == Denial::kJobsOff) return std::to_underlying(Refusal::kUnavailable);
   return std::to_underlying(reason == Denial::kUnknownTenant   ? Refusal::kUnknownTenant
                             : reason == Denial::kClock         ? Refusal::kBadTime
                             : reason == Denial::kPassInstances ? Refusal::kLimit
@@ -234,8 +237,16 @@ std::expected<Proof, Denied> CredentialCheck::verify_pass(const Envelope& envelo
   if (claims.has_unknown) {
     return refuse(Denial::kPassUnsupported, "has a claim that this router's release does not know");
   }
+  const bool is_internal = config::is_internal_pass(claims.offer);
+  if (is_internal && !tenant.jobs)
+    return refuse(Denial::kJobsOff, "is for durable jobs, which its tenant has not enabled");
+  if (!is_internal && tenant.jobs && jobs::is_reserved(claims.service))
+    return refuse(Denial::kReservedName, "names a service that is reserved for sluice-jobs");
   if (realtime_ns >= claims.expires_s * kNsPerSecond) {
-    return refuse(Denial::kPassEnded, "expired at " + agent::pass_date_text(claims.expires_s));
+    const std::string why = "expired at " + agent::pass_date_text(claims.expires_s);
+    if (!is_internal) return refuse(Denial::kPassEnded, why);
+    // This is not counted, because the operator has nothing to renew.
+    return std::unexpected(Denied{Denial::kPassEnded, pass_title(claims) + " " + why});
   }
   if (realtime_ns + agent::kTimestampWindowNs < claims.issued_s * kNsPerSecond) {
     return refuse(Denial::kPassEarly, "has an issue date in the future, " +
@@ -256,7 +267,8 @@ std::expected<Proof, Denied> CredentialCheck::verify_pass(const Envelope& envelo
                               .pass_id = claims.id,
                               .issued_s = claims.issued_s,
                               .expires_s = claims.expires_s,
-                              .service = claims.service},
+                              .service = claims.service,
+                              .is_internal = is_internal},
                .is_of_previous_key = keys.is_previous(claims.key),
                .claims = &claims,
                .instance = parts.instance};
@@ -294,6 +306,10 @@ std::optional<Denied> CredentialCheck::check_register(const Proof& proof, const 
                                                       std::span<const std::string> capabilities,
                                                       bool seals) {
   if (auto denied = check_seals(proof, seals)) return denied;
+  if (!proof.credential.is_internal && has_jobs(tenants_, proof.credential.tenant)) {
+    if (auto error = config::reserved_name_error(name, capabilities); !error.empty())
+      return deny(Denial::kReservedName, std::move(error));
+  }
   if (const Admission& admission = registry_.directory.admission(); admission.has_names()) {
     const auto slot = name.empty() ? registry_.agents().find(agent) : kNoIndex;
     const auto known = slot == kNoIndex ? name : registry_.agents().at(slot).name_view();
@@ -404,6 +420,7 @@ std::optional<Denial> CredentialCheck::why_void(const Credential& credential) co
   const auto keys = state_->keys.find(credential.tenant);
   // The leases of an absent tenant are kept for its return.
   if (tenant == tenants_.end() || keys == state_->keys.end()) return std::nullopt;
+  if (credential.is_internal && !tenant->second.jobs) return Denial::kJobsOff;
   if (!credential.is_pass() && !tenant->second.tokens) return Denial::kTokensOff;
   if (credential.kind == CredentialKind::kNone) {
     return require_token_ ? std::optional(Denial::kNoProof) : std::nullopt;
@@ -419,12 +436,26 @@ void CredentialCheck::review() {
   if (on_review_) on_review_();
   for (const auto& [number, tenant] : tenants_)
     keys_of(number, tenant);
-  for (const Denial reason : {Denial::kKeyRemoved, Denial::kTokensOff, Denial::kNoProof}) {
+  for (const Denial reason :
+       {Denial::kKeyRemoved, Denial::kTokensOff, Denial::kNoProof, Denial::kJobsOff}) {
     registry_.sweep.start(reason, {.concerns = [this, reason](const Credential& credential) {
                             return why_void(credential) == reason;
                           }});
   }
   end_unsealed();
+  end_reserved();
+}
+
+void CredentialCheck::end_reserved() {
+  if (std::ranges::none_of(tenants_, [](const auto& one) { return one.second.jobs; })) return;
+  const auto concerns = [this](const Credential& credential) {
+    return !credential.is_internal && has_jobs(tenants_, credential.tenant);
+  };
+  const auto ends = [this](const Agent& agent, const Credential&) {
+    return jobs::is_reserved(agent.name_view()) ||
+           registry_.agents().capabilities().has_reserved(agent.capabilities);
+  };
+  registry_.sweep.start(Denial::kReservedName, {.concerns = concerns, .ends = ends});
 }
 
 // A restored lease with a pass stays until its agent, which is asked to register, is refused.

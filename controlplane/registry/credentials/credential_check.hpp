@@ -122,6 +122,7 @@ class CredentialCheck {
   std::optional<Denied> ask_veto(const Proof& proof, const Id& agent, std::string_view name);
   std::optional<Denial> why_void(const Credential& credential) const;
   void end_unsealed();
+  void end_reserved();
 
   Registry& registry_;
   const Tenants& tenants_;

@@ -61,8 +61,9 @@ class CredentialTable {
   };
   struct Before {
     bool operator()(const Credential& a, const Credential& b) const {
-      return std::tie(a.pass_id, a.key, a.tenant, a.kind, a.issued_s, a.expires_s, a.service) <
-             std::tie(b.pass_id, b.key, b.tenant, b.kind, b.issued_s, b.expires_s, b.service);
+      return std::tie(a.pass_id, a.key, a.tenant, a.kind, a.issued_s, a.expires_s, a.service,
+                      a.is_internal) < std::tie(b.pass_id, b.key, b.tenant, b.kind, b.issued_s,
+                                                b.expires_s, b.service, b.is_internal);
     }
   };
 

@@ -26,7 +26,7 @@ bool PassHistory::touch(const Key& key) {
 // some copy of it has not been replaced, and it stays.
 void PassHistory::begin_use(const Credential& pass) {
   Key key = key_of(pass);
-  if (touch(key)) return;
+  if (pass.is_internal || touch(key)) return;
   const auto end = entries_.lower_bound({key.tenant, key.service, key.expires_s, 0});
   for (auto older = entries_.lower_bound({key.tenant, key.service, 0, 0}); older != end;)
     older = older->second.issued_s <= pass.issued_s ? entries_.erase(older) : std::next(older);
@@ -35,7 +35,7 @@ void PassHistory::begin_use(const Credential& pass) {
 }
 
 void PassHistory::end_use(const Credential& pass) {
-  touch(key_of(pass));
+  if (!pass.is_internal) touch(key_of(pass));
 }
 
 void PassHistory::forget(const Key& key) {

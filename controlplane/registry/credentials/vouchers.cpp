@@ -77,6 +77,7 @@ Result<std::string> Vouchers::answer(const Proof& proof, const SignedParts& requ
       return std::unexpected(ok.error());
     trust.set_seal(static_cast<agent::SealMode>(own.seal));
     trust.set_readable(own.seal_readable);
+    trust.set_jobs(own.jobs);
   } else if (vouching::allows(own, about->first)) {
     vouching::add_offers(own, about->first, trust);
   }

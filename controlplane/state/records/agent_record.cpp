@@ -18,6 +18,9 @@ constexpr std::uint8_t kDeparted = 2;
 constexpr std::size_t kDepartedBytes = 18;
 constexpr std::size_t kAgentBytes = 52;
 constexpr std::size_t kMaxPeerBytes = 255;
+// With a pass, this bit of `moves` is Credential::is_internal. Release 0.4.0 would reject a record
+// with another field.
+constexpr std::uint32_t kInternalBit = 1U << 31;
 
 template <class T>
 void put(std::vector<std::uint8_t>& out, T value) {
@@ -143,7 +146,8 @@ void encode_agent(const StoredAgent& agent, std::vector<std::uint8_t>& out) {
   put(out, agent.granted_s);
   put(out, agent.renewed_realtime_ns);
   put(out, agent.request_timestamp_ns);
-  put(out, agent.moves);
+  const std::uint32_t mark = agent.credential.is_internal ? kInternalBit : 0;
+  put(out, agent.credential.is_pass() ? (agent.moves & ~kInternalBit) | mark : agent.moves);
   if (has_contact) out.insert(out.end(), agent.contact.bytes.begin(), agent.contact.bytes.end());
   if (has_credential) put_credential(out, agent.credential);
   put_text(out, agent.name);
@@ -199,8 +203,11 @@ Result<std::variant<StoredAgent, StoredDeparted>> decode_agent(
   agent.credential.tenant = tenant;
   if (has_credential) get_credential(reader, agent.credential);
   agent.name = reader.text(name_bytes);
-  if (agent.credential.is_pass())
+  if (agent.credential.is_pass()) {
     agent.credential.service = agent.name.substr(0, agent.name.rfind('/'));
+    agent.credential.is_internal = (agent.moves & kInternalBit) != 0;
+    agent.moves &= ~kInternalBit;
+  }
   agent.peer = reader.text(peer_bytes);
   agent.capabilities.reserve(capabilities);
   for (unsigned i = 0; i < capabilities && reader.ok(); ++i)

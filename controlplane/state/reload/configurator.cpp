@@ -6,6 +6,7 @@
 #include <functional>
 #include <utility>
 
+#include "config/jobs.hpp"
 #include "controlplane/registry/renewals.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/traits.hpp"
@@ -138,6 +139,7 @@ Tenants tenants_of(const config::Config& config) {
     tenants[tenant.id].tokens = tenant.tokens;
     tenants[tenant.id].seal = tenant.seal;
     tenants[tenant.id].seal_readable = tenant.has_readable_payloads();
+    tenants[tenant.id].jobs = tenant.jobs;
   }
   return tenants;
 }
@@ -194,7 +196,31 @@ Status Configurator::check(const config::Config& next) const {
   }
   if (auto ok = absent_tenants_.check(tenants_of(next)); !ok) return ok;
   if (auto ok = check_peers(next); !ok) return ok;
+  if (auto ok = check_reserved_names(tenants_of(next)); !ok) return ok;
   return check_room(next);
+}
+
+// Checks the agents that were added with a command, if a tenant is enabling jobs.
+Status Configurator::check_reserved_names(const Tenants& next) const {
+  const auto enables_jobs = [this](const Tenants::value_type& one) {
+    return one.second.jobs && !has_jobs(tenants_, one.first);
+  };
+  if (std::ranges::none_of(next, enables_jobs)) return {};
+  const AgentTable& agents = registry_.agents();
+  for (auto slot = agents.next_listed(0); slot < agents.slots_end();
+       slot = agents.next_listed(slot + 1)) {
+    const Agent& agent = agents.at(slot);
+    if (agent.is_configured() || !has_jobs(next, agent.tenant)) continue;
+    const std::string error = config::reserved_name_error(
+        agent.name_view(), agents.capabilities().names_of(agent.capabilities));
+    if (error.empty()) continue;
+    return fail(
+        ErrorCode::kAlreadyExists,
+        fmt::format("tenants: {}; first delete the agent that uses it: sluice agent delete {}",
+                    error, to_string(agent.id)),
+        ErrorSource::kConfig);
+  }
+  return {};
 }
 
 // Checks that the peers of `next` and those added with a command do not conflict and do not exceed

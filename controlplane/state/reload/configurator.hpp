@@ -47,6 +47,7 @@ class Configurator {
 
  private:
   Status check_peers(const config::Config& next) const;
+  Status check_reserved_names(const Tenants& next) const;
   Status check_room(const config::Config& next) const;
   void apply_tenants(const config::Config& next);
   Status apply_peers(const config::Config& next);

@@ -1,0 +1,27 @@
+// What the table of problems knows about durable jobs. Plain values; any thread.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace sluice::health {
+
+struct JobFacts {
+  struct Service {
+    std::uint32_t tenant = 0;
+    std::string name;
+    std::uint64_t failed = 0;
+    std::uint64_t stalled = 0;  // waiting jobs, if some have been due for long without a replica
+  };
+
+  bool has_vanished = false;  // A daemon has reported to this control plane, but no longer does.
+  std::string port_error;
+  std::vector<std::string> unserved_tenants;  // on all routers
+  std::string store_error;
+  bool is_split = false;
+  std::string nearly_full;
+  std::vector<Service> services;
+};
+
+}  // namespace sluice::health

@@ -1,0 +1,34 @@
+// Issues the internal passes of durable jobs: for the daemon, for the agents that make attempts in
+// a submitter's name, and for the operator. It keeps no state, so a restarted control plane gives
+// the daemon the same passes. Control thread only; time is injected.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "controlplane/registry/revocations.hpp"
+#include "controlplane/registry/tenants.hpp"
+
+namespace sluice::controlplane {
+
+class JobPasses {
+ public:
+  JobPasses(const Tenants& tenants, Revocations& revocations)
+      : tenants_(tenants), revocations_(revocations) {}
+
+  // `submitter` is a serialised Claims. Only kPermissionDenied means that the pass is invalid for
+  // good.
+  Result<std::string> for_job(std::uint32_t tenant, std::string_view submitter,
+                              std::uint64_t now_s) const;
+  Result<std::string> for_daemon(std::uint32_t tenant, std::uint64_t now_s) const;
+  Result<std::string> for_operator(std::uint32_t tenant, std::uint64_t now_s);
+
+ private:
+  Result<const TenantInfo*> enabled(std::uint32_t tenant) const;
+
+  const Tenants& tenants_;
+  Revocations& revocations_;
+};
+
+}  // namespace sluice::controlplane
