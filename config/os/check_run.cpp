@@ -73,9 +73,10 @@ CheckOutput CheckRun::finish(Clock::time_point deadline) {
 std::string path_of_program(std::string_view name) {
   // Directories, relative to this program, that can contain the other one: after installation, and
   // in a build directory.
-  constexpr std::array<std::string_view, 7> kFolders = {".",
+  constexpr std::array<std::string_view, 8> kFolders = {".",
                                                         "../sbin",
                                                         "..",
+                                                        "../jobs",
                                                         "../dataplane/gateway",
                                                         "../../dataplane",
                                                         "../../dataplane/gateway",

@@ -4,8 +4,11 @@
 
 #include <utility>
 
+#include "config/os/dev_notice.hpp"
 #include "config/process/log.hpp"
+#include "sluice/agent/job_protocol.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/base/names.hpp"
 
 namespace sluice::controlplane {
 
@@ -120,6 +123,8 @@ void Events::on_peer_link(const link::PeerLink& event) {
 }
 
 void Events::on_unknown(const link::UnknownDestination& event) {
+  if (event.destination == id_of_name(sluice::jobs::kCapability))
+    config::notify_jobs_wanted(event.tenant);
   if (!unknown_.allow(monotonic_ns())) return;
   spdlog::info("event=unknown_destination id={} capability={} source={} tenant={} port={}{}",
                to_string(event.destination), event.capability, to_string(event.source),
