@@ -18,9 +18,14 @@ inline constexpr Option kSetupOptions[] = {
     {"gateway", "", Form::kFlag, Kind::kText,
      "also start sluice-gateway, for HTTP, WebSocket and MCP, on loopback; adds its port, and "
      "writes a pass (credential) for clients"},
+    {"jobs", "", Form::kFlag, Kind::kText,
+     "also start sluice-jobs, and enable durable jobs for a tenant; this allows that daemon to "
+     "call as any service of the tenant"},
     {"default-route", "ADDRESS", Form::kRepeated, Kind::kText,
      "gateway for hosts outside the ports' subnets; may be given several times"},
-    {"tenant", "NAME", Form::kValue, Kind::kText, "name of the first tenant; default: main"},
+    {"tenant", "NAME", Form::kValue, Kind::kText,
+     "name of the first tenant (default: main); with --jobs on an existing router, the tenant that "
+     "gets jobs"},
     {"workers", "CORES", Form::kValue, Kind::kText,
      "cores for the forwarding workers, such as 2-5; default: cores on the NICs' NUMA node, as "
      "many as the link speeds need"},

@@ -147,7 +147,8 @@ class Reporter {
     add("from the kernel's command line",
         lines_with(system_.line("/proc/cmdline"),
                    {"iommu", "isolcpus", "nohz", "rcu_nocbs", "hugepage", "vfio"}, ' '));
-    add_program({"dpkg-query", "--show", "sluice", "sluice-gateway", "librte-eal*", "firmware-*"});
+    add_program({"dpkg-query", "--show", "sluice", "sluice-gateway", "sluice-jobs", "librte-eal*",
+                 "firmware-*"});
   }
 
   void add_cards() {
@@ -194,7 +195,7 @@ class Reporter {
   }
 
   void add_development_logs() {
-    for (const char* name : {"dataplane.log", "controlplane.log", "gateway.log"}) {
+    for (const char* name : {"dataplane.log", "controlplane.log", "gateway.log", "jobs.log"}) {
       const std::string file = std::filesystem::path(file_).replace_filename(name);
       if (system_.machine().exists(file)) add(file, end_of_file(file));
     }
@@ -202,8 +203,8 @@ class Reporter {
 
   void add_logs(const std::string& log_file) {
     const bool has_systemd = system_.machine().exists("/run/systemd/system");
-    for (const char* unit :
-         {"sluice-machine", "sluice-dataplane", "sluice-controlplane", "sluice-gateway"}) {
+    for (const char* unit : {"sluice-machine", "sluice-dataplane", "sluice-controlplane",
+                             "sluice-gateway", "sluice-jobs"}) {
       if (has_systemd) {
         add_program(
             {"systemctl", "show", "--property=ActiveState,SubState,UnitFileState,NRestarts", unit});

@@ -36,6 +36,16 @@ Status revise(const System& system, const std::string& file, const std::string& 
   return revision ? Status() : std::unexpected(revision.error());
 }
 
+std::string escaped_for_unit(std::string_view text) {
+  std::string escaped;
+  for (const char c : text) {
+    if (c == '%') escaped += '%';
+    if (c == '"' || c == '\\') escaped += '\\';
+    escaped += c;
+  }
+  return escaped;
+}
+
 }  // namespace
 
 MaybeText text_of_file(const System& system, const std::string& path) {
@@ -75,15 +85,22 @@ std::vector<Change> store_mount_changes(System& system, const std::string& direc
   MaybeText text;
   if (directory.starts_with('/') && directory != "/var/lib/sluice/store" &&
       !directory.contains('\n')) {
-    std::string quoted;
-    for (const char c : directory) {
-      if (c == '%') quoted += '%';
-      if (c == '"' || c == '\\') quoted += '\\';
-      quoted += c;
-    }
     text = fmt::format(
         "# Written by `sluice setup` for store.directory.\n[Unit]\nRequiresMountsFor=\"{}\"\n",
-        quoted);
+        escaped_for_unit(directory));
+  }
+  if (text == text_of_file(system, path)) return {};
+  return {unit_change(system, path, text)};
+}
+
+std::vector<Change> jobs_drop_in_changes(System& system, const config::Jobs& jobs) {
+  const std::string path = "/etc/systemd/system/sluice-jobs.service.d/sluice-directory.conf";
+  MaybeText text;
+  if (jobs.directory != config::Jobs().directory && !jobs.directory.contains('\n')) {
+    text = fmt::format(
+        "# Written by `sluice setup` for jobs.directory.\n[Unit]\nRequiresMountsFor=\"{0}\"\n"
+        "[Service]\nReadWritePaths=\"{0}\"\n",
+        escaped_for_unit(jobs.directory));
   }
   if (text == text_of_file(system, path)) return {};
   return {unit_change(system, path, text)};

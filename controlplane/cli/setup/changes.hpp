@@ -29,6 +29,8 @@ std::vector<Change> drop_in_changes(System& system,
 // The change, if any, after which the control plane's unit waits for the mount of this directory.
 // Empty: for no other than the usual one.
 std::vector<Change> store_mount_changes(System& system, const std::string& directory);
+// The change, if any, after which the unit of sluice-jobs can write to its directory.
+std::vector<Change> jobs_drop_in_changes(System& system, const config::Jobs& jobs);
 Change secret_change(System& system, const std::string& path, const std::string& what,
                      std::function<Result<std::string>()> text);
 Result<std::string> new_key();

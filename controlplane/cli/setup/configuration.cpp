@@ -51,6 +51,24 @@ Result<config::Config> checked(const std::string& text, const std::string& file)
   return fail(ErrorCode::kInvalidArgument, std::move(message));
 }
 
+Status adopt(Configuration& configuration, Result<std::string> text, const std::string& file) {
+  auto config = text ? checked(*text, file) : std::unexpected(text.error());
+  if (!config) return std::unexpected(config.error());
+  configuration.text = std::move(*text);
+  configuration.config = std::move(*config);
+  return {};
+}
+
+Status add_port(Configuration& configuration, std::string_view yaml, const std::string& file) {
+  config::Report report{file};
+  auto port = config::parse_yaml(yaml, report);
+  auto document = config::parse_yaml(configuration.text, report);
+  if (!port || !document) return fail(ErrorCode::kInvalidArgument, "it is not valid YAML");
+  for (config::Node& section : document->children)
+    if (section.key == "ports") section.children.push_back(*port);
+  return adopt(configuration, config::rewrite(configuration.text, *document), file);
+}
+
 Value gateway_port(const config::Port& port) {
   Words addresses;
   for (const auto& prefix : port.addresses)
@@ -248,19 +266,31 @@ Result<Configuration> configure(const System& system, const Cards& cards, const 
 
 Status add_gateway_port(Configuration& configuration, const std::string& file) {
   if (std::ranges::any_of(configuration.config.ports, &config::Port::gateway)) return {};
-  config::Report report{file};
-  auto port = config::parse_yaml(
-      "{name: gateway, device: local, gateway: true, addresses: [169.254.2.1/29]}", report);
-  auto document = config::parse_yaml(configuration.text, report);
-  if (!port || !document) return fail(ErrorCode::kInvalidArgument, file + " is not valid YAML");
-  for (config::Node& section : document->children)
-    if (section.key == "ports") section.children.push_back(*port);
-  auto text = config::rewrite(configuration.text, *document);
-  auto config = text ? checked(*text, file) : std::unexpected(text.error());
-  if (!config) return fail(config.error(), "cannot add the gateway's port to " + file);
-  configuration.text = std::move(*text);
-  configuration.config = std::move(*config);
-  return {};
+  const auto ok =
+      add_port(configuration,
+               "{name: gateway, device: local, gateway: true, addresses: [169.254.2.1/29]}", file);
+  return ok ? ok : fail(ok.error(), "cannot add the gateway's port to " + file);
+}
+
+Status enable_jobs(Configuration& configuration, std::size_t tenant_index,
+                   const std::string& file) {
+  const config::Tenant tenant = configuration.config.tenants[tenant_index];
+  if (tenant.seal == config::Seal::kOff) {
+    return fail(ErrorCode::kUnsupported,
+                fmt::format("jobs need encryption, but tenant {0} has 'seal: off'; first run: "
+                            "sluice config set tenants.{0}.seal offered && sluice config commit",
+                            tenant.name));
+  }
+  Status ok;
+  if (local_port_of(configuration.config) == nullptr)
+    ok = add_port(configuration, "{name: jobs, device: local, addresses: [169.254.3.1/29]}", file);
+  if (ok && !tenant.jobs) {
+    ok = adopt(
+        configuration,
+        config::set_keys(configuration.text, {"tenants", tenant_index}, {scalar("jobs", true)}),
+        file);
+  }
+  return ok ? ok : fail(ok.error(), "cannot enable jobs in " + file);
 }
 
 std::string beside(const std::string& file, const std::string& name) {

@@ -28,5 +28,7 @@ std::string beside(const std::string& file, const std::string& name);
 const config::Port* local_port_of(const config::Config& config);
 // Adds a port for gateways unless there is one.
 Status add_gateway_port(Configuration& configuration, const std::string& file);
+// Also adds a local port for sluice-jobs unless there is one.
+Status enable_jobs(Configuration& configuration, std::size_t tenant_index, const std::string& file);
 
 }  // namespace sluice::cli::setup

@@ -10,7 +10,6 @@
 #include <ranges>
 #include <thread>
 
-#include "sluice/agent/local_port.hpp"
 #include "sluice/base/unique_fd.hpp"
 
 namespace sluice::cli::setup {
@@ -18,13 +17,8 @@ namespace {
 
 using std::chrono::seconds;
 
-struct Daemon {
-  const char* program;
-  const char* lock;  // in the run directory; has the process id
-};
 constexpr std::array kDaemons = {Daemon{"sluice-dataplane", "dataplane.lock"},
                                  Daemon{"sluice-controlplane", "controlplane.pid"}};
-constexpr Daemon kGateway{"sluice-gateway", "gateway.pid"};
 // Reading a large store takes minutes; see TimeoutStartSec in the control plane's unit.
 constexpr seconds kLongestStart{900};
 
@@ -151,50 +145,60 @@ std::string Daemons::gateway_file() const {
   return std::filesystem::path(file_).parent_path() / "gateway.yaml";
 }
 
-bool Daemons::has_gateway_unit() const {
-  return has_units_ && system_.must_run({"systemctl", "cat", kGateway.program});
+bool Daemons::has_unit(const Daemon& daemon) const {
+  return has_units_ && system_.must_run({"systemctl", "cat", daemon.program});
 }
 
-bool Daemons::gateway_runs() const {
+bool Daemons::has_user(const Daemon& daemon) const {
+  return system_.machine().read("/etc/passwd").contains(fmt::format("\n{}:", daemon.program));
+}
+
+bool Daemons::runs(const Daemon& daemon) const {
   const auto is = [&](const char* state) {
-    return system_.must_run({"systemctl", state, kGateway.program}).has_value();
+    return system_.must_run({"systemctl", state, daemon.program}).has_value();
   };
-  return holder_of(kGateway.lock) != 0 ||
-         (has_gateway_unit() && is("is-active") && is("is-enabled"));
+  return holder_of(daemon.lock) != 0 || (has_unit(daemon) && is("is-active") && is("is-enabled"));
 }
 
 Status Daemons::start_gateway() {
-  Words words{kGateway.program, "--config", gateway_file()};
-  if (auto ok = system_.must_run({words[0], words[1], words[2], "--check"}); !ok) return ok;
-  if (has_gateway_unit()) {
-    const auto ok = system_.must_run({"systemctl", "enable", "--now", kGateway.program});
-    return ok ? ok : fail(ok.error(), "see 'journalctl -u sluice-gateway'");
+  const std::string file = gateway_file();
+  if (auto ok = system_.must_run({kGateway.program, "--config", file, "--check"}); !ok) return ok;
+  return launch(kGateway, "the gateway", {kGateway.program, "--config", file});
+}
+
+Status Daemons::start_jobs() {
+  return launch(kJobs, kJobs.program, {kJobs.program, "--socket", run_dir_ + "/jobs.sock"});
+}
+
+Status Daemons::launch(const Daemon& daemon, std::string_view title, Words words) {
+  if (has_unit(daemon)) {
+    const auto ok = system_.must_run({"systemctl", "enable", "--now", daemon.program});
+    return ok ? ok : fail(ok.error(), fmt::format("see 'journalctl -u {}'", daemon.program));
   }
-  words.insert(words.end(), {"--pid-file", fmt::format("{}/{}", run_dir_, kGateway.lock)});
-  // Without its package the user is missing.
-  if (system_.machine().read("/etc/passwd").contains(fmt::format("\n{}:", agent::kGatewayUser)))
-    words.insert(words.end(), {"--user", agent::kGatewayUser});
-  const std::string log = log_of(kGateway.program);
+  const std::string pid_file = fmt::format("{}/{}", run_dir_, daemon.lock);
+  words.insert(words.end(), {"--pid-file", pid_file});
+  if (has_user(daemon)) words.insert(words.end(), {"--user", daemon.program});
+  const std::string log = log_of(daemon.program);
   const auto pid = system_.spawn(words, log);
   if (!pid) return std::unexpected(pid.error());
-  // It writes its file once it listens. Trying the lock now could keep it from getting it.
+  // It writes its file once it has started. Trying the lock now could keep it from getting it.
   for (int tries = 0; tries < 1000 && !system_.has_ended(*pid); ++tries) {
-    if (system_.line(words[4]) == std::to_string(*pid)) return {};
+    if (system_.line(pid_file) == std::to_string(*pid)) return {};
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
-  return fail(ErrorCode::kUnavailable, "the gateway failed to start; its log ends with:\n" +
-                                           last_lines(system_.machine().read(log), 4));
+  return fail(ErrorCode::kUnavailable,
+              fmt::format("{} failed to start; its log ends with:\n{}", title,
+                          last_lines(system_.machine().read(log), 4)));
 }
 
-Status Daemons::enable_gateway() {
-  return has_gateway_unit() ? system_.must_run({"systemctl", "enable", kGateway.program})
-                            : Status();
+Status Daemons::enable_at_boot(const Daemon& daemon) {
+  return has_unit(daemon) ? system_.must_run({"systemctl", "enable", daemon.program}) : Status();
 }
 
-Status Daemons::stop_gateway() {
-  if (const pid_t pid = holder_of(kGateway.lock); pid != 0) return system_.end(pid);
-  if (!has_gateway_unit()) return {};
-  return system_.must_run({"systemctl", "disable", "--now", kGateway.program});
+Status Daemons::stop(const Daemon& daemon) {
+  if (const pid_t pid = holder_of(daemon.lock); pid != 0) return system_.end(pid);
+  if (!has_unit(daemon)) return {};
+  return system_.must_run({"systemctl", "disable", "--now", daemon.program});
 }
 
 }  // namespace sluice::cli::setup

@@ -1,5 +1,5 @@
-// Starts and stops the two daemons of a router, and its gateway: through systemd if it has units
-// for this configuration, otherwise directly. One thread.
+// Starts and stops the two daemons of a router, and its optional ones: through systemd if it has
+// units for this configuration, otherwise directly. One thread.
 #pragma once
 
 #include <string>
@@ -8,6 +8,13 @@
 #include "controlplane/cli/setup/system.hpp"
 
 namespace sluice::cli::setup {
+
+struct Daemon {
+  const char* program;
+  const char* lock;  // in the run directory; has the process id
+};
+inline constexpr Daemon kGateway{"sluice-gateway", "gateway.pid"};
+inline constexpr Daemon kJobs{"sluice-jobs", "jobs.pid"};
 
 class Daemons {
  public:
@@ -25,20 +32,23 @@ class Daemons {
   // What the dataplane's check has warned of at the last start.
   const Words& warnings() const noexcept { return warnings_; }
 
-  // The same for sluice-gateway, whose configuration lies beside the router's. Its unit is enabled
-  // while it runs.
-  std::string gateway_file() const;
-  bool gateway_runs() const;
+  // The same for the optional daemons, whose units are enabled while they run.
+  bool runs(const Daemon& daemon) const;
   Status start_gateway();
-  Status enable_gateway();  // from the next boot on
-  Status stop_gateway();
+  Status start_jobs();
+  Status enable_at_boot(const Daemon& daemon);
+  Status stop(const Daemon& daemon);
+  // Their packages create users with the programs' names.
+  bool has_user(const Daemon& daemon) const;
+  std::string gateway_file() const;  // beside the router's configuration
 
   // The log of a daemon that was started directly.
   static std::string log_of(std::string_view program);
 
  private:
   pid_t holder_of(std::string_view lock) const;
-  bool has_gateway_unit() const;
+  bool has_unit(const Daemon& daemon) const;
+  Status launch(const Daemon& daemon, std::string_view title, Words words);
   Status check();
   Status wait_until_ready(const std::vector<pid_t>& spawned);
   std::string end_of_logs();

@@ -9,6 +9,7 @@
 #include "config/load/drop_ins.hpp"
 #include "controlplane/cli/setup/changes.hpp"
 #include "controlplane/cli/setup/configuration.hpp"
+#include "controlplane/cli/setup/jobs.hpp"
 #include "controlplane/cli/setup/kernel.hpp"
 #include "controlplane/cli/setup/needs.hpp"
 #include "controlplane/cli/setup/sizing.hpp"
@@ -55,6 +56,8 @@ class Planner {
       if (auto ok = check_sessions(system_, old, next_.config, wishes_.forced); !ok)
         return std::unexpected(ok.error());
     }
+    if (auto ok = plan_jobs(system_, wishes_, next_, plan_); !ok)
+      return std::unexpected(ok.error());
     plan_.config = std::move(next_.config);
     return std::move(plan_);
   }
@@ -328,12 +331,12 @@ class Planner {
     if (gets_pass || system_.machine().exists(pass)) plan_.gateway_pass = pass;
     hide_keys();
     if (plan_.starts_after_reboot) {
-      add({"enable the gateway", {}, [daemons] { return daemons->enable_gateway(); }, {}});
-    } else if (!daemons->gateway_runs()) {
+      add({"enable the gateway", {}, [daemons] { return daemons->enable_at_boot(kGateway); }, {}});
+    } else if (!daemons->runs(kGateway)) {
       add({"start the gateway",
            {},
            [daemons] { return daemons->start_gateway(); },
-           [daemons] { return daemons->stop_gateway(); },
+           [daemons] { return daemons->stop(kGateway); },
            !wishes_.with_gateway});
     }
     return {};
@@ -390,10 +393,11 @@ Result<Plan> plan_undo(System& system, const std::string& file, const Words& for
     return std::unexpected(ok.error());
   plan.daemons = std::make_unique<Daemons>(system, file, plan.config.router.run_dir);
   Daemons* const daemons = plan.daemons.get();
-  if (system.machine().exists(daemons->gateway_file()) && daemons->gateway_runs()) {
+  if (system.machine().exists(daemons->gateway_file()) && daemons->runs(kGateway)) {
     plan.changes.push_back(
-        {"stop the gateway", {}, [daemons] { return daemons->stop_gateway(); }, {}});
+        {"stop the gateway", {}, [daemons] { return daemons->stop(kGateway); }, {}});
   }
+  plan_jobs_undo(system, plan);
   const bool is_enabled = daemons->has_units() && daemons->is_enabled();
   if (is_enabled || daemons->running() != 0 || !taken->empty())
     plan.changes.push_back({"stop the router", {}, [daemons] { return daemons->stop(); }, {}});

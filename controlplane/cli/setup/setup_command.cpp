@@ -25,7 +25,8 @@ namespace {
 // Options that describe a new configuration, and those that say how to take the cards.
 constexpr const char* kOfConfiguration[] = {"default-route", "tenant", "workers", "kernel-driver",
                                             "replace"};
-constexpr const char* kOfCards[] = {"port", "local", "force", "no-iommu", "boot-loader", "gateway"};
+constexpr const char* kOfCards[] = {"port",        "local",   "force", "no-iommu",
+                                    "boot-loader", "gateway", "jobs"};
 
 // systemd runs these modes, possibly while another setup waits for the router to start.
 bool is_for_unit(const Invocation& args) {
@@ -64,7 +65,8 @@ Result<Wishes> wishes_of(const Context& c) {
                 .no_iommu = args.has("no-iommu"),
                 .boot_loader = args.has("boot-loader"),
                 .replace = args.has("replace"),
-                .with_gateway = args.has("gateway")};
+                .with_gateway = args.has("gateway"),
+                .with_jobs = args.has("jobs")};
   for (const auto& text : args.all("port")) {
     auto port = parse_port(text);
     if (!port) return std::unexpected(port.error());
@@ -108,7 +110,7 @@ Result<bool> complete_wishes(const Context& c, const Cards& cards, bool is_confi
   if (wishes.names_ports()) return false;
   if (is_configured && !wishes.replace) {
     for (const char* name : kOfConfiguration) {
-      if (!c.args.has(name)) continue;
+      if (!c.args.has(name) || (wishes.with_jobs && std::string_view(name) == "tenant")) continue;
       return wrong_usage(fmt::format(
           "{} exists; --{} applies only when ports are set up, so it needs --port or --local",
           wishes.file, name));

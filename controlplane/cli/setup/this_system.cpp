@@ -163,7 +163,7 @@ bool ThisSystem::has_ended(pid_t spawned) {
 }
 
 Status ThisSystem::end(pid_t daemon) {
-  constexpr int kEndsWithinMs = 30'000;  // as in the control plane's unit
+  constexpr int kEndsWithinMs = 45'000;  // the longest TimeoutStopSec of the units
   // The header of glibc 2.36 declares pidfd_open() for C only.
   const UniqueFd process(static_cast<int>(::syscall(SYS_pidfd_open, daemon, 0)));
   // A daemon in another container has written the process id that it has there.

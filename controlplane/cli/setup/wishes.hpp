@@ -32,6 +32,7 @@ struct Wishes {
   bool boot_loader = false;
   bool replace = false;
   bool with_gateway = false;  // sluice-gateway
+  bool with_jobs = false;     // sluice-jobs, for `tenant`
 
   // False: the configuration that exists says what the router has.
   bool names_ports() const noexcept { return local || !ports.empty(); }
