@@ -15,6 +15,7 @@
 #include "config/os/read_file.hpp"
 #include "controlplane/cli/dev/build_tree.hpp"
 #include "controlplane/cli/dev/files.hpp"
+#include "controlplane/cli/dev/jobs.hpp"
 #include "controlplane/cli/dev/mcp_servers.hpp"
 #include "controlplane/cli/dev/router.hpp"
 #include "controlplane/cli/setup/system.hpp"
@@ -205,8 +206,9 @@ Outcome run_command(Context& c, Processes& processes, const std::string& program
   return kCannotRun;
 }
 
-std::function<void()> printer_of(Context& c, Processes& processes) {
-  return [&c, &processes] {
+std::function<void()> notification_handler(Context& c, Processes& processes, JobsLauncher& jobs) {
+  return [&c, &processes, &jobs] {
+    jobs.handle_notifications();
     for (const std::string& text : take_bridge_messages(processes))
       c.environment.err(fmt::format("{}: {}\n", kBridge, printable(text)));
   };
@@ -242,10 +244,12 @@ Outcome run_router(Context& c, const std::string& program, bool& was_interrupted
         "warning: the gateway accepts plain HTTP at {}; use it only on a network that you trust\n",
         to_string(*addresses.gateway)));
   }
+  JobsLauncher jobs(folder, processes, c.environment.err);
+  jobs.resume();
   folder.set_ready(true);
   if (program.empty())
     c.print(c.json ? variables_text(c, *variables) : welcome(c, folder, *variables, *servers));
-  const auto meanwhile = c.args.has("mcp") ? printer_of(c, processes) : nullptr;
+  const auto meanwhile = notification_handler(c, processes, jobs);
   Outcome outcome = program.empty() ? processes.wait_for_end(meanwhile)
                                     : run_command(c, processes, program, *variables, meanwhile);
   folder.set_ready(false);

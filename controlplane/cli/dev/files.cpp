@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "config/change/edit.hpp"
+#include "config/change/rewrite.hpp"
 #include "config/os/machine.hpp"
 #include "config/os/private_file.hpp"
 #include "config/os/read_file.hpp"
@@ -66,12 +67,46 @@ int free_core() {
   return std::max(::sched_getcpu(), 0);
 }
 
+// A directory that the user has chosen stays. Ours follows the folder when that is moved.
+Result<std::string> with_jobs_directory(const std::string& text, const config::Config& now,
+                                        const Folder& folder) {
+  const std::string& present = now.jobs.directory;
+  const std::string ours = folder.file("dev.jobs");
+  const bool is_chosen = present != config::Jobs().directory && !present.ends_with("/dev.jobs");
+  if (is_chosen || present == ours) return text;
+  return config::set_keys(text, {"jobs"}, {text_value("directory", ours)});
+}
+
+// Removes the first tenant's key, because `jobs: false` would outlast `--seal off`.
+Result<std::string> without_jobs(const std::string& text) {
+  config::Report report{std::string()};
+  auto document = config::parse_yaml(text, report);
+  if (!document) return text;
+  for (config::Node& section : document->children) {
+    if (section.key != "tenants") continue;
+    std::erase_if(section.children.front().children,
+                  [](const config::Node& node) { return node.key == "jobs"; });
+  }
+  return config::rewrite(text, *document);
+}
+
+bool mentions_jobs(const std::string& text, std::size_t tenant_index) {
+  config::Report report{std::string()};
+  const auto document = config::parse_yaml(text, report);
+  const config::Node* tenants = document ? document->find("tenants") : nullptr;
+  return tenants != nullptr && tenant_index < tenants->children.size() &&
+         tenants->children[tenant_index].find("jobs") != nullptr;
+}
+
 // Returns the text with the keys that depend on this start.
 Result<std::string> fitted(std::string text, const config::Config& now, const Folder& folder,
                            const std::string& seal) {
   Result<std::string> next = std::move(text);
   if (!seal.empty())
     next = config::set_keys(*next, {"tenants", std::size_t{0}}, {text_value("seal", seal)});
+  if (next && seal == "off" && now.tenants.front().jobs) next = without_jobs(*next);
+  if (next && std::ranges::any_of(now.tenants, &config::Tenant::jobs))
+    next = with_jobs_directory(*next, now, folder);
   const std::string state = folder.file("dev.state");
   if (next && (now.router.run_dir != folder.run_dir() || now.router.state_dir != state)) {
     next =
@@ -136,6 +171,20 @@ Result<config::Config> configure_router(const Folder& folder, const std::string&
   const std::string key = folder.file("dev.key");
   return wrong_file(config.error().message(),
                     config.error().message().starts_with(key) ? key : file);
+}
+
+Result<std::string> with_jobs(const std::string& text, const Folder& folder, std::uint16_t tenant) {
+  const std::string file = folder.file(kRouterFile);
+  const auto now = config::parse(text, file);
+  if (!now) return std::unexpected(now.error());
+  const auto found = std::ranges::find(now->tenants, tenant, &config::Tenant::id);
+  if (found == now->tenants.end()) return unfit(fmt::format("{} has no tenant {}", file, tenant));
+  const auto index = static_cast<std::size_t>(found - now->tenants.begin());
+  if (!found->jobs && mentions_jobs(text, index))
+    return unfit(fmt::format("tenant {} has 'jobs: false' in {}", found->name, file));
+  setup::Configuration next{.text = text, .config = *now};
+  if (auto ok = setup::enable_jobs(next, index, file); !ok) return std::unexpected(ok.error());
+  return with_jobs_directory(next.text, *now, folder);
 }
 
 Result<config::Gateway> configure_gateway(const Folder& folder, const config::Port& port,

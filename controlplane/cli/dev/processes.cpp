@@ -17,6 +17,7 @@
 #include <set>
 #include <sstream>
 
+#include "config/os/dev_notice.hpp"
 #include "config/os/machine.hpp"
 #include "config/os/spawn.hpp"
 #include "controlplane/cli/setup/system.hpp"
@@ -119,7 +120,9 @@ Status Processes::start(Daemon daemon) {
   // Under systemd they would speak for the unit. The others are those of another router.
   Variables variables = {
       {"NOTIFY_SOCKET", ""}, {"WATCHDOG_USEC", ""}, {"SLUICE_PASS", ""}, {"SLUICE_ROUTERS", ""}};
-  if (!daemon.ready_variable.empty()) variables.emplace_back("NOTIFY_SOCKET", socket->address());
+  variables.emplace_back(
+      daemon.ready_variable.empty() ? config::kDevSocketVariable : "NOTIFY_SOCKET",
+      socket->address());
   variables.insert(variables.end(), daemon.variables.begin(), daemon.variables.end());
   const auto pid = config::spawn(
       daemon.words[0], daemon.words,

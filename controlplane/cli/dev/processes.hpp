@@ -29,7 +29,7 @@ struct Daemon {
   int end_signal = SIGTERM;
   Variables variables = {};
   // The daemon is ready when it sets this sd_notify variable to 1. If the name is empty, the daemon
-  // gets no notification socket.
+  // gets the socket in SLUICE_DEV_SOCKET instead of NOTIFY_SOCKET.
   std::string ready_variable = "READY";
 };
 
