@@ -21,6 +21,7 @@
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/store_stream.hpp"
 #include "controlplane/cli/store/backups.hpp"
+#include "controlplane/cli/store/jobs_files.hpp"
 #include "controlplane/cli/store/scratch.hpp"
 #include "controlplane/store/file/fs.hpp"
 #include "controlplane/store/maintenance.hpp"
@@ -192,6 +193,30 @@ class Collector {
     }
   }
 
+  // The list refers to the descriptors in `opened`.
+  void add_jobs(const std::string& file, const config::Config& config, JobsFiles& opened) {
+    // The default directory may belong to another router on this machine.
+    const bool is_ours = file == config::kDefaultPath ||
+                         config.jobs.directory != config::Jobs().directory ||
+                         std::ranges::any_of(config.tenants, &config::Tenant::jobs);
+    if (!status_ || !is_ours) return;
+    auto found = open_jobs_files(config.jobs);
+    if (!found) {
+      status_ = std::unexpected(found.error());
+      return;
+    }
+    opened = std::move(*found);
+    for (const auto& [name, content, bytes] : opened.files) {
+      files_.push_back({.role = Role::kJobs,
+                        .path = name,
+                        .bytes = bytes,
+                        .source = fmt::format("/proc/self/fd/{}", content.get())});
+      set_owner(files_.back(), opened.directory);
+    }
+    if (!opened.database_file.empty())
+      add(Role::kNamed, opened.database_file, opened.database_file);
+  }
+
   Result<std::vector<SavedFile>> take() {
     if (status_) return std::move(files_);
     const bool is_denied = status_.error().code() == ErrorCode::kPermissionDenied;
@@ -261,25 +286,35 @@ std::string saved_text(const Context& c, const std::string& path, const BackupLi
   const auto count = [&](Role role) {
     return static_cast<std::uint64_t>(std::ranges::count(list.files, role, &SavedFile::role));
   };
+  const bool has_jobs = std::ranges::any_of(list.files, [](const SavedFile& file) {
+    return file.role == Role::kJobs && file.path == "jobs.db";
+  });
+  const char* jobs =
+      has_jobs
+          ? "It also contains the stored jobs and their key.\n"
+          : "It also contains jobs.key, but not the jobs; back up their database separately.\n";
   if (c.json) {
     JsonWriter json;
     json.begin_object().member("file", path).member("router", list.router).member("bytes", bytes);
     json.member("store", count(Role::kStore) != 0).member("cluster_keys", count(Role::kKeys) != 0);
     json.member("named_files", count(Role::kNamed)).member("drop_ins", count(Role::kDropIn));
+    if (count(Role::kJobs) != 0) json.member("jobs_key", true).member("jobs", has_jobs);
     return json.list("warnings", warnings).end_object().take();
   }
   return fmt::format(
       "{}: router {}, {}\n"
       "It contains the configuration with its history, {} that it refers to, {}{}{}.\n"
-      "Keep it as secret as the router's keys, and on another machine.\n",
+      "{}Keep it as secret as the router's keys, and on another machine.\n",
       printable(path), printable(list.router), bytes_text(bytes),
       counted(count(Role::kNamed), "file"), counted(count(Role::kDropIn), "drop-in"),
       count(Role::kKeys) != 0 ? ", the cluster's keys" : "",
-      count(Role::kStore) != 0 ? " and the store" : "; there is no store yet");
+      count(Role::kStore) != 0 ? " and the store" : "; there is no store yet",
+      count(Role::kJobs) != 0 ? jobs : "");
 }
 
-// The list names files in `scratch`. `path`: of the backup; empty for a pipe.
-Result<BackupList> collect(Context& c, const fs::path& path, std::optional<Scratch>& scratch) {
+// The list names files in `scratch` and `jobs`. `path`: of the backup; empty for a pipe.
+Result<BackupList> collect(Context& c, const fs::path& path, std::optional<Scratch>& scratch,
+                           JobsFiles& jobs) {
   std::error_code error;
   const auto router = find_router(c);
   if (!router) return std::unexpected(router.error());
@@ -310,6 +345,7 @@ Result<BackupList> collect(Context& c, const fs::path& path, std::optional<Scrat
     collector.add_configuration(file, *config);
   }
   if (scratch) collector.add_folder(Role::kStore, scratch->store());
+  collector.add_jobs(file, *config, jobs);
   auto files = collector.take();
   if (!files) return std::unexpected(files.error());
   return BackupList{.router = config->router.name,
@@ -332,7 +368,8 @@ Outcome back_up(Context& c) {
     if (auto ok = check_place(c, path); !ok) return std::unexpected(ok.error());
   }
   std::optional<Scratch> scratch;
-  const auto list = collect(c, path, scratch);
+  JobsFiles jobs;
+  const auto list = collect(c, path, scratch, jobs);
   if (!list) return std::unexpected(list.error());
   ProgressLine progress(c, "writing");
   const BytesDone tell = [&](std::uint64_t done, std::uint64_t total) {

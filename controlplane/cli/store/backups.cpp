@@ -31,8 +31,9 @@ constexpr std::size_t kMaxListBytes = 64 << 20;
 constexpr std::string_view kListName = "sluice-backup";
 constexpr std::string_view kHashName = "sha256";
 constexpr std::uint64_t kFormat = 1;
-constexpr std::array<std::string_view, 7> kRoles = {"configuration", "history", "named", "keys",
-                                                    "members",       "drop-in", "store"};
+constexpr std::uint64_t kFormatWithJobs = 2;  // Releases before 0.5.0 cannot read it.
+constexpr std::array<std::string_view, 8> kRoles = {"configuration", "history", "named", "keys",
+                                                    "members",       "drop-in", "store", "jobs"};
 
 std::uint64_t in_blocks(std::uint64_t bytes) {
   return (bytes + kBlock - 1) / kBlock * kBlock;
@@ -126,7 +127,7 @@ Status copy_source(const SavedFile& file, const Take& take) {
 bool has_valid_path(const SavedFile& file) {
   const std::string& path = file.path;
   if (path.empty() || path.contains('\n') || path.contains('\0')) return false;
-  if (file.role == Role::kHistory || file.role == Role::kStore)
+  if (file.role == Role::kHistory || file.role == Role::kStore || file.role == Role::kJobs)
     return !path.contains('/') && path != "." && path != "..";
   if (file.role == Role::kDropIn)
     return path.starts_with("/etc/systemd/system/sluice-") && !path.contains("/../");
@@ -134,8 +135,10 @@ bool has_valid_path(const SavedFile& file) {
 }
 
 std::string text_of(const BackupList& list) {
-  std::string text = fmt::format("format {}\nrouter {}\nrelease {}\ntime-ns {}\n", kFormat,
-                                 list.router, list.release, list.time_ns);
+  const bool has_jobs = std::ranges::count(list.files, Role::kJobs, &SavedFile::role) != 0;
+  std::string text =
+      fmt::format("format {}\nrouter {}\nrelease {}\ntime-ns {}\n",
+                  has_jobs ? kFormatWithJobs : kFormat, list.router, list.release, list.time_ns);
   for (const SavedFile& file : list.files) {
     text += fmt::format("{} {:o} {} {} {} {}\n", kRoles[static_cast<std::size_t>(file.role)],
                         file.mode, file.user, file.group, file.bytes, file.path);
@@ -299,7 +302,9 @@ Result<BackupFile> BackupFile::open(const std::string& given, const BytesDone& p
   const auto text = part_of(file.get(), path, kBlock, *bytes);
   if (!text) return std::unexpected(text.error());
   std::string_view rest = *text;
-  if (cut(rest, '\n') != fmt::format("format {}", kFormat))
+  const std::string_view format = cut(rest, '\n');
+  if (format != fmt::format("format {}", kFormat) &&
+      format != fmt::format("format {}", kFormatWithJobs))
     return refused(path, "was written by a later release of Sluice; install that release");
   auto list = parse_list(rest, kBlock + in_blocks(*bytes), size - kTailBytes);
   if (!list) return refused(path, "is damaged: its list of files is invalid");

@@ -26,6 +26,7 @@ struct SavedFile {
     kMembers,  // of the cluster, as last known
     kDropIn,   // of a systemd unit
     kStore,    // `path` is a name in that directory
+    kJobs,     // `path` is a name in the directory of sluice-jobs
   };
   Role role = Role::kConfiguration;
   std::string path;

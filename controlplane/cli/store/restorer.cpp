@@ -16,6 +16,7 @@
 #include <filesystem>
 #include <ranges>
 #include <set>
+#include <tuple>
 
 #include "config/change/edit.hpp"
 #include "config/change/history.hpp"
@@ -77,7 +78,7 @@ std::optional<unsigned> id_of_owner(const std::string& name, bool is_group) {
 }
 
 bool is_folder(const Place& place) {
-  return place.role == Role::kHistory || place.role == Role::kStore;
+  return place.role == Role::kHistory || place.role == Role::kStore || place.role == Role::kJobs;
 }
 
 bool is_mount_point(const std::string& path) {
@@ -102,6 +103,8 @@ class Restorer {
       fs::remove_all(path, ignored);
     for (const std::string& folder : made_ | std::views::reverse)
       ::rmdir(folder.c_str());
+    if (!borrowed_.empty())
+      std::ignore = set_attributes(borrowed_, place_of(Role::kJobs).files.front(), 0700);
   }
   Restorer(const Restorer&) = delete;
   Restorer& operator=(const Restorer&) = delete;
@@ -127,7 +130,7 @@ class Restorer {
 
  private:
   const BackupList& list() const { return backup_.list(); }
-  // For the roles that always have one place: configuration, history and store.
+  // For the roles that have one place: configuration, history, store and, if there are any, jobs.
   Place& place_of(Role role) { return *std::ranges::find(done_.places, role, &Place::role); }
 
   Status read(const SavedFile& file, const std::function<Status(std::string_view)>& take) const {
@@ -206,6 +209,22 @@ class Restorer {
     return same && rest.empty() ? kSame : kOther;
   }
 
+  bool has_jobs() const {
+    return std::ranges::count(list().files, Role::kJobs, &SavedFile::role) != 0;
+  }
+
+  // The whole directory is replaced, so that no write-ahead log of another database remains.
+  void plan_jobs() {
+    const config::Jobs& jobs = done_.config.jobs;
+    done_.places.push_back({Role::kJobs, resolved(jobs.directory), {}});
+    done_.notes.emplace_back(
+        jobs.database_file.empty()
+            ? "jobs that were open in the backup will be marked as failed, because they may have "
+              "run since; list them with: sluice job list --state failed --tenant NAME"
+            : "the jobs are in PostgreSQL; if you restore that database too, run this before a "
+              "daemon starts: UPDATE sluice_head SET restored = 1");
+  }
+
   Status plan() {
     SavedFile first = list().files.front();
     done_.file = wishes_.file.empty() ? first.path : wishes_.file;
@@ -214,9 +233,10 @@ class Restorer {
     done_.places = {{Role::kConfiguration, real, {first}},
                     {Role::kHistory, real + ".history", {}},
                     {Role::kStore, resolved(done_.config.store.directory), {}}};
+    if (has_jobs()) plan_jobs();
     std::set<std::string> seen{real};
     for (const SavedFile& file : list().files | std::views::drop(1)) {
-      if (file.role == Role::kHistory || file.role == Role::kStore) {
+      if (file.role == Role::kHistory || file.role == Role::kStore || file.role == Role::kJobs) {
         place_of(file.role).files.push_back(file);
         continue;
       }
@@ -246,6 +266,14 @@ class Restorer {
                     "sluice-controlplane sluice-dataplane");
       }
       if (!path.ends_with(store::kLockName)) locks_.push_back(std::move(lock));
+    }
+    if (!has_jobs()) return {};
+    const std::string path = place_of(Role::kJobs).path + "/jobs.lock";
+    const UniqueFd& lock =
+        locks_.emplace_back(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+    if (lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
+      return fail(ErrorCode::kUnavailable,
+                  "sluice-jobs is running on this machine; first run: systemctl stop sluice-jobs");
     }
     return {};
   }
@@ -318,6 +346,11 @@ class Restorer {
 
   Status stage(const Place& place) {
     if (place.state == Place::State::kSame) return {};
+    // The directory's owner could otherwise redirect the writes with links.
+    if (place.role == Role::kJobs && place.state == Place::State::kEmpty) {
+      borrowed_ = place.path;
+      if (auto ok = set_attributes(place.path, SavedFile(), 0700); !ok) return ok;
+    }
     const std::string staged = staged_for(place);
     if (auto ok = make_folder(fs::path(staged).parent_path(), place); !ok) return ok;
     std::error_code ignored;
@@ -428,6 +461,7 @@ class Restorer {
   std::vector<UniqueFd> locks_;
   std::vector<std::string> staged_;
   std::vector<std::string> made_;  // directories
+  std::string borrowed_;           // the jobs directory, while it belongs to root
   std::set<std::string> lost_owners_;
   bool is_changed_ = false;  // although it has failed
 };

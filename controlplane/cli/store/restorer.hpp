@@ -19,7 +19,7 @@ struct RestoreWishes {
   bool only_plan = false;
 };
 
-// A file, or the directory of the history or of the store.
+// A file, or the directory of the history, the store or the jobs.
 struct RestoredPlace {
   enum class State : std::uint8_t { kMissing, kEmpty, kSame, kOther };  // before the restore
 
