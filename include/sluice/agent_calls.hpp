@@ -23,6 +23,8 @@
 namespace sluice {
 inline namespace agent_5 {
 
+class Job;
+
 namespace agent_detail {
 
 class Calls;
@@ -344,6 +346,8 @@ class Calls {
   explicit Calls(sluice_agent* agent) : agent_(agent) {}
 
  private:
+  friend class agent_5::Job;
+
   // The message whose handler runs in this thread, or nullptr.
   static const sluice_message* handled() noexcept { return work_of_this_thread().message; }
 

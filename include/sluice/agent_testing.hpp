@@ -36,7 +36,7 @@ class TestMessage : public Message {
     sluice_error error;
     const sluice_test_reply* reply = nullptr;
     if (sluice_test_message(data.data(), data.size(), &fields_, &reply, &error)) throw Error(error);
-    reply_.reset(reply);
+    reply_.reset(reply, sluice_test_free);
     Message::operator=(Message(fields_));
   }
 
@@ -59,6 +59,16 @@ class TestMessage : public Message {
     sluice_error error;
     if (sluice_test_set_tracestate(fields_, tracestate.c_str(), &error) != 0) throw Error(error);
   }
+  // Makes it an attempt of a job. The result can save a checkpoint before the handler runs, and
+  // load it afterwards.
+  JobAttempt set_job(unsigned attempt = 1, const std::string& id = {}) {
+    sluice_error error;
+    if (sluice_test_set_job(fields_, id.empty() ? nullptr : id.c_str(), attempt, &error) != 0)
+      throw Error(error);
+    sluice_job_attempt made;
+    sluice_job_of(fields_, &made);
+    return JobAttempt({std::make_shared<TestMessage>(*this), fields_}, made);
+  }
   // To set `capability`, `from`, `type`, `priority` and `deadline_ns`.
   sluice_message& fields() noexcept { return *fields_; }
 
@@ -74,8 +84,7 @@ class TestMessage : public Message {
 
  private:
   sluice_message* fields_ = nullptr;
-  std::unique_ptr<const sluice_test_reply, decltype(&sluice_test_free)> reply_{nullptr,
-                                                                               sluice_test_free};
+  std::shared_ptr<const sluice_test_reply> reply_;
 };
 
 inline TestMessage test_message(std::string_view data) {

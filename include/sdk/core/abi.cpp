@@ -22,31 +22,6 @@
 namespace sluice::agentlib {
 namespace {
 
-// Copies a struct of the program. Older programs have a shorter one, whose missing fields become 0.
-// Newer programs have a longer one, which is an error if they set fields that this library lacks.
-template <class T>
-std::optional<T> whole(const T* given, std::string_view name, sluice_error* error) {
-  constexpr std::size_t kMost = 4096;
-  if (given == nullptr || given->size < sizeof given->size || given->size > kMost) {
-    tell(error, SLUICE_INVALID,
-         std::string(name) + ".size must be sizeof(sluice_" + std::string(name) + ")");
-    return std::nullopt;
-  }
-  const auto* bytes = reinterpret_cast<const char*>(given);
-  const std::size_t known = std::min(given->size, sizeof(T));
-  if (std::any_of(bytes + known, bytes + given->size, [](char byte) { return byte != 0; })) {
-    tell(error, SLUICE_INVALID,
-         "the program sets a field of sluice_" + std::string(name) +
-             " that this libsluice-agent, version " SLUICE_VERSION
-             ", does not support; update the library");
-    return std::nullopt;
-  }
-  if (known == sizeof(T)) return *given;
-  T all{};
-  std::memcpy(&all, given, known);
-  return all;
-}
-
 Result<Identity> identity_of(const sluice_options& options) {
   Identity identity;
   if (options.file != nullptr) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "sdk/core/abi.hpp"
+#include "sluice/base/random.hpp"
 
 namespace sluice::agentlib {
 namespace {
@@ -61,6 +62,15 @@ class TestRequester final : public sluice_test_reply, public RequestOwner {
     return ReplyOutcome::kTaken;
   }
 
+  std::optional<std::string> checkpoint() {
+    const std::lock_guard guard(mutex_);
+    return checkpoint_;
+  }
+  void save(std::string_view bytes) {
+    const std::lock_guard guard(mutex_);
+    checkpoint_ = bytes;
+  }
+
   void freed(std::uint64_t, bool) noexcept override {}
   void done(Message&, bool, std::uint16_t /*code*/) noexcept override {}
   bool is_awaited(std::uint64_t) noexcept override { return true; }
@@ -87,6 +97,7 @@ class TestRequester final : public sluice_test_reply, public RequestOwner {
   std::vector<const sluice_message*> pointers_;
   std::string joined_;
   std::string refusal_;
+  std::optional<std::string> checkpoint_;
   bool has_ended_ = false;
 };
 
@@ -117,6 +128,22 @@ ReplyOutcome record_reply(const Message& request, Bytes data, std::uint32_t flag
 ReadOutcome read_added_part(const Message& request, MessagePtr& part) {
   const auto requester = TestRequester::of(request);
   return requester ? requester->read(part) : ReadOutcome::kCancelled;
+}
+
+int load_test_checkpoint(const Message& request, sluice_message*& checkpoint, sluice_error* error) {
+  const auto requester = TestRequester::of(request);
+  if (!requester) return tell(error, SLUICE_CANCELLED, "this attempt has ended");
+  const auto saved = requester->checkpoint();
+  if (!saved) return 0;
+  checkpoint = copy_as_message(saved->data(), saved->size(), error).release();
+  return checkpoint != nullptr ? 0 : kFailed;
+}
+
+int save_test_checkpoint(const Message& request, std::string_view bytes, sluice_error* error) {
+  const auto requester = TestRequester::of(request);
+  if (!requester) return tell(error, SLUICE_CANCELLED, "this attempt has ended");
+  requester->save(bytes);
+  return 0;
 }
 
 #pragma GCC visibility push(default)
@@ -207,6 +234,21 @@ int sluice_test_set_tracestate(sluice_message* message, const char* tracestate,
     }
     return tell(error, SLUICE_INVALID,
                 "this function needs a tracestate, and a test request that has a traceparent");
+  });
+}
+
+int sluice_test_set_job(sluice_message* message, const char* id, uint32_t attempt,
+                        sluice_error* error) {
+  return guarded(error, kFailed, [&] {
+    const auto job = id == nullptr ? Id{random_bytes<sizeof(Id)>()} : parse_id(id);
+    if (!is_made_by_hand(message) || !job || attempt == 0) {
+      return tell(error, SLUICE_INVALID,
+                  "this function needs a request from sluice_test_message(), a UUID or NULL, and "
+                  "an attempt from 1");
+    }
+    message_of(message).job =
+        std::make_unique<JobOption>(JobOption{.attempt = Big32(attempt), .id = *job});
+    return 0;
   });
 }
 

@@ -19,5 +19,8 @@ inline bool is_made_by_hand(const sluice_message* message) noexcept {
 ReplyOutcome record_reply(const Message& request, Bytes data, std::uint32_t flags,
                           std::uint16_t code);
 ReadOutcome read_added_part(const Message& request, MessagePtr& part);
+// These implement sluice_job_load() and sluice_job_save() for such a request.
+int load_test_checkpoint(const Message& request, sluice_message*& checkpoint, sluice_error* error);
+int save_test_checkpoint(const Message& request, std::string_view bytes, sluice_error* error);
 
 }  // namespace sluice::agentlib

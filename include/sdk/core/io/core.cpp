@@ -404,6 +404,7 @@ std::optional<Event> Core::next(std::uint64_t deadline_ns) {
 }
 
 std::optional<Event> Core::take_event() {
+  fetches_events_ = true;
   if (driver_.router_event()) return std::exchange(driver_.router_event(), std::nullopt);
   while (!ready_calls_.empty()) {
     const std::uint64_t call = ready_calls_.pop();

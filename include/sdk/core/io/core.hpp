@@ -103,6 +103,10 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   Status allow(const char* capability, const std::optional<std::vector<std::string>>& callers);
   void done(Message& message, bool has_failed, std::uint16_t code) noexcept override;
   std::vector<sluice_counter> counters();
+  // Warns once for each pass, which is known by the time when it ends its jobs.
+  void warn_of_job_pass(const std::string& text, std::uint64_t ends_ms);
+  // Returns a number that orders the checkpoints of each attempt.
+  std::uint64_t next_save() noexcept { return ++saves_; }
 
  private:
   static constexpr std::uint64_t kTrialNs = 5 * kNsPerMs;
@@ -255,6 +259,9 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   std::atomic<bool> must_drain_ = false;  // from drain() to the next step()
   std::atomic<bool> is_drained_ = false;  // as in the engine, for readers without the lock
   std::uint32_t overflows_ = 0;           // of the sockets, as far as they are counted
+  std::atomic<std::uint64_t> saves_ = 0;
+  std::uint64_t warned_pass_end_s_ = 0;
+  bool fetches_events_ = false;
   std::thread thread_;
 };
 

@@ -1,5 +1,6 @@
 // What a service needs beyond messages: places of handlers, counters, and the orderly end.
 #include <cerrno>
+#include <cstdio>
 #include <string>
 
 #include "sdk/core/io/core.hpp"
@@ -75,6 +76,18 @@ void Core::count_overflows() noexcept {
   } else {
     tally.count(Counter::kDroppedSocket, more);
   }
+}
+
+void Core::warn_of_job_pass(const std::string& text, std::uint64_t ends_ms) {
+  Lock lock(mutex_);
+  const std::uint64_t end_s = (ends_ms + 500) / 1000;
+  if (end_s == 0 || std::exchange(warned_pass_end_s_, end_s) == end_s) return;
+  if (fetches_events_) {
+    driver_.warn({.reason = SLUICE_DENIED, .text = text});
+    return step(monotonic_ns());
+  }
+  lock.unlock();
+  std::fprintf(stderr, "sluice: %s\n", text.c_str());
 }
 
 std::vector<sluice_counter> Core::counters() {

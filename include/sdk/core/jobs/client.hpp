@@ -1,0 +1,100 @@
+// The client's side of config/manual/jobs-protocol.md, which the C API, the gateway and the CLI
+// share. An Operation decides what to send and when to give up, and does no I/O; perform() runs one
+// on an agent. An object is used by one thread at a time.
+#pragma once
+
+#include <cstdint>
+#include <expected>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "sdk/core/engine/failure.hpp"
+#include "sluice/agent.h"
+#include "sluice/agent/job_protocol.hpp"
+#include "sluice/base/ids.hpp"
+
+namespace sluice::job_client {
+
+inline constexpr char kDaemon[] = "@sluice/jobs";
+
+struct JobStatus {
+  std::string id;
+  std::string to;
+  std::string service;
+  std::string state;
+  std::uint32_t attempt = 0;
+  std::uint64_t due_ms = 0;  // Both count from the Unix epoch, and are 0 if they do not apply.
+  std::uint64_t ends_ms = 0;
+  std::optional<agentlib::Failure> error;
+  std::uint16_t type = 0;
+  Id from;
+  std::string warning;
+
+  static JobStatus of(const jobs::Fields& fields);
+  bool is_open() const { return state == "waiting" || state == "running"; }
+  // Returns why there is no result: the last error, a cancellation, or a timeout for an open job.
+  std::optional<agentlib::Failure> why_no_result() const;
+};
+
+struct Reply {
+  jobs::Fields fields;
+  std::string_view bytes;  // follow the first line
+  // After perform(), this owns the bytes.
+  std::unique_ptr<sluice_message, decltype(&sluice_free)> message{nullptr, sluice_free};
+
+  // Fails unless the daemon has sent the text.
+  static std::expected<Reply, agentlib::Failure> read(std::string_view text,
+                                                      const sluice_caller* sender);
+};
+
+struct Request {
+  std::string_view op;
+  jobs::Fields fields = {};  // A submission without `key` gets a random one.
+  std::string_view bytes = {};
+  std::uint32_t timeout_ms = 0;  // for the whole operation; 0: no limit
+  std::uint32_t wait_ms = 0;     // for the daemon, except in result, load and save; 0: 20 s
+};
+
+// Formats a duration for Request::fields.
+std::string seconds_text(std::uint64_t ms);
+
+class Operation {
+ public:
+  // One call to kDaemon. The payload is valid until the next one.
+  struct Call {
+    std::string_view payload;
+    std::uint32_t timeout_ms = 0;
+    std::uint32_t wait_ms = 0;
+  };
+
+  Operation(const Request& request, std::uint64_t now_ns);
+
+  Call next_call(std::uint64_t now_ns);
+  // Returns the nanoseconds to pause before the next call, or the error that ends the operation.
+  std::expected<std::uint64_t, agentlib::Failure> after_failure(agentlib::Failure failure,
+                                                                std::uint64_t now_ns);
+  // Returns false if `result` must ask again, because the job is open and there is time left.
+  bool ends_with(const Reply& reply, std::uint64_t now_ns) const;
+  // Makes the next call the last one.
+  void expire(std::uint64_t now_ns) noexcept { deadline_ns_ = resend_until_ns_ = now_ns; }
+
+ private:
+  std::string payload_;
+  std::size_t line_bytes_ = 0;
+  std::uint64_t deadline_ns_;
+  std::uint64_t resend_until_ns_;
+  std::uint64_t pause_ns_;
+  bool is_result_;
+  bool is_persistent_;
+  bool has_random_key_;
+  bool may_have_arrived_ = false;
+};
+
+// Blocks until the operation has ended. `base` may set the calls' parent and trace context. When
+// `result` times out, the reply is the status of the open job.
+std::expected<Reply, agentlib::Failure> perform(sluice_agent* agent, const Request& request,
+                                                const sluice_call& base = {});
+
+}  // namespace sluice::job_client

@@ -1,0 +1,124 @@
+// The part of the C++17 interface for submitters of durable jobs. Programs include
+// sluice/agent.hpp. Any thread may use a Job.
+//
+//   const sluice::Job job = agent.submit("@report/build", order, {.key = "order-7"});  // C++20
+//   std::cout << agent.job(job.id()).result(std::chrono::seconds(30)).text();
+#pragma once
+
+#include <sluice/agent.h>
+#include <sluice/agent_calls.hpp>
+#include <sluice/agent_message.hpp>
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <utility>
+
+namespace sluice {
+inline namespace agent_5 {
+
+struct JobOptions {
+  std::optional<std::string> key = {};  // Within a service, one key is one job. Default: random.
+  std::chrono::milliseconds delay = {};
+  unsigned attempts = 0;                           // 0: 15
+  std::chrono::milliseconds attempt_timeout = {};  // 0: no limit
+  std::chrono::milliseconds lifetime = {};         // after the delay; 0: 7 days
+  // These five have the same meaning as in CallOptions, and apply to each attempt.
+  std::optional<unsigned> priority = {};
+  Conversation conversation = {};
+  unsigned type = 0;
+  std::string traceparent = {};
+  std::string tracestate = {};
+  // These two concern only the submission.
+  std::chrono::milliseconds timeout = {};
+  std::chrono::milliseconds wait = {};  // for sluice-jobs; 0: 20 s
+};
+
+struct JobStatus {
+  using Time = std::optional<std::chrono::system_clock::time_point>;
+
+  std::string id;
+  sluice_job_state state = SLUICE_JOB_WAITING;
+  std::string to;
+  unsigned attempt = 0;
+  Time due;                    // when a waiting job may run
+  Time ends;                   // when an open job fails, because its lifetime or its pass expires
+  std::optional<Error> error;  // the last failure
+};
+
+// Refers to a stored job, which continues without this object. Must not outlive its agent.
+class Job {
+ public:
+  Job(sluice_agent* agent, std::string id) : agent_(agent), id_(std::move(id)) {}
+
+  const std::string& id() const noexcept { return id_; }
+  // Waits for the handler's reply, or throws the job's last error. A timeout cancels nothing.
+  Message result(std::chrono::milliseconds timeout = {}) const {
+    sluice_error error;
+    sluice_message* reply = nullptr;
+    if (sluice_job_result(agent_, id_.c_str(), agent_detail::Calls::ms(timeout), &reply, &error) !=
+        0)
+      throw Error(error);
+    return Message(reply);
+  }
+  JobStatus status() const { return ask(sluice_job_status); }
+  // A job that has ended stays as it is.
+  JobStatus cancel() const { return ask(sluice_job_cancel); }
+  // Starts a failed or cancelled job again.
+  JobStatus retry() const { return ask(sluice_job_retry); }
+
+ private:
+  friend class Agent;
+
+  static Job submit(sluice_agent* agent, const std::string& to, std::string_view data,
+                    const JobOptions& options) {
+    if (options.key && options.key->find('\0') != std::string::npos)
+      throw std::invalid_argument("the key of a job contains a zero byte");
+    CallOptions common{options.timeout,      options.priority, false,
+                       options.conversation, options.type,     options.wait};
+    common.traceparent = options.traceparent;
+    common.tracestate = options.tracestate;
+    const sluice_call call = agent_detail::Calls::call_of(to, data, common);
+    sluice_job_options terms{};
+    terms.size = sizeof terms;
+    terms.key = options.key ? options.key->c_str() : nullptr;
+    // A negative duration becomes a huge one, which the daemon rejects.
+    terms.delay_ms = static_cast<std::uint64_t>(options.delay.count());
+    terms.attempt_timeout_ms = static_cast<std::uint64_t>(options.attempt_timeout.count());
+    terms.lifetime_ms = static_cast<std::uint64_t>(options.lifetime.count());
+    terms.attempts = options.attempts;
+    sluice_job_info info;
+    sluice_error error;
+    if (sluice_job_submit(agent, &call, &terms, &info, &error) != 0) throw Error(error);
+    return Job(agent, info.id);
+  }
+
+  static JobStatus::Time time_of(std::uint64_t ms) {
+    if (ms == 0) return std::nullopt;
+    return std::chrono::system_clock::time_point(std::chrono::milliseconds(ms));
+  }
+
+  JobStatus ask(decltype(&sluice_job_status) operation) const {
+    sluice_job_info info;
+    sluice_error error;
+    if (operation(agent_, id_.c_str(), &info, &error) != 0) throw Error(error);
+    JobStatus all{info.id,
+                  static_cast<sluice_job_state>(info.state),
+                  info.to,
+                  info.attempt,
+                  time_of(info.due_ms),
+                  time_of(info.ends_ms),
+                  std::nullopt};
+    if (info.error.reason != SLUICE_OK) all.error.emplace(info.error);
+    return all;
+  }
+
+  sluice_agent* agent_;
+  std::string id_;
+};
+
+}  // namespace agent_5
+}  // namespace sluice
