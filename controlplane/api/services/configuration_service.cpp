@@ -29,13 +29,25 @@ bool lets_others_in(const config::Config& now, const config::Config& next) {
   });
 }
 
+// Whoever provides the key and the database of sluice-jobs can call as any service.
+bool extends_jobs(const config::Config& now, const config::Config& next) {
+  const auto opts_in = [&](const config::Tenant& tenant) {
+    const auto present = std::ranges::find(now.tenants, tenant.id, &config::Tenant::id);
+    return tenant.jobs && (present == now.tenants.end() || !present->jobs);
+  };
+  return now.jobs.directory != next.jobs.directory ||
+         now.jobs.database_file != next.jobs.database_file ||
+         std::ranges::any_of(next.tenants, opts_in);
+}
+
 // An old revision can undo what was done about a key that had leaked.
 sluice::Status check_keys(const config::Config& now, const config::Config& next,
                           const Caller& caller, bool is_unaware, std::vector<std::string>& notes) {
   const bool other_keys = lets_others_in(now, next);
   const bool other_guards = now.api != next.api || now.registration != next.registration ||
                             now.cluster.encryption != next.cluster.encryption ||
-                            now.cluster.keys_file != next.cluster.keys_file;
+                            now.cluster.keys_file != next.cluster.keys_file ||
+                            extends_jobs(now, next);
   if (now.api.secrets_need_root && !caller.is_root() && (other_keys || other_guards)) {
     return fail(ErrorCode::kPermissionDenied,
                 "only root may change keys or access settings, because api.secrets-need-root is "

@@ -29,8 +29,9 @@ function withOneOutage(findings) {
 
 // The router's levels decide exit statuses. On screen, a culprit is always a warning, and its callers are only notes.
 function withCulpritsFirst(problems) {
-  const isEffect = (one) => one.name !== 'service_affected' && problems.some(({name, service, tenant}) =>
-    name === 'service_affected' && service === one.service && tenant === one.tenant);
+  const isEffect = (one) => one.name !== 'service_affected' && !one.name.startsWith('jobs_') &&
+    problems.some(({name, service, tenant}) =>
+      name === 'service_affected' && service === one.service && tenant === one.tenant);
   return problems.filter((one) => !isEffect(one))
     .map((one) => ['service_impaired', 'replica_impaired'].includes(one.name) ? {...one, severity: 'warn'} : one);
 }

@@ -42,6 +42,14 @@ function tiles({service: row, coverage}) {
   ];
 }
 
+const jobTiles = ({waiting, running, failed, oldest_s: oldest, stalled}) => [
+  tile('Waiting jobs', number(waiting), stalled ? 'stalled without a replica' : 'including delayed jobs',
+    {tone: stalled && 'warn'}),
+  tile('Running jobs', number(running), 'accepted by a replica'),
+  tile('Failed jobs', number(failed), 'kept for a retry', {tone: failed > 0 && 'fail'}),
+  tile('Oldest job', oldest > 0 ? duration(oldest * 1e9) : '–', oldest > 0 ? 'since it became due' : 'none is overdue'),
+];
+
 // A member that is killed or hangs stays until its lease ends, and calls that it never took are not its failures.
 function memberState({id, router, failing, problem, calls}, row) {
   if (!id) return '';
@@ -148,7 +156,7 @@ export function service(page) {
       if (!wanted()) return;
       const row = reply.answer?.service;
       patch(top, header(name, row));
-      patch(figures, row && tiles(reply.answer));
+      patch(figures, row && tiles(reply.answer), row && reply.answer.jobs && jobTiles(reply.answer.jobs));
       map.show(row ? neighbours(row, list.answer?.services ?? []) : [], {focus: row && keyOf(row)});
       picture.show(reply, ({coverage}) => gaps(coverage).length > 0 &&
         h('p.hint', 'Calls may be missing. ', gaps(coverage).map(([, title]) => `${title}. `)));

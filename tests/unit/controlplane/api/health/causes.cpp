@@ -275,6 +275,17 @@ const std::vector<Cause>& all_causes() {
          toy::add_service(r, api::HEALTH_FAILING, "calls fail").set_partial(true);
          r.facts.troubled_services.mutable_services()->rbegin()->set_affected_by("stock");
        }},
+      // Jobs.
+      {"jobs_down", "has stopped", [](R& r) { r.facts.jobs.has_vanished = true; }},
+      {"jobs_down", "no place", [](R& r) { r.facts.jobs.port_error = "no place"; }},
+      {"jobs_down", "tenant a and 1 more",
+       [](R& r) { r.facts.jobs.unserved_tenants = {"a", "b"}; }},
+      {"jobs_store_failing", "read-only",
+       [](R& r) { r.facts.jobs = {.unserved_tenants = {"a"}, .store_error = "read-only"}; }},
+      {"jobs_split", "different database", [](R& r) { r.facts.jobs.is_split = true; }},
+      {"jobs_nearly_full", "tenant-mb", [](R& r) { r.facts.jobs.nearly_full = "jobs.tenant-mb"; }},
+      {"jobs_failed", "2 failed jobs", [](R& r) { r.facts.jobs.services = {{1, "pay", 2, 0}}; }},
+      {"jobs_stalled", "1 waiting job,", [](R& r) { r.facts.jobs.services = {{1, "pay", 0, 1}}; }},
       // The dataplane.
       {"dataplane_down", "not connected", [](R& r) { r.facts.status.clear_dataplane(); }},
       {"dataplane_hangs", "has not responded",

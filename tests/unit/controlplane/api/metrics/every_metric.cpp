@@ -13,6 +13,7 @@
 #include "controlplane/api/metrics/cluster.hpp"
 #include "controlplane/api/metrics/dataplane.hpp"
 #include "controlplane/api/metrics/exchange.hpp"
+#include "controlplane/api/metrics/jobs.hpp"
 #include "controlplane/api/metrics/metrics.hpp"
 #include "controlplane/api/metrics/nics.hpp"
 #include "controlplane/routing/host/kernel.hpp"
@@ -152,6 +153,9 @@ std::vector<prometheus::MetricFamily> every_metric() {
   status->port[0].rx_queues = 1;
   nics->nic[0].info = {.used = 1, .counters = 1, .details = {.transceiver = {.lanes = 1}}};
   collect_nics(*nics, *status, std::vector<std::string>{"p1"}, true, all);
+  jobs::link::Report report;
+  report.add_tenants()->set_tenant(kTenant);
+  collect_jobs(report, all);
   add(collect_cluster({}));
   health::Findings problems;
   for (const health::Row& row : health::call_rows())

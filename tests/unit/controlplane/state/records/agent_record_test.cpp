@@ -55,6 +55,18 @@ TEST(AgentRecordTest, KeepsTheCredential) {
   EXPECT_TRUE(refused(nameless).ends_with("its credential is invalid"));
 }
 
+TEST(AgentRecordTest, MarksAnInternalPassWhateverItsMoves) {
+  auto agent = registered();
+  agent.moves = UINT32_MAX;
+  for (const bool is_internal : {false, true}) {
+    agent.credential = {CredentialKind::kPass, 3,          77, 88, 99, 111,
+                        "acme/prod/translate", is_internal};
+    const auto bytes = encoded(agent);
+    EXPECT_EQ(std::get<StoredAgent>(decode_agent(agent.id, 3, bytes).value()).credential,
+              agent.credential);
+  }
+}
+
 TEST(AgentRecordTest, ComesBackAsItWas) {
   const auto agent = registered();
   const auto bytes = encoded(agent);
