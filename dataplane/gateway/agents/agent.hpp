@@ -46,6 +46,7 @@ class Agent final : public Caller, private agentlib::Network {
   bool may_use(std::string_view server, std::string_view tool) const override {
     return rights_->may_use(server, tool);
   }
+  bool is_user() const override { return rights_->is_user(); }
   bool has_only_tools() const override { return rights_->has_only_tools(); }
   bool may_log(const std::string& subject) override { return pool_.may_log(subject); }
   std::expected<std::unique_ptr<Call>, Failure> ask(const Ask& ask, OnReply on_reply) override;

@@ -142,6 +142,7 @@ class Caller {
   // Whether the pass, or a user's grants, name tools and no capability. If not, may_call() can
   // still be false for all: the two may have no capability in common.
   virtual bool has_only_tools() const = 0;
+  virtual bool is_user() const { return false; }
   // Whether a line about this subject may be logged now: once a minute, for all callers together.
   virtual bool may_log(const std::string& subject) = 0;
 

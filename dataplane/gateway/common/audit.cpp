@@ -115,6 +115,7 @@ void Audit::add(std::string_view caller, const CallRecord& call) {
   append_field(batch_, " method=", call.method);
   append_field(batch_, " tool=", call.tool);
   append_field(batch_, " member=", call.member);
+  append_field(batch_, " job=", call.job);
   append_field(batch_, " result=", call.result.empty() ? "cancelled" : call.result);
   batch_.append(" delivered=").append(name_of(call.delivered));
   batch_.append(" ms=").append(std::to_string((clock_.now_ns() - call.began_ns) / kNsPerMs));

@@ -46,6 +46,7 @@ struct CallRecord {
   std::string method = {};
   std::string tool = {};
   std::string member = {};
+  std::string job = {};
   CallTrace trace = {};
   std::string_view result = {};  // a literal; empty while the call is open
   sluice_delivered delivered = SLUICE_MAYBE_DELIVERED;

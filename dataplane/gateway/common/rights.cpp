@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "sluice/agent/job_protocol.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::gateway {
@@ -53,6 +54,8 @@ std::string Rights::explain_denial(std::string_view name) const {
         name);
   if (is_user())
     return fmt::format("this user may not call {}; see GET /capabilities", cited_text(name));
+  if (name == jobs::kCapability)
+    return "to use jobs, a restricted pass also needs --call sluice/jobs";
   if (has_only_tools()) return "this pass may call only tools, at the MCP endpoints";
   return fmt::format("this pass may call only {}; give the name of such a capability",
                      fmt::join(pass_.call, ", "));

@@ -24,6 +24,7 @@ class Rights {
   // and must then allow something, because empty claims allow everything.
   Rights(const agent::PassClaims& pass, const agent::PassClaims* grants);
 
+  bool is_user() const noexcept { return agent::limits_calls(grants_); }
   // Caller documents these five functions.
   bool limits_calls() const noexcept { return is_user() || agent::limits_calls(pass_); }
   bool may_call(std::string_view capability) const;
@@ -40,7 +41,6 @@ class Rights {
   friend bool operator==(const Rights&, const Rights&) = default;
 
  private:
-  bool is_user() const noexcept { return agent::limits_calls(grants_); }
   std::string explain_denial(std::string_view name) const;
 
   agent::PassClaims pass_;

@@ -100,6 +100,8 @@ inline bool is_to_one_agent(std::string_view path) noexcept {
 }
 // The call that a POST asks for, with the options of its query. It views request and address.
 std::expected<Ask, Failure> ask_of(Exchange& exchange, const Address& address);
+// Returns false for an invalid duration. Leaves `ms` as it is if the query has none.
+bool read_seconds(const Request& request, std::string_view name, std::uint32_t& ms);
 // Reads only the options that are for routers, too: `priority` and `trace`.
 void read_route_options(const Request& request, Ask& ask);
 

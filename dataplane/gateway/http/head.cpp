@@ -96,7 +96,7 @@ void Connection::answer_other_path() {
   if (!is_of_oauth(request_.path)) {
     return refuse(Refusal::kNotFound,
                   fmt::format("there is no path {}; the paths are /any/, /all/, /agent/, /publish, "
-                              "/affected, /capabilities, /mcp and /connect, below {}",
+                              "/affected, /jobs/, /capabilities, /mcp and /connect, below {}",
                               cited_text(request_.path), url()));
   }
   if (const auto metadata = resource_metadata(server_.settings, request_)) {

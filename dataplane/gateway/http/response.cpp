@@ -38,7 +38,8 @@ std::string_view phrase_of(unsigned status) noexcept {
                                        Row{501, "Not Implemented"},
                                        Row{502, "Bad Gateway"},
                                        Row{503, "Service Unavailable"},
-                                       Row{504, "Gateway Timeout"}};
+                                       Row{504, "Gateway Timeout"},
+                                       Row{507, "Insufficient Storage"}};
   for (const auto& [its_status, phrase] : kPhrases)
     if (its_status == status) return phrase;
   return {};
@@ -184,7 +185,8 @@ void Connection::fail(const Failure& failure) {
   const std::string challenge = challenge_after(failure);
   if (!challenge.empty()) header = {"WWW-Authenticate", challenge};
   if (status == 405) header = {"Allow", method_for(request_.path)};
-  if ((status == 429 || status == 503) && failure.code == 0) header = {"Retry-After", "1"};
+  if ((status == 429 || status == 503) && failure.reason != SLUICE_REFUSED)
+    header = {"Retry-After", "1"};
   write_whole(status, "application/problem+json", problem_for(request_, failure),
               {&header, header.first.empty() ? 0U : 1U});
 }

@@ -26,20 +26,10 @@ std::unexpected<Failure> invalid(std::string text) {
   return std::unexpected(refused(Refusal::kInvalid, std::move(text)));
 }
 
-// Leaves the number as it is if the query does not have it.
-bool read_seconds(const Request& request, std::string_view name, std::uint32_t& ms) {
-  constexpr double kLongestS = UINT32_MAX / 1000;  // NOLINT(bugprone-integer-division)
-  const auto text = request.parameter(name);
-  if (!text) return true;
-  double seconds = 0;
-  if (!read_number(*text, seconds) || !(seconds >= 0 && seconds <= kLongestS)) return false;
-  ms = static_cast<std::uint32_t>(std::ceil(seconds * 1000));
-  return true;
-}
-
 std::expected<void, Failure> read_query(const Request& request, Ask& ask) {
   const auto mode = mode_of(request.parameter("mode").value_or("request"));
-  if (!mode) return invalid("'mode' must be 'request', 'send' or 'post'");
+  if (!mode)
+    return invalid("'mode' must be 'request', 'send' or 'post', or 'job' at /any/ and /agent/");
   if (!is_about_selectors(ask.mode)) ask.mode = *mode;
   if (!read_seconds(request, "timeout", ask.timeout_ms))
     return invalid("timeout must be a number of seconds, such as 30 or 0.5");
@@ -123,6 +113,7 @@ std::unique_ptr<Handler> serve(Exchange& exchange) {
   }
   if (CallRecord* record = exchange.record()) record->read_payload(request.body);
   if (is_to_one_agent(request.path)) {
+    if (request.parameter("mode") == "job") return serve_job(exchange);
     if (is_card_call(request)) return serve_card(exchange);
     if (auto handler = serve_if_a2a(exchange)) return handler;
   }
@@ -156,6 +147,16 @@ std::expected<Address, Failure> address_of(std::string_view path, std::string_vi
   const auto member = parse_id(std::string_view(name).substr(sign + 2));
   if (!member) return plain::invalid("the '@' in the path must be followed by the id of a replica");
   return Address{.to = '@' + name.substr(0, sign), .member = member};
+}
+
+bool read_seconds(const Request& request, std::string_view name, std::uint32_t& ms) {
+  constexpr double kLongestS = UINT32_MAX / 1000;  // NOLINT(bugprone-integer-division)
+  const auto text = request.parameter(name);
+  if (!text) return true;
+  double seconds = 0;
+  if (!plain::read_number(*text, seconds) || !(seconds >= 0 && seconds <= kLongestS)) return false;
+  ms = static_cast<std::uint32_t>(std::ceil(seconds * 1000));
+  return true;
 }
 
 void read_route_options(const Request& request, Ask& ask) {
@@ -193,12 +194,17 @@ Route route_of(std::string_view path) noexcept {
     return is_card ? serve_card : plain::serve;
   }
   if (path.starts_with("/all/") || path == "/publish" || path == "/affected") return plain::serve;
+  if (path.starts_with(kJobsPath)) return serve_job;
   if (path == "/mcp" || path.starts_with("/mcp/")) return serve_mcp;
   return path == "/capabilities" || path == "/capabilities/" ? serve_capabilities : nullptr;
 }
 
 std::string_view method_for(std::string_view path) noexcept {
   const Route route = route_of(path);
+  if (route == serve_job) {
+    path = without_last_slash(path);
+    return path.ends_with("/cancel") || path.ends_with("/retry") ? "POST" : "GET";
+  }
   return route == plain::serve || route == serve_mcp ? "POST" : "GET";
 }
 

@@ -1,4 +1,4 @@
-// The routes that read what they pass on: MCP, A2A, and the list of capabilities. Each
+// The routes that read what they pass on: MCP, A2A, jobs, and the list of capabilities. Each
 // is a Route of exchange.hpp. One thread.
 #pragma once
 
@@ -11,6 +11,9 @@ namespace sluice::gateway {
 
 // /mcp and /mcp/NAME
 std::unique_ptr<Handler> serve_mcp(Exchange& exchange);
+// The paths below kJobsPath, and a POST to /any/ or /agent/ with mode=job.
+std::unique_ptr<Handler> serve_job(Exchange& exchange);
+inline constexpr std::string_view kJobsPath = "/jobs/";
 // /capabilities
 std::unique_ptr<Handler> serve_capabilities(Exchange& exchange);
 // The card below an address of /any/ or /agent/, or a call to that address for the extended card.

@@ -117,6 +117,12 @@ void FrameClient::deliver(agentlib::Message& message) {
     json.member("traceparent", std::string(traceparent_chars(*message.trace).data()));
   if (message.trace && !message.trace->state.text().empty())
     json.member("tracestate", message.trace->state.text());
+  if (const JobOption* job = message.job.get()) {
+    json.key("job").begin_object().member("id", to_string(job->id));
+    // The numbers of JavaScript cannot hold the token.
+    json.member("attempt", job->attempt.get()).member("token", std::to_string(job->token.get()));
+    json.end_object();
+  }
   const std::uint32_t call = last_even_ += 2;
   pacer_.sent(call);
   ++pool_.counters().served;

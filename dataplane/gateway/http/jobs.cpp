@@ -1,0 +1,193 @@
+// The routes of durable jobs. Each request becomes one operation of the jobs protocol.
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "dataplane/gateway/agents/agent.hpp"
+#include "dataplane/gateway/common/json.hpp"
+#include "dataplane/gateway/http/routes.hpp"
+#include "sdk/core/jobs/client.hpp"
+#include "sluice/agent/conversation.hpp"
+
+namespace sluice::gateway {
+namespace job_routes {
+namespace {
+
+using Header = std::pair<std::string_view, std::string_view>;
+using Parsed = std::expected<job_client::Request, Failure>;
+
+constexpr std::string_view kJson = "application/json";
+constexpr Header kNoStore{"Cache-Control", "no-store"};
+
+std::unexpected<Failure> rejection(std::string text, Refusal refusal = Refusal::kInvalid) {
+  return std::unexpected(refused(refusal, std::move(text)));
+}
+
+std::string status_json(const job_client::JobStatus& status) {
+  const auto time = [](std::uint64_t ms) {
+    return ms == 0 ? "null" : job_client::seconds_text(ms);
+  };
+  auto json = JsonWriter::object();
+  json.member("id", status.id).member("state", status.state).member("to", status.to);
+  json.member("attempt", status.attempt)
+      .raw("due", time(status.due_ms))
+      .raw("ends", time(status.ends_ms));
+  json.raw("error",
+           status.error ? to_json(failure_from(agentlib::Failure(*status.error))) : "null");
+  if (!status.warning.empty()) json.member("warning", status.warning);
+  return json.take() + '\n';
+}
+
+class JobCall final : public Handler {
+ public:
+  JobCall(Exchange& exchange, const job_client::Request& request)
+      : exchange_(exchange),
+        is_result_(request.op == "result"),
+        is_submission_(request.op == "submit"),
+        operation_(request, exchange.clock().now_ns()),
+        pause_(exchange.clock(), [this] { send(); }) {}
+
+  void send() {
+    pause_.stop();
+    call_.reset();
+    const auto next = operation_.next_call(exchange_.clock().now_ns());
+    auto call = exchange_.caller().ask(
+        {.to = job_client::kDaemon,
+         .payload = next.payload,
+         .timeout_ms = next.timeout_ms,
+         .joined = true,
+         .borrows = true,
+         .wait_ms = next.wait_ms,
+         .context = exchange_.context()},
+        [this](const auto& part) { part ? take(*part) : take(part.error()); });
+    if (!call) return take(call.error());
+    call_ = std::move(*call);
+  }
+  // A client that waits for a result gets the status now, and asks another gateway.
+  void on_drain() override {
+    if (!is_result_) return;
+    operation_.expire(exchange_.clock().now_ns());
+    send();
+  }
+
+ private:
+  void take(const Failure& failure) {
+    if (failure.refusal && failure.refusal != Refusal::kNoRouter && !has_resent_)
+      return exchange_.fail(failure);
+    auto pause_ns = operation_.after_failure({.reason = failure.reason,
+                                              .delivered = failure.delivered,
+                                              .code = failure.code,
+                                              .text = failure.detail},
+                                             exchange_.clock().now_ns());
+    has_resent_ = true;
+    if (pause_ns) return pause_.after(*pause_ns);
+    Failure last = failure_from(std::move(pause_ns.error()));
+    last.refusal = failure.refusal;
+    exchange_.fail(last);
+  }
+
+  void take(const Part& part) {
+    auto reply = job_client::Reply::read(part.data, part.caller);
+    if (!reply) return exchange_.fail(failure_from(std::move(reply.error())));
+    if (!operation_.ends_with(*reply, exchange_.clock().now_ns())) return pause_.after(0);
+    const auto status = job_client::JobStatus::of(reply->fields);
+    if (CallRecord* record = exchange_.record()) record->job = for_record(status.id);
+    if (is_result_ && !status.is_open()) return write_result(status, reply->bytes);
+    const bool is_accepted = is_result_ || is_submission_;
+    const std::string location =
+        std::string(exchange_.url()) + "/jobs/" + percent_encoded(status.id);
+    const std::array headers{kNoStore, Header{"Location", location}};
+    exchange_.respond(is_accepted ? 202 : 200, kJson, status_json(status),
+                      Headers(headers).first(is_accepted ? 2 : 1));
+  }
+
+  void write_result(const job_client::JobStatus& status, std::string_view bytes) {
+    if (auto failure = status.why_no_result())
+      return exchange_.fail(failure_from(*std::move(failure)));
+    const bool is_json = exchange_.request().accepts(kJson) && is_json_value(bytes);
+    const std::string from = to_string(status.from);
+    exchange_.respond(200, is_json ? kJson : "application/octet-stream", bytes,
+                      std::array{kNoStore, Header{"Sluice-From", from}});
+  }
+
+  Exchange& exchange_;
+  const bool is_result_;
+  const bool is_submission_;
+  bool has_resent_ = false;
+  job_client::Operation operation_;
+  Timer pause_;
+  std::unique_ptr<Call> call_;  // borrows the operation's payload
+};
+
+// The daemon checks the values.
+Parsed read_submission(const Request& request) {
+  auto address = address_of(request.path);
+  if (!address) return std::unexpected(std::move(address.error()));
+  if (address->member) return rejection("a job cannot name a replica of a capability; use /agent/");
+  if (request.body.size() > jobs::kMaxPayloadBytes)
+    return rejection("the payload of a job can have at most 15 MiB", Refusal::kTooLarge);
+  jobs::Fields fields{{"to", address->to}};
+  if (const std::uint16_t type = a2a_version_of(request)) fields["type"] = std::to_string(type);
+  for (const char* name :
+       {"key", "delay", "attempts", "attempt_timeout", "lifetime", "priority", "type"})
+    if (auto value = request.parameter(name)) fields[name] = *std::move(value);
+  if (const auto text = request.parameter("conversation"))
+    fields["conversation"] = std::to_string(agent::conversation_key(*text));
+  if (request.count("idempotency-key") + fields.count("key") > 1)
+    return rejection("a job has one key: send one header Idempotency-Key, or the parameter 'key'");
+  if (auto key = request.header("idempotency-key")) {
+    // Clients send this header both with and without quotes.
+    const bool is_quoted = key->size() >= 2 && key->starts_with('"') && key->ends_with('"');
+    fields["key"] = is_quoted ? key->substr(1, key->size() - 2) : *key;
+  }
+  return job_client::Request{.op = "submit", .fields = std::move(fields), .bytes = request.body};
+}
+
+Parsed read_operation(const Request& request) {
+  std::string_view op = without_last_slash(std::string_view(request.path).substr(kJobsPath.size()));
+  const auto id = parse_id(cut(op, '/'));
+  if (!id || !(op.empty() || op == "result" || op == "cancel" || op == "retry")) {
+    return rejection(
+        "the paths of a job are /jobs/ID, /jobs/ID/result, /jobs/ID/cancel and /jobs/ID/retry, "
+        "where ID is a UUID",
+        Refusal::kNotFound);
+  }
+  const std::string method(method_for(request.path));
+  if (method != (request.method == "HEAD" ? "GET" : request.method))
+    return rejection("use " + method + " for this path", Refusal::kMethod);
+  return job_client::Request{.op = op.empty() ? "status" : op, .fields = {{"id", to_string(*id)}}};
+}
+
+Parsed read_request(Exchange& exchange) {
+  const Request& request = exchange.request();
+  if (exchange.caller().is_user())
+    return rejection(
+        "signed-in users cannot use jobs; let a service submit the job with its own pass",
+        Refusal::kDenied);
+  auto parsed = is_to_one_agent(request.path) ? read_submission(request) : read_operation(request);
+  if (!parsed) return parsed;
+  if (!read_seconds(request, "timeout", parsed->timeout_ms) ||
+      !read_seconds(request, "wait", parsed->wait_ms))
+    return rejection("'timeout' and 'wait' must be numbers of seconds, such as 30 or 0.5");
+  if (parsed->op == "result") parsed->timeout_ms = std::max(parsed->timeout_ms, 1U);
+  if (auto refusal = exchange.charge(parsed->bytes.size()))
+    return std::unexpected(*std::move(refusal));
+  return parsed;
+}
+
+}  // namespace
+}  // namespace job_routes
+
+std::unique_ptr<Handler> serve_job(Exchange& exchange) {
+  if (CallRecord* record = exchange.record()) record->is_call = true;  // A GET can read a result.
+  const auto request = job_routes::read_request(exchange);
+  if (!request) {
+    exchange.fail(request.error());
+    return nullptr;
+  }
+  auto handler = std::make_unique<job_routes::JobCall>(exchange, *request);
+  handler->send();
+  return handler;
+}
+
+}  // namespace sluice::gateway
