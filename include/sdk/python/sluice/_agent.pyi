@@ -6,6 +6,7 @@ from ssl import SSLContext
 from typing import Any, TypeVar, Union, overload
 
 from ._handlers import Input
+from ._jobs import Job
 from ._message import Message, Recipients
 from ._sync_handlers import Input as ThreadInput
 
@@ -45,6 +46,13 @@ class Agent:
     def post(self, to: str, payload: object = ..., *, conversation: object = ..., type: int = ...,
              priority: int | None = ..., traceparent: str | None = ..., tracestate: str | None = ...,
              lifetime: float | None = ..., trace: bool = ...) -> None: ...
+
+    async def submit(self, to: str, payload: object = ..., timeout: float | None = ..., *, key: str | None = ...,
+                     delay: float | None = ..., attempts: int | None = ..., attempt_timeout: float | None = ...,
+                     lifetime: float | None = ..., priority: int | None = ..., type: int = ...,
+                     conversation: object = ..., wait: float | None = ..., traceparent: str | None = ...,
+                     tracestate: str | None = ...) -> Job: ...
+    def job(self, id: str) -> Job: ...
 
     async def want(self, *selectors: str, group: str | None = ..., timeout: float | None = ...) -> None: ...
     async def unwant(self, *selectors: str, group: str | None = ..., timeout: float | None = ...) -> None: ...

@@ -80,6 +80,7 @@ class ThreadedCall:
     def _call(self, function: Callable[[Any], Any]) -> Any:
         message = Input(self._message._message)
         message._read = lambda first: self._on_loop(self._read, first)
+        message._perform = lambda operation: self._on_loop(self._message.job._perform, operation)
         result = function(message)
         if not has_parts(result) or hasattr(result, "__aiter__"):
             return result

@@ -17,7 +17,7 @@ from ._trace_context import parse_context
 
 _STALL_S = 1
 # These fields of a call are kept.
-_KEPT = ("from", "caller", "capability", "type", "priority", "movable", "mode", "traceparent", "tracestate")
+_KEPT = ("from", "caller", "capability", "type", "priority", "movable", "mode", "traceparent", "tracestate", "job")
 
 
 class Serving(Events):

@@ -9,6 +9,8 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ._handler_table import Handler, HandlerTable
+from ._job_protocol import Answer, Operation
+from ._jobs import SyncJobAttempt
 from ._message import (EVENT_MESSAGE, EVENT_ROUTER, EVENT_WARNING, LAST, PART, WHOLE, Error, Incoming, Message, closed,
                        encode, failure_of, has_parts, log, note_failure, note_router, parts_of)
 from ._options import Handling, handling
@@ -21,8 +23,13 @@ class Input(Incoming):
     """A message for a handler with parts=True. `for part in message` yields its parts as they arrive, beginning with
     the first, whose content is also that of this object."""
 
-    __slots__ = ("_read",)
+    __slots__ = ("_read", "_perform")
     _read: Callable[[Input], Message]
+    _perform: Callable[[Operation], Answer]
+
+    @property
+    def job(self) -> SyncJobAttempt | None:
+        return self._message.job and SyncJobAttempt(self, self._perform)
 
     def __iter__(self) -> Iterator[Message]:
         self._is_begun = True
@@ -79,10 +86,11 @@ def _write_parts(link: Any, message: Message, result: Any, write: Callable[[Any,
 class Handlers(HandlerTable):
     """The handlers of one agent."""
 
-    def __init__(self, shared: SharedLink, telemetry: Telemetry) -> None:
+    def __init__(self, shared: SharedLink, telemetry: Telemetry, perform: Callable[[Operation], Answer]) -> None:
         super().__init__()
         self._shared = shared
         self._telemetry = telemetry
+        self._perform = perform
         self._changed = threading.Condition()
         self._running: list[int] = []  # threads in run() or in a handler
         self._handed_on = 0            # messages that the handlers' own threads have not finished
@@ -156,7 +164,7 @@ class Handlers(HandlerTable):
         handler = self.select(link, message)
         if handler is None:
             return
-        message._read = self.read_part
+        message._read, message._perform = self.read_part, self._perform
         if handler.places is None:
             answer(link, handler.function, message, self._shared.write, self._telemetry)
             return

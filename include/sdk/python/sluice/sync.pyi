@@ -5,10 +5,14 @@ from os import PathLike
 from ssl import SSLContext
 from typing import TypeVar, Union, overload
 
+from ._jobs import SyncJob, SyncJobAttempt
 from ._message import Message, Recipients
 from ._sync_handlers import Input as Input
 
-__all__ = ["Agent", "Input"]
+__all__ = ["Agent", "Input", "Job", "JobAttempt"]
+
+Job = SyncJob
+JobAttempt = SyncJobAttempt
 
 _Path = Union[str, PathLike[str]]
 _Callers = Union[list[str], tuple[str, ...], set[str], frozenset[str], None]
@@ -48,6 +52,12 @@ class Agent:
     def post(self, to: str, payload: object = ..., *, conversation: object = ..., type: int = ...,
              priority: int | None = ..., traceparent: str | None = ..., tracestate: str | None = ...,
              lifetime: float | None = ..., trace: bool = ...) -> None: ...
+
+    def submit(self, to: str, payload: object = ..., timeout: float | None = ..., *, key: str | None = ...,
+               delay: float | None = ..., attempts: int | None = ..., attempt_timeout: float | None = ...,
+               lifetime: float | None = ..., priority: int | None = ..., type: int = ..., conversation: object = ...,
+               wait: float | None = ..., traceparent: str | None = ..., tracestate: str | None = ...) -> Job: ...
+    def job(self, id: str) -> Job: ...
 
     def want(self, *selectors: str, group: str | None = ..., timeout: float | None = ...) -> None: ...
     def unwant(self, *selectors: str, group: str | None = ..., timeout: float | None = ...) -> None: ...

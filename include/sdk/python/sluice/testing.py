@@ -13,6 +13,8 @@ from typing import Any
 from ._calls import Call, Received, checked
 from ._handler_table import Handler
 from ._handlers import Handlers, interrupt
+from ._job_protocol import Answer, Operation
+from ._jobs import JobAttempt, SyncJobAttempt
 from ._message import (ANSWER_WANTED, LAST, NORMAL_PRIORITY, PART, Error, Incoming, Message, encode, has_parts,
                        milliseconds)
 from ._options import Handling, checked_priority
@@ -40,9 +42,27 @@ class _Made(Received):
 class Request(Incoming):
     """A message that is made by hand. `for` and `async for` yield its parts, beginning with itself."""
 
-    __slots__ = ("_further", "_interrupt")
+    __slots__ = ("_further", "_interrupt", "_is_sync", "checkpoint")
     _further: list[Message]
     _interrupt: Callable[[], Any] | None
+    _is_sync: bool
+    checkpoint: bytes | None  # This is what the job's handler has saved last.
+
+    @property
+    def job(self) -> Any:
+        async def perform(operation: Operation) -> Answer:
+            return self._perform(operation)
+
+        if self._message.job is None:
+            return None
+        return SyncJobAttempt(self, self._perform) if self._is_sync else JobAttempt(self, perform)
+
+    def _perform(self, operation: Operation) -> Answer:
+        if self.cancelled:
+            raise Error("this attempt has ended", "cancelled")
+        if operation.op == "save":
+            self.checkpoint = operation.data
+        return Answer({}) if self.checkpoint is None else Answer({"found": "1"}, self.checkpoint)
 
     def cancel(self) -> None:
         """The requester gives up, as it also does after its timeout."""
@@ -111,16 +131,21 @@ def _caller(name: str | None, tenant: int, user: str | None) -> dict[str, Any] |
 
 def message(payload: Any = b"", *, capability: str | None = None, sender: str = _NOBODY, type: int = 0,
             timeout: float | None = None, priority: int = NORMAL_PRIORITY, caller: str | None = None, tenant: int = 1,
-            user: str | None = None, traceparent: str | None = None, tracestate: str | None = None) -> Request:
+            user: str | None = None, traceparent: str | None = None, tracestate: str | None = None,
+            job: str | None = None, attempt: int = 1, checkpoint: object = None) -> Request:
     """Makes a request. An iterator gives a message in parts, as a handler with parts=True gets it. `caller`: the whole
-    name of an agent, which has sealed the request, with its `tenant` and `user`."""
+    name of an agent, which has sealed the request, with its `tenant` and `user`. `job` is an id that makes the request
+    an `attempt` of a job, whose handler finds the `checkpoint`."""
     fields = {"from": sender, "capability": capability, "type": type, "priority": checked_priority(priority),
-              "caller": _caller(caller, tenant, user)}
+              "caller": _caller(caller, tenant, user),
+              "job": None if job is None else {"id": job, "attempt": attempt, "token": 0}}
     call = Call(1, ANSWER_WANTED, fields, milliseconds(timeout))
     first, *further = (list(payload) or [b""]) if has_parts(payload) else [payload]
     request = Request(_Made(call, first))
     request._further = [Message(_Made(call, part)) for part in further]
     request._interrupt = None
+    request._is_sync = False
+    request.checkpoint = None if checkpoint is None else bytes(encode(checkpoint))
     request._message.context = parse_context(traceparent, tracestate)
     if further:
         request._message.flags |= PART
@@ -153,5 +178,6 @@ async def handle(handler: Callable[[Any], Any], request: Request) -> Reply:
 def handle_sync(handler: Callable[[Any], Any], request: Request) -> Reply:
     """Runs a handler as sluice.sync.Agent does."""
     requester = _Requester()
+    request._is_sync = True
     answer(requester, handler, request, lambda reply, *arguments: reply(*arguments), Telemetry())
     return requester.result()

@@ -6,6 +6,7 @@ import type {Connection} from './connection.js';
 import {SluiceError, withoutPasses} from './error.js';
 import {Kind, errorOf, type Frame} from './frames.js';
 import {Gateways} from './gateways.js';
+import {Job, JobClient, type JobOptions} from './jobs.js';
 import type {Options, Platform} from './options.js';
 import type {Payload} from './payload.js';
 import {Selectors, type Recipients, type RecordOptions, type SelectorOptions, type WantOptions} from './selectors.js';
@@ -26,6 +27,7 @@ export class Agent {
   readonly #options: Options;
   readonly #gateways: Gateways;
   readonly #asking: Asking;
+  readonly #jobs: JobClient;
   readonly #service: Service;
   readonly #selectors: Selectors;
   readonly #counters = new Map(COUNTERS.map((name) => [name, 0]));
@@ -56,7 +58,8 @@ export class Agent {
       mayReturn: () => options.failback ?? (this.#selectors.isEmpty && !this.#counters.get('received_unconfirmed')),
     });
     this.#asking = new Asking(this.#gateways, reporter, spans);
-    this.#service = new Service(this.#gateways, reporter, spans);
+    this.#jobs = new JobClient(this.#asking);
+    this.#service = new Service(this.#gateways, reporter, this.#jobs, spans);
     this.#selectors = new Selectors(this.#asking);
   }
 
@@ -113,6 +116,16 @@ export class Agent {
   /** Sends one datagram, which is not acknowledged. */
   post(to: string, payload?: Payload, options: PostOptions = {}): void {
     this.#asking.post(to, payload, options);
+  }
+
+  /** Stores a request as a durable job, and returns when it is on disk. */
+  submit(to: string, payload?: Payload, options: JobOptions = {}): Promise<Job> {
+    return this.#jobs.submit(to, payload, options);
+  }
+
+  /** Refers to a job that any replica of this service has submitted. */
+  job(id: string): Job {
+    return new Job(this.#jobs, id);
   }
 
   /**

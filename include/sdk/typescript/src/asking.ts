@@ -50,6 +50,8 @@ export interface Purpose {
   to?: string;
   mode: string;
   record_bytes?: number;
+  /** In a call to sluice-jobs, this is the destination that a submission's span names, or '' for no span. */
+  tracedAs?: string;
 }
 
 const GRACE_MS = 1000; // the gateway times a call, and knows more about it; after this much more, it is silent itself
@@ -64,7 +66,8 @@ const tooOld = (what: string) => new SluiceError(`${what} needs a gateway of rel
 const noGateway = () => new SluiceError('no gateway answers', 'unreachable', 'no', true);
 const isUpTo = (most: number, value: number) => Number.isInteger(value) && value >= 0 && value <= most;
 
-function check(to: string, options: CallOptions & PostOptions): void {
+/** @internal */
+export function check(to: string, options: CallOptions & PostOptions): void {
   const {timeoutMs = 0, conversation = '', type = 0, priority = 0, waitMs = 0, silenceMs = 0, lifetimeMs = 0} = options;
   const key = typeof conversation === 'number' && isUpTo(Number.MAX_SAFE_INTEGER, conversation) ? '' : conversation;
   if (typeof to !== 'string' || typeof key !== 'string' || to.length + key.length > 8192) {
@@ -129,7 +132,7 @@ export class Asking {
     const number = connection.nextNumber();
     if (connection.posts.push(number) > 100) connection.posts.shift();
     connection.send(Kind.call, true, number, {to, mode: 'post', conversation, type,
-      priority: priorityOf(options, this.#parentOf(options)), lifetime_ms: wholeMs(lifetimeMs || undefined),
+      priority: this.priorityFor(options), lifetime_ms: wholeMs(lifetimeMs || undefined),
       traceparent: context?.traceparent, tracestate: context?.tracestate, trace: options.trace ? true : undefined},
     data);
   }
@@ -189,6 +192,10 @@ export class Asking {
     for (const call of this.calls.keys()) call.fail(closed(), Kind.cancel);
   }
 
+  priorityFor(options: MessageOptions): number | undefined {
+    return priorityOf(options, this.#parentOf(options));
+  }
+
   /** What outlives its handler is independent. */
   #parentOf({parent, detached}: MessageOptions): Call | undefined {
     if (detached) return undefined;
@@ -205,11 +212,12 @@ export class Asking {
   }
 
   /** Begins the span of a call. It is in the trace of its handler, also if it is detached or outlives that. */
-  #traced({to, mode}: Purpose, options: MessageOptions): {step?: Step; context?: TraceContext} {
-    if (to === undefined && mode !== 'publish') return {};
+  #traced({to, mode, tracedAs}: Purpose, options: MessageOptions): {step?: Step; context?: TraceContext} {
+    if (tracedAs === '' || (to === undefined && mode !== 'publish')) return {};
     const given = parseContext(options.traceparent, options.tracestate);
     const handled = options.parent ? Input.callOf(options.parent) : this.gateways.platform.context?.getStore();
-    const step = this.spans?.sending(to ?? '@records', mode === 'request', given, handled?.context);
+    const step = this.spans?.sending(tracedAs ?? to ?? '@records', mode === 'request' && !tracedAs, given,
+      handled?.context);
     return {step, context: step?.context ?? given ?? handled?.context};
   }
 

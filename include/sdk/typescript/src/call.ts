@@ -3,6 +3,7 @@ import {callerOf, type Caller} from './callers.js';
 import type {Connection} from './connection.js';
 import type {SluiceError} from './error.js';
 import {EMPTY, Kind, type Fields, type Frame} from './frames.js';
+import type {JobAttempt} from './jobs.js';
 import {Pacer} from './pacer.js';
 import {parseContext, type TraceContext} from './traces.js';
 
@@ -82,6 +83,11 @@ export class Input extends Message {
     return input.#call;
   }
 
+  /** The durable job of which this request is an attempt. It is undefined in an ordinary call. */
+  get job(): JobAttempt | undefined {
+    return this.#call.job;
+  }
+
   /** How long the requester still waits; undefined: as long as this agent is working on the request. */
   get timeLeftMs(): number | undefined {
     return this.wantsReply ? this.#call.timeLeftMs() : undefined;
@@ -113,6 +119,7 @@ export class Call {
   ownTenant = 0;
   /** What the calls of its handler carry. */
   context: TraceContext | undefined;
+  job: JobAttempt | undefined;
   /** Who has sent the latest part, read or not. */
   sender: string | undefined;
   /** Its handler has begun, and has not ended. */

@@ -29,6 +29,7 @@ export interface Fields {
   priority?: number;
   traceparent?: unknown;
   tracestate?: unknown;
+  job?: {id: string; attempt: number; token: string};
   movable?: boolean;
   ping?: boolean;
   stopping?: boolean;
@@ -51,6 +52,7 @@ const TYPES = new Map(Object.entries({
   name: 'string', id: 'string', from: 'string', capability: 'string', mode: 'string', timeout_ms: 'number',
   type: 'number', bytes: 'number', reason: 'string', detail: 'string', delivered: 'string', code: 'number',
   revision: 'number', priority: 'number', warning: 'string', dropped: 'number', tenant: 'number', members: 'object',
+  job: 'object',
 }));
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', {fatal: true, ignoreBOM: true});

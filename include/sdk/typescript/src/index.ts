@@ -13,6 +13,8 @@ export type {CallOptions, PostOptions} from './asking.js';
 export {Input, Message} from './call.js';
 export type {Caller} from './callers.js';
 export {HandlerError, SluiceError, type Delivered, type Reason} from './error.js';
+export type {JobStatus} from './job-protocol.js';
+export type {Job, JobAttempt, JobOptions, ResultOptions} from './jobs.js';
 export type {Options} from './options.js';
 export type {Payload} from './payload.js';
 export type {Schema} from './schema.js';

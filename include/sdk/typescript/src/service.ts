@@ -7,6 +7,7 @@ import {HandlerError, SluiceError, refusalOf} from './error.js';
 import {Kind, MOST_PAYLOAD, type Frame} from './frames.js';
 import type {Gateways} from './gateways.js';
 import {HandlerTable} from './handlers.js';
+import type {JobClient} from './jobs.js';
 import {Offers, type Terms} from './offers.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
 import type {Spans} from './traces.js';
@@ -77,7 +78,8 @@ export class Service {
   #isDraining = false;
   #isDrained = false;
 
-  constructor(readonly gateways: Gateways, readonly reporter: Reporter, readonly spans?: Spans) {
+  constructor(readonly gateways: Gateways, readonly reporter: Reporter, readonly jobs: JobClient,
+              readonly spans?: Spans) {
     this.finished = new Promise((resolve) => this.#finish = resolve);
     this.#offers = new Offers(gateways, (name) => this.#served.termsOf(name), reporter.warn);
   }
@@ -228,6 +230,7 @@ export class Service {
     }
     const {spans, gateways: {platform: {context}}} = this;
     const input = new Input(data, call);
+    if (first.fields.job) call.job = this.jobs.attemptOf(input, first.fields.job);
     call.context = input.traceparent ? {traceparent: input.traceparent, tracestate: input.tracestate} : undefined;
     const run = () => spans ? answerInSpan(spans, handler, input, call) : answer(handler, input, call);
     served.running++;

@@ -5,6 +5,8 @@
 import {Call, Input, Message, NORMAL_PRIORITY} from './call.js';
 import {HandlerError, SluiceError, refusalOf} from './error.js';
 import {EMPTY, Kind, type Fields} from './frames.js';
+import {wholeBytes} from './job-protocol.js';
+import type {JobAttempt} from './jobs.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
 import {answer, type Handler} from './service.js';
 
@@ -20,6 +22,10 @@ export interface MessageOptions {
   timeoutMs?: number;
   traceparent?: string;
   tracestate?: string;
+  /** An id that makes the request an `attempt` (1) of a job, whose handler finds the `checkpoint`. */
+  job?: string;
+  attempt?: number;
+  checkpoint?: Payload;
   /** Cancels the request, as a caller does. */
   signal?: AbortSignal;
 }
@@ -58,6 +64,17 @@ function callerIn({caller: name, tenant = 1, user}: MessageOptions): Fields['cal
   return {name, service, tenant, pass_id: '0'.repeat(16), user};
 }
 
+/** The checkpoint stays in memory, where the test can load it after the handler has ended. */
+function jobIn({job: id, attempt = 1, checkpoint, signal}: MessageOptions): JobAttempt | undefined {
+  if (id === undefined) return undefined;
+  const copy = (payload: Payload) => new Message(new Uint8Array(wholeBytes(payload, 'a checkpoint', 1)), {});
+  let saved = checkpoint === undefined ? undefined : copy(checkpoint);
+  return {id, attempt, load: async () => saved, async save(payload) {
+    if (signal?.aborted) throw new SluiceError('this attempt has ended', 'cancelled');
+    saved = copy(payload);
+  }};
+}
+
 /** Makes a request. An iterator gives a message in parts, as a handler with `parts: true` gets it. */
 export function message(payload?: Payload, options: MessageOptions = {}): Input {
   const {capability, sender = NOBODY, type, priority = NORMAL_PRIORITY, timeoutMs, signal} = options;
@@ -76,6 +93,7 @@ export function message(payload?: Payload, options: MessageOptions = {}): Input 
   };
   call.number = 2;
   call.priority = priority;
+  call.job = jobIn(options);
   call.fields = {from: sender, caller: callerIn(options), capability, type, traceparent: options.traceparent,
     tracestate: options.tracestate};
   const frame = {call: call.number, last: false, fields: {}, payload: EMPTY};

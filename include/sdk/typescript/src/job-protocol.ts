@@ -1,0 +1,179 @@
+// The client's side of the manual's jobs protocol, without I/O. It has the same rules as the C library's client.
+import {Message} from './call.js';
+import {SluiceError, type Delivered, type Reason} from './error.js';
+import {bytesOf, partsOf, type Payload} from './payload.js';
+
+export interface JobStatus {
+  id: string;
+  state: 'waiting' | 'running' | 'done' | 'failed' | 'cancelled';
+  to: string;
+  /** The number of attempts that count, including a running one. */
+  attempt: number;
+  /** When a waiting job may run. */
+  due: Date | undefined;
+  /** When an open job fails, because its lifetime or its pass expires. */
+  ends: Date | undefined;
+  /** The last failure. */
+  error: SluiceError | undefined;
+}
+
+const WAIT_MS = 20_000;
+const LONGEST_POLL_MS = 20_000;
+const MISSING_MS = 2000; // One call waits this long for a daemon to register.
+const GRACE_MS = 2000; // This is for the answer to a poll that has used all the time.
+const [LIMIT, RESEND, STORE_FAILING] = [429, 503, 507] as const;
+const REASON_OF_CODE: Record<number, Reason> = {400: 'invalid', 403: 'denied', 413: 'too large', 422: 'invalid',
+  [LIMIT]: 'busy', [RESEND]: 'busy', [STORE_FAILING]: 'busy'};
+const OUTAGES: Reason[] = ['unreachable', 'refused', 'busy', 'timeout', 'lost contact', 'restarted', 'closed'];
+const REASONS: Record<number, Reason> = {1: 'invalid', 2: 'unreachable', 3: 'refused', 4: 'busy', 6: 'timeout',
+  7: 'lost contact', 8: 'restarted', 9: 'too large', 10: 'cancelled', 11: 'denied', 12: 'closed'};
+const DELIVERED: Delivered[] = ['no', 'yes'];
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
+/** @internal */
+export const seconds = (ms?: number) => (ms ?? undefined) === undefined ? undefined : (Number(ms) / 1000).toFixed(3);
+
+/** @internal */
+export function wholeBytes(payload: Payload, what: string, maxMib: number): Uint8Array {
+  if (!(payload instanceof Message) && partsOf(payload)) throw new SluiceError(`${what} cannot be streamed in chunks`);
+  const data = bytesOf(payload);
+  if (data.length > maxMib << 20) throw new SluiceError(`${what} can be at most ${maxMib} MiB long`, 'too large');
+  return data;
+}
+
+/** @internal Computes the C library's sluice_conversation(). */
+export function conversationKey(name: string): bigint {
+  const times = (a: bigint, b: bigint) => BigInt.asUintN(64, a * b);
+  const fnv = encoder.encode(name).reduce((sum, byte) => times(sum ^ BigInt(byte), 0x100000001b3n),
+    0xcbf29ce484222325n);
+  const half = times(fnv ^ fnv >> 33n, 0xff51afd7ed558ccdn);
+  const mixed = times(half ^ half >> 33n, 0xc4ceb9fe1a85ec53n);
+  return times(fnv * 0x9e3779b97f4a7c15n & 0xffffffff00000000n | mixed >> 32n | 1n, 0xf1de83e19937733dn);
+}
+
+/** The daemon joins a streamed reply, so the ends of its objects or arrays must be found again. */
+class StoredReply extends Message {
+  override json<T = unknown>(): T {
+    const items = this.jsonItems();
+    return items.length === 0 ? super.json() : (items.length === 1 ? items[0] : items) as T;
+  }
+
+  override jsonItems<T = unknown>(): T[] {
+    try {
+      return super.jsonItems();
+    } catch (error) {
+      const {text} = this;
+      const items: T[] = [];
+      let [start, depth, isInString] = [0, 0, false];
+      for (const {0: sign, index = 0} of text.matchAll(/\\.|["[\]{}]/g)) {
+        if (sign === '"') isInString = !isInString;
+        else if (!isInString && (depth += '[{'.includes(sign) ? 1 : -1) === 0) {
+          items.push(JSON.parse(text.slice(start, index + 1)) as T);
+          start = index + 1;
+        }
+      }
+      if (text.slice(start).trim() !== '') throw error;
+      return items;
+    }
+  }
+}
+
+/** @internal A reply of the daemon. */
+export class Answer {
+  readonly data: Uint8Array;
+  readonly #fields: URLSearchParams;
+
+  constructor(reply: Uint8Array, sender: string | undefined) {
+    const end = reply.indexOf(10);
+    if (sender !== 'sluice/jobs/daemon' || end < 0) {
+      throw new SluiceError("an agent other than sluice-jobs has answered for 'sluice/jobs'; enable jobs for this " +
+        'tenant, which reserves that name', 'denied', 'unknown');
+    }
+    this.#fields = new URLSearchParams(decoder.decode(reply.subarray(0, end)));
+    this.data = reply.subarray(end + 1);
+  }
+
+  text(name: string): string {
+    return this.#fields.get(name) ?? '';
+  }
+
+  get isOpen(): boolean {
+    return ['waiting', 'running'].includes(this.text('state'));
+  }
+
+  status(): JobStatus {
+    const number = (name: string) => Number(this.text(name));
+    const time = (name: string) => number(name) ? new Date(Math.round(number(name) * 1000)) : undefined;
+    const error = number('reason') ? new SluiceError(this.text('error'), REASONS[number('reason')] ?? 'system',
+      DELIVERED[number('delivered')] ?? 'unknown', false, number('code')) : undefined;
+    return {id: this.text('id'), state: this.text('state') as JobStatus['state'], to: this.text('to'),
+      attempt: number('attempt'), due: time('due'), ends: time('ends'), error};
+  }
+
+  result(): Message {
+    const state = this.text('state');
+    if (state === 'done') return new StoredReply(this.data, {from: this.text('from'), type: Number(this.text('type'))});
+    if (state === 'cancelled') throw new SluiceError('the job was cancelled', 'cancelled', 'unknown');
+    if (!this.isOpen) throw this.status().error ?? new SluiceError('the job has failed', 'refused', 'unknown');
+    throw new SluiceError(`no result within the time limit; the job is still ${state}`, 'timeout', 'unknown', true);
+  }
+}
+
+/** @internal Decides what to send and when to give up. */
+export class JobOperation {
+  hasRandomKey = false;
+  readonly #line: string;
+  readonly #payload: Uint8Array | undefined;
+  readonly #isPersistent: boolean;
+  readonly #deadline: number;
+  readonly #resendUntil: number;
+  #pauseMs = 25;
+  #mayHaveArrived = false;
+
+  constructor(readonly op: string, fields: Record<string, unknown>, limits: {timeoutMs?: number; waitMs?: number} = {},
+              data?: Uint8Array) {
+    const line = new URLSearchParams();
+    line.append('op', op);
+    for (const name in fields) if ((fields[name] ?? undefined) !== undefined) line.append(name, String(fields[name]));
+    this.#line = String(line);
+    if (data) {
+      this.#payload = new Uint8Array(this.#line.length + 1 + data.length);
+      this.#payload.set(data, encoder.encodeInto(`${this.#line}\n`, this.#payload).written);
+    }
+    const now = performance.now();
+    this.#isPersistent = op === 'result' || op === 'load' || op === 'save';
+    this.#deadline = now + (limits.timeoutMs ?? Infinity);
+    this.#resendUntil = Math.min(this.#deadline, this.#isPersistent ? Infinity : now + (limits.waitMs || WAIT_MS));
+  }
+
+  nextCall(): {payload: Payload; timeoutMs: number; waitMs: number} {
+    const now = performance.now();
+    const leftMs = Math.max(0, this.#deadline - now);
+    const poll = this.op === 'result' ? `&wait=${seconds(Math.min(Math.ceil(leftMs), LONGEST_POLL_MS))}` : '';
+    return {payload: this.#payload ?? `${this.#line}${poll}\n`, timeoutMs: leftMs + (poll ? GRACE_MS : 0),
+      waitMs: Math.max(1, Math.min(MISSING_MS, this.#resendUntil - now))};
+  }
+
+  /** Returns false if the job has no result yet and there is time to ask again. */
+  endsWith(answer: Answer): boolean {
+    return this.op !== 'result' || !answer.isOpen || performance.now() >= this.#deadline;
+  }
+
+  /** Returns the milliseconds before the next call, or throws the error that ends the operation. */
+  pauseAfter({message, reason, delivered, code}: SluiceError): number {
+    const leftMs = this.#resendUntil - performance.now();
+    const isDown = code ? code === RESEND || code === STORE_FAILING : OUTAGES.includes(reason);
+    this.#mayHaveArrived ||= (isDown || !code) && delivered !== 'no';
+    // The last call needs some time too, or its timeout would hide the cause.
+    if (isDown && (this.#isPersistent || code !== STORE_FAILING) && leftMs > 200) {
+      this.#pauseMs = Math.min(2 * this.#pauseMs, 1000);
+      return Math.min(this.#pauseMs, leftMs / 2);
+    }
+    const text = reason !== 'unreachable' ? message : 'sluice-jobs is unreachable; to enable jobs, run ' +
+      `\`sluice setup --jobs\` on a router and set \`jobs: true\` for the tenant (${message})`;
+    const retryable = (isDown || code === LIMIT) && !(this.hasRandomKey && this.#mayHaveArrived);
+    throw new SluiceError(text, REASON_OF_CODE[code] ?? reason, this.#mayHaveArrived ? 'unknown' : 'no', retryable,
+      code);
+  }
+}
