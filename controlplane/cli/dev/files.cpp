@@ -74,7 +74,11 @@ Result<std::string> with_jobs_directory(const std::string& text, const config::C
   const std::string ours = folder.file("dev.jobs");
   const bool is_chosen = present != config::Jobs().directory && !present.ends_with("/dev.jobs");
   if (is_chosen || present == ours) return text;
-  return config::set_keys(text, {"jobs"}, {text_value("directory", ours)});
+  std::vector<config::Value> keys{text_value("directory", ours)};
+  // A container's /tmp may be smaller than the default reserve.
+  if (now.jobs.min_free_mb == config::Jobs().min_free_mb)
+    keys.push_back({.text = "16", .key = "min-free-mb"});
+  return config::set_keys(text, {"jobs"}, keys);
 }
 
 // Removes the first tenant's key, because `jobs: false` would outlast `--seal off`.

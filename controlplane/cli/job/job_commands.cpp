@@ -1,0 +1,199 @@
+// job submit, result, show, list, cancel, retry and delete
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "controlplane/cli/job/output.hpp"
+#include "controlplane/cli/job/session.hpp"
+#include "controlplane/cli/shell/handlers.hpp"
+#include "sluice/base/random.hpp"
+
+namespace sluice::cli {
+namespace job {
+namespace {
+
+jobs::Fields submission_of(const Invocation& args) {
+  jobs::Fields fields{{"to", args.text("DESTINATION")},
+                      {"key", args.has("key") ? args.text("key") : hex_of(random_bytes<16>())}};
+  for (const char* name : {"attempts", "priority", "type"})
+    if (args.has(name)) fields[name] = std::to_string(args.number(name));
+  for (std::string name : {"delay", "attempt-timeout", "lifetime"}) {
+    if (!args.has(name)) continue;
+    const auto ms = std::chrono::ceil<std::chrono::milliseconds>(args.duration(name));
+    std::ranges::replace(name, '-', '_');
+    fields[name] = job_client::seconds_text(static_cast<std::uint64_t>(ms.count()));
+  }
+  if (const std::string name = args.text("conversation"); !name.empty())
+    fields["conversation"] = std::to_string(sluice_conversation(name.data(), name.size()));
+  return fields;
+}
+
+void print_warning(const Context& c, const std::string& warning) {
+  if (!warning.empty()) c.environment.err(fmt::format("warning: {}\n", printable(warning)));
+}
+
+// An unknown job does not keep the others from being handled.
+Outcome apply_to_ids(Context& c, std::string_view op) {
+  JsonWriter json;
+  json.begin_object().key("jobs").begin_array();
+  std::size_t found = 0;
+  std::string warning;
+  Session session(c);
+  const auto& ids = c.args.all("ID");
+  const auto ok =
+      session.perform_each(op, ids, [&](const std::string& id, const Result<Reply>& reply) {
+        if (!reply) {
+          c.environment.err(fmt::format("sluice: {}: {}\n", id, reply.error().message()));
+          return;
+        }
+        const auto job = JobStatus::of(
+            op == "delete" ? jobs::Fields{{"id", id}, {"state", "deleted"}} : reply->fields);
+        if (warning.empty()) warning = job.warning;
+        if (c.json) {
+          write_status(json.begin_object(), job).end_object();
+        } else if (op == "status") {
+          c.print((found != 0 ? "\n" : "") + status_text(job, c.paint));
+        } else {
+          c.print(fmt::format("{} {}\n", id, printable(job.state)));
+        }
+        ++found;
+      });
+  if (c.json && (ok || found != 0)) c.print(json.end_array().end_object().take());
+  print_warning(c, warning);
+  if (!ok) return std::unexpected(ok.error());
+  return found == ids.size() ? kDone : kFailed;
+}
+
+bool is_changed_by(std::string_view op, const JobStatus& job) {
+  if (op == "cancel") return job.is_open();
+  return op == "delete" || job.state == "failed" || job.state == "cancelled";
+}
+
+Outcome apply_to_matches(Context& c, std::string_view op, std::string_view participle) {
+  std::uint64_t changed = 0;
+  std::string warning;
+  const auto count = [&](const std::string& /*id*/, const Result<Reply>& reply) {
+    if (!reply) return;  // The job was deleted after it was listed.
+    const auto job = JobStatus::of(reply->fields);
+    if (op != "cancel" || job.state == "cancelled") ++changed;
+    if (warning.empty()) warning = job.warning;
+  };
+  Session session(c);
+  Progress progress(c, monotonic_ns());
+  const auto ok = session.each_page([&](std::span<const JobStatus> page) -> Result<bool> {
+    if (progress.due(monotonic_ns())) progress.print(counted(changed, "job"));
+    std::vector<std::string> ids;
+    for (const JobStatus& job : page)
+      if (is_changed_by(op, job)) ids.push_back(job.id);
+    if (auto done = session.perform_each(op, ids, count); !done)
+      return std::unexpected(done.error());
+    return true;
+  });
+  progress.clear();
+  if (ok || changed != 0) {
+    c.print(c.json ? JsonWriter().begin_object().member(participle, changed).end_object().take()
+                   : fmt::format("{} {}\n", participle, counted(changed, "job")));
+  }
+  print_warning(c, warning);
+  return ok ? Outcome(kDone) : std::unexpected(ok.error());
+}
+
+Outcome change(Context& c, std::string_view op, std::string_view participle) {
+  const bool has_filter = c.args.has("state") || c.args.has("to");
+  if (has_filter == c.args.has("ID"))
+    return wrong_usage("specify the jobs either by their ids, or with --state and --to");
+  return has_filter ? apply_to_matches(c, op, participle) : apply_to_ids(c, op);
+}
+
+}  // namespace
+}  // namespace job
+
+Outcome job_submit(Context& c) {
+  if (auto ok = check_agent_is_given(c); !ok) return std::unexpected(ok.error());
+  const auto data = request_data(c);
+  if (!data) return std::unexpected(data.error());
+  const auto fields = job::submission_of(c.args);
+  job::Session session(c);
+  const auto reply = session.perform("submit", fields, *data);
+  if (!reply && reply.error().code() == ErrorCode::kTimeout) {
+    return fail(ErrorCode::kTimeout,
+                fmt::format("{}; the job may have been stored, so repeat the command with --key {}",
+                            reply.error().message(), printable(fields.at("key"))));
+  }
+  if (!reply) return std::unexpected(reply.error());
+  const auto status = job::JobStatus::of(reply->fields);
+  job::print_warning(c, status.warning);
+  c.print(c.json ? job::write_status(JsonWriter().begin_object(), status).end_object().take()
+                 : printable(status.id) + "\n");
+  return kDone;
+}
+
+Outcome job_result(Context& c) {
+  job::Session session(c);
+  const auto reply = session.await_result(c.args.text("ID"));
+  if (!reply) return std::unexpected(reply.error());
+  const auto status = job::JobStatus::of(reply->fields);
+  if (const auto failure = status.why_no_result())
+    return fail(ErrorCode::kUnavailable, job::failure_text(*failure));
+  if (!c.json) {
+    print_reply(c, reply->bytes);
+    return kDone;
+  }
+  JsonWriter json;
+  json.begin_object().member("id", status.id).member("from", to_string(status.from));
+  json.member("type", std::uint32_t{status.type})
+      .member("bytes", std::uint64_t{reply->bytes.size()});
+  write_reply(json, reply->bytes);
+  c.print(json.end_object().take());
+  return kDone;
+}
+
+Outcome job_list(Context& c) {
+  constexpr std::size_t kRowsPerTable = 10'000;  // bounds the memory of a long list
+  const std::uint64_t limit = c.args.has("limit") ? c.args.number("limit") : UINT64_MAX;
+  std::uint64_t seen = 0;
+  std::vector<job::JobStatus> rows;
+  JsonWriter json;
+  json.begin_object().key("jobs").begin_array();
+  job::Session session(c);
+  const auto ok = session.each_page([&](std::span<const job::JobStatus> page) {
+    for (const auto& status : page) {
+      if (++seen > limit) return false;
+      if (c.json) {
+        job::write_status(json.begin_object(), status).end_object();
+      } else {
+        rows.push_back(status);
+      }
+    }
+    if (c.json) c.print(json.take());
+    if (rows.size() >= kRowsPerTable) c.print(job::table_text(std::exchange(rows, {}), c.paint));
+    return c.can_print();
+  });
+  if (!rows.empty()) c.print(job::table_text(rows, c.paint));
+  if (!ok) return std::unexpected(ok.error());
+  if (c.json) {
+    c.print(json.end_array().member("more", seen > limit).end_object().take());
+  } else if (seen == 0 || seen > limit) {
+    c.print(seen == 0 ? "no jobs\n" : "there are more jobs; raise --limit to see them\n");
+  }
+  return kDone;
+}
+
+Outcome job_show(Context& c) {
+  return job::apply_to_ids(c, "status");
+}
+
+Outcome job_cancel(Context& c) {
+  return job::change(c, "cancel", "cancelled");
+}
+
+Outcome job_retry(Context& c) {
+  return job::change(c, "retry", "retried");
+}
+
+Outcome job_delete(Context& c) {
+  return job::change(c, "delete", "deleted");
+}
+
+}  // namespace sluice::cli

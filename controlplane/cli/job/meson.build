@@ -1,0 +1,2 @@
+# sluice job.
+cli_sources += files('job_commands.cpp', 'output.cpp', 'session.cpp')
