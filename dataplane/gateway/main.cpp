@@ -1,19 +1,15 @@
 // sluice-gateway: HTTP and WebSocket for agents that cannot send UDP to a router.
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <getopt.h>
-#include <grp.h>
-#include <pwd.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstring>
 
 #include "config/check_record.hpp"
 #include "config/process/arguments.hpp"
 #include "config/process/hangup.hpp"
 #include "config/process/log.hpp"
+#include "config/process/service.hpp"
 #include "dataplane/gateway/certificate.hpp"
 #include "dataplane/gateway/check_token.hpp"
 #include "dataplane/gateway/issuer.hpp"
@@ -88,30 +84,6 @@ std::optional<int> read_options(int argc, char** argv, Options& options) {
   return std::nullopt;
 }
 
-Result<UniqueFd> lock_pid_file(const std::string& path) {
-  UniqueFd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644));
-  const std::string text = fmt::format("{}\n", ::getpid());
-  if (file && ::flock(file.get(), LOCK_EX | LOCK_NB) == 0 && ::ftruncate(file.get(), 0) == 0 &&
-      ::write(file.get(), text.data(), text.size()) > 0) {
-    return file;
-  }
-  return fail(
-      ErrorCode::kUnavailable,
-      fmt::format("cannot lock {}: {}", path,
-                  errno == EWOULDBLOCK ? "another gateway holds the lock" : std::strerror(errno)));
-}
-
-Status become(const std::string& name) {
-  const passwd* user = ::getpwnam(name.c_str());
-  if (user == nullptr) return fail(ErrorCode::kNotFound, "there is no user " + name);
-  if (::initgroups(user->pw_name, user->pw_gid) == 0 && ::setgid(user->pw_gid) == 0 &&
-      ::setuid(user->pw_uid) == 0) {
-    return {};
-  }
-  return fail(ErrorCode::kPermissionDenied,
-              fmt::format("cannot become the user {}: {}", name, std::strerror(errno)));
-}
-
 Result<CertificateVerdict> read_files(const std::string& file) {
   if (::access(file.c_str(), R_OK) != 0 && errno == EACCES) {
     return fail(ErrorCode::kPermissionDenied,
@@ -148,7 +120,7 @@ Result<CertificateVerdict> check_files(const Options& options) {
   auto verdict = read_files(options.file);
   const bool is_for_unit = options.user.empty() && options.file == config::kDefaultGatewayPath;
   const std::string user = is_for_unit ? agent::kGatewayUser : options.user;
-  if (!verdict || ::geteuid() != 0 || user.empty() || !become(user)) return verdict;
+  if (!verdict || ::geteuid() != 0 || user.empty() || !become_user(user)) return verdict;
   const auto again = read_files(options.file);
   if (again) return verdict;
   const std::string why = fmt::format("for the user {}, {}", user, again.error().message());
@@ -193,9 +165,10 @@ Status run(const Options& options) {
   if (!log) return std::unexpected(log.error());
   const auto server = Server::create(std::move(*settings), options.file, **log);
   if (!server) return std::unexpected(server.error());
-  const auto lock = options.pid_file.empty() ? UniqueFd() : lock_pid_file(options.pid_file);
+  const auto lock =
+      options.pid_file.empty() ? UniqueFd() : lock_pid_file(options.pid_file, "gateway");
   if (!lock) return std::unexpected(lock.error());
-  if (auto ok = options.user.empty() ? Status() : become(options.user); !ok) return ok;
+  if (auto ok = options.user.empty() ? Status() : become_user(options.user); !ok) return ok;
   (*server)->run();
   return {};
 }

@@ -166,15 +166,15 @@ Status LocalPort::listen() {
 }
 
 void LocalPort::set_out_of_service(bool is_out) noexcept {
-  if (is_for_gateway_ && is_out_of_service_.exchange(is_out) != is_out)
-    ::eventfd_write(wake_.get(), 1);
+  if (is_out_of_service_.exchange(is_out) != is_out) ::eventfd_write(wake_.get(), 1);
 }
 
 void LocalPort::announce_state() {
   eventfd_t changes = 0;
   ::eventfd_read(wake_.get(), &changes);
   for (const Program& program : programs_) {
-    if (program.memory != nullptr && program.to.set_out_of_service(is_out_of_service_))
+    if (program.memory != nullptr && program.to.set_out_of_service(is_out_of_service_) &&
+        is_for_gateway_)
       (void)!::send(program.connection_fd, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
   }
 }

@@ -1,0 +1,171 @@
+// The life of an attempt: its offer, its acceptance, its checkpoints and its outcome.
+#include <algorithm>
+#include <vector>
+#include "controlplane/jobs/broker/scheduler.hpp"
+#include "sluice/agent/job_protocol.hpp"
+
+namespace sluice::jobs {
+namespace {
+
+bool is_final(const Failure& failure) noexcept {
+  return failure.reason == SLUICE_DENIED || failure.reason == SLUICE_INVALID ||
+         failure.reason == SLUICE_TOO_LARGE ||
+         (failure.code / 100 == 4 && failure.code != 408 && failure.code != 429);
+}
+
+}  // namespace
+
+void Scheduler::begin_attempt(OpenJob& job) {
+  while (job.token == 0 || attempts_.contains(job.token))
+    job.token = random_();
+  attempts_[job.token].job = &job;
+  job.lane->offered(job);
+  attempt_bytes_ += memory_of(job);
+  tenants_[job.lane->key.tenant].attempt_bytes += memory_of(job);
+  if (job.body) {
+    cache_bytes_ -= memory_of(job);
+    return send(job);
+  }
+  ledger_.journal().find(
+      {job.header.id, Kind::kPayload}, [this, token = job.token, &job](const Row* row) {
+        if (!attempts_.contains(token)) return;
+        auto terms = row != nullptr ? ledger_.terms_of(*row) : std::nullopt;
+        auto payload = row != nullptr ? ledger_.data_of(*row) : std::nullopt;
+        if (!terms || !payload) return fail(job, damage_failure());
+        job.body = std::make_unique<Body>(Body{std::move(*terms), std::move(*payload)});
+        send(job);
+      });
+}
+
+void Scheduler::send(OpenJob& job) {
+  const JobOption option{
+      .attempt = Big32(job.header.attempts + 1U), .token = Big64(job.token), .id = job.header.id};
+  transport_.start(job.lane->key, *job.body, option,
+                   std::max<std::int64_t>(job.ends_ms - now_ms(), 1));
+}
+
+void Scheduler::end_attempt(OpenJob& job) {
+  transport_.cancel(job.token);
+  const bool was_accepted = attempts_.extract(std::exchange(job.token, 0)).mapped().is_accepted;
+  job.lane->ended(job);
+  enqueue(*job.lane);
+  attempt_bytes_ -= memory_of(job);
+  tenants_[job.lane->key.tenant].attempt_bytes -= memory_of(job);
+  if (was_accepted || cache_bytes_ + memory_of(job) > kMaxCacheBytes) job.body.reset();
+  if (job.body) cache_bytes_ += memory_of(job);
+}
+
+// Ends an attempt without counting it.
+void Scheduler::requeue(OpenJob& job) {
+  end_attempt(job);
+  if (Header next = job.header; std::exchange(next.state, State::kWaiting) == State::kRunning)
+    ledger_.update(job.lane->key, job.header, next, {});
+  enqueue(job);
+}
+
+void Scheduler::withdraw(OpenJob& job) {
+  if (!attempts_.at(job.token).is_accepted && !transport_.has_worker(job.token)) requeue(job);
+}
+
+bool Scheduler::interrupt(bool also_running) {
+  for (auto next = attempts_.begin(); next != attempts_.end();) {
+    OpenJob& job = *(next++)->second.job;
+    also_running ? requeue(job) : withdraw(job);
+  }
+  return attempts_.empty();
+}
+
+void Scheduler::accepted(std::uint64_t token) {
+  const auto attempt = attempts_.find(token);
+  if (attempt == attempts_.end() || std::exchange(attempt->second.is_accepted, true)) return;
+  OpenJob& job = *attempt->second.job;
+  job.lane->accepted(job);
+  job.lane->missing_since_ms = kNeverMs;
+  enqueue(*job.lane);
+  ledger_.mark_running(job.lane->key, job.header);
+  if (const std::int64_t timeout_ms = job.body->terms.attempt_timeout_ms(); timeout_ms != 0)
+    set_timer(job, now_ms() + timeout_ms);
+}
+
+void Scheduler::busy(std::uint64_t token) {
+  const auto attempt = attempts_.find(token);
+  if (attempt == attempts_.end() || std::exchange(attempt->second.was_busy, true)) return;
+  Lane& lane = *attempt->second.job->lane;
+  lane.missing_since_ms = kNeverMs;
+  for (OpenJob* job : lane.narrow())
+    withdraw(*job);
+}
+
+void Scheduler::finished(std::uint64_t token, std::expected<StoredResult, Failure> outcome) {
+  const auto attempt = attempts_.find(token);
+  if (attempt == attempts_.end()) return;
+  OpenJob& job = *attempt->second.job;
+  Lane& lane = *job.lane;
+  if (outcome && outcome->data().size() > kMaxPayloadBytes) {
+    outcome = std::unexpected(Failure{.reason = SLUICE_TOO_LARGE,
+                                      .delivered = SLUICE_DELIVERED,
+                                      .text = "the result of a job can have at most 15 MiB"});
+  }
+  if (outcome || outcome.error().delivered == SLUICE_DELIVERED) accepted(token);
+  if (outcome) {
+    Header stored = job.header;
+    Header done = stored;
+    done.state = State::kDone;
+    ++done.attempts;
+    done.data_bytes = static_cast<std::uint32_t>(outcome->data().size());
+    done.checkpoint_bytes = 0;
+    forget(job);
+    return ledger_.update(lane.key, stored, done,
+                          {.kind = Kind::kResult, .data = outcome->SerializeAsString()});
+  }
+  const Failure& failure = outcome.error();
+  if (now_ms() >= job.ends_ms) return expire(job);
+  if (failure.delivered != SLUICE_NOT_DELIVERED || is_final(failure))
+    return count_failure(job, failure);
+  // The job goes to the back, because it may be the only one whose shard is missing.
+  job.header.due_ms = now_ms();
+  lane.paused_until_ms = now_ms() + 500;
+  lane.missing_since_ms = std::min(lane.missing_since_ms, now_ms());
+  lane.narrow();
+  requeue(job);
+}
+
+void Scheduler::count_failure(OpenJob& job, const Failure& failure) {
+  Header next = job.header;
+  const std::int64_t backoff_ms = std::min(1000 << std::min<int>(next.attempts++, 10), 600'000);
+  next.due_ms = now_ms() + backoff_ms +
+                std::uniform_int_distribution(-backoff_ms / 4, std::int64_t{0})(random_);
+  if (failure.reason == SLUICE_LOST_CONTACT || failure.reason == SLUICE_RESTARTED) ++next.losses;
+  // A job that cannot run again fails now, and so keeps the error that explains why.
+  const bool is_last = is_final(failure) || next.attempts >= job.body->terms.attempts() ||
+                       next.due_ms >= job.ends_ms;
+  next.state = is_last ? State::kFailed : State::kWaiting;
+  end_attempt(job);
+  ledger_.update(job.lane->key, job.header, next, {.error = &failure});
+  is_last ? forget(job) : enqueue(job);
+}
+
+OpenJob* Scheduler::find_running(const Id& id, std::uint64_t token,
+                                 const agentlib::Message& request) {
+  OpenJob* job = find(id);
+  if (job == nullptr || job->token != token || !transport_.is_from_worker(token, request))
+    return nullptr;
+  accepted(token);  // The handler's request can overtake the acknowledgement.
+  return job;
+}
+
+void Scheduler::save(OpenJob& job, std::string_view checkpoint, std::uint64_t number,
+                     Journal::OnCommit on_commit) {
+  std::uint64_t& last = attempts_.at(job.token).last_save;
+  Header next = job.header;
+  Ledger::Content content;
+  if (number == 0 || number > last) {
+    last = std::max(last, number);
+    next.losses = 0;
+    next.checkpoint_bytes = static_cast<std::uint32_t>(checkpoint.size());
+    content = {.kind = Kind::kCheckpoint, .data = checkpoint};
+  }
+  ledger_.update(job.lane->key, job.header, next, content, std::move(on_commit));
+}
+
+}  // namespace sluice::jobs

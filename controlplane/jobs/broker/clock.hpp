@@ -1,0 +1,40 @@
+// The job clock measures delays, lifetimes and retention. It starts as the system clock, but then
+// advances with the monotonic clock. Its distance from the system clock is stored, so a jump of the
+// system clock has no effect after a restart either. One thread.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include "controlplane/jobs/store/records.hpp"
+
+namespace sluice::jobs {
+
+inline constexpr std::int64_t kNeverMs = INT64_MAX;
+
+class Clock {
+ public:
+  void set(std::int64_t steady_ms, std::int64_t unix_ms) noexcept {
+    steady_ms_ = steady_ms;
+    unix_ms_ = unix_ms;
+  }
+  void resume(const StoredClock& stored) noexcept {
+    offset_ms_ = std::max(stored.now_ms, unix_ms_ + stored.skew_ms) - steady_ms_;
+  }
+  StoredClock stored() const noexcept { return {now_ms(), now_ms() - unix_ms_}; }
+
+  std::int64_t steady_ms() const noexcept { return steady_ms_; }
+  std::int64_t now_ms() const noexcept { return steady_ms_ + offset_ms_; }
+  std::int64_t from_unix_s(std::uint32_t seconds) const noexcept {
+    return seconds * std::int64_t{1000} + stored().skew_ms;
+  }
+  std::uint64_t to_unix_ms(std::int64_t ms) const noexcept {
+    return static_cast<std::uint64_t>(std::max<std::int64_t>(ms - stored().skew_ms, 0));
+  }
+
+ private:
+  std::int64_t steady_ms_ = 0;
+  std::int64_t unix_ms_ = 0;
+  std::int64_t offset_ms_ = 0;
+};
+
+}  // namespace sluice::jobs

@@ -1,0 +1,71 @@
+#include "controlplane/jobs/broker/ledger.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace sluice::jobs {
+
+Parts Ledger::encrypt(const LaneKey& lane, const Id& id, const Content& content) {
+  Parts parts;
+  if (content.terms != nullptr)
+    parts.terms = vault_.encrypt(id, lane, Kind::kTerms, content.terms->SerializeAsString());
+  if (content.error != nullptr) {
+    StoredError error;
+    error.set_reason(content.error->reason);
+    error.set_delivered(content.error->delivered);
+    error.set_code(content.error->code);
+    error.set_text(content.error->text);
+    parts.error = vault_.encrypt(id, lane, Kind::kError, error.SerializeAsString());
+  }
+  if (content.kind) {
+    parts.kind = *content.kind;
+    parts.data = vault_.encrypt(id, lane, parts.kind, content.data);
+  }
+  return parts;
+}
+
+void Ledger::recall(const Row& row) {
+  last_seq_ = std::max(last_seq_, row.header.seq);
+  usage_.count(row.lane, row.header, 1);
+}
+
+void Ledger::insert(const LaneKey& lane, const Header& job, const Content& content,
+                    Journal::OnCommit on_commit) {
+  usage_.count(lane, job, 1);
+  journal_.write({Change::kInsert, {job, lane, encrypt(lane, job.id, content)}},
+                 std::move(on_commit));
+}
+
+void Ledger::update(const LaneKey& lane, Header& job, Header next, const Content& content,
+                    Journal::OnCommit on_commit) {
+  const std::int64_t keep_s =
+      next.state == State::kFailed ? limits_.keep_failed_s : limits_.keep_done_s;
+  next.delete_ms = next.is_open() ? 0 : clock_.now_ms() + keep_s * 1000;
+  usage_.count(lane, next, 1);
+  usage_.count(lane, std::exchange(job, next), -1);
+  journal_.write({Change::kUpdate, {job, {}, encrypt(lane, job.id, content)}},
+                 std::move(on_commit));
+  if (!job.is_open()) on_end_(job.id);
+}
+
+void Ledger::fail(const LaneKey& lane, Header& job, const Failure& failure) {
+  Header next = job;
+  next.state = failure.reason == SLUICE_CANCELLED ? State::kCancelled : State::kFailed;
+  update(lane, job, next, {.error = &failure});
+}
+
+void Ledger::mark_running(const LaneKey& lane, Header& job) {
+  const Header before = job;
+  job.state = State::kRunning;
+  usage_.count(lane, job, 1);
+  usage_.count(lane, before, -1);
+  journal_.mark(job);
+}
+
+void Ledger::erase(const LaneKey& lane, const Header& job, Journal::OnCommit on_commit) {
+  usage_.count(lane, job, -1);
+  journal_.write({Change::kErase, {.header = job}}, std::move(on_commit));
+  if (job.is_open()) on_end_(job.id);
+}
+
+}  // namespace sluice::jobs

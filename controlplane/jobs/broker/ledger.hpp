@@ -1,0 +1,91 @@
+// Every change of a stored job goes through the ledger, which encrypts it, counts it, sets its
+// retention, and passes it to the journal. One thread.
+#pragma once
+
+#include <job_parts.pb.h>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include "controlplane/jobs/broker/clock.hpp"
+#include "controlplane/jobs/broker/journal.hpp"
+#include "controlplane/jobs/broker/usage.hpp"
+#include "controlplane/jobs/store/vault.hpp"
+#include "sdk/core/engine/failure.hpp"
+
+namespace sluice::jobs {
+
+using agentlib::Failure;
+
+inline Failure damage_failure() {
+  return {.reason = SLUICE_SYSTEM,
+          .delivered = SLUICE_MAYBE_DELIVERED,
+          .text = "the stored job is damaged"};
+}
+
+class Ledger {
+ public:
+  // The parts that a change replaces, in plaintext.
+  struct Content {
+    const Terms* terms = nullptr;
+    const Failure* error = nullptr;
+    std::optional<Kind> kind;  // of `data`
+    std::string_view data;
+  };
+
+  Ledger(Vault& vault, const Clock& clock, const Limits& limits)
+      : vault_(vault), clock_(clock), limits_(limits) {}
+
+  // Call this for every stored job before the first insert().
+  void recall(const Row& row);
+  Header new_job(const Id& id) noexcept { return {.seq = ++last_seq_, .id = id}; }
+  void insert(const LaneKey& lane, const Header& job, const Content& content,
+              Journal::OnCommit on_commit);
+  // Replaces `job` with `next`.
+  void update(const LaneKey& lane, Header& job, Header next, const Content& content,
+              Journal::OnCommit on_commit = {});
+  void fail(const LaneKey& lane, Header& job, const Failure& failure);
+  void mark_running(const LaneKey& lane, Header& job);
+  void erase(const LaneKey& lane, const Header& job, Journal::OnCommit on_commit = {});
+  // The observer is called when an open job ends, before that is committed.
+  void observe_ends(std::function<void(const Id&)> observer) { on_end_ = std::move(observer); }
+
+  // These return nullopt if the part is absent or damaged.
+  std::optional<Terms> terms_of(const Row& row) {
+    return parse<Terms>(row, Kind::kTerms, row.parts.terms);
+  }
+  std::optional<StoredError> error_of(const Row& row) {
+    return parse<StoredError>(row, Kind::kError, row.parts.error);
+  }
+  std::optional<StoredResult> result_of(const Row& row) {
+    return parse<StoredResult>(row, Kind::kResult, row.parts.data);
+  }
+  std::optional<std::string> data_of(const Row& row) {
+    return vault_.decrypt(row.header.id, row.lane, row.parts.kind, row.parts.data);
+  }
+
+  Journal& journal() noexcept { return journal_; }
+  const Usage& usage() const noexcept { return usage_; }
+  const Clock& clock() const noexcept { return clock_; }
+  const Vault& vault() const noexcept { return vault_; }
+
+ private:
+  template <class Message>
+  std::optional<Message> parse(const Row& row, Kind kind, std::string_view stored) {
+    const auto bytes = vault_.decrypt(row.header.id, row.lane, kind, stored);
+    Message message;
+    if (!bytes || !message.ParseFromString(*bytes)) return std::nullopt;
+    return message;
+  }
+  Parts encrypt(const LaneKey& lane, const Id& id, const Content& content);
+
+  Vault& vault_;
+  const Clock& clock_;
+  const Limits& limits_;
+  Usage usage_{limits_};
+  Journal journal_;
+  std::int64_t last_seq_ = 0;
+  std::function<void(const Id&)> on_end_ = [](const Id&) {};
+};
+
+}  // namespace sluice::jobs

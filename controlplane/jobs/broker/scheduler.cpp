@@ -1,0 +1,176 @@
+#include "controlplane/jobs/broker/scheduler.hpp"
+
+#include <algorithm>
+#include "sluice/agent/pass.hpp"
+
+namespace sluice::jobs {
+
+Scheduler::~Scheduler() {
+  for (const auto& [token, attempt] : attempts_)
+    transport_.cancel(token);
+}
+
+void Scheduler::add(const LaneKey& lane, Header header, const Terms& terms,
+                    std::optional<std::string_view> payload) {
+  const auto [pass, is_new] = passes_.try_emplace(terms.claims());
+  if (is_new) {
+    pass->second.tenant = lane.tenant;
+    pass->second.expires_s =
+        agent::read_claims(terms.claims()).value_or(agent::PassClaims()).expires_s;
+  }
+  OpenJob& job = jobs_[header.id];
+  job = {.header = header,
+         .lane = &lanes_.try_emplace(lane, lane).first->second,
+         .pass = pass,
+         .ends_ms = std::min(terms.ends_ms(), ledger_.clock().from_unix_s(pass->second.expires_s)),
+         .priority = static_cast<std::uint8_t>(terms.priority())};
+  ++pass->second.jobs;
+  // A job behind a long backlog would occupy the cache for too long.
+  if (++job.lane->jobs <= 1000 && payload && header.due_ms <= now_ms() &&
+      cache_bytes_ + memory_of(job) <= kMaxCacheBytes) {
+    job.body = std::make_unique<Body>(Body{terms, std::string(*payload)});
+    cache_bytes_ += memory_of(job);
+  }
+  enqueue(job);
+}
+
+OpenJob* Scheduler::find(const Id& id) {
+  const auto found = jobs_.find(id);
+  return found == jobs_.end() ? nullptr : &found->second;
+}
+
+void Scheduler::set_timer(OpenJob& job, std::int64_t ms) {
+  timers_.erase({job.timer_ms, &job});
+  job.timer_ms = job.pass->second.denial.empty() ? std::min(ms, job.ends_ms) : 0;
+  timers_.emplace(job.timer_ms, &job);
+}
+
+void Scheduler::enqueue(OpenJob& job) {
+  if (job.header.due_ms > now_ms()) return set_timer(job, job.header.due_ms);
+  set_timer(job, kNeverMs);
+  job.lane->add_due(job);
+  enqueue(*job.lane);
+}
+
+void Scheduler::enqueue(Lane& lane) {
+  if (!std::exchange(lane.is_queued, true)) tenants_[lane.key.tenant].lanes.push_back(&lane);
+}
+
+void Scheduler::forget(OpenJob& job) {
+  if (job.token != 0) end_attempt(job);
+  if (job.body) cache_bytes_ -= memory_of(job);
+  timers_.erase({job.timer_ms, &job});
+  job.lane->remove_due(job);
+  --job.lane->jobs;
+  if (--job.pass->second.jobs == 0) passes_.erase(job.pass);
+  jobs_.erase(Id(job.header.id));
+}
+
+void Scheduler::fail(OpenJob& job, Failure failure) {
+  // An attempt that was interrupted by a restart leaves no record, so any job may have run.
+  failure.delivered =
+      job.header.state == State::kRunning ? SLUICE_DELIVERED : SLUICE_MAYBE_DELIVERED;
+  if (job.header.state == State::kRunning) ++job.header.attempts;
+  ledger_.fail(job.lane->key, job.header, failure);
+  forget(job);
+}
+
+void Scheduler::erase(const Row& row, Journal::OnCommit on_commit) {
+  OpenJob* job = find(row.header.id);
+  ledger_.erase(row.lane, job != nullptr ? job->header : row.header, std::move(on_commit));
+  if (job != nullptr) forget(*job);
+}
+
+void Scheduler::deny(const std::string& claims, const std::string& why) {
+  const auto pass = passes_.find(claims);
+  if (pass == passes_.end() || !std::exchange(pass->second.denial, why).empty()) return;
+  for (auto& [id, job] : jobs_)
+    if (job.pass == pass) set_timer(job, 0);
+}
+
+void Scheduler::expire(OpenJob& job) {
+  const PassUse& pass = job.pass->second;
+  if (!pass.denial.empty()) return fail(job, {.reason = SLUICE_DENIED, .text = pass.denial});
+  if (now_ms() < job.ends_ms) {
+    if (job.token == 0) return enqueue(job);
+    return count_failure(job, {.reason = SLUICE_TIMEOUT,
+                               .delivered = SLUICE_DELIVERED,
+                               .text = "the attempt did not finish within attempt_timeout"});
+  }
+  // The two clocks are rounded separately, so their distance varies slightly.
+  if (now_ms() + 10 >= ledger_.clock().from_unix_s(pass.expires_s))
+    return fail(
+        job, {.reason = SLUICE_DENIED,
+              .text = "the submitter's pass expired at " + agent::pass_date_text(pass.expires_s)});
+  const bool is_missing = job.lane->missing_since_ms != kNeverMs;
+  fail(job,
+       {.reason = SLUICE_TIMEOUT,
+        .text = is_missing ? "the job's lifetime has expired while its destination had no replica"
+                           : "the job's lifetime has expired"});
+}
+
+void Scheduler::advance(bool starts_attempts) {
+  const auto has_due_timer = [this] {
+    return !timers_.empty() && timers_.begin()->first <= now_ms();
+  };
+  // A million timers can expire together, and must not hold up the network.
+  for (int budget = 2000; budget != 0 && has_due_timer() && !ledger_.journal().is_congested();
+       --budget)
+    expire(*timers_.begin()->second);
+  if (now_ms() >= review_ms_) review();
+  if (starts_attempts && !ledger_.journal().is_congested()) start_attempts();
+}
+
+std::int64_t Scheduler::next_ms() const {
+  if (timers_.empty() || ledger_.journal().is_congested()) return review_ms_;
+  return std::min(review_ms_, timers_.begin()->first);
+}
+
+void Scheduler::review() {
+  review_ms_ = now_ms() + 500;
+  // An idle lane stays until now, so that it keeps its window between bursts.
+  std::erase_if(
+      lanes_, [](const auto& entry) { return entry.second.jobs == 0 && !entry.second.is_queued; });
+  for (auto& [key, lane] : lanes_) {
+    if (lane.oldest_due_ms() == kNeverMs) {
+      lane.missing_since_ms = kNeverMs;
+      continue;
+    }
+    enqueue(lane);
+    if (!lacks_memory_) continue;
+    // Offers to busy replicas must not keep the memory from lanes that could make progress.
+    for (OpenJob* job : std::vector(lane.offers()))
+      if (attempts_.at(job->token).was_busy) withdraw(*job);
+  }
+}
+
+// The tenant whose attempts hold the least memory goes first, and its lanes take turns.
+void Scheduler::start_attempts() {
+  for (lacks_memory_ = false;;) {
+    Tenant* tenant = nullptr;
+    for (auto& [number, other] : tenants_) {
+      if (!other.lanes.empty() &&
+          (tenant == nullptr || other.attempt_bytes < tenant->attempt_bytes))
+        tenant = &other;
+    }
+    if (tenant == nullptr) return;
+    Lane& lane = *tenant->lanes.front();
+    OpenJob* job = now_ms() >= lane.paused_until_ms ? lane.next() : nullptr;
+    if (job != nullptr && job->timer_ms <= now_ms()) job = nullptr;  // It is about to expire.
+    if (job != nullptr && !transport_.has_replica(lane.key)) {
+      lane.missing_since_ms = std::min(lane.missing_since_ms, now_ms());
+      job = nullptr;
+    }
+    // One tenant can take at most 80 % of the memory that the others leave.
+    lacks_memory_ = job != nullptr &&
+                    attempt_bytes_ + tenant->attempt_bytes / 4 + memory_of(*job) > kMaxAttemptBytes;
+    if (lacks_memory_) return;
+    tenant->lanes.pop_front();
+    lane.is_queued = false;
+    if (job == nullptr) continue;
+    begin_attempt(*job);
+    enqueue(lane);
+  }
+}
+
+}  // namespace sluice::jobs

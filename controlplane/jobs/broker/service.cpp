@@ -1,0 +1,333 @@
+#include "controlplane/jobs/broker/service.hpp"
+
+#include <fmt/format.h>
+#include <algorithm>
+#include "config/jobs.hpp"
+#include "controlplane/jobs/store/tables.hpp"
+#include "sdk/core/engine/access.hpp"
+#include "sluice/agent/pass.hpp"
+
+namespace sluice::jobs {
+namespace {
+
+constexpr std::size_t kExchangeBytes = 1024;
+
+bool is_operator(const LaneKey& caller) noexcept {
+  return caller.service == kOperatorService;
+}
+
+// A job pass has no limits on its calls, so this check is the only one.
+bool may_address(const agent::PassClaims& claims, std::string_view to) {
+  return !agent::limits_calls(claims) ||
+         (to.starts_with('@') && check_capability_name(to.substr(1)) &&
+          agent::may_call(claims, to.substr(1)));
+}
+
+// Returns the claims that a job pass keeps.
+std::string stored_claims(agent::PassClaims claims) {
+  claims.offer.clear();
+  claims.call.clear();
+  claims.tools.clear();
+  claims.want.reset();
+  return agent::write_claims(claims);
+}
+
+const char* denial_of(const agentlib::Caller* caller) {
+  if (caller == nullptr)
+    return "jobs need an encrypted call; use a pass instead of a token, and no payload-keys";
+  if (caller->claims().users) return "signed-in users cannot use jobs";
+  if (is_reserved(caller->claims().service) && !config::is_internal_pass(caller->claims().offer))
+    return "the services below sluice/jobs are reserved";
+  if (caller->claims().has_unknown)
+    return "the pass has a claim that this release of sluice-jobs does not know";
+  return nullptr;
+}
+
+}  // namespace
+
+Service::Service(Ledger& ledger, Scheduler& scheduler) : ledger_(ledger), scheduler_(scheduler) {
+  ledger.observe_ends([this](const Id& id) {
+    for (auto next = waiters_.lower_bound({id, 0}); next != waiters_.end() && next->first == id;)
+      end_wait((next++)->second);
+  });
+}
+
+void Service::handle(agentlib::MessagePtr message, OnReply on_reply) {
+  constexpr std::size_t kMaxTenantBytes = 64 << 20;
+  constexpr std::size_t kMaxBacklogBytes = 128 << 20;
+  auto request = parse_request({static_cast<const char*>(message->data), message->size});
+  if ((message->flags & SLUICE_PART) != 0)
+    request = std::unexpected(Rejection{Code::kInvalid, "a job cannot be streamed in chunks"});
+  if (message->job)
+    request = std::unexpected(Rejection{Code::kInvalid, "a job cannot go to sluice/jobs itself"});
+  if (!request) return on_reply(std::unexpected(request.error()));
+  LaneKey lane;
+  if (message->caller)
+    lane = {message->caller->claims().tenant, message->caller->claims().service, request->to};
+  if (held_bytes_[lane.tenant] > kMaxTenantBytes ||
+      ledger_.journal().backlog_bytes() > kMaxBacklogBytes)
+    return on_reply(
+        std::unexpected(Rejection{Code::kResend, "the database of jobs is overloaded"}));
+  held_bytes_[lane.tenant] += kExchangeBytes + message->size;
+  const std::uint64_t number = ++last_number_;
+  begin(exchanges_[number] = {number, std::move(message), std::move(*request), std::move(on_reply),
+                              std::move(lane)});
+}
+
+void Service::begin(Exchange& exchange) {
+  Request& request = exchange.request;
+  if (request.operation == Request::kLoad || request.operation == Request::kSave) {
+    OpenJob* job = scheduler_.find_running(request.id, request.token, *exchange.message);
+    if (job == nullptr)
+      return reject(exchange, Code::kConflict,
+                    "this attempt of the job has ended, or belongs to another worker");
+    if (request.operation == Request::kLoad)
+      return look_up(exchange, &Service::load_checkpoint, Kind::kCheckpoint);
+    return scheduler_.save(*job, request.bytes, request.number,
+                           [this, number = exchange.number] { reply(number, "\n"); });
+  }
+  if (const char* denial = denial_of(exchange.message->caller.get()))
+    return reject(exchange, Code::kDenied, denial);
+  switch (request.operation) {
+    case Request::kSubmit:
+      if (is_reserved(exchange.lane.service))
+        return reject(
+            exchange, Code::kDenied,
+            "a job runs with the rights of a service, so submit it with that service's pass");
+      request.id = ledger_.vault().job_id(exchange.lane, request.key);
+      if (admits(exchange, &exchange.lane)) look_up(exchange, &Service::submit);
+      return;
+    case Request::kResult:
+      return await_end(exchange);
+    case Request::kCancel:
+      return look_up(exchange, &Service::cancel);
+    case Request::kRetry:
+      return look_up(exchange, &Service::retry);
+    case Request::kDelete:
+      return look_up(exchange, &Service::erase);
+    case Request::kList:
+      return list(exchange);
+    default:
+      return look_up(exchange, &Service::show);
+  }
+}
+
+void Service::reply(std::uint64_t number, const Reply& answer) {
+  const auto entry = exchanges_.extract(number);
+  if (entry.empty()) return;
+  const Exchange& exchange = entry.mapped();
+  held_bytes_[exchange.lane.tenant] -= kExchangeBytes + exchange.message->size;
+  exchange.on_reply(answer);
+}
+
+void Service::reject(const Exchange& exchange, Code code, std::string text) {
+  reply(exchange.number, std::unexpected(Rejection{code, std::move(text)}));
+}
+
+void Service::reject_all(const Rejection& rejection) {
+  waiters_.clear();
+  timeouts_.clear();
+  waiters_of_.clear();
+  while (!exchanges_.empty())
+    reply(exchanges_.begin()->first, std::unexpected(rejection));
+}
+
+void Service::look_up(const Exchange& exchange, Step step, std::optional<Kind> data) {
+  ledger_.journal().find({exchange.request.id, data},
+                         [this, step, number = exchange.number](Row* row) {
+                           if (const auto open = exchanges_.find(number); open != exchanges_.end())
+                             (this->*step)(open->second, row);
+                         });
+}
+
+// Rejects the request unless the job exists, and the caller has the rights to it.
+bool Service::admits(const Exchange& exchange, const LaneKey* job) {
+  const LaneKey& caller = exchange.lane;
+  if (job == nullptr || job->tenant != caller.tenant ||
+      (job->service != caller.service && !is_operator(caller))) {
+    reject(exchange, Code::kNotFound,
+           fmt::format("{} has no job {}", is_operator(caller) ? "the tenant" : caller.service,
+                       to_string(exchange.request.id)));
+    return false;
+  }
+  if (is_operator(caller) || may_address(exchange.message->caller->claims(), job->destination))
+    return true;
+  reject(exchange, Code::kDenied, fmt::format("this pass may not call {}", job->destination));
+  return false;
+}
+
+LineWriter Service::status_of(const Row& row) {
+  const OpenJob* open = row.header.is_open() ? scheduler_.find(row.header.id) : nullptr;
+  const Header& job = open != nullptr ? open->header : row.header;
+  LineWriter line;
+  line.add("id", to_string(job.id)).add("state", kStateNames[std::to_underlying(job.state)]);
+  line.add("to", row.lane.destination).add("service", row.lane.service);
+  line.add("attempt", job.attempts + (job.state == State::kRunning ? 1U : 0U));
+  if (job.state == State::kWaiting) line.add_seconds("due", ledger_.clock().to_unix_ms(job.due_ms));
+  if (open != nullptr) line.add_seconds("ends", ledger_.clock().to_unix_ms(open->ends_ms));
+  if (job.state == State::kDone) return line;
+  if (const auto error = ledger_.error_of(row)) {
+    line.add("error", error->text())
+        .add("reason", error->reason())
+        .add("code", error->code())
+        .add("delivered", error->delivered());
+  } else if (!job.is_open()) {
+    line.add("error", damage_failure().text)
+        .add("reason", SLUICE_SYSTEM)
+        .add("delivered", SLUICE_MAYBE_DELIVERED);
+  }
+  return line;
+}
+
+Journal::OnCommit Service::schedule_on_commit(const Exchange& exchange, const Row& row,
+                                              const Terms& terms) {
+  return [this, number = exchange.number, row, terms] {
+    const auto open = exchanges_.find(number);
+    const bool has_payload =
+        open != exchanges_.end() && open->second.request.operation == Request::kSubmit;
+    scheduler_.add(row.lane, row.header, terms,
+                   has_payload ? std::optional(open->second.request.bytes) : std::nullopt);
+    LineWriter line = status_of(row);
+    if (const OpenJob& job = *scheduler_.find(row.header.id); job.ends_ms < terms.ends_ms()) {
+      line.add("warning",
+               fmt::format("the pass expires at {}, before the job's lifetime, and the job fails "
+                           "then if it has not finished; renew the pass, or set a shorter lifetime",
+                           agent::pass_date_text(job.pass->second.expires_s)));
+    }
+    reply(number, line.finish());
+  };
+}
+
+void Service::submit(Exchange& exchange, Row* row) {
+  Request& request = exchange.request;
+  Terms& terms = request.terms;
+  const Sha256Digest hash = Sha256State().add(request.bytes).finish();
+  terms.set_payload_hash(hash.data(), hash.size());
+  if (row != nullptr) {
+    const auto stored = ledger_.terms_of(*row);
+    if (row->lane != exchange.lane || (stored && stored->payload_hash() != terms.payload_hash()))
+      return reject(exchange, Code::kKeyReused,
+                    "the key belongs to a job with another destination or payload");
+    return show(exchange, row);
+  }
+  const agent::PassClaims& claims = exchange.message->caller->claims();
+  Header job = ledger_.new_job(request.id);
+  job.due_ms = ledger_.clock().now_ms() + request.delay_ms;
+  job.data_bytes = static_cast<std::uint32_t>(request.bytes.size());
+  if (job.due_ms >= ledger_.clock().from_unix_s(claims.expires_s))
+    return reject(
+        exchange, Code::kInvalid,
+        "the pass expires before the delay ends, at " + agent::pass_date_text(claims.expires_s));
+  if (std::string limit = ledger_.usage().exceeded(exchange.lane, job.bytes()); !limit.empty())
+    return reject(exchange, Code::kLimit, std::move(limit));
+  terms.set_claims(stored_claims(claims));
+  terms.set_ends_ms(job.due_ms + terms.lifetime_ms());
+  if (const auto& trace = exchange.message->trace) {
+    terms.set_traceparent(traceparent_chars(*trace).data());
+    terms.set_tracestate(trace->state.c_str());
+  }
+  ledger_.insert(exchange.lane, job,
+                 {.terms = &terms, .kind = Kind::kPayload, .data = request.bytes},
+                 schedule_on_commit(exchange, {job, exchange.lane, {}}, terms));
+}
+
+void Service::show(Exchange& exchange, Row* row) {
+  if (!admits(exchange, row != nullptr ? &row->lane : nullptr)) return;
+  if (exchange.request.operation == Request::kResult && row->header.state == State::kDone) {
+    if (const auto result = ledger_.result_of(*row))
+      return reply(exchange.number, status_of(*row)
+                                        .add("type", result->type())
+                                        .add("from", result->from())
+                                        .finish(result->data()));
+    ledger_.fail(row->lane, row->header, damage_failure());
+    return look_up(exchange, &Service::show, Kind::kResult);
+  }
+  reply(exchange.number, status_of(*row).finish());
+}
+
+void Service::await_end(Exchange& exchange) {
+  constexpr std::size_t kMaxWaiters = 1000;
+  const OpenJob* job =
+      exchange.request.wait_ms != 0 ? scheduler_.find(exchange.request.id) : nullptr;
+  if (job == nullptr) return look_up(exchange, &Service::show, Kind::kResult);
+  if (!admits(exchange, &job->lane->key)) return;
+  if (waiters_of_[exchange.lane] >= kMaxWaiters)
+    return reject(exchange, Code::kLimit, "a service can wait for at most 1000 results at a time");
+  ++waiters_of_[exchange.lane];
+  exchange.until_ms = ledger_.clock().now_ms() + exchange.request.wait_ms;
+  waiters_.emplace(exchange.request.id, exchange.number);
+  timeouts_.emplace(exchange.until_ms, exchange.number);
+}
+
+void Service::end_wait(std::uint64_t number) {
+  const Exchange& exchange = exchanges_.at(number);
+  waiters_.erase({exchange.request.id, number});
+  timeouts_.erase({exchange.until_ms, number});
+  if (--waiters_of_[exchange.lane] == 0) waiters_of_.erase(exchange.lane);
+  look_up(exchange, &Service::show, Kind::kResult);
+}
+
+void Service::advance() {
+  while (next_ms() <= ledger_.clock().now_ms())
+    end_wait(timeouts_.begin()->second);
+}
+
+void Service::cancel(Exchange& exchange, Row* row) {
+  OpenJob* job = scheduler_.find(exchange.request.id);
+  if (job == nullptr) return show(exchange, row);
+  if (!admits(exchange, &job->lane->key)) return;
+  scheduler_.fail(*job, {.reason = SLUICE_CANCELLED, .text = "the job was cancelled"});
+  look_up(exchange, &Service::show);
+}
+
+void Service::retry(Exchange& exchange, Row* row) {
+  if (row == nullptr || row->header.state < State::kFailed ||
+      scheduler_.find(row->header.id) != nullptr)
+    return show(exchange, row);
+  if (!admits(exchange, &row->lane)) return;
+  auto terms = ledger_.terms_of(*row);
+  if (!terms) return reject(exchange, Code::kConflict, damage_failure().text);
+  if (std::string limit = ledger_.usage().exceeded(row->lane, 0); !limit.empty())
+    return reject(exchange, Code::kLimit, std::move(limit));
+  Header next = row->header;
+  next.state = State::kWaiting;
+  next.attempts = 0;
+  next.due_ms = ledger_.clock().now_ms();
+  next.delete_ms = 0;
+  terms->set_ends_ms(next.due_ms + terms->lifetime_ms());
+  if (!is_operator(exchange.lane))
+    terms->set_claims(stored_claims(exchange.message->caller->claims()));
+  ledger_.update(row->lane, row->header, next, {.terms = &*terms},
+                 schedule_on_commit(exchange, {next, row->lane, row->parts}, *terms));
+}
+
+void Service::erase(Exchange& exchange, Row* row) {
+  if (admits(exchange, row != nullptr ? &row->lane : nullptr))
+    scheduler_.erase(*row, [this, number = exchange.number] { reply(number, "\n"); });
+}
+
+void Service::load_checkpoint(Exchange& exchange, Row* row) {
+  if (row != nullptr) {
+    if (const auto checkpoint = ledger_.data_of(*row))
+      return reply(exchange.number, LineWriter().add("found", "1").finish(*checkpoint));
+    if (row->header.checkpoint_bytes == 0) return reply(exchange.number, "found=0\n");
+  }
+  if (OpenJob* job = scheduler_.find(exchange.request.id)) scheduler_.fail(*job, damage_failure());
+  reject(exchange, Code::kConflict, "the job's checkpoint is damaged or has been deleted");
+}
+
+void Service::list(const Exchange& exchange) {
+  Scan scan{exchange.request.after, 500, exchange.lane, exchange.request.state};
+  if (is_operator(exchange.lane)) scan.lane.service.clear();
+  const auto on_page = [this, number = exchange.number, caller = exchange.message->caller,
+                        sees_all = is_operator(exchange.lane)](const Page& page) {
+    std::string lines = page.next == 0 ? "\n" : fmt::format("next={}\n", page.next);
+    for (const Row& row : page.rows)
+      if (sees_all || may_address(caller->claims(), row.lane.destination))
+        lines += status_of(row).finish();
+    reply(number, lines);
+  };
+  ledger_.journal().query({[scan](Sql& sql) { return scan_rows(sql, scan); }, on_page});
+}
+
+}  // namespace sluice::jobs

@@ -1,0 +1,73 @@
+// The daemon's agents, which all share one place at a local port of the router. A datagram goes to
+// the agent that it names, and an offer goes to the agent that serves its tenant. One thread.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <unordered_map>
+#include <vector>
+#include "sdk/core/driver/driver.hpp"
+#include "sdk/core/local/attachment.hpp"
+
+namespace sluice::jobs {
+
+class Agent;
+
+class Port final : public agentlib::Network {
+ public:
+  explicit Port(std::unique_ptr<agentlib::Attachment> attachment)
+      : attachment_(std::move(attachment)) {}
+
+  // Passes the waiting datagrams to their agents, and runs the agents' timers.
+  void receive(std::uint64_t now_ns, std::uint64_t unix_ns);
+  // Sends what the agents have to send, and returns when receive() is due again.
+  std::uint64_t flush();
+  std::uint64_t now_ns() const noexcept { return now_ns_; }
+  agentlib::Attachment& attachment() const noexcept { return *attachment_; }
+
+  Status send(std::size_t router, std::span<const agentlib::Datagram> datagrams) override;
+  bool choose_source(std::size_t /*router*/) override { return false; }
+  std::uint32_t datagram_bytes(std::size_t router) const override;
+
+ private:
+  friend class Agent;
+  Agent* receiver_of(agentlib::Bytes datagram) const;
+
+  std::unique_ptr<agentlib::Attachment> attachment_;
+  std::unordered_map<Id, Agent*, IdHash> agents_;
+  std::map<std::uint16_t, Agent*> servers_;  // by tenant
+  std::vector<agentlib::Bytes> datagrams_;
+  std::uint64_t now_ns_ = 0;
+  std::uint64_t unix_ns_ = 0;
+};
+
+// It is registered for as long as it exists.
+class Agent {
+ public:
+  Agent(Port& port, const agent::Pass& pass, const std::string& instance);
+  ~Agent();
+  Agent(const Agent&) = delete;
+  Agent& operator=(const Agent&) = delete;
+
+  // Use this for anything that changes the agent, so that the port sends the consequences.
+  agentlib::Driver& driver() noexcept {
+    is_touched_ = true;
+    return driver_;
+  }
+  const agentlib::Session& session() noexcept { return driver_.session(); }
+  bool is_ready() noexcept { return session().is_ready(port_.now_ns()); }
+  // Whether anything may have happened since the port's last flush().
+  bool is_touched() const noexcept { return is_touched_; }
+
+ private:
+  friend class Port;
+
+  Port& port_;
+  agentlib::Driver driver_;
+  std::uint64_t next_ns_ = 0;
+  bool is_touched_ = true;
+};
+
+}  // namespace sluice::jobs

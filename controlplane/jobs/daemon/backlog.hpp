@@ -1,0 +1,12 @@
+// Summarises the stored jobs for the control plane's metrics and problems.
+// One thread.
+#pragma once
+
+#include <jobs_link.pb.h>
+#include "controlplane/jobs/broker/broker.hpp"
+
+namespace sluice::jobs {
+
+void add_backlog(const Broker::Term& term, link::Report& report);
+
+}  // namespace sluice::jobs

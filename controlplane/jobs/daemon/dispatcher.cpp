@@ -1,0 +1,179 @@
+#include "controlplane/jobs/daemon/dispatcher.hpp"
+
+#include <spdlog/spdlog.h>
+#include <utility>
+#include <vector>
+#include "config/process/log.hpp"
+#include "sluice/base/random.hpp"
+
+namespace sluice::jobs {
+
+ReplicaFinder* Dispatcher::replicas_of(std::uint16_t tenant) {
+  const auto server = servers_.find(tenant);
+  return server != servers_.end() ? server->second.replicas() : nullptr;
+}
+
+bool Dispatcher::has_replica(const LaneKey& lane) {
+  ReplicaFinder* replicas = replicas_of(lane.tenant);
+  return replicas != nullptr && replicas->has_replica(lane.destination, port_.now_ns());
+}
+
+void Dispatcher::start(const LaneKey& lane, const Body& body, const JobOption& option,
+                       std::int64_t timeout_ms) {
+  Submitter& submitter = submitters_[body.terms.claims()];
+  submitter.unaccepted.insert(option.token.get());
+  // The scheduler ends the attempt before the engine does, because it knows the cause.
+  const std::uint64_t deadline_ns =
+      port_.now_ns() + static_cast<std::uint64_t>(timeout_ms + 1) * kNsPerMs;
+  submit(attempts_
+             .emplace(option.token.get(),
+                      Attempt{submitter, lane, body, option, port_.now_ns(), deadline_ns})
+             .first->second);
+}
+
+void Dispatcher::submit(Attempt& attempt) {
+  Submitter& submitter = attempt.submitter;
+  const Terms& terms = attempt.body.terms;
+  if (!submitter.agent && port_.now_ns() >= submitter.ask_ns) {
+    submitter.ask_ns = port_.now_ns() + kNsPerSecond;
+    control_.request_pass(attempt.lane.tenant, terms.claims());
+  }
+  auto options = agentlib::options_for(attempt.lane.destination);
+  if (!submitter.agent || !submitter.agent->is_ready() || !options) return;
+  options->payload = agentlib::Payload::borrow(std::as_bytes(std::span(attempt.body.payload)));
+  options->flags = SLUICE_ANSWER_WANTED;
+  options->type = static_cast<std::uint16_t>(terms.type());
+  options->deadline_ns = attempt.deadline_ns;
+  options->conversation = terms.conversation() != 0
+                              ? terms.conversation()
+                              : load<Big64>(attempt.option.id.bytes.data()).get();
+  options->priority = static_cast<std::uint8_t>(terms.priority());
+  options->silence_ns = 15 * kNsPerSecond;
+  options->trace = parse_traceparent(terms.traceparent(), terms.tracestate());
+  options->job = &attempt.option;
+  attempt.call = submitter.agent->driver().submit(std::move(*options), port_.now_ns());
+  submitter.tokens[attempt.call] = attempt.option.token.get();
+}
+
+const agentlib::Call* Dispatcher::call_of(std::uint64_t token) {
+  const auto attempt = attempts_.find(token);
+  if (attempt == attempts_.end() || attempt->second.call == 0) return nullptr;
+  return attempt->second.submitter.agent->driver().engine().find_call(attempt->second.call);
+}
+
+bool Dispatcher::has_worker(std::uint64_t token) {
+  if (const agentlib::Call* call = call_of(token)) return call->receiver() != nullptr;
+  const auto attempt = attempts_.find(token);
+  return attempt != attempts_.end() && attempt->second.call != 0;  // Its outcome is waiting.
+}
+
+// A worker that moves between gateways makes its calls under a second name of the same service.
+bool Dispatcher::is_from_worker(std::uint64_t token, const agentlib::Message& request) {
+  const agentlib::Call* call = call_of(token);
+  const agentlib::Peer* worker = call != nullptr ? call->peer() : nullptr;
+  if (worker == nullptr) return false;
+  if (!worker->caller) return request.sender() == worker->id;
+  return request.caller && request.caller->tenant == worker->caller->tenant &&
+         request.caller->claims().service == worker->caller->claims().service;
+}
+
+void Dispatcher::cancel(std::uint64_t token) {
+  const auto entry = attempts_.extract(token);
+  if (entry.empty()) return;
+  Submitter& submitter = entry.mapped().submitter;
+  submitter.used_ns = port_.now_ns();
+  submitter.unaccepted.erase(token);
+  if (submitter.tokens.erase(entry.mapped().call) != 0)
+    submitter.agent->driver().engine().cancel(entry.mapped().call, port_.now_ns());
+}
+
+void Dispatcher::take_pass(const std::string& claims, const agent::Pass& pass) {
+  if (const auto found = submitters_.find(claims);
+      found != submitters_.end() && !found->second.agent)
+    found->second.agent = std::make_unique<Agent>(
+        port_, pass, std::string(kInstancePrefix) + hex_of(random_bytes<8>()));
+}
+
+void Dispatcher::advance(Scheduler& scheduler, const Journal& journal) {
+  constexpr std::size_t kMaxBacklogBytes = 256 << 20;
+  for (auto& [tenant, server] : servers_)
+    if (server.replicas() != nullptr && server.replicas()->take_news()) scheduler.wake();
+  for (auto& [claims, submitter] : submitters_) {
+    Agent* agent = submitter.agent.get();
+    if (agent != nullptr && agent->is_ready() && !agent->is_touched()) continue;
+    while (agent != nullptr && journal.backlog_bytes() < kMaxBacklogBytes) {
+      auto event = agent->driver().engine().take_event();
+      if (!event) break;
+      take_event(submitter, *event, scheduler);
+    }
+    for (const std::uint64_t token :
+         std::vector(submitter.unaccepted.begin(), submitter.unaccepted.end()))
+      follow_offer(token, scheduler);
+  }
+}
+
+void Dispatcher::follow_offer(std::uint64_t token, Scheduler& scheduler) {
+  const auto found = attempts_.find(token);
+  if (found == attempts_.end()) return;
+  Attempt& attempt = found->second;
+  if (attempt.call == 0) {
+    // Jobs with other passes may be waiting behind this one.
+    if (port_.now_ns() < attempt.started_ns + 5 * kNsPerSecond) return submit(attempt);
+    return scheduler.finished(token, std::unexpected(Failure{.reason = SLUICE_UNREACHABLE}));
+  }
+  const agentlib::Call* call = call_of(token);
+  if (call != nullptr && call->is<agentlib::AwaitingReply>()) {
+    attempt.submitter.unaccepted.erase(token);
+    scheduler.accepted(token);
+  } else if (call != nullptr && call->attempts.was_busy) {
+    scheduler.busy(token);
+  }
+}
+
+void Dispatcher::take_event(Submitter& submitter, agentlib::Event& event, Scheduler& scheduler) {
+  if (event.kind == SLUICE_EVENT_MESSAGE) {
+    agentlib::Engine& engine = submitter.agent->driver().engine();
+    if (event.id == 0) return engine.done(*event.message, true);
+    const std::string_view why = "this agent only runs jobs, and cannot receive requests";
+    auto text = agentlib::Payload::borrow(std::as_bytes(std::span(why)));
+    return void(engine.reply(event.id, text, SLUICE_REFUSE));
+  }
+  const auto call = submitter.tokens.find(event.id);
+  if (call == submitter.tokens.end()) return;
+  if (event.kind == SLUICE_EVENT_REPLY) {
+    StoredResult result;
+    result.set_from(to_string(event.message->sender()));
+    result.set_type(event.message->type);
+    result.set_data(event.message->data, event.message->size);
+    return scheduler.finished(call->second, std::move(result));
+  }
+  if (event.kind != SLUICE_EVENT_FAILED) return;
+  // A router can reject the agent temporarily. Only the answer to a pass request is final.
+  if (event.failure.reason == SLUICE_DENIED && submitter.agent->session().denial() != nullptr)
+    event.failure = {.reason = SLUICE_UNREACHABLE};
+  const LaneKey& lane = attempts_.at(call->second).lane;
+  if (ReplicaFinder* replicas = replicas_of(lane.tenant);
+      replicas != nullptr && event.failure.reason == SLUICE_UNREACHABLE)
+    replicas->doubt(lane.destination);
+  scheduler.finished(call->second, std::unexpected(std::move(event.failure)));
+}
+
+void Dispatcher::end_idle_agents() {
+  const std::uint64_t idle_ns = (submitters_.size() > 500 ? 1 : 300) * kNsPerSecond;
+  for (auto next = submitters_.begin(); next != submitters_.end();) {
+    Submitter& submitter = next->second;
+    const agentlib::Session* session = submitter.agent ? &submitter.agent->session() : nullptr;
+    const auto refusal =
+        session != nullptr && !session->is_registered() ? session->error() : std::nullopt;
+    if (refusal && !std::exchange(submitter.has_warned, true))
+      spdlog::warn("event=job_agent_rejected name={} reason={}", session->identity().name,
+                   quoted_value(refusal->message()));
+    const bool has_ended = port_.now_ns() >= submitter.used_ns + idle_ns ||
+                           (session != nullptr && session->is_refused_for_good());
+    next = has_ended && submitter.tokens.empty() && submitter.unaccepted.empty()
+               ? submitters_.erase(next)
+               : std::next(next);
+  }
+}
+
+}  // namespace sluice::jobs

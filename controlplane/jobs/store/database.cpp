@@ -1,0 +1,154 @@
+#include "controlplane/jobs/store/database.hpp"
+
+#include <fmt/format.h>
+#include <unistd.h>
+#include <utility>
+#include "config/os/private_file.hpp"
+#include "config/os/read_file.hpp"
+#include "controlplane/jobs/store/tables.hpp"
+#include "sluice/base/clock.hpp"
+#include "sluice/base/random.hpp"
+#include "sluice/base/text.hpp"
+
+namespace sluice::jobs {
+namespace {
+
+// If the condition fails, the term becomes NULL, and its constraint aborts the transaction.
+constexpr const char* kFence =
+    "UPDATE sluice_head SET term = CASE WHEN term = $1 AND beat = $2 THEN $3 END, beat = beat + 1, "
+    "leader = $4, clock_ms = $5, skew_ms = $6 RETURNING beat";
+
+}  // namespace
+
+std::unexpected<Error> Database::disconnect(Error error) {
+  sql_.reset();
+  unchanged_since_ms_.reset();  // The active daemon may have been unable to write, too.
+  return std::unexpected(std::move(error));
+}
+
+// An empty id stands for a database without tables.
+Status Database::check_id(const std::string& id) {
+  const std::string& file = options_.expected_file;
+  if (::access(file.c_str(), F_OK) != 0)
+    return id.empty() ? Status() : config::replace_private_file(file, id + '\n');
+  const auto expected = config::read_file(file, 1024);
+  if (!expected) return std::unexpected(expected.error());
+  if (trimmed(*expected) == id) return {};
+  return fail(
+      ErrorCode::kInvalidArgument,
+      fmt::format(
+          "the database {}; restore the previous one, or delete {} to continue without its jobs",
+          id.empty() ? "has vanished" : "is not the one that this daemon used before", file));
+}
+
+Result<std::vector<Sql::Table>> Database::create(const Sql::Statement& select) {
+  if (auto ok = check_id(""); !ok) return std::unexpected(ok.error());
+  const std::string id =
+      fmt::format("{:012x}{}", realtime_ns() / kNsPerMs, hex_of(random_bytes<4>()));
+  std::vector<Sql::Statement> statements = schema_statements();
+  statements.push_back({"INSERT INTO sluice_head VALUES (1, $1, $2, $3, 0, 0, NULL, 0, 0, 0)",
+                        {kSchemaVersion, id, key_id_}});
+  statements.push_back(select);
+  return sql_->run(statements, Sql::kWrite);
+}
+
+Result<Database::Head> Database::read_head() {
+  if (!sql_) {
+    auto connected = options_.connect();
+    if (!connected) return std::unexpected(connected.error());
+    sql_ = std::move(*connected);
+  }
+  const Sql::Statement select{
+      "SELECT version, key_id, database_id, term, beat, leader, clock_ms, skew_ms, restored FROM "
+      "sluice_head"};
+  auto tables = sql_->run({&select, 1}, Sql::kRead);
+  if (!tables && tables.error().code() == ErrorCode::kNotFound) tables = create(select);
+  if (!tables) return std::unexpected(tables.error());
+  if (tables->back().empty())
+    return fail(ErrorCode::kInvalidArgument,
+                "the table sluice_head is empty; restore the database from a backup");
+  const std::vector<Sql::Cell>& cells = tables->back()[0];
+  if (cells[0].number != kSchemaVersion) {
+    return fail(ErrorCode::kInvalidArgument,
+                fmt::format("the database has schema version {}, which this release cannot read; "
+                            "upgrade sluice-jobs",
+                            cells[0].number));
+  }
+  if (cells[1].number != key_id_) {
+    return fail(ErrorCode::kInvalidArgument,
+                "the database is encrypted with another key; copy jobs.key from the daemon that "
+                "created the database, or from a backup");
+  }
+  if (auto ok = check_id(cells[2].bytes); !ok) return std::unexpected(ok.error());
+  return Head{cells[2].bytes,
+              cells[3].number,
+              cells[4].number,
+              cells[5].bytes,
+              {cells[6].number, cells[7].number},
+              cells[8].number != 0};
+}
+
+Result<Database::Head> Database::acquire(std::int64_t steady_ms, bool may_lead) {
+  auto head = read_head();
+  if (!head) return disconnect(head.error());
+  if (std::exchange(beat_, head->beat) != head->beat || !unchanged_since_ms_)
+    unchanged_since_ms_ = steady_ms;
+  // A later term under this daemon's name belongs to a cloned machine.
+  const bool was_own = head->leader == options_.daemon && (term_ == 0 || head->term <= term_);
+  const bool is_vacant =
+      head->leader.empty() || was_own || steady_ms >= *unchanged_since_ms_ + kTakeoverMs;
+  if (!may_lead || !is_vacant) return head;
+  sql_->abort_stale_writers();
+  term_ = head->term + 1;
+  const Sql::Statement fence{
+      kFence, {head->term, beat_, term_, options_.daemon, head->clock.now_ms, head->clock.skew_ms}};
+  if (const auto tables = sql_->run({&fence, 1}, Sql::kWrite); !tables)
+    return disconnect(tables.error());
+  ++beat_;
+  unchanged_since_ms_.reset();
+  has_landed_ = false;
+  head->is_acquired = true;
+  return head;
+}
+
+Result<bool> Database::commit(std::span<const Change> changes, const StoredClock& clock,
+                              bool resigns) {
+  if (!sql_) {
+    const auto head = read_head();
+    if (!head) return disconnect(head.error());
+    if (head->term != term_ || head->leader != options_.daemon || head->beat < beat_ ||
+        head->beat > beat_ + 1)
+      return false;
+    has_landed_ |= std::exchange(beat_, head->beat) != head->beat;
+    sql_->abort_stale_writers();
+  }
+  const std::string_view leader = resigns ? std::string_view() : options_.daemon;
+  std::vector<Sql::Statement> statements{
+      {kFence, {term_, beat_, term_, leader, clock.now_ms, clock.skew_ms}}};
+  // Changes that have landed may not be replicated yet. They are once a later commit succeeds.
+  for (const Change& change : changes.first(has_landed_ ? 0 : changes.size()))
+    add_statements(change, statements);
+  const auto tables = sql_->run(statements, Sql::kWrite);
+  if (!tables) return disconnect(tables.error());
+  ++beat_;
+  has_landed_ = false;
+  return !tables->front().empty();
+}
+
+Status Database::read(const std::function<Status(Sql&)>& reader) {
+  const Status ok =
+      sql_ ? reader(*sql_) : fail(ErrorCode::kUnavailable, "the database is not connected");
+  return ok ? ok : disconnect(ok.error());
+}
+
+Status write_snapshot(const std::string& from, const std::string& to) {
+  ::unlink(to.c_str());
+  if (auto ok = copy_sqlite(from, to); !ok) return ok;
+  const auto copy = open_sqlite(to);
+  if (!copy) return std::unexpected(copy.error());
+  const Sql::Statement mark{"UPDATE sluice_head SET restored = 1, leader = NULL"};
+  const auto tables = (*copy)->run({&mark, 1}, Sql::kWrite);
+  return tables ? Status() : std::unexpected(tables.error());
+}
+
+}  // namespace sluice::jobs

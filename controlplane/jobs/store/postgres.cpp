@@ -1,0 +1,173 @@
+// The connection to PostgreSQL. It keeps no state between transactions, so it works through a
+// pooler.
+#include <libpq-fe.h>
+#include <poll.h>
+#include <array>
+#include <optional>
+#include <tuple>
+#include <utility>
+#include "controlplane/jobs/store/sql.hpp"
+#include "sluice/base/bytes.hpp"
+#include "sluice/base/text.hpp"
+
+namespace sluice::jobs {
+namespace {
+
+using PostgresHandle = std::unique_ptr<PGconn, decltype(&PQfinish)>;
+
+Error postgres_error(std::string_view text, ErrorCode code = ErrorCode::kUnavailable) {
+  return {code, "PostgreSQL: " + std::string(cut(text, '\n'))};
+}
+
+class Postgres final : public Sql {
+ public:
+  explicit Postgres(PostgresHandle handle) : handle_(std::move(handle)) {}
+
+  // The statements before a sync point form one transaction, which takes one round trip.
+  Result<std::vector<Table>> run(std::span<const Statement> statements, Mode mode) override {
+    // The server's default must not weaken durability, and a lock must not pile up connections.
+    const Statement settings{
+        "SELECT set_config('lock_timeout', '4s', true), CASE current_setting('synchronous_commit') "
+        "WHEN 'off' THEN set_config('synchronous_commit', 'on', true) END"};
+    bool is_sent = mode == kRead || send(settings);
+    for (const Statement& statement : statements)
+      is_sent = is_sent && send(statement);
+    if (!is_sent || PQpipelineSync(handle_.get()) != 1) return connection_error();
+    auto tables = receive();
+    if (tables && mode == kWrite) tables->erase(tables->begin());
+    return tables;
+  }
+
+  void abort_stale_writers() override {
+    const Statement terminate{
+        "SELECT pg_terminate_backend(pid) FROM pg_locks JOIN pg_stat_activity USING (pid) "
+        "WHERE datname = current_database() AND usename = session_user "
+        "AND relation = 'sluice_head'::regclass AND mode = 'RowExclusiveLock' "
+        "AND xact_start < now() - interval '5 s'"};
+    std::ignore = run({&terminate, 1}, kRead);
+  }
+
+ private:
+  static constexpr Oid kBytea = 17;
+  static constexpr Oid kBigint = 20;
+  static constexpr int kSilenceMs = 5000;
+
+  std::unexpected<Error> connection_error() const {
+    return std::unexpected(postgres_error(PQerrorMessage(handle_.get())));
+  }
+
+  bool send(const Statement& statement) {
+    const std::size_t count = statement.values.size();
+    std::vector<Big64> numbers(count);
+    std::vector<Oid> types(count, kBigint);
+    std::vector<const char*> values(count);
+    std::vector<int> lengths(count, sizeof(Big64));
+    const std::vector<int> binary(count, 1);
+    for (std::size_t i = 0; i < count; ++i) {
+      if (const auto* bytes = std::get_if<std::string_view>(&statement.values[i])) {
+        types[i] = kBytea;
+        values[i] = bytes->empty() ? nullptr : bytes->data();
+        lengths[i] = static_cast<int>(bytes->size());
+      } else {
+        numbers[i].set(static_cast<std::uint64_t>(std::get<std::int64_t>(statement.values[i])));
+        values[i] = reinterpret_cast<const char*>(&numbers[i]);
+      }
+    }
+    return PQsendQueryParams(handle_.get(), statement.text, static_cast<int>(count), types.data(),
+                             values.data(), lengths.data(), binary.data(), 1) == 1;
+  }
+
+  Status await_result() {
+    PGconn* handle = handle_.get();
+    while (PQstatus(handle) == CONNECTION_OK) {
+      const int unsent = PQflush(handle);
+      if (unsent < 0) break;
+      if (PQisBusy(handle) == 0) return {};
+      pollfd socket{PQsocket(handle), static_cast<short>(unsent != 0 ? POLLIN | POLLOUT : POLLIN),
+                    0};
+      if (::poll(&socket, 1, kSilenceMs) == 0)
+        return fail(ErrorCode::kTimeout, "PostgreSQL has not responded for 5 s");
+      if (PQconsumeInput(handle) == 0) break;
+    }
+    return connection_error();
+  }
+
+  Result<std::vector<Table>> receive() {
+    std::vector<Table> tables;
+    std::optional<Error> error;
+    for (bool had_result = true;;) {
+      if (auto ok = await_result(); !ok) return std::unexpected(ok.error());
+      const std::unique_ptr<PGresult, decltype(&PQclear)> result(PQgetResult(handle_.get()),
+                                                                 PQclear);
+      // One null result ends each statement, and a second one means that nothing will follow.
+      if (!std::exchange(had_result, result != nullptr) && !result) return connection_error();
+      if (!result) continue;
+      const ExecStatusType status = PQresultStatus(result.get());
+      if (status == PGRES_PIPELINE_SYNC) break;
+      if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK) {
+        tables.push_back(table_of(result.get()));
+      } else if (!error) {
+        error = error_of(result.get());
+        if (error->code() == ErrorCode::kUnavailable) break;
+      }
+    }
+    if (error) return std::unexpected(*error);
+    return tables;
+  }
+
+  static Error error_of(const PGresult* result) {
+    const char* field = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+    const std::string_view state = field != nullptr ? field : "";
+    return postgres_error(PQresultErrorMessage(result), state == "42P01" ? ErrorCode::kNotFound
+                                                        : state == "XX001"
+                                                            ? ErrorCode::kCorrupt
+                                                            : ErrorCode::kUnavailable);
+  }
+
+  static Table table_of(const PGresult* result) {
+    Table table(static_cast<std::size_t>(PQntuples(result)));
+    for (int line = 0; auto& row : table) {
+      row.resize(static_cast<std::size_t>(PQnfields(result)));
+      for (int column = 0; Cell & cell : row) {
+        const char* value = PQgetvalue(result, line, column);
+        const auto size = static_cast<std::size_t>(PQgetlength(result, line, column));
+        if (PQftype(result, column++) == kBigint && size == sizeof(Big64)) {
+          cell.number = static_cast<std::int64_t>(load<Big64>(value).get());
+        } else {
+          cell.bytes.assign(value, size);
+        }
+      }
+      ++line;
+    }
+    return table;
+  }
+
+  PostgresHandle handle_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Sql>> open_postgres(const std::string& url) {
+  // The parser's own message would repeat the password.
+  const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> parsed(
+      PQconninfoParse(url.c_str(), nullptr), PQconninfoFree);
+  if (!parsed || url.empty()) {
+    return fail(
+        ErrorCode::kInvalidArgument,
+        "jobs.database-file must contain one URL such as postgresql://USER:PASSWORD@HOST/DATABASE, "
+        "with special characters percent-encoded");
+  }
+  // The URL comes last, so that it can override these defaults.
+  const std::array<const char*, 5> names = {"connect_timeout", "target_session_attrs",
+                                            "application_name", "dbname", nullptr};
+  const std::array<const char*, 5> values = {"3", "read-write", "sluice-jobs", url.c_str(),
+                                             nullptr};
+  PostgresHandle handle(PQconnectdbParams(names.data(), values.data(), 1), PQfinish);
+  if (PQstatus(handle.get()) != CONNECTION_OK || PQsetnonblocking(handle.get(), 1) != 0 ||
+      PQenterPipelineMode(handle.get()) != 1)
+    return std::unexpected(postgres_error(PQerrorMessage(handle.get())));
+  PQsetNoticeProcessor(handle.get(), [](void*, const char*) {}, nullptr);
+  return std::make_unique<Postgres>(std::move(handle));
+}
+
+}  // namespace sluice::jobs

@@ -1,0 +1,45 @@
+// One connection to SQLite or PostgreSQL. Both accept the same statements, with the types BIGINT
+// and BYTEA and the parameters $1, $2 and so on. Calls block; one thread at a time.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+#include "sluice/base/result.hpp"
+
+namespace sluice::jobs {
+
+class Sql {
+ public:
+  using Value = std::variant<std::int64_t, std::string_view>;  // Empty bytes are NULL.
+  struct Statement {
+    const char* text;  // must have static storage, because its address identifies it
+    std::vector<Value> values = {};
+  };
+  struct Cell {
+    std::int64_t number = 0;
+    std::string bytes;
+  };
+  using Table = std::vector<std::vector<Cell>>;
+  enum Mode : std::uint8_t { kRead, kWrite };
+
+  virtual ~Sql() = default;
+  // Runs one transaction, and returns each statement's rows once the changes are synced to disk.
+  // kNotFound means a missing table, and kCorrupt means damaged data. After any other error, the
+  // transaction may have been committed, and the connection must be replaced.
+  virtual Result<std::vector<Table>> run(std::span<const Statement> statements, Mode mode) = 0;
+  // Aborts the transactions of daemons that have vanished while they were writing.
+  virtual void abort_stale_writers() {}
+};
+
+Result<std::unique_ptr<Sql>> open_sqlite(const std::string& path);
+// Writes a consistent copy of a database, which may be in use.
+Status copy_sqlite(const std::string& from, const std::string& to);
+// kInvalidArgument: the URL is malformed. No error contains a password.
+Result<std::unique_ptr<Sql>> open_postgres(const std::string& url);
+
+}  // namespace sluice::jobs

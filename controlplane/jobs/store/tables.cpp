@@ -1,0 +1,169 @@
+#include "controlplane/jobs/store/tables.hpp"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+namespace sluice::jobs {
+namespace {
+
+Sql::Value value_of(const Id& id) {
+  return std::string_view(reinterpret_cast<const char*>(id.bytes.data()), id.bytes.size());
+}
+
+// Reads the columns in the order of the schema. Any of them may be damaged.
+Row row_of(std::vector<Sql::Cell>& cells) {
+  constexpr std::size_t kColumns = 14;
+  cells.resize(kColumns);
+  const auto number = [&](std::size_t column, std::int64_t most) {
+    return std::clamp<std::int64_t>(cells[column].number, 0, most);
+  };
+  const bool has_state = number(1, kStateNames.size() - 1) == cells[1].number;
+  Row row{
+      {.seq = cells[0].number,
+       .state = has_state ? static_cast<State>(cells[1].number) : State::kWaiting,
+       .attempts = static_cast<std::uint16_t>(number(2, INT16_MAX)),
+       .losses = static_cast<std::uint16_t>(number(3, INT16_MAX)),
+       .due_ms = number(4, INT64_MAX / 2),
+       .delete_ms = number(5, INT64_MAX / 2),
+       .data_bytes = static_cast<std::uint32_t>(number(6, 16 << 20)),
+       .checkpoint_bytes = static_cast<std::uint32_t>(number(7, 16 << 20))},
+      {static_cast<std::uint16_t>(number(11, UINT16_MAX)), std::move(cells[12].bytes),
+       std::move(cells[13].bytes)},
+      {.terms = has_state ? std::move(cells[8].bytes) : "", .error = std::move(cells[9].bytes)}};
+  std::memcpy(row.header.id.bytes.data(), cells[10].bytes.data(),
+              std::min(cells[10].bytes.size(), sizeof(Id)));
+  return row;
+}
+
+Page page_of(Sql::Table& table) {
+  Page page;
+  page.rows.reserve(table.size());
+  for (auto& cells : table)
+    page.rows.push_back(row_of(cells));
+  return page;
+}
+
+Status read_data(Sql& sql, std::span<Row* const> rows) {
+  std::vector<Sql::Statement> statements;
+  statements.reserve(rows.size());
+  for (const Row* row : rows) {
+    statements.push_back({"SELECT bytes FROM sluice_data WHERE seq = $1 AND kind = $2",
+                          {row->header.seq, std::to_underlying(row->parts.kind)}});
+  }
+  auto tables = sql.run(statements, Sql::kRead);
+  if (!tables) return std::unexpected(tables.error());
+  for (std::size_t i = 0; i < rows.size(); ++i)
+    if (Sql::Table& table = (*tables)[i]; !table.empty())
+      rows[i]->parts.data = std::move(table[0][0].bytes);
+  return {};
+}
+
+}  // namespace
+
+std::vector<Sql::Statement> schema_statements() {
+  return {
+      {"CREATE TABLE sluice_head (one BIGINT PRIMARY KEY, version BIGINT, database_id BYTEA, "
+       "key_id BIGINT, term BIGINT NOT NULL, beat BIGINT, leader BYTEA, clock_ms BIGINT, skew_ms "
+       "BIGINT, restored BIGINT)"},
+      {"CREATE TABLE sluice_jobs (seq BIGINT PRIMARY KEY, state BIGINT, attempts BIGINT, losses "
+       "BIGINT, due_ms BIGINT, delete_ms BIGINT, data_bytes BIGINT, checkpoint_bytes BIGINT, terms "
+       "BYTEA, error BYTEA, id BYTEA UNIQUE, tenant BIGINT, service BYTEA, destination BYTEA)"},
+      {"CREATE INDEX sluice_jobs_expiry ON sluice_jobs (delete_ms) WHERE delete_ms > 0"},
+      {"CREATE TABLE sluice_data (seq BIGINT, kind BIGINT, bytes BYTEA, PRIMARY KEY (seq, kind))"}};
+}
+
+void add_statements(const Change& change, std::vector<Sql::Statement>& statements) {
+  const auto& [job, lane, parts] = change.row;
+  if (change.action == Change::kEndRestore)
+    return statements.push_back({"UPDATE sluice_head SET restored = 0"});
+  if (change.action == Change::kErase || parts.kind == Kind::kResult)
+    statements.push_back({"DELETE FROM sluice_data WHERE seq = $1", {job.seq}});
+  if (change.action == Change::kErase)
+    return statements.push_back({"DELETE FROM sluice_jobs WHERE seq = $1", {job.seq}});
+  Sql::Statement write{
+      "UPDATE sluice_jobs SET state = $2, attempts = $3, losses = $4, due_ms = $5, delete_ms = $6, "
+      "data_bytes = $7, checkpoint_bytes = $8, terms = COALESCE($9, terms), error = COALESCE($10, "
+      "error) WHERE seq = $1",
+      {job.seq, std::to_underlying(job.state), job.attempts, job.losses, job.due_ms, job.delete_ms,
+       job.data_bytes, job.checkpoint_bytes, parts.terms, parts.error}};
+  if (change.action == Change::kInsert) {
+    write.text =
+        "INSERT INTO sluice_jobs VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, "
+        "$14)";
+    write.values.insert(write.values.end(),
+                        {value_of(job.id), lane.tenant, lane.service, lane.destination});
+  }
+  statements.push_back(std::move(write));
+  if (parts.data.empty()) return;
+  statements.push_back(
+      {"INSERT INTO sluice_data VALUES ($1, $2, $3) ON CONFLICT (seq, kind) DO UPDATE SET bytes = "
+       "excluded.bytes",
+       {job.seq, std::to_underlying(parts.kind), parts.data}});
+}
+
+Result<std::vector<std::optional<Row>>> find_rows(Sql& sql, std::span<const Lookup> lookups) {
+  std::vector<Sql::Statement> statements;
+  statements.reserve(lookups.size());
+  for (const Lookup& lookup : lookups)
+    statements.push_back({"SELECT * FROM sluice_jobs WHERE id = $1", {value_of(lookup.id)}});
+  auto tables = sql.run(statements, Sql::kRead);
+  if (!tables) return std::unexpected(tables.error());
+  std::vector<std::optional<Row>> rows(lookups.size());
+  std::vector<Row*> with_data;
+  std::size_t count = 0;
+  for (std::int64_t room = 32 << 20; count < rows.size() && room > 0; ++count) {
+    if ((*tables)[count].empty()) continue;
+    Row& row = rows[count].emplace(row_of((*tables)[count][0]));
+    if (const auto kind = lookups[count].data) {
+      row.parts.kind = *kind;
+      room -= row.header.bytes();
+      with_data.push_back(&row);
+    }
+  }
+  rows.resize(count);
+  if (with_data.empty()) return rows;
+  Status ok = read_data(sql, with_data);
+  if (ok) return rows;
+  // Damaged data must fail only its own job.
+  const auto can_continue = [&] { return ok || ok.error().code() == ErrorCode::kCorrupt; };
+  for (std::size_t i = 0; i < with_data.size() && can_continue(); ++i)
+    ok = read_data(sql, {&with_data[i], 1});
+  if (!can_continue()) return std::unexpected(ok.error());
+  return rows;
+}
+
+Result<Page> scan_rows(Sql& sql, const Scan& scan) {
+  const Sql::Statement find_first{"SELECT min(seq) FROM sluice_jobs WHERE seq > $1", {scan.after}};
+  auto tables = sql.run({&find_first, 1}, Sql::kRead);
+  if (!tables) return std::unexpected(tables.error());
+  const std::int64_t first = (*tables)[0][0][0].number;
+  if (first == 0) return Page();
+  const std::int64_t last = first + std::min<std::int64_t>(INT64_MAX - first, 20'000);
+  const Sql::Statement select{
+      "SELECT * FROM sluice_jobs WHERE seq BETWEEN $1 AND $2 AND ($3 = 0 OR tenant = $3) AND ($4 "
+      "IS NULL OR service = $4) AND ($5 IS NULL OR destination = $5) AND ($6 < 0 OR state = $6) "
+      "ORDER BY seq LIMIT $7",
+      {first, last, scan.lane.tenant, scan.lane.service, scan.lane.destination,
+       scan.state ? std::to_underlying(*scan.state) : -1, scan.limit}};
+  tables = sql.run({&select, 1}, Sql::kRead);
+  if (!tables) return std::unexpected(tables.error());
+  Page page = page_of((*tables)[0]);
+  page.next = std::ssize(page.rows) == scan.limit ? page.rows.back().header.seq : last;
+  return page;
+}
+
+Result<Page> expired_rows(Sql& sql, std::int64_t from_ms, std::int64_t until_ms) {
+  constexpr std::int64_t kLimit = 1000;
+  const Sql::Statement select{
+      "SELECT * FROM sluice_jobs WHERE delete_ms BETWEEN $1 AND $2 AND delete_ms > 0 AND state > 1 "
+      "ORDER BY delete_ms LIMIT $3",
+      {from_ms, until_ms, kLimit}};
+  auto tables = sql.run({&select, 1}, Sql::kRead);
+  if (!tables) return std::unexpected(tables.error());
+  Page page = page_of((*tables)[0]);
+  if (std::ssize(page.rows) == kLimit) page.next = page.rows.back().header.delete_ms;
+  return page;
+}
+
+}  // namespace sluice::jobs

@@ -1,0 +1,25 @@
+// The schema of the jobs' tables, and the statements that read and change jobs.
+// Calls block; one thread per connection.
+#pragma once
+
+#include <span>
+#include <vector>
+#include "controlplane/jobs/store/records.hpp"
+#include "controlplane/jobs/store/sql.hpp"
+
+namespace sluice::jobs {
+
+inline constexpr std::int64_t kSchemaVersion = 1;
+
+std::vector<Sql::Statement> schema_statements();
+// The statements refer to the bytes of the change.
+void add_statements(const Change& change, std::vector<Sql::Statement>& statements);
+
+// Returns one entry per lookup. It stops early after 32 MiB, and omits data that is unreadable.
+Result<std::vector<std::optional<Row>>> find_rows(Sql& sql, std::span<const Lookup> lookups);
+// Examines a bounded number of rows, so a page before the end can be empty.
+Result<Page> scan_rows(Sql& sql, const Scan& scan);
+// Returns the first rows whose `delete_ms` lies in this closed range, and where to continue.
+Result<Page> expired_rows(Sql& sql, std::int64_t from_ms, std::int64_t until_ms);
+
+}  // namespace sluice::jobs

@@ -1,0 +1,35 @@
+// Encrypts the stored parts of jobs, so that the database can neither read nor forge them. Each
+// part has its own AES-GCM key, derived from jobs.key, a random salt, the kind of part, and the
+// job's id, submitter and destination. One thread.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include "controlplane/jobs/store/records.hpp"
+#include "sdk/core/seal/cipher.hpp"
+#include "sluice/agent/hmac.hpp"
+
+namespace sluice::jobs {
+
+class Vault {
+ public:
+  explicit Vault(const agentlib::Key& key) noexcept : key_(key) {}
+
+  std::int64_t key_id() const noexcept;
+  // The id does not depend on the lane's destination, and does not reveal the idempotency key.
+  Id job_id(const LaneKey& lane, std::string_view key) const noexcept;
+  std::string encrypt(const Id& job, const LaneKey& lane, Kind kind, std::string_view plaintext);
+  std::optional<std::string> decrypt(const Id& job, const LaneKey& lane, Kind kind,
+                                     std::string_view stored);
+
+ private:
+  agentlib::Key part_key(const Id& job, const LaneKey& lane, Kind kind,
+                         std::string_view salt) const noexcept;
+
+  HmacKey key_;
+  agentlib::Gcm encryption_;
+  agentlib::Gcm decryption_;
+};
+
+}  // namespace sluice::jobs
