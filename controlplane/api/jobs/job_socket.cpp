@@ -72,7 +72,7 @@ void JobSocket::adopt(UniqueFd socket) {
   if (connections_.size() == kMaxConnections) return;
   asio::posix::stream_descriptor descriptor(io_);
   asio::error_code error;
-  std::ignore = descriptor.assign(socket.get(), error);
+  descriptor.assign(socket.get(), error);
   if (error) return;
   std::ignore = socket.release();
   buffer_.resize(kMaxPacketBytes);
