@@ -60,8 +60,19 @@ bool is_outage(const Failure& failure) {
          reason == SLUICE_TIMEOUT || reason == SLUICE_LOST_CONTACT || reason == SLUICE_RESTARTED;
 }
 
+std::expected<Reply, Failure> reply_in(std::string_view text, bool is_daemon) {
+  if (auto fields = is_daemon ? jobs::take_line(text) : std::nullopt)
+    return Reply{.fields = *std::move(fields), .bytes = text};
+  return std::unexpected(Failure{
+      .reason = is_daemon ? SLUICE_SYSTEM : SLUICE_DENIED,
+      .delivered = SLUICE_MAYBE_DELIVERED,
+      .text = is_daemon ? "the reply of sluice-jobs is malformed"
+                        : "an agent other than sluice-jobs has answered for 'sluice/jobs'; enable "
+                          "jobs for this tenant, which reserves that name"});
+}
+
 std::expected<Reply, Failure> call_daemon(sluice_agent* agent, const Operation::Call& next,
-                                          sluice_call call) {
+                                          sluice_call call, bool allows_plaintext) {
   call.size = sizeof call;
   call.to = kDaemon;
   call.data = next.payload.data();
@@ -86,8 +97,9 @@ std::expected<Reply, Failure> call_daemon(sluice_agent* agent, const Operation::
                                    .code = static_cast<std::uint16_t>(error.code),
                                    .text = sluice_error_text(&error)});
   }
-  auto reply = Reply::read({static_cast<const char*>(message->data), message->size},
-                           sluice_caller_of(message.get()));
+  const std::string_view text(static_cast<const char*>(message->data), message->size);
+  const sluice_caller* sender = sluice_caller_of(message.get());
+  auto reply = sender != nullptr ? Reply::read(text, sender) : reply_in(text, allows_plaintext);
   if (reply) reply->message = std::move(message);
   return reply;
 }
@@ -134,17 +146,8 @@ std::optional<Failure> JobStatus::why_no_result() const {
   return failure;
 }
 
-// The daemon answers no request in plaintext, so a reply without a sender is not its own either.
 std::expected<Reply, Failure> Reply::read(std::string_view text, const sluice_caller* sender) {
-  const bool is_daemon = sender != nullptr && sender->service == jobs::kDaemonService;
-  if (auto fields = is_daemon ? jobs::take_line(text) : std::nullopt)
-    return Reply{.fields = *std::move(fields), .bytes = text};
-  return std::unexpected(Failure{
-      .reason = is_daemon ? SLUICE_SYSTEM : SLUICE_DENIED,
-      .delivered = SLUICE_MAYBE_DELIVERED,
-      .text = is_daemon ? "the reply of sluice-jobs is malformed"
-                        : "an agent other than sluice-jobs has answered for 'sluice/jobs'; enable "
-                          "jobs for this tenant, which reserves that name"});
+  return reply_in(text, sender != nullptr && sender->service == jobs::kDaemonService);
 }
 
 std::string seconds_text(std::uint64_t ms) {
@@ -213,9 +216,12 @@ bool Operation::ends_with(const Reply& reply, std::uint64_t now_ns) const {
 
 std::expected<Reply, Failure> perform(sluice_agent* agent, const Request& request,
                                       const sluice_call& base) {
+  // Only a worker that cannot encrypt gets its attempts and checkpoints in plaintext.
+  const bool allows_plaintext =
+      request.fields.contains("token") && sluice_caller_of(base.parent) == nullptr;
   Operation operation(request, monotonic_ns());
   for (;;) {
-    auto reply = call_daemon(agent, operation.next_call(monotonic_ns()), base);
+    auto reply = call_daemon(agent, operation.next_call(monotonic_ns()), base, allows_plaintext);
     if (reply && operation.ends_with(*reply, monotonic_ns())) return reply;
     if (reply) continue;
     auto pause_ns = operation.after_failure(std::move(reply.error()), monotonic_ns());

@@ -108,7 +108,9 @@ class Operation:
     def answer_in(self, reply: Message) -> Answer | None:
         """Returns None if the job has no result yet and there is time to ask again."""
         caller = reply.caller
-        if caller is None or caller.service != _DAEMON_SERVICE:
+        # Only a worker that cannot encrypt gets its attempts and checkpoints in plaintext.
+        is_plaintext = self._attempt is not None and self._attempt.caller is None
+        if not (caller.service == _DAEMON_SERVICE if caller else is_plaintext):
             raise Error("an agent other than sluice-jobs has answered for 'sluice/jobs'; enable jobs for this tenant, "
                         "which reserves that name", "denied", "unknown")
         line, _, data = bytes(reply).partition(b"\n")

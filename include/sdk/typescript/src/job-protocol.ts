@@ -84,9 +84,9 @@ export class Answer {
   readonly data: Uint8Array;
   readonly #fields: URLSearchParams;
 
-  constructor(reply: Uint8Array, sender: string | undefined) {
+  constructor(reply: Uint8Array, sender: string | undefined, allowsPlaintext: boolean) {
     const end = reply.indexOf(10);
-    if (sender !== 'sluice/jobs/daemon' || end < 0) {
+    if (!(sender === undefined ? allowsPlaintext : sender === 'sluice/jobs/daemon') || end < 0) {
       throw new SluiceError("an agent other than sluice-jobs has answered for 'sluice/jobs'; enable jobs for this " +
         'tenant, which reserves that name', 'denied', 'unknown');
     }
@@ -123,6 +123,8 @@ export class Answer {
 /** @internal Decides what to send and when to give up. */
 export class JobOperation {
   hasRandomKey = false;
+  /** Only a worker that cannot encrypt gets its attempts and checkpoints in plaintext. */
+  allowsPlaintext = false;
   readonly #line: string;
   readonly #payload: Uint8Array | undefined;
   readonly #isPersistent: boolean;

@@ -102,6 +102,7 @@ export class JobClient {
   attemptOf(parent: Input, {id, attempt, token}: NonNullable<Fields['job']>): JobAttempt {
     const ask = (operation: JobOperation) => {
       if (Input.callOf(parent).hasEnded) throw new SluiceError('this attempt has ended', 'cancelled');
+      operation.allowsPlaintext = !parent.caller;
       return this.perform(operation, {parent, signal: parent.signal});
     };
     return {
@@ -127,7 +128,7 @@ export class JobClient {
           {timeoutMs, waitMs, signal, parent, traceparent, tracestate});
         const reply = await call.whole(MOST_PAYLOAD);
         if (!reply) call.end(Kind.cancel);
-        const answer = new Answer(reply ?? EMPTY, call.fields.caller?.service);
+        const answer = new Answer(reply ?? EMPTY, call.fields.caller?.service, operation.allowsPlaintext);
         if (operation.endsWith(answer)) return this.#noted(answer);
       } catch (error) {
         if (!(error instanceof SluiceError) || this.asking.isClosed) throw error;
