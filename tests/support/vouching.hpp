@@ -22,6 +22,7 @@ struct Vouching {
   std::uint8_t key = 1;  // stands for the present key of each tenant
   std::vector<std::string> offers_of_others = {"**"};
   std::vector<std::uint16_t> tenants = {1, 2};
+  bool has_jobs = false;
 
   static agent::Token key_of(std::uint16_t tenant, std::uint8_t key) {
     return {static_cast<std::uint8_t>(tenant), key};
@@ -70,6 +71,7 @@ struct Vouching {
       const std::uint64_t until_s = agent::voucher_until_s(now_s, claims->expires_s);
       trust.bytes(3, agent::make_voucher(own_key, bytes, until_s).value_or(""));
       trust.number(4, static_cast<std::uint64_t>(seal)).number(5, is_readable ? 1 : 0);
+      if (has_jobs) trust.number(7, 1);
     } else {
       for (const std::string& offer : offers_of_others)
         trust.bytes(6, offer);

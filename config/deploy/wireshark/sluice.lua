@@ -11,7 +11,7 @@ local REGISTER_REPLY, RESOLVE_REPLY, NOTICE, LINK_PROBE, LOAD = 2, 5, 6, 9, 10
 local HEARTBEAT, HEARTBEAT_REPLY = 11, 12
 local PIECE, ACKNOWLEDGEMENT, OFFER, ACCEPT, REFUSE, AT_WORK = 1, 2, 3, 4, 5, 7
 local COMPRESSED, ENCRYPTED = 16, 32
-local SEAL, HELLO, WELCOME, TRACE, TRACE_STATE = 1, 2, 3, 4, 5
+local SEAL, HELLO, WELCOME, TRACE, TRACE_STATE, JOB = 1, 2, 3, 4, 5, 6
 
 local types = {[0] = "data", "register", "register-reply", "unregister", "resolve", "resolve-reply", "notice", "echo",
   "echo-reply", "link-probe", "load", "heartbeat", "heartbeat-reply"}
@@ -21,7 +21,7 @@ local reasons = {[0] = "none", "unknown destination", "unreachable", "expired", 
 local kinds = {"piece", "acknowledgement", "offer", "accept", "refuse", "cancel", "at work", "probe"}
 local refusals = {[0] = "none", "busy", "too large", "expired", "restarted", "abandoned", "clock", "no key",
   "damaged", "superseded", "denied"}
-local option_kinds = {"seal", "hello", "welcome", "trace", "trace state"}
+local option_kinds = {"seal", "hello", "welcome", "trace", "trace state", "job"}
 local seal_modes = {[0] = "off", "offered", "required"}
 local statuses = {[0] = "OK", "BAD_REQUEST", "UNKNOWN_TENANT", "BAD_TOKEN", "BAD_TIME", "CONFLICT", "LIMIT",
   "NOT_FOUND", "NOT_READY", "UNAVAILABLE"}
@@ -79,6 +79,9 @@ define("option.trace_id", "bytes", "Trace id")
 define("option.parent_id", "bytes", "Parent id")
 define("option.traceparent", "string", "traceparent")
 define("option.tracestate", "string", "tracestate")
+define("option.job", "guid", "Job")
+define("option.attempt", "uint32", "Attempt")
+define("option.token", "uint64", "Token of the attempt")
 define("handshake", "bytes", "Handshake of Noise IX")
 define("payload", "bytes", "Payload")
 define("undelivered", "none", "Undelivered message")
@@ -159,7 +162,7 @@ local messages = {
     {"lease_s", "number"}, [12] = {"accepted_ns", "wide"}, [20] = {"selected", "Selected"},
     [21] = {"names", "Names"}, [22] = {"trust", "Trust"}, [23] = {"trust_mac", "bytes"}},
   Trust = {{"tenant", "number"}, {"signers", "Signer"}, {"voucher", "bytes"}, {"seal", "seal"}, {"readable", "bool"},
-    {"offers", "string"}},
+    {"offers", "string"}, {"jobs", "bool"}},
   Signer = {{"key", "number"}, {"public_key", "bytes"}},
   Names = {{"names", "NameCount"}, {"next", "string"}, {"silent", "string"}},
   NameCount = {{"name", "string"}, {"members", "number"}},
@@ -435,8 +438,12 @@ local function show_options(tvb, stop, parent)
     item:add(fields["option.units"], tvb(at + 1, 1))
     if kind == TRACE_STATE then
       item:add(fields["option.tracestate"], tvb(at + 2, size - 2))
-    elseif option_kinds[kind] and size ~= ((kind == SEAL or kind == TRACE) and 32 or 16) then
+    elseif option_kinds[kind] and size ~= ((kind == SEAL or kind == TRACE or kind == JOB) and 32 or 16) then
       item:add_proto_expert_info(malformed, "The option has a wrong length")
+    elseif kind == JOB then
+      item:add(fields["option.attempt"], tvb(at + 4, 4))
+      item:add(fields["option.token"], tvb(at + 8, 8))
+      item:add(fields["option.job"], tvb(at + 16, 16))
     elseif kind == TRACE then
       show_trace(tvb, at, item)
     elseif option_kinds[kind] then

@@ -251,6 +251,10 @@ class DissectorTest(unittest.TestCase):
             self.assertNotIn("_ws.expert", shown)
             self.assertEqual(shown["sluice.option.traceparent"], f"00-{ID.hex()}-{ID[:8].hex()}-01")
             self.assertEqual(shown["sluice.option.tracestate"], "a=1")
+        job = struct.pack(">BBHIQ", 6, 2, 0, 3, 99) + ID
+        [shown] = map(values, dissect([with_options(seal + trace + job, 1, b"x")], 9999))
+        self.assertEqual([number(shown["sluice.option." + name]) for name in ("attempt", "token")], [3, 99])
+        self.assertEqual(shown["sluice.option.job"].replace("-", ""), ID.hex())
 
     def test_short_and_malformed_messages_get_a_note(self):
         whole = [bytes.fromhex(row["datagram"]) for row in VECTORS] + [

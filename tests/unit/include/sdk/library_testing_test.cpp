@@ -24,6 +24,24 @@ TEST(HandlerAlone, SeesTheMessageAndItsReplyIsKept) {
   EXPECT_FALSE(empty.error);
 }
 
+TEST(HandlerAlone, AJobKeepsItsCheckpointInMemory) {
+  auto message = sluice::test_message("");
+  EXPECT_FALSE(message.job());
+  EXPECT_EQ(sluice_job_save(message.get(), "", 0, nullptr), -1);
+  EXPECT_THROW(message.set_job(1, "no UUID"), sluice::Error);
+  const sluice::JobAttempt job = message.set_job(2);
+  EXPECT_FALSE(job.load());
+  EXPECT_THROW(job.save(std::string((1 << 20) + 1, 'x')), sluice::Error);
+  job.save("page ");
+  const auto handler = [](const sluice::Message& got) {
+    const auto mine = got.job();
+    if (mine) mine->save(mine->load().value_or("") + std::to_string(mine->attempt()));
+    return mine ? mine->id() : "";
+  };
+  EXPECT_EQ(sluice::test_handle(handler, std::move(message)).text, job.id());
+  EXPECT_EQ(job.load(), "page 2");
+}
+
 TEST(HandlerAlone, ACallerCanBeGiven) {
   auto message = sluice::test_message("");
   EXPECT_FALSE(message.caller());

@@ -17,6 +17,7 @@ import unittest.mock
 from socket import SHUT_RDWR
 
 from python_callers_test import CallersTest  # noqa: F401
+from python_jobs_test import JobsTest  # noqa: F401
 from python_peer import FROM, PASS, SOURCE, Case
 
 import sluice

@@ -29,6 +29,7 @@ class Net {
     std::string caller;  // its name; empty: the message came in clear
     std::uint32_t flags = 0;
     std::optional<TraceContext> trace;
+    std::optional<JobOption> job;
   };
   struct Outcome {
     bool has_ended = false;
@@ -151,7 +152,8 @@ class Net {
  private:
   static Handled handled_of(Message& message) {
     return {std::string(static_cast<const char*>(message.data), message.size),
-            message.caller ? message.caller->name : "", message.flags, message.trace};
+            message.caller ? message.caller->name : "", message.flags, message.trace,
+            message.job ? std::optional(*message.job) : std::nullopt};
   }
 
   void step(Agent& one) const {

@@ -10,6 +10,7 @@ import {Kind, decode, header} from './node_modules/sluice-agent/dist/frames.js';
 import {reader} from './node_modules/sluice-agent/dist/websocket.js';
 import './typescript_app_test.mjs';
 import './typescript_callers_test.mjs';
+import './typescript_jobs_test.mjs';
 import './typescript_life_test.mjs';
 import './typescript_streams_test.mjs';
 import './typescript_traces_test.mjs';
