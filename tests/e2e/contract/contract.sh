@@ -32,13 +32,14 @@ write_contract_router() { # NAME N
   write_router "$1" <<YAML
 ports:
 $(port "$2")
-  - {name: gateway, device: local, gateway: true, addresses: [169.254.2.1/29]}
+$gateway_ports
 $([ ${#routers[@]} = 1 ] || cluster_settings "$2")
+jobs: {directory: $work/jobs, min-free-mb: 1, keep-done-s: 86400}
 capabilities:
 $(for tenant in 1 3; do seq -f "  - {address: chat/%g, tenant: $tenant, policy: hash}" 98; done)
 tenants:
   - {id: 1, name: clear, token-key: 00112233445566778899aabbccddeeff}
-  - {id: 3, name: sealed, seal: required, token-key: 33112233445566778899aabbccddeeff,
+  - {id: 3, name: sealed, seal: required, jobs: true, token-key: 33112233445566778899aabbccddeeff,
      allow: [{tenant: 4, capabilities: []}]}
   - {id: 4, name: guest, seal: required, token-key: 44112233445566778899aabbccddeeff,
      allow: [{tenant: 3, capabilities: ['**']}]}
@@ -75,5 +76,6 @@ for n in "${!routers[@]}"; do
 done
 
 echo "${pid_of[r-cp]}" >"$work/control-plane.pid"
+ln -s "${SLUICE_JOBS_DAEMON:-$(program sluice-jobs)}" "$work/sluice-jobs"
 run_table run.py "${chosen[@]}"
 finish

@@ -3,6 +3,7 @@
 Prints "yes" or "no" and a text for each verdict, what was said in a run that has failed, and at last "end"."""
 
 import asyncio
+import atexit
 import dataclasses
 import itertools
 import sys
@@ -11,6 +12,7 @@ import traceback
 
 import rows  # noqa: F401
 import rows_callers  # noqa: F401
+import rows_jobs  # noqa: F401
 import rows_records  # noqa: F401
 import rows_service  # noqa: F401
 import rows_traces  # noqa: F401
@@ -86,6 +88,8 @@ async def main(work, *words):
     check_table()
     verdict("there is something to run", [] if runs else ["these rows are left out for these ways"])
     world, places = World(work, "cluster" in words), asyncio.Semaphore(RUNS_AT_A_TIME)
+    world.start_jobs()
+    atexit.register(world.kill_jobs)
     for tenant in FORMS.values():
         world.usual_passes[tenant] = await world.make_pass("usual", "--instances", 10_000, tenant=tenant)
     for alone in False, True:

@@ -51,6 +51,7 @@ class World:
         self.secrets = set()  # the signatures of all passes
         self.starting = asyncio.Semaphore(4)  # scenes that start programs
         self.usual_passes = {}  # by tenant
+        self._jobs = None
         self._forks, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         self._forks.setblocking(False)
         self._forking = asyncio.Lock()
@@ -92,6 +93,20 @@ class World:
             head, name, _ = path.read_text().partition("name: two, ")
             path.write_text(f"{head}{name}token-key: {key}{second}}}\n")
             await self.command("config", "reload", router=router)
+
+    def start_jobs(self):
+        with open(self.work / "jobs.log", "ab") as log:
+            self._jobs = subprocess.Popen([self.work / "sluice-jobs", "--socket", "/run/r/jobs.sock"], stdout=log,
+                                          stderr=log)
+
+    def kill_jobs(self):
+        self._jobs.kill()
+        self._jobs.wait()
+
+    async def keep_done_jobs(self, seconds):
+        path = self.work / "r.yaml"
+        path.write_text(path.read_text().replace("keep-done-s: 86400", f"keep-done-s: {seconds}"))
+        await self.command("config", "reload")
 
     async def start_leaving_gateway(self):
         with open(self.work / "leaving.log", "ab") as log:

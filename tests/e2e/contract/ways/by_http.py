@@ -30,22 +30,49 @@ async def read_events(order, response):
     return say("done", id=order["id"])
 
 
+async def say_job(order, response):
+    if order["op"] == "result" and response.status == 200:
+        return say("done", id=order["id"], text=await response.text("utf-8"), sender=response.headers["Sluice-From"])
+    status = await response.json()
+    if "warning" in status:
+        say("warning", text=status["warning"])
+    if order["op"] == "result":
+        return say("failed", id=order["id"], reason="timeout")
+    if response.status == 202:
+        return say("done", id=order["id"], text=response.headers["Location"].rpartition("/jobs/")[2])
+    return say("done", id=order["id"], error=status["error"] and status["error"]["detail"],
+               **{key: status[key] for key in ("state", "attempt", "to")},
+               **{key: int((status[key] or 0) * 1000) for key in ("due", "ends")})
+
+
+def route_of(order):
+    if "of" in order:
+        op = order["op"]
+        return "GET" if op in ("status", "result") else "POST", f"/jobs/{order['of']}/{op}".removesuffix("/status")
+    to = order["to"]
+    return "POST", {"@": "/any/" + to[1:], "*": "/all/" + to[1:]}.get(to[0], "/agent/" + to)
+
+
 async def call_at(session, url, pass_, order, is_last):
     """Returns False if the next gateway should be asked."""
-    to, kind = order["to"], order["kind"]
-    path = {"@": "/any/" + to[1:], "*": "/all/" + to[1:]}.get(to[0], "/agent/" + to)
+    (method, path), kind = route_of(order), order.get("kind", "job")
     query = {**{key: str(int(order[key]) / 1000) for key in TIMES if key in order},
-             **{key: order[key] for key in ("priority", "type", "repeatable", "conversation", "trace") if key in order},
+             **{key: order[key] for key in ("priority", "type", "repeatable", "conversation", "trace", "attempts")
+                if key in order},
              "mode": "request" if kind == "stream" else kind}
     headers = {"Authorization": "Bearer " + pass_, "Accept": "text/event-stream" if kind == "stream" else "*/*"}
     headers.update({key: order[key] for key in ("traceparent", "tracestate") if key in order})
-    async with session.post(url + path, params=query, headers=headers, data=order["data"].encode(),
-                            chunked=True if "pieces" in order else None) as response:
+    if "key" in order:
+        headers["Idempotency-Key"] = order["key"]
+    async with session.request(method, url + path, params=query, headers=headers, data=order.get("data", "").encode(),
+                               chunked=True if "pieces" in order else None) as response:
         if response.status >= 300:
             problem = await response.json(encoding="utf-8", content_type="application/problem+json")
             if problem["reason"] == "closed" and problem["delivered"] == "no" and not is_last:
                 return False
             say_problem(order, problem, response.status)
+        elif kind == "job":
+            await say_job(order, response)
         elif kind == "stream":
             await read_events(order, response)
         else:

@@ -120,8 +120,7 @@ static void* await_call(void* given) {
 
 static size_t piece_of(const char* data) { return strcspn(data, " ") + (strchr(data, ' ') != NULL); }
 
-// Returns whether there is a call to wait for.
-static int begin_call(Order* order, const sluice_message* parent) {
+static sluice_call call_of(const Order* order, const sluice_message* parent) {
   const char* data = field(order, "data");
   const int is_post = has(order, "kind", "post"), in_pieces = number(order, "pieces");
   sluice_call call = {.size = sizeof call, .to = field(order, "to"), .data = data,
@@ -136,8 +135,16 @@ static int begin_call(Order* order, const sluice_message* parent) {
   const char* conversation = field(order, "conversation");
   if (conversation) call.conversation = sluice_conversation(conversation, strlen(conversation));
   if (parent && !field(order, "detached")) call.flags |= SLUICE_NESTED;
+  return call;
+}
+
+// Returns whether there is a call to wait for.
+static int begin_call(Order* order, const sluice_message* parent) {
+  sluice_call call = call_of(order, parent);
+  const char* data = call.data;
+  const int in_pieces = number(order, "pieces");
   sluice_error error;
-  if (is_post) {
+  if (has(order, "kind", "post")) {
     if (sluice_post_call(agent, &call, &error)) return say_error("failed", field(order, "id"), &error), 0;
     return say_message("done", order, NULL), 0;
   }
@@ -152,6 +159,44 @@ static int begin_call(Order* order, const sluice_message* parent) {
     if (sluice_write(agent, order->call, data, piece_of(data), *data ? 0 : SLUICE_LAST, NULL)) break;
   }
   return 1;
+}
+
+// ---- Durable jobs.
+
+static int job_operation(const Order* order, sluice_job_info* info, sluice_message** result, sluice_error* error) {
+  const char* id = field(order, "of");
+  if (has(order, "op", "result")) return sluice_job_result(agent, id, number(order, "timeout"), result, error);
+  if (has(order, "op", "status")) return sluice_job_status(agent, id, info, error);
+  if (has(order, "op", "cancel")) return sluice_job_cancel(agent, id, info, error);
+  if (has(order, "op", "retry")) return sluice_job_retry(agent, id, info, error);
+  const sluice_call call = call_of(order, NULL);
+  const sluice_job_options options = {.size = sizeof options, .key = field(order, "key"),
+      .delay_ms = number(order, "delay"), .attempts = number(order, "attempts"),
+      .attempt_timeout_ms = number(order, "attempt_timeout"), .lifetime_ms = number(order, "lifetime")};
+  return sluice_job_submit(agent, &call, &options, info, error);
+}
+
+static void* durable(void* order) {
+  static const char* const states[] = {"", "waiting", "running", "done", "failed", "cancelled"};
+  sluice_job_info info;
+  sluice_message* result = NULL;
+  sluice_error error;
+  if (job_operation(order, &info, &result, &error)) return say_error("failed", field(order, "id"), &error), NULL;
+  if (result) return say_message("done", order, result), sluice_free(result), NULL;
+  begin("done", "id", field(order, "id"));
+  printf("\ttext=%s\tstate=%s\tattempt=%u\tto=%s\tdue=%llu\tends=%llu", info.id, states[info.state], info.attempt,
+      info.to, (unsigned long long)info.due_ms, (unsigned long long)info.ends_ms);
+  put("error", info.error.reason ? info.error.text : NULL);
+  return end(), NULL;
+}
+
+static void checkpoint(const Order* order, const sluice_message* message) {
+  const char* text = field(order, "text");
+  sluice_message* found = NULL;
+  sluice_error error;
+  if (text ? sluice_job_save(message, text, strlen(text), &error) : sluice_job_load(message, &found, &error))
+    say_error("failed", field(order, "id"), &error);
+  else say_message("done", order, found), sluice_free(found);
 }
 
 // ---- Handlers.
@@ -186,6 +231,9 @@ static void say_begun(const char* job, const sluice_message* message) {
   put("capability", message->capability);
   put("wants_reply", message->flags & SLUICE_ANSWER_WANTED ? "1" : NULL);
   printf("\ttype=%u\tpriority=%u", message->type, message->priority);
+  sluice_job_attempt run;
+  if (sluice_job_of(message, &run))
+    printf("\tattempt=%s %u\ttoken=%llu", run.id, run.attempt, (unsigned long long)run.token);
   if (message->deadline_ns) printf("\ttime_left=%lld", left_ms);
   end();
 }
@@ -202,6 +250,8 @@ static void handle(const char* job, const sluice_message* message) {
       last = SLUICE_PART | SLUICE_LAST;
     } else if (is(order, "fail")) {
       return (void)sluice_fail(agent, message, (int32_t)number(order, "code"), text, strlen(text), NULL);
+    } else if (is(order, "load") || is(order, "save")) {
+      checkpoint(order, message);
     } else if (is(order, "block")) {
       begin("blocked", "job", job), end();
       for (;;) pause();
@@ -288,6 +338,7 @@ static void* want_or_publish(void* given) {
 
 static void take(Order* order) {
   if (is(order, "want") || is(order, "publish") || is(order, "enqueue")) in_thread(want_or_publish, order);
+  if (is(order, "durable")) in_thread(durable, order);
   if (is(order, "serve")) in_thread(serve, order);
   if (is(order, "call") && begin_call(order, NULL)) in_thread(await_call, order);
   if (is(order, "drain")) sluice_drain(agent);

@@ -112,6 +112,54 @@ sluice::CallOptions options_of(const Order& order) {
   return options;
 }
 
+Fields durable(sluice::Agent& agent, const Order& order) {
+  const std::string op = order.text("op");
+  const sluice::CallOptions call = options_of(order);
+  if (op == "submit") {
+    sluice::JobOptions options{.delay = Milliseconds(order.number("delay")),
+                               .attempts = order.number("attempts"),
+                               .attempt_timeout = Milliseconds(order.number("attempt_timeout")),
+                               .lifetime = call.lifetime,
+                               .priority = call.priority,
+                               .conversation = call.conversation,
+                               .type = call.type,
+                               .traceparent = call.traceparent};
+    if (order.has("key")) options.key = order.text("key");
+    return {{"text", agent.submit(order.text("to"), order.text("data"), options).id()}};
+  }
+  const sluice::Job job = agent.job(order.text("of"));
+  if (op == "result") {
+    const sluice::Message result = job.result(call.timeout);
+    return {{"text", std::string(result.text())}, {"sender", result.sender()}};
+  }
+  constexpr std::array kStates{"", "waiting", "running", "done", "failed", "cancelled"};
+  const auto status = op == "status" ? job.status() : op == "cancel" ? job.cancel() : job.retry();
+  const auto ms = [](const sluice::JobStatus::Time& time) {
+    return time ? std::to_string(time->time_since_epoch() / Milliseconds(1)) : "";
+  };
+  return {{"state", kStates.at(status.state)},
+          {"attempt", std::to_string(status.attempt)},
+          {"to", status.to},
+          {"due", ms(status.due)},
+          {"ends", ms(status.ends)},
+          {"error", status.error ? status.error->what() : ""}};
+}
+
+Fields checkpoint(const sluice::JobAttempt& attempt, const Order& order) {
+  if (order.what == "load") return {{"text", attempt.load().value_or("")}};
+  attempt.save(order.text("text"));
+  return {};
+}
+
+template <class Function, class Subject>
+void report_fields(Function function, Subject& subject, const Order& order) try {
+  Fields fields = function(subject, order);
+  fields["id"] = order.text("id");
+  say("done", fields);
+} catch (const sluice::Error& error) {
+  say_error("failed", order, error);
+}
+
 class Program {
  public:
   explicit Program(const sluice_options& options) : agent_(options) {
@@ -143,6 +191,8 @@ class Program {
     } else if (order.what == "cancel") {
       const std::lock_guard guard(mutex_);
       requests_.at(order.text("id"))->cancel();
+    } else if (order.what == "durable") {
+      std::thread([this, order] { report_fields(durable, agent_, order); }).detach();
     } else if (order.what == "drain") {
       agent_.drain();
     } else if (order.what == "want" || order.what == "publish" || order.what == "enqueue") {
@@ -264,22 +314,27 @@ class Program {
   std::string handle(const sluice::Message& message, sluice::Parts* parts) {
     std::string job(message.text().substr(0, message.text().find(' ')));
     const auto left = message.time_left();
-    say("begun", {{"job", job},
-                  {"text", std::string(message.text())},
-                  {"sender", message.sender()},
-                  {"caller", caller_of(message)},
-                  {"traceparent", message.traceparent()},
-                  {"tracestate", message.tracestate()},
-                  {"capability", std::string(message.capability())},
-                  {"type", std::to_string(message.type())},
-                  {"priority", std::to_string(message.priority())},
-                  {"wants_reply", flag(message.wants_reply())},
-                  {"time_left", left ? std::to_string(left->count()) : ""}});
+    const auto attempt = message.job();
+    say("begun",
+        {{"job", job},
+         {"attempt", attempt ? attempt->id() + ' ' + std::to_string(attempt->attempt()) : ""},
+         {"text", std::string(message.text())},
+         {"sender", message.sender()},
+         {"caller", caller_of(message)},
+         {"traceparent", message.traceparent()},
+         {"tracestate", message.tracestate()},
+         {"capability", std::string(message.capability())},
+         {"type", std::to_string(message.type())},
+         {"priority", std::to_string(message.priority())},
+         {"wants_reply", flag(message.wants_reply())},
+         {"time_left", left ? std::to_string(left->count()) : ""}});
     if (job.compare(0, 4, "echo") == 0) return job;
     while (const std::optional<Order> order = next_order(job, message)) {
       if (order->what == "reply") return order->text("text");
       if (order->what == "part" && parts != nullptr) {
         parts->write(order->text("text"));
+      } else if (attempt && (order->what == "load" || order->what == "save")) {
+        report_fields(checkpoint, *attempt, *order);
       } else {
         follow(*order, message);
       }

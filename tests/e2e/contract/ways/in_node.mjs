@@ -51,6 +51,21 @@ async function call(order) {
   }
 }
 
+async function durable(order) {
+  const {op, key, conversation} = order;
+  const options = numbers(order, {timeout: 'timeoutMs', delay: 'delayMs', lifetime: 'lifetimeMs', attempts: 'attempts',
+    attempt_timeout: 'attemptTimeoutMs', priority: 'priority', type: 'type'});
+  if (op === 'submit') {
+    return {text: (await agent.submit(order.to, order.data, {...options, ...contextOf(order), key, conversation})).id};
+  }
+  const {text, sender, state, attempt, to, due, ends, error} = await agent.job(order.of)[op](options);
+  return {text, sender, state, attempt, to, due: due?.getTime(), ends: ends?.getTime(), error: error?.message};
+}
+
+const checkpoint = async ({what, text}, {job}) => ({text: (await job[what](text))?.text});
+const reportFields = (order, promise) =>
+  promise.then((fields) => say('done', {id: order.id, ...fields}), (error) => sayError('failed', order, error));
+
 function ordersOf(job) {
   if (!jobs.has(job)) jobs.set(job, {waiting: [], wake() {}});
   return jobs.get(job);
@@ -71,6 +86,7 @@ async function* inParts(message) {
   const {text, sender, capability, type, priority, wantsReply, timeLeftMs, signal} = message;
   const [job] = text.split(' ');
   say('begun', {job, text, sender, capability, type, priority, wants_reply: wantsReply, caller: callerOf(message),
+    attempt: message.job && `${message.job.id} ${message.job.attempt}`,
     time_left: timeLeftMs === undefined ? undefined : Math.floor(timeLeftMs), ...contextOf(message)});
   if (job.startsWith('echo')) return yield job;
   const orders = ordersOf(job);
@@ -81,6 +97,7 @@ async function* inParts(message) {
       if (!order) await Promise.race([aborted, new Promise((resolve) => orders.wake = resolve)]);
       else if (order.what === 'reply') return yield order.text;
       else if (order.what === 'part') yield order.text;
+      else if (['load', 'save'].includes(order.what)) await reportFields(order, checkpoint(order, message));
       else await follow(order);
     }
   } finally {
@@ -100,6 +117,7 @@ const report = (order, promise) =>
 
 const actions = {
   call,
+  durable: (order) => reportFields(order, durable(order)),
   want: (order) => report(order, agent.want(order.selector, {group: order.group})),
   publish: (order) => report(order, agent.publish(order.record, order.data, contextOf(order))),
   enqueue: (order) => {

@@ -22,8 +22,8 @@ def arguments_of_agent(order):
 
 def options_of_call(order):
     return {**{key: int(order[key]) / 1000 for key in TIMES if key in order},
-            **{key: int(order[key]) for key in ("priority", "type") if key in order},
-            **{key: order[key] for key in ("conversation", "traceparent", "tracestate") if key in order},
+            **{key: int(order[key]) for key in ("priority", "type", "attempts") if key in order},
+            **{key: order[key] for key in ("conversation", "traceparent", "tracestate", "key") if key in order},
             **{key: True for key in ("repeatable", "detached", "trace") if key in order}}
 
 
@@ -47,6 +47,26 @@ def say_message(what, order, message):
     say(what, id=order["id"], **fields)
 
 
+def job_operation(agent, order):
+    if order["op"] == "submit":
+        return agent.submit(order["to"], order["data"], **options_of_call(order))
+    return getattr(agent.job(order["of"]), order["op"])(**options_of_call(order))
+
+
+def checkpoint_operation(message, order):
+    return message.job.load() if order["what"] == "load" else message.job.save(order["text"])
+
+
+def fields_of(outcome):
+    """Describes what one of these two operations has returned."""
+    if isinstance(outcome, sluice.JobStatus):
+        return {"state": outcome.state, "attempt": outcome.attempt, "to": outcome.to, "error": outcome.error,
+                "due": int((outcome.due or 0) * 1000), "ends": int((outcome.ends or 0) * 1000)}
+    if isinstance(outcome, sluice.Message):
+        return {"text": outcome.text, "sender": outcome.sender}
+    return {"text": outcome.decode() if isinstance(outcome, bytes) else outcome and outcome.id}
+
+
 def say_error(what, order, error):
     say(what, id=order.get("id"), reason=error.reason, delivered=error.delivered, retryable=error.retryable,
         code=error.code, text=str(error))
@@ -55,8 +75,8 @@ def say_error(what, order, error):
 @contextlib.contextmanager
 def reported(order):
     try:
-        yield
-        say("done", id=order["id"])
+        yield (fields := {})
+        say("done", id=order["id"], **fields)
     except sluice.Error as error:
         say_error("failed", order, error)
 
@@ -78,4 +98,4 @@ def say_begun(message):
     say("begun", job=job_of(message), text=message.text, sender=message.sender, capability=message.capability,
         type=message.type, priority=message.priority, wants_reply=message.wants_reply, caller=caller_of(message),
         time_left=None if left is None else int(left * 1000), traceparent=message.traceparent,
-        tracestate=message.tracestate)
+        tracestate=message.tracestate, attempt=message.job and f"{message.job.id} {message.job.attempt}")

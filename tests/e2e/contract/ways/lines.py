@@ -4,7 +4,7 @@ import asyncio
 import sys
 import threading
 
-TIMES = "timeout", "wait", "silence", "lifetime"
+TIMES = "timeout", "wait", "silence", "lifetime", "delay", "attempt_timeout"
 _saying = threading.Lock()
 
 

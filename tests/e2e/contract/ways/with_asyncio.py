@@ -45,6 +45,9 @@ class Program:
             while (order := await self.jobs[job].get())["what"] != "reply":
                 if order["what"] == "part":
                     yield order["text"]
+                elif order["what"] in ("load", "save"):
+                    with shared.reported(order) as fields:
+                        fields.update(shared.fields_of(await shared.checkpoint_operation(message, order)))
                 else:
                     await self.follow(order)
         except asyncio.CancelledError:
@@ -76,6 +79,10 @@ class Program:
         with shared.reported(order):
             self.agent.serve(order.get("capability"), **shared.options_of_handler(order))(handler)
             await self.agent.ready()
+
+    async def durable(self, order):
+        with shared.reported(order) as fields:
+            fields.update(shared.fields_of(await shared.job_operation(self.agent, order)))
 
     async def want(self, order):
         with shared.reported(order):

@@ -57,6 +57,9 @@ class Program:
                     continue
                 if order["what"] in ("part", "reply"):
                     yield order["text"]
+                elif order["what"] in ("load", "save"):
+                    with shared.reported(order) as fields:
+                        fields.update(shared.fields_of(shared.checkpoint_operation(message, order)))
                 else:
                     self.follow(order)
                 if order["what"] == "reply":
@@ -87,6 +90,10 @@ class Program:
             handler = functools.partial(handler)
         with shared.reported(order):
             self.agent.serve(order.get("capability"), **shared.options_of_handler(order))(handler)
+
+    def durable(self, order):
+        with shared.reported(order) as fields:
+            fields.update(shared.fields_of(shared.job_operation(self.agent, order)))
 
     def want(self, order):
         with shared.reported(order):
