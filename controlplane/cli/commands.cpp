@@ -2,6 +2,7 @@
 #include "controlplane/cli/backup_options.hpp"
 #include "controlplane/cli/capture_options.hpp"
 #include "controlplane/cli/config_options.hpp"
+#include "controlplane/cli/job_options.hpp"
 #include "controlplane/cli/loadtest_options.hpp"
 #include "controlplane/cli/message_options.hpp"
 #include "controlplane/cli/pass_options.hpp"
@@ -542,6 +543,17 @@ constexpr Command kCommands[] = {
      "explain configuration keys: meaning, allowed values, default, and whether a change needs a "
      "restart",
      kKeyOrAll, kNoOptions, config_help},
+    {"job", "submit", "store a request as a durable job, and print its id", kAskParameters,
+     kJobSubmitOptions, job_submit},
+    {"job", "result", "wait for a job and print its reply", kJobId, kJobResultOptions, job_result},
+    {"job", "show", "show the state and last error of jobs", kJobIds, kJobShowOptions, job_show},
+    {"job", "list", "list the stored jobs", kNoParameters, kJobListOptions, job_list},
+    {"job", "cancel", "cancel waiting or running jobs", kJobIdsOrFilter, kJobChangeOptions,
+     job_cancel},
+    {"job", "retry", "run failed or cancelled jobs again", kJobIdsOrFilter, kJobChangeOptions,
+     job_retry},
+    {"job", "delete", "delete jobs and their results; open jobs are cancelled first",
+     kJobIdsOrFilter, kJobChangeOptions, job_delete},
     {"ask", "", "send a request to an agent and print its reply", kAskParameters, kAskOptions, ask},
     {"answer", "", "act as an agent that replies to each request, to test a router",
      kAnswerParameters, kAnswerOptions, answer_requests},

@@ -23,6 +23,7 @@ constexpr Topic kTopics[] = {
     {"Agents", "agent", "list, add, drain and delete agents"},
     {"Agents", "capability", "inspect and configure load balancing across replicas"},
     {"Agents", "selector", "manage content-based subscriptions, and publish"},
+    {"Agents", "job", "submit, inspect, retry and cancel durable jobs"},
     {"Security", "pass", "create and inspect passes (service credentials)"},
     {"Security", "revoke", "revoke passes or tokens on all routers"},
     {"Security", "revoked", "list revoked credentials"},

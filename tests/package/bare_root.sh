@@ -67,7 +67,8 @@ is "it has all packages" "$(ours router)" "$(basename -a "$1"/*.deb | cut -d _ -
 is "nothing runs" "$(running router)" ""
 is "no router is enabled" "$(on router systemctl is-enabled sluice-{dataplane,controlplane,console} | xargs)" \
   "disabled disabled disabled"
-for unit in sluice-{dataplane,controlplane,machine,console,gateway,agent@x,agent@mcp}.service sluice-machine.timer; do
+for unit in sluice-{dataplane,controlplane,machine,console,gateway,jobs,agent@x,agent@mcp}.service \
+  sluice-machine.timer; do
   # It only warns of a key that this systemd does not know.
   is "systemd knows all of $unit" "$(on router systemd-analyze verify --man=no "$unit" 2>&1 || echo failed)" ""
 done
@@ -81,6 +82,12 @@ start_echo router
 check "which answers by HTTP" wait_for 30 by_http router
 pasted=$(block console.md 'enable --now')
 check "the lines of console.md print a link" grep '#secret=' <(on router bash -ec "${pasted//sudo /}")
+
+is "jobs are not enabled by their package" "$(on router systemctl is-enabled sluice-jobs)" disabled
+check "setup adds jobs" on router sluice setup --jobs
+job=$(on router sluice job submit @echo --data stored --file /etc/sluice/first/asker.agent)
+job_result() { on router sluice job result "$job" --tenant 1 --timeout 60; }
+is "which run under the hardened unit" "$(job_result)" stored
 
 # ---- Hosts of agents, whose agents are services.
 # service_on MACHINE NAME COMMAND PASS-OPTION...
@@ -174,7 +181,11 @@ on router sluice backup /packages/router-a.backup >"$work/out"
 cp -a "$roots/router/etc/sluice/first" "$work/"
 machine="sluice-machine sluice-machine.timer"
 is "all units run" "$(running router)" \
-  "sluice-agent@echo sluice-console sluice-controlplane sluice-dataplane sluice-gateway $machine"
+  "sluice-agent@echo sluice-console sluice-controlplane sluice-dataplane sluice-gateway sluice-jobs $machine"
+check "sluice-jobs is removed" apt_on router / 'apt remove sluice-jobs'
+check "its jobs stay" test -e "$roots/router/var/lib/sluice-jobs/jobs.db"
+check "it is purged" apt_on router / 'apt purge sluice-jobs'
+check "then its jobs are gone" not test -e "$roots/router/var/lib/sluice-jobs"
 check "the gateway is removed" apt_on router / 'apt remove sluice-gateway'
 is "and stopped" "$(running router)" \
   "sluice-agent@echo sluice-console sluice-controlplane sluice-dataplane $machine"
@@ -198,6 +209,7 @@ power_on router
 cp -a "$work/first" "$roots/router/etc/sluice/"
 start_echo router
 check "which after a boot answers by HTTP, to the old credentials" wait_for 60 by_http router
+is "and has the result of its job" "$(job_result)" stored
 discard router
 
 machine_by router "$(line_of mcp.md)"

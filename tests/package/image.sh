@@ -36,6 +36,9 @@ install -d -m 1777 /run/scratch
 is "and under buildah run" "$("${buildah[@]}" run --isolation chroot --cap-drop ALL --user 4243:4243 \
   --volume /run/scratch:/tmp --volume "$tools:/mnt:ro" sluice -- "${requests[@]}" 2>>"$work/buildah.log" | xargs)" \
   "$replies"
+# shellcheck disable=SC2016  # the inner shell expands
+confine 4242 --tmpfs /tmp -- sluice dev -- sh -c 'sluice job result "$(sluice job submit @dev/echo --data stored)"'
+is "a job runs" "$("${confined[@]}" 2>>"$work/bwrap.log")" stored
 
 # As much of docker as the manual's lines use.
 docker() {

@@ -154,26 +154,25 @@ Outcome job_list(Context& c) {
   const std::uint64_t limit = c.args.has("limit") ? c.args.number("limit") : UINT64_MAX;
   std::uint64_t seen = 0;
   std::vector<job::JobStatus> rows;
-  JsonWriter json;
-  json.begin_object().key("jobs").begin_array();
+  constexpr const char* kJsonHead = "{\"jobs\": [\n ";
   job::Session session(c);
   const auto ok = session.each_page([&](std::span<const job::JobStatus> page) {
     for (const auto& status : page) {
       if (++seen > limit) return false;
       if (c.json) {
-        job::write_status(json.begin_object(), status).end_object();
+        c.print((seen == 1 ? kJsonHead : ",") +
+                job::write_status(JsonWriter(false).begin_object(), status).end_object().take());
       } else {
         rows.push_back(status);
       }
     }
-    if (c.json) c.print(json.take());
     if (rows.size() >= kRowsPerTable) c.print(job::table_text(std::exchange(rows, {}), c.paint));
     return c.can_print();
   });
   if (!rows.empty()) c.print(job::table_text(rows, c.paint));
   if (!ok) return std::unexpected(ok.error());
   if (c.json) {
-    c.print(json.end_array().member("more", seen > limit).end_object().take());
+    c.print(fmt::format("{}], \"more\": {}}}\n", seen == 0 ? kJsonHead : "", seen > limit));
   } else if (seen == 0 || seen > limit) {
     c.print(seen == 0 ? "no jobs\n" : "there are more jobs; raise --limit to see them\n");
   }

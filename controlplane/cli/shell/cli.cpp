@@ -49,10 +49,10 @@ Result<std::string> socket_of(const Invocation& args, const Environment& environ
 
 // SLUICE_CONFIG alone, as in the image, also names the agent of `sluice dev`.
 void add_development_agent(Invocation& args, const Environment& environment) {
-  constexpr std::string_view kAgents[] = {"ask", "answer", "ping", "send", "listen"};
+  constexpr std::string_view kAgents[] = {"ask", "answer", "ping", "send", "listen", "job"};
   if (!environment.default_socket.empty() || std::ranges::count(kAgents, args.noun) == 0 ||
       args.has("file") || args.has("name") || args.has("id") ||
-      std::getenv(agent::kPassVariable) != nullptr) {
+      (args.noun == "job" && args.has("tenant")) || std::getenv(agent::kPassVariable) != nullptr) {
     return;
   }
   const std::string file =

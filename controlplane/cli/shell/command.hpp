@@ -28,6 +28,7 @@ enum class Kind : std::uint8_t {
   kPolicy,       // turn, hash, least, range
   kPreference,   // any, local, zone
   kSeal,         // off, offered, required
+  kJobState,     // waiting, running, done, failed, cancelled
   kPort,         // name of a port
   kPeer,         // name of a peer
   kNode,         // name of a member of the cluster

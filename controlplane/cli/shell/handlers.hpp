@@ -148,6 +148,14 @@ Outcome trace(Context& c);
 // ask.cpp, answer.cpp
 Outcome ask(Context& c);
 Outcome answer_requests(Context& c);
+// job_commands.cpp
+Outcome job_submit(Context& c);
+Outcome job_result(Context& c);
+Outcome job_show(Context& c);
+Outcome job_list(Context& c);
+Outcome job_cancel(Context& c);
+Outcome job_retry(Context& c);
+Outcome job_delete(Context& c);
 // ping.cpp, send.cpp, listen.cpp
 Outcome ping(Context& c);
 Outcome send(Context& c);

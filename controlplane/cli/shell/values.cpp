@@ -25,6 +25,7 @@ constexpr std::string_view kShells[] = {"bash"};
 constexpr std::string_view kPolicies[] = {"turn", "hash", "least", "range"};
 constexpr std::string_view kPreferences[] = {"any", "local", "zone"};
 constexpr std::string_view kSeals[] = {"off", "offered", "required"};
+constexpr std::string_view kJobStates[] = {"waiting", "running", "done", "failed", "cancelled"};
 
 // The labels of the reasons for which messages are kept.
 constexpr auto kDeadReasons = [] {
@@ -120,8 +121,8 @@ constexpr Unit kCounts[] = {{"", 1}, {"k", 1e3}, {"K", 1e3}, {"M", 1e6}, {"G", 1
 constexpr Unit kBytes[] = {{"", 1},         {"K", 0x1p10},   {"M", 0x1p20},
                            {"G", 0x1p30},   {"T", 0x1p40},   {"KiB", 0x1p10},
                            {"MiB", 0x1p20}, {"GiB", 0x1p30}, {"TiB", 0x1p40}};
-constexpr Unit kTimes[] = {{"", 1e9},   {"s", 1e9},  {"ms", 1e6},   {"us", 1e3},
-                           {"ns", 1.0}, {"m", 60e9}, {"min", 60e9}, {"h", 3600e9}};
+constexpr Unit kTimes[] = {{"", 1e9},   {"s", 1e9},    {"ms", 1e6},   {"us", 1e3},   {"ns", 1.0},
+                           {"m", 60e9}, {"min", 60e9}, {"h", 3600e9}, {"d", 86400e9}};
 
 std::optional<double> in_units(std::string_view text, std::span<const Unit> units) {
   const auto s = scaled(text);
@@ -186,6 +187,7 @@ std::span<const std::string_view> choices(Kind kind) noexcept {
   if (kind == Kind::kPolicy) return kPolicies;
   if (kind == Kind::kPreference) return kPreferences;
   if (kind == Kind::kSeal) return kSeals;
+  if (kind == Kind::kJobState) return kJobStates;
   return {};
 }
 
@@ -253,6 +255,7 @@ Status check_value(Kind kind, std::string_view text) {
     case Kind::kPolicy:
     case Kind::kPreference:
     case Kind::kSeal:
+    case Kind::kJobState:
       return one_of(text, choices(kind));
     case Kind::kText:
     case Kind::kAnyText:

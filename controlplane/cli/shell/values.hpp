@@ -20,7 +20,8 @@ Status check_value(Kind kind, std::string_view text);
 Result<std::uint64_t> parse_count(std::string_view text);
 // Parses a size such as 4096, 512M, 1.5G, 2T or 2TiB; suffixes are powers of 1024.
 Result<std::uint64_t> parse_bytes(std::string_view text);
-// Parses a duration such as 2s, 500ms, 100us, 1.5m or 1h; a number without a unit means seconds.
+// Parses a duration such as 2s, 500ms, 100us, 1.5m, 1h or 7d; a number without a unit means
+// seconds.
 Result<std::chrono::nanoseconds> parse_duration(std::string_view text);
 Result<agent::Token> parse_token(std::string_view text);
 // Returns the envelope's lifetime code for the shortest lifetime that is at least as long as

@@ -503,6 +503,8 @@ TEST(CommandTable, EveryCommandHasATest) {
       "pass create", "pass renew", "pass show", "pass list",
       // tests/e2e/operating/backup.sh
       "backup", "restore",
+      // job_test.cpp and tests/e2e/jobs/commands.sh
+      "job submit", "job result", "job show", "job list", "job cancel", "job retry", "job delete",
       // tests/e2e/tenant-data.sh
       "store import",
       // tests/e2e/server/ and tests/e2e/dataplane-replace.sh

@@ -1,6 +1,6 @@
 # Against control planes and routers made of canned answers, on unix sockets and loopback.
 test('cli', executable('cli_test',
-  'slow_paths_test.cpp', 'nics_test.cpp', 'capture_test.cpp',
+  'slow_paths_test.cpp', 'nics_test.cpp', 'capture_test.cpp', 'job_test.cpp', 'jobs_files_test.cpp',
   'cluster_setup_test.cpp', 'commands_test.cpp', 'complete_test.cpp', 'config_test.cpp',
   'doctor_test.cpp', 'errors_test.cpp', 'fixture.cpp', 'loadtest_test.cpp', 'parse_test.cpp', 'sample.cpp',
   'selector_test.cpp', 'store_test.cpp', 'text_test.cpp', 'traffic_test.cpp', 'bonds_test.cpp', 'console_test.cpp',
