@@ -275,7 +275,7 @@ Status add_gateway_port(Configuration& configuration, const std::string& file) {
 Status enable_jobs(Configuration& configuration, std::size_t tenant_index,
                    const std::string& file) {
   const config::Tenant tenant = configuration.config.tenants[tenant_index];
-  if (tenant.seal == config::Seal::kOff) {
+  if (tenant.seal == Seal::kOff) {
     return fail(ErrorCode::kUnsupported,
                 fmt::format("jobs need encryption, but tenant {0} has 'seal: off'; first run: "
                             "sluice config set tenants.{0}.seal offered && sluice config commit",
