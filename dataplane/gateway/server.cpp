@@ -28,6 +28,7 @@
 namespace sluice::gateway {
 namespace {
 
+constexpr std::uint64_t kStallNs = 500 * kNsPerMs;
 constexpr std::uint64_t kRestartNs = 2 * kNsPerSecond;  // calls wait so long for the router
 constexpr std::uint64_t kFarewellNs = kNsPerSecond;     // after the time for draining
 constexpr std::uint64_t kHandshakeNs = 20 * kNsPerMs;   // of TCP, with a proxy
@@ -84,6 +85,7 @@ class Loop final : public Server, private RouterLink {
     epoll_event event{.events = events, .data = {.fd = fd}};
     return ::epoll_ctl(epoll_.get(), operation, fd, &event) == 0;
   }
+  void catch_up(std::uint64_t since_ns);
   void read_ring();
   void watch_attachment();
   void watch_service();
@@ -198,8 +200,11 @@ void Loop::run() {
   reporter_.report();
   ::sd_notify(0, "READY=1");
   std::array<epoll_event, 64> events{};
-  for (int count = 0;;) {
+  for (int count = 0, timeout_ms = 0;;) {
+    const std::uint64_t last_ns = clock_.now_ns();
     clock_.set(monotonic_ns(), realtime_ns());
+    if (clock_.now_ns() > last_ns + static_cast<std::uint64_t>(timeout_ms) * kNsPerMs + kStallNs)
+      catch_up(last_ns);
     read_ring();
     for (const epoll_event& event : std::span(events).first(std::max(count, 0)))
       take(event);
@@ -209,12 +214,25 @@ void Loop::run() {
     settle();
     if (stop_ns_ != kNever && is_done()) break;
     attachment_->set_signals(true);
-    count = ::epoll_wait(epoll_.get(), events.data(), events.size(), wait_ms());
+    timeout_ms = wait_ms();
+    count = ::epoll_wait(epoll_.get(), events.data(), events.size(), timeout_ms);
     attachment_->set_signals(false);
   }
   pool_.leave();
   span_sender_.finish();
   spdlog::info("event=stopped");
+}
+
+// A client may have moved to another gateway while this one stood still. Its frames are read first,
+// so that it does not get the broadcasts in the ring a second time.
+void Loop::catch_up(std::uint64_t since_ns) {
+  std::vector<epoll_event> events(clients_.size() + 16);
+  const int count = ::epoll_wait(epoll_.get(), events.data(), static_cast<int>(events.size()), 0);
+  services_.stalled_since_ns = since_ns;
+  for (const epoll_event& event : std::span(events).first(std::max(count, 0)))
+    if (std::cmp_less(event.data.fd, clients_.size()) && clients_[event.data.fd]) take(event);
+  settle();
+  services_.stalled_since_ns.reset();
 }
 
 int Loop::wait_ms() const {

@@ -26,6 +26,8 @@ struct Services {
   ExpiredPasses expired_passes;
   AgentPool pool;
   UsersPassMonitor users_pass_monitor{pool, sign_in};
+  // This is set while the server reads frames that may have arrived at any time since then.
+  std::optional<std::uint64_t> stalled_since_ns;
 };
 
 }  // namespace sluice::gateway

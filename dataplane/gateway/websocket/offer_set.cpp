@@ -115,7 +115,7 @@ void OfferSet::withdraw_all() {
   const std::uint64_t pause_ns = authentication_.agent().session().cluster_round_trip_ns();
   // A router that is down now will restore the capabilities before it learns of the withdrawal.
   authentication_.agent().engine().options().broadcasts_until_ns =
-      services_.pool.clock().now_ns() + pause_ns;
+      services_.stalled_since_ns.value_or(services_.pool.clock().now_ns()) + pause_ns;
   if (pause_ns == 0 || is_pending()) return add({});
   offers_.emplace_back();
   is_paused_ = true;

@@ -6,9 +6,11 @@
 import base64
 import json
 import os
+import signal
 import socket
 import ssl
 import struct
+import subprocess
 import sys
 import threading
 import time
@@ -315,6 +317,24 @@ def strangers():
     clients = [Connection() for _ in range(11)]
     clients[0].ends()
     same(clients[-1].post().status(), 200)
+
+
+def moves_during_stall(gateway, *broadcast):
+    client = WebSocket(hello=False)
+    client.frame(HELLO, 1, {"pass": PASS, "revision": 2})
+    name = client.next()[2]["name"]
+    client.frame(OFFER, 3, {"capabilities": ["echo"]})
+    same(client.next()[0], READY)
+    time.sleep(0.2)
+    os.kill(int(gateway), signal.SIGSTOP)
+    try:
+        client.frame(ALIVE, 0, {"moved": True})
+        subprocess.run(broadcast, check=True)
+    finally:
+        os.kill(int(gateway), signal.SIGCONT)
+    other = WebSocket()
+    other.frame(CALL, 3, {"to": name}, b"by name")
+    same(client.next()[3], b"by name")
 
 
 def agents():

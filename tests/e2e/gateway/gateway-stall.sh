@@ -1,0 +1,14 @@
+#!/usr/bin/env bash
+# A client that leaves a suspended gateway does not get the broadcasts that were waiting there.
+# shellcheck source=tests/e2e/gateway/gateway.sh
+. "$(dirname "$0")/gateway.sh"
+
+tenants='tenants: [{id: 1, name: one, seal: off, token-key: 00112233445566778899aabbccddeeff}]'
+start_gateway_router
+start_gateway g 8080 plain
+start_echo
+pass_file web
+check "the old connection gets no broadcast from after the move" \
+  "${raw_client[@]}" "${url_of[g]}" "$(make_pass mover --offer echo)" moves_during_stall "${pid_of[g]}" \
+  "$sluice" ask '*echo' --data all --timeout 3 --file "$work/web.agent"
+finish
