@@ -32,6 +32,9 @@ if get_option('fuzzing')
     'store_manifest': [[store_dep], meson.current_source_dir() / 'corpus' / 'store_manifest'],
     'store_segment': [[store_dep, fault_fs_dep], meson.current_source_dir() / 'corpus' / 'store_segment'],
   }
+  if has_jobs
+    fuzz_targets += {'jobs': [[jobs_dep], meson.current_source_dir() / 'corpus' / 'jobs']}
+  endif
   if has_gateway
     fuzz_targets += {'gateway_mcp': [[gateway_dep], meson.current_source_dir() / 'corpus' / 'gateway_mcp']}
     fuzz_targets += {'gateway_token': [[gateway_dep], meson.current_source_dir() / 'corpus' / 'gateway_token']}

@@ -33,10 +33,11 @@ ports:
   - {name: lan, device: "net_af_packet0,iface=lan", addresses: [10.77.0.$n/24]}
   - {name: core, device: "net_af_packet1,iface=core", role: trunk, addresses: [192.0.2.$n/24]}
   - {name: gateway, device: local, gateway: true, addresses: [169.254.2.1/29]}
+${site_port:-}
 cluster: {bind: 0.0.0.0, advertise: 192.0.2.$n, join: [192.0.2.1, 192.0.2.2], $site_cluster}
 leases: {$site_leases}
-tenants: [{id: 1, name: one, seal: $site_seal, token-key: 00112233445566778899aabbccddeeff}]
-$2
+tenants: [{id: 1, name: one, seal: $site_seal,${site_tenant:-} token-key: 00112233445566778899aabbccddeeff}]
+${2//%N/$n}
 YAML
 }
 
@@ -49,7 +50,7 @@ site_agrees() {
   done
 }
 
-# start_site COUNT [YAML]
+# start_site COUNT [YAML]: %N stands for the router's number. $site_port and $site_tenant add a port and tenant keys.
 start_site() {
   local n network
   mapfile -t site_routers < <(seq "$1")

@@ -1,0 +1,75 @@
+#!/usr/bin/env bash
+# Runs the unit tests of jobs on PostgreSQL and through PgBouncer. The server then turns read-only, hangs, and keeps an
+# abandoned transaction and an old snapshot.
+export ENGINE=postgres
+# shellcheck source=tests/e2e/jobs/faults.sh disable=SC2317  # functions are called by name
+. "$(dirname "$0")/faults.sh"
+
+start_engine
+start_worker w work
+rejects() { refused 'database of jobs is unavailable' job submit @work --data 'echo no'; }
+set_read_only() {
+  PGOPTIONS='-c default_transaction_read_only=off' sql "ALTER SYSTEM SET default_transaction_read_only = $1"
+  sql 'SELECT pg_reload_conf()' >"$work/out"
+}
+# hold NAME STATEMENTS: keeps a transaction of the daemon's user open.
+hold() {
+  start "$1" "$postgres_bin/psql" -X "$(<"$work/database")" -c "$2" -c '\warn held' -c 'SELECT pg_sleep(600)'
+  wait_for logged "$1" held
+}
+hold snapshot 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1'
+
+id=$(job submit @work --data "until $work/read-only" --attempts 1)
+wait_for logged w '^ran until'
+set_read_only on
+check "a read-only server is reported" wait_for has_problem jobs_store_failing
+check "and rejects submissions" rejects
+touch "$work/read-only"
+set_read_only off
+is "the attempt has continued, and its outcome has waited" "$(result_of "$id") $(runs_of w 'until.*')" \
+  "$work/read-only 1"
+
+mapfile -t server < <(pgrep -x postgres)
+kill -STOP "${server[@]}"
+check "a hanging server rejects submissions" rejects
+kill -CONT "${server[@]}"
+check "they work again afterwards" wait_for job submit @work --data 'echo again'
+
+kill9 j
+hold abandoned 'BEGIN; UPDATE sluice_head SET beat = beat + 1'
+launch_jobs j
+check "the transaction of a vanished daemon does not block its successor" wait_for logged j event=active
+collect abandoned
+
+sed -i 's/min-free-mb: 1/keep-done-s: 5/' "$work/r.yaml"
+ask config reload >"$work/out"
+blocks_read() {
+  rest_ms 3000 # The server publishes its statistics at the daemon's next transaction.
+  sql "SELECT sum(heap_blks_hit + heap_blks_read) FROM pg_statio_user_tables WHERE relname != 'sluice_head'"
+}
+check "thousands of jobs run behind an old snapshot" "${submitter[@]}" churn 5000
+becomes "and are deleted" t sql 'SELECT count(*) < 10 FROM sluice_jobs'
+sql 'ALTER SYSTEM SET autovacuum = off' && sql 'SELECT pg_reload_conf()' >"$work/out"
+before=$(blocks_read)
+"${submitter[@]}" churn 1
+blocks=$(($(blocks_read) - before))
+dead=$(sql "SELECT pg_relation_size('sluice_jobs') / 8192")
+check "a new job reads $blocks blocks, and not the $dead blocks of dead rows" test "$blocks" -lt $((dead / 2))
+stop snapshot INT
+
+start_pgbouncer
+stop j
+sed -i 's|/jobs$|:6432/jobs|' "$work/database"
+start_jobs j
+is "jobs work through PgBouncer" "$(result_of "$(job submit @work --data 'echo pooled')")" pooled
+stop j
+for port in 5432 6432; do
+  check "the unit tests pass at port $port" env "SLUICE_TEST_POSTGRES=postgresql://jobs@127.0.0.1:$port/jobs" \
+    "$build/tests/unit/controlplane/jobs/jobs_test" --gtest_brief=1
+done
+
+echo 'postgresql://jobs:se%cret@127.0.0.1/jobs' >"$work/database"
+launch_jobs j
+collect j
+is "a malformed URL stops the start, and is not logged" "$exit_status $(grep -c cret "$work/j.log" || true)" '1 0'
+finish
