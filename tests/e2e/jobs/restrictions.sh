@@ -138,7 +138,7 @@ check "a tenant without jobs cannot submit to the daemon by name" refused 'code 
 # ---- Content rules cover a job agent from its first message.
 issue blocked blocked
 like "a rule for the submitter stops its job" "$(run_job blocked '@shop/open&lifetime=3')" '^failed'
-becomes "the rule has matched" true get '.rules[0].messages > 0' rule list
+becomes "the rule has matched" true get '.rules[0].matched > 0' rule list
 check "and the handler has not run" not logged worker 'ran for e2e/test/blocked'
 
 # ---- Tenants.
