@@ -401,7 +401,8 @@ groups:
           description: 'Run `sluice status` on the router. Remedy: the log names the agents in event=request_refused;
             give them a pass and the current library.'
       - alert: SluiceServiceMissing
-        expr: 'max by (job, tenant, service) (sluice_service_problems{problem="service_missing"} > 0)'
+        expr: 'max by (job, tenant, service) (sluice_service_problems{problem="service_missing"} > 0 unless ignoring
+          (problem) sluice_service_problems{problem="service_affected"})'
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -410,19 +411,24 @@ groups:
           description: 'Run `sluice status` on any router. Remedy: start the service; `sluice service list` names it and
             its callers.'
       - alert: SluiceServiceFailing
-        expr: 'max by (job, tenant, service) (sluice_service_problems{problem="service_failing"} > 0)'
+        expr: 'max by (job, tenant, service) (max without (problem, level)
+          (sluice_service_problems{problem=~"service_failing|service_impaired"}) > 0 unless ignoring (problem)
+          sluice_service_problems{problem="service_affected"})'
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.service }}: The error rate of a service is above its threshold, or its handlers hang'
+          summary: '{{ $labels.service }}: Most calls to a service fail. Or: The error rate of a service is above its
+            threshold, or its handlers hang'
           description: 'Run `sluice status` on any router. Remedy: `sluice service show NAME` shows its recent errors.'
       - alert: SluiceServiceDegraded
-        expr: 'max by (job, tenant, service) (sluice_service_problems{problem="service_degraded"} > 0)'
+        expr: 'max by (job, tenant, service) (max without (problem, level)
+          (sluice_service_problems{problem=~"service_degraded|replica_impaired"}) > 0 unless ignoring (problem)
+          sluice_service_problems{problem="service_affected"})'
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.service }}: One of several replicas of a service fails, hangs or is much slower than the
-            others'
+          summary: '{{ $labels.service }}: One of several replicas of a service fails most of its calls. Or: A replica
+            hangs, is much slower than the others, or has many more errors'
           description: 'Run `sluice status` on any router. Remedy: `sluice service show NAME` names the replica.'
       - alert: SluiceDataplaneNotReady
         expr: 'max without (problem, level)
@@ -460,7 +466,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }}, table {{ $labels.table }}: A table of the dataplane is 95 % full. Or: A
             table of the dataplane is 90 % full'
-          description: 'Run `sluice status` on the router.'
+          description: 'Run `sluice status` on the router. Remedy: raise its limit, and restart the dataplane.'
       - alert: SluiceBuffersNearlyUsedUp
         expr: 'sluice_health_problems{problem="buffers_low"} > 0'
         for: 1m
@@ -478,13 +484,11 @@ groups:
           description: 'Run `sluice status` on the router. Remedy: correct the rules, or: sluice dataplane replace.'
       - alert: SluiceMessagesDropped
         expr: 'max without (problem, level)
-          (max_over_time(sluice_health_problem_details{problem=~"messages_dropped|sender_errors"}[1m])) > 0 or on (job,
-          instance) max without (problem, level)
-          (max_over_time(sluice_health_problems{problem=~"messages_dropped|sender_errors"}[1m])) > 0'
+          (max_over_time(sluice_health_problem_details{problem="messages_dropped"}[1m])) > 0 or on (job, instance) max
+          without (problem, level) (max_over_time(sluice_health_problems{problem="messages_dropped"}[1m])) > 0'
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }}, reason {{ $labels.reason }}: More than 1 % of the messages, and more than
-            one a second, keep being dropped for one reason. Or: Senders cause such drops with messages that are
-            malformed, forbidden, over a limit or for an unknown recipient'
-          description: 'Run `sluice status` on the router.'
+            one a second, keep being dropped for one reason'
+          description: 'Run `sluice status` on the router. Remedy: `sluice drops` shows the remedy for each reason.'
