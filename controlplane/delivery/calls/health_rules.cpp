@@ -27,11 +27,16 @@ std::uint64_t answered(const Sums& sums) {
   return errors.all - std::min(errors.all, errors.bad);
 }
 
-// A distant replica must not look slow. The round trip is only an estimate, so it is not
-// subtracted from the times that this one is compared with.
+// A distant replica must not look slow.
 std::uint64_t time_without_travel_ns(const Sums& sums) {
   const std::uint64_t time_ns = typical_time_ns(sums);
   return time_ns - std::min(time_ns, 2 * sums.round_trips_ms * kNsPerMs / sums.timed);
+}
+
+// Nor must the distance of the others hide a slow replica, so the factor applies only to this share
+// of their time. The round trip is an estimate, which is why the factor keeps a lower limit.
+double share_without_travel(const Sums& sums) {
+  return 1 - Ratio{sums.round_trips_ms * kNsPerMs / sums.timed, typical_time_ns(sums)}.share();
 }
 
 // Whether chance is an unlikely explanation for so many bad calls at this true share.
@@ -162,14 +167,14 @@ bool HealthRules::is_slow(const RecentOutcomes& replica, const RecentOutcomes& o
   const auto is_slower = [&](const Sums& own, const Sums& rest) {
     return own.timed != 0 && rest.timed != 0 &&
            is_much_slower(2 * time_without_travel_ns(own), typical_time_ns(rest),
-                          std::max(thresholds_.slow_factor, 3U));
+                          std::max(thresholds_.slow_factor * share_without_travel(rest), 3.0));
   };
   const auto is_clearly_slow = [&](const Sums& own, const Sums& rest) {
     if (std::min(own.timed, rest.timed) < kLeastSamples) return false;
     const double excess =
         (real(own.bucket_sum) / real(own.timed)) - (real(rest.bucket_sum) / real(rest.timed));
     return is_much_slower(time_without_travel_ns(own), typical_time_ns(rest),
-                          std::max(thresholds_.slow_factor, 2U)) &&
+                          std::max(thresholds_.slow_factor * share_without_travel(rest), 2.0)) &&
            excess >= kLatencyDeviations * spread_ *
                          std::sqrt((1 / real(own.timed)) + (1 / real(rest.timed)));
   };

@@ -125,6 +125,14 @@ TEST_P(Incidents, OneReplicaIsTenTimesSlower) {
   expect_incident("deep replica_impaired");
 }
 
+TEST_P(Incidents, ALongLinkDoesNotHideASlowReplica) {
+  deep_.fill({.time_us = 130'000, .round_trip_ms = 80});
+  EXPECT_EQ(run(70), Seen{""});
+  deep_[0].time_us = 580'000;
+  run(25);
+  EXPECT_EQ(run(120), Seen{"deep replica_impaired"});
+}
+
 TEST_P(Incidents, ADelayIsFollowedThroughAHealthyService) {
   is_middle_even_ = true;
   run(70);
