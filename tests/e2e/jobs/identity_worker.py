@@ -13,6 +13,5 @@ def describe(message):
 with Agent(sys.argv[1]) as agent:
     agent.serve("shop/open")(lambda message: describe(message))
     agent.serve("shop/pay", callers=["e2e/test/web"])(lambda message: describe(message))
-    agent.ready()
     print("serving", flush=True)
     agent.run()
