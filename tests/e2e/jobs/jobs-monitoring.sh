@@ -39,7 +39,8 @@ check "and is logged" wait_for logged r-cp 'jobs_connection_rejected user=4242'
 mount --bind /run/passwd /etc/passwd
 check "the user sluice-jobs does, although it is newer than the socket" gets_pass
 check "api.secrets-need-root covers the operator's pass" refused 'only root' member job list --tenant 1
-check "which is in the audit log" wait_for logged r-cp 'call=Passes.IssueJobOperatorPass subject="tenant=1" result=refused'
+check "which is in the audit log" \
+  wait_for logged r-cp 'call=Passes.IssueJobOperatorPass subject="tenant=1" result=refused'
 commit jobs.directory "$work/database"
 check "it also covers the daemon's directory" refused 'only root' member config rollback
 
@@ -52,7 +53,7 @@ wait_for operation web op=list
 for _ in 1 2 3 4; do submit web @report/build >"$work/out"; done
 run_job web '@report/build&lifetime=1' >"$work/out"
 becomes "a failed job is a problem" jobs_failed problems r
-check "of a service, not of the router" gets report/build '.problems[] | select(.name == "jobs_failed").service' status
+check "of a service, not of the router" wait_for ask status --strict
 becomes "the metrics count jobs by state" '0 0 1 0 4' metric sluice_jobs
 becomes "the other router shows the jobs of a service without replicas" '4 1' \
   get_of s '"\(.jobs.waiting) \(.jobs.failed)"' service show report/build
@@ -66,7 +67,7 @@ check "its page has the waiting jobs" shows .tile 'Waiting jobs4'
 check "and the failed ones" shows .tile 'Failed jobs1'
 is "without errors" "$(browser_errors)" ''
 stop_browser
-commit jobs.service-jobs 5
+commit jobs.service-jobs 4
 becomes "the daemon follows a new limit" 'jobs_nearly_full jobs_failed' problems r
 
 # ---- Deletion.

@@ -23,7 +23,8 @@ outcome() {
   fi
 }
 has_ended() {
-  operation "$1" "op=result&id=$2&wait=2" >"$work/reply" && grep -E 'state=(done|failed|cancelled)' "$work/reply"
+  payload='' operation "$1" "op=result&id=$2&wait=2" >"$work/reply" &&
+    grep -E 'state=(done|failed|cancelled)' "$work/reply"
 }
 run_job() { outcome "$1" "$(submit "$@")"; }
 state_of() { operation "$1" "op=status&id=$2" | field state; }

@@ -32,15 +32,18 @@ answer() { # WHO CAPABILITY
   wait_for logged "$1" answering
 }
 agents_named() { get "[.agents[]? | select(.name | startswith(\"$1\"))] | length" agent list; }
-pass_id() { get .id pass show --file "$work/$1.agent"; }
+pass_id() { get .id pass show "$work/$1.agent"; }
 
-configure
+seal=offered configure
 start_router r
+SLUICE_SEALED='' file_for r plain /run/r/local/local
+reload
 
 # ---- Impostors from before the opt-in.
 issue early early --offer '**'
 answer early sluice/jobs
-ask pass create sluice/jobs/operator --tenant 1 --router /run/r/local/local --file "$work/false-operator.agent" >"$work/out"
+ask pass create sluice/jobs/operator --tenant 1 --router /run/r/local/local \
+  --file "$work/false-operator.agent" >"$work/out"
 check "the operator gets no pass without the opt-in" refused 'has not enabled' ask job list --tenant 1
 if [ $seal = offered ]; then
   ask agent add "$(agent static)" 169.254.1.30:7700 --tenant 1 --capability sluice/jobs >"$work/out"
@@ -91,11 +94,10 @@ is "it stays in the list of jobs" "$(operation batch 'op=list&state=failed' | gr
 
 # ---- Sealing.
 if [ $seal = offered ]; then
-  file_for r plain /run/r/local/local
   check "a plaintext submission is denied, with the remedy" refused 'code 403.*use a pass' submit plain @shop/open
-  check "a token cannot offer the daemon's name" refused reserved "$sluice" answer sluice/jobs --file "$work/plain.agent"
+  check "a token cannot offer the daemon's name" refused reserved \
+    "$sluice" answer sluice/jobs --file "$work/plain.agent"
 else
-  SLUICE_SEALED='' file_for r plain /run/r/local/local
   check "a plaintext submitter cannot register" refused 'need a pass' submit plain @shop/open
 fi
 waiting=$(payload=confidential-order submit web @later)

@@ -19,7 +19,8 @@ const CALLERS_NAMED = 3;
 function tiles({services: rows, more, coverage: {window_s: seconds}}) {
   const troubled = rows.filter(inTrouble);
   const all = {calls: sum(rows.map((row) => row.recent.calls)), errors: sum(rows.map((row) => row.recent.errors))};
-  const [slowest] = rows.filter((row) => row.recent.taken && row.health !== 'missing')
+  // Clients of sluice/jobs wait for results with long polls.
+  const [slowest] = rows.filter((row) => row.recent.taken && row.health !== 'missing' && row.name !== 'sluice/jobs')
     .sort((a, b) => b.recent.taken.p99_ns - a.recent.taken.p99_ns);
   const [mostFailed] = rows.toSorted((a, b) => b.recent.errors - a.recent.errors);
   const affected = troubled.filter((row) => row.affected_by).length;
