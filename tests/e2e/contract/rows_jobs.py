@@ -196,11 +196,13 @@ async def jobs_outlast_the_daemon_until_their_retention_ends(s):
     await asyncio.gather(*(after(*each) for each in stored))
 
     await s.world.keep_done_jobs(1)
-    failed = await submitted(server, s.to + "/nobody", lifetime=100)
-    (await failed.result().end()).has(what="failed")
-    done = await submitted(server, name="echo")
+    pairs = []
 
-    async def is_deleted():
-        return (await done.ask("status").end()).code == "404"
-    await s.eventually("the job is deleted", is_deleted)
-    await failed.ask("status").done(state="failed")
+    async def survivor():
+        """The daemon gets the setting shortly after the reload, and applies it to the jobs that end afterwards."""
+        failed = await submitted(server, s.to + "/nobody", lifetime=10)
+        await failed.result().end()
+        pairs.append((failed, await submitted(server, name="echo")))
+        return [failed for failed, done in pairs if (await done.ask("status").end()).code == "404"]
+    for failed in await s.eventually("a job is deleted", survivor):
+        await failed.ask("status").done(state="failed")

@@ -53,7 +53,7 @@ TEST_F(JobRoutes, ASubmissionBecomesOneLineAndGetsItsLocation) {
 }
 
 TEST_F(JobRoutes, AResendKeepsItsRandomKeyAndARejectionItsStatus) {
-  for (const std::uint16_t code : {422, 429}) {
+  for (const std::uint16_t code : std::array<std::uint16_t, 2>{422, 429}) {
     const auto& client = send({"POST", "/agent/a/b/c/1", "mode=job"});
     reject(503);
     EXPECT_EQ(client.ends, 0);

@@ -65,7 +65,7 @@ TEST(JobsCapability, OnlyTheTenantsDaemonGetsACall) {
       &net.start("a/b/clear/1", {"sluice/jobs"}, std::nullopt),
       &net.start("sluice/jobs/daemon/2", {"sluice/jobs"}, agent::PassClaims{.tenant = 2})};
   Net::Agent& caller = net.start("a/b/caller/1");
-  EXPECT_EQ(net.call(caller, "@sluice/jobs", "secret").failure.reason, SLUICE_DENIED);
+  EXPECT_THAT(net.call(caller, "@sluice/jobs", "secret").failure.text, HasSubstr("may not offer"));
   const Net::Agent& daemon = net.start("sluice/jobs/daemon/1", {"sluice/jobs"});
   for (int i = 0; i < 8; ++i)
     net.call(caller, "@sluice/jobs", "secret");
