@@ -46,10 +46,8 @@ TEST_F(JobRoutes, ASubmissionBecomesOneLineAndGetsItsLocation) {
   answer("state=waiting&to=%40a/b&due=7.25&warning=%22soon\n");
   EXPECT_EQ(client.status, 202U);
   EXPECT_THAT(client.headers, Contains(Pair("Location", "https://gateway.example/in" + kPath)));
-  EXPECT_THAT(
-      client.body,
-      HasSubstr(
-          R"("state":"waiting","to":"@a/b","attempt":0,"due":7.250,"ends":null,"error":null,"warning":"\"soon"})"));
+  EXPECT_THAT(client.body, HasSubstr(R"("state":"waiting","to":"@a/b","attempt":0,"due":7.250,)"
+                                     R"("ends":null,"error":null,"warning":"\"soon"})"));
 }
 
 TEST_F(JobRoutes, AResendKeepsItsRandomKeyAndARejectionItsStatus) {
