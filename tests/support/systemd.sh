@@ -9,17 +9,18 @@
 #   stop_systemd
 
 unit_folder=/run/units
+optional_daemons=(sluice-gateway) # A scenario may name others before it starts systemd.
 
 install_units() {
   local name unit
   mkdir -p /run/prefix/{bin,sbin,share/sluice} "$unit_folder"
-  for name in bin/sluice sbin/sluice-{dataplane,controlplane,rules,gateway}; do
+  for name in bin/sluice sbin/sluice-{dataplane,controlplane,rules} "${optional_daemons[@]/#/sbin/}"; do
     touch "/run/prefix/$name"
     mount --bind "$(program "${name#*/}")" "/run/prefix/$name"
   done
   cp -r "$source_root/controlplane/cli/console/pages" /run/prefix/share/sluice/console
   chmod -R a+rX /run/prefix/share
-  for unit in sluice-{dataplane,controlplane,machine,console,gateway}; do
+  for unit in sluice-{dataplane,controlplane,machine,console} "${optional_daemons[@]}"; do
     sed 's#@\(s\?bin\)dir@#/run/prefix/\1#; s/@namespaces@/yes/' "$source_root/config/deploy/systemd/$unit.service" \
       >"$unit_folder/$unit.service"
     mkdir "$unit_folder/$unit.service.d"
@@ -38,7 +39,7 @@ start_systemd() {
   mkdir -p /etc/sluice /etc/systemd/system
   mount -t tmpfs tmpfs /etc/sluice
   mount -t tmpfs tmpfs /etc/systemd/system
-  systemd-sysusers "$source_root/config/deploy/systemd/"sluice{,-gateway}.sysusers 2>/dev/null
+  systemd-sysusers "$source_root/config/deploy/systemd/"*.sysusers 2>/dev/null
   mount -t cgroup2 cgroup2 /run/groups
   # Those of runs that were killed.
   find /run/groups/sluice-test-* -depth -type d -mmin +60 -delete 2>/dev/null || true

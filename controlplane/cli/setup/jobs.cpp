@@ -65,12 +65,9 @@ void add_jobs_daemon(System& system, const config::Jobs& jobs, bool is_requested
   Daemons* const daemons = plan.daemons.get();
   const bool runs = daemons->runs(kJobs);
   if (!runs && is_missing_or_empty(system.machine().path(jobs.directory))) {
-    const Words install{"install",
-                        "--directory",
-                        "--mode=700",
-                        "--owner",
-                        daemons->has_user(kJobs) ? kJobs.program : "root",
-                        jobs.directory};
+    // The snapshot for a backup runs with the directory's group, so that must not stay root.
+    const std::string owner = daemons->has_user(kJobs) ? kJobs.program : "root";
+    const Words install{"install", "-dm700", "-o" + owner, "-g" + owner, jobs.directory};
     plan.changes.push_back({"create " + jobs.directory,
                             {},
                             [&system, install] { return system.must_run(install); },

@@ -44,7 +44,7 @@ check "the user's edit has stayed" grep -q 'my own comment' "$folder/sluice.yaml
 check "the router is still healthy" s status
 is "a key names one job" "$(s job submit @dev/echo --data hello --key 'order 7&x=y' --json | query .id)" "$first"
 check "and one payload" exits 2 key job submit @dev/echo --data other --key 'order 7&x=y'
-id=$(printf '\xff\0\n' | s job submit @dev/echo --attempts 2 --attempt-timeout 1m --lifetime 1d --priority 5 --type 9 \
+id=$(printf '\xff\0\n' | s job submit @dev/echo --attempts 2 --attempt-timeout 60 --lifetime 1d --priority 5 --type 9 \
   --conversation chat --traceparent 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01)
 is "all options and any bytes are accepted" "$(result "$id" --json | query .reply_hex)" ff000a
 check "a job for all replicas is invalid" exits 2 . job submit '*dev/echo' --data x

@@ -14,7 +14,8 @@ directory=/var/lib/sluice-jobs
 erase() { rm -rf /etc/sluice /var/lib/sluice "$directory"; }
 erase
 ln -s /var/log/sluice-{dataplane,controlplane,jobs}.log "$work/"
-sed -i '/^sluice-jobs:/d' /etc/passwd
+sed -i '/^sluice-jobs:/d' /etc/passwd /etc/group
+echo 'sluice-jobs:x:60998:' >>/etc/group
 echo 'sluice-jobs:x:60998:60998::/:/usr/sbin/nologin' >>/etc/passwd
 ask_of() { "$sluice" "${@:2}"; }
 # says PATTERN ARGUMENT...
@@ -35,6 +36,7 @@ check "and keeps the jobs" test -e "$directory/jobs.db"
 
 erase
 ask setup --local >/dev/null
+ask config set jobs.min-free-mb 1 >/dev/null && ask config commit >/dev/null
 pid=$(get .dataplane.pid status)
 check "a running router gets jobs" says '^enable jobs for tenant main' setup --jobs --tenant main
 is "without a restart" "$(get .dataplane.pid status)" "$pid"

@@ -501,12 +501,10 @@ TEST(CommandTable, EveryCommandHasATest) {
       "console",
       // tests/e2e/tenants/passes.sh
       "pass create", "pass renew", "pass show", "pass list",
-      // tests/e2e/operating/backup.sh
-      "backup", "restore",
+      // tests/e2e/operating/backup.sh and tests/e2e/tenant-data.sh
+      "backup", "restore", "store import",
       // job_test.cpp and tests/e2e/jobs/commands.sh
       "job submit", "job result", "job show", "job list", "job cancel", "job retry", "job delete",
-      // tests/e2e/tenant-data.sh
-      "store import",
       // tests/e2e/server/ and tests/e2e/dataplane-replace.sh
       "port disable", "port enable", "port capture", "dataplane replace",
       // tests/e2e/gateway/gateway-setup.sh
