@@ -16,7 +16,6 @@
 #include <filesystem>
 #include <ranges>
 #include <set>
-#include <tuple>
 
 #include "config/change/edit.hpp"
 #include "config/change/history.hpp"
@@ -103,8 +102,6 @@ class Restorer {
       fs::remove_all(path, ignored);
     for (const std::string& folder : made_ | std::views::reverse)
       ::rmdir(folder.c_str());
-    if (!borrowed_.empty())
-      std::ignore = set_attributes(borrowed_, place_of(Role::kJobs).files.front(), 0700);
   }
   Restorer(const Restorer&) = delete;
   Restorer& operator=(const Restorer&) = delete;
@@ -117,6 +114,7 @@ class Restorer {
       for (Place& place : done_.places)
         if (ok) ok = stage(place);
       if (ok) ok = commit();
+      if (holds_jobs_directory_) release_jobs_directory();
       // The next start marks the store anew, which may be on another disk now, or from before a
       // first start.
       if (ok && (!place_of(Role::kStore).files.empty() || is_other_router()))
@@ -348,7 +346,7 @@ class Restorer {
     if (place.state == Place::State::kSame) return {};
     // The directory's owner could otherwise redirect the writes with links.
     if (place.role == Role::kJobs && place.state == Place::State::kEmpty) {
-      borrowed_ = place.path;
+      holds_jobs_directory_ = true;
       if (auto ok = set_attributes(place.path, SavedFile(), 0700); !ok) return ok;
     }
     const std::string staged = staged_for(place);
@@ -365,6 +363,15 @@ class Restorer {
       if (auto ok = finish_store(place); !ok) return ok;
     }
     return set_attributes(staged, place.files.front(), 0700);
+  }
+
+  void release_jobs_directory() {
+    const Place& place = place_of(Role::kJobs);
+    std::error_code ignored;
+    fs::remove_all(staged_for(place), ignored);
+    std::erase(staged_, staged_for(place));
+    if (auto ok = set_attributes(place.path, place.files.front(), 0700); !ok)
+      done_.warnings.push_back(ok.error().message());
   }
 
   Status finish_store(const Place& place) {
@@ -461,7 +468,7 @@ class Restorer {
   std::vector<UniqueFd> locks_;
   std::vector<std::string> staged_;
   std::vector<std::string> made_;  // directories
-  std::string borrowed_;           // the jobs directory, while it belongs to root
+  bool holds_jobs_directory_ = false;
   std::set<std::string> lost_owners_;
   bool is_changed_ = false;  // although it has failed
 };
