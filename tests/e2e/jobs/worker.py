@@ -1,6 +1,7 @@
 """Serves jobs whose payload is an action and its argument. Usage: worker.py FILE CAPABILITY SLOTS"""
 import asyncio
 import os
+import signal
 import sys
 import time
 
@@ -35,6 +36,7 @@ async def handle(message):
 async def main():
     async with sluice.Agent(sys.argv[1]) as agent:
         agent.serve(sys.argv[2], parallel=int(sys.argv[3]))(handle)
+        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, lambda: asyncio.ensure_future(agent.drain()))
         await agent.ready()
         print("serving")
         await agent.run()
