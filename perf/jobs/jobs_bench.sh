@@ -65,7 +65,7 @@ jobs: {directory: $disk/jobs-$1, service-jobs: 1000000${2:+, $2}}"
 }
 # load SYSTEM ARGUMENT...
 load() {
-  SLUICE_PASS=${pass_of[$1]:-} SLUICE_URL=${url_of[$1-gateway]:-} node "$work/load/load.mjs" "${@:2}"
+  SLUICE_PASS=${pass_of[$1]:-} SLUICE_ROUTERS=${url_of[$1-gateway]:-} node "$work/load/load.mjs" "${@:2}"
 }
 # keep NAME UNIT PARAMETERS VALUE
 keep() { echo "{\"name\": \"$1\", \"unit\": \"$2\", \"params\": $(jq -nc "{$3}"), \"value\": $4}" >>"$work/values"; }

@@ -53,8 +53,9 @@ std::optional<Broker::Task> Broker::advance() {
     resigns = resigns && term->scheduler.interrupt(now_ms >= stop_ms_);
   }
   if (has_task_) return std::nullopt;
-  if (!is_eligible_) term_.reset();
-  return next_task(resigns);
+  // Cancellations may not reach the workers now, so an ineligible daemon leaves its jobs marked as
+  // running.
+  return next_task(resigns || (term_ && !is_eligible_));
 }
 
 // Returns when a task is due even without new reads and changes.

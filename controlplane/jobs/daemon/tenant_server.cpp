@@ -84,8 +84,9 @@ void TenantServer::take_databases(const std::string& bytes) {
   agent::ResolveReply reply;
   if (!reply.ParseFromString(bytes)) return;
   const std::string own = fmt::format("{}/{}", kCapability, broker_.database_id());
-  if (reply.names().silent().empty() && !port_.attachment().is_out_of_service())
-    has_standby_ = false;
+  const bool is_complete = reply.names().silent().empty() && reply.names().next().empty() &&
+                           !port_.attachment().is_out_of_service();
+  if (is_complete) has_standby_ = false;
   for (const agent::NameCount& database : reply.names().names()) {
     if (database.name() == own) {
       has_standby_ |= database.members() > (has_joined_ ? 1 : 0);
@@ -93,6 +94,9 @@ void TenantServer::take_databases(const std::string& bytes) {
       has_found_split_ = true;
     }
   }
+  // A slow router may have another database, but a dead one must not keep this daemon from serving.
+  constexpr int kMaxIncompleteSurveys = 7;
+  if (!is_complete && !has_joined_ && ++incomplete_surveys_ <= kMaxIncompleteSurveys) return;
   if (!has_found_split_ && !std::exchange(has_joined_, true))
     std::ignore = agent_->driver().session().serve(own, port_.now_ns());
 }

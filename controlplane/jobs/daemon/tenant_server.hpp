@@ -41,6 +41,7 @@ class TenantServer {
   std::uint64_t survey_ns_ = 0;
   std::uint32_t databases_lookup_ = 0;
   std::uint32_t servers_lookup_ = 0;
+  int incomplete_surveys_ = 0;
   bool has_joined_ = false;
   bool has_found_split_ = false;
   bool has_standby_ = false;

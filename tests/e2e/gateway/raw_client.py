@@ -334,7 +334,10 @@ def moves_during_stall(gateway, *broadcast):
         os.kill(int(gateway), signal.SIGCONT)
     other = WebSocket()
     other.frame(CALL, 3, {"to": name}, b"by name")
-    same(client.next()[3], b"by name")
+    while (frame := client.read()[1])[0] == ALIVE:
+        if b"ping" in frame:
+            client.frame(ALIVE, 0, {"pong": True})
+    assert frame.endswith(b"by name"), frame
 
 
 def agents():

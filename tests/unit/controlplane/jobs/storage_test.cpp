@@ -89,6 +89,19 @@ TEST_F(Jobs, AStandbyTakesOverOnlyFromASilentDaemon) {
   EXPECT_EQ(standby.ask("op=result&id=" + id).bytes, "new");
 }
 
+TEST_F(Jobs, ADaemonWithoutARouterHandsOverAtOnce) {
+  accept(submit());
+  daemon_->broker.set_eligible(false);
+  run();
+  run(1000);
+  Daemon standby(world_, "b");
+  standby.run();
+  EXPECT_TRUE(standby.broker.is_leader());
+  EXPECT_TRUE(daemon_->offers.empty() && standby.offers.empty());
+  standby.run(25'000);
+  EXPECT_EQ(standby.offers.size(), 1U);
+}
+
 TEST_F(Jobs, ADatabaseThatLostTransactionsIsLoadedAgain) {
   const std::string id = submit();
   ask("cancel", id);
