@@ -430,6 +430,55 @@ groups:
           summary: '{{ $labels.service }}: One of several replicas of a service fails most of its calls. Or: A replica
             hangs, is much slower than the others, or has many more errors'
           description: 'Run `sluice status` on any router. Remedy: `sluice service show NAME` names the replica.'
+      - alert: SluiceJobsDown
+        expr: 'sluice_health_problems{problem="jobs_down"} > 0'
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }}: This router''s sluice-jobs has stopped, or a tenant with jobs has had no
+            daemon on any router for 20 s'
+          description: 'Run `sluice status` on the router. Remedy: check `systemctl status sluice-jobs`, or install the
+            daemon with `sluice setup --jobs`.'
+      - alert: SluiceJobsStoreFailing
+        expr: 'sluice_health_problems{problem="jobs_store_failing"} > 0'
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }}: sluice-jobs cannot use its database, and rejects new jobs'
+          description: 'Run `sluice status` on the router. Remedy: repair the database or its disk; sluice-jobs then
+            continues by itself.'
+      - alert: SluiceJobsSplit
+        expr: 'sluice_health_problems{problem="jobs_split"} > 0'
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }}: The job daemons of a cluster use different databases'
+          description: 'Run `sluice status` on the router. Remedy: give all daemons one database (jobs.database-file),
+            then restart this router''s sluice-jobs.'
+      - alert: SluiceJobsNearlyFull
+        expr: 'sluice_health_problems{problem="jobs_nearly_full"} > 0'
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }}: Stored jobs use 80 % or more of a limit'
+          description: 'Run `sluice status` on the router. Remedy: add replicas, delete finished jobs with `sluice job
+            delete`, or raise the limit.'
+      - alert: SluiceJobsStalled
+        expr: 'sluice_health_problems{problem="jobs_stalled"} > 0'
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }}: Jobs have been due for five minutes, and their destination has no replica'
+          description: 'Run `sluice status` on the router. Remedy: start the service, or cancel the jobs with `sluice
+            job cancel`.'
+      - alert: SluiceJobsFailed
+        expr: 'sluice_health_problems{problem="jobs_failed"} > 0'
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }}: Jobs have failed, and have not been retried or deleted'
+          description: 'Run `sluice status` on the router. Remedy: `sluice job list --state failed --tenant TENANT`
+            shows their errors.'
       - alert: SluiceDataplaneNotReady
         expr: 'max without (problem, level)
           (sluice_health_problems{problem=~"dataplane_down|dataplane_hangs|dataplane_not_ready"}) > 0'

@@ -95,7 +95,7 @@ constexpr Row kRows[] = {
      "give all daemons one database (jobs.database-file), then restart this router's sluice-jobs",
      jobs_split},
     {"jobs_nearly_full", Severity::kHarms, {"SluiceJobsNearlyFull", "10m"},
-     "Stored jobs use 80 % or more of a limit",
+     "Stored jobs use more than 80 % of a limit",
      "add replicas, delete finished jobs with `sluice job delete`, or raise the limit",
      jobs_nearly_full},
     {"jobs_stalled", Severity::kHarms, {"SluiceJobsStalled"},

@@ -7,7 +7,7 @@ namespace sluice::controlplane {
 
 void collect_jobs(const jobs::link::Report& report, Families& families) {
   if (report.tenants().empty()) return;
-  Family stored("sluice_jobs",
+  Family stored("sluice_jobs_stored",
                 "Stored durable jobs, by state; only on the router of the active sluice-jobs",
                 Kind::kGauge);
   Family oldest("sluice_jobs_oldest_seconds", "How long the oldest waiting job has been due",

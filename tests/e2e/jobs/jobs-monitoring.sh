@@ -54,7 +54,7 @@ for _ in 1 2 3 4; do submit web @report/build >"$work/out"; done
 run_job web '@report/build&lifetime=1' >"$work/out"
 becomes "a failed job is a problem" jobs_failed problems r
 check "of a service, not of the router" wait_for ask status --strict
-becomes "the metrics count jobs by state" '0 0 1 0 4' metric sluice_jobs
+becomes "the metrics count jobs by state" '0 0 1 0 4' metric sluice_jobs_stored
 becomes "the other router shows the jobs of a service without replicas" '4 1' \
   get_of s '"\(.jobs.waiting) \(.jobs.failed)"' service show report/build
 check "also as text" grep '4 waiting, 0 running, 1 failed' <(ask_of s service show report/build)
