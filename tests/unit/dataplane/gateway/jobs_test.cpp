@@ -46,14 +46,12 @@ TEST_F(JobRoutes, ASubmissionBecomesOneLineAndGetsItsLocation) {
   answer("state=waiting&to=%40a/b&due=7.25&warning=%22soon\n");
   EXPECT_EQ(client.status, 202U);
   EXPECT_THAT(client.headers, Contains(Pair("Location", "https://gateway.example/in" + kPath)));
-  EXPECT_THAT(
-      client.body,
-      HasSubstr(
-          R"("state":"waiting","to":"@a/b","attempt":0,"due":7.250,"ends":null,"error":null,"warning":"\"soon"})"));
+  EXPECT_THAT(client.body, HasSubstr(R"("state":"waiting","to":"@a/b","attempt":0,"due":7.250,)"
+                                     R"("ends":null,"error":null,"warning":"\"soon"})"));
 }
 
 TEST_F(JobRoutes, AResendKeepsItsRandomKeyAndARejectionItsStatus) {
-  for (const std::uint16_t code : {422, 429}) {
+  for (const std::uint16_t code : std::array<std::uint16_t, 2>{422, 429}) {
     const auto& client = send({"POST", "/agent/a/b/c/1", "mode=job"});
     reject(503);
     EXPECT_EQ(client.ends, 0);
