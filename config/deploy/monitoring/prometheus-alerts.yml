@@ -460,7 +460,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }}: Stored jobs use 80 % or more of a limit'
+          summary: '{{ $labels.instance }}: Stored jobs use more than 80 % of a limit'
           description: 'Run `sluice status` on the router. Remedy: add replicas, delete finished jobs with `sluice job
             delete`, or raise the limit.'
       - alert: SluiceJobsStalled
