@@ -122,8 +122,8 @@ async def a_superseded_attempt_cannot_save(s):
 async def an_attempt_lasts_as_long_as_its_worker(s):
     caller, heir = await s.agent(C), await s.bystander(threads=8)
 
-    async def check(way):
-        patient, doomed, capability = await s.bystander(way), await s.bystander(way), f"{s.capability}/{way.name}"
+    async def check(patient, doomed):
+        capability = f"{s.capability}/{doomed.way.name}"
         await doomed.serve(capability)
         long, lost = await submitted(caller, patient.id), await submitted(caller, "@" + capability)
         run = await long.runs(patient)
@@ -138,16 +138,16 @@ async def an_attempt_lasts_as_long_as_its_worker(s):
             attempt.reply()
             await job.result().done(text="done")
             await job.ask("status").done(attempt=count)
-    await asyncio.gather(*map(check, {server for _, server in s.pairs}))
+    async with s.turn_to_start():
+        workers = [(await s.bystander(way), await s.bystander(way)) for way in {server for _, server in s.pairs}]
+    await asyncio.gather(*itertools.starmap(check, workers))
 
 
 @row(46, lasts_s=5, together=True)
 async def a_job_has_the_rights_of_its_pass(s):
     server = await s.other_member()
 
-    async def check(way):
-        pass_ = await own_pass(s, "--lasts", 3600, "--call", s.capability, "--call", "sluice/jobs")
-        caller = await s.agent(way, pass_)
+    async def check(caller):
         job = await submitted(caller, name="echo")
         assert (await job.runs(server)).message.caller.split(" ")[1] == "e2e/test/" + s.capability.replace("/", "-")
         await Stored(caller, server.id).submit().fails("denied", delivered="no")
@@ -156,11 +156,14 @@ async def a_job_has_the_rights_of_its_pass(s):
         status = await later.ask("status").done(state="waiting")
         assert time.time() + 1500 < int(status.due) / 1000 < int(status.ends) / 1000 <= time.time() + 3601, status
         await caller.warns("pass expires")
-        assert len(caller.all("warning")) == 1 or not way.serves
+        assert len(caller.all("warning")) == 1 or not caller.way.serves
         await revoke(s, caller)
         await later.result(by=colleague).fails("denied")
     colleague = await s.agent(C, await own_pass(s))
-    await asyncio.gather(*map(check, {caller for caller, _ in s.pairs}))
+    limits = "--lasts", 3600, "--call", s.capability, "--call", "sluice/jobs"
+    async with s.turn_to_start():
+        callers = [await s.agent(way, await own_pass(s, *limits)) for way in {caller for caller, _ in s.pairs}]
+    await asyncio.gather(*map(check, callers))
 
 
 @row(39, 47, together=True, alone=True)
@@ -176,11 +179,9 @@ async def jobs_outlast_the_daemon_until_their_retention_ends(s):
         await failed.result().fails("refused")
         await done.result().done()
         waiting = await submitted(caller, s.to + "/later", "echo")
-        return caller, done, failed, waiting, waiting.result()
+        return done, failed, waiting, waiting.result()
 
-    async def after(caller, done, failed, waiting, result):
-        if caller.line:
-            caller.line.end_connections()
+    async def after(done, failed, waiting, result):
         await result.done(text=waiting.name)
         await done.result().done(text=done.name)
         assert server.has_begun(done) == 1
@@ -191,6 +192,9 @@ async def jobs_outlast_the_daemon_until_their_retention_ends(s):
 
     stored = await asyncio.gather(*map(before, {caller for caller, _ in s.pairs}))
     s.world.kill_jobs()
+    for agent in s.agents:
+        if agent.line:
+            agent.line.end_connections()
     s.world.start_jobs()
     await server.serve(s.capability + "/later")
     await asyncio.gather(*(after(*each) for each in stored))
