@@ -28,7 +28,7 @@ std::unexpected<Error> call_error(const sluice_error& error) {
 }
 
 Result<std::string> request_data(const Context& c) {
-  const std::string text = c.args.text("data");
+  std::string text = c.args.text("data");
   if (c.args.has("data") && !text.starts_with('@')) return text;
   return read_data(c.args.has("data") ? text.substr(1) : "-", SLUICE_MAX_MESSAGE_BYTES);
 }
