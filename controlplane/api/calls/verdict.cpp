@@ -6,6 +6,7 @@
 #include <functional>
 #include <optional>
 #include <set>
+#include <utility>
 #include <vector>
 
 namespace sluice::calls {
@@ -253,7 +254,8 @@ std::map<Id, ReplicaFault> find_outliers(const ServiceSums& service) {
 }
 
 // A service in a restart loop recovers again and again. From its third episode on, the incident
-// lasts until the service has been better for a minute.
+// lasts until the service has been better for a minute. Meanwhile it is only partial, so that the
+// alert continues but `sluice doctor` succeeds.
 Verdict judge(const ServiceSums& service, const KnownAgents& known) {
   constexpr std::uint32_t kRecurring = 3;
   const Incident& before = service.before;
@@ -265,15 +267,19 @@ Verdict judge(const ServiceSums& service, const KnownAgents& known) {
   }
   Incident& now = verdict.incident;
   verdict.is_partial = is_partial(now.health, service);
-  now.episodes = before.episodes;
-  if (now.health > before.health && !service.incident_changed) now.episodes = 0;
-  if (now.health >= before.health) return verdict;
-  now.episodes = service.incident_changed ? std::min(before.episodes + 1, kRecurring) : 0;
+  if (now.health == before.health || service.incident_changed) {
+    now.worst = before.worst;
+    now.episodes = before.episodes;
+  }
+  // Neither a different problem nor a recovery in several steps is a recurrence.
+  if (now.health >= before.health || !service.incident_changed || before.health < now.worst)
+    return verdict;
+  now.episodes = std::exchange(now.worst, before.health) == before.health ? before.episodes + 1 : 1;
   if (now.episodes < kRecurring) return verdict;
   now = before;
   now.is_cooling_down = true;
   return {before.health, "keeps becoming unhealthy, although it is better at the moment", now,
-          is_partial(before.health, service)};
+          before.health == Health::kMissing || is_partial(before.health, service)};
 }
 
 // A root depends only on services that depend on it in turn, so all services of a cycle are roots.

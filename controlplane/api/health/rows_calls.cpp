@@ -52,7 +52,7 @@ void add_services(const Facts& facts, std::string_view name, std::string_view re
         add_service(service, service.problem() + (callers.empty() ? "" : "; called by ") + callers,
                     remedy, found);
     // A caller's typo says nothing about the health of the router or of any service.
-    if (service.never_served()) finding.severity = Severity::kNote;
+    if (service.never_served() || service.partial()) finding.severity = Severity::kNote;
     if (problem_name(service) == name) continue;
     // An affected service that fails most calls keeps its own problem, which follows all causes.
     finding.name = problem_name(service);

@@ -33,8 +33,9 @@ struct Incident {
   Health health = Health::kIdle;  // kIdle: there is no problem
   std::map<Id, ReplicaFault> replicas = {};
   std::string cause = {};  // names a deeper service whose problem explains this one
-  // This counts the recoveries while the incident changes at least every minute.
+  // This counts the recoveries from `worst` while the incident changes at least every minute.
   std::uint32_t episodes = 0;
+  Health worst = Health::kIdle;
   bool is_cooling_down = false;  // The symptoms are gone, but are expected to return.
 
   friend bool operator==(const Incident&, const Incident&) = default;

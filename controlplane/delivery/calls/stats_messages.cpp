@@ -136,6 +136,7 @@ void write(const Incident& incident, stats::Incident& to) {
   to.set_health(std::to_underlying(incident.health));
   to.set_cause(incident.cause);
   to.set_episodes(incident.episodes);
+  to.set_worst(std::to_underlying(incident.worst));
   to.set_cooling_down(incident.is_cooling_down);
   for (const auto& [id, fault] : incident.replicas) {
     auto& replica = *to.add_replicas();
@@ -145,10 +146,12 @@ void write(const Incident& incident, stats::Incident& to) {
 }
 
 Incident read(const stats::Incident& incident) {
-  if (incident.health() > std::to_underlying(Health::kMissing)) return {};
+  if (std::max(incident.health(), incident.worst()) > std::to_underlying(Health::kMissing))
+    return {};
   Incident found{.health = static_cast<Health>(incident.health()),
                  .cause = safe_text(incident.cause()),
                  .episodes = incident.episodes(),
+                 .worst = static_cast<Health>(incident.worst()),
                  .is_cooling_down = incident.cooling_down()};
   for (const auto& replica : incident.replicas()) {
     if (found.replicas.size() < kMostNamedReplicas && replica.id().size() == sizeof(Id) &&

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "controlplane/api/calls/call_survey.hpp"
+#include "controlplane/api/calls/verdict.hpp"
 #include "controlplane/api/health/table.hpp"
 #include "tests/unit/controlplane/delivery/calls/reporting_router.hpp"
 
@@ -210,6 +211,23 @@ TEST_P(Incidents, AThresholdAtOneRouterAppliesToItsCapabilityAtAll) {
   entry.error_percent = 0;
   run(70);
   EXPECT_EQ(run(30), Seen{"middle service_impaired"}) << "a former cause must not hide it";
+}
+
+TEST(Recurrence, OnlyTheSameProblemIsHeld) {
+  ServiceSums service({1, ServiceKind::kCapability, "price"});
+  service.incident_changed = true;
+  const auto recover_from = [&](Health health) {
+    service.before.health = health;
+    Verdict verdict = judge(service, {});
+    service.before = verdict.incident;
+    return verdict;
+  };
+  for (const Health health :
+       {Health::kDegraded, Health::kFailing, Health::kMissing, Health::kFailing, Health::kMissing})
+    EXPECT_EQ(recover_from(health).health, Health::kIdle);
+  const Verdict third = recover_from(Health::kMissing);
+  EXPECT_EQ(third.health, Health::kMissing);
+  EXPECT_TRUE(third.is_partial);
 }
 
 }  // namespace
