@@ -291,6 +291,7 @@ grpc::Status StoreService::DeleteTenant(grpc::ServerContext* context,
   auto& report = *reply.mutable_report();
   // The jobs go first, because the records include the revocations of their passes.
   if (may_have_jobs(*tenant)) delete_jobs(*tenant, report);
+  if (!report.jobs_error().empty()) deletion.keep_revocations();
   if (auto done = deletion.run(progress); !done) return to_grpc(done.error());
   if (no_agents && deletion.agents() + deletion.records() + report.jobs() == 0 &&
       report.jobs_error().empty())

@@ -10,7 +10,7 @@ namespace sluice::cli::job {
 namespace {
 
 constexpr std::uint64_t kPassUsedForNs = 20 * kNsPerSecond;
-constexpr std::uint64_t kResultPollMs = 20'000;
+constexpr std::uint64_t kResultPollMs = jobs::kLongestPollMs;
 constexpr std::size_t kConcurrentOperations = 32;
 
 }  // namespace

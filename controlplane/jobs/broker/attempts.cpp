@@ -81,6 +81,7 @@ void Scheduler::accepted(std::uint64_t token) {
   OpenJob& job = *attempt->second.job;
   job.lane->accepted(job);
   job.lane->missing_since_ms = kNeverMs;
+  job.lane->obstacle.clear();
   enqueue(*job.lane);
   ledger_.mark_running(job.lane->key, job.header);
   if (const std::int64_t timeout_ms = job.body->terms.attempt_timeout_ms(); timeout_ms != 0)
@@ -92,6 +93,7 @@ void Scheduler::busy(std::uint64_t token) {
   if (attempt == attempts_.end() || std::exchange(attempt->second.was_busy, true)) return;
   Lane& lane = *attempt->second.job->lane;
   lane.missing_since_ms = kNeverMs;
+  lane.obstacle = "its replicas were busy";
   for (OpenJob* job : lane.narrow())
     withdraw(*job);
 }
@@ -126,6 +128,7 @@ void Scheduler::finished(std::uint64_t token, std::expected<StoredResult, Failur
   job.header.due_ms = now_ms();
   lane.paused_until_ms = now_ms() + 500;
   lane.missing_since_ms = std::min(lane.missing_since_ms, now_ms());
+  lane.obstacle = failure.text;
   lane.narrow();
   requeue(job);
 }

@@ -5,7 +5,7 @@
 
 namespace sluice::jobs {
 
-Broker::Term::Term(Broker& broker, bool is_restored)
+Broker::Leadership::Leadership(Broker& broker, bool is_restored)
     : ledger(broker.vault_, broker.clock_, broker.limits_),
       scheduler(ledger, broker.transport_, ++broker.seed_),
       sweeper(ledger, scheduler, is_restored) {}
@@ -27,18 +27,18 @@ Rejection Broker::unavailable() const {
 
 void Broker::handle(agentlib::MessagePtr message, OnReply on_reply) {
   if (active() == nullptr || error_) return on_reply(std::unexpected(unavailable()));
-  term_->service.handle(std::move(message), std::move(on_reply));
+  leadership_->service.handle(std::move(message), std::move(on_reply));
 }
 
 void Broker::note_error(Error error, std::int64_t since_ms) {
   if (!error_) error_since_ms_ = since_ms;
   error_ = std::move(error);
-  if (term_) term_->service.reject_all(unavailable());
+  if (leadership_) leadership_->service.reject_all(unavailable());
 }
 
 bool Broker::has_stopped() const noexcept {
   return stop_ms_ != kNeverMs &&
-         ((!term_ && (!has_task_ || error_)) || clock_.steady_ms() >= stop_ms_ + kOutageMs);
+         ((!leadership_ && (!has_task_ || error_)) || clock_.steady_ms() >= stop_ms_ + kOutageMs);
 }
 
 std::optional<Broker::Task> Broker::advance() {
@@ -46,30 +46,30 @@ std::optional<Broker::Task> Broker::advance() {
   bool resigns = stop_ms_ != kNeverMs;
   if (has_task_ && !error_ && now_ms >= task_ms_ + kOutageMs)
     note_error({ErrorCode::kTimeout, "the database has not responded for 5 s"}, task_ms_);
-  if (Term* term = active()) {
-    term->scheduler.advance(!resigns && !error_ && is_eligible_);
-    term->service.advance();
-    term->sweeper.advance();
-    resigns = resigns && term->scheduler.interrupt(now_ms >= stop_ms_);
+  if (Leadership* leadership = active()) {
+    leadership->scheduler.advance(!resigns && !error_ && is_eligible_);
+    leadership->service.advance();
+    leadership->sweeper.advance();
+    resigns = resigns && leadership->scheduler.interrupt(now_ms >= stop_ms_);
   }
   if (has_task_) return std::nullopt;
   // Cancellations may not reach the workers now, so an ineligible daemon leaves its jobs marked as
   // running.
-  return next_task(resigns || (term_ && !is_eligible_));
+  return next_task(resigns || (leadership_ && !is_eligible_));
 }
 
 // Returns when a task is due even without new reads and changes.
 std::int64_t Broker::next_task_ms() const noexcept {
   if (has_task_) return kNeverMs;
-  if (!term_ || error_) return task_ms_ + 500;
-  return commit_ms_ + (term_->ledger.journal().has_marks() ? 20 : 2000);
+  if (!leadership_ || error_) return task_ms_ + 500;
+  return commit_ms_ + (leadership_->ledger.journal().has_marks() ? 20 : 2000);
 }
 
 std::int64_t Broker::wait_ms() const {
   std::int64_t ms = next_task_ms() - clock_.steady_ms();
-  if (const Term* term = active())
-    ms = std::min(ms,
-                  std::min(term->scheduler.next_ms(), term->service.next_ms()) - clock_.now_ms());
+  if (const Leadership* leadership = active())
+    ms = std::min(ms, std::min(leadership->scheduler.next_ms(), leadership->service.next_ms()) -
+                          clock_.now_ms());
   return std::clamp<std::int64_t>(ms, 0, 500);
 }
 
@@ -82,7 +82,7 @@ Broker::Task Broker::task_for(Work work, OnSuccess on_success) {
           [this, result, on_success] {
             has_task_ = false;
             // A commit that succeeds between failing reads does not end the outage.
-            if (has_read_last_ || !term_) has_failed_read_ = term_ && !*result;
+            if (has_read_last_ || !leadership_) has_failed_read_ = leadership_ && !*result;
             is_connected_ = result->has_value();
             if (!*result) return note_error(result->error(), task_ms_);
             if (!has_failed_read_) error_.reset();
@@ -93,7 +93,7 @@ Broker::Task Broker::task_for(Work work, OnSuccess on_success) {
 std::optional<Broker::Task> Broker::next_task(bool resigns) {
   const std::int64_t now_ms = clock_.steady_ms();
   const bool is_due = now_ms >= next_task_ms();
-  if (!term_) {
+  if (!leadership_) {
     if (!is_due || resigns) return std::nullopt;
     return task_for(
         [this, now_ms, may_lead = is_eligible_] { return database_.acquire(now_ms, may_lead); },
@@ -101,10 +101,10 @@ std::optional<Broker::Task> Broker::next_task(bool resigns) {
           database_id_ = head->id;
           if (!head->is_acquired) return;
           clock_.resume(head->clock);
-          term_ = std::make_unique<Term>(*this, head->is_restored);
+          leadership_ = std::make_unique<Leadership>(*this, head->is_restored);
         });
   }
-  Journal& journal = term_->ledger.journal();
+  Journal& journal = leadership_->ledger.journal();
   const bool wants_commit = is_due || (is_connected_ && (journal.has_changes() || resigns));
   // Reads are what leads to new submissions, so a daemon that resigns does no more of them.
   if (is_connected_ && !resigns && journal.has_reads() && !(wants_commit && has_read_last_)) {
@@ -119,7 +119,7 @@ std::optional<Broker::Task> Broker::next_task(bool resigns) {
   return task_for([this, changes = journal.begin_commit(), clock = clock_.stored(),
                    is_last] { return database_.commit(changes, clock, is_last); },
                   [this, &journal, is_last](const Result<bool>& still_leads) {
-                    *still_leads && !is_last ? journal.end_commit() : term_.reset();
+                    *still_leads && !is_last ? journal.end_commit() : leadership_.reset();
                   });
 }
 

@@ -22,8 +22,8 @@ class Broker {
     std::function<void()> finish;
   };
   // The state that exists while this daemon is the active one.
-  struct Term {
-    Term(Broker& broker, bool is_restored);
+  struct Leadership {
+    Leadership(Broker& broker, bool is_restored);
 
     Ledger ledger;
     Scheduler scheduler;
@@ -51,10 +51,10 @@ class Broker {
   }
   bool has_stopped() const noexcept;
 
-  bool is_leader() const noexcept { return term_ != nullptr; }
+  bool is_leader() const noexcept { return leadership_ != nullptr; }
   // Returns null unless this daemon is the leader, and has loaded its jobs.
-  Term* active() const noexcept {
-    return term_ && term_->sweeper.has_loaded() ? term_.get() : nullptr;
+  Leadership* active() const noexcept {
+    return leadership_ && leadership_->sweeper.has_loaded() ? leadership_.get() : nullptr;
   }
   const std::string& database_id() const noexcept { return database_id_; }  // empty until known
   const std::optional<Error>& error() const noexcept { return error_; }     // of the database
@@ -78,7 +78,7 @@ class Broker {
   Transport& transport_;
   std::uint64_t seed_;
   Clock clock_;
-  std::unique_ptr<Term> term_;
+  std::unique_ptr<Leadership> leadership_;
   std::string database_id_;
   std::optional<Error> error_;
   // These times are on the monotonic clock.

@@ -16,7 +16,7 @@ std::size_t memory_of(const Change& change) noexcept {
 
 void Journal::write(Change change, OnCommit on_commit) {
   marks_.erase(change.row.header.id);
-  ++changing_[change.row.header.id];
+  ++(change.row.parts.kind == Kind::kCheckpoint ? saving_ : changing_)[change.row.header.id];
   backlog_bytes_ += memory_of(change);
   writes_.push_back({std::move(change), std::move(on_commit)});
 }
@@ -38,7 +38,8 @@ std::span<const Change> Journal::begin_commit() {
 void Journal::end_commit() {
   for (const Change& change : std::span(batch_).first(batch_callbacks_.size())) {
     backlog_bytes_ -= memory_of(change);
-    if (--changing_[change.row.header.id] == 0) changing_.erase(change.row.header.id);
+    auto& counts = change.row.parts.kind == Kind::kCheckpoint ? saving_ : changing_;
+    if (--counts[change.row.header.id] == 0) counts.erase(change.row.header.id);
   }
   batch_.clear();
   is_committing_ = false;
@@ -69,7 +70,8 @@ void Journal::end_reads() {
   for (std::optional<Row>& row : std::exchange(found_, {})) {
     Find first = std::move(lookups_.front());
     lookups_.pop_front();
-    if (is_changing(first.lookup.id)) {
+    if (is_changing(first.lookup.id) ||
+        (first.lookup.data == Kind::kCheckpoint && saving_.contains(first.lookup.id))) {
       lookups_.push_back(std::move(first));
     } else {
       first.on_row(row ? &*row : nullptr);

@@ -30,9 +30,10 @@ class Journal {
   void query(Query query) { queries_.push_back(std::move(query)); }
 
   bool is_changing(const Id& job) const { return changing_.contains(job); }
-  std::size_t backlog_bytes() const noexcept { return backlog_bytes_; }
-  // Work that can wait should pause while this is true.
+  // A growing backlog first pauses the work that can wait, then requests, and finally outcomes.
   bool is_congested() const noexcept { return backlog_bytes_ > kBatchBytes; }
+  bool accepts_requests() const noexcept { return backlog_bytes_ < (128U << 20); }
+  bool accepts_outcomes() const noexcept { return backlog_bytes_ < (256U << 20); }
   bool has_changes() const noexcept { return !writes_.empty() || !batch_.empty(); }
   bool has_marks() const noexcept { return !marks_.empty(); }
   bool has_reads() const noexcept { return !lookups_.empty() || !queries_.empty(); }
@@ -60,7 +61,9 @@ class Journal {
 
   std::deque<Write> writes_;
   std::unordered_map<Id, Header, IdHash> marks_;
-  std::unordered_map<Id, std::uint32_t, IdHash> changing_;  // counts uncommitted changes
+  // These count uncommitted changes. A steady stream of checkpoints must not hold up other lookups.
+  std::unordered_map<Id, std::uint32_t, IdHash> changing_;
+  std::unordered_map<Id, std::uint32_t, IdHash> saving_;
   std::size_t backlog_bytes_ = 0;
   std::deque<Find> lookups_;
   std::deque<Query> queries_;

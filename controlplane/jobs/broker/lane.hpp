@@ -59,6 +59,7 @@ class Lane {
 
   const LaneKey key;
   std::size_t jobs = 0;
+  std::string obstacle;  // explains why the latest job could not start
   std::int64_t paused_until_ms = 0;
   std::int64_t missing_since_ms = kNeverMs;  // Jobs have been due without a replica since then.
   bool is_queued = false;                    // for its tenant's turn

@@ -24,9 +24,12 @@ Parts Ledger::encrypt(const LaneKey& lane, const Id& id, const Content& content)
   return parts;
 }
 
-void Ledger::recall(const Row& row) {
-  last_seq_ = std::max(last_seq_, row.header.seq);
-  usage_.count(row.lane, row.header, 1);
+void Ledger::recall(const Page& page) {
+  last_seq_ = std::max(last_seq_, page.next);
+  for (const Row& row : page.rows)
+    usage_.count(row.lane, row.header, 1);
+  for (const auto& [lane, total] : page.finished)
+    usage_.count(lane, total);
 }
 
 void Ledger::insert(const LaneKey& lane, const Header& job, const Content& content,

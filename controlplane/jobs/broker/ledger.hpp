@@ -36,8 +36,8 @@ class Ledger {
   Ledger(Vault& vault, const Clock& clock, const Limits& limits)
       : vault_(vault), clock_(clock), limits_(limits) {}
 
-  // Call this for every stored job before the first insert().
-  void recall(const Row& row);
+  // Call this for every page of load_rows() before the first insert().
+  void recall(const Page& page);
   Header new_job(const Id& id) noexcept { return {.seq = ++last_seq_, .id = id}; }
   void insert(const LaneKey& lane, const Header& job, const Content& content,
               Journal::OnCommit on_commit);

@@ -110,7 +110,7 @@ void read_fields(FieldReader& fields, Request& request) {
   if (!id) fields.reject("the id of a job must be a UUID, as 'submit' returns it");
   request.id = id.value_or(Id());
   if (operation == Request::kResult)
-    request.wait_ms = std::min<std::int64_t>(fields.duration_ms("wait"), 20'000);
+    request.wait_ms = std::min<std::int64_t>(fields.duration_ms("wait"), kLongestPollMs);
   if (operation == Request::kLoad || operation == Request::kSave)
     request.token = fields.number<std::uint64_t>("token", 0, UINT64_MAX, 0);
   if (operation == Request::kSave)

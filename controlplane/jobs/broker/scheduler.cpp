@@ -83,9 +83,7 @@ void Scheduler::erase(const Row& row, Journal::OnCommit on_commit) {
 
 void Scheduler::deny(const std::string& claims, const std::string& why) {
   const auto pass = passes_.find(claims);
-  if (pass == passes_.end() || !std::exchange(pass->second.denial, why).empty()) return;
-  for (auto& [id, job] : jobs_)
-    if (job.pass == pass) set_timer(job, 0);
+  if (pass != passes_.end() && std::exchange(pass->second.denial, why).empty()) has_denials_ = true;
 }
 
 void Scheduler::expire(OpenJob& job) {
@@ -102,11 +100,9 @@ void Scheduler::expire(OpenJob& job) {
     return fail(
         job, {.reason = SLUICE_DENIED,
               .text = "the submitter's pass expired at " + agent::pass_date_text(pass.expires_s)});
-  const bool is_missing = job.lane->missing_since_ms != kNeverMs;
-  fail(job,
-       {.reason = SLUICE_TIMEOUT,
-        .text = is_missing ? "the job's lifetime has expired while its destination had no replica"
-                           : "the job's lifetime has expired"});
+  const std::string& obstacle = job.lane->obstacle;
+  fail(job, {.reason = SLUICE_TIMEOUT,
+             .text = "the job's lifetime has expired" + (obstacle.empty() ? "" : "; " + obstacle)});
 }
 
 void Scheduler::advance(bool starts_attempts) {
@@ -128,6 +124,12 @@ std::int64_t Scheduler::next_ms() const {
 
 void Scheduler::review() {
   review_ms_ = now_ms() + 500;
+  // Removing a key denies many passes, which share this one scan.
+  if (std::exchange(has_denials_, false)) {
+    for (auto& [id, job] : jobs_)
+      if (!job.pass->second.denial.empty()) set_timer(job, 0);
+  }
+  const bool lacks_memory = std::exchange(lacks_memory_, false);
   // An idle lane stays until now, so that it keeps its window between bursts.
   std::erase_if(
       lanes_, [](const auto& entry) { return entry.second.jobs == 0 && !entry.second.is_queued; });
@@ -137,7 +139,7 @@ void Scheduler::review() {
       continue;
     }
     enqueue(lane);
-    if (!lacks_memory_) continue;
+    if (!lacks_memory) continue;
     // Offers to busy replicas must not keep the memory from lanes that could make progress.
     for (OpenJob* job : std::vector(lane.offers()))
       if (attempts_.at(job->token).was_busy) withdraw(*job);
@@ -146,7 +148,7 @@ void Scheduler::review() {
 
 // The tenant whose attempts hold the least memory goes first, and its lanes take turns.
 void Scheduler::start_attempts() {
-  for (lacks_memory_ = false;;) {
+  while (true) {
     Tenant* tenant = nullptr;
     for (auto& [number, other] : tenants_) {
       if (!other.lanes.empty() &&
@@ -155,21 +157,21 @@ void Scheduler::start_attempts() {
     }
     if (tenant == nullptr) return;
     Lane& lane = *tenant->lanes.front();
-    OpenJob* job = now_ms() >= lane.paused_until_ms ? lane.next() : nullptr;
-    if (job != nullptr && job->timer_ms <= now_ms()) job = nullptr;  // It is about to expire.
-    if (job != nullptr && !transport_.has_replica(lane.key)) {
-      lane.missing_since_ms = std::min(lane.missing_since_ms, now_ms());
-      job = nullptr;
-    }
-    // One tenant can take at most 80 % of the memory that the others leave.
-    lacks_memory_ = job != nullptr &&
-                    attempt_bytes_ + tenant->attempt_bytes / 4 + memory_of(*job) > kMaxAttemptBytes;
-    if (lacks_memory_) return;
     tenant->lanes.pop_front();
     lane.is_queued = false;
-    if (job == nullptr) continue;
-    begin_attempt(*job);
-    enqueue(lane);
+    OpenJob* job = now_ms() >= lane.paused_until_ms ? lane.next() : nullptr;
+    if (job == nullptr || job->timer_ms <= now_ms()) continue;  // The job is about to expire.
+    if (!ledger_.usage().has_room_for_results(lane.key)) {
+      lane.obstacle = "there was no space for its result";
+    } else if (!transport_.has_replica(lane.key)) {
+      lane.missing_since_ms = std::min(lane.missing_since_ms, now_ms());
+      lane.obstacle = "its destination had no replica";
+    } else if (attempt_bytes_ + tenant->attempt_bytes / 4 + memory_of(*job) > kMaxAttemptBytes) {
+      lacks_memory_ = true;  // One tenant can take 80 % of the memory that the others leave.
+    } else {
+      begin_attempt(*job);
+      enqueue(lane);
+    }
   }
 }
 

@@ -100,6 +100,7 @@ class Scheduler {
   std::int64_t cache_bytes_ = 0;  // of the bodies of jobs without an attempt
   std::int64_t review_ms_ = 0;
   bool lacks_memory_ = false;
+  bool has_denials_ = false;
 };
 
 }  // namespace sluice::jobs

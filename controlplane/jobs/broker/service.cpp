@@ -54,7 +54,6 @@ Service::Service(Ledger& ledger, Scheduler& scheduler) : ledger_(ledger), schedu
 
 void Service::handle(agentlib::MessagePtr message, OnReply on_reply) {
   constexpr std::size_t kMaxTenantBytes = 64 << 20;
-  constexpr std::size_t kMaxBacklogBytes = 128 << 20;
   auto request = parse_request({static_cast<const char*>(message->data), message->size});
   if ((message->flags & SLUICE_PART) != 0)
     request = std::unexpected(Rejection{Code::kInvalid, "a job cannot be streamed in chunks"});
@@ -64,8 +63,7 @@ void Service::handle(agentlib::MessagePtr message, OnReply on_reply) {
   LaneKey lane;
   if (message->caller)
     lane = {message->caller->claims().tenant, message->caller->claims().service, request->to};
-  if (held_bytes_[lane.tenant] > kMaxTenantBytes ||
-      ledger_.journal().backlog_bytes() > kMaxBacklogBytes)
+  if (held_bytes_[lane.tenant] > kMaxTenantBytes || !ledger_.journal().accepts_requests())
     return on_reply(
         std::unexpected(Rejection{Code::kResend, "the database of jobs is overloaded"}));
   held_bytes_[lane.tenant] += kExchangeBytes + message->size;
@@ -95,7 +93,7 @@ void Service::begin(Exchange& exchange) {
             exchange, Code::kDenied,
             "a job runs with the rights of a service, so submit it with that service's pass");
       request.id = ledger_.vault().job_id(exchange.lane, request.key);
-      if (admits(exchange, &exchange.lane)) look_up(exchange, &Service::submit);
+      if (authorize(exchange, &exchange.lane)) look_up(exchange, &Service::submit);
       return;
     case Request::kResult:
       return await_end(exchange);
@@ -140,8 +138,9 @@ void Service::look_up(const Exchange& exchange, Step step, std::optional<Kind> d
                          });
 }
 
-// Rejects the request unless the job exists, and the caller has the rights to it.
-bool Service::admits(const Exchange& exchange, const LaneKey* job) {
+// Unless the job exists and the caller has the rights to it, this ends the exchange and returns
+// false.
+bool Service::authorize(const Exchange& exchange, const LaneKey* job) {
   const LaneKey& caller = exchange.lane;
   if (job == nullptr || job->tenant != caller.tenant ||
       (job->service != caller.service && !is_operator(caller))) {
@@ -187,15 +186,20 @@ Journal::OnCommit Service::schedule_on_commit(const Exchange& exchange, const Ro
         open != exchanges_.end() && open->second.request.operation == Request::kSubmit;
     scheduler_.add(row.lane, row.header, terms,
                    has_payload ? std::optional(open->second.request.bytes) : std::nullopt);
-    LineWriter line = status_of(row);
-    if (const OpenJob& job = *scheduler_.find(row.header.id); job.ends_ms < terms.ends_ms()) {
-      line.add("warning",
-               fmt::format("the pass expires at {}, before the job's lifetime, and the job fails "
-                           "then if it has not finished; renew the pass, or set a shorter lifetime",
-                           agent::pass_date_text(job.pass->second.expires_s)));
-    }
-    reply(number, line.finish());
+    reply(number, confirmation_of(row, terms));
   };
+}
+
+std::string Service::confirmation_of(const Row& row, const Terms& terms) {
+  LineWriter line = status_of(row);
+  if (const OpenJob* job = scheduler_.find(row.header.id);
+      job != nullptr && job->ends_ms < terms.ends_ms()) {
+    line.add("warning",
+             fmt::format("the pass expires at {}, before the job's lifetime, and the job fails "
+                         "then if it has not finished; renew the pass, or set a shorter lifetime",
+                         agent::pass_date_text(job->pass->second.expires_s)));
+  }
+  return line.finish();
 }
 
 void Service::submit(Exchange& exchange, Row* row) {
@@ -208,7 +212,7 @@ void Service::submit(Exchange& exchange, Row* row) {
     if (row->lane != exchange.lane || (stored && stored->payload_hash() != terms.payload_hash()))
       return reject(exchange, Code::kKeyReused,
                     "the key belongs to a job with another destination or payload");
-    return show(exchange, row);
+    return reply(exchange.number, confirmation_of(*row, stored.value_or(Terms())));
   }
   const agent::PassClaims& claims = exchange.message->caller->claims();
   Header job = ledger_.new_job(request.id);
@@ -232,7 +236,7 @@ void Service::submit(Exchange& exchange, Row* row) {
 }
 
 void Service::show(Exchange& exchange, Row* row) {
-  if (!admits(exchange, row != nullptr ? &row->lane : nullptr)) return;
+  if (!authorize(exchange, row != nullptr ? &row->lane : nullptr)) return;
   if (exchange.request.operation == Request::kResult && row->header.state == State::kDone) {
     if (const auto result = ledger_.result_of(*row))
       return reply(exchange.number, status_of(*row)
@@ -250,7 +254,7 @@ void Service::await_end(Exchange& exchange) {
   const OpenJob* job =
       exchange.request.wait_ms != 0 ? scheduler_.find(exchange.request.id) : nullptr;
   if (job == nullptr) return look_up(exchange, &Service::show, Kind::kResult);
-  if (!admits(exchange, &job->lane->key)) return;
+  if (!authorize(exchange, &job->lane->key)) return;
   if (waiters_of_[exchange.lane] >= kMaxWaiters)
     return reject(exchange, Code::kLimit, "a service can wait for at most 1000 results at a time");
   ++waiters_of_[exchange.lane];
@@ -275,7 +279,7 @@ void Service::advance() {
 void Service::cancel(Exchange& exchange, Row* row) {
   OpenJob* job = scheduler_.find(exchange.request.id);
   if (job == nullptr) return show(exchange, row);
-  if (!admits(exchange, &job->lane->key)) return;
+  if (!authorize(exchange, &job->lane->key)) return;
   scheduler_.fail(*job, {.reason = SLUICE_CANCELLED, .text = "the job was cancelled"});
   look_up(exchange, &Service::show);
 }
@@ -284,7 +288,7 @@ void Service::retry(Exchange& exchange, Row* row) {
   if (row == nullptr || row->header.state < State::kFailed ||
       scheduler_.find(row->header.id) != nullptr)
     return show(exchange, row);
-  if (!admits(exchange, &row->lane)) return;
+  if (!authorize(exchange, &row->lane)) return;
   auto terms = ledger_.terms_of(*row);
   if (!terms) return reject(exchange, Code::kConflict, damage_failure().text);
   if (std::string limit = ledger_.usage().exceeded(row->lane, 0); !limit.empty())
@@ -302,7 +306,7 @@ void Service::retry(Exchange& exchange, Row* row) {
 }
 
 void Service::erase(Exchange& exchange, Row* row) {
-  if (admits(exchange, row != nullptr ? &row->lane : nullptr))
+  if (authorize(exchange, row != nullptr ? &row->lane : nullptr))
     scheduler_.erase(*row, [this, number = exchange.number] { reply(number, "\n"); });
 }
 
@@ -317,10 +321,16 @@ void Service::load_checkpoint(Exchange& exchange, Row* row) {
 }
 
 void Service::list(const Exchange& exchange) {
+  // Scans take turns, also with those that delete expired jobs.
+  constexpr std::size_t kMaxScans = 8;
+  if (scans_[exchange.lane.tenant] >= kMaxScans)
+    return reject(exchange, Code::kResend, "too many lists of jobs are being read");
+  ++scans_[exchange.lane.tenant];
   Scan scan{exchange.request.after, 500, exchange.lane, exchange.request.state};
   if (is_operator(exchange.lane)) scan.lane.service.clear();
   const auto on_page = [this, number = exchange.number, caller = exchange.message->caller,
                         sees_all = is_operator(exchange.lane)](const Page& page) {
+    --scans_[caller->claims().tenant];
     std::string lines = page.next == 0 ? "\n" : fmt::format("next={}\n", page.next);
     for (const Row& row : page.rows)
       if (sees_all || may_address(caller->claims(), row.lane.destination))

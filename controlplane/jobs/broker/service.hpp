@@ -49,8 +49,9 @@ class Service {
   void reply(std::uint64_t number, const Reply& answer);
   void reject(const Exchange& exchange, Code code, std::string text);
   void look_up(const Exchange& exchange, Step step, std::optional<Kind> data = {});
-  bool admits(const Exchange& exchange, const LaneKey* job);
+  bool authorize(const Exchange& exchange, const LaneKey* job);
   LineWriter status_of(const Row& row);
+  std::string confirmation_of(const Row& row, const Terms& terms);
   Journal::OnCommit schedule_on_commit(const Exchange& exchange, const Row& row,
                                        const Terms& terms);
   void await_end(Exchange& exchange);
@@ -69,6 +70,7 @@ class Service {
   std::unordered_map<std::uint64_t, Exchange> exchanges_;
   std::uint64_t last_number_ = 0;
   std::map<std::uint16_t, std::size_t> held_bytes_;  // of the exchanges, by tenant
+  std::map<std::uint16_t, std::size_t> scans_;       // in the journal, by tenant
   // These three index the exchanges that wait for a job's end.
   std::set<std::pair<Id, std::uint64_t>> waiters_;
   std::set<std::pair<std::int64_t, std::uint64_t>> timeouts_;

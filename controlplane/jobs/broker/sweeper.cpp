@@ -6,21 +6,19 @@ namespace sluice::jobs {
 
 void Sweeper::load_after(std::int64_t seq) {
   const auto on_page = [this](Page& page) {
+    ledger_.recall(page);
     for (Row& row : page.rows)
       load_row(row);
     if (page.next != 0) return load_after(page.next);
     if (is_restored_) ledger_.journal().write({.action = Change::kEndRestore});
     has_loaded_ = true;
   };
-  ledger_.journal().query(
-      {[seq](Sql& sql) { return scan_rows(sql, {.after = seq, .limit = 2000}); }, on_page});
+  ledger_.journal().query({[seq](Sql& sql) { return load_rows(sql, seq); }, on_page});
 }
 
 void Sweeper::load_row(Row& row) {
   // A worker cancels its handler at most this long after the previous daemon fell silent.
   constexpr std::int64_t kOrphanMs = 25'000;
-  ledger_.recall(row);
-  if (!row.header.is_open()) return;
   const auto terms = ledger_.terms_of(row);
   if (!terms || scheduler_.find(row.header.id) != nullptr)
     return ledger_.fail(row.lane, row.header, damage_failure());

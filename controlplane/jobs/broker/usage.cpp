@@ -4,23 +4,35 @@
 
 namespace sluice::jobs {
 
-void Usage::count(const LaneKey& lane, const Header& job, int sign) {
+void Usage::count(const LaneKey& lane, const Total& jobs) {
+  const bool is_open = jobs.state <= State::kRunning;
   const auto add = [&](Counts& counts) {
-    counts.jobs[std::to_underlying(job.state)] += sign;
-    counts.bytes += sign * job.bytes();
+    counts.jobs[std::to_underlying(jobs.state)] += jobs.count;
+    counts.bytes += jobs.bytes;
+    if (!is_open) counts.finished_bytes += jobs.bytes;
   };
   const auto service = services_.try_emplace({lane.tenant, lane.service}).first;
   add(total_);
   add(tenants_[lane.tenant]);
   add(service->second);
-  if (job.is_open() || job.state == State::kFailed) {
+  if (is_open || jobs.state == State::kFailed) {
     const auto entry = lanes_.try_emplace(lane).first;
     const bool was_open = entry->second.open() != 0;
     add(entry->second);
-    if (was_open != (entry->second.open() != 0)) service->second.lanes += sign;
+    if (was_open != (entry->second.open() != 0)) service->second.lanes += was_open ? -1 : 1;
     if (entry->second.bytes == 0) lanes_.erase(entry);
   }
   if (service->second.bytes == 0) services_.erase(service);
+}
+
+bool Usage::has_room_for_results(const LaneKey& lane) const {
+  const auto fits = [](const auto& map, const auto& key, std::int64_t limit_mb) {
+    const auto found = map.find(key);
+    return found == map.end() || found->second.finished_bytes < limit_mb << 20;
+  };
+  return limits_.free_mb >= limits_.min_free_mb / 2 &&
+         fits(tenants_, lane.tenant, limits_.tenant_mb) &&
+         fits(services_, std::pair(lane.tenant, lane.service), limits_.service_mb);
 }
 
 std::string Usage::above(std::int64_t percent, const LaneKey& lane, std::int64_t bytes) const {

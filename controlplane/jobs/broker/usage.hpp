@@ -21,6 +21,7 @@ class Usage {
   struct Counts {
     std::array<std::int64_t, kStateNames.size()> jobs{};
     std::int64_t bytes = 0;
+    std::int64_t finished_bytes = 0;
     std::int64_t lanes = 0;  // of a service, with open jobs
 
     std::int64_t operator[](State state) const noexcept { return jobs[std::to_underlying(state)]; }
@@ -32,7 +33,12 @@ class Usage {
   explicit Usage(const Limits& limits) noexcept : limits_(limits) {}
 
   // `sign` is 1 to add the job, and -1 to remove it.
-  void count(const LaneKey& lane, const Header& job, int sign);
+  void count(const LaneKey& lane, const Header& job, int sign) {
+    count(lane, {job.state, sign, sign * job.bytes()});
+  }
+  void count(const LaneKey& lane, const Total& jobs);
+  // Results are stored whatever their size, so attempts must pause before they fill the disk.
+  bool has_room_for_results(const LaneKey& lane) const;
   // Describes the limit that one more open job would exceed; empty if there is none.
   std::string exceeded(const LaneKey& lane, std::int64_t bytes) const {
     return above(100, lane, bytes);

@@ -30,25 +30,26 @@ void add_delays(link::Backlog& row, const Lane& lane, std::int64_t now_ms) {
 
 }  // namespace
 
-void add_backlog(const Broker::Term& term, link::Report& report) {
+void add_backlog(const Broker::Leadership& leadership, link::Report& report) {
   constexpr int kMaxDestinations = 200;
   constexpr std::size_t kMaxDestinationBytes = 400;
-  const Usage& usage = term.ledger.usage();
+  const Usage& usage = leadership.ledger.usage();
   report.set_nearly_full(usage.nearly_full());
   std::map<std::uint16_t, link::Backlog*> tenants;
   for (const auto& [tenant, counts] : usage.tenants())
     add_counts(*(tenants[tenant] = report.add_tenants()), tenant, counts);
   std::map<std::pair<std::uint16_t, std::string_view>, link::Backlog*> destinations;
   for (const auto& [key, counts] : usage.lanes()) {
+    if (counts.open() == 0 && report.destinations_size() >= 10 * kMaxDestinations) continue;
     link::Backlog*& row = destinations[{key.tenant, key.destination}];
     if (row == nullptr)
       (row = report.add_destinations())
           ->set_destination(key.destination.substr(0, kMaxDestinationBytes));
     add_counts(*row, key.tenant, counts);
-    const auto lane = term.scheduler.lanes().find(key);
-    if (lane == term.scheduler.lanes().end()) continue;
+    const auto lane = leadership.scheduler.lanes().find(key);
+    if (lane == leadership.scheduler.lanes().end()) continue;
     for (link::Backlog* sum : {row, tenants.at(key.tenant)})
-      add_delays(*sum, lane->second, term.ledger.clock().now_ms());
+      add_delays(*sum, lane->second, leadership.ledger.clock().now_ms());
   }
   auto& rows = *report.mutable_destinations();
   std::sort(rows.pointer_begin(), rows.pointer_end(),

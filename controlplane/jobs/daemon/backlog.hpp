@@ -7,6 +7,6 @@
 
 namespace sluice::jobs {
 
-void add_backlog(const Broker::Term& term, link::Report& report);
+void add_backlog(const Broker::Leadership& leadership, link::Report& report);
 
 }  // namespace sluice::jobs

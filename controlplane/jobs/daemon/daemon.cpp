@@ -9,6 +9,7 @@
 #include <array>
 #include <atomic>
 #include <csignal>
+#include <set>
 #include <utility>
 #include "config/process/errands.hpp"
 #include "config/process/log.hpp"
@@ -48,6 +49,7 @@ class Daemon {
   void delete_tenant(std::uint16_t tenant);
   void follow_cluster();
   void report();
+  bool log_changes();
   void review_passes();
   link::Report::Role role() const noexcept;
 
@@ -64,8 +66,9 @@ class Daemon {
   std::string reviewed_claims_;
   std::string logged_error_;
   link::Report::Role logged_role_ = link::Report::STARTING;
-  bool is_split_ =
-      false;  // It stays set, or a restart of the other daemon would let this one serve.
+  // Another database serves these tenants. They stay here, or a restart of the other daemon would
+  // let this one serve them.
+  std::set<std::uint16_t> split_tenants_;
 
   std::function<void()> finish_task_;
   std::uint64_t measure_disk_ns_ = 0;
@@ -122,15 +125,18 @@ void Daemon::turn() {
     limits_.free_mb = measured_free_mb_;
     std::exchange(finish_task_, nullptr)();
   }
-  if (Broker::Term* term = broker_.active())
-    dispatcher_.advance(term->scheduler, term->ledger.journal());
+  if (Broker::Leadership* leadership = broker_.active())
+    dispatcher_.advance(leadership->scheduler, leadership->ledger.journal());
   for (auto& [tenant, server] : servers_)
     server.advance();
   follow_cluster();
   if (auto task = broker_.advance()) start_task(std::move(*task));
-  if (port_.now_ns() >= report_ns_ || role() != logged_role_ ||
-      broker_.error().has_value() == logged_error_.empty())
-    report();
+  if (!broker_.is_leader()) dispatcher_.end_all_agents();
+  if (!log_changes() && port_.now_ns() < report_ns_) return;
+  report_ns_ = port_.now_ns() + kNsPerSecond;
+  report();
+  review_passes();
+  dispatcher_.end_idle_agents();
 }
 
 void Daemon::start_task(Broker::Task task) {
@@ -149,27 +155,28 @@ void Daemon::start_task(Broker::Task task) {
 void Daemon::follow_cluster() {
   bool has_standby = false;
   for (const auto& [tenant, server] : servers_) {
-    is_split_ |= server.has_found_split();
+    if (server.has_found_split()) split_tenants_.insert(tenant);
     has_standby |= server.has_standby();
   }
-  if (is_split_) servers_.clear();
+  std::erase_if(servers_, [](const auto& entry) { return entry.second.has_found_split(); });
+  const bool is_displaced = servers_.empty() && !split_tenants_.empty();
   const bool is_in_service =
       port_.attachment().is_up() && !port_.attachment().is_out_of_service() && !servers_.empty();
   if (is_in_service) in_service_ns_ = port_.now_ns();
   const bool may_continue =
       broker_.is_leader() && (!has_standby || port_.now_ns() < in_service_ns_ + 3 * kNsPerSecond);
-  broker_.set_eligible(!is_split_ && (!sqlite_directory_.empty() || is_in_service || may_continue));
+  broker_.set_eligible(!is_displaced &&
+                       (!sqlite_directory_.empty() || is_in_service || may_continue));
 }
 
 link::Report::Role Daemon::role() const noexcept {
-  if (is_split_) return link::Report::SPLIT;
+  if (!split_tenants_.empty()) return link::Report::SPLIT;
   if (broker_.active() != nullptr) return link::Report::ACTIVE;
   return broker_.is_leader() || broker_.database_id().empty() ? link::Report::STARTING
                                                               : link::Report::STANDBY;
 }
 
 void Daemon::report() {
-  report_ns_ = port_.now_ns() + kNsPerSecond;
   link::FromDaemon message;
   link::Report& state = *message.mutable_report();
   state.set_role(role());
@@ -177,23 +184,28 @@ void Daemon::report() {
   for (const auto& [tenant, server] : servers_)
     if (state.port_error().empty()) state.set_port_error(server.refusal());
   if (!port_.attachment().is_up()) state.set_port_error(port_.attachment().reason());
-  if (const Broker::Term* term = broker_.active()) add_backlog(*term, state);
+  if (const Broker::Leadership* leadership = broker_.active()) add_backlog(*leadership, state);
   if (control_.connect()) control_.send(message);
+}
 
-  if (std::exchange(logged_role_, role()) != role()) {
+// Returns whether the role or the database's error has changed.
+bool Daemon::log_changes() {
+  const bool has_new_role = std::exchange(logged_role_, role()) != role();
+  if (has_new_role) {
     constexpr std::array kEvents = {
         "loading", "active", "standby",
         "split remedy=\"give all daemons the same database, and restart this one\""};
-    spdlog::log(is_split_ ? spdlog::level::err : spdlog::level::info, "event={} database={}",
-                kEvents.at(static_cast<std::size_t>(role())), quoted_value(broker_.database_id()));
+    spdlog::log(role() == link::Report::SPLIT ? spdlog::level::err : spdlog::level::info,
+                "event={} database={}", kEvents.at(static_cast<std::size_t>(role())),
+                quoted_value(broker_.database_id()));
   }
-  if (std::exchange(logged_error_, state.store_error()) != state.store_error()) {
-    logged_error_.empty()
-        ? spdlog::info("event=database_recovered")
-        : spdlog::error("event=database_failing error={}", quoted_value(logged_error_));
-  }
-  dispatcher_.end_idle_agents();
-  review_passes();
+  const auto& error = broker_.error();
+  const std::string_view text = error ? error->message() : std::string_view();
+  if (text == logged_error_) return has_new_role;
+  logged_error_ = text;
+  if (error) spdlog::error("event=database_failing error={}", quoted_value(text));
+  if (!error) spdlog::info("event=database_recovered");
+  return true;
 }
 
 // Asking again for the passes of open jobs reveals those that have been revoked.
@@ -215,7 +227,8 @@ void Daemon::take_settings(const link::Settings& settings) {
   const std::uint64_t round = port_.now_ns() / kNsPerSecond;
   for (const std::uint32_t number : settings.tenants()) {
     const auto tenant = static_cast<std::uint16_t>(number);
-    if (!is_split_ && (!servers_.contains(tenant) || (round + tenant) % 5 == 0))
+    if (!split_tenants_.contains(tenant) &&
+        (!servers_.contains(tenant) || (round + tenant) % 5 == 0))
       control_.request_pass(tenant, {});
   }
 }
@@ -225,8 +238,9 @@ void Daemon::take_message(const link::ToDaemon& message) {
   if (message.has_delete_tenant())
     return delete_tenant(static_cast<std::uint16_t>(message.delete_tenant().tenant()));
   const std::string& claims = message.pass().request().claims();
-  if (Broker::Term* term = broker_.active(); term != nullptr && !message.pass().denial().empty())
-    term->scheduler.deny(claims, message.pass().denial());
+  if (Broker::Leadership* leadership = broker_.active();
+      leadership != nullptr && !message.pass().denial().empty())
+    leadership->scheduler.deny(claims, message.pass().denial());
   const auto pass = agent::parse_pass(message.pass().pass());
   if (!pass) return;
   if (!claims.empty()) return dispatcher_.take_pass(claims, *pass);

@@ -95,13 +95,12 @@ void Dispatcher::take_pass(const std::string& claims, const agent::Pass& pass) {
 }
 
 void Dispatcher::advance(Scheduler& scheduler, const Journal& journal) {
-  constexpr std::size_t kMaxBacklogBytes = 256 << 20;
   for (auto& [tenant, server] : servers_)
     if (server.replicas() != nullptr && server.replicas()->take_news()) scheduler.wake();
   for (auto& [claims, submitter] : submitters_) {
     Agent* agent = submitter.agent.get();
     if (agent != nullptr && agent->is_ready() && !agent->is_touched()) continue;
-    while (agent != nullptr && journal.backlog_bytes() < kMaxBacklogBytes) {
+    while (agent != nullptr && journal.accepts_outcomes()) {
       auto event = agent->driver().engine().take_event();
       if (!event) break;
       take_event(submitter, *event, scheduler);
@@ -119,7 +118,13 @@ void Dispatcher::follow_offer(std::uint64_t token, Scheduler& scheduler) {
   if (attempt.call == 0) {
     // Jobs with other passes may be waiting behind this one.
     if (port_.now_ns() < attempt.started_ns + 5 * kNsPerSecond) return submit(attempt);
-    return scheduler.finished(token, std::unexpected(Failure{.reason = SLUICE_UNREACHABLE}));
+    Agent* agent = attempt.submitter.agent.get();
+    const auto refusal = agent != nullptr ? agent->session().error() : std::nullopt;
+    return scheduler.finished(
+        token, std::unexpected(Failure{
+                   .reason = SLUICE_UNREACHABLE,
+                   .text = refusal ? refusal->message()
+                                   : "the control plane did not register the job's agent"}));
   }
   const agentlib::Call* call = call_of(token);
   if (call != nullptr && call->is<agentlib::AwaitingReply>()) {
@@ -150,7 +155,7 @@ void Dispatcher::take_event(Submitter& submitter, agentlib::Event& event, Schedu
   if (event.kind != SLUICE_EVENT_FAILED) return;
   // A router can reject the agent temporarily. Only the answer to a pass request is final.
   if (event.failure.reason == SLUICE_DENIED && submitter.agent->session().denial() != nullptr)
-    event.failure = {.reason = SLUICE_UNREACHABLE};
+    event.failure = {.reason = SLUICE_UNREACHABLE, .text = event.failure.text};
   const LaneKey& lane = attempts_.at(call->second).lane;
   if (ReplicaFinder* replicas = replicas_of(lane.tenant);
       replicas != nullptr && event.failure.reason == SLUICE_UNREACHABLE)

@@ -30,6 +30,8 @@ class Dispatcher final : public Transport {
   // Reports the progress of the attempts. Outcomes wait while the journal has a large backlog.
   void advance(Scheduler& scheduler, const Journal& journal);
   void end_idle_agents();
+  // Call this only when no attempt is left.
+  void end_all_agents() noexcept { submitters_.clear(); }
 
  private:
   struct Submitter {

@@ -2,12 +2,13 @@
 // milliseconds of the job clock (broker/clock.hpp). Plain values; any thread.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
+#include "sluice/agent/job_protocol.hpp"
 #include "sluice/base/ids.hpp"
 
 namespace sluice::jobs {
@@ -15,9 +16,6 @@ namespace sluice::jobs {
 // The numbers of both enumerations are stored.
 enum class State : std::uint8_t { kWaiting, kRunning, kDone, kFailed, kCancelled };
 enum class Kind : std::uint8_t { kPayload, kCheckpoint, kResult, kTerms, kError };
-
-inline constexpr std::array<std::string_view, 5> kStateNames = {"waiting", "running", "done",
-                                                                "failed", "cancelled"};
 
 // The submitter and the destination of a job.
 struct LaneKey {
@@ -79,9 +77,16 @@ struct Scan {
   std::optional<State> state;
 };
 
+struct Total {
+  State state = State::kDone;
+  std::int64_t count = 0;
+  std::int64_t bytes = 0;
+};
+
 struct Page {
   std::vector<Row> rows;
-  std::int64_t next = 0;  // the next scan's `after`, or 0 at the end
+  std::int64_t next = 0;                                 // the next scan's `after`, or 0 at the end
+  std::vector<std::pair<LaneKey, Total>> finished = {};  // only from load_rows()
 };
 
 struct StoredClock {

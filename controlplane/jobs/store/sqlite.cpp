@@ -55,6 +55,9 @@ class Sqlite final : public Sql {
     Status ok = step({"BEGIN"}, none);
     for (std::size_t i = 0; ok && i < statements.size(); ++i)
       ok = step(statements[i], tables[i]);
+    // An idle daemon returns the space of deleted jobs, or jobs.min-free-mb would apply for good.
+    if (ok && mode == kWrite && statements.size() == 1)
+      ok = step({"PRAGMA incremental_vacuum(4000)"}, none);
     if (ok) ok = step({"COMMIT"}, none);
     if (ok) return tables;
     std::ignore = step({"ROLLBACK"}, none);
@@ -112,6 +115,7 @@ Result<std::unique_ptr<Sql>> open_sqlite(const std::string& path) {
   auto handle = open_sqlite_file(path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE);
   if (!handle) return std::unexpected(handle.error());
   const char* settings =
+      "PRAGMA auto_vacuum = INCREMENTAL; "
       "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA temp_store = MEMORY; "
       "PRAGMA cache_size = -32768; PRAGMA wal_autocheckpoint = 4000; "
       "PRAGMA journal_size_limit = 67108864";

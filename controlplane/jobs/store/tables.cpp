@@ -44,6 +44,25 @@ Page page_of(Sql::Table& table) {
   return page;
 }
 
+// Prepends three values to the statement: the bounds of the next range of `seq`, and the limit.
+Result<Page> read_window(Sql& sql, std::int64_t after, std::int64_t limit, Sql::Statement select) {
+  const Sql::Statement find_ends{
+      "SELECT (SELECT min(seq) FROM sluice_jobs WHERE seq > $1), max(seq) FROM sluice_jobs",
+      {after}};
+  auto tables = sql.run({&find_ends, 1}, Sql::kRead);
+  if (!tables) return std::unexpected(tables.error());
+  const std::int64_t first = (*tables)[0][0][0].number;
+  if (first == 0) return Page();
+  const std::int64_t last =
+      first + std::min<std::int64_t>((*tables)[0][0][1].number - first, 20'000);
+  select.values.insert(select.values.begin(), {first, last, limit});
+  tables = sql.run({&select, 1}, Sql::kRead);
+  if (!tables) return std::unexpected(tables.error());
+  Page page = page_of((*tables)[0]);
+  page.next = std::ssize(page.rows) == limit ? page.rows.back().header.seq : last;
+  return page;
+}
+
 Status read_data(Sql& sql, std::span<Row* const> rows) {
   std::vector<Sql::Statement> statements;
   statements.reserve(rows.size());
@@ -134,22 +153,31 @@ Result<std::vector<std::optional<Row>>> find_rows(Sql& sql, std::span<const Look
 }
 
 Result<Page> scan_rows(Sql& sql, const Scan& scan) {
-  const Sql::Statement find_first{"SELECT min(seq) FROM sluice_jobs WHERE seq > $1", {scan.after}};
-  auto tables = sql.run({&find_first, 1}, Sql::kRead);
+  return read_window(sql, scan.after, scan.limit,
+                     {"SELECT * FROM sluice_jobs WHERE seq BETWEEN $1 AND $2 AND ($4 = 0 OR tenant "
+                      "= $4) AND ($5 IS NULL OR service = $5) AND ($6 IS NULL OR destination = $6) "
+                      "AND ($7 < 0 OR state = $7) ORDER BY seq LIMIT $3",
+                      {scan.lane.tenant, scan.lane.service, scan.lane.destination,
+                       scan.state ? std::to_underlying(*scan.state) : -1}});
+}
+
+Result<Page> load_rows(Sql& sql, std::int64_t after) {
+  auto page = read_window(sql, after, 2000,
+                          {"SELECT * FROM sluice_jobs WHERE seq BETWEEN $1 AND $2 AND "
+                           "COALESCE(state, 0) NOT BETWEEN 2 AND 4 ORDER BY seq LIMIT $3"});
+  if (!page || page->next == 0) return page;
+  const Sql::Statement sum{
+      "SELECT tenant, service, destination, state, count(*), CAST(sum($3 + data_bytes + "
+      "checkpoint_bytes) AS BIGINT) FROM sluice_jobs WHERE seq > $1 AND seq <= $2 AND state "
+      "BETWEEN 2 AND 4 GROUP BY 1, 2, 3, 4",
+      {after, page->next, Header::kOverheadBytes}};
+  const auto tables = sql.run({&sum, 1}, Sql::kRead);
   if (!tables) return std::unexpected(tables.error());
-  const std::int64_t first = (*tables)[0][0][0].number;
-  if (first == 0) return Page();
-  const std::int64_t last = first + std::min<std::int64_t>(INT64_MAX - first, 20'000);
-  const Sql::Statement select{
-      "SELECT * FROM sluice_jobs WHERE seq BETWEEN $1 AND $2 AND ($3 = 0 OR tenant = $3) AND ($4 "
-      "IS NULL OR service = $4) AND ($5 IS NULL OR destination = $5) AND ($6 < 0 OR state = $6) "
-      "ORDER BY seq LIMIT $7",
-      {first, last, scan.lane.tenant, scan.lane.service, scan.lane.destination,
-       scan.state ? std::to_underlying(*scan.state) : -1, scan.limit}};
-  tables = sql.run({&select, 1}, Sql::kRead);
-  if (!tables) return std::unexpected(tables.error());
-  Page page = page_of((*tables)[0]);
-  page.next = std::ssize(page.rows) == scan.limit ? page.rows.back().header.seq : last;
+  for (const auto& cells : tables->front()) {
+    page->finished.emplace_back(
+        LaneKey{static_cast<std::uint16_t>(cells[0].number), cells[1].bytes, cells[2].bytes},
+        Total{static_cast<State>(cells[3].number), cells[4].number, cells[5].number});
+  }
   return page;
 }
 

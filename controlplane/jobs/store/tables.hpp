@@ -19,6 +19,8 @@ void add_statements(const Change& change, std::vector<Sql::Statement>& statement
 Result<std::vector<std::optional<Row>>> find_rows(Sql& sql, std::span<const Lookup> lookups);
 // Examines a bounded number of rows, so a page before the end can be empty.
 Result<Page> scan_rows(Sql& sql, const Scan& scan);
+// Like scan_rows(), but returns only totals for the finished jobs, which can be millions.
+Result<Page> load_rows(Sql& sql, std::int64_t after);
 // Returns the first rows whose `delete_ms` lies in this closed range, and where to continue.
 Result<Page> expired_rows(Sql& sql, std::int64_t from_ms, std::int64_t until_ms);
 

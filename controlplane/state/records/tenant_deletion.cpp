@@ -95,7 +95,7 @@ Status TenantDeletion::delete_all(const store::Progress& progress) {
         if (item.table == kSelectorsTable && is_served) return {};
         // While the tenant is served, what was revoked must stay so.
         if (item.table == kRevocationsTable) {
-          records_ += is_served ? 0 : 1;
+          records_ += is_served || keeps_revocations_ ? 0 : 1;
           return {};
         }
         Id id;
@@ -115,7 +115,7 @@ Status TenantDeletion::delete_all(const store::Progress& progress) {
   if (auto done = index_.write(foreign); !done) return done;
   records_ += foreign.size();
   on_control_([&] {
-    if (!tenants_.contains(tenant_)) registry_.revocations.forget(tenant_);
+    if (!tenants_.contains(tenant_) && !keeps_revocations_) registry_.revocations.forget(tenant_);
   });
   if (auto durable = wait_durable_(); !durable) return durable;
 

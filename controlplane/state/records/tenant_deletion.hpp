@@ -43,6 +43,8 @@ class TenantDeletion {
   Status run(const store::Progress& progress);
   std::uint64_t agents() const { return agents_; }    // deleted durably
   std::uint64_t records() const { return records_; }  // other records deleted from the store
+  // For a tenant whose jobs remain, and must not run with revoked passes if the tenant returns.
+  void keep_revocations() noexcept { keeps_revocations_ = true; }
 
  private:
   bool is_configured();
@@ -54,6 +56,7 @@ class TenantDeletion {
   std::uint16_t tenant_;
   Registry& registry_;
   const Tenants& tenants_;
+  bool keeps_revocations_ = false;
   store::Index& index_;
   OnControl on_control_;
   WaitDurable wait_durable_;

@@ -36,8 +36,6 @@ jobs::Fields submission_fields(const sluice_call& call, const sluice_job_options
 // Performs an operation whose reply is a status.
 int ask_about_job(sluice_agent* agent, const job_client::Request& request, const sluice_call& base,
                   sluice_job_info* info, sluice_error* error) {
-  constexpr std::array<std::string_view, 5> kStates{"waiting", "running", "done", "failed",
-                                                    "cancelled"};
   const auto reply = job_client::perform(agent, request, base);
   if (!reply) return tell(error, reply.error());
   const JobStatus status = JobStatus::of(reply->fields);
@@ -46,9 +44,9 @@ int ask_about_job(sluice_agent* agent, const job_client::Request& request, const
   *info = {};
   status.id.copy(info->id, sizeof info->id - 1);
   shortened(status.to, sizeof info->to - 1).copy(info->to, sizeof info->to - 1);
-  info->state =
-      static_cast<std::int32_t>(std::ranges::find(kStates, status.state) - kStates.begin()) +
-      SLUICE_JOB_WAITING;
+  info->state = static_cast<std::int32_t>(std::ranges::find(jobs::kStateNames, status.state) -
+                                          jobs::kStateNames.begin()) +
+                SLUICE_JOB_WAITING;
   info->attempt = status.attempt;
   info->due_ms = status.due_ms;
   info->ends_ms = status.ends_ms;

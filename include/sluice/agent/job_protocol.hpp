@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -22,6 +23,9 @@ inline constexpr std::string_view kInstancePrefix = "job-";  // of the agents th
 inline constexpr std::size_t kMaxLineBytes = 4096;  // of a request
 inline constexpr std::size_t kMaxPayloadBytes = 15 << 20;
 inline constexpr std::size_t kMaxCheckpointBytes = 1 << 20;
+inline constexpr std::uint32_t kLongestPollMs = 20'000;  // of one request for a result
+inline constexpr std::array<std::string_view, 5> kStateNames = {"waiting", "running", "done",
+                                                                "failed", "cancelled"};
 
 // The codes with which the daemon rejects a request.
 enum class Code : std::uint16_t {

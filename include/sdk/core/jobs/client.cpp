@@ -15,7 +15,6 @@ namespace {
 using agentlib::Failure;
 
 constexpr std::uint32_t kDefaultWaitMs = 20'000;
-constexpr std::uint32_t kLongestPollMs = 20'000;
 constexpr std::uint32_t kMissingMs = 2000;  // One call waits this long for a daemon to register.
 constexpr std::uint32_t kGraceMs = 2000;    // for the answer to a poll that has used all the time
 
@@ -177,7 +176,7 @@ Operation::Call Operation::next_call(std::uint64_t now_ns) {
   const std::uint32_t left_ms = ms_until(deadline_ns_, now_ns, UINT32_MAX - kGraceMs);
   if (is_result_) {
     payload_.resize(line_bytes_);
-    payload_ += "&wait=" + seconds_text(std::min(left_ms, kLongestPollMs)) + '\n';
+    payload_ += "&wait=" + seconds_text(std::min(left_ms, jobs::kLongestPollMs)) + '\n';
   }
   const std::uint32_t timeout_ms = is_result_ ? left_ms + kGraceMs : std::max(left_ms, 1U);
   return {.payload = payload_,
@@ -225,6 +224,10 @@ std::expected<Reply, Failure> perform(sluice_agent* agent, const Request& reques
     if (reply && operation.ends_with(*reply, monotonic_ns())) return reply;
     if (reply) continue;
     auto pause_ns = operation.after_failure(std::move(reply.error()), monotonic_ns());
+    // An earlier call has deleted the job, but its reply was lost.
+    if (!pause_ns && request.op == "delete" && pause_ns.error().delivered != SLUICE_NOT_DELIVERED &&
+        pause_ns.error().code == std::to_underlying(jobs::Code::kNotFound))
+      return Reply();
     if (!pause_ns) return std::unexpected(std::move(pause_ns.error()));
     std::this_thread::sleep_for(std::chrono::nanoseconds(*pause_ns));
   }

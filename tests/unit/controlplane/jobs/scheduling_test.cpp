@@ -143,6 +143,7 @@ TEST_F(Jobs, OneTenantCannotTakeAllMemory) {
   sql("UPDATE sluice_jobs SET data_bytes = 15 * 1024 * 1024");
   restart();
   EXPECT_EQ(daemon_->offers.size(), 13U);
+  EXPECT_NE(token_of(submit()), 0U);
   EXPECT_NE(token_of(daemon_->ask(submission(), pass_of("a/b/c", 2)).fields["id"]), 0U);
 }
 

@@ -52,7 +52,7 @@ TEST_F(Jobs, OnlyTheOwnersRetryReplacesThePass) {
   const std::string id = submit();
   const auto claims = [&] { return daemon_->offers.at(token_of(id)).body->terms.claims(); };
   daemon_->scheduler().deny(claims(), "revoked");
-  run();
+  run(500);
   EXPECT_EQ(field(id, "reason"), std::to_string(SLUICE_DENIED));
   agent::PassClaims other = operator_pass();
   other.id = 8;
@@ -69,7 +69,9 @@ TEST_F(Jobs, AJobEndsWithItsPassOrItsLifetime) {
   agent::PassClaims pass = pass_of();
   pass.expires_s = kStartS + 100;
   EXPECT_EQ(daemon_->ask(submission("&delay=100"), pass).code, 400);
-  Answer lasting = daemon_->ask(submission(), pass);
+  const std::string repeated = submission();
+  EXPECT_TRUE(daemon_->ask(repeated, pass).fields.contains("warning"));
+  Answer lasting = daemon_->ask(repeated, pass);
   Answer brief = daemon_->ask(submission("&lifetime=50"), pass);
   EXPECT_EQ(lasting.fields["ends"], "1800000100.000");
   EXPECT_TRUE(lasting.fields.contains("warning"));
@@ -160,6 +162,33 @@ TEST_F(Jobs, ManyDestinationsAreLimitedListedAndDeleted) {
   run();
   EXPECT_EQ(deleted, 1001U);
   EXPECT_EQ(sql("SELECT count(*) FROM sluice_data"), 1);
+}
+
+TEST_F(Jobs, SteadyCheckpointsDoNotHoldUpACancellation) {
+  const std::string id = submit();
+  const std::string save = "op=save&id=" + attempt(id, accept(id)) + "\nx";
+  const auto answer = daemon_->send("op=cancel&id=" + id);
+  for (int i = 0; i < 10; ++i) {
+    daemon_->send(save);
+    if (const auto task = daemon_->advance()) {
+      task->work();
+      task->finish();
+    }
+  }
+  EXPECT_EQ(answer->fields["state"], "cancelled");
+}
+
+TEST_F(Jobs, AttemptsPauseWhileResultsExceedTheLimit) {
+  world_.limits.service_mb = 1;
+  const std::string large = submit();
+  const std::string id = submit("&delay=1");
+  finish(large, std::string(2 << 20, 'r'));
+  restart();
+  run(1000);
+  EXPECT_EQ(token_of(id), 0U);
+  ask("delete", large);
+  run(500);
+  EXPECT_NE(token_of(id), 0U);
 }
 
 }  // namespace

@@ -173,7 +173,8 @@ TEST_F(Jobs, ARestoreFailsOpenJobsOnce) {
 TEST_F(Jobs, FinishedJobsAreDeleted) {
   const std::string failed = submit("&attempts=1");
   refuse(failed);
-  std::int64_t pages = 0;
+  const auto pages = [&] { return url_ == nullptr ? sql("PRAGMA page_count") : 0; };
+  const std::int64_t at_start = pages();
   for (int day = 0; day < 14; ++day) {
     EXPECT_EQ(field(failed), "failed");
     finish(submit(), std::string(100'000, 'r'));
@@ -181,12 +182,12 @@ TEST_F(Jobs, FinishedJobsAreDeleted) {
     run(kDayMs - 1000);
     EXPECT_EQ(sql("SELECT count(*) FROM sluice_jobs"), 3);
     run(1000);
-    if (url_ == nullptr && day == 1) pages = sql("PRAGMA page_count");
   }
   EXPECT_EQ(ask("status", failed).code, 404);
   EXPECT_EQ(sql("SELECT count(*) FROM sluice_data"), 0);
   EXPECT_EQ(daemon_->broker.active()->ledger.usage().tenants().at(1).bytes, 0);
-  EXPECT_EQ(url_ == nullptr ? sql("PRAGMA page_count") : 0, pages);
+  run(2000);
+  EXPECT_EQ(pages(), at_start);
 }
 
 TEST(JobVault, HidesAndBindsEachPart) {
