@@ -1,4 +1,5 @@
-// Checks the tenants that have enabled durable jobs. Any thread; no state.
+// Checks the tenants that have enabled durable jobs.
+// Any thread; no state.
 #pragma once
 
 #include "config/load/reader.hpp"

@@ -1,4 +1,5 @@
-// What the table of problems knows about durable jobs. Plain values; any thread.
+// What the table of problems knows about durable jobs.
+// Plain values; any thread.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,5 @@
-// Metrics of durable jobs. Only the router of the active sluice-jobs has values. Any thread.
+// Metrics of durable jobs. Only the router of the active sluice-jobs has values.
+// Any thread.
 #pragma once
 
 #include "controlplane/api/metrics/family.hpp"

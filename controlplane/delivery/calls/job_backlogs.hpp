@@ -1,4 +1,5 @@
-// The durable jobs of each destination service. Plain values; any thread.
+// The durable jobs of each destination service.
+// Plain values; any thread.
 #pragma once
 
 #include <algorithm>
