@@ -119,6 +119,7 @@ done
 jq -sc 'group_by([.name, .params])[] | (map(.value) | sort) as $values | .[0] | del(.value) +
   {min: $values[0], median: $values[($values | length) / 2 | floor], max: $values[-1], runs: ($values | length)}' \
   "$work/values" >&3
+for name in "${!pid_of[@]}"; do check "$name has run to the end" alive "$name"; done
 for name in "${!pid_of[@]}"; do kill9 "$name" 2>/dev/null; done
 rm -rf "${disk:?}"/*
 finish

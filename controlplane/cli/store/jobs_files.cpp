@@ -20,8 +20,9 @@ class JobsDirectory {
   explicit JobsDirectory(const config::Jobs& jobs) : jobs_(jobs) {}
 
   Result<JobsFiles> open() {
-    directory_ = UniqueFd(::open(jobs_.directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    if (!directory_ && errno == ENOENT) return JobsFiles();
+    const int opened = ::open(jobs_.directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (opened < 0 && errno == ENOENT) return JobsFiles();
+    directory_ = UniqueFd(opened);
     if (!directory_ || ::fstat(directory_.get(), &found_.directory) != 0)
       return config::file_error("cannot open", jobs_.directory);
     if (!has("jobs.key") && !has("jobs.db") && !has("jobs.expected")) return JobsFiles();

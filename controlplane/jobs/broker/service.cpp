@@ -93,7 +93,7 @@ void Service::begin(Exchange& exchange) {
             exchange, Code::kDenied,
             "a job runs with the rights of a service, so submit it with that service's pass");
       request.id = ledger_.vault().job_id(exchange.lane, request.key);
-      if (authorize(exchange, &exchange.lane)) look_up(exchange, &Service::submit);
+      if (authorize(exchange, exchange.lane)) look_up(exchange, &Service::submit);
       return;
     case Request::kResult:
       return await_end(exchange);
@@ -138,20 +138,23 @@ void Service::look_up(const Exchange& exchange, Step step, std::optional<Kind> d
                          });
 }
 
-// Unless the job exists and the caller has the rights to it, this ends the exchange and returns
-// false.
-bool Service::authorize(const Exchange& exchange, const LaneKey* job) {
+void Service::reject_unknown(const Exchange& exchange) {
   const LaneKey& caller = exchange.lane;
-  if (job == nullptr || job->tenant != caller.tenant ||
-      (job->service != caller.service && !is_operator(caller))) {
-    reject(exchange, Code::kNotFound,
-           fmt::format("{} has no job {}", is_operator(caller) ? "the tenant" : caller.service,
-                       to_string(exchange.request.id)));
+  reject(exchange, Code::kNotFound,
+         fmt::format("{} has no job {}", is_operator(caller) ? "the tenant" : caller.service,
+                     to_string(exchange.request.id)));
+}
+
+// Unless the caller has the rights to the job, this ends the exchange and returns false.
+bool Service::authorize(const Exchange& exchange, const LaneKey& job) {
+  const LaneKey& caller = exchange.lane;
+  if (job.tenant != caller.tenant || (job.service != caller.service && !is_operator(caller))) {
+    reject_unknown(exchange);
     return false;
   }
-  if (is_operator(caller) || may_address(exchange.message->caller->claims(), job->destination))
+  if (is_operator(caller) || may_address(exchange.message->caller->claims(), job.destination))
     return true;
-  reject(exchange, Code::kDenied, fmt::format("this pass may not call {}", job->destination));
+  reject(exchange, Code::kDenied, fmt::format("this pass may not call {}", job.destination));
   return false;
 }
 
@@ -236,7 +239,8 @@ void Service::submit(Exchange& exchange, Row* row) {
 }
 
 void Service::show(Exchange& exchange, Row* row) {
-  if (!authorize(exchange, row != nullptr ? &row->lane : nullptr)) return;
+  if (row == nullptr) return reject_unknown(exchange);
+  if (!authorize(exchange, row->lane)) return;
   if (exchange.request.operation == Request::kResult && row->header.state == State::kDone) {
     if (const auto result = ledger_.result_of(*row))
       return reply(exchange.number, status_of(*row)
@@ -254,7 +258,7 @@ void Service::await_end(Exchange& exchange) {
   const OpenJob* job =
       exchange.request.wait_ms != 0 ? scheduler_.find(exchange.request.id) : nullptr;
   if (job == nullptr) return look_up(exchange, &Service::show, Kind::kResult);
-  if (!authorize(exchange, &job->lane->key)) return;
+  if (!authorize(exchange, job->lane->key)) return;
   if (waiters_of_[exchange.lane] >= kMaxWaiters)
     return reject(exchange, Code::kLimit, "a service can wait for at most 1000 results at a time");
   ++waiters_of_[exchange.lane];
@@ -279,7 +283,7 @@ void Service::advance() {
 void Service::cancel(Exchange& exchange, Row* row) {
   OpenJob* job = scheduler_.find(exchange.request.id);
   if (job == nullptr) return show(exchange, row);
-  if (!authorize(exchange, &job->lane->key)) return;
+  if (!authorize(exchange, job->lane->key)) return;
   scheduler_.fail(*job, {.reason = SLUICE_CANCELLED, .text = "the job was cancelled"});
   look_up(exchange, &Service::show);
 }
@@ -288,7 +292,7 @@ void Service::retry(Exchange& exchange, Row* row) {
   if (row == nullptr || row->header.state < State::kFailed ||
       scheduler_.find(row->header.id) != nullptr)
     return show(exchange, row);
-  if (!authorize(exchange, &row->lane)) return;
+  if (!authorize(exchange, row->lane)) return;
   auto terms = ledger_.terms_of(*row);
   if (!terms) return reject(exchange, Code::kConflict, damage_failure().text);
   if (std::string limit = ledger_.usage().exceeded(row->lane, 0); !limit.empty())
@@ -306,7 +310,8 @@ void Service::retry(Exchange& exchange, Row* row) {
 }
 
 void Service::erase(Exchange& exchange, Row* row) {
-  if (authorize(exchange, row != nullptr ? &row->lane : nullptr))
+  if (row == nullptr) return reject_unknown(exchange);
+  if (authorize(exchange, row->lane))
     scheduler_.erase(*row, [this, number = exchange.number] { reply(number, "\n"); });
 }
 

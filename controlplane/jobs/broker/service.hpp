@@ -49,7 +49,8 @@ class Service {
   void reply(std::uint64_t number, const Reply& answer);
   void reject(const Exchange& exchange, Code code, std::string text);
   void look_up(const Exchange& exchange, Step step, std::optional<Kind> data = {});
-  bool authorize(const Exchange& exchange, const LaneKey* job);
+  void reject_unknown(const Exchange& exchange);
+  bool authorize(const Exchange& exchange, const LaneKey& job);
   LineWriter status_of(const Row& row);
   std::string confirmation_of(const Row& row, const Terms& terms);
   Journal::OnCommit schedule_on_commit(const Exchange& exchange, const Row& row,
