@@ -40,8 +40,14 @@ bool follows(const StaticAgent& agent, std::string_view key) {
 }
 // A token key that was read from a file is omitted; the path of the file is shown instead.
 bool follows(const Tenant& tenant, std::string_view key) {
+  if (key == "jobs") return !tenant.jobs;  // Earlier releases cannot read this key.
   return (key == "token-key" && !tenant.token_key_file.empty()) ||
          (key == "previous-token-key" && !tenant.previous_token_key_file.empty());
+}
+// Earlier releases cannot read the section of jobs, so it is omitted while it is not used.
+bool follows(const Config& config, std::string_view key) {
+  return key == "jobs" && config.jobs == Jobs() &&
+         std::ranges::none_of(config.tenants, &Tenant::jobs);
 }
 // Earlier releases cannot read the health thresholds, so their defaults are omitted.
 bool follows(const Capability& capability, std::string_view key) {
@@ -80,6 +86,7 @@ void append(Value& map, const Key<S, T>& key, const S& object) {
 
 template <class S, class T, class Keys>
 void append(Value& map, const Section<S, T, Keys>& section, const S& object) {
+  if (follows(object, section.name)) return;
   map.children.push_back(to_map(section.keys, object.*section.member));
   map.children.back().key = section.name;
 }

@@ -57,6 +57,7 @@ const std::map<std::string, std::vector<Words>> kBeside = {
     {"routes[0].via", {kAddSubnet, kAddRoute}},
     {"routes[0].port", {kAddSubnet, kAddRoute}},
     {"tenants[0].burst", {{"set", "tenants[0].rate", "5"}}},
+    {"tenants[0].jobs", {{"set", "tenants[0].seal", "offered"}}},
     {"rules[0].match", {{"delete", "rules[0].literal"}}},
     {"rules[0].unreadable", {{"delete", "rules[0].literal"}}},
     {"rules[0].class", {{"set", "rules[0].action", "class"}}},
@@ -103,6 +104,10 @@ class EachKey : public testing::Test {
     }
     if (key.starts_with("cluster.") && key != "cluster.encryption") {
       EXPECT_EQ(configure({"set", "cluster.encryption", "false"}).status, cli::kDone);
+    }
+    if (key == "tenants[0].jobs") {
+      const std::string file = "tenants[0].token-key-file";
+      EXPECT_EQ(configure({"set", file, prepare(file, info)}).status, cli::kDone);
     }
     if (const auto known = kValues.find(key); known != kValues.end()) return known->second;
     if (!key.ends_with("-file")) return sample(info);

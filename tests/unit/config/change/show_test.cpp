@@ -85,7 +85,7 @@ TEST(Show, HasEveryDefault) {
   EXPECT_EQ(shown["api"]["socket"].as<std::string>(), "/run/sluice/api.sock");
   EXPECT_EQ(shown["metrics"]["listen"].as<std::string>(), "127.0.0.1:9464");
   EXPECT_EQ(shown["tenants"].size(), 0U);
-  EXPECT_EQ(shown.size(), 19U);  // agents-file is shown only when there is one
+  EXPECT_EQ(shown.size(), 18U);  // agents-file is shown only when there is one
 }
 
 TEST(Show, NeverASecret) {
