@@ -38,7 +38,9 @@ Status Database::check_id(const std::string& id) {
       ErrorCode::kInvalidArgument,
       fmt::format(
           "the database {}; restore the previous one, or delete {} to continue without its jobs",
-          id.empty() ? "has vanished" : "is not the one that this daemon used before", file));
+          id.empty() ? "has vanished, or has been replaced by an empty one"
+                     : "is not the one that this daemon used before",
+          file));
 }
 
 Result<std::vector<Sql::Table>> Database::create(const Sql::Statement& select) {
@@ -126,8 +128,7 @@ Result<bool> Database::commit(std::span<const Change> changes, const StoredClock
   std::vector<Sql::Statement> statements{
       {kFence, {term_, beat_, term_, leader, clock.now_ms, clock.skew_ms}}};
   // Changes that have landed may not be replicated yet. They are once a later commit succeeds.
-  for (const Change& change : changes.first(has_landed_ ? 0 : changes.size()))
-    add_statements(change, statements);
+  if (!has_landed_) add_statements(changes, statements);
   const auto tables = sql_->run(statements, Sql::kWrite);
   if (!tables) return disconnect(tables.error());
   ++beat_;

@@ -6,7 +6,7 @@
 #include <optional>
 #include <tuple>
 #include <utility>
-#include "controlplane/jobs/store/sql.hpp"
+#include "controlplane/jobs/store/postgres_bulk.hpp"
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/text.hpp"
 
@@ -26,16 +26,19 @@ class Postgres final : public Sql {
   // The statements before a sync point form one transaction, which takes one round trip.
   Result<std::vector<Table>> run(std::span<const Statement> statements, Mode mode) override {
     // The server's default must not weaken durability, and a lock must not pile up connections.
+    // The tables grow faster than their statistics, so the planner must always use the indexes.
     const Statement settings{
         "SELECT set_config('lock_timeout', '4s', true), CASE current_setting('synchronous_commit') "
-        "WHEN 'off' THEN set_config('synchronous_commit', 'on', true) END"};
-    bool is_sent = mode == kRead || send(settings);
-    for (const Statement& statement : statements)
-      is_sent = is_sent && send(statement);
+        "WHEN 'off' THEN set_config('synchronous_commit', 'on', true) END, "
+        "set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true)"};
+    const std::vector<Bulk> bulks = bulks_of(statements);
+    bool is_sent = mode == kRead || send({&settings, 1});
+    for (const Bulk bulk : bulks)
+      is_sent = is_sent && send(bulk);
     if (!is_sent || PQpipelineSync(handle_.get()) != 1) return connection_error();
-    auto tables = receive();
-    if (tables && mode == kWrite) tables->erase(tables->begin());
-    return tables;
+    auto results = receive();
+    if (!results) return results;
+    return tables_of(bulks, std::span(*results).last(bulks.size()));
   }
 
   void abort_stale_writers() override {
@@ -48,33 +51,26 @@ class Postgres final : public Sql {
   }
 
  private:
-  static constexpr Oid kBytea = 17;
-  static constexpr Oid kBigint = 20;
   static constexpr int kSilenceMs = 5000;
 
   std::unexpected<Error> connection_error() const {
     return std::unexpected(postgres_error(PQerrorMessage(handle_.get())));
   }
 
-  bool send(const Statement& statement) {
-    const std::size_t count = statement.values.size();
-    std::vector<Big64> numbers(count);
-    std::vector<Oid> types(count, kBigint);
-    std::vector<const char*> values(count);
-    std::vector<int> lengths(count, sizeof(Big64));
-    const std::vector<int> binary(count, 1);
-    for (std::size_t i = 0; i < count; ++i) {
-      if (const auto* bytes = std::get_if<std::string_view>(&statement.values[i])) {
-        types[i] = kBytea;
-        values[i] = bytes->empty() ? nullptr : bytes->data();
-        lengths[i] = static_cast<int>(bytes->size());
-      } else {
-        numbers[i].set(static_cast<std::uint64_t>(std::get<std::int64_t>(statement.values[i])));
-        values[i] = reinterpret_cast<const char*>(&numbers[i]);
-      }
+  bool send(Bulk bulk) {
+    const std::vector<Parameter> parameters = parameters_of(bulk);
+    std::vector<Oid> types;
+    std::vector<const char*> values;
+    std::vector<int> lengths;
+    for (const auto& [type, bytes] : parameters) {
+      types.push_back(type);
+      values.push_back(bytes.empty() ? nullptr : bytes.data());
+      lengths.push_back(static_cast<int>(bytes.size()));
     }
-    return PQsendQueryParams(handle_.get(), statement.text, static_cast<int>(count), types.data(),
-                             values.data(), lengths.data(), binary.data(), 1) == 1;
+    const std::vector<int> binary(types.size(), 1);
+    return PQsendQueryParams(handle_.get(), bulk.size() == 1 ? bulk[0].text : bulk[0].bulk_text,
+                             static_cast<int>(types.size()), types.data(), values.data(),
+                             lengths.data(), binary.data(), 1) == 1;
   }
 
   Status await_result() {

@@ -19,6 +19,10 @@ class Sql {
   struct Statement {
     const char* text;  // must have static storage, because its address identifies it
     std::vector<Value> values = {};
+    // PostgreSQL runs consecutive statements with the same `bulk_text` as this one statement, in
+    // which each parameter is an array. They must not change the same row twice. In a result, an
+    // additional last column numbers each row's statement from 1.
+    const char* bulk_text = nullptr;
   };
   struct Cell {
     std::int64_t number = 0;

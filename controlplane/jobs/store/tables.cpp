@@ -1,7 +1,10 @@
 #include "controlplane/jobs/store/tables.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
+#include <iterator>
+#include <unordered_set>
 #include <utility>
 
 namespace sluice::jobs {
@@ -67,8 +70,11 @@ Status read_data(Sql& sql, std::span<Row* const> rows) {
   std::vector<Sql::Statement> statements;
   statements.reserve(rows.size());
   for (const Row* row : rows) {
-    statements.push_back({"SELECT bytes FROM sluice_data WHERE seq = $1 AND kind = $2",
-                          {row->header.seq, std::to_underlying(row->parts.kind)}});
+    statements.push_back(
+        {"SELECT bytes FROM sluice_data WHERE seq = $1 AND kind = $2",
+         {row->header.seq, std::to_underlying(row->parts.kind)},
+         "SELECT bytes, n FROM unnest($1, $2) WITH ORDINALITY AS v (v1, v2, n), LATERAL (SELECT "
+         "bytes FROM sluice_data WHERE seq = v1 AND kind = v2 LIMIT 1) AS data"});
   }
   auto tables = sql.run(statements, Sql::kRead);
   if (!tables) return std::unexpected(tables.error());
@@ -76,6 +82,55 @@ Status read_data(Sql& sql, std::span<Row* const> rows) {
     if (Sql::Table& table = (*tables)[i]; !table.empty())
       rows[i]->parts.data = std::move(table[0][0].bytes);
   return {};
+}
+
+enum Group : std::uint8_t { kDeleteData, kDelete, kUpdate, kInsert, kWriteData, kGroupCount };
+using Groups = std::array<std::vector<Sql::Statement>, kGroupCount>;
+
+// In a join, "= ANY" keeps PostgreSQL from reading a table that its statistics show as small.
+void add_change(const Change& change, Groups& groups) {
+  const auto& [job, lane, parts] = change.row;
+  if (change.action == Change::kEndRestore)
+    return groups[kUpdate].push_back({"UPDATE sluice_head SET restored = 0"});
+  if (change.action == Change::kErase || parts.kind == Kind::kResult)
+    groups[kDeleteData].push_back({"DELETE FROM sluice_data WHERE seq = $1",
+                                   {job.seq},
+                                   "DELETE FROM sluice_data WHERE seq = ANY ($1)"});
+  if (change.action == Change::kErase)
+    return groups[kDelete].push_back({"DELETE FROM sluice_jobs WHERE seq = $1",
+                                      {job.seq},
+                                      "DELETE FROM sluice_jobs WHERE seq = ANY ($1)"});
+  std::vector<Sql::Value> values{job.seq,        std::to_underlying(job.state),
+                                 job.attempts,   job.losses,
+                                 job.due_ms,     job.delete_ms,
+                                 job.data_bytes, job.checkpoint_bytes,
+                                 parts.terms,    parts.error};
+  if (change.action == Change::kInsert) {
+    values.insert(values.end(), {value_of(job.id), lane.tenant, lane.service, lane.destination});
+    groups[kInsert].push_back(
+        {"INSERT INTO sluice_jobs VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, "
+         "$14)",
+         std::move(values),
+         "INSERT INTO sluice_jobs SELECT * FROM unnest($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, "
+         "$11, $12, $13, $14)"});
+  } else {
+    groups[kUpdate].push_back(
+        {"UPDATE sluice_jobs SET state = $2, attempts = $3, losses = $4, due_ms = $5, delete_ms = "
+         "$6, data_bytes = $7, checkpoint_bytes = $8, terms = COALESCE($9, terms), error = "
+         "COALESCE($10, error) WHERE seq = $1",
+         std::move(values),
+         "UPDATE sluice_jobs SET state = v2, attempts = v3, losses = v4, due_ms = v5, delete_ms = "
+         "v6, data_bytes = v7, checkpoint_bytes = v8, terms = COALESCE(v9, terms), error = "
+         "COALESCE(v10, error) FROM unnest($1, $2, $3, $4, $5, $6, $7, $8, $9, $10) AS v (v1, v2, "
+         "v3, v4, v5, v6, v7, v8, v9, v10) WHERE seq = v1 AND seq = ANY ($1)"});
+  }
+  if (parts.data.empty()) return;
+  groups[kWriteData].push_back(
+      {"INSERT INTO sluice_data VALUES ($1, $2, $3) ON CONFLICT (seq, kind) DO UPDATE SET bytes = "
+       "excluded.bytes",
+       {job.seq, std::to_underlying(parts.kind), parts.data},
+       "INSERT INTO sluice_data SELECT * FROM unnest($1, $2, $3) ON CONFLICT (seq, kind) DO UPDATE "
+       "SET bytes = excluded.bytes"});
 }
 
 }  // namespace
@@ -92,40 +147,27 @@ std::vector<Sql::Statement> schema_statements() {
       {"CREATE TABLE sluice_data (seq BIGINT, kind BIGINT, bytes BYTEA, PRIMARY KEY (seq, kind))"}};
 }
 
-void add_statements(const Change& change, std::vector<Sql::Statement>& statements) {
-  const auto& [job, lane, parts] = change.row;
-  if (change.action == Change::kEndRestore)
-    return statements.push_back({"UPDATE sluice_head SET restored = 0"});
-  if (change.action == Change::kErase || parts.kind == Kind::kResult)
-    statements.push_back({"DELETE FROM sluice_data WHERE seq = $1", {job.seq}});
-  if (change.action == Change::kErase)
-    return statements.push_back({"DELETE FROM sluice_jobs WHERE seq = $1", {job.seq}});
-  Sql::Statement write{
-      "UPDATE sluice_jobs SET state = $2, attempts = $3, losses = $4, due_ms = $5, delete_ms = $6, "
-      "data_bytes = $7, checkpoint_bytes = $8, terms = COALESCE($9, terms), error = COALESCE($10, "
-      "error) WHERE seq = $1",
-      {job.seq, std::to_underlying(job.state), job.attempts, job.losses, job.due_ms, job.delete_ms,
-       job.data_bytes, job.checkpoint_bytes, parts.terms, parts.error}};
-  if (change.action == Change::kInsert) {
-    write.text =
-        "INSERT INTO sluice_jobs VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, "
-        "$14)";
-    write.values.insert(write.values.end(),
-                        {value_of(job.id), lane.tenant, lane.service, lane.destination});
+void add_statements(std::span<const Change> changes, std::vector<Sql::Statement>& statements) {
+  while (!changes.empty()) {
+    // Changes of different jobs are independent, so their statements can be grouped.
+    std::unordered_set<std::int64_t> jobs;
+    Groups groups;
+    for (; !changes.empty() && jobs.insert(changes.front().row.header.seq).second;
+         changes = changes.subspan(1))
+      add_change(changes.front(), groups);
+    for (auto& group : groups)
+      std::ranges::move(group, std::back_inserter(statements));
   }
-  statements.push_back(std::move(write));
-  if (parts.data.empty()) return;
-  statements.push_back(
-      {"INSERT INTO sluice_data VALUES ($1, $2, $3) ON CONFLICT (seq, kind) DO UPDATE SET bytes = "
-       "excluded.bytes",
-       {job.seq, std::to_underlying(parts.kind), parts.data}});
 }
 
 Result<std::vector<std::optional<Row>>> find_rows(Sql& sql, std::span<const Lookup> lookups) {
   std::vector<Sql::Statement> statements;
   statements.reserve(lookups.size());
   for (const Lookup& lookup : lookups)
-    statements.push_back({"SELECT * FROM sluice_jobs WHERE id = $1", {value_of(lookup.id)}});
+    statements.push_back({"SELECT * FROM sluice_jobs WHERE id = $1",
+                          {value_of(lookup.id)},
+                          "SELECT job.*, n FROM unnest($1) WITH ORDINALITY AS v (v1, n), LATERAL "
+                          "(SELECT * FROM sluice_jobs WHERE id = v1 LIMIT 1) AS job"});
   auto tables = sql.run(statements, Sql::kRead);
   if (!tables) return std::unexpected(tables.error());
   std::vector<std::optional<Row>> rows(lookups.size());

@@ -12,8 +12,8 @@ namespace sluice::jobs {
 inline constexpr std::int64_t kSchemaVersion = 1;
 
 std::vector<Sql::Statement> schema_statements();
-// The statements refer to the bytes of the change.
-void add_statements(const Change& change, std::vector<Sql::Statement>& statements);
+// The statements refer to the bytes of the changes.
+void add_statements(std::span<const Change> changes, std::vector<Sql::Statement>& statements);
 
 // Returns one entry per lookup. It stops early after 32 MiB, and omits data that is unreadable.
 Result<std::vector<std::optional<Row>>> find_rows(Sql& sql, std::span<const Lookup> lookups);

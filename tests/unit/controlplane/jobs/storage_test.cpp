@@ -203,5 +203,26 @@ TEST(JobVault, HidesAndBindsEachPart) {
   EXPECT_NE(id, vault.job_id({1, "a/b/ck", "@work"}, "ey"));
 }
 
+TEST_F(Jobs, ABatchKeepsItsJobsApartAndTheChangesOfEachJobInOrder) {
+  std::vector<std::shared_ptr<Answer>> answers(300);
+  for (std::size_t i = 0; i < answers.size(); ++i)
+    answers[i] = daemon_->send(submission("", std::string(i, '\0')));
+  for (run(); !daemon_->offers.empty(); run()) {
+    for (const auto& [token, offer] : std::map(daemon_->offers)) {
+      daemon_->accept(token);
+      daemon_->send("op=save&id=" + attempt(to_string(offer.option.id), token) + "\nhalf");
+      daemon_->answer(token, offer.body->payload);
+    }
+  }
+  for (auto& answer : answers) {
+    daemon_->send("op=status&id=" + to_string(Id()));
+    answer = daemon_->send("op=result&id=" + answer->fields["id"]);
+  }
+  run();
+  for (std::size_t i = 0; i < answers.size(); ++i)
+    EXPECT_EQ(answers[i]->bytes, std::string(i, '\0'));
+  EXPECT_EQ(sql("SELECT count(*) FROM sluice_data"), 300);
+}
+
 }  // namespace
 }  // namespace sluice::jobs::simulated
