@@ -38,7 +38,8 @@ class FieldReader {
     if (read.ec == std::errc{} && read.ptr == end && value >= least && value <= most) return value;
     reject(std::is_integral_v<T>
                ? fmt::format("'{}' must be an integer from {} to {}", name, least, most)
-               : fmt::format("'{}' must be between {} seconds and 30 days", name, least));
+               : fmt::format("'{}' must be a number of seconds from {} to 2592000 (30 days)", name,
+                             least));
     return fallback;
   }
   std::int64_t duration_ms(std::string_view name, double least_s = 0, double fallback_s = 0) {
@@ -68,7 +69,9 @@ std::string read_destination(FieldReader& fields) {
   const auto options = agentlib::options_for(to);
   if (to.contains(agent::kPassPrefix)) fields.reject("the destination contains a pass");
   if (!options) {
-    fields.reject(options.error().message());
+    const bool lacks_mark = agentlib::options_for('@' + to).has_value();
+    fields.reject(options.error().message() +
+                  (lacks_mark ? "; for a capability, write '@' before its name" : ""));
     return {};
   }
   if (options->to.all) fields.reject("a job cannot go to all replicas; use '@' instead of '*'");

@@ -1,6 +1,7 @@
 // The routes of durable jobs. Each request becomes one operation of the jobs protocol.
 #include <algorithm>
 #include <array>
+#include <set>
 #include <utility>
 
 #include "dataplane/gateway/agents/agent.hpp"
@@ -119,6 +120,23 @@ class JobCall final : public Handler {
   std::unique_ptr<Call> call_;  // borrows the operation's payload
 };
 
+constexpr std::array kDaemonOptions{"key",      "delay",    "attempts", "attempt_timeout",
+                                    "lifetime", "priority", "type"};
+constexpr std::array kGatewayOptions{"mode", "conversation", "timeout", "wait", "A2A-Version"};
+
+// A mistyped delay or key must not yield a job that runs at once, or twice.
+std::optional<std::string> wrong_parameter(std::string_view query) {
+  for (std::set<std::string_view> seen; !query.empty();) {
+    std::string_view pair = cut(query, '&');
+    if (pair.empty()) continue;
+    const std::string_view name = cut(pair, '=');
+    const bool is_known =
+        std::ranges::count(kDaemonOptions, name) + std::ranges::count(kGatewayOptions, name) != 0;
+    if (!is_known || !seen.insert(name).second) return percent_encoded(name.substr(0, 40));
+  }
+  return std::nullopt;
+}
+
 // The daemon checks the values.
 Parsed read_submission(const Request& request) {
   auto address = address_of(request.path);
@@ -126,10 +144,11 @@ Parsed read_submission(const Request& request) {
   if (address->member) return rejection("a job cannot name a replica of a capability; use /agent/");
   if (request.body.size() > jobs::kMaxPayloadBytes)
     return rejection("the payload of a job can have at most 15 MiB", Refusal::kTooLarge);
+  if (const auto name = wrong_parameter(request.query))
+    return rejection("the parameter '" + *name + "' is repeated, or is not an option of jobs");
   jobs::Fields fields{{"to", address->to}};
   if (const std::uint16_t type = a2a_version_of(request)) fields["type"] = std::to_string(type);
-  for (const char* name :
-       {"key", "delay", "attempts", "attempt_timeout", "lifetime", "priority", "type"})
+  for (const char* name : kDaemonOptions)
     if (auto value = request.parameter(name)) fields[name] = *std::move(value);
   if (const auto text = request.parameter("conversation"))
     fields["conversation"] = std::to_string(agent::conversation_key(*text));

@@ -202,8 +202,8 @@ std::expected<std::uint64_t, Failure> Operation::after_failure(Failure failure,
       (is_down || code == jobs::Code::kLimit) && !(has_random_key_ && may_have_arrived_);
   if (failure.reason == SLUICE_UNREACHABLE) {
     failure.text =
-        "sluice-jobs is unreachable; to enable jobs, run `sluice setup --jobs` on a router and set "
-        "`jobs: true` for the tenant (" +
+        "sluice-jobs is unreachable; check `sluice status` on a router, or enable jobs for this "
+        "tenant with `sluice setup --jobs` (" +
         failure.text + ')';
   }
   return std::unexpected(std::move(failure));

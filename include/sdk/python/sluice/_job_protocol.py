@@ -132,8 +132,8 @@ class Operation:
             return min(self._pause, left / 2)
         text = str(error)
         if error.reason == "unreachable":
-            text = ("sluice-jobs is unreachable; to enable jobs, run `sluice setup --jobs` on a router and set "
-                    f"`jobs: true` for the tenant ({text})")
+            text = ("sluice-jobs is unreachable; check `sluice status` on a router, or enable jobs for this tenant "
+                    f"with `sluice setup --jobs` ({text})")
         retryable = (is_down or code == _LIMIT) and not (self._has_random_key and self._may_have_arrived)
         raise Error(text, _REASON_OF_CODE.get(code, error.reason), delivered, retryable, code) from None
 

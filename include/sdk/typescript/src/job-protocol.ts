@@ -172,8 +172,8 @@ export class JobOperation {
       this.#pauseMs = Math.min(2 * this.#pauseMs, 1000);
       return Math.min(this.#pauseMs, leftMs / 2);
     }
-    const text = reason !== 'unreachable' ? message : 'sluice-jobs is unreachable; to enable jobs, run ' +
-      `\`sluice setup --jobs\` on a router and set \`jobs: true\` for the tenant (${message})`;
+    const text = reason !== 'unreachable' ? message : 'sluice-jobs is unreachable; check `sluice status` on a ' +
+      `router, or enable jobs for this tenant with \`sluice setup --jobs\` (${message})`;
     const retryable = (isDown || code === LIMIT) && !(this.hasRandomKey && this.#mayHaveArrived);
     throw new SluiceError(text, REASON_OF_CODE[code] ?? reason, this.#mayHaveArrived ? 'unknown' : 'no', retryable,
       code);

@@ -36,7 +36,7 @@ struct JobRoutes : testing::Test {
 TEST_F(JobRoutes, ASubmissionBecomesOneLineAndGetsItsLocation) {
   const auto& client = send({"POST",
                              "/any/a/b",
-                             "mode=job&delay=1.5&op=delete&conversation=chat",
+                             "mode=job&delay=1.5&conversation=chat",
                              {{"idempotency-key", "\"k&to=x\""}},
                              "body"});
   EXPECT_EQ(fleet.calls.at(0).to, "@sluice/jobs");
@@ -92,6 +92,8 @@ TEST_F(JobRoutes, BadRequestsReachNoDaemon) {
   EXPECT_EQ(send({"GET", kPath + "/result", "timeout=-1"}).status, 400U);
   for (const std::string& path : std::vector<std::string>{"/all/a", "/publish", "/any/a/@" + kId})
     EXPECT_EQ(send({"POST", path, "mode=job"}).status, 400U) << path;
+  for (const char* query : {"mode=job&op=delete", "mode=job&dealy=5", "mode=job&delay=1&delay=2"})
+    EXPECT_EQ(send({"POST", "/any/a", query}).status, 400U) << query;
   EXPECT_EQ(send({"POST", "/any/a", "mode=job&key=a", {{"idempotency-key", "b"}}}).status, 400U);
   EXPECT_EQ(send({"POST", "/any/a", "mode=job", {}, std::string((15 << 20) + 1, 'x')}).status,
             413U);
