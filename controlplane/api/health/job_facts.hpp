@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,7 @@ struct JobFacts {
   std::string store_error;
   bool is_split = false;
   std::string nearly_full;
+  std::map<std::string, std::uint64_t> with_previous_key;  // open jobs, by the tenant's name
   std::vector<Service> services;
 };
 

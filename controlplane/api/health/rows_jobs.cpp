@@ -46,6 +46,12 @@ void jobs_nearly_full(const Facts& facts, Found& found) {
     found.add("jobs", "a limit is nearly reached: " + facts.jobs.nearly_full);
 }
 
+void jobs_previous_key(const Facts& facts, Found& found) {
+  for (const auto& [tenant, count] : facts.jobs.with_previous_key)
+    found.add("jobs", fmt::format("removing the previous key of tenant {} would fail {}", tenant,
+                                  quantities::counted(count, "open job")));
+}
+
 // The findings name a service, so they do not fail `sluice status --strict`.
 void add_services(const Facts& facts, std::uint64_t JobFacts::Service::* count,
                   std::string_view state, std::string_view detail, std::string_view remedy,
@@ -98,6 +104,10 @@ constexpr Row kRows[] = {
      "Stored jobs use more than 80 % of a limit",
      "add replicas, delete finished jobs with `sluice job delete`, or raise the limit",
      jobs_nearly_full},
+    {"jobs_previous_key", Severity::kHarms, {"SluiceJobsPreviousKey", "1h"},
+     "Open jobs were submitted with a tenant's previous key, and fail if that key is removed",
+     "wait for the jobs, or run `sluice job retry --state waiting` with each submitter's new pass",
+     jobs_previous_key},
     {"jobs_stalled", Severity::kHarms, {"SluiceJobsStalled"},
      "Jobs have been due for five minutes, and their destination has no replica",
      "start the service, or cancel the jobs with `sluice job cancel`", jobs_stalled},

@@ -1,7 +1,9 @@
 #include "controlplane/api/jobs/job_link.hpp"
 
 #include "config/os/device.hpp"
+#include "controlplane/jobs/link/policy_key.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/base/expression.hpp"
 #include "sluice/base/utf8.hpp"
 
 namespace sluice::controlplane {
@@ -52,6 +54,16 @@ void JobLink::write_settings(jobs::link::Settings& to) const {
   to.set_port(local_port_socket(config));
   for (const config::Tenant& tenant : config.tenants)
     if (tenant.jobs) to.add_tenants(tenant.id);
+  constexpr int kMaxPolicies = 5000;
+  for (const config::Capability& capability : config.capabilities) {
+    if (to.affinities_size() == kMaxPolicies) break;
+    const auto address = Expression::parse(capability.address);
+    if (!address) continue;
+    const std::uint64_t key =
+        jobs::link::policy_key(address->text(), capability.tenant.value_or(0));
+    (*to.mutable_affinities())[key] = capability.policy == config::CapabilityPolicy::kHash ||
+                                      capability.policy == config::CapabilityPolicy::kRange;
+  }
   to.set_directory(config.jobs.directory);
   to.set_database_file(config.jobs.database_file);
   to.set_service_jobs(config.jobs.service_jobs);

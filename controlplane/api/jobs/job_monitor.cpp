@@ -3,6 +3,7 @@
 #include <string>
 
 #include "sluice/agent/job_protocol.hpp"
+#include "sluice/agent/pass.hpp"
 #include "sluice/base/expression.hpp"
 
 namespace sluice::controlplane {
@@ -76,6 +77,15 @@ health::JobFacts JobMonitor::facts(std::uint64_t now_ns) const {
   facts.store_error = report_.store_error();
   facts.is_split = report_.role() == jobs::link::Report::SPLIT;
   facts.nearly_full = report_.nearly_full();
+  for (const jobs::link::Backlog& backlog : report_.tenants()) {
+    const auto tenant = calls_.tenants().find(static_cast<std::uint16_t>(backlog.tenant()));
+    if (tenant == calls_.tenants().end() || tenant->second.previous_token_key.empty()) continue;
+    const std::string& key = tenant->second.previous_token_key;
+    const auto open = backlog.open_by_key().find(
+        agent::key_id({reinterpret_cast<const std::uint8_t*>(key.data()), key.size()}));
+    if (open != backlog.open_by_key().end())
+      facts.with_previous_key[tenant->second.name] = open->second;
+  }
   for (const auto& [key, backlog] : backlogs_.services) {
     if (!served_ns_.contains(key.tenant)) continue;
     facts.services.push_back(

@@ -65,8 +65,10 @@ Outcome apply_to_ids(Context& c, std::string_view op) {
   return found == ids.size() ? kDone : kFailed;
 }
 
-bool is_changed_by(std::string_view op, const JobStatus& job) {
+bool is_changed_by(const Invocation& args, std::string_view op, const JobStatus& job) {
   if (op == "cancel") return job.is_open();
+  // A submitter's retry renews the pass of an open job.
+  if (op == "retry" && job.is_open()) return args.has("state") && !args.has("tenant");
   return op == "delete" || job.state == "failed" || job.state == "cancelled";
 }
 
@@ -85,7 +87,7 @@ Outcome apply_to_matches(Context& c, std::string_view op, std::string_view parti
     if (progress.due(monotonic_ns())) progress.print(counted(changed, "job"));
     std::vector<std::string> ids;
     for (const JobStatus& job : page)
-      if (is_changed_by(op, job)) ids.push_back(job.id);
+      if (is_changed_by(c.args, op, job)) ids.push_back(job.id);
     if (auto done = session.perform_each(op, ids, count); !done)
       return std::unexpected(done.error());
     return true;

@@ -19,6 +19,7 @@ void Scheduler::begin_attempt(OpenJob& job) {
   while (job.token == 0 || attempts_.contains(job.token))
     job.token = random_();
   attempts_[job.token].job = &job;
+  if (job.replica != kUnknownReplica) set_timer(job, kNeverMs);
   job.lane->offered(job);
   attempt_bytes_ += memory_of(job);
   tenants_[job.lane->key.tenant].attempt_bytes += memory_of(job);
@@ -79,7 +80,7 @@ void Scheduler::accepted(std::uint64_t token) {
   const auto attempt = attempts_.find(token);
   if (attempt == attempts_.end() || std::exchange(attempt->second.is_accepted, true)) return;
   OpenJob& job = *attempt->second.job;
-  job.lane->accepted(job);
+  job.lane->accepted(job, transport_.replica_of(token));
   job.lane->missing_since_ms = kNeverMs;
   job.lane->obstacle.clear();
   enqueue(*job.lane);
@@ -90,12 +91,22 @@ void Scheduler::accepted(std::uint64_t token) {
 
 void Scheduler::busy(std::uint64_t token) {
   const auto attempt = attempts_.find(token);
-  if (attempt == attempts_.end() || std::exchange(attempt->second.was_busy, true)) return;
-  Lane& lane = *attempt->second.job->lane;
+  if (attempt == attempts_.end() || attempt->second.is_accepted) return;
+  OpenJob& job = *attempt->second.job;
+  Lane& lane = *job.lane;
+  const Replica replica = transport_.replica_of(token);
+  const auto before = std::exchange(attempt->second.busy_at, replica);
+  if (before == replica) return;
   lane.missing_since_ms = kNeverMs;
   lane.obstacle = "its replicas were busy";
-  for (OpenJob* job : lane.narrow())
-    withdraw(*job);
+  if (transport_.has_affinity(lane.key)) {
+    if (replica == kUnknownReplica) return;  // The next offer will show the replica.
+    if (OpenJob* surplus = lane.wait_for(job, replica)) withdraw(*surplus);
+    return enqueue(lane);
+  }
+  if (before) return;
+  for (OpenJob* surplus : lane.narrow())
+    withdraw(*surplus);
 }
 
 void Scheduler::finished(std::uint64_t token, std::expected<StoredResult, Failure> outcome) {
@@ -122,9 +133,10 @@ void Scheduler::finished(std::uint64_t token, std::expected<StoredResult, Failur
   }
   const Failure& failure = outcome.error();
   if (now_ms() >= job.ends_ms) return expire(job);
+  if (failure.is_released) return requeue(job);
   if (failure.delivered != SLUICE_NOT_DELIVERED || is_final(failure))
     return count_failure(job, failure);
-  // The job goes to the back, because it may be the only one whose shard is missing.
+  // The job goes to the back, because it may be the only one whose replica is unreachable.
   job.header.due_ms = now_ms();
   lane.paused_until_ms = now_ms() + 500;
   lane.missing_since_ms = std::min(lane.missing_since_ms, now_ms());

@@ -3,32 +3,34 @@
 namespace sluice::jobs {
 
 void Lane::remove_due(OpenJob& job) {
-  const auto queue = due_.find(rank_of(job));
+  const auto queue = due_.find(queue_of(job));
   if (queue != due_.end() && queue->second.erase(&job) != 0 && queue->second.empty())
     due_.erase(queue);
 }
 
 OpenJob* Lane::next() const {
-  // An agent that is called by name accepts more requests than it has slots.
+  // An agent of release 0.4.0 that is called by name accepts more jobs than it has slots.
   constexpr std::size_t kMaxByName = 8;
-  if (offers_.size() >= window_ ||
+  if (offers_.size() - waiting_.size() >= window_ ||
       (!key.destination.starts_with('@') && offers_.size() + running_ >= kMaxByName))
     return nullptr;
   // As with live calls, every eighth slot ignores the priority.
   const bool is_by_age = (accepted_ + offers_.size()) % 8 == 7;
   OpenJob* best = nullptr;
-  for (const auto& [rank, queue] : due_) {
+  for (const auto& [queue_key, queue] : due_) {
     OpenJob* first = *queue.begin();
-    if (first->is_suspect() && suspect_ != nullptr) continue;
-    if (best == nullptr || (!is_by_age && first->priority > best->priority) || Older()(first, best))
-      best = first;
+    if ((first->is_suspect() && suspect_ != nullptr) || waiting_.contains(first->replica)) continue;
+    const bool is_better = best == nullptr || (is_by_age || first->priority == best->priority
+                                                   ? Older()(first, best)
+                                                   : first->priority > best->priority);
+    if (is_better) best = first;
   }
   return best;
 }
 
 std::int64_t Lane::oldest_due_ms() const {
   std::int64_t oldest_ms = kNeverMs;
-  for (const auto& [rank, queue] : due_)
+  for (const auto& [queue_key, queue] : due_)
     oldest_ms = std::min(oldest_ms, (*queue.begin())->header.due_ms);
   for (const OpenJob* job : offers_)
     oldest_ms = std::min(oldest_ms, job->header.due_ms);
@@ -37,26 +39,56 @@ std::int64_t Lane::oldest_due_ms() const {
 
 void Lane::offered(OpenJob& job) {
   remove_due(job);
+  job.replica = kUnknownReplica;
   offers_.push_back(&job);
   if (job.is_suspect()) suspect_ = &job;
 }
 
-void Lane::accepted(OpenJob& job) {
+void Lane::accepted(OpenJob& job, Replica worker) {
   constexpr std::size_t kMaxWindow = 64;
+  stop_waiting(job);
   std::erase(offers_, &job);
+  job.replica = worker;
+  ++workers_[worker];
   ++running_;
   ++accepted_;
-  window_ = std::min(window_ + 1, kMaxWindow);
+  window_ = std::min(window_ + 1, std::max(kMaxWindow, workers_.size()));
 }
 
 void Lane::ended(OpenJob& job) {
-  if (std::erase(offers_, &job) == 0) --running_;
+  stop_waiting(job);
   if (suspect_ == &job) suspect_ = nullptr;
+  if (std::erase(offers_, &job) != 0) return;
+  --running_;
+  if (--workers_[job.replica] == 0) workers_.erase(job.replica);
+  job.replica = kUnknownReplica;
+}
+
+void Lane::stop_waiting(const OpenJob& job) {
+  if (const auto found = waiting_.find(job.replica);
+      found != waiting_.end() && found->second == &job)
+    waiting_.erase(found);
+}
+
+OpenJob* Lane::wait_for(OpenJob& job, Replica replica) {
+  stop_waiting(job);
+  job.replica = replica;
+  window_ = narrow_window();
+  const auto [entry, is_only] = waiting_.try_emplace(replica, &job);
+  if (is_only) return nullptr;
+  const bool is_earlier =
+      std::ranges::find(offers_, &job) < std::ranges::find(offers_, entry->second);
+  return is_earlier ? std::exchange(entry->second, &job) : &job;
+}
+
+// More offers than slots would make a live call wait for three jobs. Fewer offers than workers
+// would take long to find the one that has become free.
+std::size_t Lane::narrow_window() const noexcept {
+  return std::max(std::clamp<std::size_t>(running_, 1, 2), workers_.size());
 }
 
 std::vector<OpenJob*> Lane::narrow() {
-  // With a single slot, a second offer would make a live call wait for three jobs.
-  window_ = std::clamp<std::size_t>(running_, 1, 2);
+  window_ = narrow_window();
   return {offers_.begin() + static_cast<std::ptrdiff_t>(std::min(window_, offers_.size())),
           offers_.end()};
 }

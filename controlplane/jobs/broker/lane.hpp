@@ -20,6 +20,7 @@ class Lane;
 struct PassUse {
   std::uint16_t tenant = 0;
   std::uint32_t expires_s = 0;
+  std::uint32_t key = 0;  // the id of the tenant key that has signed the pass
   std::size_t jobs = 0;
   std::string denial;
 };
@@ -32,6 +33,8 @@ struct OpenJob {
   std::int64_t ends_ms = 0;
   std::int64_t timer_ms = 0;
   std::uint64_t token = 0;  // of its attempt, or 0
+  // The replica that runs the job, or the busy one to which the job has affinity.
+  Replica replica = kUnknownReplica;
   std::uint8_t priority = 0;
   std::unique_ptr<Body> body;  // exists during an attempt, and before one if the cache has room
 
@@ -43,18 +46,21 @@ class Lane {
  public:
   explicit Lane(LaneKey its_key) : key(std::move(its_key)) {}
 
-  // A job's header must not change between these two calls.
-  void add_due(OpenJob& job) { due_[rank_of(job)].insert(&job); }
+  // A job's header and replica must not change between these two calls.
+  void add_due(OpenJob& job) { due_[queue_of(job)].insert(&job); }
   void remove_due(OpenJob& job);
   // Returns the job to offer now, if there is one.
   OpenJob* next() const;
   std::int64_t oldest_due_ms() const;
 
   void offered(OpenJob& job);
-  void accepted(OpenJob& job);
+  void accepted(OpenJob& job, Replica worker);
   void ended(OpenJob& job);
   // Narrows the window because the replicas are busy, and returns the offers beyond it.
   std::vector<OpenJob*> narrow();
+  // Notes that only this busy replica can take the offer, which then leaves the window. One offer
+  // waits for each replica, so this returns the later one if there are two.
+  OpenJob* wait_for(OpenJob& job, Replica replica);
   const std::vector<OpenJob*>& offers() const noexcept { return offers_; }
 
   const LaneKey key;
@@ -70,13 +76,18 @@ class Lane {
       return std::tie(a->header.due_ms, a->header.seq) < std::tie(b->header.due_ms, b->header.seq);
     }
   };
-  static int rank_of(const OpenJob& job) noexcept {
-    return 2 * job.priority + (job.is_suspect() ? 1 : 0);
+  using QueueKey = std::pair<Replica, int>;
+  static QueueKey queue_of(const OpenJob& job) noexcept {
+    return {job.replica, 2 * job.priority + (job.is_suspect() ? 1 : 0)};
   }
+  std::size_t narrow_window() const noexcept;
+  void stop_waiting(const OpenJob& job);
 
-  std::map<int, std::set<OpenJob*, Older>> due_;  // by rank; no set is empty
-  std::vector<OpenJob*> offers_;                  // that no worker has accepted, oldest first
-  const OpenJob* suspect_ = nullptr;              // Suspects run one at a time.
+  std::map<QueueKey, std::set<OpenJob*, Older>> due_;  // No set is empty.
+  std::vector<OpenJob*> offers_;                       // that no worker has accepted, oldest first
+  std::map<Replica, OpenJob*> waiting_;                // the offers of wait_for()
+  std::map<Replica, std::size_t> workers_;             // with their numbers of running attempts
+  const OpenJob* suspect_ = nullptr;                   // Suspects run one at a time.
   std::size_t window_ = 2;
   std::size_t running_ = 0;
   std::size_t accepted_ = 0;

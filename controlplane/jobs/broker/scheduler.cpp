@@ -12,19 +12,11 @@ Scheduler::~Scheduler() {
 
 void Scheduler::add(const LaneKey& lane, Header header, const Terms& terms,
                     std::optional<std::string_view> payload) {
-  const auto [pass, is_new] = passes_.try_emplace(terms.claims());
-  if (is_new) {
-    pass->second.tenant = lane.tenant;
-    pass->second.expires_s =
-        agent::read_claims(terms.claims()).value_or(agent::PassClaims()).expires_s;
-  }
   OpenJob& job = jobs_[header.id];
   job = {.header = header,
          .lane = &lanes_.try_emplace(lane, lane).first->second,
-         .pass = pass,
-         .ends_ms = std::min(terms.ends_ms(), ledger_.clock().from_unix_s(pass->second.expires_s)),
          .priority = static_cast<std::uint8_t>(terms.priority())};
-  ++pass->second.jobs;
+  use_pass(job, terms);
   // A job behind a long backlog would occupy the cache for too long.
   if (++job.lane->jobs <= 1000 && payload && header.due_ms <= now_ms() &&
       cache_bytes_ + memory_of(job) <= kMaxCacheBytes) {
@@ -32,6 +24,28 @@ void Scheduler::add(const LaneKey& lane, Header header, const Terms& terms,
     cache_bytes_ += memory_of(job);
   }
   enqueue(job);
+}
+
+void Scheduler::use_pass(OpenJob& job, const Terms& terms) {
+  const auto [pass, is_new] = passes_.try_emplace(terms.claims());
+  if (is_new) {
+    const auto claims = agent::read_claims(terms.claims()).value_or(agent::PassClaims());
+    pass->second = {
+        .tenant = job.lane->key.tenant, .expires_s = claims.expires_s, .key = claims.key};
+  }
+  ++pass->second.jobs;
+  job.pass = pass;
+  job.ends_ms = std::min(terms.ends_ms(), ledger_.clock().from_unix_s(pass->second.expires_s));
+}
+
+void Scheduler::renew(OpenJob& job, const Terms& terms) {
+  const bool waits_for_end = job.timer_ms == job.ends_ms;
+  if (--job.pass->second.jobs == 0) passes_.erase(job.pass);
+  use_pass(job, terms);
+  if (job.body) job.body->terms = terms;
+  set_timer(job, waits_for_end ? kNeverMs : job.timer_ms);
+  ledger_.update(job.lane->key, job.header, job.header, {.terms = &terms});
+  if (job.token != 0) withdraw(job);
 }
 
 OpenJob* Scheduler::find(const Id& id) {
@@ -47,7 +61,11 @@ void Scheduler::set_timer(OpenJob& job, std::int64_t ms) {
 
 void Scheduler::enqueue(OpenJob& job) {
   if (job.header.due_ms > now_ms()) return set_timer(job, job.header.due_ms);
-  set_timer(job, kNeverMs);
+  // A new replica may take over the job's conversation, which only another offer can show. These
+  // offers are limited to about 20 per second and lane, and to 1 MB of payloads per second.
+  const std::int64_t recheck_ms =
+      5000 + static_cast<std::int64_t>(job.lane->jobs) * (50 + job.header.data_bytes / 1000);
+  set_timer(job, job.replica == kUnknownReplica ? kNeverMs : now_ms() + recheck_ms);
   job.lane->add_due(job);
   enqueue(*job.lane);
 }
@@ -90,7 +108,11 @@ void Scheduler::expire(OpenJob& job) {
   const PassUse& pass = job.pass->second;
   if (!pass.denial.empty()) return fail(job, {.reason = SLUICE_DENIED, .text = pass.denial});
   if (now_ms() < job.ends_ms) {
-    if (job.token == 0) return enqueue(job);
+    if (job.token == 0) {
+      job.lane->remove_due(job);
+      job.replica = kUnknownReplica;
+      return enqueue(job);
+    }
     return count_failure(job, {.reason = SLUICE_TIMEOUT,
                                .delivered = SLUICE_DELIVERED,
                                .text = "the attempt did not finish within attempt_timeout"});
@@ -142,7 +164,7 @@ void Scheduler::review() {
     if (!lacks_memory) continue;
     // Offers to busy replicas must not keep the memory from lanes that could make progress.
     for (OpenJob* job : std::vector(lane.offers()))
-      if (attempts_.at(job->token).was_busy) withdraw(*job);
+      if (attempts_.at(job->token).busy_at) withdraw(*job);
   }
 }
 

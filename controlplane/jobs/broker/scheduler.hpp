@@ -7,6 +7,7 @@
 #include <expected>
 #include <map>
 #include <memory>
+#include <optional>
 #include <random>
 #include <set>
 #include <unordered_map>
@@ -28,6 +29,8 @@ class Scheduler {
   void add(const LaneKey& lane, Header header, const Terms& terms,
            std::optional<std::string_view> payload = {});
   OpenJob* find(const Id& id);
+  // Gives an open job the claims of another pass. A running attempt continues with the old pass.
+  void renew(OpenJob& job, const Terms& terms);
   // Ends the job with this failure, or as cancelled.
   void fail(OpenJob& job, Failure failure);
   // Deletes a job in any state.
@@ -61,7 +64,7 @@ class Scheduler {
     OpenJob* job = nullptr;
     std::uint64_t last_save = 0;
     bool is_accepted = false;
-    bool was_busy = false;
+    std::optional<Replica> busy_at;  // where the offer was last turned away
   };
   struct Tenant {
     std::deque<Lane*> lanes;  // that may be able to start an attempt
@@ -72,6 +75,7 @@ class Scheduler {
     return job.header.data_bytes + std::int64_t{4096};
   }
   std::int64_t now_ms() const noexcept { return ledger_.clock().now_ms(); }
+  void use_pass(OpenJob& job, const Terms& terms);
   void set_timer(OpenJob& job, std::int64_t ms);
   void expire(OpenJob& job);
   void enqueue(OpenJob& job);

@@ -125,6 +125,7 @@ void Service::reject(const Exchange& exchange, Code code, std::string text) {
 void Service::reject_all(const Rejection& rejection) {
   waiters_.clear();
   timeouts_.clear();
+  waiting_calls_.clear();
   waiters_of_.clear();
   while (!exchanges_.empty())
     reply(exchanges_.begin()->first, std::unexpected(rejection));
@@ -265,12 +266,19 @@ void Service::await_end(Exchange& exchange) {
   exchange.until_ms = ledger_.clock().now_ms() + exchange.request.wait_ms;
   waiters_.emplace(exchange.request.id, exchange.number);
   timeouts_.emplace(exchange.until_ms, exchange.number);
+  waiting_calls_[{exchange.lane.tenant, exchange.message->id}] = exchange.number;
+}
+
+void Service::abandon(std::uint16_t tenant, std::uint64_t request) {
+  if (const auto call = waiting_calls_.find({tenant, request}); call != waiting_calls_.end())
+    end_wait(call->second);
 }
 
 void Service::end_wait(std::uint64_t number) {
   const Exchange& exchange = exchanges_.at(number);
   waiters_.erase({exchange.request.id, number});
   timeouts_.erase({exchange.until_ms, number});
+  waiting_calls_.erase({exchange.lane.tenant, exchange.message->id});
   if (--waiters_of_[exchange.lane] == 0) waiters_of_.erase(exchange.lane);
   look_up(exchange, &Service::show, Kind::kResult);
 }
@@ -288,10 +296,25 @@ void Service::cancel(Exchange& exchange, Row* row) {
   look_up(exchange, &Service::show);
 }
 
+// An open job takes its submitter's current pass, unless that would end the job sooner.
+void Service::renew(const Exchange& exchange, OpenJob& job, const Row& row) {
+  if (!authorize(exchange, row.lane)) return;
+  const agent::PassClaims& claims = exchange.message->caller->claims();
+  const PassUse& old = job.pass->second;
+  const bool lasts = claims.expires_s >= old.expires_s ||
+                     ledger_.clock().from_unix_s(claims.expires_s) >= job.ends_ms;
+  auto terms = ledger_.terms_of(row);
+  if (terms && lasts && !is_operator(exchange.lane) && old.denial.empty()) {
+    terms->set_claims(stored_claims(claims));
+    if (terms->claims() != job.pass->first) scheduler_.renew(job, *terms);
+  }
+  look_up(exchange, &Service::show);
+}
+
 void Service::retry(Exchange& exchange, Row* row) {
-  if (row == nullptr || row->header.state < State::kFailed ||
-      scheduler_.find(row->header.id) != nullptr)
-    return show(exchange, row);
+  if (OpenJob* job = scheduler_.find(exchange.request.id); job != nullptr && row != nullptr)
+    return renew(exchange, *job, *row);
+  if (row == nullptr || row->header.state < State::kFailed) return show(exchange, row);
   if (!authorize(exchange, row->lane)) return;
   auto terms = ledger_.terms_of(*row);
   if (!terms) return reject(exchange, Code::kConflict, damage_failure().text);

@@ -27,6 +27,8 @@ class Service {
 
   // Calls `on_reply` exactly once, now or later.
   void handle(agentlib::MessagePtr message, OnReply on_reply);
+  // Ends the wait for a result, if its caller has cancelled the request with this id.
+  void abandon(std::uint16_t tenant, std::uint64_t request);
   void reject_all(const Rejection& rejection);
   void advance();
   std::int64_t next_ms() const noexcept {
@@ -57,6 +59,7 @@ class Service {
                                        const Terms& terms);
   void await_end(Exchange& exchange);
   void end_wait(std::uint64_t number);
+  void renew(const Exchange& exchange, OpenJob& job, const Row& row);
 
   void submit(Exchange& exchange, Row* row);
   void show(Exchange& exchange, Row* row);
@@ -72,9 +75,10 @@ class Service {
   std::uint64_t last_number_ = 0;
   std::map<std::uint16_t, std::size_t> held_bytes_;  // of the exchanges, by tenant
   std::map<std::uint16_t, std::size_t> scans_;       // in the journal, by tenant
-  // These three index the exchanges that wait for a job's end.
+  // These members index the exchanges that wait for a job's end.
   std::set<std::pair<Id, std::uint64_t>> waiters_;
   std::set<std::pair<std::int64_t, std::uint64_t>> timeouts_;
+  std::map<std::pair<std::uint16_t, std::uint64_t>, std::uint64_t> waiting_calls_;
   std::map<LaneKey, std::size_t> waiters_of_;
 };
 

@@ -38,6 +38,8 @@ void add_backlog(const Broker::Leadership& leadership, link::Report& report) {
   std::map<std::uint16_t, link::Backlog*> tenants;
   for (const auto& [tenant, counts] : usage.tenants())
     add_counts(*(tenants[tenant] = report.add_tenants()), tenant, counts);
+  for (const auto& [claims, pass] : leadership.scheduler.passes())
+    (*tenants.at(pass.tenant)->mutable_open_by_key())[pass.key] += pass.jobs;
   std::map<std::pair<std::uint16_t, std::string_view>, link::Backlog*> destinations;
   for (const auto& [key, counts] : usage.lanes()) {
     if (counts.open() == 0 && report.destinations_size() >= 10 * kMaxDestinations) continue;

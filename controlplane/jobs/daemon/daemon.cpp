@@ -220,6 +220,7 @@ void Daemon::review_passes() {
 
 void Daemon::take_settings(const link::Settings& settings) {
   static_cast<config::Jobs&>(limits_) = settings_of(settings);
+  dispatcher_.take_settings(settings);
   std::erase_if(servers_, [&](const auto& entry) {
     return std::count(settings.tenants().begin(), settings.tenants().end(), entry.first) == 0;
   });

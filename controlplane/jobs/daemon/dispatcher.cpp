@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 #include "config/process/log.hpp"
+#include "controlplane/jobs/link/policy_key.hpp"
 #include "sluice/base/random.hpp"
 
 namespace sluice::jobs {
@@ -16,6 +17,18 @@ ReplicaFinder* Dispatcher::replicas_of(std::uint16_t tenant) {
 bool Dispatcher::has_replica(const LaneKey& lane) {
   ReplicaFinder* replicas = replicas_of(lane.tenant);
   return replicas != nullptr && replicas->has_replica(lane.destination, port_.now_ns());
+}
+
+void Dispatcher::take_settings(const link::Settings& settings) {
+  affinities_ = {settings.affinities().begin(), settings.affinities().end()};
+}
+
+bool Dispatcher::has_affinity(const LaneKey& lane) {
+  if (affinities_.empty() || !lane.destination.starts_with('@')) return false;
+  const std::string_view address = std::string_view(lane.destination).substr(1);
+  auto found = affinities_.find(link::policy_key(address, lane.tenant));
+  if (found == affinities_.end()) found = affinities_.find(link::policy_key(address, 0));
+  return found != affinities_.end() && found->second;
 }
 
 void Dispatcher::start(const LaneKey& lane, const Body& body, const JobOption& option,
@@ -65,6 +78,16 @@ bool Dispatcher::has_worker(std::uint64_t token) {
   if (const agentlib::Call* call = call_of(token)) return call->receiver() != nullptr;
   const auto attempt = attempts_.find(token);
   return attempt != attempts_.end() && attempt->second.call != 0;  // Its outcome is waiting.
+}
+
+Replica Dispatcher::replica_of(std::uint64_t token) {
+  const agentlib::Call* call = call_of(token);
+  if (call == nullptr) return kUnknownReplica;
+  if (call->peer() != nullptr) return IdHash()(call->peer()->id);
+  const auto* selection = call->as<agentlib::ReplicaSelection>();
+  return selection == nullptr || selection->occupied().empty()
+             ? kUnknownReplica
+             : IdHash()(selection->occupied().back());
 }
 
 // A worker that moves between gateways makes its calls under a second name of the same service.

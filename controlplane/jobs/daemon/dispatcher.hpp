@@ -20,12 +20,15 @@ class Dispatcher final : public Transport {
       : port_(port), control_(control), servers_(servers) {}
 
   bool has_replica(const LaneKey& lane) override;
+  bool has_affinity(const LaneKey& lane) override;
   void start(const LaneKey& lane, const Body& body, const JobOption& option,
              std::int64_t timeout_ms) override;
   bool has_worker(std::uint64_t token) override;
+  Replica replica_of(std::uint64_t token) override;
   bool is_from_worker(std::uint64_t token, const agentlib::Message& request) override;
   void cancel(std::uint64_t token) override;
 
+  void take_settings(const link::Settings& settings);
   void take_pass(const std::string& claims, const agent::Pass& pass);
   // Reports the progress of the attempts. Outcomes wait while the journal has a large backlog.
   void advance(Scheduler& scheduler, const Journal& journal);
@@ -61,6 +64,7 @@ class Dispatcher final : public Transport {
   Port& port_;
   const ControlLink& control_;
   TenantServers& servers_;
+  std::map<std::uint64_t, bool> affinities_;  // as in the settings
   std::unordered_map<std::uint64_t, Attempt> attempts_;
   std::map<std::string, Submitter> submitters_;  // by claims
 };

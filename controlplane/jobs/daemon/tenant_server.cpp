@@ -53,8 +53,11 @@ void TenantServer::advance() {
   if (port_.now_ns() >= survey_ns_ && agent_->is_ready() && knows_enough) survey();
   follow_role();
   if (!agent_->is_touched()) return;
-  while (auto event = agent_->driver().engine().take_event())
+  while (auto event = agent_->driver().engine().take_event()) {
     if (event->kind == SLUICE_EVENT_MESSAGE) take_request(*event);
+    if (event->kind == SLUICE_EVENT_CANCELLED && broker_.active() != nullptr)
+      broker_.active()->service.abandon(pass_.claims.tenant, event->id);
+  }
 }
 
 void TenantServer::survey() {

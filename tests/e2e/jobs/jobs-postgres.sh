@@ -43,6 +43,7 @@ collect abandoned
 
 sed -i 's/min-free-mb: 1/keep-done-s: 5/' "$work/r.yaml"
 ask config reload >"$work/out"
+rest_ms 3000 # The daemon asks for its settings once per second.
 blocks_read() {
   rest_ms 3000 # The server publishes its statistics at the daemon's next transaction.
   sql "SELECT sum(heap_blks_hit + heap_blks_read) FROM pg_statio_user_tables WHERE relname != 'sluice_head'"

@@ -210,11 +210,13 @@ like "revoking a service fails its job" "$(outcome batch "$doomed")" '^failed: .
 
 reload
 becomes "opting out ends the job agents" 0 agents_named e2e/test/web/job-
+warns_of_key() { { ask status || true; } | grep 'removing the previous key of tenant one would fail'; }
 keys="token-key: $new_key, previous-token-key: $old_key"
 reload 'jobs: true'
 becomes "a job survives that, and a new key" waiting state_of web "$waiting"
 like "a pass of the previous key still runs jobs" "$(run_job web @shop/pay)" '^e2e/test/web/job-'
 stop worker
+check "the operator is warned of the jobs that need the previous key" wait_for warns_of_key
 keys="token-key: $new_key"
 reload 'jobs: true'
 issue web web

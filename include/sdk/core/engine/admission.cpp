@@ -38,6 +38,12 @@ Wait Admission::wait(std::uint64_t sent_to, std::uint64_t now_ns) noexcept {
   return std::max(backlog_.wait(now_ns), places_[places_of(sent_to)].wait(now_ns));
 }
 
+// A program that has set no limit has a free thread only as long as it fetches its messages.
+bool Admission::has_free_slot(const Places& places) const noexcept {
+  if (&places == places_.data()) return backlog_.empty() && places.invited == 0;
+  return places.taken + places.waiting.size() + places.invited < places.count;
+}
+
 Admission::Verdict Admission::judge(const Offer& offer, std::uint64_t now_ns) {
   constexpr std::uint64_t kTicketNs = 10 * kNsPerSecond;  // its sender asks other members, too
   if (const auto open = find(offer.ticket.from, offer.ticket.transfer);
@@ -47,7 +53,9 @@ Admission::Verdict Admission::judge(const Offer& offer, std::uint64_t now_ns) {
     return Verdict::kInvited;
   }
   Places& places = places_[places_of(offer.sent_to)];
-  if (places.line.empty() && wait(offer.sent_to, now_ns) == Wait::kNone) return Verdict::kTake;
+  if (places.line.empty() && wait(offer.sent_to, now_ns) == Wait::kNone &&
+      (!offer.ticket.is_job || has_free_slot(places)))
+    return Verdict::kTake;
   if (offer.sender != Sender::kTakesTurns) return judge_older(offer, places, now_ns);
   if (offer.is_request) list(places, offer.ticket, kTicketNs, now_ns);
   return Verdict::kRefuse;
@@ -150,13 +158,18 @@ bool Admission::invite_next(std::uint64_t now_ns) {
   for (Places& places : places_) {
     if (places.line.empty()) continue;
     const Rank turn = places.line.first(places.turns).turn;
-    if (places.wait(now_ns, places.line.at(turn).answer_ns) != Wait::kNone) continue;
+    const OfferTicket& ticket = places.line.at(turn);
+    if (ticket.is_job ? !has_free_slot(places)
+                      : places.wait(now_ns, ticket.answer_ns) != Wait::kNone)
+      continue;
     if (between_lines_.compare(best, {turn, turn.since_ns})) chosen = &places;
   }
   if (chosen == nullptr) return false;
   between_lines_.take(best);
   chosen->turns.take(chosen->line.first(chosen->turns));
-  invite(*chosen, best.turn, Invitation::Holds::kNothing);
+  invite(
+      *chosen, best.turn,
+      chosen->line.at(best.turn).is_job ? Invitation::Holds::kPlace : Invitation::Holds::kNothing);
   return true;
 }
 

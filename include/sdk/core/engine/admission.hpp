@@ -72,6 +72,11 @@ class Admission {
 
   // Offers. How long a further message to this address would wait for its handler.
   Wait wait(std::uint64_t sent_to, std::uint64_t now_ns) noexcept;
+  // An attempt of a job needs a free slot, because its time limit runs from its acceptance, and
+  // because a queue of jobs can take far longer than the recent requests suggest.
+  bool can_start_job(std::uint64_t sent_to) const noexcept {
+    return has_free_slot(places_[places_of(sent_to)]);
+  }
   Verdict judge(const Offer& offer, std::uint64_t now_ns);
   // The request of this offer, or the invited message with this number, will not come.
   void withdraw(const Id& from, std::uint64_t transfer);
@@ -134,6 +139,7 @@ class Admission {
   using Invitations = std::vector<Invitation>;
 
   std::uint32_t places_of(std::uint64_t sent_to) const noexcept;
+  bool has_free_slot(const Places& places) const noexcept;
   Verdict judge_older(const Offer& offer, Places& places, std::uint64_t now_ns);
   void list(Places& places, OfferTicket ticket, std::uint64_t for_ns, std::uint64_t now_ns);
   void unlist(const Id& from, std::uint64_t first, std::uint64_t last);

@@ -105,7 +105,7 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
   // with offers, because the other agent may have assigned it.
   if (frame.offset.get() == 0) return take_refused_offer(peer, frame, reason, now_ns);
   const bool waits = reason == RefuseReason::kBusy;
-  const std::uint64_t wait_ns = busy_wait_ns(peer.sender.path().tries());
+  std::uint64_t wait_ns = busy_wait_ns(peer.sender.path().tries());
   if (reason == RefuseReason::kRestarted) {  // of a sealed datagram, it reads only the first frame
     for (const std::uint32_t packet : peer.sender.followers_of(frame.offset.get()))
       (void)peer.sender.deny(packet, false);
@@ -126,8 +126,9 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
     if (is_reply) end_request(peer, transfer);
     return;
   }
-  if (waits) peer.sender.hold(*message, wait_ns, now_ns);
   Call& call = *message->call;
+  if (call.options.job != nullptr && !call.options.to.capability) wait_ns = count_rejection(call);
+  if (waits) peer.sender.hold(*message, wait_ns, now_ns);
   call.attempts.was_busy = waits;
   if (waits && peer.orders_records()) peer.stated_room = 1;
   if (waits && frame.size.get() == kAtWorkSize) {

@@ -89,6 +89,10 @@ void Engine::send_reply(Request& request, Payload&& payload, std::uint8_t flags,
     message->flags |= frame_flag::kAgain;
     peer.promises.add(false, now_ns_);
   }
+  // SDKs fail the handlers that outlast a shutdown in several ways, none of which is a job's fault.
+  if (peer.sends_jobs && is_draining() && (flags & frame_flag::kError) != 0 &&
+      (type & error_type::kCode) == 0 && type != error_type::kReturned)
+    type = error_type::kClosed;
   message->type = type;
   message->priority = request.priority;
   message->part = request.next_part++;

@@ -31,6 +31,7 @@ struct Failure {
   std::uint16_t code = 0;  // the handler's own
   std::string text;
   MemberFailures members = nullptr;
+  bool is_released = false;  // The receiver has returned the request, or has shut down in order.
 };
 
 inline Failure restart_failure(const char* text,

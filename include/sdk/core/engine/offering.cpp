@@ -207,6 +207,13 @@ void Engine::fail_at_leaving(Call& call, std::uint64_t now_ns) {
        now_ns);
 }
 
+// Returns the pause before the call asks again. A job stands for a whole backlog, so it looks for a
+// free slot more often.
+std::uint64_t Engine::count_rejection(Call& call) noexcept {
+  const std::uint32_t times = call.attempts.rejections++;
+  return busy_wait_ns(call.options.job != nullptr ? std::min(times, 4U) : times);
+}
+
 // A member has refused the offer as busy.
 void Engine::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   if ((call.options.handler || call.options.records != 0) &&
@@ -215,7 +222,7 @@ void Engine::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t
   call.attempts.was_busy = true;
   call.offer()->unanswered = 0;
   call.offer()->may_have_arrived = false;
-  call.offer()->due_ns = now_ns + busy_wait_ns(call.attempts.rejections++);
+  call.offer()->due_ns = now_ns + count_rejection(call);
   if (frame.size.get() == kAtWorkSize) {
     // The call waits for its turn, as it would in the member's queue.
     call.attempts.started_ns = now_ns;
@@ -239,6 +246,9 @@ void Engine::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t
 
 // The other agent has returned a request without beginning it, so it can be sent again.
 void Engine::take_returned(Call& call, std::string why, std::uint64_t now_ns) {
+  if (call.options.job != nullptr)  // Its daemon must stop the attempt's time limit.
+    return fail(call, {.reason = SLUICE_CANCELLED, .text = std::move(why), .is_released = true},
+                now_ns);
   if (call.upload || call.has_parts || now_ns >= call.options.deadline_ns) {
     const sluice_delivered delivered = call.has_parts ? SLUICE_DELIVERED : SLUICE_NOT_DELIVERED;
     return fail(

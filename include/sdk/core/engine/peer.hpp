@@ -166,7 +166,8 @@ struct Peer : Timed {
   std::uint64_t heard_ns = 0;            // when a frame last arrived, or when added
   std::uint32_t features = 0;            // agent_feature
   bool knows_features = false;
-  std::uint64_t knew_me_ns = 0;    // by its clock: its first frame for this incarnation; 0: none
+  bool sends_jobs = false;       // It has sent a job. The agents of sluice-jobs send nothing else.
+  std::uint64_t knew_me_ns = 0;  // by its clock: its first frame for this incarnation; 0: none
   std::uint64_t throttled_ns = 0;  // under the Throttle, its next piece waits until then
   std::uint32_t ignored = 0;       // accepts since its last frame for this incarnation
   std::uint64_t ignored_ns = 0;    // the first of them

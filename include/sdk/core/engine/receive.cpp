@@ -434,7 +434,7 @@ void Engine::take_message(Peer& peer, const Received& in, const Frame& frame, Me
     request->key = in.envelope.routing_key.get();
     request->priority = in.envelope.traffic_class();
     request->trace = message->trace;
-    request->is_movable = !has_more && is_for_any_member(peer, in.envelope) &&
+    request->is_movable = !has_more && (message->job || is_for_any_member(peer, in.envelope)) &&
                           (peer.features & agent_feature::kReturns) != 0;
     if (left_ms != 0) {
       request->deadline_ns = message->deadline_ns;
@@ -451,6 +451,10 @@ void Engine::take_message(Peer& peer, const Received& in, const Frame& frame, Me
     message->id = added.id;
     message->flags = wants_reply ? SLUICE_ANSWER_WANTED : 0;
     if (has_more) return begin_input(added, std::move(message));
+    // Only an invitation reserves a slot while the pieces of a job arrive.
+    if (message->job && message->turn.priority != Rank::kCalledUp &&
+        !admission_.can_start_job(message->sent_to))
+      return void(give_back(*message, "the worker has no free slot"));
   }
   admission_.add(std::move(message), now_ns);
 }

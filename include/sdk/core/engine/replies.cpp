@@ -44,7 +44,8 @@ void Engine::take_error(Call& call, PartsIn& reply, const Message& error, std::u
                   .delivered = was_delivered(call),
                   .retryable = is_gone,
                   .code = static_cast<std::uint16_t>(has_code ? error.type & SLUICE_MAX_CODE : 0),
-                  .text = std::move(text)};
+                  .text = std::move(text),
+                  .is_released = error.type == error_type::kClosed};
   is_gone ? fail_or_ask_next(call, std::move(failure), now_ns)
           : fail(call, std::move(failure), now_ns);
 }

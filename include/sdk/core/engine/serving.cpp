@@ -64,7 +64,8 @@ Admission::Verdict Engine::judge_offer(Peer& peer, const Received& in, const Fra
       .from = peer.id,
       .transfer = transfer,
       .turn = {now_ns - std::min(age_ns, now_ns), in.envelope.traffic_class()},
-      .answer_ns = std::max(peer.answer_ns, peer.sender.path().round_trip_ns())};
+      .answer_ns = std::max(peer.answer_ns, peer.sender.path().round_trip_ns()),
+      .is_job = peer.sends_jobs};
   const Admission::Verdict verdict =
       admission_.judge({.ticket = ticket,
                         .sent_to = addressed(in.envelope),
@@ -116,7 +117,10 @@ bool Engine::admits(Peer& peer, const Received& in, const Frame& frame, std::uin
   // Its sender may have asked another member since, so a late copy of a refused packet is refused.
   const bool may_be_refused = now_ns < peer.refused_until_ns && frame.packet.get() != 0 &&
                               packets_between(frame.packet.get(), peer.refused_packet) >= 0;
-  if (!may_be_refused && !is_draining() && !is_for_any_member(peer, in.envelope)) return true;
+  if (in.header.size() > kEnvelopeBytes && find_job(in.header)) peer.sends_jobs = true;
+  if (!may_be_refused && !is_draining() && !peer.sends_jobs &&
+      !is_for_any_member(peer, in.envelope))
+    return true;
   const bool has_begun = peer.has_begun(false, frame.transfer.get(), 0);
   if (has_begun && !is_drained()) return true;
   if (is_draining()) {
@@ -141,7 +145,9 @@ bool Engine::admits_offered(Peer& peer, std::uint64_t sent_to, const Frame& fram
   const std::uint64_t invited_ns = std::exchange(peer.invited_ns, 0);
   if (invited_ns != 0 && now_ns < invited_ns + kNsPerSecond) peer.answer_ns = now_ns - invited_ns;
   if (admission_.redeem(peer.id, sent_to, frame.transfer.get(), now_ns)) return true;
-  const Wait wait = admission_.wait(sent_to, now_ns);
+  const Wait wait = peer.sends_jobs && !admission_.can_start_job(sent_to)
+                        ? Wait::kLong
+                        : admission_.wait(sent_to, now_ns);
   if (wait == Wait::kNone ||
       (may_wait && (wait == Wait::kShort || kind_of(peer) == Admission::Sender::kGivesUp))) {
     return true;

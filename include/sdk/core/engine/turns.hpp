@@ -105,6 +105,7 @@ struct OfferTicket {
   Rank turn;
   std::uint64_t until_ns = 0;   // unless the offer comes again
   std::uint64_t answer_ns = 0;  // that its sender needs to follow an invitation
+  bool is_job = false;
 };
 
 class Line {

@@ -101,6 +101,63 @@ TEST_F(Jobs, FewOffersWaitAtBusyReplicas) {
   EXPECT_NE(token_of(ids[4]), 0U);
 }
 
+TEST_F(Jobs, OneOfferWaitsForEachOfManyWorkers) {
+  std::vector<std::string> ids(40);
+  for (std::string& id : ids)
+    id = submit();
+  for (std::size_t i = 0; i < 10; ++i) {
+    daemon_->offers.at(token_of(ids[i])).replica = 100 + i / 2;
+    accept(ids[i]);
+  }
+  daemon_->scheduler().busy(token_of(ids[10]));
+  run();
+  EXPECT_EQ(daemon_->offers.size(), 10U + 5U);
+}
+
+TEST_F(Jobs, ABusyShardHoldsUpOnlyItsOwnJobs) {
+  daemon_->is_sticky = true;
+  std::vector<std::string> ids(30);
+  for (std::size_t i = 0; i < ids.size(); ++i)
+    ids[i] = submit("&attempts=1&conversation=" + std::to_string(1 + i / 10));
+  for (const std::string& id : {ids[0], ids[1]})
+    daemon_->scheduler().busy(token_of(id));
+  // The conversation is the replica's number.
+  std::set<Replica> idle{3};
+  const auto count_done = [&] {
+    for (int round = 0; round < 40; ++round, run()) {
+      for (const auto& [token, offer] : std::map(daemon_->offers)) {
+        if (!daemon_->offers.contains(token)) continue;
+        const Replica replica = daemon_->offers[token].replica = offer.body->terms.conversation();
+        const bool has_moved = idle.contains(4) && token == token_of(ids[15]);
+        idle.contains(replica) || has_moved ? daemon_->answer(token, "")
+                                            : daemon_->scheduler().busy(token);
+      }
+    }
+    return sql("SELECT count(*) FROM sluice_jobs WHERE state = 2");
+  };
+  EXPECT_EQ(count_done(), 10);
+  EXPECT_EQ(daemon_->offers.size(), 2U);
+  EXPECT_NE(token_of(ids[10]), 0U);
+  idle.insert(4);
+  run(10'000);
+  EXPECT_EQ(count_done(), 11);
+  finish(ids[10]);
+  accept(ids[11]);
+  run(10'000);
+  idle = {1, 2};
+  EXPECT_EQ(count_done(), 30);
+}
+
+TEST_F(Jobs, AnAttemptThatItsWorkerReleasesDoesNotCount) {
+  const std::string id = submit("&attempts=1&attempt_timeout=1");
+  daemon_->scheduler().finished(accept(id), std::unexpected(Failure{.reason = SLUICE_REFUSED,
+                                                                    .delivered = SLUICE_DELIVERED,
+                                                                    .is_released = true}));
+  run(5000);
+  EXPECT_EQ(field(id), "waiting");
+  EXPECT_EQ(daemon_->offers.at(token_of(id)).option.attempt.get(), 1U);
+}
+
 TEST_F(Jobs, AnAgentGetsEightAttemptsByName) {
   for (int i = 0; i < 12; ++i) {
     const std::string id = daemon_->ask(submission("", "x", "a/b/c/1")).fields["id"];

@@ -191,5 +191,34 @@ TEST_F(Jobs, AttemptsPauseWhileResultsExceedTheLimit) {
   EXPECT_NE(token_of(id), 0U);
 }
 
+TEST_F(Jobs, RetryRenewsThePassOfAnOpenJobAndKeepsItsDelay) {
+  agent::PassClaims old = pass_of();
+  old.expires_s = kStartS + 100;
+  const std::string delayed = daemon_->ask(submission("&delay=50"), old).fields["id"];
+  const std::string running = daemon_->ask(submission(), old).fields["id"];
+  const std::uint64_t token = accept(running);
+  for (const std::string& id : {delayed, running}) {
+    ask("retry", id);
+    ask("retry", id, old);
+    ask("retry", id, pass_of("acme/prod/other"));
+  }
+  EXPECT_EQ(token_of(delayed), 0U);
+  run(200'000);
+  EXPECT_EQ(token_of(running), token);
+  restart();
+  EXPECT_NE(token_of(delayed), 0U);
+  EXPECT_EQ(daemon_->scheduler().passes().size(), 1U);
+}
+
+TEST_F(Jobs, ACancelledWaitForAResultEndsAtOnce) {
+  const auto answer = daemon_->send("op=result&wait=20&id=" + submit());
+  for (const int tenant : {2, 1}) {
+    daemon_->broker.active()->service.abandon(static_cast<std::uint16_t>(tenant),
+                                              daemon_->last_request);
+    run();
+    EXPECT_EQ(answer->code, tenant == 1 ? 200 : 0);
+  }
+}
+
 }  // namespace
 }  // namespace sluice::jobs::simulated

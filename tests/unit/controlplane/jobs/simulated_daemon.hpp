@@ -48,6 +48,7 @@ class Daemon final : public Transport {
     JobOption option;
     const Body* body = nullptr;
     bool is_accepted = false;
+    Replica replica = kUnknownReplica;
   };
 
   explicit Daemon(World& world, const std::string& name = "a", std::uint8_t key = 1)
@@ -60,6 +61,8 @@ class Daemon final : public Transport {
              std::int64_t /*timeout_ms*/) override {
     offers[option.token.get()] = {option, &body};
   }
+  bool has_affinity(const LaneKey& /*lane*/) override { return is_sticky; }
+  Replica replica_of(std::uint64_t token) override { return offers.at(token).replica; }
   bool has_worker(std::uint64_t token) override {
     return offers.contains(token) && offers[token].is_accepted;
   }
@@ -85,6 +88,7 @@ class Daemon final : public Transport {
                                const agent::PassClaims& pass = pass_of()) {
     agentlib::MessagePtr message = agentlib::Message::create(request.size());
     request.copy(reinterpret_cast<char*>(message->bytes()), request.size());
+    message->id = ++last_request;
     if (!pass.service.empty())
       message->caller = std::make_shared<agentlib::Caller>(
           pass.service + "/1", "", std::make_shared<agent::PassClaims>(pass), false, 0);
@@ -114,6 +118,8 @@ class Daemon final : public Transport {
   }
 
   bool has_replicas = true;
+  bool is_sticky = false;
+  std::uint64_t last_request = 0;
   std::map<std::uint64_t, Offer> offers;  // by token
   std::function<Fault()> next_fault = [] { return Fault::kNone; };
   Broker broker;

@@ -284,6 +284,7 @@ const std::vector<Cause>& all_causes() {
        [](R& r) { r.facts.jobs = {.unserved_tenants = {"a"}, .store_error = "read-only"}; }},
       {"jobs_split", "different database", [](R& r) { r.facts.jobs.is_split = true; }},
       {"jobs_nearly_full", "tenant-mb", [](R& r) { r.facts.jobs.nearly_full = "jobs.tenant-mb"; }},
+      {"jobs_previous_key", "3 open jobs", [](R& r) { r.facts.jobs.with_previous_key["one"] = 3; }},
       {"jobs_failed", "2 failed jobs", [](R& r) { r.facts.jobs.services = {{1, "pay", 2, 0}}; }},
       {"jobs_stalled", "1 waiting job,", [](R& r) { r.facts.jobs.services = {{1, "pay", 0, 1}}; }},
       // The dataplane.

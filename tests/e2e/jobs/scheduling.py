@@ -1,0 +1,83 @@
+"""Checks how jobs reach the slots of workers. Usage: scheduling.py SUBMITTER-FILE WORKER-FILE CASE [ARGUMENT...]"""
+import asyncio
+import contextlib
+import sys
+
+import sluice
+
+agents = contextlib.AsyncExitStack()
+started = []
+
+
+async def start_worker(capability, name="worker", slots=1, shard=None):
+    """The payload starts with the seconds for which the handler sleeps."""
+    async def handle(message):
+        started.append(name)
+        await asyncio.sleep(float(message.text.split()[0]))
+        return name
+
+    worker = await agents.enter_async_context(sluice.Agent(sys.argv[2], close_timeout_ms=300))
+    worker.serve(capability, parallel=slots)(handle)
+    if shard:
+        worker.serve(shard)(handle)
+    await worker.ready()
+    return worker
+
+
+async def until(condition):
+    while not condition():
+        await asyncio.sleep(0.05)
+
+
+async def slots(web, capability, size):
+    """Fast calls make a worker accept a queue, in which the time limit of jobs must not run."""
+    worker = await start_worker(capability or None)
+    to = f"@{capability}" if capability else worker.name
+    for _ in range(50):
+        await web.request(to, "0")
+    for seconds in "0", "0.5":
+        jobs = await asyncio.gather(*(web.submit(to, seconds + " " * int(size), attempts=1, attempt_timeout=4)
+                                      for _ in range(12)))
+        for job in jobs:
+            await job.result()
+    assert len(started) == 50 + 24, started
+
+
+async def shards(web, capability):
+    await start_worker(capability, "idle", shard="shard:0/2")
+    await start_worker(capability, "other", shard="shard:1/2")
+    keys, number = {}, 0
+    while len(keys) < 2:
+        number += 1
+        keys[(await web.request(f"@{capability}", "0", conversation=str(number))).text] = str(number)
+    stuck = await asyncio.gather(*(web.submit(f"@{capability}", "999", conversation=keys["other"])
+                                   for _ in range(200)))
+    for _ in range(5):
+        assert (await (await web.submit(f"@{capability}", "0", conversation=keys["idle"])).result()).text == "idle"
+    assert sorted([(await job.status()).state for job in stuck]) == ["running"] + 199 * ["waiting"]
+
+
+async def scaling(web):
+    await start_worker("scaling")
+    await asyncio.gather(*(web.submit("@scaling", "999") for _ in range(40)))
+    await until(lambda: started)
+    for _ in range(3):
+        await start_worker("scaling", slots=8)
+    await until(lambda: len(started) == 25)
+
+
+async def shutdown(web, capability):
+    old = await start_worker(capability, "old")
+    job = await web.submit(f"@{capability}", "999", attempts=1)
+    await until(lambda: started)
+    await old.close()
+    await start_worker(capability, "new")
+    await until(lambda: started == ["old", "new"])
+    assert (await job.status()).error is None
+
+
+async def main():
+    async with sluice.Agent(sys.argv[1]) as web, agents:
+        await asyncio.wait_for(globals()[sys.argv[3]](web, *sys.argv[4:]), 90)
+
+asyncio.run(main())
