@@ -463,6 +463,15 @@ groups:
           summary: '{{ $labels.instance }}: Stored jobs use more than 80 % of a limit'
           description: 'Run `sluice status` on the router. Remedy: add replicas, delete finished jobs with `sluice job
             delete`, or raise the limit.'
+      - alert: SluiceJobsPreviousKey
+        expr: 'sluice_health_problems{problem="jobs_previous_key"} > 0'
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }}: Open jobs were submitted with a tenant''s previous key, and fail if that key
+            is removed'
+          description: 'Run `sluice status` on the router. Remedy: wait for the jobs, or run `sluice job retry --state
+            waiting` with each submitter''s new pass.'
       - alert: SluiceJobsStalled
         expr: 'sluice_health_problems{problem="jobs_stalled"} > 0'
         for: 1m

@@ -104,7 +104,7 @@ constexpr Row kRows[] = {
      "Stored jobs use more than 80 % of a limit",
      "add replicas, delete finished jobs with `sluice job delete`, or raise the limit",
      jobs_nearly_full},
-    {"jobs_previous_key", Severity::kHarms, {"SluiceJobsPreviousKey", "1h"},
+    {"jobs_previous_key", Severity::kHarms, {"SluiceJobsPreviousKey", "10m"},
      "Open jobs were submitted with a tenant's previous key, and fail if that key is removed",
      "wait for the jobs, or run `sluice job retry --state waiting` with each submitter's new pass",
      jobs_previous_key},

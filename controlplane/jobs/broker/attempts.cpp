@@ -13,12 +13,22 @@ bool is_final(const Failure& failure) noexcept {
          (failure.code / 100 == 4 && failure.code != 408 && failure.code != 429);
 }
 
+// A job that meets one shutdown after another may be their cause.
+bool excuse(OpenJob& job, const Failure& failure) noexcept {
+  constexpr std::uint8_t kMaxShutdowns = 5;
+  if (!failure.is_released) return false;
+  if (failure.delivered == SLUICE_NOT_DELIVERED) return true;
+  if (job.shutdowns == kMaxShutdowns) return false;
+  ++job.shutdowns;
+  return true;
+}
+
 }  // namespace
 
 void Scheduler::begin_attempt(OpenJob& job) {
   while (job.token == 0 || attempts_.contains(job.token))
     job.token = random_();
-  attempts_[job.token].job = &job;
+  attempts_[job.token] = {.job = &job, .ends_ms = job.ends_ms};
   if (job.replica != kUnknownReplica) set_timer(job, kNeverMs);
   job.lane->offered(job);
   attempt_bytes_ += memory_of(job);
@@ -133,7 +143,10 @@ void Scheduler::finished(std::uint64_t token, std::expected<StoredResult, Failur
   }
   const Failure& failure = outcome.error();
   if (now_ms() >= job.ends_ms) return expire(job);
-  if (failure.is_released) return requeue(job);
+  if (now_ms() >= attempt->second.ends_ms || excuse(job, failure)) {
+    lane.paused_until_ms = now_ms() + 50;  // A worker may return every job at once.
+    return requeue(job);
+  }
   if (failure.delivered != SLUICE_NOT_DELIVERED || is_final(failure))
     return count_failure(job, failure);
   // The job goes to the back, because it may be the only one whose replica is unreachable.
@@ -177,6 +190,7 @@ void Scheduler::save(OpenJob& job, std::string_view checkpoint, std::uint64_t nu
   if (number == 0 || number > last) {
     last = std::max(last, number);
     next.losses = 0;
+    job.shutdowns = 0;
     next.checkpoint_bytes = static_cast<std::uint32_t>(checkpoint.size());
     content = {.kind = Kind::kCheckpoint, .data = checkpoint};
   }

@@ -36,6 +36,7 @@ struct OpenJob {
   // The replica that runs the job, or the busy one to which the job has affinity.
   Replica replica = kUnknownReplica;
   std::uint8_t priority = 0;
+  std::uint8_t shutdowns = 0;  // of its workers that have not counted, since the last checkpoint
   std::unique_ptr<Body> body;  // exists during an attempt, and before one if the cache has room
 
   // Such a job may be what crashes its workers.

@@ -59,13 +59,17 @@ void Scheduler::set_timer(OpenJob& job, std::int64_t ms) {
   timers_.emplace(job.timer_ms, &job);
 }
 
+// A new replica may take over the job's conversation, which only another offer can show. A lane
+// makes about 20 such offers per second, and reads at most 1 MB per second for them.
+std::int64_t Scheduler::recheck_ms(const OpenJob& job) {
+  const auto round_ms =
+      static_cast<std::int64_t>(job.lane->jobs * (50 + job.header.data_bytes / 1000));
+  return now_ms() + 5000 + std::uniform_int_distribution(std::int64_t{0}, 2 * round_ms)(random_);
+}
+
 void Scheduler::enqueue(OpenJob& job) {
   if (job.header.due_ms > now_ms()) return set_timer(job, job.header.due_ms);
-  // A new replica may take over the job's conversation, which only another offer can show. These
-  // offers are limited to about 20 per second and lane, and to 1 MB of payloads per second.
-  const std::int64_t recheck_ms =
-      5000 + static_cast<std::int64_t>(job.lane->jobs) * (50 + job.header.data_bytes / 1000);
-  set_timer(job, job.replica == kUnknownReplica ? kNeverMs : now_ms() + recheck_ms);
+  set_timer(job, job.replica == kUnknownReplica ? kNeverMs : recheck_ms(job));
   job.lane->add_due(job);
   enqueue(*job.lane);
 }

@@ -62,6 +62,7 @@ class Scheduler {
 
   struct Attempt {
     OpenJob* job = nullptr;
+    std::int64_t ends_ms = 0;  // precedes the job's end if the job has been renewed since
     std::uint64_t last_save = 0;
     bool is_accepted = false;
     std::optional<Replica> busy_at;  // where the offer was last turned away
@@ -77,6 +78,7 @@ class Scheduler {
   std::int64_t now_ms() const noexcept { return ledger_.clock().now_ms(); }
   void use_pass(OpenJob& job, const Terms& terms);
   void set_timer(OpenJob& job, std::int64_t ms);
+  std::int64_t recheck_ms(const OpenJob& job);
   void expire(OpenJob& job);
   void enqueue(OpenJob& job);
   void enqueue(Lane& lane);

@@ -251,6 +251,8 @@ void Service::show(Exchange& exchange, Row* row) {
     ledger_.fail(row->lane, row->header, damage_failure());
     return look_up(exchange, &Service::show, Kind::kResult);
   }
+  if (exchange.request.operation == Request::kRetry)
+    return reply(exchange.number, confirmation_of(*row, ledger_.terms_of(*row).value_or(Terms())));
   reply(exchange.number, status_of(*row).finish());
 }
 

@@ -15,6 +15,8 @@ holds() { /usr/bin/python3 "$source_root/tests/e2e/jobs/scheduling.py" "$work/we
 check "jobs do not queue at a worker" holds native slots small 0
 check "large jobs do not queue at a gateway" holds remote slots large 300000
 check "jobs do not queue at an agent that is called by name" holds native slots '' 0
+check "live calls do not starve jobs" holds native fairness crowded
+check "nor do live calls by name" holds native fairness ''
 for service in sticky sharded; do
   check "a busy replica of a $service service does not hold up the other one" holds native shards $service
 done

@@ -43,6 +43,24 @@ async def slots(web, capability, size):
     assert len(started) == 50 + 24, started
 
 
+async def fairness(web, capability):
+    """Live calls keep the only slot occupied."""
+    worker = await start_worker(capability or None)
+    to = f"@{capability}" if capability else worker.name
+
+    async def run_jobs():
+        await until(lambda: len(started) > 10)
+        for size in 0, 0, 300_000:
+            await (await web.submit(to, "0" + " " * size, attempts=1)).result()
+
+    async def call():
+        while not jobs.done():
+            await web.request(to, "0.005")
+
+    jobs = asyncio.create_task(run_jobs())
+    await asyncio.gather(jobs, *(call() for _ in range(4)))
+
+
 async def shards(web, capability):
     await start_worker(capability, "idle", shard="shard:0/2")
     await start_worker(capability, "other", shard="shard:1/2")

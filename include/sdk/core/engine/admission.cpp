@@ -229,12 +229,18 @@ bool Admission::redeem(const Id& from, std::uint64_t sent_to, std::uint64_t tran
   return true;
 }
 
+void Admission::prolong(const Id& from, std::uint64_t transfer, std::uint64_t now_ns) noexcept {
+  if (const auto open = find(from, transfer); open != invitations_.end())
+    open->ticket.until_ns = now_ns + Pace::kLongNs;
+}
+
 void Admission::arrived(Message& message, std::uint64_t transfer, std::uint64_t now_ns) {
   message.turn = {now_ns, static_cast<std::uint8_t>(message.priority)};
   if (invitations_.empty()) return;
   const auto open = find(message.sender(), transfer);
   if (open == invitations_.end()) return;
-  message.turn.priority = Rank::kCalledUp;
+  if (!message.job || open->holds != Invitation::Holds::kNothing)
+    message.turn.priority = Rank::kCalledUp;
   drop(open);
 }
 
@@ -282,9 +288,11 @@ void Admission::fill(Places& places, std::uint64_t now_ns) {
   while (!places.waiting.empty() && places.taken + std::uint64_t{places.held} < places.count) {
     const Turns::First first = places.waiting.first(places.turns);
     if (first.turn.priority != Rank::kCalledUp) {
-      // Short jobs go on meanwhile: the invited request will be first in the queue.
+      // Short requests go on meanwhile: the invited one will be first in the queue.
+      const bool is_job =
+          !places.line.empty() && places.line.at(places.line.first(places.turns).turn).is_job;
       const auto holds =
-          places.pace.is_slow() ? Invitation::Holds::kPlace : Invitation::Holds::kNothing;
+          places.pace.is_slow() || is_job ? Invitation::Holds::kPlace : Invitation::Holds::kNothing;
       if (!lets_pass(places, places.turns, first, holds)) {
         places.turns.take(first);
       } else if (holds == Invitation::Holds::kPlace) {

@@ -82,6 +82,8 @@ class Admission {
   void withdraw(const Id& from, std::uint64_t transfer);
   // Returns whether the message that begins to arrive was invited.
   bool redeem(const Id& from, std::uint64_t sent_to, std::uint64_t transfer, std::uint64_t now_ns);
+  // Keeps the invitation of a message whose pieces are still arriving.
+  void prolong(const Id& from, std::uint64_t transfer, std::uint64_t now_ns) noexcept;
   // Call this when a message is complete. Sets its turn.
   void arrived(Message& message, std::uint64_t transfer, std::uint64_t now_ns);
   // Whether take_invitation() has something to do.

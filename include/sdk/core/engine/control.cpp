@@ -105,7 +105,7 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
   // with offers, because the other agent may have assigned it.
   if (frame.offset.get() == 0) return take_refused_offer(peer, frame, reason, now_ns);
   const bool waits = reason == RefuseReason::kBusy;
-  std::uint64_t wait_ns = busy_wait_ns(peer.sender.path().tries());
+  const std::uint64_t wait_ns = busy_wait_ns(peer.sender.path().tries());
   if (reason == RefuseReason::kRestarted) {  // of a sealed datagram, it reads only the first frame
     for (const std::uint32_t packet : peer.sender.followers_of(frame.offset.get()))
       (void)peer.sender.deny(packet, false);
@@ -126,9 +126,8 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
     if (is_reply) end_request(peer, transfer);
     return;
   }
-  Call& call = *message->call;
-  if (call.options.job != nullptr && !call.options.to.capability) wait_ns = count_rejection(call);
   if (waits) peer.sender.hold(*message, wait_ns, now_ns);
+  Call& call = *message->call;
   call.attempts.was_busy = waits;
   if (waits && peer.orders_records()) peer.stated_room = 1;
   if (waits && frame.size.get() == kAtWorkSize) {
@@ -142,9 +141,11 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
   // A closing agent accepts no later copy, and would have acknowledged an earlier one.
   if (waits && frame.message_type.get() == busy_type::kLeaving && call.options.records != 0)
     return fail_at_leaving(call, now_ns);
-  if (waits && frame.message_type.get() == busy_type::kLeaving && !call.options.to.capability &&
-      message->is_certainly_missing()) {
-    // Waits for the next program with offers. A copy that meets silence could not be sent again.
+  const bool needs_turn = call.options.job != nullptr && frame.size.get() == kAtWorkSize;
+  if (waits && (frame.message_type.get() == busy_type::kLeaving || needs_turn) &&
+      !call.options.to.capability && message->is_certainly_missing()) {
+    // Waits with offers, for a turn or for the next program. A copy that meets silence could not be
+    // sent again.
     const std::uint32_t offers = call.as<Sending>()->offers;
     send_cancel(call);
     detach(call);

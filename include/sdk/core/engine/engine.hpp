@@ -356,7 +356,6 @@ class Engine {
   Call* bind_late(Peer& peer, std::uint64_t transfer, std::uint64_t now_ns);
   void end_offer(Call& call, const Peer* chosen);
   void return_ticket(const Peer& peer, std::uint64_t transfer);
-  static std::uint64_t count_rejection(Call& call) noexcept;
   void take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns);
   void fail_at_leaving(Call& call, std::uint64_t now_ns);
   void take_returned(Call& call, std::string why, std::uint64_t now_ns);

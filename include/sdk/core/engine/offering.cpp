@@ -207,13 +207,6 @@ void Engine::fail_at_leaving(Call& call, std::uint64_t now_ns) {
        now_ns);
 }
 
-// Returns the pause before the call asks again. A job stands for a whole backlog, so it looks for a
-// free slot more often.
-std::uint64_t Engine::count_rejection(Call& call) noexcept {
-  const std::uint32_t times = call.attempts.rejections++;
-  return busy_wait_ns(call.options.job != nullptr ? std::min(times, 4U) : times);
-}
-
 // A member has refused the offer as busy.
 void Engine::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   if ((call.options.handler || call.options.records != 0) &&
@@ -222,7 +215,9 @@ void Engine::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t
   call.attempts.was_busy = true;
   call.offer()->unanswered = 0;
   call.offer()->may_have_arrived = false;
-  call.offer()->due_ns = now_ns + count_rejection(call);
+  // The offer of a job stands for a whole backlog, so it looks for free replicas more often.
+  const std::uint32_t max_doublings = call.options.job != nullptr ? 4 : UINT32_MAX;
+  call.offer()->due_ns = now_ns + busy_wait_ns(std::min(call.attempts.rejections++, max_doublings));
   if (frame.size.get() == kAtWorkSize) {
     // The call waits for its turn, as it would in the member's queue.
     call.attempts.started_ns = now_ns;

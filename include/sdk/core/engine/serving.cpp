@@ -92,7 +92,8 @@ void Engine::take_offer(Peer& peer, const Received& in, const Frame& frame, std:
   if (!has_room_for_message(size) || !takes_first(frame)) {
     return refuse(peer.id, frame, RefuseReason::kBusy);
   }
-  if (is_to_capability && (in.envelope.flags & message_flag::kAllMembers) == 0) {
+  if ((is_to_capability || peer.sends_jobs) &&
+      (in.envelope.flags & message_flag::kAllMembers) == 0) {
     const Admission::Verdict verdict = judge_offer(peer, in, frame, now_ns);
     if (!Admission::takes(verdict)) return;
     peer.promises.add(verdict == Admission::Verdict::kMayWait, now_ns);
@@ -122,6 +123,7 @@ bool Engine::admits(Peer& peer, const Received& in, const Frame& frame, std::uin
       !is_for_any_member(peer, in.envelope))
     return true;
   const bool has_begun = peer.has_begun(false, frame.transfer.get(), 0);
+  if (has_begun && peer.sends_jobs) admission_.prolong(peer.id, frame.transfer.get(), now_ns);
   if (has_begun && !is_drained()) return true;
   if (is_draining()) {
     refuse(peer.id, frame, has_begun ? RefuseReason::kAbandoned : RefuseReason::kBusy,

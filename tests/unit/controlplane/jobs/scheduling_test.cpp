@@ -148,14 +148,20 @@ TEST_F(Jobs, ABusyShardHoldsUpOnlyItsOwnJobs) {
   EXPECT_EQ(count_done(), 30);
 }
 
-TEST_F(Jobs, AnAttemptThatItsWorkerReleasesDoesNotCount) {
+TEST_F(Jobs, ReturnsAndFiveShutdownsWithoutACheckpointDoNotCount) {
   const std::string id = submit("&attempts=1&attempt_timeout=1");
-  daemon_->scheduler().finished(accept(id), std::unexpected(Failure{.reason = SLUICE_REFUSED,
-                                                                    .delivered = SLUICE_DELIVERED,
-                                                                    .is_released = true}));
-  run(5000);
-  EXPECT_EQ(field(id), "waiting");
-  EXPECT_EQ(daemon_->offers.at(token_of(id)).option.attempt.get(), 1U);
+  const auto state_after = [&](int times, sluice_delivered delivered) {
+    for (; times != 0; --times, run(5000), run(5000))
+      daemon_->scheduler().finished(
+          accept(id), std::unexpected(Failure{
+                          .reason = SLUICE_REFUSED, .delivered = delivered, .is_released = true}));
+    return field(id);
+  };
+  EXPECT_EQ(state_after(10, SLUICE_NOT_DELIVERED), "waiting");
+  EXPECT_EQ(state_after(5, SLUICE_DELIVERED), "waiting");
+  ask("save", attempt(id, accept(id)));
+  EXPECT_EQ(state_after(5, SLUICE_DELIVERED), "waiting");
+  EXPECT_EQ(state_after(1, SLUICE_DELIVERED), "failed");
 }
 
 TEST_F(Jobs, AnAgentGetsEightAttemptsByName) {

@@ -197,6 +197,7 @@ TEST_F(Jobs, RetryRenewsThePassOfAnOpenJobAndKeepsItsDelay) {
   const std::string delayed = daemon_->ask(submission("&delay=50"), old).fields["id"];
   const std::string running = daemon_->ask(submission(), old).fields["id"];
   const std::uint64_t token = accept(running);
+  EXPECT_TRUE(ask("retry", delayed, old).fields.contains("warning"));
   for (const std::string& id : {delayed, running}) {
     ask("retry", id);
     ask("retry", id, old);
@@ -205,6 +206,8 @@ TEST_F(Jobs, RetryRenewsThePassOfAnOpenJobAndKeepsItsDelay) {
   EXPECT_EQ(token_of(delayed), 0U);
   run(200'000);
   EXPECT_EQ(token_of(running), token);
+  refuse(running, SLUICE_TIMEOUT);
+  EXPECT_EQ(field(running, "attempt"), "0");
   restart();
   EXPECT_NE(token_of(delayed), 0U);
   EXPECT_EQ(daemon_->scheduler().passes().size(), 1U);
