@@ -145,6 +145,7 @@ void Scheduler::finished(std::uint64_t token, std::expected<StoredResult, Failur
   if (now_ms() >= job.ends_ms) return expire(job);
   if (now_ms() >= attempt->second.ends_ms || excuse(job, failure)) {
     lane.paused_until_ms = now_ms() + 50;  // A worker may return every job at once.
+    review_ms_ = std::min(review_ms_, lane.paused_until_ms);
     return requeue(job);
   }
   if (failure.delivered != SLUICE_NOT_DELIVERED || is_final(failure))

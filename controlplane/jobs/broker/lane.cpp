@@ -9,7 +9,7 @@ void Lane::remove_due(OpenJob& job) {
 }
 
 OpenJob* Lane::next() const {
-  // An agent of release 0.4.0 that is called by name accepts more jobs than it has slots.
+  // An agent of an earlier release that is called by name accepts more jobs than it has slots.
   constexpr std::size_t kMaxByName = 8;
   if (offers_.size() - waiting_.size() >= window_ ||
       (!key.destination.starts_with('@') && offers_.size() + running_ >= kMaxByName))

@@ -26,5 +26,5 @@ run_gateway g
 is "the gateway's shutdown uses no attempt" "$(result_of "$id")" 'attempt 1'
 
 id=$(job submit @work --data block)
-is "a blocked event loop causes a second attempt, whose result is stored" "$(job result "$id" --timeout 120)" 'attempt 2'
+is "a blocked event loop causes a second attempt, whose result counts" "$(job result "$id" --timeout 120)" 'attempt 2'
 finish

@@ -151,7 +151,7 @@ TEST_F(Jobs, ABusyShardHoldsUpOnlyItsOwnJobs) {
 TEST_F(Jobs, ReturnsAndFiveShutdownsWithoutACheckpointDoNotCount) {
   const std::string id = submit("&attempts=1&attempt_timeout=1");
   const auto state_after = [&](int times, sluice_delivered delivered) {
-    for (; times != 0; --times, run(5000), run(5000))
+    for (; times != 0; --times, run(50))
       daemon_->scheduler().finished(
           accept(id), std::unexpected(Failure{
                           .reason = SLUICE_REFUSED, .delivered = delivered, .is_released = true}));
