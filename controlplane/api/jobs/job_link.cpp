@@ -1,7 +1,7 @@
 #include "controlplane/api/jobs/job_link.hpp"
 
 #include "config/os/device.hpp"
-#include "controlplane/jobs/link/policy_key.hpp"
+#include "config/policy_key.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/expression.hpp"
 #include "sluice/base/utf8.hpp"
@@ -59,8 +59,7 @@ void JobLink::write_settings(jobs::link::Settings& to) const {
     if (to.affinities_size() == kMaxPolicies) break;
     const auto address = Expression::parse(capability.address);
     if (!address) continue;
-    const std::uint64_t key =
-        jobs::link::policy_key(address->text(), capability.tenant.value_or(0));
+    const std::uint64_t key = config::policy_key(address->text(), capability.tenant.value_or(0));
     (*to.mutable_affinities())[key] = capability.policy == config::CapabilityPolicy::kHash ||
                                       capability.policy == config::CapabilityPolicy::kRange;
   }

@@ -3,8 +3,8 @@
 #include <spdlog/spdlog.h>
 #include <utility>
 #include <vector>
+#include "config/policy_key.hpp"
 #include "config/process/log.hpp"
-#include "controlplane/jobs/link/policy_key.hpp"
 #include "sluice/base/random.hpp"
 
 namespace sluice::jobs {
@@ -26,8 +26,8 @@ void Dispatcher::take_settings(const link::Settings& settings) {
 bool Dispatcher::has_affinity(const LaneKey& lane) {
   if (affinities_.empty() || !lane.destination.starts_with('@')) return false;
   const std::string_view address = std::string_view(lane.destination).substr(1);
-  auto found = affinities_.find(link::policy_key(address, lane.tenant));
-  if (found == affinities_.end()) found = affinities_.find(link::policy_key(address, 0));
+  auto found = affinities_.find(config::policy_key(address, lane.tenant));
+  if (found == affinities_.end()) found = affinities_.find(config::policy_key(address, 0));
   return found != affinities_.end() && found->second;
 }
 

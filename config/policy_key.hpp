@@ -1,4 +1,4 @@
-// The keys of Settings::affinities, which are short so that thousands fit in one message.
+// Short keys for capability policies, so that thousands fit in one message to sluice-jobs.
 // A pure function; any thread.
 #pragma once
 
@@ -7,11 +7,11 @@
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/names.hpp"
 
-namespace sluice::jobs::link {
+namespace sluice::config {
 
 // `address` is a name or the canonical text of an expression. Tenant 0 stands for all tenants.
 inline std::uint64_t policy_key(std::string_view address, std::uint32_t tenant) {
-  return load<Big64>(id_of_name(address).bytes.data()).get() + tenant;
+  return sluice::load<Big64>(id_of_name(address).bytes.data()).get() + tenant;
 }
 
-}  // namespace sluice::jobs::link
+}  // namespace sluice::config
