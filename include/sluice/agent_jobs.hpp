@@ -67,7 +67,7 @@ class Job {
   JobStatus status() const { return ask(sluice_job_status); }
   // A job that has ended stays as it is.
   JobStatus cancel() const { return ask(sluice_job_cancel); }
-  // Starts a failed or cancelled job again.
+  // Starts a failed or cancelled job again, or renews the pass of an open job.
   JobStatus retry() const { return ask(sluice_job_retry); }
 
  private:

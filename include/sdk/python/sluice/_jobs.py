@@ -84,7 +84,7 @@ class Job(_Handle):
         return (await self._client.perform(Operation("cancel", {"id": self.id}))).status()
 
     async def retry(self) -> JobStatus:
-        """Starts a failed or cancelled job again."""
+        """Starts a failed or cancelled job again, or renews the pass of an open job."""
         return (await self._client.perform(Operation("retry", {"id": self.id}))).status()
 
 

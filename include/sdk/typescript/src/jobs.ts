@@ -67,7 +67,7 @@ export class Job {
     return this.#ask('cancel');
   }
 
-  /** Starts a failed or cancelled job again. */
+  /** Starts a failed or cancelled job again, or renews the pass of an open job. */
   retry(): Promise<JobStatus> {
     return this.#ask('retry');
   }
