@@ -17,6 +17,7 @@
 #
 #   SLUICE_MAY_SKIP=1   skip a scenario that this machine cannot run; otherwise that is a failure
 #   SLUICE_PAUSE=1      pause for 1.5 s before each stop and kill9, to expose a script that races with its processes
+#   SLUICE_KEEP=/DIR    keep all of $work in /DIR/<scenario>, even if the scenario passes
 #
 # Output is TAP. A command that fails outside check ends the scenario at once, with its place. On failure the
 # end of every log is shown, and all of $work is kept under the build directory (meson-logs/e2e/<scenario>).
@@ -90,7 +91,9 @@ leave() {
       note "---- end of $(basename "$log")"
       tail -n 40 "$log" | sed 's/^/#   /'
     done
-    kept=$build/meson-logs/e2e/$scenario
+  fi
+  if [ "$failures" -gt 0 ] || [ "$finished" != yes ] || [ -n "${SLUICE_KEEP:-}" ]; then
+    kept=${SLUICE_KEEP:-$build/meson-logs/e2e}/$scenario
     rm -rf "$kept" && mkdir -p "$kept" && cp -r "$work/." "$kept/" && note "kept in $kept"
   fi
   for name in "${!pid_of[@]}"; do kill -KILL "${pid_of[$name]}" 2>/dev/null; done

@@ -1,39 +1,18 @@
 #!/usr/bin/env bash
-# Injects random faults into three routers, one of them behind a slow link, and two gateways, while five agents call
-# each other with every policy. No guarantee may be violated, and the cluster must recover.
+# Injects every kind of fault once, in random order, into the site of ledger.sh. No rule of check_ledger.py may be
+# violated, and the cluster must recover.
 #
-#   SEED=7 SEAL=required FAULTS=20 scripts/test --quick random-faults
+#   SEED=7 SEAL=required SLUICE_KEEP=/tmp/seed-7 scripts/test --quick random-faults
 #
-# The seed determines the faults and the calls, but not their timing.
-# shellcheck source=tests/e2e/cluster/site.sh disable=SC2317  # functions are called by name
-. "$(dirname "$0")/site.sh"
+# FAULTS sets another number of faults, and KINDS='crash isolate' restricts their kinds. The seed determines the faults
+# and the calls, but not their timing.
+# shellcheck source=tests/e2e/cluster/ledger.sh disable=SC2317  # functions are called by name
+. "$(dirname "$0")/ledger.sh"
 
-export SEED=${SEED:-1}
-site_seal=${SEAL:-offered}
 site_cluster='dead-after-ms: 1500'
-site_leases+=', default-s: 9, min-s: 1'
-start_site 3 'capabilities:
-  - {address: least, policy: least}
-  - {address: hash, policy: hash}
-  - {address: range, policy: range}'
-slow_trunk 3 80
-for n in 1 2; do start_site_gateway $n; done
-cd "$work"
+site_leases+=', default-s: 9, min-s: 1, grace-s: 3'
+start_ledger_site 3
 
-names=(a b c d e)
-site_file a 1 2 3
-site_file b 2 3 1
-site_file c 3 1
-site_file d g1 g2
-site_file e g2 g1
-start_agent() {
-  : >"$1.log"
-  start "$1" /usr/bin/python3 "$source_root/tests/e2e/cluster/ledger_agent.py" "$1" "${names[@]}"
-  wait_for logged "$1" serving
-}
-for name in "${names[@]}"; do start_agent "$name"; done
-
-# The faults use the random choices $n (a router), $other (another router), $g (a gateway), $name and $ms.
 suspend_for_a_while() {
   local process
   for process; do kill -STOP "${pid_of[$process]}"; done
@@ -42,47 +21,71 @@ suspend_for_a_while() {
 }
 drop_for_a_while() {
   local rule
-  in_host switch nft 'add table bridge f; add chain bridge f c { type filter hook forward priority 0; }'
-  for rule; do in_host switch nft "add rule bridge f c $rule drop"; done
+  in_host switch nft 'add table bridge f; add chain bridge f c { type filter hook forward priority 0; }' || return
+  for rule; do in_host switch nft "add rule bridge f c $rule drop" || return; done
   rest_ms "$ms"
   in_host switch nft delete table bridge f
 }
-boot() { start_dataplane "r$n" && start_controlplane "r$n"; }
-fault_crash() { kill9 "r$n-dp" && kill9 "r$n-cp" && rest_ms "$ms" && boot; }
-fault_reboot() { ask_of "r$n" node leave >out && stop "r$n-cp" && stop "r$n-dp" && boot; }
-fault_kill_controlplane() { kill9 "r$n-cp" && rest_ms "$ms" && start_controlplane "r$n"; }
-fault_kill_dataplane() { kill9 "r$n-dp" && rest_ms "$ms" && start_dataplane "r$n" && wait_ready "r$n"; }
-fault_pause_router() { suspend_for_a_while "r$n-cp" "r$n-dp"; }
-fault_pause_controlplane() { suspend_for_a_while "r$n-cp"; }
+# client_connections GATEWAY-ADDRESS [OPTION OF ss]: succeeds if there are any.
+client_connections() { [ -n "$(ss -Htn "${@:2}" state established dst "$1" dport = 7680)" ]; }
+has_expired() {
+  local router
+  for router in r1 r2 r3; do [[ $(ask_of $router agent list) != *"ledger/$1 "* ]] || return; done
+}
+
+# A fault gets its target as the argument. It also uses $n (a router's number), $other (another one) and $ms.
+fault_crash() { kill9 "$1-dp" && kill9 "$1-cp" && rest_ms "$ms" && boot "$1"; }
+fault_reboot() { ask_of "$1" node leave >out && stop "$1-cp" && stop "$1-dp" && boot "$1"; }
+fault_kill_controlplane() { kill9 "$1-cp" && rest_ms "$ms" && start_controlplane "$1"; }
+fault_kill_dataplane() { kill9 "$1-dp" && rest_ms "$ms" && start_dataplane "$1" && wait_ready "$1"; }
+fault_pause_router() { suspend_for_a_while "$1-cp" "$1-dp"; }
+fault_pause_controlplane() { suspend_for_a_while "$1-cp"; }
 fault_isolate() { drop_for_a_while "ip saddr 192.0.2.$n" "ip daddr 192.0.2.$n"; }
 fault_one_way() { drop_for_a_while "ip saddr 192.0.2.$n ip daddr 192.0.2.$other"; }
 fault_cut_lan() { drop_for_a_while "iifname lan$n" "oifname lan$n"; }
 fault_loss() { drop_for_a_while 'ip protocol udp numgen random mod 5 0'; }
-fault_kill_gateway() { kill9 "g$g" && rest_ms "$ms" && run_gateway "g$g"; }
-fault_restart_gateway() { stop "g$g" && run_gateway "g$g"; }
-fault_pause_gateway() { suspend_for_a_while "g$g"; }
-fault_kill_agent() { kill9 "$name" && start_agent "$name"; }
-fault_pause_agent() { suspend_for_a_while "$name"; }
-mapfile -t faults < <(compgen -A function fault_)
+fault_kill_gateway() { kill9 "$1" && rest_ms "$ms" && run_gateway "$1"; }
+fault_restart_gateway() { restart_gateway "$1"; }
+fault_pause_gateway() { suspend_for_a_while "$1"; }
+fault_reset_clients() { wait_for client_connections 10.88.0.0/24 --kill; }
+fault_kill_agent() {
+  local process=$1.${pid_of[$1]}
+  kill9 "$1" && record killed "\"process\": \"$process\"" && start_agent "$1"
+}
+fault_restart_agent() { restart_agent "$1"; }
+fault_pause_agent() { suspend_for_a_while "$1"; }
+fault_expire_agent() { kill -STOP "${pid_of[$1]}" && wait_for has_expired "$1" && kill -CONT "${pid_of[$1]}"; }
+fault_kill_jobs() { kill9 jobs && start_jobs jobs r1; }
 
+inject() {
+  local kind=$1 n=$((RANDOM % 3 + 1)) g=$((RANDOM % 2 + 1)) ms=$((500 + RANDOM % 6000)) other target
+  other=$(((n + RANDOM % 2) % 3 + 1))
+  client_connections "10.88.0.$g" || g=$((3 - g))
+  case $kind in
+    expire_agent) target=${replicas[n - 1]} ;;
+    *_agent) target=${replicas[RANDOM % 5]} ;;
+    *_gateway) target=g$g ;;
+    kill_jobs) target='jobs' ;;
+    loss | reset_clients) target=all ;;
+    one_way) target="r$n to r$other" ;;
+    crash | isolate) target=r$n ms=$((3000 + ms / 2)) ;; # The other routers must have time to notice.
+    *) target=r$n ;;
+  esac
+  surge
+  [ "$kind" != reset_clients ] || rest_ms 2500 # The backlog must no longer be in transit.
+  # Even a graceful restart is not planned here, because the site may not have recovered from the previous fault.
+  record_fault "$kind" "$target" false "fault_$kind" "$target"
+  rest_ms 500
+}
+
+read -ra kinds <<<"${KINDS:-$(compgen -A function fault_ | sed 's/^fault_//' | xargs)}"
+remaining=()
 RANDOM=$SEED
-for ((step = 0; step < ${FAULTS:-5}; step++)); do
-  fault=${faults[RANDOM % ${#faults[@]}]} n=$((RANDOM % 3 + 1)) g=$((RANDOM % 2 + 1)) name=${names[RANDOM % 5]}
-  other=$(((n + RANDOM % 2) % 3 + 1)) ms=$((500 + RANDOM % 6000)) began=$EPOCHREALTIME
-  note "$began $fault: routers $n and $other, gateway $g, agent $name, $ms ms"
-  "$fault" || bail "$fault could not be injected"
-  printf '{"event": "fault", "name": "%s", "from": %s, "until": %s}\n' \
-    "${fault#fault_}" "$began" "$EPOCHREALTIME" >>ledger
-  rest_ms 1000
+for ((step = 0; step < ${FAULTS:-${#kinds[@]}}; step++)); do
+  [ ${#remaining[@]} -gt 0 ] || remaining=("${kinds[@]}")
+  pick=$((RANDOM % ${#remaining[@]}))
+  inject "${remaining[pick]}"
+  remaining=("${remaining[@]:0:pick}" "${remaining[@]:pick+1}")
 done
-
-check "the routers agree again" wait_for site_agrees
-for name in "${names[@]}"; do kill -USR1 "${pid_of[$name]}"; done
-for name in "${names[@]}"; do
-  check "all calls of $name have ended" wait_for logged "$name" finished
-  check "$name reaches every other replica" wait_for logged "$name" recovered
-done
-is "no process has died" "$(for process in "${!pid_of[@]}"; do alive "$process" || echo "$process"; done)" ''
-check "all guarantees hold" /usr/bin/python3 "$source_root/tests/e2e/cluster/check_ledger.py" ledger "$site_seal"
-note "$(grep -c '"began"' ledger) calls, of which $(grep -c '"succeeded"' ledger) succeeded"
+check_ledger
 finish

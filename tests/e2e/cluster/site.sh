@@ -16,6 +16,8 @@ site_routers=()
 site_cluster='dead-after-ms: 10000' # further keys of the section cluster
 site_leases='restart-grace-s: 2'
 site_seal=offered                   # as `sluice setup` writes it
+site_gateway=                       # further keys of the section gateway
+site_service=                       # if set, all agents are instances of this service
 
 # connect_to_switch HOST SWITCH N
 connect_to_switch() { veth "$1" "$2" switch "$2$3" && ip -n switch link set dev "$2$3" master "$2"; }
@@ -69,7 +71,8 @@ start_site() {
 }
 
 start_site_gateway() {
-  echo "gateway: {listen: '10.88.0.$1:7680', insecure: true, router: /run/r$1/local/gateway}" >"$work/g$1.yaml"
+  local keys="listen: '10.88.0.$1:7680', insecure: true, router: /run/r$1/local/gateway"
+  echo "gateway: {$keys${site_gateway:+, $site_gateway}}" >"$work/g$1.yaml"
   router_of[g$1]=r$1 url_of[g$1]=http://10.88.0.$1:7680
   run_gateway "g$1"
 }
@@ -85,13 +88,15 @@ slow_trunk() {
 
 # site_file SHORT ROUTER...
 site_file() {
-  local n routers=()
+  local n routers=() name
+  name=$(agent "$1")
+  [ -z "$site_service" ] || name=e2e/test/$site_service/$1
   for n in "${@:2}"; do
     if [[ $n = g* ]]; then routers+=(--router "ws://10.88.0.${n#g}:7680"); else routers+=(--router "10.77.0.$n"); fi
   done
-  ask_of r1 pass create "e2e/test/$1" --tenant 1 --offer '**' --offer shard --weight 10 --want '*' "${routers[@]}" \
+  ask_of r1 pass create "${name%/*}" --tenant 1 --offer '**' --offer shard --weight 10 --want '*' "${routers[@]}" \
     --file "$work/$1.agent" >"$work/out"
-  echo "name: $(agent "$1")" >>"$work/$1.agent"
+  echo "name: $name" >>"$work/$1.agent"
 }
 
 # start_replica SHORT CAPABILITY...: starts replica.py with the file that site_file has written.
