@@ -135,16 +135,16 @@ def print_violations(ledger, found, examples):
             print_history(ledger, message, receivers)
 
 
-def untested_kinds(ledger):
+def untested_kinds(ledger, seal):
     tested = {message.kind for message in ledger.messages.values()
               if message.runs and message.outcome in ("succeeded", "flushed")}
-    return [kind for kind in KINDS if kind not in tested]
+    return [kind for kind in KINDS if kind not in tested and (kind != "job" or seal != "off")]
 
 
 def main(path, seal, examples=1):
     with open(path) as lines:
         ledger = Ledger(map(json.loads, lines))
-    found, untested = violations(ledger, seal), untested_kinds(ledger)
+    found, untested = violations(ledger, seal), untested_kinds(ledger, seal)
     print_violations(ledger, found, int(examples))
     if untested:
         print("No message of these kinds has succeeded:", *untested)

@@ -24,8 +24,10 @@ ledger_tools=$source_root/tests/e2e/cluster
 replicas=(a b c python node)
 site_seal=${SEAL:-offered}
 site_service=ledger # The members of a subscriber group must belong to one service.
+site_sleep_us=10000
 site_port='  - {name: local, device: local, addresses: [169.254.1.1/29]}'
-site_tenant=' jobs: true,'
+has_jobs() { [ "$site_seal" != off ]; } # Jobs need encryption.
+if has_jobs; then site_tenant=' jobs: true,'; fi
 site_gateway='limits: {stop-delay-s: 0, drain-s: 20}'
 
 launch_agent() {
@@ -45,11 +47,11 @@ capabilities:
   - {address: range, policy: range}"
   slow_trunk 3 80
   for n in 1 2; do start_site_gateway $n; done
-  start_jobs jobs r1
+  if has_jobs; then start_jobs jobs r1; fi
   cd "$work" || return
   ln -s "$sdk" node_modules
   cp "$ledger_tools/ledger_agent.mjs" .
-  /usr/bin/python3 "$ledger_tools/ledger_plan.py" "$SEED" "$1"
+  /usr/bin/python3 "$ledger_tools/ledger_plan.py" "$SEED" "$site_seal" "$1"
   site_file a 1 2 3
   site_file b 2 3 1
   site_file c 3 1
@@ -101,7 +103,7 @@ check_ledger() {
     check "all calls of $name have ended" wait_for logged "$name" finished
     check "$name reaches every other replica and subscriber" wait_for logged "$name" recovered
   done
-  check "all jobs have ended" wait_for has_no_open_jobs
+  if has_jobs; then check "all jobs have ended" wait_for has_no_open_jobs; fi
   rest_ms 5000 # The library delays a warning for up to this time.
   /usr/bin/python3 "$ledger_tools/check_ledger.py" ledger "$site_seal" >violations 2>&1 || status=$?
   is "all guarantees hold" $status 0

@@ -1,6 +1,6 @@
 """Writes NAME.plan, the traffic of each agent of ledger.sh, so that the agents of all languages do the same.
 
-Usage: ledger_plan.py SEED SHORT-TIMEOUT
+Usage: ledger_plan.py SEED SEAL SHORT-TIMEOUT
 
 An agent repeats the steps of `steady`, and starts all steps of `surge` or `long` when the scenario signals it. A step's
 `seconds` is the time that its handler takes. The default handlers process one message at a time, so records and
@@ -15,7 +15,7 @@ REPLICAS = DIRECT + CLIENTS
 POLICIES = ["turn", "least", "hash", "range"]
 WEIGHTS = {"request": 6, "repeatable": 3, "send": 4, "stream": 1, "broadcast": 1, "post": 1, "job": 1, "publish": 6,
            "enqueue": 3}
-STEPS_PER_SECOND = 4
+STEPS_PER_SECOND = 2.5
 TIMEOUT_S = 40
 LONG_CALL_S = 13  # This is more than half of the gateways' drain time.
 BACKLOG_S = 6  # Handlers do not pause for older messages, so backlogs cannot grow from one surge to the next.
@@ -77,8 +77,12 @@ def replica_plan(name, seed, short_timeout):
     }
 
 
-def main(seed, short_timeout):
+def main(seed, seal, short_timeout):
     plans = {name: replica_plan(name, seed, int(short_timeout)) for name in REPLICAS}
+    if seal == "off":  # Jobs need encryption.
+        for plan in plans.values():
+            for part in "steady", "surge":
+                plan[part] = [one for one in plan[part] if one["kind"] != "job"]
     plans["sink"] = {"capabilities": [], "topics": ["sink"], "max_waiting": 4}
     for name, plan in plans.items():
         with open(f"{name}.plan", "w") as file:

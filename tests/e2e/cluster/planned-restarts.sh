@@ -12,8 +12,9 @@ start_ledger_site 40
 # reboot ROUTER [GATEWAY [DAEMON]]: restarts everything on the router's host.
 reboot() {
   local process
+  [ $# -lt 3 ] || stop_cleanly "$3" || return
   ask_of "$1" node leave >out || return
-  for process in "${@:2}" "$1-cp" "$1-dp"; do stop_cleanly "$process" || return; done
+  for process in "${@:2:1}" "$1-cp" "$1-dp"; do stop_cleanly "$process" || return; done
   boot "$1" || return
   [ $# -lt 2 ] || run_gateway "$2" || return
   [ $# -lt 3 ] || start_jobs "$3" "$1" || return
@@ -32,7 +33,7 @@ for ((round = 0; round < ${ROUNDS:-1}; round++)); do
   operate reboot r3
   operate restart_agent "${replicas[round % 3]}"
   operate await_failback node r2
-  operate reboot r1 g1 jobs
+  if has_jobs; then operate reboot r1 g1 jobs; else operate reboot r1 g1; fi
   operate reboot r2 g2
   operate restart_agent python
   operate restart_agent node

@@ -56,6 +56,7 @@ fault_restart_agent() { restart_agent "$1"; }
 fault_pause_agent() { suspend_for_a_while "$1"; }
 fault_expire_agent() { kill -STOP "${pid_of[$1]}" && wait_for has_expired "$1" && kill -CONT "${pid_of[$1]}"; }
 fault_kill_jobs() { kill9 jobs && start_jobs jobs r1; }
+has_jobs || unset -f fault_kill_jobs
 
 inject() {
   local kind=$1 n=$((RANDOM % 3 + 1)) g=$((RANDOM % 2 + 1)) ms=$((500 + RANDOM % 6000)) other target

@@ -15,6 +15,7 @@ export SLUICE_AGENT_LIBRARY PYTHONPATH=$source_root/include/sdk/python PYTHONDON
 site_routers=()
 site_cluster='dead-after-ms: 10000' # further keys of the section cluster
 site_leases='restart-grace-s: 2'
+site_sleep_us=3000                  # of an idle worker
 site_seal=offered                   # as `sluice setup` writes it
 site_gateway=                       # further keys of the section gateway
 site_service=                       # if set, all agents are instances of this service
@@ -30,7 +31,7 @@ write_site_router() {
   for network in lan core; do ip -n "at$n" link set dev $network arp off; done
   configure_link "at$n" web "10.88.0.$n/24"
   install -D -m 600 "$work/cluster.keys" "/run/r$n/state/cluster.keys"
-  write_router "r$n" 'idle-sleep-us: 3000' <<YAML
+  write_router "r$n" "idle-sleep-us: $site_sleep_us" <<YAML
 ports:
   - {name: lan, device: "net_af_packet0,iface=lan", addresses: [10.77.0.$n/24]}
   - {name: core, device: "net_af_packet1,iface=core", role: trunk, addresses: [192.0.2.$n/24]}
