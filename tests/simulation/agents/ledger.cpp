@@ -57,7 +57,8 @@ void Ledger::handled(std::size_t program, const Id& agent, Bytes message) {
       << "a message was changed: " << to_string(*task);
   const bool is_once_each = task->kind == Kind::kAll || task->is_first_contact;
   const bool is_first = is_once_each ? !task->handlers.contains(program) : task->handlers.empty();
-  EXPECT_TRUE(is_first || task->kind == Kind::kRepeatable) << "twice: " << to_string(*task);
+  EXPECT_TRUE(is_first || (task->kind == Kind::kRepeatable && task->handlers.size() == 1))
+      << "too often: " << to_string(*task);
   EXPECT_TRUE(task->kind != Kind::kByKey || task->owners.contains(agent))
       << "not at the owner of its key: " << to_string(*task);
   task->handlers.insert(program);

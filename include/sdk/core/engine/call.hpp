@@ -126,7 +126,6 @@ struct Attempts {
   NoticeReason notice = NoticeReason::kNone;  // the latest report of a router
   bool was_busy = false;                      // The latest agent had no capacity.
   bool may_have_run = false;                  // in an earlier attempt
-  bool was_lost = false;                      // A replica has failed after receiving the call.
 };
 
 struct Deadline {

@@ -315,9 +315,9 @@ void Engine::fail(Call& call, Failure failure, std::uint64_t now_ns) {
 void Engine::fail_or_ask_next(Call& call, Failure failure, std::uint64_t now_ns) {
   constexpr std::uint32_t kMostMembers = 100;
   // Another member does not continue the reply of this one. A request that kills its member must
-  // not kill them all.
+  // not kill them all, even if each one dies before it has acknowledged the request.
   const bool is_second_loss =
-      failure.delivered == SLUICE_DELIVERED && std::exchange(call.attempts.was_lost, true);
+      failure.delivered != SLUICE_NOT_DELIVERED && call.attempts.may_have_run;
   const bool may_repeat =
       !call.has_parts && !is_second_loss &&
       (failure.delivered == SLUICE_NOT_DELIVERED || call.has(SLUICE_REPEATABLE));

@@ -74,6 +74,9 @@ Failure Engine::failure_by(const Call& call, const Frame& refusal) const {
 
 void Engine::take_refused_offer(Peer& peer, const Frame& frame, RefuseReason reason,
                                 std::uint64_t now_ns) {
+  // A whole request that is rejected late has not used up one of its two attempts.
+  if (Call* late = offered_.find_superseded(frame.transfer.get()))
+    late->attempts.may_have_run = false;
   Call* call = offered_.find(frame.transfer.get(), peer.id);
   if (call == nullptr) {  // the offer is the other agent's, which needs its turn no longer
     if (reason != RefuseReason::kAbandoned) return;
@@ -270,6 +273,8 @@ void Engine::take_notice(const Received& in, std::uint64_t now_ns) {
   }
   const bool is_limited = reason == NoticeReason::kRateLimited;
   if ((about.flags & message_flag::kCapability) != 0) {
+    if (Call* late = offered_.find_superseded_by_sequence(about.sequence.get()))
+      late->attempts.may_have_run = false;
     Call* call = offered_.find_by_sequence(about.sequence.get());
     if (call == nullptr) return;
     if (is_limited) take_rate_limit(about, now_ns);

@@ -151,7 +151,7 @@ bool Engine::follows(const Peer& peer, std::uint64_t offer) const noexcept {
 // Sends the message to a member that does not have it yet.
 void Engine::choose(Call& call, Peer& peer, std::uint64_t now_ns) {
   end_offer(call, &peer);
-  call.attempts.may_have_run |= call.offer()->is_direct;
+  call.attempts.may_have_run |= call.offer()->is_direct && call.offer()->may_have_arrived;
   call.attempts.was_busy = false;
   send_to(call, peer, now_ns);
 }
@@ -171,6 +171,7 @@ void Engine::bind(Call& call, Peer& peer, std::uint64_t transfer, std::uint64_t 
 Call* Engine::bind_late(Peer& peer, std::uint64_t transfer, std::uint64_t now_ns) {
   Call* call = sealing_.mode == Seal::kOff ? offered_.find_superseded(transfer) : nullptr;
   if (call == nullptr) return nullptr;
+  call->attempts.may_have_run = false;  // The earlier attempt is the current one again.
   bind(*call, peer, transfer, now_ns);
   return peer.calls.find(transfer);
 }

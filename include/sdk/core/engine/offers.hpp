@@ -26,15 +26,19 @@ class Offers {
   }
   void remove(const Offer& offer) {
     calls_.erase(static_cast<std::uint32_t>(offer.transfer));
-    if (offer.superseded != 0) superseded_.erase(offer.superseded);
+    if (offer.superseded != 0) superseded_.erase(static_cast<std::uint32_t>(offer.superseded));
   }
   // Keeps the call's present number valid for a late answer. Call this between remove() and add().
   void supersede(Call& call) {
     call.offer()->superseded = call.offer()->transfer;
-    superseded_[call.offer()->superseded] = &call;
+    superseded_[static_cast<std::uint32_t>(call.offer()->superseded)] = &call;
   }
   Call* find_superseded(std::uint64_t transfer) const {
-    const auto at = superseded_.find(transfer);
+    Call* call = find_superseded_by_sequence(static_cast<std::uint32_t>(transfer));
+    return call != nullptr && call->offer()->superseded == transfer ? call : nullptr;
+  }
+  Call* find_superseded_by_sequence(std::uint32_t sequence) const {
+    const auto at = superseded_.find(sequence);
     return at == superseded_.end() ? nullptr : at->second;
   }
   Call* find_by_sequence(std::uint32_t sequence) const {
@@ -60,7 +64,7 @@ class Offers {
   std::uint64_t drawn_ = 0;
   std::uint64_t next_direct_;
   std::unordered_map<std::uint32_t, Call*> calls_;
-  std::unordered_map<std::uint64_t, Call*> superseded_;
+  std::unordered_map<std::uint32_t, Call*> superseded_;
 };
 
 }  // namespace sluice::agentlib

@@ -105,6 +105,72 @@ class Transport : public ::testing::Test {
   double dropped_ = 0;
 };
 
+// ---- Handlers that crash before their agent has acknowledged the request.
+
+class Crashes : public Transport {
+ protected:
+  void add_replicas() {
+    for (const std::size_t replica : {b_, c_, world_.add(), world_.add()})
+      world_.offer(replica, any_.id);
+  }
+  // Restarts each agent `after_ns` after it gets the request. Returns how often that happens.
+  int count_runs(std::uint64_t after_ns = 0) {
+    int runs = 0;
+    const std::uint64_t until_ns = world_.now_ns + (60 * kNsPerSecond);
+    for (std::size_t at = 0; (at = world_.step(until_ns)) != SIZE_MAX;) {
+      if (at == a_ || !world_[at].take_event()) continue;
+      ++runs;
+      idle(after_ns);
+      world_.start(at);
+    }
+    return runs;
+  }
+};
+
+TEST_F(Crashes, ARepeatableRequestRunsTwice) {
+  add_replicas();
+  for (const std::size_t bytes : {10, 5000}) {
+    for (const std::uint64_t after_ms : {0, 20}) {
+      ask(any_, bytes, {.flags = SLUICE_REPEATABLE});
+      EXPECT_EQ(count_runs(after_ms * kNsPerMs), 2) << bytes << " bytes, " << after_ms << " ms";
+      const Failure failure = world_[a_].take_event().value_or(Event{}).failure;
+      EXPECT_NE(failure.delivered, SLUICE_NOT_DELIVERED);
+      EXPECT_TRUE(failure.retryable);
+    }
+  }
+}
+
+TEST_F(Crashes, ALostAcknowledgementCountsAsAnAttempt) {
+  add_replicas();
+  world_.loses = [this](const std::string& datagram) {
+    return load<Envelope>(datagram.data()).source == world_.id(b_);
+  };
+  ask(any_, 10, {.flags = SLUICE_REPEATABLE});
+  EXPECT_EQ(count_runs(20 * kNsPerMs), 2);
+}
+
+TEST_F(Crashes, ALateAcknowledgementLeavesTheSecondAttempt) {
+  add_replicas();
+  world_.weather().delay_ns = 80 * kNsPerMs;
+  ask(any_, 10, {.flags = SLUICE_REPEATABLE});
+  EXPECT_EQ(count_runs(kNsPerSecond), 2);
+}
+
+TEST_F(Crashes, ALateRejectionLeavesBothAttempts) {
+  add_replicas();
+  world_.start(b_, {.max_waiting = 0});
+  world_.weather().delay_ns = 80 * kNsPerMs;
+  ask(any_, 10, {.flags = SLUICE_REPEATABLE});
+  EXPECT_EQ(count_runs(), 2);
+}
+
+TEST_F(Crashes, ALateNoticeLeavesBothAttempts) {
+  world_.weather().delay_ns = 80 * kNsPerMs;
+  ask(any_, 10, {.flags = SLUICE_REPEATABLE});
+  add_replicas();
+  EXPECT_EQ(count_runs(), 2);
+}
+
 // ---- Long paths.
 
 TEST_F(Transport, TheFirstAcknowledgementCountsHoweverLateItIs) {
