@@ -55,8 +55,8 @@ void Ledger::handled(std::size_t program, const Id& agent, Bytes message) {
   ASSERT_NE(task, nullptr) << "a message that nobody sent";
   EXPECT_TRUE(as_view(message) == text_of(load<std::uint64_t>(message.data()), task->bytes))
       << "a message was changed: " << to_string(*task);
-  const bool is_once_each = task->kind == Kind::kAll || task->is_first_contact;
-  const bool is_first = is_once_each ? !task->handlers.contains(program) : task->handlers.empty();
+  const bool is_first =
+      task->kind == Kind::kAll ? !task->handlers.contains(program) : task->handlers.empty();
   EXPECT_TRUE(is_first || (task->kind == Kind::kRepeatable && task->handlers.size() == 1))
       << "too often: " << to_string(*task);
   EXPECT_TRUE(task->kind != Kind::kByKey || task->owners.contains(agent))

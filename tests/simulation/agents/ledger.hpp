@@ -38,10 +38,7 @@ struct Task {
   std::multiset<std::size_t> handlers;  // programs
   std::set<Id> owners;                  // of its key, at the times when it was offered
   std::string reply;                    // as far as it has arrived
-  // It went by name to an agent of which its sender had not heard yet. If that agent restarts,
-  // nothing tells the new program that the earlier one had the message.
-  bool is_first_contact = false;
-  bool is_orphan = false;  // its sender was killed
+  bool is_orphan = false;               // its sender was killed
 };
 
 class Ledger {

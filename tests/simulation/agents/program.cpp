@@ -168,12 +168,6 @@ void Program::note_sent(const Received& sent) {
         (frame.kind() == FrameKind::kOffer && sent.payload.size() > sizeof frame);
     EXPECT_FALSE(has_payload) << "plaintext at " << now_ns() / kNsPerMs << " ms";
   }
-  if (frame.kind() != FrameKind::kPiece || frame.offset.get() != 0 || frame.packet.get() == 0 ||
-      frame.heard.get() != 0) {
-    return;
-  }
-  if (Task* task = site_.ledger.find(sent.payload.subspan(sizeof frame)))
-    task->is_first_contact = true;
 }
 
 void Program::receive(std::size_t router, Routers::Address to, const std::string& datagram) {

@@ -93,9 +93,9 @@ struct Upload {
 struct Starting {};
 // The router has not resolved the call's expression yet.
 struct Resolving {};
-// A call to one agent waits for a channel, for the agent's features, or for its next process.
+// A call to one agent waits for first contact, for the agent's features, or for its next process.
 struct Connecting : Offer {
-  std::uint64_t first_contact = 0;  // orders the calls that wait only for a channel; otherwise 0
+  std::uint64_t first_contact = 0;  // orders the calls that wait only for that; otherwise 0
 };
 // The receiver accepts only whole messages, so the call waits for the program's last chunk.
 struct Buffering {};

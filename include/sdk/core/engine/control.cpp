@@ -287,8 +287,11 @@ void Engine::take_notice(const Received& in, std::uint64_t now_ns) {
     if (reason == NoticeReason::kUnknownDestination && peer->missing_ns == 0)
       peer->missing_ns = now_ns;
     if (is_limited) take_rate_limit(about, now_ns);
+    const Call* meant =
+        offered_.find_by_sequence(static_cast<std::uint32_t>(about.routing_key.get() >> 32));
     for (Call* call : offered_to(peer->id))
-      note_undelivered(*call, reason, now_ns);
+      if (reason != NoticeReason::kRefused || call == meant)
+        note_undelivered(*call, reason, now_ns);
     return;
   }
   take_notice_of(*peer, about.sequence.get(), about, reason, now_ns);
@@ -391,9 +394,11 @@ void Engine::take_echo(const Envelope& envelope, std::uint64_t now_ns) {
   for (const auto& message : peer->sender.messages())
     if (message->call != nullptr) calls.push_back(message->call);
   for (Call* call : calls) {
+    // Such a program receives the payload of an offer like any other datagram.
+    const bool is_unsent = call->first_contact() != 0 && offer_bytes(*call, now_ns) == 0;
     fail(*call,
          {.reason = SLUICE_REFUSED,
-          .delivered = call->first_contact() != 0 ? SLUICE_NOT_DELIVERED : SLUICE_MAYBE_DELIVERED,
+          .delivered = is_unsent ? SLUICE_NOT_DELIVERED : SLUICE_MAYBE_DELIVERED,
           .text = "the other agent does not acknowledge messages; it accepts only single "
                   "datagrams, such as those from the library's 'post' or 'sluice send'"},
          now_ns);

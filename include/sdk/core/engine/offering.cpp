@@ -213,6 +213,8 @@ void Engine::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t
   if ((call.options.handler || call.options.records != 0) &&
       frame.message_type.get() == busy_type::kLeaving)
     return fail_at_leaving(call, now_ns);
+  // An agent that is leaving may be gone when a message arrives, so first contact stays open.
+  if (frame.message_type.get() == busy_type::kLeaving) peer.has_first_calls = false;
   call.attempts.was_busy = true;
   call.offer()->unanswered = 0;
   call.offer()->may_have_arrived = false;

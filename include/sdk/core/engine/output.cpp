@@ -166,6 +166,9 @@ bool Engine::write_offer(Datagram& out, std::uint64_t now_ns) {
   e.routing_key.set(call->options.conversation != 0
                         ? call->options.conversation
                         : load<Big64>(options_.self.bytes.data()).get() + kSpread * changes);
+  // A notice repeats only the envelope, and a content rule may reject just one of several offers.
+  if (call->is<Connecting>())
+    e.routing_key.set(offer->transfer << 32 | static_cast<std::uint32_t>(e.routing_key.get()));
   Frame& f = out.head.frame;
   f.flags = call->wants_reply() ? frame_flag::kAnswerWanted : 0;
   if (call->upload) f.flags |= frame_flag::kMore;

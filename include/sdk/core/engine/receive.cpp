@@ -488,7 +488,10 @@ void Engine::take_post(const Received& in) {
 // Takes a copy that a rule made. Nobody expects a reply, because another agent got the original.
 void Engine::take_mirrored(Received in) {
   const auto frame = load<Frame>(in.payload.data());
-  if (frame.kind() != FrameKind::kPiece && frame.kind() != FrameKind::kOffer) return;
+  // An offer to one agent has no sequence number, and the same rule copies the message behind it.
+  const bool is_capability_offer =
+      frame.kind() == FrameKind::kOffer && in.envelope.sequence.get() != 0;
+  if (frame.kind() != FrameKind::kPiece && !is_capability_offer) return;
   in.payload = in.payload.subspan(sizeof frame);
   in.envelope.message_type = frame.flags == frame_flag::kRecords ? Big16(0) : frame.message_type;
   take_post(in);

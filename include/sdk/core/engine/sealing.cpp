@@ -31,9 +31,10 @@ std::optional<bool> Engine::peer_seals(const Id& agent) const noexcept {
   return peer->caller || (peer->features & agent_feature::kSeals) != 0;
 }
 
-// Whether it is known how pieces go to this agent: through a channel, or in clear.
+// Whether it is known how pieces go to this agent: through a channel, or in clear. They must also
+// name the agent's process, or its next one would handle their retransmissions as new messages.
 bool Engine::is_settled(const Peer& peer, std::uint64_t now_ns) const noexcept {
-  if (sealing_.mode == Seal::kOff) return true;
+  if (sealing_.mode == Seal::kOff) return peer.incarnation != 0;
   // The other agent must still have the channel when the piece arrives.
   if (peer.caller) {
     return now_ns < peer.heard_ns + kForgetNs - 40 * kNsPerSecond &&
@@ -43,7 +44,7 @@ bool Engine::is_settled(const Peer& peer, std::uint64_t now_ns) const noexcept {
          (peer.features & agent_feature::kSeals) == 0;
 }
 
-// Sends the calls that were offered only for the sake of a channel, in the order in which the
+// Sends the calls that were offered only to make first contact, in the order in which the
 // program made them.
 void Engine::end_first_contact(Peer& peer, std::uint64_t now_ns) {
   peer.has_first_calls = false;

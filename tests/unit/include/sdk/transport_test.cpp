@@ -171,6 +171,46 @@ TEST_F(Crashes, ALateNoticeLeavesBothAttempts) {
   EXPECT_EQ(count_runs(), 2);
 }
 
+TEST_F(Crashes, TheFirstRequestToAnAgentRunsOnce) {
+  ask(to(b_), 10);
+  EXPECT_EQ(count_runs(), 1);
+  const Failure failure = world_[a_].take_event().value_or(Event{}).failure;
+  EXPECT_EQ(failure.reason, SLUICE_RESTARTED);
+  EXPECT_EQ(failure.delivered, SLUICE_MAYBE_DELIVERED);
+}
+
+// ---- First contact.
+
+TEST_F(Transport, ARuleRejectsOnlyTheFirstRequestThatItMatches) {
+  world_.refuses = [](const std::string& datagram) {
+    return datagram.ends_with(std::string(20, 'x'));
+  };
+  ask(to(b_), 20);
+  ask(to(b_), 10);
+  const Outcome outcome = run();
+  EXPECT_EQ(outcome.replies, 1U);
+  ASSERT_EQ(outcome.failures.size(), 1U);
+  EXPECT_EQ(outcome.failures[0].reason, SLUICE_DENIED);
+}
+
+TEST_F(Transport, FirstRequestsToALeavingAgentWaitForItsNextProcess) {
+  world_[b_].drain(world_.now_ns, world_.now_ns);
+  ask(to(b_), 10);
+  ask(to(b_), 10);
+  idle(world_.weather().delay_ns);
+  world_.stop(b_);
+  idle(kNsPerSecond);
+  world_.start(b_);
+  EXPECT_EQ(run().replies, 2U);
+}
+
+TEST_F(Transport, AProgramWithoutTheLibraryGetsThePayloadInTheFirstDatagram) {
+  std::string first;
+  world_.watch = [&](const std::string& datagram) { first = datagram; };
+  ask(to(b_), 10);
+  EXPECT_EQ(first.substr(sizeof(Datagram::Head)), std::string(10, 'x'));
+}
+
 // ---- Long paths.
 
 TEST_F(Transport, TheFirstAcknowledgementCountsHoweverLateItIs) {
