@@ -115,6 +115,7 @@ void Engine::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   message->priority = call.priority();
   message->option_bytes = static_cast<std::uint8_t>(call.option_bytes());
   message->is_recorded = call.has(SLUICE_TRACE);
+  message->is_ordered = call.options.records != 0;
   const Payload& compressed = call.options.compressed;
   message->payload =
       (peer.expands() && compressed.is_compressed() ? compressed : call.options.payload).view();

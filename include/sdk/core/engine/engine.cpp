@@ -93,6 +93,7 @@ void Engine::send_reply(Request& request, Payload&& payload, std::uint8_t flags,
   if (peer.sends_jobs && is_draining() && (flags & frame_flag::kError) != 0 &&
       (type & error_type::kCode) == 0 && type != error_type::kReturned)
     type = error_type::kClosed;
+  message->is_ordered = (flags & (frame_flag::kPart | frame_flag::kError)) == frame_flag::kPart;
   message->type = type;
   message->priority = request.priority;
   message->part = request.next_part++;

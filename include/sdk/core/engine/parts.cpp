@@ -50,6 +50,7 @@ ReplyOutcome Engine::write(std::uint64_t id, Payload& payload, std::uint32_t fla
   }
   auto part = std::make_unique<Outgoing>();
   part->flags = frame_flag::kPart | (is_last ? frame_flag::kLastPart : 0);
+  part->is_ordered = true;
   part->type = call->options.type;
   part->priority = call->priority();
   part->part = upload.next_part++;

@@ -42,6 +42,7 @@ std::unique_ptr<Outgoing> Sender::remove(Outgoing* message) {
   forget_probed(*message);
   const auto is_it = [message](const Outgoing* other) { return other == message; };
   if (message->queued) ready_.erase_if(is_it);
+  if (message->queued || message->is_leader) leave_lane(*message);
   if (message->is_numbered()) {
     if (message->begun) {
       numbers_.end(message->transfer);
@@ -70,6 +71,39 @@ void Sender::begin_waiting() {
   }
 }
 
+bool Sender::is_behind_leader(const Outgoing& message) const noexcept {
+  const auto lane = lanes_.find(message.sequence());
+  return lane != lanes_.end() && lane->second.leader->precedes(message);
+}
+
+// A message that begins again after its receiver's restart can precede the leader, and passes it.
+void Sender::enter_lane(Outgoing& message) {
+  Lane& lane = lanes_[message.sequence()];
+  if (lane.leader == nullptr) {
+    lane.leader = &message;
+    message.is_leader = true;
+  } else if (lane.leader->precedes(message)) {
+    message.queued = true;
+    lane.behind.push_in_order(
+        &message, [](const Outgoing* one, const Outgoing* other) { return one->precedes(*other); });
+  }
+}
+
+void Sender::leave_lane(Outgoing& message) {
+  const auto at = lanes_.find(message.sequence());
+  if (at == lanes_.end()) return;
+  Lane& lane = at->second;
+  if (!std::exchange(message.is_leader, false)) {
+    lane.behind.erase_if([&](const Outgoing* other) { return other == &message; });
+  } else if (lane.behind.empty()) {
+    lanes_.erase(at);
+  } else {
+    lane.leader = lane.behind.pop();
+    lane.leader->is_leader = true;
+    ready_.push(lane.leader);
+  }
+}
+
 std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_ns) {
   if (to_sound_.message != nullptr) return sound(now_ns);
   if (!may_send()) return std::nullopt;
@@ -94,6 +128,15 @@ std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_
     const std::uint32_t room = most - message.options_at(message.next);
     const Range piece{message.next,
                       message.next + std::min(message.payload.size() - message.next, room)};
+    if (message.is_ordered) {
+      if (must_wait(message)) {
+        enter_lane(message);
+        continue;
+      }
+      const bool is_last = piece.to == message.payload.size();
+      if (message.sent == 0 && !is_last) enter_lane(message);
+      if (message.is_leader && is_last) leave_lane(message);
+    }
     message.next = piece.to;
     return send(message, piece, now_ns);
   }
@@ -114,7 +157,7 @@ bool Sender::has_follower(const Piece& first, std::uint32_t used, std::uint32_t 
   const Outgoing& next = *ready_.front();
   return next.sent == 0 && next.hold_ns <= now_ns && is_plain(next) && is_plain(head) &&
          !first.is_repeated && first.bytes.to - first.bytes.from == head.payload.size() &&
-         next.priority == head.priority && next.key == head.key &&
+         next.priority == head.priority && next.key == head.key && !must_wait(next) &&
          std::uint64_t{used} + sizeof(Frame) + next.payload.size() <=
              std::min(most, size_.most(now_ns) - head_bytes_);
 }

@@ -1,14 +1,17 @@
 // Sends messages to one other agent: cuts them into pieces, resends lost ones, and reports which
 // messages have arrived completely. Several messages take turns, so a small one does not wait for a
-// large one. Has no clock; one thread.
+// large one, except within a sequence that the receiver releases in order. Has no clock; one
+// thread.
 #pragma once
 
 #include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "sdk/core/engine/fifo.hpp"
@@ -32,6 +35,7 @@ struct Outgoing : InBlock {
   std::uint8_t priority = SLUICE_NORMAL_PRIORITY;
   std::uint8_t option_bytes = 0;  // before the piece with offset 0, which is so much shorter
   bool is_recorded = false;       // that piece has the flag trace
+  bool is_ordered = false;  // The receiver releases it after the earlier ones of its sequence().
   std::uint32_t part = 0;
   Payload payload;
   std::uint64_t transfer = 0;  // set by the Sender, except for replies, parts and cancellations
@@ -51,6 +55,12 @@ struct Outgoing : InBlock {
   bool is_beside(const Outgoing& other) const noexcept {
     return transfer == other.transfer && kind == other.kind && !is_numbered() &&
            is_own_part() == other.is_own_part();
+  }
+  // The parts of each message or reply form a sequence, and so do all whole messages.
+  using Sequence = std::pair<std::uint64_t, bool>;
+  Sequence sequence() const noexcept { return {is_numbered() ? 0 : transfer, is_own_part()}; }
+  bool precedes(const Outgoing& other) const noexcept {
+    return std::pair(transfer, part) < std::pair(other.transfer, other.part);
   }
   std::uint32_t options_at(std::uint32_t offset) const noexcept {
     return offset == 0 ? option_bytes : 0;
@@ -81,7 +91,8 @@ struct Outgoing : InBlock {
   std::uint16_t passed = 0;         // by more urgent messages, while it had no number
   std::uint8_t holds = 0;           // calls of hold_longer()
   bool begun = false;
-  bool queued = false;
+  bool queued = false;  // for a turn, or behind the leader of its lane
+  bool is_leader = false;
 };
 
 class Sender {
@@ -188,6 +199,13 @@ class Sender {
     std::uint64_t sent_ns = 0;
   };
 
+  // The messages of a sequence would only delay each other by taking turns. While one of them has
+  // bytes that were never sent, later ones do not begin. Retransmissions never wait here.
+  struct Lane {
+    Outgoing* leader = nullptr;
+    Fifo<Outgoing*> behind;
+  };
+
   // When the oldest packet is overdue. After a timeout, the time starts again for all packets, so
   // an outage causes one timeout after the other, however many packets were lost.
   std::uint64_t overdue_ns() const noexcept {
@@ -195,6 +213,12 @@ class Sender {
   }
   void queue(Outgoing& message);
   void begin_waiting();
+  bool must_wait(const Outgoing& message) const noexcept {
+    return message.is_ordered && message.sent == 0 && !lanes_.empty() && is_behind_leader(message);
+  }
+  bool is_behind_leader(const Outgoing& message) const noexcept;
+  void enter_lane(Outgoing& message);
+  void leave_lane(Outgoing& message);
   void begin_again_if_missing(Outgoing& message);
   Piece send(Outgoing& message, Range bytes, std::uint64_t now_ns);
   Piece enter(const Sent& sent);
@@ -224,6 +248,7 @@ class Sender {
   std::vector<std::unique_ptr<Outgoing>> messages_;
   Fifo<Outgoing*> ready_;    // messages with something to send, in turns
   Fifo<Outgoing*> waiting_;  // messages without a number yet
+  std::map<Outgoing::Sequence, Lane> lanes_;
   TransferNumbers numbers_;
   Fifo<Sent> log_;             // by packet number; the first one is in flight
   std::uint32_t next_packet_;  // number of the packet behind the log

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <string>
 #include <utility>
 
 namespace sluice::agentlib {
@@ -54,6 +55,71 @@ TEST(Sender, ALateRefusalDoesNotSendAMessageToYetAnotherProgram) {
   sender.deny(first->packet, false);
   EXPECT_FALSE(sender.next(1400, 3));
   EXPECT_EQ(first->message->doubt_ns, kDoubtNs);
+}
+
+class SendOrder : public testing::Test {
+ protected:
+  // Adds a message whose pieces have one byte each. With `stream`, it is a chunk of that reply.
+  Outgoing& add(const std::string& text, bool is_ordered = true, std::uint64_t stream = 0) {
+    auto message = std::make_unique<Outgoing>();
+    message->payload = Payload::copy(std::as_bytes(std::span(text)));
+    message->is_ordered = is_ordered;
+    if (stream != 0) {
+      message->flags = frame_flag::kReply | frame_flag::kPart;
+      message->transfer = stream;
+      message->part = parts_++;
+    }
+    sender_.add(std::move(message));
+    return *sender_.messages().back();
+  }
+  std::string send(std::size_t pieces = 100) {
+    std::string sent;
+    while (sent.size() < pieces) {
+      const auto piece = sender_.next(1, 1);
+      if (!piece) break;
+      sent += static_cast<char>(piece->message->payload.bytes()[piece->bytes.from]);
+    }
+    return sent;
+  }
+
+  Sender sender_{1, 1};
+  std::uint32_t parts_ = 0;
+};
+
+TEST_F(SendOrder, OrderedMessagesTakeTurnsOnlyWithOthers) {
+  add("abc");
+  add("d");
+  add("ef");
+  add("123", false);
+  EXPECT_EQ(send(), "a1b2c3def");
+}
+
+TEST_F(SendOrder, EachStreamHasItsOwnTurn) {
+  add("ab", true, 1);
+  add("cd", true, 1);
+  add("12", true, 2);
+  add("34", true, 2);
+  EXPECT_EQ(send(), "a1b2c3d4");
+}
+
+TEST_F(SendOrder, RemovedMessagesDoNotBlockLaterOnes) {
+  Outgoing& first = add("abc");
+  Outgoing& second = add("de");
+  add("fg");
+  EXPECT_EQ(send(2), "ab");
+  sender_.remove(&second);
+  sender_.remove(&first);
+  EXPECT_EQ(send(), "fg");
+}
+
+TEST_F(SendOrder, ARetransmissionPassesALaterMessageThatIsHeld) {
+  add("ab");
+  Outgoing& second = add("cd");
+  add("e");
+  EXPECT_EQ(send(3), "abc");
+  sender_.hold(second, kNsPerSecond, 1);
+  sender_.deny(1, false);
+  EXPECT_EQ(send(), "a");
 }
 
 }  // namespace

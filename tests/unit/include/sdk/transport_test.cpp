@@ -637,5 +637,29 @@ TEST_F(Transport, AnOfferWaitsForTheFarthestRouter) {
   EXPECT_EQ(offers, 1);
 }
 
+// ---- Messages that are released in order.
+
+TEST_F(Transport, TheFirstRecordDoesNotWaitForLaterOnes) {
+  const std::string text(250'000, 'x');
+  for (int i = 0; i < 8; ++i) {
+    world_[a_].submit(
+        {.to = to(b_), .payload = Payload::copy(std::as_bytes(std::span(text))), .records = 1},
+        world_.now_ns);
+  }
+  world_.flush(a_);
+  ASSERT_TRUE(world_.next(b_, kNsPerSecond));
+  EXPECT_LE(world_[b_].status().memory, text.size());
+}
+
+TEST_F(Transport, TheFirstChunkDoesNotWaitForLaterOnes) {
+  const std::string text(250'000, 'x');
+  ask(to(b_), 10, {.flags = SLUICE_PART});
+  const std::uint64_t request = world_.next(b_, kNsPerSecond).value_or(Event{}).id;
+  for (int i = 0; i < 8; ++i)
+    ASSERT_EQ(world_.reply(b_, request, text, SLUICE_PART), ReplyOutcome::kTaken);
+  ASSERT_TRUE(world_.next(a_, kNsPerSecond));
+  EXPECT_LE(world_[a_].status().memory, text.size());
+}
+
 }  // namespace
 }  // namespace sluice::agentlib
