@@ -5,6 +5,9 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
 #include <utility>
 
 #include "sluice/base/names.hpp"
@@ -209,6 +212,67 @@ TEST(AgentFleet, NeitherAFarRouterNorASilentAgentIsAReasonToLeave) {
       site.agenda.run(100 * kNsPerMs);
       ASSERT_EQ(site.routers.first_router(program.id()), 0u) << delay_ms;
     }
+  }
+}
+
+// A caller and two replicas that have registered while all links were fast.
+struct TwoReplicas {
+  explicit TwoReplicas(Seal seal) {
+    site.routers.vouching.seal = seal;
+    first = std::make_unique<Program>(site, first_host, "sim/fleet/agent/0", 1,
+                                      std::vector<std::string>{"work"});
+    second = std::make_unique<Program>(site, host, "sim/fleet/agent/1", 0,
+                                       std::vector<std::string>{"work"});
+    caller =
+        std::make_unique<Program>(site, host, "sim/fleet/agent/2", 0, std::vector<std::string>{});
+    site.agenda.run(kNsPerSecond);
+  }
+  // Makes one call a second, and returns the tasks.
+  std::vector<Task> call(std::ptrdiff_t count, Kind kind = Kind::kAny) {
+    for (std::ptrdiff_t i = 0; i < count; ++i) {
+      caller->call({.kind = kind, .bytes = 100}, {.id = id_of_name("work"), .capability = true}, 0);
+      site.agenda.run(kNsPerSecond);
+    }
+    return {site.ledger.tasks().end() - count, site.ledger.tasks().end()};
+  }
+
+  Site site{1};
+  Host first_host;
+  Host host;
+  std::unique_ptr<Program> first;
+  std::unique_ptr<Program> second;
+  std::unique_ptr<Program> caller;
+};
+
+TEST(AgentFleet, AReplicaKeepsItsTurnsWhenItsLinkBecomesSlow) {
+  for (const Seal seal : {Seal::kOff, Seal::kRequired}) {
+    for (const Kind kind : {Kind::kAny, Kind::kRepeatable}) {
+      TwoReplicas world(seal);
+      world.first_host.delay_ns = 80 * kNsPerMs;
+      world.call(4, kind);
+      std::map<std::multiset<std::size_t>, int> shares;
+      for (const Task& task : world.call(20, kind))
+        ++shares[task.handlers];
+      EXPECT_THAT(shares, testing::Each(testing::Pair(testing::SizeIs(1), 10)));
+    }
+  }
+}
+
+TEST(AgentFleet, NeitherAPastStallNorARecoveredLinkDelaysFailover) {
+  for (const bool was_stalled : {false, true}) {
+    TwoReplicas world(Seal::kOff);
+    if (was_stalled) {
+      world.first->freeze(3500 * kNsPerMs);
+      world.call(4);
+    } else {
+      world.first_host.delay_ns = 80 * kNsPerMs;
+      world.call(2);
+      world.first_host = {};
+      world.call(30);
+    }
+    world.first->kill();
+    for (const Task& task : world.call(2))
+      EXPECT_LT(task.handled_ns - task.begun_ns, 100 * kNsPerMs) << was_stalled;
   }
 }
 

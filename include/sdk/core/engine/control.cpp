@@ -389,7 +389,10 @@ void Engine::note_undelivered(Call& call, NoticeReason reason, std::uint64_t now
 void Engine::take_echo(const Envelope& envelope, std::uint64_t now_ns) {
   constexpr std::uint8_t kEnough = 5;
   Peer* peer = find_peer(envelope.source);
-  if (peer == nullptr || peer->incarnation != 0 || ++peer->echoes < kEnough) return;
+  if (peer == nullptr) return;
+  if (peer->echo_ns != 0 && envelope.routing_key.get() == peer->echo_ns)
+    distant_replica_.measured(peer->id, now_ns - peer->echo_ns, now_ns);
+  if (peer->incarnation != 0 || ++peer->echoes < kEnough) return;
   std::vector<Call*> calls = offered_to(peer->id);
   for (const auto& message : peer->sender.messages())
     if (message->call != nullptr) calls.push_back(message->call);

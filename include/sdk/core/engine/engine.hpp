@@ -20,6 +20,7 @@
 #include "sdk/core/engine/call_counts.hpp"
 #include "sdk/core/engine/counters.hpp"
 #include "sdk/core/engine/datagram.hpp"
+#include "sdk/core/engine/distant_replica.hpp"
 #include "sdk/core/engine/failure.hpp"
 #include "sdk/core/engine/fifo.hpp"
 #include "sdk/core/engine/intake.hpp"
@@ -350,6 +351,7 @@ class Engine {
   std::uint32_t offer_bytes(const Call& call, std::uint64_t now_ns) const noexcept;
   bool fits_offer(const Call& call, std::uint64_t now_ns) const noexcept;
   void take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  void measure_distance(Peer& replica, bool is_late, std::uint64_t now_ns) const noexcept;
   bool follows(const Peer& peer, std::uint64_t offer) const noexcept;
   void choose(Call& call, Peer& peer, std::uint64_t now_ns);
   void bind(Call& call, Peer& peer, std::uint64_t transfer, std::uint64_t now_ns);
@@ -515,6 +517,7 @@ class Engine {
   std::unordered_map<std::uint64_t, HeldSlot> cancelled_slots_;  // by request
   Offers offered_{options_.secret};
   Runs runs_;
+  DistantReplica distant_replica_;
   Access access_;
   std::uint64_t first_contacts_ = 0;  // the last Connecting::first_contact
   std::vector<Block> shared_;  // bodies with several frames or an option, until the next input

@@ -76,7 +76,8 @@ void Engine::offer(Call& call, std::uint64_t now_ns) {
 std::uint64_t Engine::offer_wait_ns(const Call& call, std::uint64_t now_ns) const noexcept {
   constexpr std::size_t kFewCalls = 32;
   constexpr std::uint64_t kQuickNs = 5 * kNsPerMs;
-  const std::uint64_t round_trip_ns = std::max(member_round_trip_ns_, router_.farthest_ns());
+  const std::uint64_t round_trip_ns = std::max(
+      {member_round_trip_ns_, router_.farthest_ns(), distant_replica_.round_trip_ns(now_ns)});
   const bool tries_others = call.options.to.capability && call.options.conversation == 0 &&
                             call.attempts.notice == NoticeReason::kNone &&
                             offered_.size() <= kFewCalls;
@@ -110,6 +111,7 @@ void Engine::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   constexpr std::uint64_t kRememberNs = 10 * kNsPerSecond;
   const bool is_invitation = frame.size.get() == kInvitationSize;
   Call* call = offered_.find(frame.transfer.get(), peer.id);
+  measure_distance(peer, call == nullptr && !is_invitation, now_ns);
   if (call == nullptr && !is_invitation) bind_late(peer, frame.transfer.get(), now_ns);
   if (call != nullptr && call->first_contact() != 0) return end_first_contact(peer, now_ns);
   if (call != nullptr && !may_take(*call, peer)) return;
@@ -139,6 +141,16 @@ void Engine::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
     silent_member_until_ns_ = now_ns + kRememberNs;
   offer.is_direct && !is_invitation ? bind(*call, peer, offer.transfer, now_ns)
                                     : choose(*call, peer, now_ns);
+}
+
+// A replica that answers after another one has won the repeated offer is either distant or was
+// stalled. An echo tells which, and later ones notice when the path has recovered.
+void Engine::measure_distance(Peer& replica, bool is_late, std::uint64_t now_ns) const noexcept {
+  const bool has_lost = is_late && now_ns < silent_member_until_ns_;
+  if (!has_lost && !distant_replica_.is(replica.id, now_ns)) return;
+  if (replica.echo_ns != 0 && now_ns < replica.echo_ns + kAskNs) return;
+  replica.echo_ns = now_ns;
+  replica.echo_now = true;
 }
 
 // Whether a call is on its way for this invitation, which has come again. If its ticket were

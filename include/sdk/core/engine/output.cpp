@@ -219,7 +219,8 @@ bool Engine::write_for(Peer& peer, Datagram& out, std::uint64_t now_ns) {
     return true;
   }
   if (std::exchange(peer.echo_now, false)) {
-    write_head(out, peer.id, FrameKind::kProbe, &peer, now_ns);
+    write_head(out, peer.id, FrameKind::kProbe, nullptr, now_ns);
+    if (peer.echo_ns != 0) out.head.envelope.routing_key.set(peer.echo_ns);
     out.head.envelope.type = std::to_underlying(MessageType::kEcho);
     out.head.envelope.message_type.set(0);
     return true;

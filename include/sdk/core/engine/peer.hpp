@@ -190,6 +190,7 @@ struct Peer : Timed {
   std::uint64_t answer_ns = 0;         // that it needed to follow one
   std::uint64_t followed_offer = 0;    // the last one to which it has invited this agent
   std::uint64_t followed_call = 0;     // that has followed this invitation
+  std::uint64_t echo_ns = 0;           // of the latest echo request that measures its distance
   std::uint32_t patience_s = 0;        // that this agent asks of it
   Fifo<PacketWindow> overdue;          // acknowledgements of packets that `packets` cannot tell of
   std::uint32_t first_unacknowledged = 0;  // packet; 0: none

@@ -513,7 +513,10 @@ Call* Engine::find_asked(Peer& peer, std::uint64_t transfer, std::uint64_t now_n
 void Engine::take_reply_piece(Peer& peer, const Received& in, const Frame& frame,
                               std::uint64_t now_ns) {
   Call* call = find_asked(peer, frame.transfer.get(), now_ns);
-  if (call == nullptr) return acknowledge_later(peer, frame, true, now_ns);
+  if (call == nullptr) {
+    measure_distance(peer, (frame.transfer.get() & kCallTransfer) != 0, now_ns);
+    return acknowledge_later(peer, frame, true, now_ns);
+  }
   if (const auto* sending = call->as<Sending>()) {  // the reply acknowledges the request, too
     peer.sender.remove(sending->message);
     delivered(*call, peer, sending->transfer, now_ns);
