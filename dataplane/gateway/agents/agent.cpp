@@ -306,7 +306,7 @@ void Agent::set_timer() {
   timer_.at(std::max(of_driver == session().next_ns() ? next : std::min(next, of_driver), now + 1));
 }
 
-// Messages from the fleet come unasked. While the pass has no memory they are turned away as busy;
+// Messages from the fleet come unasked. Beyond the agent's share they are turned away as busy;
 // an agent that gets far beyond that by replies must go.
 void Agent::count_memory() {
   constexpr std::size_t kMuch = 64 << 10;
@@ -316,7 +316,12 @@ void Agent::count_memory() {
     driver_.release_subscriber_cache();
   memory_.set(engine().status().memory + engine().call_counts().memory() +
               driver_.publisher_memory() + unsent_bytes_);
-  engine().options().max_waiting = memory_.bytes() != 0 && memory_.excess() ? 0 : most_waiting_;
+  // An agent leaves as much free as it holds, so that slow clients cannot block healthy ones. The
+  // only client of a pass leaves less, for later clients and other passes.
+  const bool shares_pass = account_->usage->bindings > bindings_.size();
+  const std::size_t reserve = shares_pass ? memory_.bytes() : memory_.bytes() / 8;
+  engine().options().max_waiting =
+      memory_.bytes() != 0 && memory_.excess(reserve) ? 0 : most_waiting_;
   if (!is_open() || memory_.bytes() <= std::max(before, kMuch)) return;
   const auto excess = memory_.excess(0, 150);
   if (excess && (is_own_ || excess->refusal == Refusal::kMemory)) end(excess);

@@ -327,6 +327,26 @@ TEST_F(GatewayPair, CallsAndMemoryOfAPassAreLimited) {
   EXPECT_EQ(ask(11).payload, "hello");
 }
 
+TEST_F(GatewayPair, SuspendedClientsLeaveMemoryForAHealthyOneOfTheirPass) {
+  world_.limits.pass_memory_mb = 1;
+  const std::string payload(50'000, 'x');
+  std::list<Client> clients;
+  std::uint32_t call = 1;
+  for (const std::string name : {"1", "2"}) {
+    Client& suspended = clients.emplace_back(world_);
+    suspended.hello(pass_of(1), R"(,"instance":")" + name + '"');
+    suspended.room = false;
+    Client& sender = clients.emplace_back(world_);
+    sender.hello(pass_of(10 + clients.size()));
+    for (int i = 0; i < 20; ++i)
+      sender.say(kCall, call += 2, R"({"mode":"send","to":"a/b/c/)" + name + R"("})", payload);
+  }
+  const Got request = ask(3);
+  ASSERT_EQ(request.payload, "hello");
+  server_->say(kPart, request.call, {}, payload);
+  EXPECT_EQ(asker_->next().payload.size(), payload.size());
+}
+
 TEST_F(GatewayPair, TheClaimCallAllowsOnlyPlainNamesThatFit) {
   Client limited(world_);
   limited.hello(pass_of(3, {"web/*"}));
