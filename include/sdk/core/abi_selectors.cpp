@@ -15,19 +15,16 @@ std::uint64_t limit_of(std::uint32_t timeout_ms) noexcept {
   return timeout_ms == 0 ? kNever : monotonic_ns() + timeout_ms * kNsPerMs;
 }
 
-int change_selectors(sluice_agent* agent, bool adds, const char* const* selectors,
-                     std::size_t count, std::uint32_t timeout_ms, sluice_error* error) {
-  if (!is_usable(agent, error)) return kFailed;
+Result<agent::SelectorChanges> parse_changes(bool adds, const char* const* selectors,
+                                             std::size_t count) {
   agent::SelectorChanges changes;
   for (std::size_t i = 0; i < count; ++i) {
-    if (selectors == nullptr || selectors[i] == nullptr) {
-      return tell(error, SLUICE_INVALID, "a selector is missing");
-    }
-    if (auto ok = check_subscription(selectors[i]); !ok) return tell(error, ok.error());
+    if (selectors == nullptr || selectors[i] == nullptr)
+      return fail(ErrorCode::kInvalidArgument, "a selector is missing");
+    if (auto ok = check_subscription(selectors[i]); !ok) return std::unexpected(ok.error());
     (adds ? changes.add : changes.remove).emplace_back(selectors[i]);
   }
-  const auto ok = agent->core->change_selectors(std::move(changes), limit_of(timeout_ms));
-  return ok ? 0 : tell(error, ok.error());
+  return changes;
 }
 
 Result<agent::Affected> find_affected(Core& core, const char* record, std::size_t size,
@@ -104,15 +101,32 @@ extern "C" {
 
 int sluice_want(sluice_agent* agent, const char* const* selectors, size_t count,
                 uint32_t timeout_ms, sluice_error* error) {
-  return guarded(error, kFailed, [&] {
-    return change_selectors(agent, true, selectors, count, timeout_ms, error);
-  });
+  const std::uint64_t id = sluice_begin_want(agent, 1, selectors, count, timeout_ms, error);
+  return id == 0 ? kFailed : sluice_await_want(agent, id, error);
 }
 
 int sluice_unwant(sluice_agent* agent, const char* const* selectors, size_t count,
                   uint32_t timeout_ms, sluice_error* error) {
+  const std::uint64_t id = sluice_begin_want(agent, 0, selectors, count, timeout_ms, error);
+  return id == 0 ? kFailed : sluice_await_want(agent, id, error);
+}
+
+uint64_t sluice_begin_want(sluice_agent* agent, int adds, const char* const* selectors,
+                           size_t count, uint32_t timeout_ms, sluice_error* error) {
+  return guarded(error, std::uint64_t{0}, [&]() -> std::uint64_t {
+    if (!is_usable(agent, error)) return 0;
+    auto changes = parse_changes(adds != 0, selectors, count);
+    if (changes) return agent->core->change_selectors(*std::move(changes), limit_of(timeout_ms));
+    tell(error, changes.error());
+    return 0;
+  });
+}
+
+int sluice_await_want(sluice_agent* agent, uint64_t id, sluice_error* error) {
   return guarded(error, kFailed, [&] {
-    return change_selectors(agent, false, selectors, count, timeout_ms, error);
+    if (!is_usable(agent, error)) return kFailed;
+    const Status ok = agent->core->await_change(id);
+    return ok ? 0 : tell(error, ok.error());
   });
 }
 

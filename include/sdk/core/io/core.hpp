@@ -16,6 +16,7 @@
 #include <string_view>
 #include <thread>
 #include <unordered_map>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -77,7 +78,8 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   bool join(MessagePtr& first);
   void accept_parts();
   // Publish/subscribe (publishing.cpp).
-  Status change_selectors(agent::SelectorChanges changes, std::uint64_t deadline_ns);
+  Selectors::Job change_selectors(agent::SelectorChanges changes, std::uint64_t deadline_ns);
+  Status await_change(Selectors::Job job);
   Result<agent::Affected> affected(std::vector<Id> selectors, std::uint64_t deadline_ns);
   // Returns a number for await_publication(), which must be called once.
   std::uint64_t publish(std::vector<std::string> selectors, RecordOptions options);
@@ -243,8 +245,9 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   std::uint32_t writers_ = 0;  // threads that wait for room, or for a part
   std::unordered_map<std::uint64_t, Awaited> awaited_;  // by call
   std::unordered_map<std::uint64_t, std::shared_ptr<Publication>> publications_;
-  std::uint64_t records_ = 0;        // that were published or queued
-  Fifo<std::uint64_t> ready_calls_;  // calls to report to the event loop
+  std::unordered_set<Selectors::Job> changes_;  // that no thread waits for yet
+  std::uint64_t records_ = 0;                   // that were published or queued
+  Fifo<std::uint64_t> ready_calls_;             // calls to report to the event loop
   // Eventfds that wake the program and the library's thread. With a common one, a thread could
   // consume the other's wake-up.
   UniqueFd wake_;

@@ -5,9 +5,19 @@
 
 namespace sluice::agentlib {
 
-Status Core::change_selectors(agent::SelectorChanges changes, std::uint64_t deadline_ns) {
+Selectors::Job Core::change_selectors(agent::SelectorChanges changes, std::uint64_t deadline_ns) {
+  const std::lock_guard guard(mutex_);
+  const std::uint64_t now = monotonic_ns();
+  const auto job = session_.selectors().change(std::move(changes), deadline_ns, now);
+  changes_.insert(job);
+  go_on(now);
+  return job;
+}
+
+Status Core::await_change(Selectors::Job job) {
   Lock lock(mutex_);
-  const auto job = session_.selectors().change(std::move(changes), deadline_ns, monotonic_ns());
+  if (changes_.erase(job) == 0)
+    return fail(ErrorCode::kInvalidArgument, "there is no open change of selectors with this id");
   const auto outcome = wait_for_job(lock, job);
   return outcome ? Status{} : std::unexpected(outcome.error());
 }

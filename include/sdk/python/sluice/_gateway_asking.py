@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from . import _frames as frames
@@ -184,14 +184,17 @@ class Asking(Events):
 
     # ---- Selectors.
 
-    def want(self, adds: bool, selectors: Sequence[str], timeout: float | None) -> None:
+    def begin_want(self, adds: bool, selectors: Sequence[str], timeout: float | None) -> Callable[[], object]:
         check_selectors(selectors)
         if any(not selector or "\n" in selector for selector in selectors):
             raise Error("a selector must be one line, such as 'order.customer=4711'")
         if selectors:
             call = self._selector_call({"mode": "want" if adds else "unwant"}, AWAITED | REPEATABLE, timeout)
             call.selectors = tuple(selectors)
-            self._result(call, "\n".join(selectors).encode())
+            self.check()
+            self._begin(call, checked("\n".join(selectors).encode()))
+            return lambda: self._await_result(call)
+        return lambda: None
 
     def _selector_call(self, fields: dict[str, Any], flags: int, timeout: float | None) -> Call:
         return Call(next(self._ids), ANSWER_WANTED | flags, fields, milliseconds(timeout))

@@ -94,8 +94,9 @@ class Cooperative(Native):
     def serve(self, capability: str) -> None:
         _in_thread(super().serve, capability)
 
-    def want(self, adds: bool, selectors: Sequence[str], timeout: float | None) -> None:
-        _in_thread(super().want, adds, selectors, timeout)
+    def begin_want(self, adds: bool, selectors: Sequence[str], timeout: float | None) -> Callable[[], object]:
+        wait = super().begin_want(adds, selectors, timeout)
+        return lambda: _in_thread(wait)
 
     def affected(self, record: bytes, timeout: float | None) -> Recipients:
         return _in_thread(super().affected, record, timeout)

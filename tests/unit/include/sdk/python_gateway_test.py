@@ -118,6 +118,16 @@ class AgentTest(Case):
         await peer.send(FAIL, offer.call, {"reason": "denied", "detail": "not b"})
         self.assertEqual(await self.fails(agent.ready(), "denied"), "not b")
 
+    async def test_subscriptions_change_in_the_order_of_the_calls(self):
+        agent, peer = await self.open(revision=2)
+        modes = ["unwant", "want"] * 50
+        changes = asyncio.gather(*(getattr(agent, mode)("a=1") for mode in modes))
+        calls = [await peer.expect(CALL) for _ in modes]
+        for call in calls:
+            await peer.send(PART, call.call, None, b"", True)
+        await changes
+        self.assertEqual([call.fields["mode"] for call in calls], modes)
+
     async def test_a_request_has_its_options_and_its_reply_is_joined(self):
         agent, peer = await self.open()
         request = asyncio.create_task(agent.request("@a", {"b": 1}, 50, conversation=7, type=5, repeatable=True))

@@ -135,6 +135,13 @@ class AgentTest(unittest.IsolatedAsyncioTestCase):
             await billing.unwant("order.paid=true")
             self.assertEqual((await shop.publish(record)).agents, [])
 
+    async def test_subscriptions_change_in_the_order_of_the_calls(self):
+        async with self.agent("reloads") as agent:
+            for n in range(100):
+                changes = [agent.unwant, agent.want] if n % 2 else [agent.want, agent.unwant]
+                await asyncio.gather(*(change(f"user={n}") for change in changes * 3))
+                self.assertEqual(len((await agent.affected({"user": n})).agents), n % 2)
+
     async def test_numbers_out_of_range_are_invalid(self):
         async with self.agent("asker") as asker:
             for option in "type", "priority", "lifetime":

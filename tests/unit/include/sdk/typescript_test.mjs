@@ -408,3 +408,15 @@ it('a handler alone reads parts, streams more than its first credit, and fails w
   const flood = await testing.handle(() => Array(9).fill(QUARTER).values(), testing.message());
   assert.equal(flood.data.length, 9 * QUARTER.length);
 });
+
+it('subscriptions change in the order of the calls', async (t) => {
+  const {peer, agent} = await open(t, {revision: 2});
+  const modes = ['unwant', 'want', 'want', 'unwant'];
+  const changes = Promise.all(modes.map((mode) => agent[mode]('a=1')));
+  for (const mode of modes) {
+    const {call, fields} = await peer.expect(Kind.call);
+    assert.equal(fields.mode, mode);
+    peer.send(Kind.part, call, {}, '', true);
+  }
+  await changes;
+});
