@@ -280,6 +280,7 @@ InBand::Outcome InBand::do_register(const Request& request) {
   reply.set_pinned(others_ != nullptr && selectors_ != nullptr &&
                    selectors_->is_pinned(request.envelope.source));
   reply.set_caches_subscribers(selectors_ != nullptr);
+  reply.set_merges_stand_ins(selectors_ != nullptr);
   reply.set_alone(others_ != nullptr && others_->is_alone());
   *reply.mutable_router_id() = as_text(options_.router_id);
   reply.set_router_name(options_.router_name);

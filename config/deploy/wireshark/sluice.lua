@@ -157,7 +157,7 @@ local messages = {
     [17] = {"knows_passes", "bool"}, [18] = {"previous_key", "bool"}, [19] = {"report_s", "number"},
     [20] = {"selectors", "SelectorState"}, [21] = {"error_texts", "bool"}, [22] = {"cluster_round_trip_ms", "number"},
     [23] = {"failback", "bool"}, [24] = {"alone", "bool"}, [25] = {"pinned", "bool"},
-    [26] = {"caches_subscribers", "bool"}},
+    [26] = {"caches_subscribers", "bool"}, [27] = {"merges_stand_ins", "bool"}},
   ResolveReply = {{"status", "status"}, {"message", "string"}, {"members", "Member"}, {"address", "ids"},
     {"lease_s", "number"}, [12] = {"accepted_ns", "wide"}, [20] = {"selected", "Selected"},
     [21] = {"names", "Names"}, [22] = {"trust", "Trust"}, [23] = {"trust_mac", "bytes"}},

@@ -14,7 +14,7 @@ namespace sluice {
 inline constexpr std::string_view kStandInMark = ".stand-in-";
 inline constexpr std::size_t kStandInSuffixBytes = kStandInMark.size() + 16;
 
-// Returns the id under which the agent with this id and name owns routing keys.
+// Returns the id under which the agent with this id and name owns routing keys and subscriptions.
 inline Id replica_id(const Id& id, std::string_view name) noexcept {
   if (name.size() <= kStandInSuffixBytes) return id;
   const std::string_view suffix = name.substr(name.size() - kStandInSuffixBytes);

@@ -4,6 +4,7 @@
 
 #include "controlplane/cluster/replication/protocol/finder.hpp"
 #include "sluice/base/bytes.hpp"
+#include "sluice/base/stand_in.hpp"
 
 namespace sluice::replication {
 namespace {
@@ -131,8 +132,10 @@ void Finder::add_selected(std::uint32_t router, const Find& question, Found& ans
     const int index = answer.agents_size();
     add_agent(question, selected.agents[i], answer);
     if (index == answer.agents_size() || i >= selected.matches.size()) continue;
-    answer.mutable_agents(index)->set_selectors(selected.matches[i].selectors);
-    answer.mutable_agents(index)->set_group(selected.matches[i].group);
+    Found::Agent& listed = *answer.mutable_agents(index);
+    listed.set_id(std::string(as_text(replica_id(load<Id>(listed.id().data()), listed.name()))));
+    listed.set_selectors(selected.matches[i].selectors);
+    listed.set_group(selected.matches[i].group);
   }
   if (sought.is_leased) answer.set_fields(std::string(selected.fields.bytes()));
   if (!selected.next) return;

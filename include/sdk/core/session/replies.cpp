@@ -102,6 +102,7 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
     kAlone = 24,
     kPinned = 25,
     kCaches = 26,
+    kMergesStandIns = 27,
   };
   RegisterReply reply;
   bool is_inner_whole = true;
@@ -114,6 +115,7 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
     if (field.number == kLeaving) reply.leaving = field.value != 0;
     if (field.number == kPinned) reply.pinned = field.value != 0;
     if (field.number == kCaches) reply.caches_subscribers = field.value != 0;
+    if (field.number == kMergesStandIns) reply.merges_stand_ins = field.value != 0;
     if (field.number == kFailback) reply.failback = field.value != 0;
     if (field.number == kAlone) reply.alone = field.value != 0;
     if (field.number == kStandby) reply.standby = field.value != 0;

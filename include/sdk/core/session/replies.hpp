@@ -33,6 +33,7 @@ struct RegisterReply : RouterReply {
   bool alone = false;
   bool pinned = false;
   bool caches_subscribers = false;
+  bool merges_stand_ins = false;
   bool standby = false;
   bool knows_passes = false;
   bool previous_key = false;

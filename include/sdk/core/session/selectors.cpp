@@ -196,6 +196,7 @@ void Selectors::take(const RegisterReply& reply, std::uint32_t sequence, std::ui
                      std::uint64_t now_ns) {
   due_ns_ = 0;
   may_be_cached_ = reply.caches_subscribers;
+  merges_stand_ins_ = reply.merges_stand_ins;
   if (!part_ || part_->sequence != sequence) {
     if (stale_sequence_ && static_cast<std::int32_t>(sequence - *stale_sequence_) <= 0) return;
     stale_sequence_.reset();

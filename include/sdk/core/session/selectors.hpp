@@ -51,6 +51,8 @@ class Selectors {
   std::uint64_t answered_ns() const noexcept { return answered_ns_; }
   // Removes all selectors of an agent that closes, so that publishers stop sending to it.
   void withdraw_all();
+  // Whether the router lets a stand-in subscribe on behalf of its agent.
+  bool merges_stand_ins() const noexcept { return merges_stand_ins_; }
   // Sends no selectors any more, because another session has the agent's name.
   void abandon();
   // While this is set, changes wait and searches go on.
@@ -131,6 +133,7 @@ class Selectors {
   bool has_told_problem_ = false;
   bool holds_changes_ = false;
   bool may_be_cached_ = false;  // by publishers
+  bool merges_stand_ins_ = false;
   Job last_job_ = 0;
   std::vector<std::uint64_t> to_release_;  // numbers of recalls
   std::uint64_t recalls_ = 0;
