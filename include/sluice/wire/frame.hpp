@@ -89,6 +89,7 @@ inline constexpr std::uint16_t kLeaving = 2;  // it is no member any more
 inline constexpr std::uint32_t kStalledQueue = UINT32_MAX;
 
 // `size` of the refusal kBusy: the agent has room, but its handlers are at work on other messages.
+// With busy_type::kLeaving, it says that a successor is about to take over the agent's name.
 inline constexpr std::uint32_t kAtWorkSize = 1;
 // `size` of an accept that answers an offer that was refused before: the member does not have the
 // message. A sender that needs a turn no longer refuses the offer's transfer with kAbandoned.
@@ -133,7 +134,8 @@ struct Frame {
   // and belong to calls to a capability.
   Big64 transfer;
   // Of the piece in the message. In an offer, it is the number of earlier offers. In an
-  // acknowledgement, it is the number of further messages that the agent can queue, plus 1.
+  // acknowledgement, it is the number of further messages that the agent can queue, plus 1. In the
+  // accept of a stand-in, it has the first four bytes of its replica_id().
   Big32 offset;
   Big32 size;    // of the message; acknowledgement: the messages that wait, if the agent is slow
   Big32 extra;   // message: ms left, 0: no limit; part: its number; refusal: the reason
@@ -141,6 +143,10 @@ struct Frame {
   Big16 key;     // number of the key that seals the payload; 0: not sealed
 
   FrameKind kind() const noexcept { return static_cast<FrameKind>(version_and_kind & 15); }
+  // For the refusal kBusy.
+  bool announces_successor() const noexcept {
+    return message_type.get() == busy_type::kLeaving && size.get() == kAtWorkSize;
+  }
 };
 
 static_assert(sizeof(Frame) == agent_frame::kHeaderBytes && alignof(Frame) == 1);

@@ -330,6 +330,12 @@ MessagePtr Admission::fetch(std::uint64_t now_ns) {
   return message;
 }
 
+void Admission::visit_new(const Visitor& visit) {
+  if (!ready_.visit_unmarked(visit, false)) return;
+  for (Places& places : places_)
+    if (!places.waiting.visit_unmarked(visit, true)) return;
+}
+
 bool Admission::lets_any_pass(const Turns::First& first, std::uint64_t now_ns) {
   const auto holds =
       backlog_.is_slow(now_ns) ? Invitation::Holds::kProgram : Invitation::Holds::kNothing;

@@ -44,6 +44,7 @@ struct Places {
 class Admission {
  public:
   using Filter = std::function<bool(const Message&)>;
+  using Visitor = std::function<bool(Message&)>;
 
   // What the sender of an offer does if it is turned away.
   enum class Sender : std::uint8_t {
@@ -106,6 +107,9 @@ class Admission {
   }
   MessagePtr fetch(std::uint64_t now_ns);
   std::size_t fetchable() const noexcept { return is_blocked_ || holds_ != 0 ? 0 : ready_.size(); }
+  // Visits the unfetched messages without a Message::mark, keeping their order for each handler
+  // and priority. The visitor either marks the message, or returns false to stop.
+  void visit_new(const Visitor& visit);
   // How many messages have got a place so far, and how many of them wait no longer.
   std::uint64_t placed() const noexcept { return placed_; }
   std::uint64_t passed() const noexcept { return placed_ - ready_.size(); }

@@ -95,7 +95,7 @@ struct Starting {};
 struct Resolving {};
 // A call to one agent waits for first contact, for the agent's features, or for its next process.
 struct Connecting : Offer {
-  std::uint64_t first_contact = 0;  // orders the calls that wait only for that; otherwise 0
+  std::uint64_t first_contact = 0;  // orders the calls that need no acceptance; otherwise 0
 };
 // The receiver accepts only whole messages, so the call waits for the program's last chunk.
 struct Buffering {};
@@ -117,6 +117,7 @@ struct AwaitingReply : Receiver {
 // What a call has learned in its attempts. This decides about further attempts, and explains its
 // failure.
 struct Attempts {
+  std::uint64_t order = 0;       // among all calls of this agent
   std::uint64_t first_ns = 0;    // determines the call's place in the queues of replicas
   std::uint64_t started_ns = 0;  // of the current attempt
   std::uint64_t queued_ns = 0;   // Until then, the latest piece waited behind other messages.
@@ -194,6 +195,9 @@ struct Call : Timed, InBlock {
   }
   bool wants_reply() const noexcept { return has(SLUICE_ANSWER_WANTED); }
   bool takes_turns() const noexcept { return wants_reply() || upload; }
+  bool is_one_way_by_name() const noexcept {
+    return !takes_turns() && !options.to.capability && !options.handler;
+  }
   std::uint8_t priority() const noexcept {
     return options.priority.value_or(SLUICE_NORMAL_PRIORITY);
   }

@@ -18,6 +18,7 @@ std::uint64_t Engine::submit(CallOptions&& options, std::uint64_t now_ns) {
   if (std::uint64_t& ns = call->options.silence_ns; ns != 0) {
     ns = std::clamp(ns, kAskNs + kNsPerSecond, kMostSilenceNs);
   }
+  call->attempts.order = ++submitted_;
   call->attempts.first_ns = now_ns;
   call_counts_.note_open(now_ns);
   // Time limit for collecting the replies of all members.
@@ -80,8 +81,9 @@ void Engine::begin(Call& call, std::uint64_t now_ns) {
     // A certain member may be ending, and only after an offer is it certain that it has not begun.
     const bool asks_first =
         given.handler || (call.upload && (peer->features & agent_feature::kParts) == 0);
-    if (!asks_first && is_settled(*peer, now_ns)) return send_to(call, *peer, now_ns);
-    call.state.emplace<Connecting>().first_contact = asks_first ? 0 : ++first_contacts_;
+    if (!asks_first && !peer->is_moving && is_settled(*peer, now_ns))
+      return send_to(call, *peer, now_ns);
+    call.state.emplace<Connecting>().first_contact = asks_first ? 0 : call.attempts.order;
     peer->has_first_calls |= !asks_first;
   } else {
     return fail(call,

@@ -104,6 +104,8 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
   const std::uint32_t number = frame.extra.get();
   if (number == 0 || number > kMaxRefuseReason) return;
   const auto reason = static_cast<RefuseReason>(number);
+  const bool has_successor = reason == RefuseReason::kBusy && frame.announces_successor();
+  if (has_successor && frame.transfer.get() == 0) peer.is_moving = true;
   // The refusal of a piece contains the piece's packet number. Its transfer number is not compared
   // with offers, because the other agent may have assigned it.
   if (frame.offset.get() == 0) return take_refused_offer(peer, frame, reason, now_ns);
@@ -142,6 +144,7 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
     }
   }
   // A closing agent accepts no later copy, and would have acknowledged an earlier one.
+  if (has_successor && call.is_one_way_by_name()) return await_successor(peer, call, now_ns);
   if (waits && frame.message_type.get() == busy_type::kLeaving && call.options.records != 0)
     return fail_at_leaving(call, now_ns);
   const bool needs_turn = call.options.job != nullptr && frame.size.get() == kAtWorkSize;

@@ -320,7 +320,8 @@ void Engine::drop_old_pieces(Peer& peer, std::uint64_t now_ns) {
 void Engine::restarted(Peer& peer, std::uint32_t first_new, std::uint64_t now_ns) {
   release_records(peer, true);
   peer.early = {};
-  peer.stated_room.reset();
+  // A successor keeps the order of the records that have waited for it.
+  peer.stated_room = std::exchange(peer.is_moving, false) ? std::optional(1U) : std::nullopt;
   peer.stated_backlog = 0;
   peer.packets = {};
   peer.overdue.clear();

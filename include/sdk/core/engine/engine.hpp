@@ -114,6 +114,16 @@ class Engine {
   // The load for policy least: waiting(), more after failures, and the most while stalled.
   std::uint8_t busy(std::uint64_t now_ns) noexcept;
 
+  // Passing the name to a successor (handover.cpp). After defer_requests(), new requests wait at
+  // their senders. hand_over() makes all other messages wait, too, and drains the agent.
+  void defer_requests() noexcept { closing_.has_successor = true; }
+  void hand_over(std::uint64_t now_ns);
+  bool has_requests() const noexcept { return requests_.size() != 0; }
+  // See Admission::visit_new(). It visits nothing unless a one-way message waits.
+  void visit_new_messages(const Admission::Visitor& visit) {
+    if (posts_waiting_ != 0) admission_.visit_new(visit);
+  }
+
   // The orderly end (closing.cpp). After drain(), the agent refuses new messages, and takes those
   // without confirmation until `posts_until_ns`, which further calls can make earlier.
   void drain(std::uint64_t posts_until_ns, std::uint64_t now_ns);
@@ -273,6 +283,7 @@ class Engine {
     std::uint64_t look_ns = kNever;    // next check whether the work is done
     std::uint64_t finish_ns = kNever;  // first call of finish()
     bool is_drained = false;
+    bool has_successor = false;
   };
   struct HeldSlot {
     std::uint32_t place = 0;
@@ -386,6 +397,7 @@ class Engine {
   Admission::Verdict judge_offer(Peer& peer, const Received& in, const Frame& frame,
                                  std::uint64_t now_ns);
   void take_offer(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+  bool is_closed_to(const Peer& peer, const Frame& frame) const noexcept;
   bool ignores_broadcast(const Envelope& envelope, const Frame& frame,
                          std::uint64_t now_ns) const noexcept;
   bool admits(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
@@ -404,6 +416,9 @@ class Engine {
   bool follow_parent(Call& call, std::uint64_t now_ns);
   void release_children(Request& request, bool cancels);
   void release_child(std::uint64_t child, bool cancels);
+
+  // handover.cpp
+  void await_successor(Peer& peer, const Call& refused, std::uint64_t now_ns);
 
   // closing.cpp
   void watch_drain(std::uint64_t now_ns);
@@ -519,9 +534,9 @@ class Engine {
   Runs runs_;
   DistantReplica distant_replica_;
   Access access_;
-  std::uint64_t first_contacts_ = 0;  // the last Connecting::first_contact
-  std::vector<Block> shared_;  // bodies with several frames or an option, until the next input
-  std::uint32_t chances_ = 0;  // to share one, which the terms did not allow
+  std::uint64_t submitted_ = 0;  // the last Attempts::order
+  std::vector<Block> shared_;    // bodies with several frames or an option, until the next input
+  std::uint32_t chances_ = 0;    // to share one, which the terms did not allow
   bool needs_terms_ = false;
   Fifo<Event, 1024> events_;
   Fifo<Event> own_events_;

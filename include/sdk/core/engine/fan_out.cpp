@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sdk/core/engine/engine.hpp"
+#include "sluice/base/stand_in.hpp"
 
 namespace sluice::agentlib {
 
@@ -18,6 +19,23 @@ void FanOut::Reply::fail(sluice_reason why, std::string text) {
 FanOut::Reply& FanOut::reply_of(const Id& replica) {
   const auto known = std::ranges::find(replies_, replica, &Reply::from);
   return known != replies_.end() ? *known : replies_.emplace_back(replica);
+}
+
+// A tag is not authenticated, so it never keeps a broadcast from an agent that encrypts.
+bool FanOut::claim_program(const Peer& member) {
+  Program claimed{.member = member.id, .replica = std::nullopt, .tag = member.replica_tag};
+  if (member.caller) claimed.replica = replica_id(member.id, member.caller->name);
+  const auto tag_of = [](const Program& one) {
+    return one.tag != 0 ? one.tag : load<Big32>(one.member.bytes.data()).get();
+  };
+  const auto known = std::ranges::find_if(programs_, [&](const Program& one) {
+    if (one.member == claimed.member) return true;
+    if (one.replica || claimed.replica) return one.replica == claimed.replica;
+    return (one.tag != 0 || claimed.tag != 0) && tag_of(one) == tag_of(claimed);
+  });
+  if (known != programs_.end()) return known->member == member.id;
+  programs_.push_back(claimed);
+  return true;
 }
 
 // An empty offer can be repeated for the members that have missed it. A whole message cannot,
@@ -74,6 +92,7 @@ void Engine::submit_post(CallOptions&& options, std::uint64_t now_ns) {
 }
 
 void Engine::ask_member(Call& call, Peer& member, std::uint64_t now_ns) {
+  if (!call.as<FanOut>()->claim_program(member)) return;
   FanOut::Reply& reply = call.as<FanOut>()->reply_of(member.id);
   if (reply.child != 0) return;
   const CallOptions& given = call.options;

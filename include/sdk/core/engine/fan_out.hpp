@@ -29,6 +29,9 @@ class FanOut : public Offer {
 
   // Adds the replica if it is new. Its reply is then expected.
   Reply& reply_of(const Id& replica);
+  // Returns false if the call has already gone to the member's program under another name. That
+  // happens while a gateway client has a stand-in.
+  bool claim_program(const Peer& member);
   std::span<Reply> replies() noexcept { return replies_; }
   bool has_replicas() const noexcept { return !replies_.empty(); }
   // `duration_ns` is the whole time for which the call collects replies.
@@ -38,6 +41,13 @@ class FanOut : public Offer {
   std::optional<Failure> conclude();
 
  private:
+  struct Program {
+    Id member;
+    std::optional<Id> replica;  // is known only with encryption
+    std::uint32_t tag = 0;      // see EngineOptions::replica_tag
+  };
+
+  std::vector<Program> programs_;
   std::vector<Reply> replies_;
 };
 

@@ -51,6 +51,9 @@ struct Message : sluice_message {
   std::shared_ptr<const std::string> capability_name;  // that `capability` points to
   std::shared_ptr<const Caller> caller;                // nullptr: it came in clear
   std::size_t block_bytes = 0;                         // of memory, with the payload
+  // All receivers of a plaintext broadcast get the same number. Other messages have 0.
+  std::uint64_t broadcast = 0;
+  std::uint64_t mark = 0;  // belongs to the visitor of Admission::visit_new()
   Rank turn;
   std::uint32_t place = 0;                // that it takes: the index of its Places; 0: none
   std::atomic<bool> is_answered = false;  // by the program, which may ask from any thread

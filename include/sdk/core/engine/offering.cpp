@@ -110,6 +110,7 @@ bool Engine::fits_offer(const Call& call, std::uint64_t now_ns) const noexcept {
 void Engine::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   constexpr std::uint64_t kRememberNs = 10 * kNsPerSecond;
   const bool is_invitation = frame.size.get() == kInvitationSize;
+  if (!is_invitation) peer.replica_tag = frame.offset.get();
   Call* call = offered_.find(frame.transfer.get(), peer.id);
   measure_distance(peer, call == nullptr && !is_invitation, now_ns);
   if (call == nullptr && !is_invitation) bind_late(peer, frame.transfer.get(), now_ns);
@@ -222,11 +223,15 @@ void Engine::fail_at_leaving(Call& call, std::uint64_t now_ns) {
 
 // A member has refused the offer as busy.
 void Engine::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns) {
-  if ((call.options.handler || call.options.records != 0) &&
-      frame.message_type.get() == busy_type::kLeaving)
+  if (call.is_one_way_by_name() && frame.announces_successor()) {
+    peer.is_moving = true;
+  } else if ((call.options.handler || call.options.records != 0) &&
+             frame.message_type.get() == busy_type::kLeaving) {
     return fail_at_leaving(call, now_ns);
+  }
   // An agent that is leaving may be gone when a message arrives, so first contact stays open.
-  if (frame.message_type.get() == busy_type::kLeaving) peer.has_first_calls = false;
+  if (frame.message_type.get() == busy_type::kLeaving && !peer.is_moving)
+    peer.has_first_calls = false;
   call.attempts.was_busy = true;
   call.offer()->unanswered = 0;
   call.offer()->may_have_arrived = false;

@@ -38,6 +38,8 @@ struct EngineOptions {
   // agent, while it moves between gateways.
   std::uint64_t broadcasts_from_ns = 0;
   std::uint64_t broadcasts_until_ns = UINT64_MAX;
+  // A stand-in has the first four bytes of its replica_id() here, and other agents have 0.
+  std::uint32_t replica_tag = 0;
   bool warns = false;         // by SLUICE_EVENT_WARNING
   bool sends_options = true;  // not with payload-keys, whose readers assume 64 bytes of header
 };

@@ -105,6 +105,9 @@ void Engine::write_refusal(Datagram& out, std::uint64_t now_ns) {
     f.size.set(kAtWorkSize);
     f.next.set(admission_.is_stalled() ? kStalledQueue : static_cast<std::uint32_t>(waiting()));
   }
+  if (refusal.reason == RefuseReason::kBusy && closing_.has_successor &&
+      refusal.type == busy_type::kLeaving)
+    f.size.set(kAtWorkSize);
   f.extra.set(std::to_underlying(refusal.reason));
 }
 
@@ -205,6 +208,7 @@ bool Engine::write_for(Peer& peer, Datagram& out, std::uint64_t now_ns) {
     peer.accepted.pop_back();
     write_head(out, peer.id, FrameKind::kAccept, &peer, now_ns);
     out.head.frame.transfer.set(transfer);
+    out.head.frame.offset.set(options_.replica_tag);
     return true;
   }
   if (std::exchange(peer.probe_now, false)) {

@@ -152,6 +152,7 @@ struct EarlyRecords {
   std::size_t records = 0;
   std::uint64_t bytes = 0;
   std::uint64_t next = 0;         // All transfers before this one have ended.
+  std::uint64_t last = 0;         // the latest transfer of which a piece was accepted
   std::uint64_t due_ns = kNever;  // when the wait ends
 };
 
@@ -194,6 +195,8 @@ struct Peer : Timed {
   std::uint32_t patience_s = 0;        // that this agent asks of it
   Fifo<PacketWindow> overdue;          // acknowledgements of packets that `packets` cannot tell of
   std::uint32_t first_unacknowledged = 0;  // packet; 0: none
+  bool is_moving = false;                  // Calls wait for the successor that it has announced.
+  std::uint32_t replica_tag = 0;           // see EngineOptions
   bool has_first_calls = false;            // see Connecting::first_contact
   bool tells_patience = false;
   bool ack_now = false;

@@ -29,6 +29,13 @@ bool is_long(const Received& in, const Frame& frame) noexcept {
   return frame.size.get() > in.payload.size() - sizeof frame;
 }
 
+// See Message::broadcast. The sender never uses the same `time` and `count` together again.
+std::uint64_t broadcast_number(const Envelope& envelope, std::uint64_t time,
+                               std::uint64_t count) noexcept {
+  constexpr std::uint64_t kSpread = 0x9e3779b97f4a7c15;
+  return (envelope.flags & message_flag::kAllMembers) != 0 ? time + (count * kSpread) : 0;
+}
+
 void take_features(Peer& peer, std::uint32_t word, std::uint64_t most_ns) noexcept {
   peer.features = word & ((1U << agent_feature::kPatienceShift) - 1);
   peer.knows_features = true;
@@ -164,7 +171,8 @@ void Engine::take_frame(const Received& in, std::uint64_t now_ns) {
       break;
   }
   if (!peer->early.messages.empty()) release_records(*peer, false);
-  if (peer->has_first_calls && is_settled(*peer, now_ns)) end_first_contact(*peer, now_ns);
+  if (peer->has_first_calls && !peer->is_moving && is_settled(*peer, now_ns))
+    end_first_contact(*peer, now_ns);
   schedule(*peer);
 }
 
@@ -410,6 +418,7 @@ void Engine::take_message(Peer& peer, const Received& in, const Frame& frame, Me
   const bool is_post = (frame.flags & frame_flag::kPost) != 0;
   tally_.count(is_post ? Counter::kReceivedUnconfirmed : Counter::kReceived);
   message->sent_to = addressed(in.envelope);
+  message->broadcast = broadcast_number(in.envelope, peer.incarnation, frame.transfer.get());
   message->priority = in.envelope.traffic_class();
   admission_.arrived(*message, frame.transfer.get(), now_ns);
   const std::uint32_t left_ms = frame.extra.get();
@@ -462,7 +471,8 @@ void Engine::take_message(Peer& peer, const Received& in, const Frame& frame, Me
 // A datagram of sluice_post(), or of an agent that does not use this library.
 void Engine::take_post(const Received& in) {
   const std::size_t size = in.payload.size();
-  if (now_ns_ >= closing_.posts_until_ns) return tally_.lose(Counter::kDroppedClosing);
+  if (now_ns_ >= closing_.posts_until_ns && !closing_.has_successor)
+    return tally_.lose(Counter::kDroppedClosing);
   const bool is_to_capability = (in.envelope.flags & message_flag::kCapability) != 0;
   const std::uint64_t sent_to = is_to_capability ? addressed(in.envelope) : 0;
   if (access_.denial(nullptr, sent_to) != 0) return tally_.lose(Counter::kRefusedCaller);
@@ -478,6 +488,8 @@ void Engine::take_post(const Received& in) {
   message->trace = in.trace();
   message->flags = SLUICE_UNCONFIRMED;
   message->sent_to = sent_to;
+  message->broadcast =
+      broadcast_number(in.envelope, in.envelope.timestamp_ns.get(), in.envelope.sequence.get());
   message->priority = in.envelope.traffic_class();
   message->turn = {now_ns_, in.envelope.traffic_class()};
   if (const std::uint8_t code = in.envelope.lifetime_code(); code != 0)

@@ -53,6 +53,7 @@ void Engine::take_record_piece(Peer& peer, const Received& in, Frame frame, std:
   memory_ -= exempt_bytes;
   MessagePtr message = take_request_piece(peer, in, frame, now_ns);
   memory_ += exempt_bytes;
+  if (message || peer.has_begun(false, transfer, 0)) early.last = std::max(early.last, transfer);
   if (!message) return;
   message->type = frame.message_type.get();
   message->sent_to = addressed(in.envelope);

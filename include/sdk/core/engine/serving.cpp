@@ -43,6 +43,13 @@ bool Engine::is_for_any_member(const Peer& peer, const Envelope& envelope) const
   return !names_member && key >> 8 != load<Big64>(options_.self.bytes.data()).get() >> 8;
 }
 
+// A draining agent still accepts the transfers for which an accepted record waits. Otherwise, that
+// record would pass them.
+bool Engine::is_closed_to(const Peer& peer, const Frame& frame) const noexcept {
+  if (!is_draining()) return closing_.has_successor && is_request(frame);
+  return is_drained() || is_request(frame) || frame.transfer.get() >= peer.early.last;
+}
+
 void Engine::turn_away(const Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   refuse(peer.id, frame, RefuseReason::kBusy,
          admission_.is_program_slow(now_ns) ? Counter::kRefusedStalled : Counter::kRefusedPlaces);
@@ -88,7 +95,8 @@ void Engine::take_offer(Peer& peer, const Received& in, const Frame& frame, std:
   if (size > SLUICE_MAX_MESSAGE_BYTES || size > options_.max_memory) {
     return refuse(peer.id, frame, RefuseReason::kTooLarge);
   }
-  if (is_draining()) return refuse(peer.id, frame, RefuseReason::kBusy, Counter::kRefusedClosing);
+  if (is_closed_to(peer, frame))
+    return refuse(peer.id, frame, RefuseReason::kBusy, Counter::kRefusedClosing);
   if (!has_room_for_message(size) || !takes_first(frame)) {
     return refuse(peer.id, frame, RefuseReason::kBusy);
   }
@@ -119,13 +127,13 @@ bool Engine::admits(Peer& peer, const Received& in, const Frame& frame, std::uin
   const bool may_be_refused = now_ns < peer.refused_until_ns && frame.packet.get() != 0 &&
                               packets_between(frame.packet.get(), peer.refused_packet) >= 0;
   if (in.header.size() > kEnvelopeBytes && find_job(in.header)) peer.sends_jobs = true;
-  if (!may_be_refused && !is_draining() && !peer.sends_jobs &&
-      !is_for_any_member(peer, in.envelope))
+  const bool is_closed = is_closed_to(peer, frame);
+  if (!may_be_refused && !is_closed && !peer.sends_jobs && !is_for_any_member(peer, in.envelope))
     return true;
   const bool has_begun = peer.has_begun(false, frame.transfer.get(), 0);
   if (has_begun && peer.sends_jobs) admission_.prolong(peer.id, frame.transfer.get(), now_ns);
   if (has_begun && !is_drained()) return true;
-  if (is_draining()) {
+  if (is_closed) {
     refuse(peer.id, frame, has_begun ? RefuseReason::kAbandoned : RefuseReason::kBusy,
            Counter::kRefusedClosing);
     return false;

@@ -79,6 +79,20 @@ class MessageQueue {
     --size_;
     return message;
   }
+  // Visits the unmarked messages of each priority in their order, until `visit` returns false.
+  // `are_last` promises that no marked message follows them.
+  template <class Visitor>
+  bool visit_unmarked(const Visitor& visit, bool are_last) {
+    for (std::uint32_t left = used_; left != 0; left &= left - 1) {
+      auto& level = levels_[std::countr_zero(left)];
+      std::size_t i = are_last ? level.size() : 0;
+      while (i != 0 && level[i - 1]->mark == 0)
+        --i;
+      for (; i < level.size(); ++i)
+        if (level[i]->mark == 0 && !visit(*level[i])) return false;
+    }
+    return true;
+  }
   template <class Filter>
   void take_out(const Filter& is_meant, std::vector<MessagePtr>& taken) {
     const std::size_t before = taken.size();
