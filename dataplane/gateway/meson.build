@@ -29,7 +29,8 @@ gateway_lib = static_library('sluice-gateway',
   'http/admission.cpp', 'http/connection.cpp', 'http/failures.cpp', 'http/head.cpp', 'http/metrics.cpp',
   'http/jobs.cpp', 'http/reply_body.cpp', 'http/response.cpp', 'http/routes.cpp',
   'websocket/frame_socket.cpp', 'websocket/frames.cpp', 'websocket/frames_asking.cpp', 'websocket/frames_life.cpp',
-  'websocket/frames_serving.cpp', 'websocket/offer_set.cpp',
+  'websocket/frames_backlog.cpp', 'websocket/frames_serving.cpp', 'websocket/handover.cpp',
+  'websocket/offer_set.cpp',
   dependencies: gateway_deps, link_whole: [gateway_json_lib, gateway_routes_lib, gateway_sign_in_lib],
   override_options: grouped)
 

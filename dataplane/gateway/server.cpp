@@ -299,11 +299,14 @@ void Loop::watch_service() {
   const auto unread = attachment_->oldest_unread();
   if (std::exchange(oldest_unread_, unread) != unread || !unread) router_read_ns_ = clock_.now_ns();
   if (!state_.is_attached && !is_lost()) return;
-  const bool is_out =
-      is_lost() || clock_.now_ns() >= router_read_ns_ + kHungNs || attachment_->is_out_of_service();
-  if (is_out == pool_.is_out_of_service()) return;
-  spdlog::info("event={}", is_out ? "out_of_service" : "in_service");
-  pool_.set_out_of_service(is_out);
+  const bool is_down = is_lost() || clock_.now_ns() >= router_read_ns_ + kHungNs;
+  const bool is_out = is_down || attachment_->is_out_of_service();
+  if (is_out != pool_.is_out_of_service()) {
+    spdlog::info("event={}", is_out ? "out_of_service" : "in_service");
+  } else if (is_down == pool_.is_router_down()) {
+    return;
+  }
+  pool_.set_out_of_service(is_out, is_down);
   for (const auto& client : clients_)
     if (client) client->connection->service_changed();
 }

@@ -6,6 +6,7 @@
 #include "dataplane/gateway/agents/selector_jobs.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/random.hpp"
+#include "sluice/base/stand_in.hpp"
 
 namespace sluice::gateway {
 namespace {
@@ -72,6 +73,8 @@ Agent::Agent(std::shared_ptr<Account> account, std::uint16_t port, const BindOpt
       id_(driver_.session().identity().id),
       until_ns_(now_ns() + kOpeningNs),
       timer_(pool_.clock(), [this] { touch(); }) {
+  if (const Id replica = replica_id(id_, session().identity().name); replica != id_)
+    engine().options().replica_tag = load<Big32>(replica.bytes.data()).get();
   if (!options.takes_over) return;
   session().announce_arrival();
   engine().options().broadcasts_from_ns = now_ns();
@@ -320,8 +323,8 @@ void Agent::count_memory() {
   // only client of a pass leaves less, for later clients and other passes.
   const bool shares_pass = account_->usage->bindings > bindings_.size();
   const std::size_t reserve = shares_pass ? memory_.bytes() : memory_.bytes() / 8;
-  engine().options().max_waiting =
-      memory_.bytes() != 0 && memory_.excess(reserve) ? 0 : most_waiting_;
+  const std::uint32_t room = most_waiting_ - std::min(most_waiting_, client_backlog_);
+  engine().options().max_waiting = memory_.bytes() != 0 && memory_.excess(reserve) ? 0 : room;
   if (!is_open() || memory_.bytes() <= std::max(before, kMuch)) return;
   const auto excess = memory_.excess(0, 150);
   if (excess && (is_own_ || excess->refusal == Refusal::kMemory)) end(excess);

@@ -67,6 +67,9 @@ class Agent final : public Caller, private agentlib::Network {
   void set_rights(std::shared_ptr<const Rights> rights) noexcept { rights_ = std::move(rights); }
   // So many messages at a time; beyond that, senders prefer other members or wait.
   void set_parallel(std::uint32_t count);
+  // The client has so many unhandled messages that the engine does not count. They use up its room.
+  void set_client_backlog(std::uint32_t count) noexcept { client_backlog_ = count; }
+  std::uint32_t client_backlog() const noexcept { return client_backlog_; }
   // Leaves all capabilities and turns new messages away; accepted ones get so much time.
   void drain(std::uint64_t ns);
   // Its name is about to go to another gateway. It never registers again, and at its end goes on
@@ -178,6 +181,7 @@ class Agent final : public Caller, private agentlib::Network {
   MemoryCharge kept_memory_{account_};
   std::vector<Binding*> bindings_;
   std::uint32_t most_waiting_ = agentlib::EngineOptions().max_waiting;
+  std::uint32_t client_backlog_ = 0;
   bool is_touched_ = false;
   bool is_offering_ = false;
   bool was_open_ = false;

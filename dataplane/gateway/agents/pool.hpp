@@ -235,10 +235,12 @@ class AgentPool {
   bool is_draining() const noexcept { return is_draining_; }
   // The gateway is out of service while its router is, or is lost. Clients that have another
   // gateway should then use it; the others are still served.
-  void set_out_of_service(bool is_out) noexcept {
+  void set_out_of_service(bool is_out, bool is_router_down = false) noexcept {
+    is_router_down_ = is_router_down;
     in_service_since_ns_ = is_out ? std::nullopt : std::optional(clock_.now_ns());
   }
   bool is_out_of_service() const noexcept { return !in_service_since_ns_; }
+  bool is_router_down() const noexcept { return is_router_down_; }
   bool is_in_service_for(std::uint64_t ns) const noexcept {
     return in_service_since_ns_ && clock_.now_ns() >= *in_service_since_ns_ + ns;
   }
@@ -297,6 +299,7 @@ class AgentPool {
   SharedCache<mcp::ServerList> list_cache_{counters_.memory, limits_.memory_mb};
   Timer sweeper_;
   std::size_t agent_count_ = 0;
+  bool is_router_down_ = false;
   bool is_draining_ = false;
   std::optional<std::uint64_t> in_service_since_ns_ = clock_.now_ns();
   std::vector<std::unique_ptr<Agent>> by_port_;  // they use all of the above

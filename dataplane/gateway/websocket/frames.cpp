@@ -65,6 +65,7 @@ void write_sender(JsonWriter& json, const Id& from, const sluice_caller* caller)
 void FrameClient::send(Kind kind, std::uint32_t call, std::string_view json, bool is_last,
                        std::string_view payload) {
   if (is_closed()) return;
+  if (starts_.count != 0) send_starts();
   sent_ns_ = pool_.clock().now_ns();
   sink_.send(frame_head(kind, is_last, call, json), payload);
 }
@@ -78,6 +79,10 @@ void FrameClient::send_ready(std::uint32_t call) {
   if (is_revised_ && pool_.is_out_of_service()) json.member("out_of_service", true);
   if (is_revised_ && authentication_.agent().session().invites_return())
     json.member("failback", true);
+  if (is_revised_) json.member("hands_over", true);
+  if (authentication_.agent().engine().options().replica_tag != 0 &&
+      authentication_.agent().session().selectors().merges_stand_ins())
+    json.member("holds_subscriptions", true);
   send(Kind::kReady, call, json.take());
 }
 

@@ -17,6 +17,7 @@
 #include "dataplane/gateway/agents/authentication.hpp"
 #include "dataplane/gateway/agents/caller.hpp"
 #include "dataplane/gateway/common/json.hpp"
+#include "dataplane/gateway/websocket/handover.hpp"
 #include "dataplane/gateway/websocket/offer_set.hpp"
 #include "dataplane/gateway/websocket/pacer.hpp"
 #include "sdk/core/engine/message.hpp"
@@ -138,6 +139,12 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
     bool is_whole = false;  // the client has got the last part
     bool has_answer = false;
   };
+  // Consecutive copies that have become consecutive calls. The client has not been told yet.
+  struct Starts {
+    std::uint64_t copy = 0;
+    std::uint32_t call = 0;
+    std::uint32_t count = 0;
+  };
 
   // Authentication::Listener
   void on_admitted() override;
@@ -179,6 +186,7 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   void take_signal(const ClientFrame& frame);
   void keep_alive();
   void stop_waiting();
+  void advance_handover();
 
   // frames_asking.cpp
   void take_call(const ClientFrame& frame);
@@ -194,6 +202,8 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   // frames_serving.cpp
   void release_slot(std::uint64_t request);
   static Served served_of(const agentlib::Message& message) noexcept;
+  JsonWriter fields_of(const agentlib::Message& message);
+  bool may_send() const noexcept;
   void hold(agentlib::MessagePtr message);
   void release_held();
   void stall();
@@ -204,12 +214,23 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   void done(const Served& served, bool has_failed, std::uint16_t code = 0);
   void give_up(const Served& served, bool has_begun, std::string_view why);
 
+  // frames_backlog.cpp
+  void set_backlog(std::uint64_t count);
+  void send_copy(agentlib::Message& message);
+  void copy_backlog();
+  bool start_copy(const agentlib::Message& message, std::uint32_t call);
+  void send_starts();
+  void release_backlog();
+  void release(agentlib::Message& message);
+  void leave_to_client(const Served& served);
+
   AgentPool& pool_;
   CallLog& call_log_;
   FrameSink& sink_;
   const IpAddress from_;
   Authentication authentication_;
   OfferSet offers_;
+  Handover handover_;
   std::optional<MemoryCharge> memory_;  // of message_ and the unsent parts
   std::size_t unsent_bytes_ = 0;
   std::string message_;               // while it is incomplete
@@ -217,7 +238,12 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   State state_ = State::kAwaitingHello;
   bool is_revised_ = false;  // the client knows kRevision
   bool confirms_cancel_ = false;
+  bool is_stand_in_ = false;
   bool has_moved_ = false;
+  bool keeps_backlog_ = false;
+  std::uint64_t first_backlog_ = 0;  // as stated in the hello
+  std::uint64_t copies_ = 0;
+  Starts starts_;
   std::uint64_t calls_until_ns_ = kNever;  // set while the gateway drains
   std::uint32_t parallel_ = 0;
   std::uint32_t last_odd_ = 0;

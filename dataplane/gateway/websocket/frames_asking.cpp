@@ -104,8 +104,9 @@ std::unique_ptr<CallRecord> FrameClient::record_of(const ClientFrame& frame, con
 
 void FrameClient::take_call(const ClientFrame& frame) {
   const std::uint32_t number = frame.call;
-  // Its handlers may need calls to the end.
-  if (pool_.clock().now_ns() >= calls_until_ns_ && served_.empty())
+  // Its handlers may need calls to the end, and its queued records a flush.
+  if (pool_.clock().now_ns() >= calls_until_ns_ && served_.empty() &&
+      frame.json["mode"].text() != "flush")
     return refuse(number, refused(Refusal::kClosing, "this gateway is stopping"));
   std::string to;
   auto ask = ask_in(frame, to);
@@ -206,7 +207,7 @@ void FrameClient::forget(std::uint32_t call) {
   if (const auto& record = asked_.at(call).record)
     call_log_.add_finished(authentication_.principal(), std::move(*record));
   asked_.erase(call);
-  if (authentication_.lapse() != nullptr) authentication_.agent().touch();
+  if (authentication_.lapse() != nullptr || handover_.has_begun()) authentication_.agent().touch();
 }
 
 }  // namespace sluice::gateway

@@ -34,6 +34,7 @@ FrameClient::FrameClient(Services& services, FrameSink& sink, const IpAddress& f
               [this](std::uint32_t call, const std::optional<Failure>& refusal) {
                 refusal ? refuse(call, *refusal) : send_ready(call);
               }),
+      handover_(pool_.clock(), [this] { authentication_.agent().touch(); }),
       alive_timer_(pool_.clock(), [this] { keep_alive(); }),
       long_call_timer_(pool_.clock(), [this] { log_running_calls(); }),
       stall_timer_(pool_.clock(), [this] { stall(); }),
@@ -73,6 +74,8 @@ void FrameClient::take_hello(const ClientFrame& frame) {
   parallel_ = *parallel == 0 ? kUsualParallel : static_cast<std::uint32_t>(*parallel);
   is_revised_ = frame.json["revision"].number().value_or(0) >= kRevision;
   confirms_cancel_ = frame.json["confirms_cancel"].is_true();
+  is_stand_in_ = frame.json["stands_in_for"].is_text();
+  first_backlog_ = frame.json["backlog"].number().value_or(0);
   state_ = State::kAuthenticating;
   authentication_.present(*pass, "/connect",
                           {.from = from_,
@@ -111,6 +114,7 @@ void FrameClient::on_admitted() {
   memory_.emplace(authentication_.account());
   held_memory_.emplace(authentication_.account());
   authentication_.agent().set_parallel(parallel_);
+  set_backlog(first_backlog_);
   authentication_.agent().engine().options().warns = is_revised_;
   authentication_.agent().engine().options().holds_cancelled_slots = confirms_cancel_;
   admit();
@@ -202,6 +206,14 @@ void FrameClient::take_signal(const ClientFrame& frame) {
     authentication_.agent().engine().set_stalled(false);
     authentication_.agent().touch();
   }
+  if (const auto backlog = frame.json["backlog"].number()) {
+    keeps_backlog_ = true;
+    set_backlog(*backlog);
+  }
+  if (has_moved_ && frame.json["hand_over"].is_true()) {
+    handover_.begin(is_stand_in_);
+    authentication_.agent().touch();
+  }
   if (!frame.json["moved"].is_true() || std::exchange(has_moved_, true)) return;
   authentication_.agent().session().remember_offers();
   if (pool_.is_out_of_service())
@@ -231,21 +243,41 @@ void FrameClient::drain() {
   if (!is_revised_) return authentication_.agent().drain(ns);
   send(Kind::kAlive, 0, R"({"stopping":true})");
   stop_timer_.after(std::min(kMovingNs, ns / 2));
+  handover_.limit(ns);
+  authentication_.agent().touch();
 }
 
-// A client of release 0.4.0 knows only `stopping`. It moves once, if necessary to this gateway.
+// A client of release 0.4.0 knows only `stopping`. It would leave even its only gateway, so it is
+// not told of a router that may just be restarting.
 void FrameClient::service_changed() {
   if (!is_open() || !is_revised_ || calls_until_ns_ != kNever) return;
   send(Kind::kAlive, 0,
-       pool_.is_out_of_service() ? R"({"stopping":true,"out_of_service":true})"
-                                 : R"({"out_of_service":false})");
+       pool_.is_router_down()      ? R"({"out_of_service":true})"
+       : pool_.is_out_of_service() ? R"({"stopping":true,"out_of_service":true})"
+                                   : R"({"out_of_service":false})");
 }
 
 // A client that has moved ends the connection by itself, and until then gets messages to its name.
 void FrameClient::stop_waiting() {
+  if (handover_.has_begun()) return;
   if (has_moved_ && pool_.clock().now_ns() < calls_until_ns_)
     return stop_timer_.at(calls_until_ns_);
-  authentication_.agent().drain(pool_.limits().drain_s * kNsPerSecond);
+  Agent& agent = authentication_.agent();
+  if (agent.session().selectors().wants_any()) {
+    constexpr std::string_view kText =
+        "records may have been lost: the gateway is stopping, and has withdrawn this agent's "
+        "subscriptions before another gateway had them";
+    send(Kind::kAlive, 0, JsonWriter::object().member("warning", kText).take());
+  }
+  agent.drain(pool_.limits().drain_s * kNsPerSecond);
+}
+
+void FrameClient::advance_handover() {
+  const bool has_calls = !asked_.empty() || !served_by_request_.empty() || offers_.is_pending();
+  if (!handover_.advance(authentication_.agent(), has_calls)) return;
+  if (handover_.state() == Handover::State::kReleasing) release_backlog();
+  if (handover_.state() == Handover::State::kDone) send(Kind::kAlive, 0, R"({"handed_over":true})");
+  authentication_.agent().touch();
 }
 
 void FrameClient::on_room() {
@@ -257,14 +289,17 @@ void FrameClient::on_room() {
 
 void FrameClient::on_turn() {
   if (!held_.empty()) release_held();
+  if (starts_.count != 0) send_starts();
   if (offers_.is_pending()) offers_.advance(served_.size(), has_moved_);
   if (!awaiting_room_.empty() && sink_.has_room()) {
     for (const std::uint32_t call : std::exchange(awaiting_room_, {}))
       download(call);
   }
+  if (keeps_backlog_) copy_backlog();
   if (const Failure* lapse = authentication_.lapse();
       lapse != nullptr && asked_.empty() && renewal_ == 0)
     return close(*lapse, CloseCode::kGoingAway);
+  if (handover_.has_begun()) return advance_handover();
   if (calls_until_ns_ == kNever || (has_moved_ && pool_.clock().now_ns() < calls_until_ns_)) return;
   if (!is_closed() && asked_.empty() && served_.empty() &&
       authentication_.agent().engine().is_drained()) {

@@ -11,7 +11,7 @@ namespace sluice::gateway {
 void FrameClient::on_event(agentlib::Event& event) {
   if (event.kind == SLUICE_EVENT_WARNING) return take_warning(event);
   if (event.kind == SLUICE_EVENT_MESSAGE) {
-    const bool goes = !is_revised_ || (held_.empty() && pacer_.may_send(pool_.clock().now_ns()));
+    const bool goes = !is_revised_ || (held_.empty() && may_send());
     return goes || is_closed() ? deliver(*event.message) : hold(std::move(event.message));
   }
   const auto known = served_by_request_.find(event.id);
@@ -51,6 +51,10 @@ FrameClient::Served FrameClient::served_of(const agentlib::Message& message) noe
 
 // ---- Messages that wait for a sign of the client.
 
+bool FrameClient::may_send() const noexcept {
+  return pacer_.may_send(pool_.clock().now_ns()) || handover_.has_released();
+}
+
 void FrameClient::hold(agentlib::MessagePtr message) {
   if (held_memory_) held_memory_->set(held_memory_->bytes() + message->size);
   held_.push_back(std::move(message));
@@ -61,7 +65,7 @@ void FrameClient::release_held() {
   const agentlib::Engine& engine = authentication_.agent().engine();
   while (!held_.empty()) {
     const bool is_wanted = held_.front()->id == 0 || engine.is_awaited(held_.front()->id);
-    if (is_wanted && !(pacer_.may_send(now) && sink_.has_room())) break;
+    if (is_wanted && !(may_send() && sink_.has_room())) break;
     const agentlib::MessagePtr message = std::move(held_.front());
     held_.pop_front();
     if (held_memory_) held_memory_->set(held_memory_->bytes() - message->size);
@@ -74,6 +78,7 @@ void FrameClient::release_held() {
 
 // The client begins nothing. Until its pong, it gets nothing, and other members get what they can.
 void FrameClient::stall() {
+  if (handover_.has_released()) return;
   Agent& agent = authentication_.agent();
   const std::uint64_t now = pool_.clock().now_ns();
   if (pacer_.begin_ping(now)) send(Kind::kAlive, 0, R"({"ping":true})");
@@ -90,6 +95,36 @@ void FrameClient::stall() {
 
 // ---- Messages that the client has.
 
+JsonWriter FrameClient::fields_of(const agentlib::Message& message) {
+  Agent& agent = authentication_.agent();
+  const std::uint64_t now = pool_.clock().now_ns();
+  const bool wants_reply = (message.flags & SLUICE_ANSWER_WANTED) != 0;
+  const bool is_post = (message.flags & SLUICE_UNCONFIRMED) != 0;
+  auto json = JsonWriter::object();
+  write_sender(json, message.sender(), message.caller.get());
+  if (const auto name = agent.session().capability_of(message.sent_to); name && !name->empty())
+    json.member("capability", *name);
+  json.member("mode", wants_reply ? "request" : is_post ? "post" : "send");
+  if (message.deadline_ns > now)
+    json.member("timeout_ms", (message.deadline_ns - now - 1) / kNsPerMs + 1);
+  if (message.type != 0) json.member("type", message.type);
+  if (message.priority != SLUICE_NORMAL_PRIORITY) json.member("priority", message.priority);
+  if (is_revised_ && agent.engine().may_turn_back(message.id)) json.member("movable", true);
+  if (message.trace)
+    json.member("traceparent", std::string(traceparent_chars(*message.trace).data()));
+  if (message.trace && !message.trace->state.text().empty())
+    json.member("tracestate", message.trace->state.text());
+  if (const JobOption* job = message.job.get()) {
+    json.key("job").begin_object().member("id", to_string(job->id));
+    // The numbers of JavaScript cannot hold the token.
+    json.member("attempt", job->attempt.get()).member("token", std::to_string(job->token.get()));
+    json.end_object();
+  }
+  if (keeps_backlog_ && message.broadcast != 0)
+    json.member("broadcast", std::to_string(message.broadcast));
+  return json;
+}
+
 void FrameClient::deliver(agentlib::Message& message) {
   Agent& agent = authentication_.agent();
   const std::uint64_t now = pool_.clock().now_ns();
@@ -103,30 +138,12 @@ void FrameClient::deliver(agentlib::Message& message) {
     return give_up(served, false, "the other agent has disconnected");
   }
   const bool is_post = (message.flags & SLUICE_UNCONFIRMED) != 0;
-  auto json = JsonWriter::object();
-  write_sender(json, message.sender(), message.caller.get());
-  if (const auto name = agent.session().capability_of(message.sent_to); name && !name->empty())
-    json.member("capability", *name);
-  json.member("mode", served.wants_reply ? "request" : is_post ? "post" : "send");
-  if (message.deadline_ns > now)
-    json.member("timeout_ms", (message.deadline_ns - now - 1) / kNsPerMs + 1);
-  if (message.type != 0) json.member("type", message.type);
-  if (served.priority != SLUICE_NORMAL_PRIORITY) json.member("priority", message.priority);
-  if (is_revised_ && agent.engine().may_turn_back(message.id)) json.member("movable", true);
-  if (message.trace)
-    json.member("traceparent", std::string(traceparent_chars(*message.trace).data()));
-  if (message.trace && !message.trace->state.text().empty())
-    json.member("tracestate", message.trace->state.text());
-  if (const JobOption* job = message.job.get()) {
-    json.key("job").begin_object().member("id", to_string(job->id));
-    // The numbers of JavaScript cannot hold the token.
-    json.member("attempt", job->attempt.get()).member("token", std::to_string(job->token.get()));
-    json.end_object();
-  }
+  ++pool_.counters().served;
+  if (message.id == 0 && handover_.has_released()) return release(message);
   const std::uint32_t call = last_even_ += 2;
   pacer_.sent(call);
-  ++pool_.counters().served;
-  send(Kind::kCall, call, json.take(), served.is_whole, text_in(message));
+  if (!start_copy(message, call))
+    send(Kind::kCall, call, fields_of(message).take(), served.is_whole, text_in(message));
   if (is_post && !is_revised_) return agent.engine().done(message, false);
   served.ours -= cost_of(text_in(message), served.is_whole);
   served_.emplace(call, served);
@@ -193,9 +210,12 @@ void FrameClient::take_answer(Served& served, const ClientFrame& frame) {
 void FrameClient::take_failure(const Served& served, const ClientFrame& frame) {
   const auto code =
       static_cast<std::uint16_t>(number_up_to(frame.json["code"], SLUICE_MAX_CODE).value_or(0));
-  if (served.request == 0) return done(served, true, code);
+  if (served.request == 0) return done(served, !frame.json["duplicate"].is_true(), code);
   Agent& agent = authentication_.agent();
   agent.touch();
+  // The copy of a broadcast ends like an empty stream, which callers of all releases ignore.
+  if (frame.json["duplicate"].is_true())
+    return agent.reply(served.request, {}, SLUICE_PART | SLUICE_LAST);
   const bool is_returned =
       frame.json["reason"].text() == "busy" && frame.json["delivered"].text() == "no";
   if (is_returned && !served.has_answer && agent.engine().turn_back(served.request)) return;

@@ -1,0 +1,53 @@
+#include "dataplane/gateway/websocket/handover.hpp"
+
+#include <algorithm>
+
+#include "dataplane/gateway/agents/agent.hpp"
+#include "dataplane/gateway/websocket/offer_set.hpp"
+
+namespace sluice::gateway {
+
+void Handover::begin(bool is_stand_in) noexcept {
+  state_ = std::max(state_, State::kFinishing);
+  is_stand_in_ = is_stand_in;
+}
+
+void Handover::limit(std::uint64_t ns) noexcept {
+  requests_until_ns_ = clock_.now_ns() + (ns / 2);
+  calls_until_ns_ = clock_.now_ns() + ns - std::min(2 * kNsPerSecond, ns / 4);
+}
+
+bool Handover::advance(Agent& agent, bool has_calls) {
+  const std::uint64_t now_ns = clock_.now_ns();
+  if (now_ns >= requests_until_ns_ && !is_stand_in_) agent.engine().defer_requests();
+  const std::uint64_t due_ns = now_ns < requests_until_ns_ ? requests_until_ns_ : calls_until_ns_;
+  timer_.at(now_ns < due_ns ? due_ns : kNever);
+  const State next = next_state(agent, has_calls);
+  return std::exchange(state_, next) != next;
+}
+
+Handover::State Handover::next_state(Agent& agent, bool has_calls) {
+  agentlib::Engine& engine = agent.engine();
+  const bool may_wait = clock_.now_ns() < calls_until_ns_;
+  switch (state_) {
+    case State::kFinishing:
+      return has_calls && may_wait ? state_ : State::kReleasing;
+    case State::kReleasing:
+      if ((has_calls || engine.has_requests()) && may_wait) return state_;
+      if (is_stand_in_) {
+        agent.drain(kOwnDrainNs);
+      } else {
+        engine.options().close_timeout_ns = kOwnDrainNs;
+        engine.hand_over(clock_.now_ns());
+      }
+      return State::kRefusing;
+    case State::kRefusing:
+      if (!engine.is_drained() || !agent.has_sent_all()) return state_;
+      if (!is_stand_in_) agent.await_successor();
+      return State::kDone;
+    default:
+      return state_;
+  }
+}
+
+}  // namespace sluice::gateway
