@@ -20,6 +20,7 @@ from typing import Any, Protocol
 from . import _frames as frames
 from ._connection import TICK_S, Connection, is_replaced
 from ._credentials import Credentials
+from ._departure import Situation, State, next_state
 from ._message import Error
 from ._move_schedule import MoveSchedule
 from ._offers import Offers
@@ -50,6 +51,15 @@ class Owner(Protocol):
     def received(self, connection: Connection, frame: frames.Frame) -> None: ...
     def tick(self) -> None: ...
     def may_return(self) -> bool: ...
+    def is_subscribing(self, connection: Connection) -> bool: ...
+    def is_subscribed(self, connection: Connection) -> bool: ...
+    def backlog_beside(self, connection: Connection | None) -> int: ...
+
+    def steer(self) -> None:
+        """`current` or `subscribers` may have changed."""
+
+    def exiting(self) -> None:
+        """The program's own thread calls this, without the lock."""
 
 
 class _Loop(asyncio.SelectorEventLoop):
@@ -69,7 +79,7 @@ class Connector:
         self.name, self.id = self.credentials.name or "", ""  # whole once a gateway has registered the agent
         self.connections: list[Connection] = []
         self.current: Connection | None = None  # on which calls begin
-        self.own: Connection | None = None      # which has the agent's name
+        self.subscribers: list[Connection] = []  # those that may subscribe, the best one first
         self.pid = os.getpid()
         self._tls = options.get("ssl") or _default_tls()
         self._open_s = (options.get("open_timeout_ms") or 5000) / 1000
@@ -169,7 +179,12 @@ class Connector:
             else:
                 url = connection.url
                 self._add(connection)
-                why = await self._talk(connection)
+                talk = self._spawn(self._talk(connection))
+                await connection.released.wait()
+                if connection.is_handed_over and not self._is_closing:  # Senders are waiting for the name.
+                    pause = _FIRST_PAUSE_S
+                    continue
+                why = await talk
                 if time.monotonic() - began > self._open_s or connection.is_stopping:
                     pause = _FIRST_PAUSE_S
             if self._is_closing:
@@ -220,6 +235,9 @@ class Connector:
             hello["takes_over"] = True
         if min_service_s is not None:
             hello["min_service_s"] = min_service_s
+        with self._lock:
+            if backlog := self._owner.backlog_beside(None):
+                hello["backlog"] = backlog
         refusals = []
         for pass_ in self.credentials.passes():
             connection = Connection(url, pass_, is_stand_in, self._lock)
@@ -279,7 +297,10 @@ class Connector:
         if frame.kind == frames.ALIVE:
             if "out_of_service" in frame.fields:
                 connection.is_out_of_service = bool(frame.fields["out_of_service"])
+                connection.is_router_down = connection.is_out_of_service and not frame.fields.get("stopping")
                 self._moves.restart()
+            elif frame.fields.get("handed_over"):
+                connection.is_handed_over = True
             elif frame.fields.get("stopping") and not connection.is_stopping:
                 connection.is_stopping = True
                 self._seek_at = None if self._seek_at is None else 0.0
@@ -322,18 +343,43 @@ class Connector:
         else:
             may_retire = self.offers.is_settled(best) or time.monotonic() >= self._retire_by
         for connection in self.connections:
-            if may_retire and not connection.is_retiring and (connection.is_stopping or connection is not best):
-                connection.is_retiring = True
-                connection.signal("moved")
-            if connection.is_retiring and not connection.calls and self.offers.leave(connection):
-                connection.end()
-                self._choose()
+            if connection.is_retiring or may_retire and (connection.is_stopping or connection is not best):
+                while not connection.is_ending and self._depart(connection):
+                    self._choose()
+
+    def _depart(self, connection: Connection) -> bool:
+        """Takes the next step in leaving a connection, and returns whether there was one."""
+        best, before = self.current, connection.state
+        successor = best if best is not None and best is not connection and not best.is_retiring else None
+        state = connection.state = next_state(before, Situation(
+            is_successor_subscribing=successor is not None and self._owner.is_subscribing(successor),
+            can_hand_over=successor is not None and successor.hands_over and connection.hands_over,
+            is_confirmed=self.offers.is_settled(connection) if before is State.DRAINING else connection.is_handed_over,
+            is_idle=connection.is_idle(),
+            awaits_name=successor is not None and successor.is_stand_in and not connection.is_stand_in))
+        if state is before:
+            return False
+        if before is State.RETIRING:
+            connection.is_covered = successor is not None and self._owner.is_subscribed(successor)
+        if state is State.RETIRING:
+            connection.is_retiring = True
+            connection.signal("moved")
+        elif state is State.HANDING_OVER:
+            connection.signal("hand_over")
+        elif state is State.DRAINING:
+            self.offers.leave(connection)
+        elif state is State.RELEASED:
+            self.call_soon(connection.released.set)
+        elif state is State.CLOSED:
+            connection.end()
+        return True
 
     def _choose(self) -> Connection | None:
-        usable = [connection for connection in self.connections if not connection.is_ending]
-        self.own = next((connection for connection in usable if not connection.is_stand_in), None)
+        usable = [one for one in self.connections if not one.is_ending and one.state < State.RELEASED]
         usable.sort(key=lambda connection: (connection.is_stopping, connection.is_retiring, connection.is_stand_in))
         self.current = usable[0] if usable else None
+        self.subscribers = [connection for connection in usable if connection.may_subscribe]
+        self._owner.steer()
         return self.current
 
     async def _seek_stand_in(self, stopping: str) -> None:
@@ -386,8 +432,11 @@ _open: weakref.WeakSet[Connector] = weakref.WeakSet()
 @atexit.register
 def _flush() -> None:
     """Lets what a program has sent leave, if it ends without close(). The agents stay open for later exit handlers."""
+    connectors = [one for one in list(_open) if one.pid == os.getpid() and one._thread.is_alive()]
+    for connector in connectors:
+        connector._owner.exiting()
     until = time.monotonic() + 1
-    for connector in list(_open):
-        while connector.pid == os.getpid() and connector._thread.is_alive() and time.monotonic() < until and \
+    for connector in connectors:
+        while connector._thread.is_alive() and time.monotonic() < until and \
                 not all(connection.is_flushed for connection in connector.connections):
             time.sleep(0.005)

@@ -1,22 +1,21 @@
-"""The calls that an agent makes through a gateway, and its selectors."""
+"""The calls that an agent makes through a gateway."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Any
 
 from . import _frames as frames
 from ._calls import Call, Received, call_fields, checked
 from ._connection import Connection
 from ._gateway_events import Event, Events
+from ._lane import Lane
 from ._message import (ANSWER_WANTED, AWAITED, EVENT_DELIVERED, EVENT_FAILED, EVENT_PART, EVENT_READY, EVENT_REPLY,
-                       LAST, MORE, PART, REPEATABLE, Error, check_selectors, closed, log, milliseconds, several_replies)
+                       LAST, MORE, PART, REPEATABLE, Error, closed, milliseconds, several_replies)
 from ._options import Options, parent_cancelled
 
 _GRACE_S = 1  # the gateway times a call, and knows more about it; after this much more, it is silent itself
-_WANT_AGAIN_S = 10
-_SELECTORS_AT_ONCE = 10000
 _OLD = "this gateway is older than release 0.4.0, and does not support "
 
 
@@ -29,8 +28,6 @@ class Asking(Events):
         self._most_joined = (options.get("max_memory") or 256 << 20) // 2
         self._asked: dict[int, Call] = {}  # by id, until the program can learn nothing more
         self._away: Error | None = None    # why the agent's name has no connection
-        self._wanted: set[str] = set()
-        self._want_at: float | None = None  # when to send the selectors again
 
     def wait(self, number: int, event: Event, wait_ms: int) -> int:
         with self._lock:
@@ -76,13 +73,17 @@ class Asking(Events):
             return call.id
 
     def _connection_for(self, call: Call) -> Connection | None:
-        return self._connector.current if call.selectors is None else self._connector.own
+        if call.lane is None:
+            return self._connector.current
+        return call.lane.connection if call.lane.is_open else None
 
     def _start(self, call: Call, data: Any, connection: Connection) -> None:
         if "to" not in call.fields and not connection.is_recent:
             return self._report(call, EVENT_FAILED, Error(_OLD + "selectors"))
         call.connection, call.number = connection, connection.next_number()
         connection.calls[call.number] = call
+        if call.lane is not None:
+            call.lane.calls.add(call.id)
         if call.deadline is not None:
             call.fields["timeout_ms"] = milliseconds(call.deadline - time.monotonic())
         self._send(frames.CALL, call, data, not call.flags & MORE, call.fields)
@@ -91,7 +92,7 @@ class Asking(Events):
 
     def _start_unsent(self) -> None:
         for call in list(self._unsent.values()):
-            if (connection := self._connection_for(call)) is not None:
+            if call.id in self._unsent and (connection := self._connection_for(call)) is not None:
                 del self._unsent[call.id]
                 self._start(call, call.first, connection)
                 call.first = b""
@@ -99,7 +100,11 @@ class Asking(Events):
 
     def _watch_call(self, call: Call, now: float) -> None:
         away = self._away
-        if call.id in self._unsent and away is not None:
+        if call.id in self._unsent and call.lane is not None and call.lane.target() is not None:
+            if call.deadline is not None and now >= call.deadline:
+                self._give_up(call, Error("the call timed out behind earlier ones at the previous gateway", "timeout",
+                                          "no", True))
+        elif call.id in self._unsent and away is not None:
             until = call.began + max(self._accept_s, call.fields.get("wait_ms", 0) / 1000)
             if not away.retryable or now >= min(until, call.deadline or until):
                 self._give_up(call, Error(str(away), away.reason, "no", away.retryable))
@@ -134,17 +139,22 @@ class Asking(Events):
             self._end(call)
         if kind == EVENT_FAILED:
             value.retryable = value.retryable and (value.delivered == "no" or call.flags & REPEATABLE != 0)
-            self._counters["failed_" + value.reason.replace(" ", "_")] += 1
-        if call.selectors is not None:
-            self._note_selectors(call, call.selectors, value if kind == EVENT_FAILED else None)
+            if call.flags & AWAITED or call.lane is None:
+                self._counters["failed_" + value.reason.replace(" ", "_")] += 1
         if call.flags & AWAITED:
             call.inbox.append((kind, value))
             if len(call.inbox) == 1:
                 self._emit(EVENT_READY, call)
         else:
             del self._asked[call.id]
-            if call.selectors is None:
+            if call.lane is None:
                 self._emit(kind, call, value)
+        if call.lane is not None:
+            if call.on_end is not None:
+                call.on_end(value)
+            call.lane.calls.discard(call.id)
+            if not call.lane.is_open or len(self._connector.connections) > 1:
+                self._connector.review()
 
     def _take_reply(self, call: Call, frame: frames.Frame) -> None:
         if "from" in frame.fields:
@@ -184,18 +194,6 @@ class Asking(Events):
 
     # ---- Selectors.
 
-    def begin_want(self, adds: bool, selectors: Sequence[str], timeout: float | None) -> Callable[[], object]:
-        check_selectors(selectors)
-        if any(not selector or "\n" in selector for selector in selectors):
-            raise Error("a selector must be one line, such as 'order.customer=4711'")
-        if selectors:
-            call = self._selector_call({"mode": "want" if adds else "unwant"}, AWAITED | REPEATABLE, timeout)
-            call.selectors = tuple(selectors)
-            self.check()
-            self._begin(call, checked("\n".join(selectors).encode()))
-            return lambda: self._await_result(call)
-        return lambda: None
-
     def _selector_call(self, fields: dict[str, Any], flags: int, timeout: float | None) -> Call:
         return Call(next(self._ids), ANSWER_WANTED | flags, fields, milliseconds(timeout))
 
@@ -216,17 +214,10 @@ class Asking(Events):
             raise event.value
         return bytes(event.value)
 
-    def _want_again(self) -> None:
-        """A new connection has no selectors. Nobody waits for these calls."""
-        self._want_at, wanted = None, sorted(self._wanted)
-        for start in range(0, len(wanted), _SELECTORS_AT_ONCE) if self._connector.own and not self._is_closed else ():
-            call = self._selector_call({"mode": "want"}, REPEATABLE, None)
-            call.selectors = ()
-            self._begin(call, "\n".join(wanted[start:start + _SELECTORS_AT_ONCE]).encode())
-
-    def _note_selectors(self, call: Call, selectors: tuple[str, ...], error: Error | None) -> None:
-        if error is None:
-            (self._wanted.update if call.fields["mode"] == "want" else self._wanted.difference_update)(selectors)
-        elif not selectors and self._want_at is None and self._connector.own is not None and not self._is_closed:
-            self._want_at = time.monotonic() + _WANT_AGAIN_S
-            log.warning("the agent's selectors are not registered: %s", error)
+    def _begin_on_lane(self, lane: Lane, mode: str, data: bytes, on_end: Callable[[Any], None] | None = None) -> None:
+        """Starts a call of the SDK itself on the lane's present connection, ahead of the waiting calls."""
+        assert lane.connection is not None
+        call = self._selector_call({"mode": mode}, REPEATABLE, None)
+        call.lane, call.on_end = lane, on_end
+        self._asked[call.id] = call
+        self._start(call, data, lane.connection)

@@ -17,7 +17,8 @@ from ._connector import Connector
 from ._message import DONT_WAIT, EVENT_DELIVERED, EVENT_ROOM, EVENT_WRITABLE, LAST, forked, log
 
 _COUNTERS = ("sent", "received", "received_unconfirmed", "handler_failed", "refused_closing", "dropped_full",
-             "dropped_unsent", "dropped_expired", "dropped_records", "reconnects",
+             "dropped_unsent", "dropped_expired", "dropped_records", "dropped_closing", "subscription_gaps",
+             "reconnects",
              *(f"failed_{reason}" for reason in ("unreachable", "refused", "busy", "timeout", "lost_contact",
                                                  "restarted", "too_large", "cancelled", "denied")))
 

@@ -4,7 +4,7 @@ has not answered the earlier ones."""
 from __future__ import annotations
 
 import collections
-import contextlib
+import functools
 import json
 from collections.abc import Callable
 from typing import Any
@@ -13,7 +13,8 @@ from . import _frames as frames
 from ._calls import Call, checked
 from ._connection import Connection
 from ._gateway_asking import Asking
-from ._message import AWAITED, EVENT_FAILED, REPEATABLE, Error, Recipients, closed
+from ._lane import Lane
+from ._message import AWAITED, REPEATABLE, Error, Recipients, closed, log
 from ._trace_context import TraceContext
 
 _BATCH_RECORDS, _BATCH_BYTES = 1000, 1 << 20
@@ -27,10 +28,11 @@ class Publishing(Asking):
         super().__init__(options)
         self._queue_room = (options.get("max_memory") or 256 << 20) // 4
         self._queued: collections.deque[bytes] = collections.deque()
-        self._batches: dict[int, tuple[int, int]] = {}  # the records and bytes of each open call
-        # So many records have been queued, answered by a gateway, and accounted for by a flush or as unconfirmed.
-        self._total = self._answered = self._settled = 0
-        self._carrier: Connection | None = None  # has the answered records that are not settled
+        self._records = Lane(lambda: self._connector.current, self._write_off, self._flush_old_connection)
+        self._batches: dict[int, int] = {}  # the number of records in each open call
+        # So many queued records have gone to a gateway, and have been accounted for by a flush or as unconfirmed.
+        self._sent = self._settled = 0
+        self._sent_before_leaving = 0
         self._unconfirmed = 0
 
     def affected(self, record: bytes, timeout: float | None) -> Recipients:
@@ -60,30 +62,36 @@ class Publishing(Asking):
                 return
             self._queue_room -= len(entry)
             self._queued.append(entry)
-            self._total += 1
             if len(self._batches) < _OPEN_BATCHES:
                 self._send_batch()
 
     def flush(self, timeout: float | None) -> int:
         call = self._selector_call({"mode": "flush"}, AWAITED | REPEATABLE, timeout)
+        self._begin_behind_queue(call, b"")
+        self._await_result(call)
         with self._lock:
-            mark = self._total
-            self._begin_behind_queue(call, b"")
-        at_gateway = int(self._await_result(call))
-        with self._lock:
-            self._note_carrier(call.connection)
-            self._settled = max(self._settled, mark)
-            count, self._unconfirmed = self._unconfirmed + at_gateway, 0
+            count, self._unconfirmed = self._unconfirmed, 0
         return count
 
+    def _has_open_records(self) -> bool:
+        return bool(self._queued or self._batches) or self._settled < self._sent
+
     def _flush_before_close(self, seconds: float) -> None:
-        if self._settled < self._total:
-            with contextlib.suppress(Error):
-                if count := self.flush(seconds):
-                    self._warn(f"{count} deliveries of published records were dropped or not confirmed")
+        if self._is_closed or not (self._has_open_records() or self._unconfirmed):
+            return
+        try:
+            count = self.flush(seconds) if self._has_open_records() else self._unconfirmed
+        except Error as error:
+            if self._has_open_records():
+                log.warning("queued records may have been lost: %s", error)
+        else:
+            self._unconfirmed = 0
+            if count:
+                log.warning("%d deliveries of published records were dropped or not confirmed", count)
 
     def _begin_behind_queue(self, call: Call, data: Any) -> None:
         self.check()
+        call.lane = self._records
         with self._lock:
             while self._queued:
                 self._send_batch()
@@ -95,32 +103,45 @@ class Publishing(Asking):
             batch += self._queued.popleft()
             records += 1
         call = self._selector_call({"mode": "enqueue"}, 0, None)
-        self._batches[call.id] = records, len(batch)
+        call.lane, call.on_end = self._records, functools.partial(self._end_batch, call, len(batch))
+        self._batches[call.id] = records
         self._begin(call, batch)
 
-    def _report(self, call: Call, kind: int, value: Any) -> None:
-        if call.id not in self._batches:
-            super()._report(call, kind, value)
-            return
-        records, size = self._batches.pop(call.id)
+    def _start(self, call: Call, data: Any, connection: Connection) -> None:
+        if call.lane is self._records and connection.is_recent:
+            self._sent += self._batches.get(call.id, 0)
+            if call.fields["mode"] == "flush":
+                call.on_end = functools.partial(self._end_flush, self._sent)
+        super()._start(call, data, connection)
+
+    def _end_batch(self, call: Call, size: int, outcome: Any) -> None:
+        records, call.on_end = self._batches.pop(call.id), None
         self._queue_room += size
-        self._end(call)
-        del self._asked[call.id]
-        self._note_carrier(call.connection)
-        self._answered += records
-        if kind == EVENT_FAILED:
-            self._settled += records
-            self._drop_records(records, str(value))
-        elif problem := bytes(value).decode(errors="replace"):
+        if isinstance(outcome, Error):
+            self._settled += records if call.connection is not None else 0
+            self._drop_records(records, str(outcome))
+        elif problem := bytes(outcome).decode(errors="replace"):
             self._warn(f"a queued record was dropped: {problem}")
         if self._queued and len(self._batches) < _OPEN_BATCHES and not self._is_closed:
             self._send_batch()
 
-    def _note_carrier(self, connection: Connection | None) -> None:
+    def _end_flush(self, sent_before: int, outcome: Any) -> None:
+        if not isinstance(outcome, Error):
+            self._settled = max(self._settled, sent_before)
+            self._unconfirmed += int(bytes(outcome))
+
+    def _flush_old_connection(self) -> None:
+        old = self._records.connection
+        if old is not None and not old.is_ending and self._sent > max(self._settled, self._sent_before_leaving):
+            self._sent_before_leaving = self._sent
+            self._begin_on_lane(self._records, "flush", b"")
+
+    def _write_off(self) -> None:
         """A flush confirms only the records of its own connection."""
-        if connection is not self._carrier:
-            self._unconfirmed += max(self._answered - self._settled, 0)
-            self._carrier, self._settled = connection, max(self._settled, self._answered)
+        count, self._settled = self._sent - self._settled, self._sent
+        self._unconfirmed += count
+        if count and not self._is_closed:
+            log.warning("up to %d queued records may have been lost with the connection to a gateway", count)
 
     def _drop_records(self, count: int, why: str) -> None:
         self._counters["dropped_records"] += count

@@ -7,15 +7,17 @@ import time
 from typing import Any
 
 from . import _frames as frames
+from ._backlog import Backlog
 from ._callers import Callers, fits
 from ._calls import Call, Received, checked
 from ._connection import TICK_S, Connection
 from ._gateway_events import Events
 from ._message import (ANSWER_WANTED, EVENT_CANCELLED, EVENT_MESSAGE, EVENT_READABLE, LAST, PART, Error, Message,
-                       closed)
+                       closed, log)
 from ._trace_context import parse_context
 
 _STALL_S = 1
+_REMEMBERED_BROADCASTS = 16384
 # These fields of a call are kept.
 _KEPT = ("from", "caller", "capability", "type", "priority", "movable", "mode", "traceparent", "tracestate", "job")
 
@@ -30,6 +32,11 @@ class Serving(Events):
         self._unfetched: dict[int, Call] = {}    # those of them whose message is among the events
         self._pings: dict[Connection, int] = {}  # answered when the calls with lower ids are fetched
         self._idle_ticks = 0                     # for which the program has let messages wait
+        self._backlog = Backlog(lambda call, data: self._hand_out(call, 0, data),
+                                lambda capability: self._connector.offers.limit_of(capability) or self._most_waiting)
+        # Maps each recent broadcast to the start time of the connection that has delivered it.
+        self._broadcasts: collections.OrderedDict[str, float] = collections.OrderedDict()
+        self._has_handlers = False
         self._until: float | None = None         # after drain()
 
     def accept_parts(self) -> None:
@@ -38,6 +45,7 @@ class Serving(Events):
     def limit(self, capability: str | None, parallel: int) -> None:
         self.check()
         with self._lock:
+            self._has_handlers = True
             self._connector.offers.limit(capability or "", parallel)
 
     def allow(self, capability: str | None, callers: Callers) -> None:
@@ -52,25 +60,68 @@ class Serving(Events):
     def serve(self, capability: str) -> None:
         self._connector.offers.add(capability)
 
+    def _take_call(self, connection: Connection, frame: frames.Frame) -> None:
+        if "start" in frame.fields:
+            for step in range(frame.fields["count"]):
+                if (copy := connection.copies.pop(frame.fields["start"] + step, None)) is not None:
+                    self._accept(connection, copy._replace(call=frame.call + 2 * step))
+        elif frame.call == 0 and not connection.has_released:
+            connection.copies[frame.fields["queued"]] = frame
+        else:
+            self._accept(connection, frame)
+
+    def _inherit_backlog(self, connection: Connection) -> None:
+        """The gateway will not start the messages that have waited there."""
+        copies, connection.copies, connection.has_released = connection.copies, {}, True
+        for frame in copies.values():
+            self._accept(connection, frame)
+
+    def backlog_beside(self, connection: Connection | None) -> int:
+        """Returns how many one-way messages the agent has that the gateway of this connection does not count."""
+        counts_own = connection is not None and not connection.has_released
+        return sum(not call.flags and not (counts_own and call.connection is connection)
+                   for call in self._accepted.values())
+
+    def _report_backlog(self) -> None:
+        for connection in self._connector.connections:
+            count = self.backlog_beside(connection)
+            if connection.hands_over and (count != connection.told_backlog or connection.has_released):
+                connection.told_backlog = count
+                connection.send(frames.encode(frames.ALIVE, 0, {"backlog": count}))
+
+    def _is_duplicate(self, connection: Connection, fields: dict[str, Any]) -> bool:
+        """During a move, a plaintext broadcast can arrive on two connections."""
+        if len(self._broadcasts) >= _REMEMBERED_BROADCASTS:
+            self._broadcasts.popitem(last=False)
+        return self._broadcasts.setdefault(fields["from"] + fields["broadcast"], connection.began) != connection.began
+
     def _accept(self, connection: Connection, frame: frames.Frame) -> None:
         mode = frame.fields.get("mode", "request")
         fields = {name: frame.fields[name] for name in _KEPT if name in frame.fields}
         flags = ANSWER_WANTED if mode == "request" else 0
         call = Call(next(self._ids), flags, fields, frame.fields.get("timeout_ms", 0))
         call.is_complete, call.own_tenant = frame.last, connection.tenant
-        if mode != "post" or connection.is_recent:
+        if frame.call and (mode != "post" or connection.is_recent):
             call.connection, call.number, connection.calls[frame.call] = connection, frame.call, call
-        if self._connector.offers.is_drained or self._is_closed:
+        if "broadcast" in frame.fields and self._is_duplicate(connection, frame.fields):
+            self._end(call, frames.FAIL, {"duplicate": True})
+        elif self._connector.offers.is_drained and frame.call or self._is_closed:
             self._counters["refused_closing"] += 1
+            if mode == "send" and frame.last:
+                self._counters["dropped_closing"] += 1
+                self._warn("confirmed messages were dropped because the agent is closing")
             self._fail(call, Error("the agent is closing", "busy", "no", True))
-        elif not call.number and len(self._accepted) >= self._most_waiting:
+        elif not call.number and frame.call and len(self._accepted) >= self._most_waiting:
             self._counters["dropped_full"] += 1
             self._warn("single datagrams are dropped, because the handlers cannot keep up")
         else:
             self._counters["received_unconfirmed" if mode == "post" else "received"] += 1
             self._accepted[call.id] = call
             self._credit(call, len(frame.payload))
-            self._hand_out(call, flags | (0 if frame.last else PART), frame.payload)
+            if not flags and frame.last and (not frame.call or self._backlog.is_ahead_of(call)):
+                self._backlog.add(call, frame.payload)
+            else:
+                self._hand_out(call, flags | (0 if frame.last else PART), frame.payload)
 
     def _take_part(self, call: Call, data: memoryview, last: bool) -> None:
         call.is_complete = call.is_complete or last
@@ -162,6 +213,8 @@ class Serving(Events):
         call.error = call.error or error
         call.inbox.clear()
         self._confirm_cancel(call)
+        if not call.flags:
+            self._backlog.finish(call)
         if self._accepted.pop(call.id, None) is not None and self._until is not None:
             self._signal()
 
@@ -178,6 +231,14 @@ class Serving(Events):
     def _give_back(self) -> None:
         """Ends all calls to this agent; those that the program has not seen can go to other members."""
         self._connector.offers.is_drained = True
+        self._backlog.clear()
+        lost = sum(call.fields.get("mode") == "send" and not call.is_held for call in self._accepted.values())
+        for connection in self._connector.connections:
+            lost += len(connection.copies)
+            connection.copies.clear()
+        if lost:
+            self._counters["dropped_closing"] += lost
+            log.warning("confirmed messages dropped because the agent was closed before it handled them: %d", lost)
         for call in list(self._accepted.values()):
             if call.id in self._unfetched:
                 self._fail(call, Error("the agent is closing", "busy", "no", True))

@@ -1,8 +1,10 @@
 // An agent at a gateway: what programs call.
 import {ignoredOptions, optionsOf, type Operation, type Source} from './arguments.js';
+import {Arrivals} from './arrivals.js';
 import {Asking, LONGEST_TIMER_MS, closed, later, type CallOptions, type PostOptions} from './asking.js';
 import {Message} from './call.js';
 import type {Connection} from './connection.js';
+import {State} from './departure.js';
 import {SluiceError, withoutPasses} from './error.js';
 import {Kind, errorOf, type Frame} from './frames.js';
 import {Gateways} from './gateways.js';
@@ -17,7 +19,8 @@ const MOST_JOINED = 128 << 20;
 const MAX_OPTION_WARNINGS = 100;
 const COUNTERS = ['sent', 'received', 'received_unconfirmed', 'handler_failed', 'refused_closing', 'refused_full',
   'dropped_full', 'dropped_unsent', 'reconnects', ...['unreachable', 'refused', 'busy', 'timeout', 'lost_contact',
-    'restarted', 'too_large', 'cancelled', 'denied'].map((reason) => `failed_${reason}`), 'dropped_records'];
+    'restarted', 'too_large', 'cancelled', 'denied'].map((reason) => `failed_${reason}`), 'dropped_records',
+  'subscription_gaps'];
 
 /**
  * Made by connect(). A destination is the name or id of an agent, "@" and a capability for any agent that offers it, or
@@ -29,6 +32,7 @@ export class Agent {
   readonly #asking: Asking;
   readonly #jobs: JobClient;
   readonly #service: Service;
+  readonly #arrivals: Arrivals;
   readonly #selectors: Selectors;
   readonly #counters = new Map(COUNTERS.map((name) => [name, 0]));
   /** What makes each run() fail. */
@@ -39,6 +43,7 @@ export class Agent {
   #deadlineTimer: ReturnType<typeof setTimeout> | undefined;
   #closing: Promise<void> | undefined;
   #wasConnected = false;
+  #unwatchExit: (() => void) | undefined;
 
   private constructor(options: Options, platform: Platform) {
     const reporter: Reporter = {
@@ -54,12 +59,17 @@ export class Agent {
       away: (why) => this.#away(why),
       received: (connection, frame) => this.#received(connection, frame),
       warn: reporter.warn,
-      // Records and posts can be lost while the agent's name moves.
+      backlog: () => this.#arrivals.backlogBeside(),
+      steer: () => this.#steer(),
+      isSubscribing: (connection) => this.#selectors.isSubscribing(connection),
+      isSubscribed: (connection) => this.#selectors.isSubscribed(connection),
+      // Posts can be lost while the agent's name moves, and so can the records of older publishers.
       mayReturn: () => options.failback ?? (this.#selectors.isEmpty && !this.#counters.get('received_unconfirmed')),
     });
     this.#asking = new Asking(this.#gateways, reporter, spans);
     this.#jobs = new JobClient(this.#asking);
     this.#service = new Service(this.#gateways, reporter, this.#jobs, spans);
+    this.#arrivals = new Arrivals(this.#service);
     this.#selectors = new Selectors(this.#asking);
   }
 
@@ -153,6 +163,7 @@ export class Agent {
   /** Publishes in the background, and never waits. Records are dropped while 64 MiB of them are queued. */
   enqueue(record: Payload, payload?: Payload, options: RecordOptions = {}): void {
     this.#selectors.enqueue(record, payload, options);
+    this.#unwatchExit ??= this.#gateways.platform.watchExit?.(() => this.#exiting());
   }
 
   /** Waits for the queued records. Returns how many deliveries were dropped or not confirmed. */
@@ -231,7 +242,15 @@ export class Agent {
     clearTimeout(this.#deadlineTimer);
     this.#asking.cancelAll();
     this.#selectors.end();
+    this.#unwatchExit?.();
     await this.#gateways.close(Math.max(1000, this.#deadline - performance.now()));
+  }
+
+  /** Nothing can be sent any more, and no microtask runs. */
+  #exiting(): void {
+    if (this.#selectors.queue.isFlushed) return;
+    const {onWarning = (text: string) => console.warn('sluice: %s', text)} = this.#options;
+    onWarning('queued records may have been lost: await flush() or close() before the process exits');
   }
 
   #warn(whole: string, cause?: unknown): void {
@@ -267,11 +286,17 @@ export class Agent {
     this.#wasConnected = true;
     const offered = this.#service.connected(connection);
     this.#asking.away = undefined;
+    this.#arrivals.reportBacklog();
     queueMicrotask(() => { // behind the offer
-      if (isNamed && !this.#asking.isClosed) this.#selectors.restore(connection);
+      this.#gateways.review();
       this.#asking.connected();
     });
     return offered;
+  }
+
+  #steer(): void {
+    const opened = [this.#selectors.lane.steer(), this.#selectors.queue.lane.steer()];
+    if (opened.includes(true)) this.#asking.connected();
   }
 
   #away(why: SluiceError): void {
@@ -283,18 +308,35 @@ export class Agent {
   #ended(connection: Connection, why: SluiceError): void {
     this.#asking.lost(connection, why);
     for (const call of connection.calls.values()) this.#service.abandon(call, why.message);
+    this.#arrivals.inheritBacklog(connection);
+    this.#selectors.retrySoon();
+    this.#noteGap(connection, why);
+  }
+
+  /** Tells the program what it may have missed by the end of this connection. */
+  #noteGap(connection: Connection, why: SluiceError): void {
+    const isOrderly = connection.isHandedOver || connection.state >= State.closing;
+    const isSeamless = isOrderly && connection.isCovered && !connection.isRouterDown;
+    if (!this.#selectors.isEmpty && !isSeamless && this.#deadlineTimer === undefined) {
+      this.#asking.reporter.count('subscription_gaps');
+      this.#warn("this agent's subscriptions were interrupted, so records and messages may have been lost", why);
+    } else if (this.#service.hasHandlers && connection.handsOver && !isOrderly) {
+      this.#warn('the connection to a gateway has broken, so messages in transit may have been lost', why);
+    }
   }
 
   #received(connection: Connection, frame: Frame): void {
     const call = connection.calls.get(frame.call);
     const isOwn = frame.call % 2 === 1;
     if (frame.kind === Kind.alive) {
-      const {ping, warning, dropped} = frame.fields;
+      const {ping, warning, dropped, release, subscription_gaps: gaps} = frame.fields;
+      if (release) this.#arrivals.inheritBacklog(connection);
+      if (gaps) this.#asking.reporter.count('subscription_gaps', gaps);
       if (ping) this.#service.pinged(connection);
       if (warning) this.#warn(warning);
       if (dropped) this.#asking.reporter.count('dropped_full', dropped);
     } else if (!call) { // or it has ended
-      if (frame.kind === Kind.call && !isOwn) this.#service.accept(connection, frame);
+      if (frame.kind === Kind.call && !isOwn) this.#arrivals.take(connection, frame);
       if (frame.kind === Kind.fail && connection.posts.includes(frame.call)) {
         this.#warn(`a gateway dropped a message sent with post(): ${errorOf(frame).message}`);
       }

@@ -4,6 +4,7 @@ import type {Connection} from './connection.js';
 import {SluiceError} from './error.js';
 import {EMPTY, Kind, MOST_PAYLOAD} from './frames.js';
 import type {Gateways} from './gateways.js';
+import type {Lane, Passage} from './lane.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
 import type {Reporter} from './service.js';
 import {parseContext, type Spans, type Step, type TraceContext} from './traces.js';
@@ -137,7 +138,24 @@ export class Asking {
     data);
   }
 
-  call(purpose: Purpose, payload: Payload, options: CallOptions): Call {
+  /** Makes a call that keeps its order with the others of its lane, and returns the reply. */
+  async inOrder(passage: Passage, purpose: Purpose, payload: Payload, options: CallOptions): Promise<Uint8Array> {
+    let call: Call | undefined;
+    try {
+      call = this.call(purpose, payload, options, passage);
+      const data = await call.whole(Infinity) ?? EMPTY;
+      passage.answered?.(data);
+      return data;
+    } catch (error) {
+      passage.failed?.(error);
+      throw error;
+    } finally {
+      if (call?.connection) passage.lane.openCalls--;
+      if (call && (!passage.lane.isOpen || this.gateways.connections.length > 1)) this.gateways.review();
+    }
+  }
+
+  call(purpose: Purpose, payload: Payload, options: CallOptions, passage?: Passage): Call {
     const {to, mode} = purpose;
     this.reporter.checkOptions('a call', options);
     check('to' in purpose ? to as string : '', options);
@@ -154,12 +172,13 @@ export class Asking {
     const start = (first: Uint8Array) => {
       const ofParent = followed?.number ?
         this.gateways.connections.find((one) => one === followed.connection && one.isUp) : undefined;
-      const changes = mode === 'want' || mode === 'unwant';
-      const connection = ofParent ?? (changes ? this.gateways.named : this.gateways.current);
-      if (!connection) return false;
+      const connection = passage ? passage.lane.connection : ofParent ?? this.gateways.current;
+      if (!connection || (passage && !passage.lane.isOpen && !passage.isUrgent)) return false;
       if (to === undefined && !connection.isRevised) call.fail(tooOld('a selector'));
       if (call.hasEnded) return true;
       connection.add(connection.nextNumber(), call);
+      if (passage) passage.lane.openCalls++;
+      passage?.started?.();
       call.send(Kind.call, first, !parts, {to, mode, conversation, type, repeatable: repeatable ? true : undefined,
         timeout_ms: wholeMs(call.timeLeftMs()), priority: priorityOf(options, parent),
         wait_ms: wholeMs(waitMs || undefined), silence_ms: wholeMs(silenceMs || undefined),
@@ -168,7 +187,7 @@ export class Asking {
       return true;
     };
     if (parts) void this.#upload(call, parts, start, waitMs);
-    else if (!start(data)) void this.#startLater(call, data, start, waitMs);
+    else if (!start(data)) void this.#startLater(call, data, start, waitMs, passage?.lane);
     return call;
   }
 
@@ -248,16 +267,19 @@ export class Asking {
     return call;
   }
 
-  async #startLater(call: Call, data: Uint8Array, start: (first: Uint8Array) => boolean, waitMs = 0): Promise<void> {
+  async #startLater(call: Call, data: Uint8Array, start: (first: Uint8Array) => boolean, waitMs = 0,
+                    lane?: Lane): Promise<void> {
     if (call.hasEnded || start(data)) return;
     const copy = new Uint8Array(data);
     const giveUp = () => {
+      // Behind the calls at the previous gateway, only the call's own time limit applies.
+      if (lane?.target()) return void (timer = later(patienceMs, giveUp));
       const {message, reason, retryable} = this.away ?? noGateway();
       call.fail(new SluiceError(message, reason, 'no', retryable));
     };
     const patienceMs = Math.max(this.gateways.options.acceptTimeoutMs ?? 10_000, waitMs);
     const isHopeless = this.away?.retryable === false;
-    const timer = later(isHopeless ? 0 : Math.min(patienceMs, call.timeLeftMs() ?? Infinity), giveUp);
+    let timer = later(isHopeless ? 0 : Math.min(patienceMs, call.timeLeftMs() ?? Infinity), giveUp);
     await Promise.race([call.change(), new Promise<void>((resolve) => this.#unsent.set(call, () => {
       if (!start(copy)) return;
       this.#unsent.delete(call);

@@ -1,5 +1,6 @@
 // One WebSocket to a gateway: its hello, its signs of life, the numbers of its calls, and its orderly end.
 import type {Call} from './call.js';
+import {State, nextState} from './departure.js';
 import {SluiceError, textOf} from './error.js';
 import {EMPTY, Kind, REVISION, decode, errorOf, header, type Frame} from './frames.js';
 import type {Options, Platform, Socket} from './options.js';
@@ -20,12 +21,19 @@ export interface Receiver {
   ended(connection: Connection, why: SluiceError): void;
 }
 
+/** @internal */
+export interface Subscriptions {
+  isSubscribing(connection: Connection): boolean;
+  isSubscribed(connection: Connection): boolean;
+}
+
 /** @internal The fields of a hello frame that differ between an agent's connections. */
 export interface Role {
   instance?: string | undefined;
   stands_in_for?: string;
   takes_over?: true | undefined;
   min_service_s?: number | undefined;
+  backlog?: number | undefined;
 }
 
 /** @internal */
@@ -46,9 +54,23 @@ export class Connection {
   isUp = false;
   /** Its gateway has said so. */
   isStopping = false;
-  isRetiring = false;
   isOutOfService = false;
+  isRouterDown = false;
   allowsFailback = false;
+  maySubscribe = false;
+  state: State = State.serving;
+  /** Its gateway supports handovers, and copies its backlog to the client. */
+  handsOver = false;
+  /** The gateway has sent these two signals. */
+  hasReleased = false;
+  isHandedOver = false;
+  /** Another connection had the subscriptions before this one gave them up. */
+  isCovered = false;
+  /** The copies of the messages that wait at the gateway. */
+  readonly copies = new Map<number, Frame>();
+  toldBacklog: number | undefined;
+  readonly #isStandIn: boolean;
+  #progressed: (() => void) | undefined;
   #receiver: Receiver | undefined;
   #early: Frame[] = [];
   #socket: Socket | undefined;
@@ -67,6 +89,7 @@ export class Connection {
   /** `pass`: the last one that the gateway has accepted. */
   constructor(readonly url: URL, public pass: string, role: Role, options: Options, platform: Platform) {
     this.nextTurn = platform.nextTurn;
+    this.#isStandIn = role.stands_in_for !== undefined;
     this.opened = new Promise((resolve) => this.#setOpened = resolve);
     this.ended = new Promise((resolve) => this.#setEnded = resolve);
     this.#timer = setTimeout(() => this.end('no answer in time'), options.openTimeoutMs ?? 5000);
@@ -79,8 +102,12 @@ export class Connection {
     }, options));
   }
 
-  /** Gives the receiver all that has happened since the answer to the hello, and all that follows. */
-  adopt(receiver: Receiver): void {
+  /**
+   * Gives the receiver all that has happened since the answer to the hello, and all that follows. `progressed` is
+   * called when depart() may be able to continue.
+   */
+  adopt(receiver: Receiver, progressed: () => void): void {
+    this.#progressed = progressed;
     this.#receiver = receiver;
     for (const frame of this.#early.splice(0)) this.#guarded(() => receiver.received(this, frame));
     if (this.#why) receiver.ended(this, this.#why);
@@ -113,21 +140,37 @@ export class Connection {
   drain(): Promise<unknown> {
     return this.#draining ??= this.ask(Kind.offer, {capabilities: [], draining: true}).then(() => {
       this.#isDrained = true;
-      this.#goOnRetiring();
+      this.#progressed?.();
     });
   }
 
-  /** Leaves the capabilities, and closes when all calls have ended. */
-  retire(): void {
-    if (this.isRetiring) return;
-    this.isRetiring = true;
-    this.send(Kind.alive, false, 0, {moved: true});
-    this.#goOnRetiring();
+  get isRetiring(): boolean {
+    return this.state !== State.serving;
   }
 
-  #goOnRetiring(): void {
-    if (!this.isRetiring || !this.isUp || this.calls.size > 0) return;
-    void (this.#isDrained ? this.close(RETIRING_MS) : this.drain());
+  /** Whether new calls may start here. */
+  get isUsable(): boolean {
+    return this.isUp && this.state < State.released;
+  }
+
+  /** Takes the next step in leaving this connection, and returns whether there was one. */
+  depart(successor: Connection | undefined, subscriptions: Subscriptions): boolean {
+    const before = this.state;
+    this.state = nextState(before, {
+      isSuccessorSubscribing: successor !== undefined && subscriptions.isSubscribing(successor),
+      canHandOver: this.handsOver && successor?.handsOver === true,
+      isConfirmed: before === State.draining ? this.#isDrained : this.isHandedOver,
+      // After a handover, the gateway no longer waits for handlers.
+      isIdle: this.calls.size === 0 || (this.isHandedOver && [...this.calls.keys()].every((call) => call % 2 === 0)),
+      awaitsName: !this.#isStandIn && successor !== undefined && successor.#isStandIn,
+    });
+    if (this.state === before) return false;
+    if (before === State.retiring) this.isCovered = successor !== undefined && subscriptions.isSubscribed(successor);
+    if (this.state === State.retiring) this.send(Kind.alive, false, 0, {moved: true});
+    if (this.state === State.handingOver) this.send(Kind.alive, false, 0, {hand_over: true});
+    if (this.state === State.draining) void this.drain();
+    if (this.state === State.closed) void this.close(RETIRING_MS);
+    return true;
   }
 
   nextNumber(): number {
@@ -142,7 +185,7 @@ export class Connection {
 
   forget(number: number): void {
     this.calls.delete(number);
-    this.#goOnRetiring();
+    if (this.isRetiring) this.#progressed?.();
   }
 
   backlog(): number {
@@ -204,7 +247,10 @@ export class Connection {
     }
   }
 
-  #begin({fields: {name = '', id = '', tenant = 0, revision = 0, out_of_service, failback}}: Frame): void {
+  #begin({fields}: Frame): void {
+    const {name = '', id = '', tenant = 0, revision = 0, out_of_service, failback} = fields;
+    this.handsOver = Boolean(fields.hands_over);
+    this.maySubscribe = !this.#isStandIn || Boolean(fields.holds_subscriptions);
     this.isOutOfService = Boolean(out_of_service);
     this.allowsFailback = Boolean(failback);
     this.tenant = tenant;

@@ -38,6 +38,15 @@ export interface Fields {
   renew?: boolean;
   warning?: string;
   dropped?: number;
+  subscription_gaps?: number;
+  queued?: number;
+  start?: number;
+  count?: number;
+  broadcast?: string;
+  hands_over?: boolean;
+  holds_subscriptions?: boolean;
+  release?: boolean;
+  handed_over?: boolean;
 }
 
 export interface Frame {
@@ -52,7 +61,7 @@ const TYPES = new Map(Object.entries({
   name: 'string', id: 'string', from: 'string', capability: 'string', mode: 'string', timeout_ms: 'number',
   type: 'number', bytes: 'number', reason: 'string', detail: 'string', delivered: 'string', code: 'number',
   revision: 'number', priority: 'number', warning: 'string', dropped: 'number', tenant: 'number', members: 'object',
-  job: 'object',
+  job: 'object', subscription_gaps: 'number', queued: 'number', start: 'number', count: 'number', broadcast: 'string',
 }));
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', {fatal: true, ignoreBOM: true});

@@ -1,7 +1,8 @@
 // Keeps an agent connected: the next gateway when one fails, a stand-in while one stops, and a renewed pass on all.
 import {DEV_ADVICE} from './arguments.js';
-import {Connection, isReplaced, type Receiver} from './connection.js';
+import {Connection, isReplaced, type Receiver, type Subscriptions} from './connection.js';
 import {Credentials, isLoopback} from './credentials.js';
+import {State} from './departure.js';
 import {SluiceError, textOf} from './error.js';
 import {Kind, type Frame} from './frames.js';
 import {MoveSchedule} from './move-schedule.js';
@@ -14,13 +15,17 @@ const LOOK_MS = 2000;
 const serviceOf = (name: string) => name.slice(0, name.lastIndexOf('/'));
 
 /** @internal */
-export interface Owner extends Receiver {
+export interface Owner extends Receiver, Subscriptions {
   /** Resolves when the capabilities are offered on the new connection. */
   connected(connection: Connection): Promise<void>;
   /** There is no connection, for this reason. */
   away(why: SluiceError): void;
   warn(text: string): void;
   mayReturn(): boolean;
+  /** The number of unhandled one-way messages. */
+  backlog(): number;
+  /** `current` or `subscribers` may have changed. */
+  steer(): void;
 }
 
 /** @internal */
@@ -52,12 +57,36 @@ export class Gateways {
   /** Where calls begin and capabilities are offered. */
   get current(): Connection | undefined {
     let newest: Connection | undefined;
-    for (const connection of this.connections) if (connection.isUp) newest = connection;
+    for (const connection of this.connections) if (connection.isUsable) newest = connection;
     return newest;
   }
 
   get named(): Connection | undefined {
     return this.#named?.isUp ? this.#named : undefined;
+  }
+
+  /** The connections that may subscribe, the best one first. */
+  get subscribers(): Connection[] {
+    return this.connections.filter((one) => one.isUsable && one.maySubscribe).reverse();
+  }
+
+  /** Takes the next steps in leaving these connections, and those that are already retiring. */
+  review(unwanted: Connection[] = []): void {
+    this.owner.steer();
+    for (const connection of this.connections) {
+      if (!connection.isRetiring && !unwanted.includes(connection)) continue;
+      while (connection.isUp && connection.depart(this.#successorOf(connection), this.owner)) {
+        this.owner.steer();
+        if (connection.state !== State.released || connection !== this.#named) continue;
+        this.#named = undefined;
+        this.#wake();
+      }
+    }
+  }
+
+  #successorOf(connection: Connection): Connection | undefined {
+    const {current} = this;
+    return current === connection || current?.isRetiring ? undefined : current;
   }
 
   async open(): Promise<void> {
@@ -118,7 +147,7 @@ export class Gateways {
       this.#rests = hasTriedAll || !this.current;
       if (!hasTriedAll) continue;
       this.#pauseMs = Math.min(2 * this.#pauseMs, LONGEST_PAUSE_MS / 2);
-      for (const connection of this.connections) if (connection.isStopping) connection.retire();
+      this.review(this.connections.filter(({isStopping}) => isStopping));
     }
   }
 
@@ -146,8 +175,9 @@ export class Gateways {
   async #connect(url: URL, pass: string, isNamed: boolean, minServiceS?: number): Promise<Connection | SluiceError> {
     if (this.#isClosing) return new SluiceError('the agent was closed', 'closed');
     const role = isNamed ? {instance: this.name.split('/').at(-1) || undefined} : {stands_in_for: this.name};
+    const backlog = this.owner.backlog() || undefined;
     const connection = new Connection(url, pass,
-      {...role, min_service_s: minServiceS, takes_over: this.current && true}, this.options, this.platform);
+      {...role, backlog, min_service_s: minServiceS, takes_over: this.current && true}, this.options, this.platform);
     this.#opening.add(connection);
     const why = await connection.opened ?? this.#checkName(connection);
     this.#opening.delete(connection);
@@ -235,10 +265,10 @@ export class Gateways {
       received: (_, frame) =>
         frame.kind === Kind.alive ? this.#signalled(connection, frame) : this.owner.received(connection, frame),
       ended: (_, why) => this.#ended(connection, why, performance.now() - began),
-    });
+    }, () => this.review());
     if (older.length === 0) return;
     await offered;
-    if (connection.isUp) for (const one of older) one.retire();
+    if (connection.isUp) this.review(older);
   }
 
   #ended(connection: Connection, why: SluiceError, lastedMs: number): void {
@@ -248,20 +278,26 @@ export class Gateways {
     if (this.#isClosing) return;
     if (lastedMs > (this.options.openTimeoutMs ?? 5000) || connection.isRetiring) this.#pauseMs = FIRST_PAUSE_MS;
     else this.#pauseMs = Math.min(2 * this.#pauseMs, LONGEST_PAUSE_MS / 2);
-    if (isReplaced(why)) this.#pauseMs = LONGEST_PAUSE_MS / 2;
-    this.#rests = !connection.isRetiring || isReplaced(why);
+    const hasRival = isReplaced(why) && !connection.isHandedOver;
+    if (hasRival) this.#pauseMs = LONGEST_PAUSE_MS / 2;
+    this.#rests = !connection.isRetiring || hasRival;
     this.#movesOn ||= connection.url === this.#url;
     if (!this.current) this.owner.away(why);
     this.owner.ended(connection, why);
+    this.review();
     this.#wake();
   }
 
   #signalled(connection: Connection, frame: Frame): void {
-    const {stopping, renew, warning, out_of_service} = frame.fields;
+    const {stopping, renew, warning, out_of_service, handed_over} = frame.fields;
     if (out_of_service !== undefined) {
       connection.isOutOfService = out_of_service;
+      connection.isRouterDown = out_of_service && !stopping;
       this.#moves.restart();
       void this.#compare();
+    } else if (handed_over) {
+      connection.isHandedOver = true;
+      this.review();
     } else if (stopping) {
       connection.isStopping = true;
       this.#movesOn ||= connection.url === this.#url;

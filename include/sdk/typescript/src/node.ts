@@ -14,6 +14,8 @@ export * from './index.js';
 
 const KEYS = ['name', 'tenant', 'token', 'pass', 'routers', 'payload-keys', 'compress'];
 const context = new AsyncLocalStorage<Call>();
+const exitActions = new Set<() => void>();
+const runExitActions = () => exitActions.forEach((action) => action());
 const SIGNALS = ['SIGTERM', 'SIGINT'];
 const DUPLICATE_SIGNAL_MS = 200; // under `npm start`, one Ctrl-C arrives from both the terminal and npm
 const {setImmediate} = timers; // saved, so that streams keep flowing when a test installs fake timers
@@ -44,11 +46,20 @@ function gatewaysOfEnvironment(): string | undefined {
   return routers?.includes('://') ? routers : url || routers;
 }
 
+/** All agents share one listener, because Node.js warns of more than ten. */
+function watchExit(action: () => void): () => void {
+  if (exitActions.add(action).size === 1) process.on('exit', runExitActions);
+  return () => {
+    if (exitActions.delete(action) && exitActions.size === 0) process.off('exit', runExitActions);
+  };
+}
+
 export function connect(source: Source = {}, options?: Options): Promise<Agent> {
   let values: Map<string, string> | undefined;
   return Agent.open(source, options, {
     dial,
     context,
+    watchExit,
     nextTurn: () => new Promise((resolve) => setImmediate(resolve)),
     async complete(given) {
       // A pipe cannot be read again, and some programs remove the file once the agent is open.

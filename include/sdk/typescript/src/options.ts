@@ -62,6 +62,8 @@ export interface Platform {
   complete(options: Options): Promise<Options>;
   /** Resolves after the event loop has run. */
   nextTurn: () => Promise<void>;
+  /** Calls the function when the process exits. Returns a function that cancels this. */
+  watchExit?: (action: () => void) => () => void;
   /** Knows for which call a handler runs, also after an await. */
   context?: {run<T>(call: Call, action: () => T): T; getStore(): Call | undefined};
 }

@@ -1,9 +1,9 @@
 // Records that are published in the background. They travel in batches, which grow while the gateway has not answered
 // the earlier ones.
 import type {Asking} from './asking.js';
-import type {Call} from './call.js';
 import {SluiceError, textOf} from './error.js';
 import {EMPTY} from './frames.js';
+import {Lane} from './lane.js';
 
 const BATCH_RECORDS = 1000;
 const BATCH_BYTES = 1 << 20;
@@ -23,18 +23,18 @@ export class RecordQueue {
   readonly #batches: Batch[] = [];
   #bytes = 0;
   #open = 0;
-  /** So many records have been queued, answered by a gateway, and accounted for by a flush or as unconfirmed. */
-  #total = 0;
-  #answered = 0;
+  /** So many queued records have gone to a gateway, and have been accounted for by a flush or as unconfirmed. */
+  #sent = 0;
   #settled = 0;
-  /** The connection that has the answered records that are not settled. */
-  #carrier: Call['connection'];
+  #sentBeforeLeaving = 0;
   #unconfirmed = 0;
+  readonly lane: Lane =
+    new Lane(() => this.asking.gateways.current, () => this.#writeOff(), () => this.#flushOldConnection());
 
   constructor(readonly asking: Asking) {}
 
   get isFlushed(): boolean {
-    return this.#settled >= this.#total;
+    return this.#bytes === 0 && this.#settled >= this.#sent;
   }
 
   /** The fields are the record, the payload and the trace context. They are copied. */
@@ -53,7 +53,6 @@ export class RecordQueue {
     }
     batch.records += 1;
     this.#bytes += bytes;
-    this.#total += 1;
     this.send(OPEN_BATCHES);
   }
 
@@ -63,15 +62,22 @@ export class RecordQueue {
   }
 
   async flush(timeoutMs?: number): Promise<number> {
-    const mark = this.#total;
     this.send();
-    const call = this.asking.call({mode: 'flush'}, EMPTY, {timeoutMs, repeatable: true});
-    const atGateway = Number(decoder.decode(await call.whole(Infinity) ?? EMPTY));
-    this.#noteCarrier(call.connection);
-    const count = this.#unconfirmed + atGateway;
-    this.#settled = Math.max(this.#settled, mark);
+    await this.#flush(false, timeoutMs);
+    const count = this.#unconfirmed;
     this.#unconfirmed = 0;
     return count;
+  }
+
+  #flush(isUrgent: boolean, timeoutMs?: number): Promise<unknown> {
+    let sentBefore = 0;
+    const started = () => void (sentBefore = this.#sent);
+    const answered = (data: Uint8Array) => {
+      this.#settled = Math.max(this.#settled, sentBefore);
+      this.#unconfirmed += Number(decoder.decode(data));
+    };
+    return this.asking.inOrder({lane: this.lane, isUrgent, started, answered}, {mode: 'flush'}, EMPTY,
+      {timeoutMs, repeatable: true});
   }
 
   #batchWithRoom(bytes: number): Batch {
@@ -89,27 +95,33 @@ export class RecordQueue {
 
   async #transmit({data, bytes, records}: Batch): Promise<void> {
     this.#open += 1;
-    try {
-      const call = this.asking.call({mode: 'enqueue'}, data.subarray(0, bytes), {detached: true});
-      const problem = decoder.decode(await call.whole(Infinity) ?? EMPTY);
-      if (problem) this.asking.reporter.warn(`a queued record was dropped: ${problem}`);
-      this.#noteCarrier(call.connection);
-    } catch (error) {
-      this.#settled += records;
+    let sent = 0;
+    const started = () => void (this.#sent += sent = records);
+    const failed = (error: unknown) => {
+      this.#settled += sent;
       this.#drop(records, textOf(error));
-    }
+    };
+    const problem = await this.asking.inOrder({lane: this.lane, started, failed}, {mode: 'enqueue'},
+      data.subarray(0, bytes), {detached: true}).catch(() => EMPTY);
+    if (problem.length > 0) this.asking.reporter.warn(`a queued record was dropped: ${decoder.decode(problem)}`);
     this.#open -= 1;
     this.#bytes -= bytes;
-    this.#answered += records;
     this.send(OPEN_BATCHES);
   }
 
+  #flushOldConnection(): void {
+    if (!this.lane.connection?.isUp || this.#sent <= Math.max(this.#settled, this.#sentBeforeLeaving)) return;
+    this.#sentBeforeLeaving = this.#sent;
+    this.#flush(true).catch(() => undefined);
+  }
+
   /** A flush confirms only the records of its own connection. */
-  #noteCarrier(connection: Call['connection']): void {
-    if (connection === this.#carrier) return;
-    this.#unconfirmed += Math.max(this.#answered - this.#settled, 0);
-    this.#settled = Math.max(this.#settled, this.#answered);
-    this.#carrier = connection;
+  #writeOff(): void {
+    const count = this.#sent - this.#settled;
+    this.#settled = this.#sent;
+    this.#unconfirmed += count;
+    if (count === 0 || this.asking.isClosed) return;
+    this.asking.reporter.warn(`up to ${count} queued records may have been lost with the connection to a gateway`);
   }
 
   #drop(records: number, why: string): void {

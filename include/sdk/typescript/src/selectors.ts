@@ -3,7 +3,8 @@ import type {Asking} from './asking.js';
 import {Message} from './call.js';
 import type {Connection} from './connection.js';
 import {SluiceError, textOf} from './error.js';
-import {EMPTY, errorOf, type Fields} from './frames.js';
+import {EMPTY, Kind, errorOf, type Fields} from './frames.js';
+import {Lane} from './lane.js';
 import {bytesOf, type Payload} from './payload.js';
 import {RecordQueue} from './record-queue.js';
 
@@ -35,12 +36,16 @@ export interface Recipients {
 }
 
 const AGAIN_MS = 10_000;
+const SOON_MS = 1000;
 const AT_ONCE = 10_000; // of at most 500 bytes each
 
 /** @internal */
 export class Selectors {
   readonly #wanted = new Set<string>();
   #again: ReturnType<typeof setTimeout> | undefined;
+  /** The open calls that give `#wanted` to the lane's connection. */
+  #restoring = 0;
+  readonly lane: Lane = new Lane(() => this.asking.gateways.subscribers[0], () => this.#restore());
   readonly queue: RecordQueue;
 
   constructor(readonly asking: Asking) {
@@ -62,8 +67,22 @@ export class Selectors {
     const selectors = all.filter((one): one is string => typeof one === 'string' && /^[^\n]+$/.test(one))
       .map((one) => group ? `=${group}=${one}` : one);
     if (selectors.length < all.length) throw new SluiceError("a selector must be a string like 'order.customer=4711'");
-    await this.asking.call({mode}, selectors.join('\n'), {timeoutMs: options.timeoutMs}).whole(0);
-    for (const selector of selectors) this.#wanted[mode === 'want' ? 'add' : 'delete'](selector);
+    const data = bytesOf(selectors.join('\n'));
+    const started = () => { // During a move, an older connection would keep the subscription alive.
+      for (const other of mode === 'unwant' ? this.asking.gateways.subscribers : []) {
+        if (other !== this.lane.connection) other.send(Kind.call, true, other.nextNumber(), {mode}, data);
+      }
+    };
+    const answered = () => selectors.forEach((one) => this.#wanted[mode === 'want' ? 'add' : 'delete'](one));
+    await this.asking.inOrder({lane: this.lane, started, answered}, {mode}, data, {timeoutMs: options.timeoutMs});
+  }
+
+  isSubscribing(connection: Connection): boolean {
+    return connection.maySubscribe && (this.lane.connection !== connection || this.#restoring > 0);
+  }
+
+  isSubscribed(connection: Connection): boolean {
+    return this.lane.connection === connection && this.#restoring === 0 && this.#again === undefined;
   }
 
   enqueue(record: Payload, payload: Payload, options: RecordOptions): void {
@@ -83,29 +102,45 @@ export class Selectors {
     both.set(second, first.length);
     const purpose = {mode, record_bytes: payload === undefined ? undefined : first.length};
     this.queue.send();
-    const data = await this.asking.call(purpose, both, {timeoutMs: options.timeoutMs, traceparent, tracestate})
-      .whole(Infinity);
+    const given = {timeoutMs: options.timeoutMs, traceparent, tracestate};
+    const data = await (mode === 'publish' ? this.asking.inOrder({lane: this.queue.lane}, purpose, both, given) :
+      this.asking.call(purpose, both, given).whole(Infinity));
     const found = new Message(data ?? EMPTY, {})
       .json<{agents: string[]; failed: Record<string, Fields>; silent_routers: string[]}>();
     const failed = Object.entries(found.failed).map(([id, fields]) => [id, errorOf({fields})] as const);
     return {agents: found.agents, failed: Object.fromEntries(failed), silentRouters: found.silent_routers};
   }
 
-  /** Call this with each new connection that has the agent's name. */
-  restore(connection: Connection): void {
-    this.end();
-    const all = [...this.#wanted];
-    for (let at = 0; at < all.length && connection.isUp; at += AT_ONCE) {
-      this.asking.call({mode: 'want'}, all.slice(at, at + AT_ONCE).join('\n'), {}).whole(0).catch((error) => {
-        if (!connection.isUp) return;
-        this.asking.reporter.warn(`this agent's selectors are not in effect: ${textOf(error)}`, error);
-        this.end();
-        this.#again = setTimeout(() => this.restore(connection), AGAIN_MS);
-      });
-    }
+  /** Call this when a connection has ended. It may have used up the quota for subscriptions. */
+  retrySoon(): void {
+    if (this.#again !== undefined) this.#restoreIn(SOON_MS);
   }
 
   end(): void {
     clearTimeout(this.#again);
+    this.#again = undefined;
+  }
+
+  #restoreIn(ms: number): void {
+    this.end();
+    this.#again = setTimeout(() => this.lane.openCalls > 0 ? this.#restoreIn(SOON_MS) : this.#restore(), ms);
+  }
+
+  #restore(): void {
+    this.end();
+    const {lane, lane: {connection}} = this;
+    const all = [...this.#wanted];
+    const answered = () => void this.#restoring--;
+    const failed = (error: unknown) => {
+      this.#restoring--;
+      if (!connection?.isUp || this.asking.isClosed) return;
+      this.asking.reporter.warn(`this agent's selectors are not in effect: ${textOf(error)}`, error);
+      this.#restoreIn(AGAIN_MS);
+    };
+    for (let at = 0; at < all.length && connection?.isUp; at += AT_ONCE) {
+      this.#restoring++;
+      this.asking.inOrder({lane, isUrgent: true, answered, failed}, {mode: 'want'},
+        all.slice(at, at + AT_ONCE).join('\n'), {}).catch(() => undefined);
+    }
   }
 }

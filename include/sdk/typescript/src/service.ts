@@ -1,5 +1,6 @@
 // The answering half of an agent: its handlers, their places, and their orderly end.
 import type {Operation} from './arguments.js';
+import {Backlog} from './backlog.js';
 import {Call, Input, Message, NORMAL_PRIORITY} from './call.js';
 import {checkedCallers, refusalBy} from './callers.js';
 import type {Connection} from './connection.js';
@@ -68,9 +69,11 @@ export class Service {
   /** Calls to this agent that are not handled yet. */
   readonly accepted = new Set<Call>();
   readonly finished: Promise<void>;
+  hasHandlers = false;
   #finish!: () => void;
   readonly #served = new HandlerTable<Served>();
   readonly #offers: Offers;
+  readonly #backlog = new Backlog<Call>();
   /** What has come in this turn of the event loop. */
   readonly #arrived: (() => void)[] = [];
   /** The gateway keeps the slot of each of these cancelled calls until its function is called. */
@@ -94,9 +97,11 @@ export class Service {
     if (typeof handler !== 'function' || !(parallel >= 1)) {
       throw new SluiceError('serve() needs a function as handler, and `parallel` of at least 1');
     }
+    this.hasHandlers = true;
     const before = this.#served.get(capability);
     if (before) { // it is offered already, or will be
       this.#served.set(capability, Object.assign(before, {handler, router, parallel, parts, callers}));
+      this.#resume(before);
       return this.#offers.repeat();
     }
     this.#served.set(capability, {handler, router, parallel, parts, callers, running: 0, queue: new Map()});
@@ -126,7 +131,12 @@ export class Service {
   /** Ends all calls to this agent; those whose handler has not begun can go to other members. */
   giveUp(): void {
     const ended = new SluiceError('the agent was closed before its handler had finished', 'refused', 'yes');
-    if (this.accepted.size > 0) this.reporter.warn(`messages abandoned at shutdown: ${this.accepted.size}`);
+    let abandoned = this.accepted.size;
+    for (const {copies} of this.gateways.connections) {
+      abandoned += copies.size;
+      copies.clear();
+    }
+    if (abandoned > 0) this.reporter.warn(`messages abandoned at shutdown: ${abandoned}`);
     for (const call of this.accepted) call.refuse(call.isRunning ? ended : closing());
     this.accepted.clear();
     this.#drained();
@@ -137,18 +147,21 @@ export class Service {
     this.#soon(() => connection.send(Kind.alive, false, 0, {pong: true}));
   }
 
+  /** A frame without a call number is part of a backlog that the gateway has left to this agent. */
   accept(connection: Connection, frame: Frame): void {
     const {capability, mode = 'request', timeout_ms: timeoutMs, priority = NORMAL_PRIORITY} = frame.fields;
     const served = this.#served.find(capability);
     const call = new Call(mode, timeoutMs || undefined);
     call.priority = priority;
     call.ownTenant = connection.tenant;
-    if (mode !== 'post' || connection.isRevised) connection.add(frame.call, call);
+    if (frame.call && (mode !== 'post' || connection.isRevised)) connection.add(frame.call, call);
     call.take(frame);
     if (this.#isDrained) {
       this.reporter.count('refused_closing');
+      if (mode === 'send') this.reporter.warn('confirmed messages were dropped because the agent is closing');
       call.refuse(closing());
-    } else if (mode !== 'send' && this.accepted.size >= (this.gateways.options.maxWaiting ?? 1000)) {
+    } else if (mode !== 'send' && !connection.handsOver &&
+               this.accepted.size >= (this.gateways.options.maxWaiting ?? 1000)) {
       // An older gateway does not count cancelled handlers that go on. It has confirmed a send to its sender.
       this.reporter.count(mode === 'post' ? 'dropped_full' : 'refused_full');
       this.reporter.warn('messages are being rejected because the handlers cannot keep up');
@@ -159,7 +172,10 @@ export class Service {
     } else {
       this.reporter.count(mode === 'post' ? 'received_unconfirmed' : 'received');
       this.accepted.add(call);
-      if (frame.last || served.parts) this.#soon(() => this.#place(call, frame, served, call.next()?.payload));
+      const place = () => this.#place(call, frame, served, call.next()?.payload);
+      const waits = mode !== 'request' && frame.last && (!frame.call || this.#backlog.isAheadOf(frame.fields));
+      if (waits) this.#backlog.add(call, frame.fields, served, () => this.#soon(place));
+      else if (frame.last || served.parts) this.#soon(place);
       else void this.#join(call, frame, served);
     }
   }
@@ -191,6 +207,7 @@ export class Service {
     this.#confirmations.get(call)?.();
     this.#confirmations.delete(call);
     this.accepted.delete(call);
+    this.#backlog.finish(call);
     if (this.#isDrained && this.accepted.size === 0) this.#finish();
   }
 
@@ -206,7 +223,8 @@ export class Service {
     if (!data || call.failure) return this.#forget(call);
     const route = addressee.router?.(new Message(data, first.fields));
     const served = (route && this.#served.get(route.capability)) ?? addressee;
-    if (served.running < served.parallel) return this.#begin(call, first, served, data, route);
+    const isNext = served.running < served.parallel && served.queue.size === 0;
+    if (isNext) return this.#begin(call, first, served, data, route);
     // The gateway enforces the limit, but does not know of diverted calls or of another connection. An older gateway
     // also overlooks cancelled handlers that are still running.
     served.queue.set(call, () => this.#begin(call, first, served, data, route));
@@ -257,6 +275,10 @@ export class Service {
     call.isRunning = false;
     served.running--;
     this.#forget(call);
+    this.#resume(served);
+  }
+
+  #resume(served: Served): void {
     if (served.queue.size === 0) return;
     this.#soon(() => {
       for (const [waiting, begin] of served.queue) {

@@ -1,0 +1,75 @@
+// Turns the `call` frames of all connections into one sequence of messages. It keeps the copies of a gateway's backlog
+// until they start, drops duplicate broadcasts, and tells each gateway how much room the agent has left.
+import type {Connection} from './connection.js';
+import {Kind, type Frame} from './frames.js';
+import type {Service} from './service.js';
+
+const REMEMBERED_BROADCASTS = 16_384;
+const REPORT_MS = 250;
+
+/** @internal */
+export class Arrivals {
+  /** Two generations of recent broadcasts, each with the connection that has delivered it. */
+  #broadcasts = new Map<string, Connection>();
+  #olderBroadcasts = new Map<string, Connection>();
+  #reportTimer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(readonly service: Service) {}
+
+  take(connection: Connection, frame: Frame): void {
+    const {start, count = 0, queued} = frame.fields;
+    if (queued !== undefined && !connection.hasReleased) return void connection.copies.set(queued, frame);
+    if (start === undefined) return this.#accept(connection, frame);
+    for (let step = 0; step < count && connection.copies.size > 0; step++) {
+      const copy = connection.copies.get(start + step);
+      connection.copies.delete(start + step);
+      if (copy) this.#accept(connection, {...copy, call: frame.call + 2 * step});
+    }
+  }
+
+  /** The gateway will not start the messages that have waited there. */
+  inheritBacklog(connection: Connection): void {
+    connection.hasReleased = true;
+    for (const frame of connection.copies.values()) this.#accept(connection, frame);
+    connection.copies.clear();
+    this.reportBacklog();
+  }
+
+  /** Returns how many one-way messages the agent has that the gateway of this connection does not count. */
+  backlogBeside(connection?: Connection): number {
+    const counting = connection?.hasReleased === false && connection;
+    return [...this.service.accepted].filter((call) => call.mode !== 'request' && call.connection !== counting).length;
+  }
+
+  /** Repeats itself while the number can change. */
+  reportBacklog(): void {
+    const connections = this.service.gateways.connections.filter((one) => one.isUp && one.handsOver);
+    for (const connection of connections) {
+      const backlog = this.backlogBeside(connection);
+      if (backlog === connection.toldBacklog && !connection.hasReleased) continue;
+      connection.toldBacklog = backlog;
+      connection.send(Kind.alive, false, 0, {backlog});
+    }
+    clearTimeout(this.#reportTimer);
+    if (connections.some((one) => one.toldBacklog || one.hasReleased)) {
+      this.#reportTimer = setTimeout(() => this.reportBacklog(), REPORT_MS);
+    }
+  }
+
+  #accept(connection: Connection, frame: Frame): void {
+    const {from, broadcast} = frame.fields;
+    if (!broadcast || !this.#isDuplicate(connection, `${from}${broadcast}`)) this.service.accept(connection, frame);
+    else if (frame.call) connection.send(Kind.fail, false, frame.call, {duplicate: true});
+  }
+
+  /** During a move, a plaintext broadcast can arrive on two connections. */
+  #isDuplicate(connection: Connection, key: string): boolean {
+    const first = this.#broadcasts.get(key) ?? this.#olderBroadcasts.get(key);
+    if (first) return first !== connection;
+    if (this.#broadcasts.set(key, connection).size >= REMEMBERED_BROADCASTS) {
+      this.#olderBroadcasts = this.#broadcasts;
+      this.#broadcasts = new Map();
+    }
+    return false;
+  }
+}
