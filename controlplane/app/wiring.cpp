@@ -233,7 +233,14 @@ void ControlPlane::Impl::enter_cluster(std::uint64_t keep_claims_until_ns,
   exchange.start({io, registry, *next_hops, programmer, *host,
                   [this](auto callback) { link->when_applied(std::move(callback)); }},
                  config_now, *cluster, keep_claims_until_ns, routers_before);
-  if (auto* replication = exchange.replication()) connect_exchange(*replication);
+  if (auto* replication = exchange.replication()) {
+    connect_exchange(*replication);
+    // The store is new, but the dataplane has served agents, which must subscribe again.
+    selectors->messages().set_recovering([this, keep_claims_until_ns] {
+      return monotonic_ns() < keep_claims_until_ns && link->info().connections == 1 &&
+             link->info().sync_id > 1;
+    });
+  }
   cluster_parts.exchange = exchange.replication();
   cluster_parts.member = cluster.get();
 }

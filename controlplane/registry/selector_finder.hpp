@@ -33,6 +33,7 @@ struct SelectedAgents {
   std::optional<SelectorPlace> next;        // set if there may be more
   std::vector<SelectorMatch> matches = {};  // of the first agents
   SmallFilter fields = {};                  // of all selectors of the tenants
+  bool is_partial = false;  // The router does not have all of its subscriptions yet.
 };
 
 struct SoughtSelectors {
@@ -57,6 +58,7 @@ struct FoundSelectors {
   std::optional<Next> next;                 // where to continue the search if there are more
   std::vector<SelectorMatch> matches = {};  // of the first agents
   std::optional<SmallFilter> fields = SmallFilter();  // is nullopt if a router grants no leases
+  bool is_stalled = false;                            // as in sluice.agent.Selected
 };
 
 class SelectorFinder {

@@ -153,6 +153,7 @@ Status RouterFiles::save_keys(const std::vector<std::string>& keys) {
   if (auto ok = create_keys_file(path, keys); !ok) return ok;
   // The members of an earlier cluster would be looked for, and reported as lost, for ever.
   ::unlink((config_.router.state_dir + "/cluster.state").c_str());
+  ::unlink((config_.router.state_dir + "/cluster.routers").c_str());
   give_to_owner_of_directory(path);
   written_.push_back({.path = path, .before = {}, .after = {}, .created = true});
   return {};

@@ -151,7 +151,9 @@ struct AgentExchange::Look {
 
 void AgentExchange::stop() {
   errands_.finish();
+  if (replication_ != nullptr) router_file_->save(replication_->routers_to_remember());
   replication_.reset();
+  router_file_.reset();
 }
 
 void AgentExchange::start(const Parts& parts, const config::Config& config,
@@ -169,6 +171,9 @@ void AgentExchange::start(const Parts& parts, const config::Config& config,
   options.streams = streams_of(config, membership);
   options.when_applied = parts.when_applied;
   options.expected_routers = expected_routers;
+  router_file_ =
+      std::make_unique<RouterFile>(config.router.state_dir, monotonic_ns(), realtime_ns());
+  options.remembered = router_file_->load();
   auto started = Replication::start(parts.io, parts.registry, parts.next_hops, parts.programmer,
                                     std::move(options));
   if (started) {
@@ -235,6 +240,9 @@ void AgentExchange::take(const Look& seen) {
   find_troubles(seen);
   for (const std::string& name : seen.removed)
     replication_->forget(name);
+  for (const ClusterMember& member : seen.members)
+    replication_->note_member(member.name);
+  router_file_->save(replication_->routers_to_remember());
   replication_->members().set_near(near_of(seen.members, seen.zone));
   if (seen.listens) findings_.update(Audit(replication_->status()).findings(), monotonic_ns());
 }

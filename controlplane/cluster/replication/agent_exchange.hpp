@@ -84,6 +84,7 @@ class AgentExchange {
   std::optional<Parts> parts_;
   membership::Membership* membership_ = nullptr;
   std::unique_ptr<Replication> replication_;
+  std::unique_ptr<RouterFile> router_file_;
   std::uint64_t next_look_ns_ = 0;
   std::vector<RouterWay> told_ways_;
   std::vector<Endpoint> told_agent_endpoints_;

@@ -33,6 +33,7 @@ void Evacuation::finish() {
 // another heartbeat to this router, it has no second router.
 bool Evacuation::may_go(const Agent& agent) const {
   if (agent.kind != AgentKind::kRegistered || agent.standby) return false;
+  if (is_handing_over_(agent.id)) return true;
   // If another router has the agent only as standby, the agent has not moved yet.
   const std::uint32_t claim = claims_.find(agent.id);
   if (claim != kNoIndex && claims_.at(claim).kind != ClaimKind::kStandby) return false;

@@ -24,6 +24,12 @@ class Evacuation {
              std::function<void()> say_farewell)
       : registry_(registry), claims_(claims), say_farewell_(std::move(say_farewell)) {}
 
+  // The evacuation also waits for agents that have moved, while this function returns true for
+  // them.
+  void set_handing_over(std::function<bool(const Id&)> is_handing_over) {
+    is_handing_over_ = std::move(is_handing_over);
+  }
+
   // Ends by itself at `until_ns`, unless finish() is called before.
   void begin(std::uint64_t now_ns, std::uint64_t until_ns);
   // Waits for this agent however many heartbeats it sends.
@@ -61,6 +67,7 @@ class Evacuation {
   const controlplane::Registry& registry_;
   const ClaimTable& claims_;
   std::function<void()> say_farewell_;
+  std::function<bool(const Id&)> is_handing_over_ = [](const Id&) { return false; };
   std::uint64_t began_ns_ = 0;
   std::uint64_t until_ns_ = 0;
   bool finished_ = false;

@@ -16,10 +16,8 @@ constexpr auto kQuestionTick = std::chrono::milliseconds(10);
 constexpr std::size_t kRoutesPerTurn = 10'000;
 constexpr std::size_t kForgottenPerTurn = 10'000;
 constexpr std::uint64_t kRetryBadNs = 5 * kNsPerSecond;  // after an invalid frame
-// How long this router keeps the agents of a router that failed, or that left the cluster, which it
-// also does when it restarts. If an operator removes a failed router, its agents are forgotten at
-// once.
-constexpr std::uint64_t kKeepFailedNs = 3600 * kNsPerSecond;
+// How long this router keeps the agents of a router that left the cluster, which it also does when
+// it restarts. If an operator removes a failed router, its agents are forgotten at once.
 constexpr std::uint64_t kKeepLeftNs = 600 * kNsPerSecond;
 // Time for the cluster to find its members after a start, and for all of them to send their agents.
 constexpr std::uint64_t kFindMembersNs = 3 * kNsPerSecond;
@@ -77,9 +75,11 @@ Replication::Replication(asio::io_context& io, controlplane::Registry& registry,
                      const auto peer = peers_.find(id);
                      return peer == peers_.end() ? std::string() : peer->second.router.name;
                    },
-               .time = &registry.directory.admission().shares().time}),
+               .time = &registry.directory.admission().shares().time,
+               .departed = [this](const std::string& name) { remembered_.erase(name); }}),
       standbys_(registry.directory, claims_, options.replica.router),
       revocations_(revocation_parts(), options.expected_routers, monotonic_ns()),
+      remembered_(options.remembered),
       settle_by_ns_(monotonic_ns() + kSettleNs),
       timer_(io),
       question_timer_(io) {}
@@ -110,6 +110,8 @@ void Replication::observe(controlplane::Registry& registry, controlplane::NextHo
     handover_.contested(id);
     look_after_questions();
   });
+  handover_.set_barrier([this](std::uint64_t since_ns) { return have_all_responded(since_ns); });
+  evacuation_.set_handing_over([this](const Id& id) { return handover_.is_handing_over(id); });
   handover_.on_displaced([this](const controlplane::Agent& agent, std::uint32_t claim) {
     lines_.displaced(agent, claims_.at(claim), router(claims_.origin_of(claim)), monotonic_ns());
   });
@@ -204,12 +206,13 @@ void Replication::set_forget_time(Peer& peer, const FleetRouter& before) {
     peer.removed = false;
   } else if (peer.router.left && !before.left) {
     peer.forget_ns = before.up ? now_ns + kKeepLeftNs : now_ns;
-  } else if (before.up) {
+  } else if (before.up || before.name.empty()) {
     peer.forget_ns = now_ns + kKeepFailedNs;
   }
 }
 
 void Replication::forget(const std::string& name) {
+  remembered_.erase(name);
   for (auto& [id, peer] : peers_) {
     if (peer.router.up || peer.removed || peer.router.name != name) continue;
     peer.forget_ns = 0;
@@ -420,6 +423,7 @@ void Replication::say_farewell() {
   frame.mutable_leaving();
   for (auto& [id, peer] : peers_)
     if (!peer.connected || !replica_.send(peer.number, frame)) streams_->forget(id);
+  reminders_.all();  // The subscribers that remain must learn that they are cut off.
 }
 
 // Runs after the current frame has been handled, because that ends the stream.

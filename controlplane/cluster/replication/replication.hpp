@@ -29,6 +29,7 @@
 #include "controlplane/cluster/replication/protocol/revocation_exchange.hpp"
 #include "controlplane/cluster/replication/remote_members.hpp"
 #include "controlplane/cluster/replication/remote_routes.hpp"
+#include "controlplane/cluster/replication/router_file.hpp"
 #include "controlplane/cluster/replication/service_state.hpp"
 #include "controlplane/cluster/replication/standby_agents.hpp"
 #include "controlplane/cluster/replication/streams/streams.hpp"
@@ -45,6 +46,7 @@ struct ReplicationOptions {
   // See ClaimGate::Path. Null: agents are announced to other routers at once.
   std::function<void(std::function<void(Status)>)> when_applied = nullptr;
   std::size_t expected_routers = 0;  // see RevocationExchange
+  RouterExpiries remembered;         // by the previous control plane
 };
 
 class Replication final : public controlplane::OtherRouters,
@@ -72,6 +74,9 @@ class Replication final : public controlplane::OtherRouters,
   // Forgets the agents of a router that, according to an operator, will not come back. Has no
   // effect while the router is up.
   void forget(const std::string& name);
+  // A remembered router counts as silent until it expires, is forgotten or appears as a member.
+  void note_member(const std::string& name) { remembered_.erase(name); }
+  RouterExpiries routers_to_remember() const;
   // Announces this router's message endpoints and tenants to the other routers.
   void introduce(const std::vector<RouterWay>& ways, std::vector<Tenant> tenants);
   // Sets where agents reach this router. The next introduce() announces it.
@@ -116,7 +121,7 @@ class Replication final : public controlplane::OtherRouters,
   bool is_out_of_service() const override;
   bool allows_failback() const override { return all_know_rosters_; }
   void expect_move(const Id& id) override { evacuation_.expect_move(id); }
-  bool is_alone() const override { return is_alone_; }
+  bool is_alone() const override { return is_alone_ || evacuation_.is_finished(); }
   std::uint64_t round_trip_ns() const override { return round_trip_ns_; }
   bool have(const Id& id) const override { return handover_.have(id); }
   bool is_taken(const Id& id, std::uint16_t tenant) const override {
@@ -164,6 +169,7 @@ class Replication final : public controlplane::OtherRouters,
     std::uint64_t epoch_before = 0;
     IpAddress namesake;  // where a second process with its name and address has shown itself
     std::uint64_t namesake_until_ns = 0;
+    std::uint64_t contact_ns = monotonic_ns();  // when it was last connected, or became known
   };
 
   Replication(asio::io_context& io, controlplane::Registry& registry,
@@ -231,6 +237,7 @@ class Replication final : public controlplane::OtherRouters,
   std::vector<Endpoint> choose_witnesses() const;
   void report_unreachable();
 
+  bool have_all_responded(std::uint64_t since_ns);
   void measure_round_trip(std::uint64_t now_ns);
   void announce_round_trip(std::uint64_t now_ns);
   void take_own_agents();
@@ -267,6 +274,8 @@ class Replication final : public controlplane::OtherRouters,
   std::shared_ptr<const Settings> settings_;
   std::vector<Namesake> namesakes_;
   std::vector<std::string> lost_;
+  RouterExpiries remembered_;
+  std::uint64_t start_ns_ = monotonic_ns();
   std::unordered_map<Id, Peer, IdHash> peers_;
   std::vector<Id> by_number_;          // by the peer's number in the replica
   std::deque<std::uint32_t> ready_;    // peers that can be sent a frame

@@ -4,6 +4,7 @@
 
 #include "controlplane/cluster/replication/replication.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/base/names.hpp"
 
 namespace sluice::replication {
 namespace {
@@ -163,24 +164,45 @@ void Replication::add_agents(FleetStatus& fleet) const {
 }
 
 std::vector<KnownRouter> Replication::known_routers(std::uint32_t number) const {
-  const auto known = [this](const Id& id, const Peer& peer) -> KnownRouter {
+  const std::uint64_t now_ns = monotonic_ns();
+  const auto known = [this, now_ns](const Id& id, const Peer& peer) -> KnownRouter {
+    const bool has_failed =
+        !peer.router.up && !peer.router.left && !peer.removed && !peer.said_farewell;
     const bool is_known = peer.number != kNoIndex;
-    return {
-        .id = id,
-        .name = peer.router.name,
-        .number = peer.number,
-        .connected = peer.connected,
-        .should_be = peer.router.up && peer.router.streams.port != 0,
-        .is_old = peer.router.up && peer.router.streams.port == 0,
-        .is_reached = is_known && routes_->delivers(peer.number),
-        .agents = is_known ? claims_.size_of(peer.number) : 0,
-        .has_failed = !peer.router.up && !peer.router.left && !peer.removed && !peer.said_farewell};
+    return {.id = id,
+            .name = peer.router.name,
+            .number = peer.number,
+            .connected = peer.connected,
+            .should_be = peer.router.up && peer.router.streams.port != 0,
+            .is_old = peer.router.up && peer.router.streams.port == 0,
+            .is_reached = is_known && routes_->delivers(peer.number),
+            .agents = is_known ? claims_.size_of(peer.number) : 0,
+            .has_failed = has_failed,
+            .has_departed = !peer.connected && now_ns >= peer.forget_ns,
+            .may_have_more = peer.router.streams.port != 0 && (has_failed || !peer.was_complete),
+            .contact_ns = peer.contact_ns};
   };
   if (number != kNoIndex) return {known(by_number_[number], peers_.at(by_number_[number]))};
   std::vector<KnownRouter> all;
   for (const auto& [id, peer] : peers_)
     all.push_back(known(id, peer));
+  for (const auto& [name, expiry_ns] : remembered_) {
+    if (now_ns < expiry_ns)
+      all.push_back(
+          {.id = id_of_name(name), .name = name, .may_have_more = true, .contact_ns = start_ns_});
+  }
   return all;
+}
+
+RouterExpiries Replication::routers_to_remember() const {
+  RouterExpiries routers;
+  for (const KnownRouter& router : known_routers(kNoIndex)) {
+    if (!router.may_have_subscribers(true)) continue;
+    const auto remembered = remembered_.find(router.name);
+    routers[router.name] =
+        remembered != remembered_.end() ? remembered->second : peers_.at(router.id).forget_ns;
+  }
+  return routers;
 }
 
 }  // namespace sluice::replication

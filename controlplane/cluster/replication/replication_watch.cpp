@@ -11,6 +11,8 @@ void Replication::tick(std::uint64_t now_ns) {
     for (std::uint32_t number = 0; number < replica_.peers(); ++number)
       has_frames(number);
   }
+  for (auto& [id, peer] : peers_)
+    if (peer.connected) peer.contact_ns = now_ns;
   rosters_.tick();
   drains_.tick(now_ns);
   measure_round_trip(now_ns);
@@ -32,6 +34,20 @@ void Replication::announce_round_trip(std::uint64_t now_ns) {
   announced_round_trip_ns_ = round_trip_ns_;
   next_announcement_ns_ = now_ns + (30 * kNsPerSecond);
   reminders_.all();
+}
+
+// Pings the routers that have not answered a ping sent at or after `since_ns`.
+bool Replication::have_all_responded(std::uint64_t since_ns) {
+  bool have_all = true;
+  for (std::uint32_t number = 0; number < replica_.peers(); ++number) {
+    const Replica::Peer& peer = replica_.peer(number);
+    if (!peer.greeted || !peer.knows_rosters_and_pings || !router(number).up ||
+        peer.answered_ping_ns >= since_ns)
+      continue;
+    replica_.ping(number, monotonic_ns());
+    have_all = false;
+  }
+  return have_all;
 }
 
 // A router sends at most 100 pings per second, however large the cluster is.

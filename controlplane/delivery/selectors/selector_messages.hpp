@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -27,6 +28,11 @@ class SelectorMessages final : public SelectorRequests {
   void set_finder(SelectorFinder* finder, std::string_view own_name = {}) {
     finder_ = finder;
     own_name_hash_ = short_hash(own_name);
+    own_name_ = own_name;
+  }
+  // While this function returns true, agents may have subscriptions that this router has lost.
+  void set_recovering(std::function<bool()> is_recovering) {
+    is_recovering_ = std::move(is_recovering);
   }
 
   // Sets the function that reads the elements of a set of selectors from the store.
@@ -64,6 +70,8 @@ class SelectorMessages final : public SelectorRequests {
   QuickRandom random_{1};
   SelectorFinder* finder_ = nullptr;
   std::uint32_t own_name_hash_ = 0;
+  std::string own_name_;
+  std::function<bool()> is_recovering_ = [] { return false; };
 };
 
 }  // namespace sluice::controlplane

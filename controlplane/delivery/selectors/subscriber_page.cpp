@@ -14,8 +14,10 @@ agent::ResolveReply reply_without_agents(const SubscriberPage& page) {
   reply.mutable_selected()->set_next(page.next);
   std::size_t bytes = 0;
   for (const std::string& router : page.silent) {
+    // Even a long first name is listed, or the answer would look complete.
+    if (bytes == 0 || bytes + router.size() <= kSilentBytes)
+      reply.mutable_selected()->add_silent(router);
     bytes += router.size();
-    if (bytes <= kSilentBytes) reply.mutable_selected()->add_silent(router);
   }
   return reply;
 }
@@ -25,6 +27,7 @@ agent::ResolveReply reply_without_agents(const SubscriberPage& page) {
 agent::ResolveReply SubscriberPage::leased_reply() const {
   agent::ResolveReply reply = reply_without_agents(*this);
   agent::Selected& selected = *reply.mutable_selected();
+  selected.set_stalled(is_stalled);
   if (!matches.empty())
     selected.set_matches(matches.data(), matches.size() * sizeof(SubscriberMatch));
   if (fields) {

@@ -18,6 +18,7 @@ struct SubscriberPage {
   std::optional<SmallFilter> fields = SmallFilter();  // is nullopt if a router grants no leases
   std::vector<std::string> silent;
   std::string next;
+  bool is_stalled = false;
 
   agent::ResolveReply leased_reply() const;
   // For a publisher that knows no groups. `random` chooses one member of each.

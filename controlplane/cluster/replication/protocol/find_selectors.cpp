@@ -15,6 +15,8 @@ using controlplane::SoughtSelectors;
 constexpr std::size_t kRoutersAtOnce = 16;
 // A publisher caches the answer, so a router that is busy for a moment must not count as silent.
 constexpr std::uint64_t kLeasePatienceNs = 800 * kNsPerMs;
+// Publishers wait for a router until it has been silent for so long.
+constexpr std::uint64_t kShortOutageNs = 5 * kNsPerSecond;
 
 Find question_for(const SoughtSelectors& sought) {
   Find question;
@@ -46,6 +48,7 @@ bool collect(const Found& answer, const KnownRouter& router, const SoughtSelecto
     found.agents.push_back(agent_of(agent, router));
     found.matches.push_back({agent.selectors(), agent.group()});
   }
+  if (answer.partial()) found.silent.push_back(router.name);
   if (answer.fields().empty()) found.fields.reset();
   if (found.fields) found.fields->add(SmallFilter::from(answer.fields()));
   if (!answer.has_next()) return true;
@@ -59,10 +62,7 @@ void Finder::find_selectors(const SoughtSelectors& wanted,
                             std::function<void(FoundSelectors)> done) {
   auto routers = parts_.routers(kNoIndex);
   std::erase_if(routers, [&](const KnownRouter& router) {
-    // An empty router can get its first subscriber while a lease lasts.
-    const bool may_have_agents =
-        router.agents != 0 || (router.connected ? wanted.is_leased : router.should_be);
-    return !may_have_agents || router.id < wanted.router;
+    return !router.may_have_subscribers(wanted.is_leased) || router.id < wanted.router;
   });
   std::ranges::sort(routers, {}, &KnownRouter::id);
   // Only the router that returned this position can continue from it, so only that router is asked.
@@ -79,7 +79,9 @@ void Finder::find_selectors(const SoughtSelectors& wanted,
   if (end < routers.size()) found.next = {.router = routers[end].id, .from = {}};
   routers.resize(end);
 
-  const Find question = question_for(sought);
+  Find question = question_for(sought);
+  for (const KnownRouter& router : routers)
+    if (router.is_absent()) question.add_absent(router.name);
   const bool is_patient =
       sought.is_leased && std::ranges::none_of(asked, [this](std::uint32_t router) {
         return unresponsive_.contains(router);
@@ -87,21 +89,57 @@ void Finder::find_selectors(const SoughtSelectors& wanted,
   const auto finish = [this, routers = std::move(routers), found = std::move(found),
                        sought = std::move(sought),
                        done = std::move(done)](const Questions::Answers& answers) mutable {
-    unresponsive_.insert(answers.silent.begin(), answers.silent.end());
+    for (const std::uint32_t router : answers.silent)
+      unresponsive_.try_emplace(router, monotonic_ns());
+    std::vector<Id> missing;
     for (const KnownRouter& router : routers) {
       const auto answer =
           std::ranges::find(answers.found, router.number, &std::pair<std::uint32_t, Found>::first);
       if (answer == answers.found.end()) {
-        found.silent.push_back(router.name);
+        missing.push_back(router.id);
       } else if (!collect(answer->second, router, sought, found)) {
         break;
       }
     }
+    add_silent(missing, answers, found);
     done(std::move(found));
   };
   questions_.ask(question, asked, monotonic_ns(), finish, wanted.asker,
                  is_patient ? kLeasePatienceNs : 0);
   parts_.wake();
+}
+
+// Names the routers whose answers are missing, unless they have departed in the meantime. The other
+// routers know better what has happened before this one started.
+void Finder::add_silent(const std::vector<Id>& missing, const Questions::Answers& answers,
+                        FoundSelectors& found) {
+  std::set<std::string> silent;
+  for (const auto& [number, answer] : answers.found) {
+    silent.insert(answer.absent().begin(), answer.absent().end());
+    std::ranges::for_each(answer.departed(), parts_.departed);
+  }
+  if (missing.empty() && silent.empty()) return;
+  for (const KnownRouter& router : parts_.routers(kNoIndex)) {
+    if (router.number != kNoIndex) silent.erase(router.name);
+    if (router.has_departed || std::ranges::find(missing, router.id) == missing.end()) continue;
+    silent.insert(router.name);
+    std::uint64_t since_ns = router.contact_ns;
+    if (const auto at = unresponsive_.find(router.number); at != unresponsive_.end())
+      since_ns = std::min(since_ns, at->second);
+    found.is_stalled = found.is_stalled || monotonic_ns() < since_ns + kShortOutageNs;
+  }
+  found.silent.insert(found.silent.end(), silent.begin(), silent.end());
+}
+
+void Finder::add_absent(const Find& question, Found& answer) const {
+  if (!parts_.routers) return;
+  const auto& asked = question.absent();
+  for (const KnownRouter& router : parts_.routers(kNoIndex)) {
+    if (router.number == kNoIndex) continue;  // Only first-hand knowledge is passed on.
+    if (router.is_absent()) answer.add_absent(router.name);
+    if (router.has_departed && std::ranges::find(asked, router.name) != asked.end())
+      answer.add_departed(router.name);
+  }
 }
 
 void Finder::recall(std::uint32_t router, std::uint16_t tenant, const SmallFilter& changed,
@@ -127,6 +165,8 @@ void Finder::add_selected(std::uint32_t router, const Find& question, Found& ans
       .asking_router = router};
   for_each_id(question.selectors().ids(), [&](const Id& id) { sought.selectors.push_back(id); });
   const controlplane::SelectedAgents selected = select_(sought);
+  answer.set_partial(selected.is_partial);
+  add_absent(question, answer);
   for (std::size_t i = 0; i < selected.agents.size(); ++i) {
     const int index = answer.agents_size();
     add_agent(question, selected.agents[i], answer);

@@ -29,7 +29,16 @@ struct KnownRouter {
   bool is_old = false;      // it is up, but does not exchange agents
   bool is_reached = false;  // messages for its agents can be sent to it
   std::size_t agents = 0;
-  bool has_failed = false;  // It is down, but has neither left nor been removed.
+  bool has_failed = false;       // It is down, but has neither left nor been removed.
+  bool has_departed = false;     // It has left for good, was removed, or has expired.
+  bool may_have_more = false;    // `agents` may be incomplete.
+  std::uint64_t contact_ns = 0;  // when it was last connected, or became known
+
+  // An empty router can get its first subscriber while a lease lasts.
+  bool may_have_subscribers(bool is_leased) const {
+    return !has_departed && (agents != 0 || may_have_more || (connected ? is_leased : should_be));
+  }
+  bool is_absent() const { return !connected && may_have_subscribers(false); }
 };
 
 // A message that was sent with the trace flag.
@@ -78,6 +87,8 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
     const OfferTable* offers = nullptr;
     std::function<std::string(const Id&)> router_name = nullptr;  // empty: it is not a router
     controlplane::WorkTime* time = nullptr;  // null: questions for names cost the tenants nothing
+    // Is called when another router knows that an absent one has departed.
+    std::function<void(const std::string& name)> departed = [](const std::string&) {};
   };
   explicit Finder(Parts parts) : parts_(std::move(parts)), questions_(parts_.send) {}
 
@@ -140,6 +151,9 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
   void add_agents(const Find& question, Found& answer) const;
   void add_agent(const Find& question, std::uint32_t slot, Found& answer) const;
   void add_selected(std::uint32_t router, const Find& question, Found& answer) const;
+  void add_absent(const Find& question, Found& answer) const;
+  void add_silent(const std::vector<Id>& missing, const Questions::Answers& answers,
+                  controlplane::FoundSelectors& found);
   void add_own_names(const Find& question, Found& answer) const;
   void work_for(std::uint16_t tenant, const std::function<void()>& work) const;
 
@@ -151,8 +165,8 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
   std::function<Findings()> findings_;
   Select select_;
   OnRecall on_recall_;
-  // These routers have left a search for selectors unanswered.
-  std::set<std::uint32_t> unresponsive_;
+  // These routers have left a search for selectors unanswered, first at these times.
+  std::map<std::uint32_t, std::uint64_t> unresponsive_;
 };
 
 // Returns an agent as another router has described it.

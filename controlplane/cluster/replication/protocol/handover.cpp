@@ -1,5 +1,6 @@
 #include "controlplane/cluster/replication/protocol/handover.hpp"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -19,6 +20,8 @@ constexpr std::uint64_t kAskAgainNs = kNsPerSecond;   // about a contested agent
 constexpr std::uint64_t kGivenNs = 10 * kNsPerSecond;
 // An agent that moves keeps sending through its old router until the new one has answered it.
 constexpr std::uint64_t kOverlapNs = 125 * kNsPerMs;
+// A busy router extends each step of the overlap by at most this time.
+constexpr std::uint64_t kBarrierNs = 750 * kNsPerMs;
 
 Frame take_frame(const Id& id, std::uint16_t tenant, const Endpoint& endpoint,
                  std::uint64_t request_ns) {
@@ -194,6 +197,35 @@ bool Handover::goes_first(std::uint32_t claim, const Agent& agent) const {
   return leader_of(std::array{Candidate{own_claim(agent), self_}, other}) == 1;
 }
 
+bool Handover::is_handing_over(const Id& id) const {
+  const auto contest = contested_.find(id);
+  return contest != contested_.end() && contest->second.given_to != kNoIndex &&
+         contest->second.request_ns == last_request_ns(id);
+}
+
+// An agent leaves in two steps. First, all routers must learn of its new registration. Then the
+// messages for its capabilities must stop arriving here, because they cannot be passed on. Halfway
+// through each step, the other routers must respond, which shows that they are not lagging behind.
+bool Handover::has_overlap_ended(const Id& id, Contest& contest, std::uint64_t now_ns) {
+  const auto begin_step = [&] {
+    contest.remove_ns = now_ns + travel_ns_ + contest.overlap_ns;
+    contest.barrier_ns = contest.overlap_ns == 0 ? 0 : now_ns + (kOverlapNs / 2);
+  };
+  if (contest.remove_ns == 0) begin_step();
+  if (contest.barrier_ns != 0 && now_ns >= contest.barrier_ns) {
+    contest.remove_ns = std::max(contest.remove_ns, now_ns + ((travel_ns_ + kOverlapNs) / 2));
+    if (barrier_(contest.barrier_ns) || now_ns >= contest.barrier_ns + kBarrierNs)
+      contest.barrier_ns = 0;
+  }
+  if (now_ns >= contest.remove_ns && contest.overlap_ns != 0) {
+    begin_step();
+    contest.overlap_ns = 0;
+    if (departing_) departing_(id, contest.remove_ns + kBarrierNs);
+  }
+  contest.next_ns = contest.barrier_ns != 0 ? contest.barrier_ns : contest.remove_ns;
+  return now_ns >= contest.remove_ns;
+}
+
 bool Handover::is_settled(const Id& id, Contest& contest, controlplane::Time now) {
   const std::uint32_t slot = registry_.agents().find(id);
   if (slot == kNoIndex) return true;
@@ -216,18 +248,7 @@ bool Handover::is_settled(const Id& id, Contest& contest, controlplane::Time now
   contest.next_ns = now.monotonic_ns + kAskAgainNs;
   const std::uint32_t router = claims_.origin_of(claim);
   if (router == contest.given_to && request_ns == contest.request_ns) {
-    // All routers must learn of the new registration before they learn that this one has ended.
-    if (contest.remove_ns == 0)
-      contest.remove_ns = now.monotonic_ns + travel_ns_ + contest.overlap_ns;
-    // Messages for its capabilities must stop arriving first, because they cannot be passed on.
-    if (now.monotonic_ns >= contest.remove_ns && contest.overlap_ns != 0) {
-      contest.remove_ns = now.monotonic_ns + travel_ns_ + std::exchange(contest.overlap_ns, 0);
-      if (departing_) departing_(id, contest.remove_ns);
-    }
-    if (now.monotonic_ns < contest.remove_ns) {
-      contest.next_ns = contest.remove_ns;
-      return false;
-    }
+    if (!has_overlap_ended(id, contest, now.monotonic_ns)) return false;
     [[maybe_unused]] const auto removed = registry_.remove(id, now);
     return false;  // the other router may repeat its question before it hears of this
   }

@@ -38,9 +38,15 @@ class Handover final : public controlplane::OtherRouters {
     displaced_ = std::move(callback);
   }
   // Sets the callback for an agent that all routers can now reach at its new router. This router
-  // removes the agent at `remove_ns`.
+  // removes the agent by `remove_ns`.
   using Departing = std::function<void(const Id& agent, std::uint64_t remove_ns)>;
   void on_departing(Departing callback) { departing_ = std::move(callback); }
+
+  // Sets the function that tells whether all other routers have responded since a certain time.
+  using Barrier = std::function<bool(std::uint64_t since_ns)>;
+  void set_barrier(Barrier barrier) { barrier_ = std::move(barrier); }
+  // Whether this router has given the agent up, but still serves it.
+  bool is_handing_over(const Id& id) const;
 
   // Lengthens the wait for a router that was asked for an agent.
   void set_round_trip(std::uint64_t ns) { travel_ns_ = 2 * ns; }
@@ -86,6 +92,8 @@ class Handover final : public controlplane::OtherRouters {
     std::uint64_t until_ns = 0;         // how long to wait for that router to claim it
     std::uint64_t overlap_ns = 0;       // for each of the two steps in which it leaves
     std::uint64_t remove_ns = 0;        // set when that router has claimed the agent
+    std::uint64_t barrier_ns =
+        0;  // The present step waits for responses after this time, unless it is 0.
   };
 
   bool is_claimed_by(std::uint32_t router, const Id& id) const;
@@ -94,6 +102,7 @@ class Handover final : public controlplane::OtherRouters {
   std::uint64_t last_request_ns(const Id& id) const;
   bool goes_first(std::uint32_t claim, const controlplane::Agent& agent) const;
   bool is_settled(const Id& id, Contest& contest, controlplane::Time now);
+  bool has_overlap_ended(const Id& id, Contest& contest, std::uint64_t now_ns);
   bool answer(const Request& request, Answer answer);
   Answer counted(Answer answer);
 
@@ -104,6 +113,7 @@ class Handover final : public controlplane::OtherRouters {
   std::function<void(const Move&)> moved_;
   std::function<void(const controlplane::Agent&, std::uint32_t)> displaced_;
   Departing departing_;
+  Barrier barrier_ = [](std::uint64_t) { return true; };
   std::map<Request, Question> questions_;
   std::unordered_map<Id, Contest, IdHash> contested_;
   std::set<std::pair<std::uint32_t, Id>> postponed_;  // contested with a router that is down

@@ -208,6 +208,7 @@ void Replica::take_ping(std::uint32_t number, Frame frame, std::uint64_t now_ns)
     send(number, frame);
   } else if (std::exchange(peer.awaits_ping, false)) {
     peer.reaches_us = frame.ping().reaches_you();
+    peer.answered_ping_ns = std::min(now_ns, frame.ping().sent_ns());
     peer.round_trip.note(now_ns - std::min(now_ns, frame.ping().sent_ns()));
   }
 }

@@ -129,6 +129,7 @@ class Replica {
     std::shared_ptr<const TenantList> tenants;  // null: not known yet
     ClockOffset clock;
     RoundTrip round_trip;
+    std::uint64_t answered_ping_ns = 0;  // when the last answered ping was sent
     bool awaits_ping = false;
     bool is_reached = false;      // by this router's messages
     bool reaches_us = false;      // according to its last reply to a ping
