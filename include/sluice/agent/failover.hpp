@@ -122,9 +122,24 @@ class Failover {
   void try_next_target(std::uint64_t now_ns) { leave_target(now_ns, heartbeat_ns_); }
   // Keeps the agent at its first router for now, unless that router is out of service.
   void postpone_return(std::uint64_t now_ns) {
-    if (!is_returning_ || is_first_leaving_) return;
+    if (is_returning_ && !is_first_leaving_) stay(now_ns);
+  }
+  // Takes back the move that has just begun, and renews the registration at `due_ns`.
+  void stay(std::uint64_t due_ns) noexcept {
     is_returning_ = false;
-    normal_ = {first_, now_ns, 0};
+    normal_ = {first_, due_ns, 0};
+  }
+  // Begins a move that was prepared after stay().
+  void move_to(std::size_t router, std::uint64_t now_ns) noexcept {
+    is_returning_ = !is_first_leaving_;
+    if (is_first_leaving_) avoid_until_ns_[first_] = now_ns + kLeavingNs;
+    is_standby_accepted_ = false;
+    normal_ = {router, now_ns, 0};
+  }
+  // Call this if such a move could not be prepared, so that the next one tries another router.
+  void avoid(std::size_t router, std::uint64_t now_ns) {
+    avoid_until_ns_[router] = now_ns + heartbeat_ns_;
+    if (standby_.router == router) choose_standby(now_ns);
   }
 
   // The router at which the agent is registered, and through which it sends.

@@ -78,7 +78,19 @@ class SelectorSync {
     sent_ = 0;
     replace_ = has_restarted_ = true;
   }
+  // Continues at a router that has exactly the selectors of `copy`, and sends only the difference.
+  void continue_from(const SelectorSync& copy) {
+    steps_.clear();
+    for (const auto& [text, summand] : copy.wanted_)
+      if (!wanted_.contains(text)) steps_.emplace_back(false, text);
+    for (const auto& [text, summand] : wanted_)
+      if (!copy.wanted_.contains(text)) steps_.emplace_back(true, text);
+    sent_ = 0;
+    replace_ = replaced_ = is_refused_ = has_restarted_ = false;
+  }
 
+  // Whether all selectors are being sent again.
+  bool is_replacing() const noexcept { return replace_ || replaced_; }
   bool has_work() const noexcept { return replace_ || !steps_.empty(); }
   std::size_t size() const noexcept { return wanted_.size(); }
 

@@ -79,7 +79,18 @@ Status Driver::post(const Target& to, Bytes payload, std::uint16_t type, std::ui
   }
   sent_raw(now_ns);
   const Datagram out = engine_.post(to, payload, type, now_ns, options);
-  return network_.send(router_, std::span(&out, 1));
+  if (!session_.is_switching() && held_posts_.empty())
+    return network_.send(session_.router(), std::span(&out, 1));
+  held_posts_.add(out);
+  if (held_posts_.is_full()) send_held_posts();
+  return {};
+}
+
+void Driver::send_held_posts() {
+  for (const auto& bytes : held_posts_.take()) {
+    const Datagram out{.head_bytes = 0, .body = bytes};
+    std::ignore = network_.send(session_.router(), std::span(&out, 1));
+  }
 }
 
 Publisher& Driver::publisher() {
@@ -126,7 +137,8 @@ bool Driver::finish_records(std::uint64_t now_ns) {
     if (publisher_->is_busy() && session_.is_registered() && has_time) return true;
     publisher_->close(now_ns);
   }
-  return session_.selectors().wanted().has_work() && now_ns < linger_until_ns_;
+  return (session_.selectors().wanted().has_work() || !held_posts_.empty()) &&
+         now_ns < linger_until_ns_;
 }
 
 bool Driver::finish_reports(std::uint64_t now_ns) {
@@ -141,6 +153,7 @@ void Driver::report_calls(std::uint64_t now_ns) {
 }
 
 void Driver::unregister(std::uint64_t now_ns) {
+  send_held_posts();
   for (std::string& report : reporter_.take_rest(engine_.options().datagram_bytes, now_ns))
     send_request({session_.router(), std::move(report)});
   for (const auto& request : session_.unregister(time_at(now_ns)))
@@ -177,6 +190,8 @@ void Driver::advance(std::uint64_t now_ns) {
   if (session_.has_left())
     engine_.drain(now_ns + 20 * kNsPerMs + session_.cluster_round_trip_ns(), now_ns);
   channels_.advance(now_ns);
+  if (const std::uint64_t gaps = session_.selectors().take_gaps())
+    engine_.tally().lose(Counter::kSubscriptionGaps, gaps);
   engine_.advance(now_ns);
   measure_load(now_ns);
   watch_router(now_ns);
@@ -193,6 +208,7 @@ void Driver::send(std::uint64_t now_ns) {
   if (publisher_) has_answer_ |= publisher_->advance(now_ns);
   if (now_ns >= lookups_due_ns_) repeat_lookups(now_ns);
   send_requests(now_ns);
+  if (!held_posts_.empty() && !session_.is_switching()) send_held_posts();
   if (sealer_) sealer_->follow(now_ns);
   for (std::size_t count = kMost; count == kMost;) {
     bool expects = false;
@@ -375,8 +391,7 @@ void Driver::measure(std::size_t index, const Envelope& answer, std::uint64_t no
     router.id = answer.source;
     if (router.asked_ns != 0) router.watch.measured(now_ns - std::exchange(router.asked_ns, 0));
     // A registration also waits for the router's disk, and an echo does not. A standby rejects it.
-    if (index == session_.target() && !session_.is_copying_selectors() &&
-        router.watch.round_trip_ns() > kNearNs)
+    if (index == session_.target() && router.watch.round_trip_ns() > kNearNs)
       send_echo(index, now_ns);
   } else if (type == MessageType::kHeartbeatReply) {
     if (router.asked_ns != 0) router.watch.measured(now_ns - std::exchange(router.asked_ns, 0));

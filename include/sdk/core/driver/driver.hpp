@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "sdk/core/driver/call_reporter.hpp"
+#include "sdk/core/driver/held_posts.hpp"
 #include "sdk/core/driver/move_filter.hpp"
 #include "sdk/core/driver/network.hpp"
 #include "sdk/core/driver/router_watch.hpp"
@@ -141,6 +142,7 @@ class Driver {
   void send_lookup(std::uint32_t number, OpenLookup& open, std::uint64_t now_ns);
   void repeat_lookups(std::uint64_t now_ns);
   bool take_lookup_reply(const Received& in);
+  void send_held_posts();
   void send_requests(std::uint64_t now_ns);
   void send_request(const Session::Request& request);
   void report_calls(std::uint64_t now_ns);
@@ -185,6 +187,7 @@ class Driver {
   bool has_told_silence_ = false;
   Silence silence_;
   MoveFilter move_filter_;
+  HeldPosts held_posts_;
   std::optional<Failure> denial_;     // as the engine has it
   std::uint64_t key_refused_ns_ = 0;  // when calls were last sent again with another key
   std::uint64_t terms_asked_ns_ = 0;

@@ -48,6 +48,8 @@ constexpr CounterRow kCounterRows[] = {
      "published records dropped or not confirmed, for example because a subscriber is too slow"},
     {"published_partly",
      "queued records that may have missed subscribers because a control plane did not answer"},
+    {"subscription_gaps",
+     "interruptions of this agent's subscriptions, during which records may have been lost"},
 };
 static_assert(std::size(kCounterRows) == std::to_underlying(Counter::kCount));
 

@@ -50,6 +50,7 @@ enum class Counter : std::uint8_t {
   kDroppedPost,
   kDroppedRecords,
   kPublishedPartly,
+  kSubscriptionGaps,
   kCount,
 };
 

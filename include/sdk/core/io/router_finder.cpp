@@ -157,8 +157,7 @@ void RouterFinder::follow_name(Entry& entry, Driver& driver, std::uint64_t now_n
 void RouterFinder::end_leaving(const Session& session, std::uint64_t now_ns) {
   constexpr std::uint64_t kLeaveAgainNs = 30 * kNsPerSecond;
   const std::size_t first = session.router();
-  if (!session.is_registered() || session.target() != first || session.unanswered(first) != 0)
-    return;
+  if (!session.is_registered() || !session.is_settled() || session.unanswered(first) != 0) return;
   is_leaving_ = false;
   const RouterAddress& router = session.identity().routers[first];
   for (Entry& entry : entries_) {

@@ -80,7 +80,8 @@ void Publisher::add(RecordPtr record, std::vector<std::string> selectors, std::u
   ++record->publication->open;
   if (const Error* denial = session_.denial()) return reject(*record, *denial);
   record->selectors = std::move(selectors);
-  if (AudiencePtr audience = unresolved_.empty() ? cache_.find(record->selectors, now_ns) : nullptr)
+  if (AudiencePtr audience =
+          unresolved_.empty() ? cache_.find(record->selectors, now_ns, true) : nullptr)
     return resolve(record, std::move(audience), now_ns);
   record->memory = Counted(record_bytes_, memory_of(*record));
   plan_review(*record, now_ns);
@@ -141,7 +142,8 @@ void Publisher::look_up(bool has_answers, std::uint64_t now_ns) {
   while (has_answers && !unresolved_.empty()) {
     const RecordPtr& first = unresolved_.front();
     const std::size_t wanted = cache_.wanted();
-    AudiencePtr audience = cache_.find(first->selectors, first->published_ns);
+    const bool is_patient = outwaits_stall(now_ns - std::min(now_ns, first->published_ns), now_ns);
+    AudiencePtr audience = cache_.find(first->selectors, first->published_ns, is_patient);
     if (!audience) {
       // If its planned lookups were not enough, the same is likely for the records behind it.
       if (cache_.wanted() != wanted) planned_ = first->number;
@@ -152,15 +154,16 @@ void Publisher::look_up(bool has_answers, std::uint64_t now_ns) {
   }
   for (auto next = first_after(unresolved_, planned_);
        next != unresolved_.end() && cache_.has_room(); ++next) {
-    cache_.find((*next)->selectors, (*next)->published_ns);
+    cache_.find((*next)->selectors, (*next)->published_ns, true);
     planned_ = (*next)->number;
   }
 }
 
-// A queued record with new values loses subscribers if it is sent now, or if later records pass it.
-// The queue therefore outwaits a short stall of the control plane, unless that endangers others.
-bool Publisher::outwaits_stall(std::uint64_t now_ns) const noexcept {
-  return cache_.silence_ns(now_ns) < kStallNs && now_ns + kStallNs < earliest_deadline_ns_ &&
+// A record with new values loses subscribers if it is sent now, or if later records pass it. The
+// queue therefore outwaits a short stall of any control plane, unless that endangers others.
+bool Publisher::outwaits_stall(std::uint64_t waited_ns, std::uint64_t now_ns) const noexcept {
+  return waited_ns < kStallNs &&
+         now_ns + kStallNs < std::min(earliest_deadline_ns_, engine_.drain_deadline_ns()) &&
          record_bytes_ < engine_.options().max_memory / 8;
 }
 
@@ -173,9 +176,10 @@ void Publisher::use_known_subscribers(std::uint64_t now_ns) {
     resolve(record, std::make_shared<const Audience>(*std::move(audience)), now_ns);
     return true;
   };
-  const auto blocks = [&, is_patient = outwaits_stall(now_ns)](const RecordPtr& record) {
-    return is_patient && record->is_queued && !cache_.knows_all(record->selectors);
-  };
+  const auto blocks =
+      [&, is_patient = outwaits_stall(cache_.silence_ns(now_ns), now_ns)](const RecordPtr& record) {
+        return is_patient && record->is_queued && !cache_.knows_all(record->selectors);
+      };
   const auto begin = first_after(unresolved_, parked_);
   const auto end = std::find_if(begin, unresolved_.end(), blocks);
   parked_ = end == unresolved_.end() ? records_ : (*end)->number - 1;

@@ -43,7 +43,9 @@ class Publisher {
 
   // Returns whether a publication or a flush may have ended.
   bool advance(std::uint64_t now_ns);
-  std::uint64_t next_ns() const noexcept { return std::min(review_ns_, dispatcher_.next_ns()); }
+  std::uint64_t next_ns() const noexcept {
+    return std::min({review_ns_, cache_.next_ns(), dispatcher_.next_ns()});
+  }
   bool is_busy() const noexcept { return !unresolved_.empty() || dispatcher_.is_awaited(); }
   // Gives up all records.
   void close(std::uint64_t now_ns);
@@ -61,7 +63,7 @@ class Publisher {
   void reject(const OutgoingRecord& record, const Error& error);
   void reject_all(const Error& error);
   void look_up(bool has_answers, std::uint64_t now_ns);
-  bool outwaits_stall(std::uint64_t now_ns) const noexcept;
+  bool outwaits_stall(std::uint64_t waited_ns, std::uint64_t now_ns) const noexcept;
   void use_known_subscribers(std::uint64_t now_ns);
   void end_overdue(std::uint64_t now_ns);
   void note_flushed();

@@ -15,6 +15,7 @@ constexpr std::size_t kMaxLookups = 32;
 constexpr std::size_t kMaxWanted = 4096;
 constexpr unsigned kRenewalPercent = 50;  // of a lease
 constexpr std::size_t kEntryBytes = 200;  // without its key and its subscribers
+constexpr std::uint64_t kStalledRetryNs = 100 * kNsPerMs;
 
 bool is_record_key(const std::string& key) noexcept {
   return key.ends_with('\n');
@@ -83,6 +84,12 @@ AudiencePtr with_silent_subscribers(Audience audience, const Audience& earlier) 
   return tidied(std::move(audience));
 }
 
+// A subscriber that has disappeared may have moved to a silent router.
+bool includes_all(const Audience& audience, const Audience& earlier) {
+  const auto key = [](const Subscriber& one) { return std::pair(one.group, one.agent); };
+  return std::ranges::includes(audience.subscribers, earlier.subscribers, {}, key, key);
+}
+
 }  // namespace
 
 template <class Visit>
@@ -137,13 +144,15 @@ bool SubscriberCache::covers(const Entry* entry, std::uint64_t published_ns,
   return published_ns <= lease.asked_ns + (length_ns / 100 * percent);
 }
 
-const AudiencePtr* SubscriberCache::use(const std::string& key, std::uint64_t published_ns) {
+const AudiencePtr* SubscriberCache::use(const std::string& key, std::uint64_t published_ns,
+                                        bool is_patient) {
   const bool may_ask = wanted_.size() < kMaxWanted;
   Entry* entry = may_ask ? &entry_of(key) : find_entry(key);
-  if (may_ask && !covers(entry, published_ns, kRenewalPercent) &&
+  const bool waits = is_patient && entry != nullptr && entry->is_provisional;
+  if (may_ask && (waits || !covers(entry, published_ns, kRenewalPercent)) &&
       !std::exchange(entry->is_wanted, true))
     wanted_.push(key);
-  return covers(entry, published_ns) ? &entry->audience : nullptr;
+  return !waits && covers(entry, published_ns) ? &entry->audience : nullptr;
 }
 
 std::size_t SubscriberCache::count_unknown(Texts texts, std::uint64_t published_ns) {
@@ -156,11 +165,11 @@ std::size_t SubscriberCache::count_unknown(Texts texts, std::uint64_t published_
   return count;
 }
 
-AudiencePtr SubscriberCache::find(Texts texts, std::uint64_t published_ns) {
+AudiencePtr SubscriberCache::find(Texts texts, std::uint64_t published_ns, bool is_patient) {
   AudienceUnion all;
   bool is_complete = true;
   for_each_key(texts, [&](const std::string& key) {
-    const AudiencePtr* audience = use(key, published_ns);
+    const AudiencePtr* audience = use(key, published_ns, is_patient);
     is_complete = is_complete && audience != nullptr;
     if (is_complete) all.add(*audience);
   });
@@ -182,7 +191,7 @@ bool SubscriberCache::knows_all(Texts texts) {
   bool is_complete = true;
   for_each_key(texts, [&](const std::string& key) {
     const Entry* entry = find_entry(key);
-    is_complete = is_complete && entry != nullptr && entry->audience;
+    is_complete = is_complete && entry != nullptr && entry->audience && !entry->is_provisional;
   });
   return is_complete;
 }
@@ -192,6 +201,8 @@ bool SubscriberCache::has_room() const noexcept {
 }
 
 void SubscriberCache::ask(std::uint64_t now_ns) {
+  if (now_ns < retry_ns_) return;
+  retry_ns_ = 0;
   while (!wanted_.empty() && lookups_.size() < kMaxLookups) {
     const bool continues_silence = error_ && now_ns < ended_ns_ + kNsPerSecond;
     if (lookups_.empty() && !continues_silence) asking_since_ns_ = now_ns;
@@ -228,7 +239,8 @@ bool SubscriberCache::take_answers(std::uint64_t now_ns) {
     if (has_leases_) {
       take_leased(lookup, **outcome);
     } else if (!lookup.record_key.empty()) {
-      update(lookup.record_key, whole_audience(**outcome), lookup.lease);
+      update(lookup.record_key, whole_audience(**outcome), lookup.lease,
+             (*outcome)->leased.is_stalled);
     }
     return true;
   };
@@ -241,7 +253,7 @@ void SubscriberCache::take_leased(const Lookup& lookup, const Selectors::Found& 
   const AudiencePtr nobody = tidied({{}, found.silent_routers});
   if (lease.asked_ns > fields_entry_.lease.asked_ns && found.silent_routers.empty()) fields_ = {};
   fields_.add(found.leased.fields);
-  update({}, nobody, lease);
+  update({}, nobody, lease, found.leased.is_stalled);
   std::vector<std::vector<Subscriber>> lists(lookup.texts.size());
   for (const auto& [position, match] : found.leased.matches) {
     for (std::uint64_t bits = match.selectors.get(); bits != 0; bits &= bits - 1) {
@@ -252,15 +264,20 @@ void SubscriberCache::take_leased(const Lookup& lookup, const Selectors::Found& 
   for (std::size_t i = 0; i < lists.size(); ++i) {
     if (lookup.texts[i].empty()) continue;
     update(lookup.texts[i],
-           lists[i].empty() ? nobody : tidied({std::move(lists[i]), found.silent_routers}), lease);
+           lists[i].empty() ? nobody : tidied({std::move(lists[i]), found.silent_routers}), lease,
+           found.leased.is_stalled);
   }
 }
 
-void SubscriberCache::update(const std::string& key, AudiencePtr audience, const Lease& lease) {
+void SubscriberCache::update(const std::string& key, AudiencePtr audience, const Lease& lease,
+                             bool is_stalled) {
   Entry& entry = entry_of(key);
   if (lease.asked_ns < entry.lease.asked_ns) return;
   if (entry.audience && !audience->silent_routers.empty())
     audience = with_silent_subscribers(*audience, *entry.audience);
+  entry.is_provisional = is_stalled && (!entry.audience || entry.is_provisional ||
+                                        !includes_all(*audience, *entry.audience));
+  if (entry.is_provisional) retry_ns_ = lease.asked_ns + kStalledRetryNs;
   recent_bytes_ += subscriber_bytes(audience) - subscriber_bytes(entry.audience);
   entry.audience = std::move(audience);
   entry.lease = lease;

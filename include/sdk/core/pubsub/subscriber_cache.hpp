@@ -26,18 +26,23 @@ class SubscriberCache {
       : selectors_(selectors), max_bytes_(max_bytes) {}
 
   // Returns all who had subscribed at `published_ns`, or null if ask() must look some of them up.
-  AudiencePtr find(Texts texts, std::uint64_t published_ns);
+  // With `is_patient`, a provisional answer counts as none.
+  AudiencePtr find(Texts texts, std::uint64_t published_ns, bool is_patient = false);
   // For how many values find() would plan a lookup.
   std::size_t count_unknown(Texts texts, std::uint64_t published_ns);
   // Ignores the leases. Returns nullopt if it knows no subscriber, but cannot rule them out.
   std::optional<Audience> find_expired(Texts texts);
-  // Whether each value has ever been looked up, even if its lease has expired.
+  // Whether each value has an answer that is not provisional, even if its lease has expired.
   bool knows_all(Texts texts);
   // Whether ask() could begin at once with what find() misses next.
   bool has_room() const noexcept;
   std::size_t wanted() const noexcept { return wanted_.size(); }
   // Begins the lookups that find() has made necessary.
   void ask(std::uint64_t now_ns);
+  // When ask() must be called again.
+  std::uint64_t next_ns() const noexcept {
+    return wanted_.empty() || retry_ns_ == 0 ? kNever : retry_ns_;
+  }
   // Takes the lookups that have ended, and returns whether there were any.
   bool take_answers(std::uint64_t now_ns);
   // Why the latest lookup has failed.
@@ -61,6 +66,8 @@ class SubscriberCache {
     AudiencePtr audience;  // is null before the first answer
     Lease lease;
     bool is_wanted = false;  // A lookup is planned or open.
+    // A router has stalled, and earlier answers do not tell which subscribers it has.
+    bool is_provisional = false;
   };
   struct Lookup {
     Selectors::Job job = 0;
@@ -75,9 +82,9 @@ class SubscriberCache {
   Entry& entry_of(const std::string& key);
   bool covers(const Entry* entry, std::uint64_t published_ns,
               unsigned percent = 100) const noexcept;
-  const AudiencePtr* use(const std::string& key, std::uint64_t published_ns);
+  const AudiencePtr* use(const std::string& key, std::uint64_t published_ns, bool is_patient);
   void take_leased(const Lookup& lookup, const Selectors::Found& found);
-  void update(const std::string& key, AudiencePtr audience, const Lease& lease);
+  void update(const std::string& key, AudiencePtr audience, const Lease& lease, bool is_stalled);
 
   Selectors& selectors_;
   std::size_t max_bytes_;
@@ -95,6 +102,7 @@ class SubscriberCache {
   std::optional<Error> error_;
   std::uint64_t asking_since_ns_ = 0;
   std::uint64_t ended_ns_ = 0;  // the latest lookup
+  std::uint64_t retry_ns_ = 0;  // Lookups pause until then after a provisional answer.
 };
 
 }  // namespace sluice::agentlib

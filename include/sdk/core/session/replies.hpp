@@ -52,10 +52,11 @@ struct ResolveReply : RouterReply {
   std::optional<Id> address;
   std::uint64_t lease_s = 0;
   agent::RecordPage selected;
-  std::string_view matches;  // These four are the other fields of Selected.
+  std::string_view matches;  // These five are the other fields of Selected.
   std::string_view fields;
   std::uint64_t lease_ms = 0;
   std::uint64_t recall = 0;
+  bool stalled = false;
   std::string_view trust;
   std::string_view trust_mac;
 };

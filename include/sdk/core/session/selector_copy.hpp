@@ -1,8 +1,8 @@
 // Copies an agent's selectors to its next router before a planned move, so that the agent misses no
-// record. The parts travel with standby registrations. Has no sockets and no clock; one thread.
+// record. The parts travel with standby registrations, and the copy may take any time as long as it
+// makes progress. Has no sockets and no clock; one thread.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -14,16 +14,29 @@ namespace sluice::agentlib {
 
 class SelectorCopy {
  public:
-  // The copy ends at `limit_ns`, or when the router has not answered for longer than a publisher's
-  // lease can delay it.
-  SelectorCopy(agent::SelectorSync selectors, std::uint64_t limit_ns, std::uint64_t now_ns)
-      : sync_(std::move(selectors)), limit_ns_(limit_ns), answered_ns_(now_ns) {
+  enum class State : std::uint8_t {
+    kCopying,
+    kComplete,
+    kRefused,      // The router accepts the agent, but not its selectors.
+    kUnavailable,  // The router is silent, or refuses the agent.
+  };
+
+  SelectorCopy(std::size_t router, agent::SelectorSync selectors, std::uint64_t now_ns)
+      : router_(router), sync_(std::move(selectors)), progress_ns_(now_ns) {
     sync_.restart();
   }
 
-  bool is_complete() const noexcept { return limit_ns_ != 0 && !sync_.has_work(); }
-  bool has_ended(std::uint64_t now_ns) const noexcept {
-    return is_complete() || now_ns >= std::min(limit_ns_, answered_ns_ + (2 * kNsPerSecond));
+  std::size_t router() const noexcept { return router_; }
+  const agent::SelectorSync& selectors() const noexcept { return sync_; }
+  bool has_begun() const noexcept { return has_begun_; }
+  State state(std::uint64_t now_ns) const noexcept {
+    if (!sync_.has_work()) return State::kComplete;
+    return has_failed_ || now_ns >= progress_ns_ + kPatienceNs ? failure_ : State::kCopying;
+  }
+  // Adds to a complete copy what the program has changed since the copy began.
+  void catch_up(agent::SelectorSync wanted) {
+    wanted.continue_from(sync_);
+    sync_ = std::move(wanted);
   }
   std::uint64_t next_ns() const noexcept { return due_ns_; }
 
@@ -33,22 +46,37 @@ class SelectorCopy {
     due_ns_ = now_ns + (200 * kNsPerMs);
     return *part_;
   }
-  // Returns whether the reply has confirmed a part.
+  // Returns whether the reply answers the open part.
   bool take(const RegisterReply& reply, std::uint32_t sequence, std::uint64_t now_ns) {
     if (!part_ || part_->sequence != sequence) return false;
     part_.reset();
-    answered_ns_ = due_ns_ = now_ns;
-    if (reply.standby && reply.selectors && sync_.answered(*reply.selectors)) return true;
-    limit_ns_ = 0;
-    return false;
+    failure_ = reply.is_ok() ? State::kRefused : State::kUnavailable;
+    if (!reply.is_ok()) {
+      has_failed_ = reply.leaving || !reply.error().retryable();
+    } else if (!reply.standby || !reply.selectors) {
+      has_failed_ = true;
+    } else if (const Status stored = sync_.answered(*reply.selectors); !stored) {
+      has_failed_ = !stored.error().retryable();
+    } else {
+      has_begun_ = true;
+      failure_ = State::kUnavailable;
+      progress_ns_ = due_ns_ = now_ns;
+    }
+    if (has_failed_) due_ns_ = now_ns;
+    return true;
   }
 
  private:
+  static constexpr std::uint64_t kPatienceNs = 5 * kNsPerSecond;
+
+  std::size_t router_;
   agent::SelectorSync sync_;
   std::optional<Selectors::Request> part_;  // that is not answered yet
-  std::uint64_t limit_ns_;                  // 0 once the router has refused a part
-  std::uint64_t answered_ns_;
+  std::uint64_t progress_ns_;
   std::uint64_t due_ns_ = 0;
+  State failure_ = State::kUnavailable;  // applies if there is no further progress
+  bool has_failed_ = false;
+  bool has_begun_ = false;  // The router has stored a part.
 };
 
 }  // namespace sluice::agentlib

@@ -39,6 +39,7 @@ void add_page(const ResolveReply& reply, std::size_t position, Selectors::Leased
     leased.matches.emplace_back(position, load<SubscriberMatch>(reply.matches.data() + at));
   leased.fields.add(SmallFilter::from(reply.fields));
   leased.lease_ns = std::min(leased.lease_ns, reply.lease_ms * kNsPerMs);
+  leased.is_stalled = leased.is_stalled || reply.stalled;
 }
 
 }  // namespace
@@ -125,13 +126,35 @@ void Selectors::withdraw_all() {
 }
 
 void Selectors::abandon() {
+  count_gap();
+  has_confirmed_ = false;
   sync_ = {};
   part_.reset();
 }
 
-void Selectors::change_router() {
+void Selectors::count_gap() noexcept {
+  if (gap_ != Gap::kOpen) return;
+  gap_ = Gap::kCounted;
+  ++gaps_;
+}
+
+// Selectors are replaced only at a router that does not have the right ones.
+void Selectors::follow_gap() noexcept {
+  if (sync_.is_replacing()) note_gap();
+  if (sync_.has_work()) return;
+  count_gap();
+  gap_ = Gap::kNone;
+  has_confirmed_ = wants_any();
+}
+
+void Selectors::change_router(const agent::SelectorSync* copy) {
   ++recalls_;
-  if (sync_.has_work()) sync_.restart();
+  if (copy != nullptr) {
+    sync_.continue_from(*copy);
+  } else {
+    note_gap();
+    if (sync_.has_work()) sync_.restart();
+  }
   sync_.set_next(0);
   part_.reset();
   for (Search& search : searches_) {
@@ -200,6 +223,7 @@ void Selectors::take(const RegisterReply& reply, std::uint32_t sequence, std::ui
     if (stale_sequence_ && static_cast<std::int32_t>(sequence - *stale_sequence_) <= 0) return;
     stale_sequence_.reset();
     if (reply.selectors) sync_.compare(*reply.selectors);
+    follow_gap();
     return;
   }
   part_.reset();
@@ -209,6 +233,7 @@ void Selectors::take(const RegisterReply& reply, std::uint32_t sequence, std::ui
                                            "the router's release is too old to support selectors "
                                            "(content-based subscriptions)",
                                            ErrorSource::kRemote);
+  follow_gap();
   if (!ok) return take_refusal(ok.error(), now_ns);
   sync_.set_next(now_ns);
   has_told_problem_ = has_told_problem_ && sync_.has_work();
@@ -217,6 +242,7 @@ void Selectors::take(const RegisterReply& reply, std::uint32_t sequence, std::ui
 }
 
 void Selectors::take_refusal(const Error& error, std::uint64_t now_ns) {
+  count_gap();
   if (error.retryable()) {  // the router is still reading its store, or cannot write to it
     if (is_changing_) changes_.front().refusal = error;
     return sync_.set_next(now_ns + kRepeatNs);

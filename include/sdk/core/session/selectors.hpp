@@ -30,6 +30,7 @@ class Selectors {
     std::vector<std::pair<std::size_t, SubscriberMatch>> matches;
     SmallFilter fields;
     std::uint64_t lease_ns = UINT64_MAX;  // is 0 if a router grants none
+    bool is_stalled = false;              // A silent router may answer again soon.
   };
   struct Found : agent::Affected {
     // NOLINTNEXTLINE(google-explicit-constructor): a plain result is a valid outcome
@@ -65,6 +66,10 @@ class Selectors {
   // Why the router does not take the selectors again that the program has long had. Returns each
   // new reason once.
   std::optional<Error> take_problem() { return std::exchange(problem_, std::nullopt); }
+  // Returns how often confirmed selectors have been out of effect since the last call. A gap counts
+  // when it ends, so that a program which then reloads its state misses nothing more. It counts
+  // earlier if the router refuses the selectors or the agent closes.
+  std::uint64_t take_gaps() noexcept { return std::exchange(gaps_, 0); }
 
   // ---- for the session
 
@@ -86,11 +91,17 @@ class Selectors {
             std::uint64_t now_ns);
   // Returns false if the reply is not about a record.
   bool take(const ResolveReply& reply, std::uint32_t sequence, std::uint64_t now_ns);
-  // Call this when another router has become the first one.
-  void change_router();
+  // Call this when another router has become the first one. `copy`: the selectors that it got
+  // while the previous router was still serving the agent, or null.
+  void change_router(const agent::SelectorSync* copy);
+  // Call this when some publishers cannot find the agent's selectors.
+  void note_gap() noexcept {
+    if (has_confirmed_ && gap_ == Gap::kNone) gap_ = Gap::kOpen;
+  }
   void fail_all(const Error& error);
 
  private:
+  enum class Gap : std::uint8_t { kNone, kOpen, kCounted };
   struct Progress {
     Job job = 0;
     std::uint64_t deadline_ns = 0;
@@ -118,6 +129,8 @@ class Selectors {
   std::optional<Request> next_question(std::uint32_t& sequence, std::uint64_t now_ns);
   void take_refusal(const Error& error, std::uint64_t now_ns);
   void set_due(bool is_registered);
+  void follow_gap() noexcept;
+  void count_gap() noexcept;
 
   agent::SelectorSync sync_;
   std::deque<Change> changes_;
@@ -130,6 +143,9 @@ class Selectors {
   std::optional<Error> problem_;
   bool has_told_problem_ = false;
   bool holds_changes_ = false;
+  bool has_confirmed_ = false;  // The program relies on selectors that a router has stored.
+  Gap gap_ = Gap::kNone;
+  std::uint64_t gaps_ = 0;
   bool may_be_cached_ = false;  // by publishers
   Job last_job_ = 0;
   std::vector<std::uint64_t> to_release_;  // numbers of recalls

@@ -51,8 +51,12 @@ void Session::set_routers(const RouterList& list, std::uint64_t now_ns) {
   failover_ = agent::Failover(list.routers.size());
   spread();
   tickets_.reset(list.routers.size());
-  copy_.reset();
-  if (list.leaves_first) failover_.try_next_target(now_ns);
+  move_.reset();
+  switching_to_.reset();
+  if (!list.leaves_first) return;
+  failover_.try_next_target(now_ns);
+  if (is_registered_ && standing_.unanswered(0) <= 1) prepare_move(now_ns, now_ns);
+  if (move_) move_->is_forced = true;
 }
 
 Status Session::offer_pass(agent::Pass pass, std::uint64_t now_ns) {
@@ -87,11 +91,9 @@ std::optional<Session::Request> Session::next(const Time& now) {
     renew_ns_ = UINT64_MAX;
     failover_.renew(now.steady_ns);
   }
-  if (copy_ && copy_->has_ended(now.steady_ns)) {
-    if (!copy_->is_complete()) failover_.postpone_return(now.steady_ns);
-    copy_.reset();
-  }
-  if (auto request = copy_ ? next_for_copy(now) : next_registration(now)) return request;
+  advance_move(now.steady_ns);
+  if (auto request = next_registration(now)) return request;
+  if (auto request = next_for_copy(now)) return request;
   if (auto question = next_for_trust(now)) return question;
   if (auto question = next_question(now)) return question;
   return next_for_selectors(now);
@@ -114,29 +116,8 @@ std::optional<Session::Request> Session::next_registration(const Time& now) {
   return Request{due->router, std::move(bytes)};
 }
 
-std::optional<Session::Request> Session::next_for_copy(const Time& now) {
-  if (!copy_ || now.steady_ns < copy_->next_ns()) return std::nullopt;
-  const std::string body = registration(target(), true);
-  const Selectors::Request& part = copy_->next(room_beside(body), sequence_, now.steady_ns);
-  standing_.asked(target());
-  return Request{target(),
-                 signed_request(MessageType::kRegister, body + part.fields, part.sequence, now)};
-}
-
 std::size_t Session::room_beside(const std::string& registration) const noexcept {
   return datagram_bytes_ - std::min(datagram_bytes_, registration.size() + signed_bytes());
-}
-
-// A move that begins with a positive answer is planned, because the first router still works.
-void Session::note_answer(std::size_t router, const agent::Failover::Answer& answer,
-                          std::uint64_t now_ns) {
-  const bool was_settled = target() == failover_.first();
-  failover_.answered(router, answer, now_ns);
-  if (target() == failover_.first()) {
-    copy_.reset();
-  } else if (was_settled && answer.accepted && selectors_.wants_any()) {
-    copy_.emplace(selectors_.wanted(), now_ns + answer.heartbeat_ns, now_ns);
-  }
 }
 
 std::optional<Session::Request> Session::next_for_trust(const Time& now) {
@@ -155,14 +136,14 @@ std::optional<Session::Request> Session::next_for_trust(const Time& now) {
 // Changes of selectors travel with registrations: protobuf reads two messages in a row as one.
 std::optional<Session::Request> Session::next_for_selectors(const Time& now) {
   if (const Error* error = denial()) selectors_.fail_all(*error);
-  selectors_.hold_changes(copy_.has_value());
+  selectors_.hold_changes(move_ && move_->holds_changes);
   if (now.steady_ns < selectors_.next_ns()) return std::nullopt;
   const std::size_t router = failover_.first();
   const std::string body = registration(router, false);
   const std::size_t room = room_beside(body);
-  const bool is_settled = !registers_ || (is_registered_ && (target() == router || copy_));
+  const bool may_ask = !registers_ || (is_registered_ && target() == router);
   const auto due =
-      selectors_.next(is_settled ? std::optional(room) : std::nullopt, sequence_, now.steady_ns);
+      selectors_.next(may_ask ? std::optional(room) : std::nullopt, sequence_, now.steady_ns);
   if (!due) return std::nullopt;
   return Request{
       router, due->is_change
@@ -188,7 +169,8 @@ std::optional<Session::Request> Session::next_question(const Time& now) {
 }
 
 std::uint64_t Session::next_ns() const noexcept {
-  const std::uint64_t registration_ns = copy_ ? copy_->next_ns() : failover_.next_ns();
+  const std::uint64_t registration_ns =
+      std::min(move_ ? move_->next_ns() : UINT64_MAX, failover_.next_ns());
   std::uint64_t next = std::min({registers_ ? registration_ns : UINT64_MAX, return_path_.next_ns(),
                                  selectors_.next_ns(), renew_ns_});
   for (const Address& address : addresses_)
@@ -239,11 +221,13 @@ std::string Session::registration(std::size_t router, bool standby) const {
   body.bytes(4, {reinterpret_cast<const char*>(address.data()), address.size()});
   std::string text = body.number(5, standby).take();
   const bool is_arriving = !standby && (is_arriving_ || router != failover_.first());
+  const bool is_moving =
+      is_moving_ || (move_ && move_->is_announced && router == failover_.first());
   // Capabilities that filled the datagram in an earlier release must still fit.
   for (const std::string& more :
        {ProtobufWriter().number(7, seals()).take(),
         ProtobufWriter().fixed64(6, incarnation_).take(), ProtobufWriter().number(8, 1).take(),
-        ProtobufWriter().number(11, is_moving_).number(12, is_arriving).take()}) {
+        ProtobufWriter().number(11, is_moving).number(12, is_arriving).take()}) {
     if (text.size() + more.size() + signed_bytes() <= datagram_bytes_) text += more;
   }
   return text;
@@ -342,7 +326,7 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
                                 const RegisterReply& reply, bool is_translated,
                                 std::uint64_t now_ns) {
   standing_.answered(router);
-  if (copy_ && copy_->take(reply, sequence, now_ns)) return;
+  if (move_ && move_->copy.take(reply, sequence, now_ns)) return;
   // Only heartbeats keep the mapping to a standby router.
   const bool keeps_mapping = is_translated && identity_.routers.size() > 1;
   // Only a full registration tells whether the agent may return to its preferred router.
@@ -366,8 +350,12 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
       now_ns);
   const bool is_current = is_about_latest && asked_changes_ == changes_;
   if (answer.accepted) {
-    if (!is_about_standby) is_pinned_ = reply.pinned;
-    const bool may_return = reply.failback && !is_pinned_ && !is_leaving_;
+    if (!is_about_standby) {
+      is_pinned_ = reply.pinned;
+      const bool was_cut_off = std::exchange(is_cut_off_, reply.leaving && reply.alone);
+      if (is_cut_off_ && !was_cut_off) selectors_.note_gap();
+    }
+    const bool may_return = reply.failback && !is_pinned_ && !is_leaving_ && !move_;
     failover_.prefer(may_return ? std::optional(preferred_router_) : std::nullopt);
     if (is_current && !is_about_standby) credential_.accepted(reply.previous_key, now_ns);
   } else if (!is_current) {
@@ -400,8 +388,7 @@ void Session::take_registration(std::size_t router, std::uint32_t sequence,
                           : std::uint16_t{0};
   if (is_about_latest) confirmed_ = asked_changes_;
   is_repaired_ = std::exchange(is_denied_, false) || is_repaired_;
-  if (failover_.first() != first_before) selectors_.change_router();
-  selectors_.take(reply, sequence, sequence_, now_ns);
+  follow_first_router(reply, sequence, failover_.first() != first_before, now_ns);
   return_path_.heard(now_ns);
   const bool watches = selectors_.wants_any() && identity_.routers.size() > 1;
   return_path_.set_silence(watches         ? kSelectorsSilenceNs

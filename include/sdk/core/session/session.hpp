@@ -61,6 +61,7 @@ class Session {
   // before next().
   void forgo_registration() {
     registers_ = false;
+    move_.reset();
     selectors_.abandon();
   }
 
@@ -177,7 +178,10 @@ class Session {
   std::optional<std::size_t> standby() const noexcept { return failover_.standby(); }
   // router(), or the one that will replace it.
   std::size_t target() const noexcept { return failover_.target(); }
-  bool is_copying_selectors() const noexcept { return copy_.has_value(); }
+  // Whether the agent neither changes its router nor prepares to do so.
+  bool is_settled() const noexcept { return target() == router() && !move_; }
+  // Whether a planned move waits only for the answer of the next router.
+  bool is_switching() const noexcept { return switching_to_ == target() && target() != router(); }
   // Something indicates that the first router is down, or that the host has another address.
   void suspect(std::uint64_t now_ns) { failover_.suspect_first(now_ns); }
   void renew(std::uint64_t now_ns) { failover_.renew(now_ns); }
@@ -218,6 +222,19 @@ class Session {
     std::optional<Error> refusal;
   };
 
+  // The planned move of a subscriber.
+  struct Move {
+    SelectorCopy copy;
+    // Is set when the copy is complete. The first router must then accept a later request, whose
+    // answer shows whether it has kept the selectors until now.
+    std::optional<std::uint32_t> check_sequence = std::nullopt;
+    bool is_forced = false;  // The agent moves even if the copy fails.
+    bool is_announced = false;
+    bool holds_changes = false;
+
+    std::uint64_t next_ns() const noexcept { return check_sequence ? UINT64_MAX : copy.next_ns(); }
+  };
+
   const agent::Pass* sealing_pass() const noexcept {
     return seals() ? credential_.proven_pass() : nullptr;
   }
@@ -225,6 +242,10 @@ class Session {
   std::optional<Request> next_for_copy(const Time& now);
   std::size_t room_beside(const std::string& registration) const noexcept;
   void note_answer(std::size_t router, const agent::Failover::Answer& answer, std::uint64_t now_ns);
+  void prepare_move(std::uint64_t renew_ns, std::uint64_t now_ns);
+  void advance_move(std::uint64_t now_ns);
+  void follow_first_router(const RegisterReply& reply, std::uint32_t sequence, bool is_new,
+                           std::uint64_t now_ns);
   std::optional<Request> next_for_trust(const Time& now);
   std::optional<Request> next_question(const Time& now);
   std::optional<Request> next_for_selectors(const Time& now);
@@ -282,8 +303,10 @@ class Session {
   bool is_denied_ = false;  // by the first router, since it last registered the agent
   bool is_repaired_ = false;
   Selectors selectors_;
-  std::optional<SelectorCopy> copy_;  // Registrations pause while this exists.
-  bool is_pinned_ = false;            // by the first router
+  std::optional<Move> move_;
+  std::optional<std::size_t> switching_to_;
+  bool is_cut_off_ = false;  // The first router is out of service, and reaches no other router.
+  bool is_pinned_ = false;   // by the first router
   TrustKeeper trust_{identity_.tenant, load<std::uint64_t>(identity_.id.bytes.data()),
                      sealing_pass()};
 };
