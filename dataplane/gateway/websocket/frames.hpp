@@ -268,6 +268,7 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   Timer ask_timer_;  // for the next request for a new pass
   std::uint64_t ask_pause_ns_ = 0;
   std::uint64_t told_dropped_ = 0;
+  std::uint64_t told_gaps_ = 0;
 };
 
 // What a call or part costs of the credit.

@@ -190,10 +190,13 @@ void FrameClient::take_warning(const agentlib::Event& event) {
   }
   auto json = JsonWriter::object();
   json.member("warning", text);
-  const std::uint64_t dropped =
-      authentication_.agent().engine().tally()[agentlib::Counter::kDroppedFull];
-  if (dropped != told_dropped_) json.member("dropped", dropped - told_dropped_);
-  told_dropped_ = dropped;
+  const auto add_increase = [&](std::string_view name, agentlib::Counter counter,
+                                std::uint64_t& told) {
+    const std::uint64_t count = authentication_.agent().engine().tally()[counter];
+    if (count != told) json.member(name, count - std::exchange(told, count));
+  };
+  add_increase("dropped", agentlib::Counter::kDroppedFull, told_dropped_);
+  add_increase("subscription_gaps", agentlib::Counter::kSubscriptionGaps, told_gaps_);
   send(Kind::kAlive, 0, json.take());
 }
 
