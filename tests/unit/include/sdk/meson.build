@@ -64,6 +64,10 @@ endif
 if not get_option('agent-only') and get_option('b_sanitize') == 'none'
   test('agent_python_gateway', python, args: ['-B', files('python_gateway_test.py'), meson.project_source_root()],
     suite: 'unit', timeout: 120)
+  foreach language : ['python', 'typescript']
+    test('agent_' + language + '_moves', python, suite: 'unit', timeout: 600,
+      args: ['-B', files('moves_test.py'), meson.project_source_root(), language])
+  endforeach
   test('agent_python_testing', python, args: ['-B', files('python_testing_test.py'), meson.project_source_root()],
     suite: 'unit', timeout: 60)
   test('agent_python_app', python, args: ['-B', files('python_app_test.py'), meson.project_source_root()],

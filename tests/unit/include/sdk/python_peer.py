@@ -22,6 +22,7 @@ class Peer:
 
     def __init__(self, socket, transport):
         self.socket, self.transport, self.frames = socket, transport, asyncio.Queue()
+        self.closed = asyncio.Event()
 
     async def send(self, kind, call, fields=None, payload=b"", last=False):
         await self.socket.send_bytes(encode(kind, call, fields, payload, last))
@@ -64,6 +65,7 @@ class Case(unittest.IsolatedAsyncioTestCase):
             async for message in socket:
                 if message.type == WSMsgType.BINARY:
                     peer.frames.put_nowait(decode(message.data))
+            peer.closed.set()
             return socket
 
         application = web.Application()
