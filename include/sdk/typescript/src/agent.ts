@@ -231,7 +231,8 @@ export class Agent {
 
   async #close(): Promise<void> {
     await this.#service.finished;
-    if (!this.#selectors.queue.isFlushed && this.#deadline > 0 && await this.flush().catch(() => 1) !== 0) {
+    const {queue} = this.#selectors;
+    if (!queue.isFlushed && this.#deadline > 0 ? await this.flush().catch(() => 1) !== 0 : queue.mayHaveLosses) {
       this.#warn('some deliveries of published records were dropped or not confirmed');
     }
     for (const call of [...this.#asking.calls.keys()]) {
@@ -248,7 +249,7 @@ export class Agent {
 
   /** Nothing can be sent any more, and no microtask runs. */
   #exiting(): void {
-    if (this.#selectors.queue.isFlushed) return;
+    if (!this.#selectors.queue.mayHaveLosses) return;
     const {onWarning = (text: string) => console.warn('sluice: %s', text)} = this.#options;
     onWarning('queued records may have been lost: await flush() or close() before the process exits');
   }

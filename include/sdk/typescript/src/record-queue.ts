@@ -37,6 +37,11 @@ export class RecordQueue {
     return this.#bytes === 0 && this.#settled >= this.#sent;
   }
 
+  /** Whether records are unconfirmed, or have failed without a flush() reporting it. */
+  get mayHaveLosses(): boolean {
+    return !this.isFlushed || this.#unconfirmed > 0;
+  }
+
   /** The fields are the record, the payload and the trace context. They are copied. */
   add(fields: Uint8Array[]): void {
     const bytes = fields.reduce((sum, field) => sum + 4 + field.length, 0);
