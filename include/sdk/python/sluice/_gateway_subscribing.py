@@ -62,7 +62,8 @@ class Subscribing(Asking):
         """A new connection has no selectors. Nobody waits for these calls."""
         self._want_at, wanted = None, sorted(self._wanted)
         for start in range(0, len(wanted), _SELECTORS_AT_ONCE):
-            if self._changes.connection is None or self._is_closed:
+            connection = self._changes.connection
+            if connection is None or self._is_closed or self._connector.offers.is_leaving(connection):
                 return
             self._restoring += 1
             self._begin_on_lane(self._changes, "want", "\n".join(wanted[start:start + _SELECTORS_AT_ONCE]).encode(),

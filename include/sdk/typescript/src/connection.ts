@@ -68,6 +68,7 @@ export class Connection {
   isCovered = false;
   /** The copies of the messages that wait at the gateway. */
   readonly copies = new Map<number, Frame>();
+  isDrained = false;
   toldBacklog: number | undefined;
   readonly #isStandIn: boolean;
   #progressed: (() => void) | undefined;
@@ -84,7 +85,6 @@ export class Connection {
   /** Offers and later hellos that have no answer yet. */
   readonly #questions = new Map<number, (error?: SluiceError) => void>();
   #draining: Promise<unknown> | undefined;
-  #isDrained = false;
 
   /** `pass`: the last one that the gateway has accepted. */
   constructor(readonly url: URL, public pass: string, role: Role, options: Options, platform: Platform) {
@@ -139,9 +139,13 @@ export class Connection {
   /** The gateway takes no more messages for the agent. Resolves when the last one has come. */
   drain(): Promise<unknown> {
     return this.#draining ??= this.ask(Kind.offer, {capabilities: [], draining: true}).then(() => {
-      this.#isDrained = true;
+      this.isDrained = true;
       this.#progressed?.();
     });
+  }
+
+  get isDraining(): boolean {
+    return this.#draining !== undefined;
   }
 
   get isRetiring(): boolean {
@@ -159,7 +163,7 @@ export class Connection {
     this.state = nextState(before, {
       isSuccessorSubscribing: successor !== undefined && subscriptions.isSubscribing(successor),
       canHandOver: this.handsOver && successor?.handsOver === true,
-      isConfirmed: before === State.draining ? this.#isDrained : this.isHandedOver,
+      isConfirmed: before === State.draining ? this.isDrained : this.isHandedOver,
       // After a handover, the gateway no longer waits for handlers.
       isIdle: this.calls.size === 0 || (this.isHandedOver && [...this.calls.keys()].every((call) => call % 2 === 0)),
       awaitsName: !this.#isStandIn && successor !== undefined && successor.#isStandIn,

@@ -129,7 +129,7 @@ export class Selectors {
   #restore(): void {
     this.end();
     const {lane, lane: {connection}} = this;
-    const all = [...this.#wanted];
+    const all = connection?.isDraining ? [] : [...this.#wanted];
     const answered = () => void this.#restoring--;
     const failed = (error: unknown) => {
       this.#restoring--;

@@ -114,13 +114,21 @@ export class Service {
 
   /** Resolves when the new connection offers what the agent has. */
   async connected(connection: Connection): Promise<void> {
+    if (this.#isDraining) void this.#drainConnections();
     await (this.#isDraining ? connection.drain() : this.#offers.sync());
   }
 
   drain(): void {
     this.#isDraining = true;
     this.#offers.end();
-    void Promise.all(this.gateways.connections.map((connection) => connection.drain())).then(() => this.#drained());
+    void this.#drainConnections();
+  }
+
+  /** A new connection can confirm messages before it drains. An agent that is still at work handles them. */
+  async #drainConnections(): Promise<void> {
+    if (this.accepted.size > 0) this.#isDrained = false;
+    await Promise.all(this.gateways.connections.map((connection) => connection.drain()));
+    if (this.gateways.connections.every(({isDrained}) => isDrained)) this.#drained();
   }
 
   #drained(): void {
