@@ -51,7 +51,7 @@ export class Arrivals {
       connection.send(Kind.alive, false, 0, {backlog});
     }
     clearTimeout(this.#reportTimer);
-    if (connections.some((one) => one.toldBacklog || one.hasReleased)) {
+    if (connections.length > 1 || connections.some((one) => one.toldBacklog || one.hasReleased)) {
       this.#reportTimer = setTimeout(() => this.reportBacklog(), REPORT_MS);
     }
   }
