@@ -318,7 +318,7 @@ export class Agent {
   #noteGap(connection: Connection, why: SluiceError): void {
     const isOrderly = connection.isHandedOver || connection.state >= State.closing;
     const isSeamless = isOrderly && connection.isCovered && !connection.isRouterDown;
-    if (!this.#selectors.isEmpty && !isSeamless && this.#deadlineTimer === undefined) {
+    if (!this.#selectors.isEmpty && connection.maySubscribe && !isSeamless && this.#deadlineTimer === undefined) {
       this.#asking.reporter.count('subscription_gaps');
       this.#warn("this agent's subscriptions were interrupted, so records and messages may have been lost", why);
     } else if (this.#service.hasHandlers && connection.handsOver && !isOrderly) {

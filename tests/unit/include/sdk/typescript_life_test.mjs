@@ -75,12 +75,15 @@ it('a stand-in serves while the agent finishes at a gateway that stops, and then
   const last = await second.accept();
   assert.equal((await last.confirm(Kind.hello, {revision: 2})).instance, 'chosen');
   assert.deepEqual((await last.confirm()).capabilities, ['a']);
-  assert.equal(text(await last.expect(Kind.call)), 'a=1\nb=2');
+  const want = await last.expect(Kind.call);
+  assert.equal(text(want), 'a=1\nb=2');
+  last.send(Kind.part, want.call, {}, '', true);
   assert.equal((await standIn.expect(Kind.alive)).fields.moved, true);
   standIn.send(Kind.part, outer.call, {}, 'late', true);
   assert.equal((await standIn.confirm()).draining, true);
   await standIn.closed;
-  assert.deepEqual([(await request).text, agent.name, warnings], ['late', 'a/b/c/chosen', []]);
+  assert.deepEqual([(await request).text, agent.name, warnings.length], ['late', 'a/b/c/chosen', 1]);
+  assert.match(warnings[0], /subscriptions were interrupted/);
 });
 
 it('without another gateway, calls go on at the one that stops', async (t) => {
