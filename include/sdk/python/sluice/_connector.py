@@ -87,6 +87,7 @@ class Connector:
         self._has_opened = self._is_closing = False
         self._failure: BaseException | None = None  # of open()
         self._seek_at: float | None = 0.0           # when to look for a stand-in; None: it is looking
+        self._lost_stand_in = False
         self._retire_by = 0.0
         self._moves = MoveSchedule()
         self._tasks: set[asyncio.Task[Any]] = set()
@@ -282,6 +283,8 @@ class Connector:
                 self.connections.remove(connection)
                 self.offers.forget(connection)
                 self.credentials.forget(connection)
+                if connection.is_stand_in and not connection.is_retiring and self._seek_at is not None:
+                    self._seek_at, self._lost_stand_in = 0.0, True
                 self.review()
                 self._owner.disconnected(connection, why)
             return why
@@ -384,6 +387,9 @@ class Connector:
 
     async def _seek_stand_in(self, stopping: str) -> None:
         try:
+            if self._lost_stand_in:  # Its gateway may accept and drop every connection.
+                self._lost_stand_in = False
+                await asyncio.sleep(TICK_S)
             urls = sorted(self.credentials.urls, key=lambda url: url == stopping)
             if connection := await self._connect_first(urls, True):
                 self._add(connection)
