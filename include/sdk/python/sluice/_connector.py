@@ -378,8 +378,9 @@ class Connector:
         return True
 
     def _choose(self) -> Connection | None:
-        usable = [one for one in self.connections if not one.is_ending and one.state < State.RELEASED]
-        usable.sort(key=lambda connection: (connection.is_stopping, connection.is_retiring, connection.is_stand_in))
+        """Prefers a named connection that is staying, and otherwise the newest one."""
+        usable = [one for one in reversed(self.connections) if not one.is_ending and one.state < State.RELEASED]
+        usable.sort(key=lambda one: (one.is_retiring, one.is_stopping or one.is_stand_in))
         self.current = usable[0] if usable else None
         self.subscribers = [connection for connection in usable if connection.may_subscribe]
         self._owner.steer()
