@@ -10,7 +10,7 @@ from python_peer import PASS
 import sluice
 from sluice import _connector
 
-_connector._STAY_S, _connector._STAND_IN_AGAIN_S, _connector._OFFER_S = 0, 0.2, 600
+_connector._STAY_S, _connector._OFFER_S = 0, 600
 
 
 def report(text):

@@ -16,7 +16,7 @@ from python_peer import SOURCE, Case
 LANGUAGE = sys.argv[2]
 TIMEOUT_S = 30
 # These lines of the program are not events. Whether it logs an outage depends on the order of its attempts.
-IGNORED = re.compile(r"(finish|nest|enqueue) returns|warns .*(receive messages|registered again)")
+IGNORED = re.compile(r"(finish|nest|enqueue) returns|warns .*cannot receive messages")
 
 
 def read_sequences():
@@ -146,7 +146,7 @@ class MovesTest(Case):
         if subject == "quiet":
             for _ in range(3):
                 await self.settle()
-            self.assertEqual(self.unexpected(), [])
+            self.assertFalse(self.unexpected())
         elif action == "refuses":
             self.refused[subject] = words[0]
         elif action == "connects":
