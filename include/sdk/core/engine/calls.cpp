@@ -18,6 +18,7 @@ std::uint64_t Engine::submit(CallOptions&& options, std::uint64_t now_ns) {
   if (std::uint64_t& ns = call->options.silence_ns; ns != 0) {
     ns = std::clamp(ns, kAskNs + kNsPerSecond, kMostSilenceNs);
   }
+  call->attempts.order = ++submitted_;
   call->attempts.first_ns = now_ns;
   call_counts_.note_open(now_ns);
   // Time limit for collecting the replies of all members.
@@ -80,8 +81,9 @@ void Engine::begin(Call& call, std::uint64_t now_ns) {
     // A certain member may be ending, and only after an offer is it certain that it has not begun.
     const bool asks_first =
         given.handler || (call.upload && (peer->features & agent_feature::kParts) == 0);
-    if (!asks_first && is_settled(*peer, now_ns)) return send_to(call, *peer, now_ns);
-    call.state.emplace<Connecting>().first_contact = asks_first ? 0 : ++first_contacts_;
+    if (!asks_first && !peer->is_moving && is_settled(*peer, now_ns))
+      return send_to(call, *peer, now_ns);
+    call.state.emplace<Connecting>().first_contact = asks_first ? 0 : call.attempts.order;
     peer->has_first_calls |= !asks_first;
   } else {
     return fail(call,
@@ -115,6 +117,7 @@ void Engine::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   message->priority = call.priority();
   message->option_bytes = static_cast<std::uint8_t>(call.option_bytes());
   message->is_recorded = call.has(SLUICE_TRACE);
+  message->is_ordered = call.options.records != 0;
   const Payload& compressed = call.options.compressed;
   message->payload =
       (peer.expands() && compressed.is_compressed() ? compressed : call.options.payload).view();
@@ -315,9 +318,9 @@ void Engine::fail(Call& call, Failure failure, std::uint64_t now_ns) {
 void Engine::fail_or_ask_next(Call& call, Failure failure, std::uint64_t now_ns) {
   constexpr std::uint32_t kMostMembers = 100;
   // Another member does not continue the reply of this one. A request that kills its member must
-  // not kill them all.
+  // not kill them all, even if each one dies before it has acknowledged the request.
   const bool is_second_loss =
-      failure.delivered == SLUICE_DELIVERED && std::exchange(call.attempts.was_lost, true);
+      failure.delivered != SLUICE_NOT_DELIVERED && call.attempts.may_have_run;
   const bool may_repeat =
       !call.has_parts && !is_second_loss &&
       (failure.delivered == SLUICE_NOT_DELIVERED || call.has(SLUICE_REPEATABLE));

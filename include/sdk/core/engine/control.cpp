@@ -74,6 +74,9 @@ Failure Engine::failure_by(const Call& call, const Frame& refusal) const {
 
 void Engine::take_refused_offer(Peer& peer, const Frame& frame, RefuseReason reason,
                                 std::uint64_t now_ns) {
+  // A whole request that is rejected late has not used up one of its two attempts.
+  if (Call* late = offered_.find_superseded(frame.transfer.get()))
+    late->attempts.may_have_run = false;
   Call* call = offered_.find(frame.transfer.get(), peer.id);
   if (call == nullptr) {  // the offer is the other agent's, which needs its turn no longer
     if (reason != RefuseReason::kAbandoned) return;
@@ -101,6 +104,8 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
   const std::uint32_t number = frame.extra.get();
   if (number == 0 || number > kMaxRefuseReason) return;
   const auto reason = static_cast<RefuseReason>(number);
+  const bool has_successor = reason == RefuseReason::kBusy && frame.announces_successor();
+  if (has_successor && frame.transfer.get() == 0) peer.is_moving = true;
   // The refusal of a piece contains the piece's packet number. Its transfer number is not compared
   // with offers, because the other agent may have assigned it.
   if (frame.offset.get() == 0) return take_refused_offer(peer, frame, reason, now_ns);
@@ -139,6 +144,7 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
     }
   }
   // A closing agent accepts no later copy, and would have acknowledged an earlier one.
+  if (has_successor && call.is_one_way_by_name()) return await_successor(peer, call, now_ns);
   if (waits && frame.message_type.get() == busy_type::kLeaving && call.options.records != 0)
     return fail_at_leaving(call, now_ns);
   const bool needs_turn = call.options.job != nullptr && frame.size.get() == kAtWorkSize;
@@ -270,6 +276,8 @@ void Engine::take_notice(const Received& in, std::uint64_t now_ns) {
   }
   const bool is_limited = reason == NoticeReason::kRateLimited;
   if ((about.flags & message_flag::kCapability) != 0) {
+    if (Call* late = offered_.find_superseded_by_sequence(about.sequence.get()))
+      late->attempts.may_have_run = false;
     Call* call = offered_.find_by_sequence(about.sequence.get());
     if (call == nullptr) return;
     if (is_limited) take_rate_limit(about, now_ns);
@@ -282,8 +290,11 @@ void Engine::take_notice(const Received& in, std::uint64_t now_ns) {
     if (reason == NoticeReason::kUnknownDestination && peer->missing_ns == 0)
       peer->missing_ns = now_ns;
     if (is_limited) take_rate_limit(about, now_ns);
+    const Call* meant =
+        offered_.find_by_sequence(static_cast<std::uint32_t>(about.routing_key.get() >> 32));
     for (Call* call : offered_to(peer->id))
-      note_undelivered(*call, reason, now_ns);
+      if (reason != NoticeReason::kRefused || call == meant)
+        note_undelivered(*call, reason, now_ns);
     return;
   }
   take_notice_of(*peer, about.sequence.get(), about, reason, now_ns);
@@ -381,14 +392,19 @@ void Engine::note_undelivered(Call& call, NoticeReason reason, std::uint64_t now
 void Engine::take_echo(const Envelope& envelope, std::uint64_t now_ns) {
   constexpr std::uint8_t kEnough = 5;
   Peer* peer = find_peer(envelope.source);
-  if (peer == nullptr || peer->incarnation != 0 || ++peer->echoes < kEnough) return;
+  if (peer == nullptr) return;
+  if (peer->echo_ns != 0 && envelope.routing_key.get() == peer->echo_ns)
+    distant_replica_.measured(peer->id, now_ns - peer->echo_ns, now_ns);
+  if (peer->incarnation != 0 || ++peer->echoes < kEnough) return;
   std::vector<Call*> calls = offered_to(peer->id);
   for (const auto& message : peer->sender.messages())
     if (message->call != nullptr) calls.push_back(message->call);
   for (Call* call : calls) {
+    // Such a program receives the payload of an offer like any other datagram.
+    const bool is_unsent = call->first_contact() != 0 && offer_bytes(*call, now_ns) == 0;
     fail(*call,
          {.reason = SLUICE_REFUSED,
-          .delivered = call->first_contact() != 0 ? SLUICE_NOT_DELIVERED : SLUICE_MAYBE_DELIVERED,
+          .delivered = is_unsent ? SLUICE_NOT_DELIVERED : SLUICE_MAYBE_DELIVERED,
           .text = "the other agent does not acknowledge messages; it accepts only single "
                   "datagrams, such as those from the library's 'post' or 'sluice send'"},
          now_ns);

@@ -20,6 +20,7 @@
 #include "sdk/core/engine/call_counts.hpp"
 #include "sdk/core/engine/counters.hpp"
 #include "sdk/core/engine/datagram.hpp"
+#include "sdk/core/engine/distant_replica.hpp"
 #include "sdk/core/engine/failure.hpp"
 #include "sdk/core/engine/fifo.hpp"
 #include "sdk/core/engine/intake.hpp"
@@ -112,6 +113,16 @@ class Engine {
   void set_stalled(bool is_stalled) noexcept { admission_.set_stalled(is_stalled); }
   // The load for policy least: waiting(), more after failures, and the most while stalled.
   std::uint8_t busy(std::uint64_t now_ns) noexcept;
+
+  // Passing the name to a successor (handover.cpp). After defer_requests(), new requests wait at
+  // their senders. hand_over() makes all other messages wait, too, and drains the agent.
+  void defer_requests() noexcept { closing_.has_successor = true; }
+  void hand_over(std::uint64_t now_ns);
+  bool has_requests() const noexcept { return requests_.size() != 0; }
+  // See Admission::visit_new(). It visits nothing unless a one-way message waits.
+  void visit_new_messages(const Admission::Visitor& visit) {
+    if (posts_waiting_ != 0) admission_.visit_new(visit);
+  }
 
   // The orderly end (closing.cpp). After drain(), the agent refuses new messages, and takes those
   // without confirmation until `posts_until_ns`, which further calls can make earlier.
@@ -272,6 +283,7 @@ class Engine {
     std::uint64_t look_ns = kNever;    // next check whether the work is done
     std::uint64_t finish_ns = kNever;  // first call of finish()
     bool is_drained = false;
+    bool has_successor = false;
   };
   struct HeldSlot {
     std::uint32_t place = 0;
@@ -350,6 +362,7 @@ class Engine {
   std::uint32_t offer_bytes(const Call& call, std::uint64_t now_ns) const noexcept;
   bool fits_offer(const Call& call, std::uint64_t now_ns) const noexcept;
   void take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  void measure_distance(Peer& replica, bool is_late, std::uint64_t now_ns) const noexcept;
   bool follows(const Peer& peer, std::uint64_t offer) const noexcept;
   void choose(Call& call, Peer& peer, std::uint64_t now_ns);
   void bind(Call& call, Peer& peer, std::uint64_t transfer, std::uint64_t now_ns);
@@ -384,6 +397,7 @@ class Engine {
   Admission::Verdict judge_offer(Peer& peer, const Received& in, const Frame& frame,
                                  std::uint64_t now_ns);
   void take_offer(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+  bool is_closed_to(const Peer& peer, const Frame& frame) const noexcept;
   bool ignores_broadcast(const Envelope& envelope, const Frame& frame,
                          std::uint64_t now_ns) const noexcept;
   bool admits(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
@@ -402,6 +416,9 @@ class Engine {
   bool follow_parent(Call& call, std::uint64_t now_ns);
   void release_children(Request& request, bool cancels);
   void release_child(std::uint64_t child, bool cancels);
+
+  // handover.cpp
+  void await_successor(Peer& peer, const Call& refused, std::uint64_t now_ns);
 
   // closing.cpp
   void watch_drain(std::uint64_t now_ns);
@@ -515,10 +532,11 @@ class Engine {
   std::unordered_map<std::uint64_t, HeldSlot> cancelled_slots_;  // by request
   Offers offered_{options_.secret};
   Runs runs_;
+  DistantReplica distant_replica_;
   Access access_;
-  std::uint64_t first_contacts_ = 0;  // the last Connecting::first_contact
-  std::vector<Block> shared_;  // bodies with several frames or an option, until the next input
-  std::uint32_t chances_ = 0;  // to share one, which the terms did not allow
+  std::uint64_t submitted_ = 0;  // the last Attempts::order
+  std::vector<Block> shared_;    // bodies with several frames or an option, until the next input
+  std::uint32_t chances_ = 0;    // to share one, which the terms did not allow
   bool needs_terms_ = false;
   Fifo<Event, 1024> events_;
   Fifo<Event> own_events_;

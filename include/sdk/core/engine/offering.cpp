@@ -76,7 +76,8 @@ void Engine::offer(Call& call, std::uint64_t now_ns) {
 std::uint64_t Engine::offer_wait_ns(const Call& call, std::uint64_t now_ns) const noexcept {
   constexpr std::size_t kFewCalls = 32;
   constexpr std::uint64_t kQuickNs = 5 * kNsPerMs;
-  const std::uint64_t round_trip_ns = std::max(member_round_trip_ns_, router_.farthest_ns());
+  const std::uint64_t round_trip_ns = std::max(
+      {member_round_trip_ns_, router_.farthest_ns(), distant_replica_.round_trip_ns(now_ns)});
   const bool tries_others = call.options.to.capability && call.options.conversation == 0 &&
                             call.attempts.notice == NoticeReason::kNone &&
                             offered_.size() <= kFewCalls;
@@ -109,7 +110,9 @@ bool Engine::fits_offer(const Call& call, std::uint64_t now_ns) const noexcept {
 void Engine::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   constexpr std::uint64_t kRememberNs = 10 * kNsPerSecond;
   const bool is_invitation = frame.size.get() == kInvitationSize;
+  if (!is_invitation) peer.replica_tag = frame.offset.get();
   Call* call = offered_.find(frame.transfer.get(), peer.id);
+  measure_distance(peer, call == nullptr && !is_invitation, now_ns);
   if (call == nullptr && !is_invitation) bind_late(peer, frame.transfer.get(), now_ns);
   if (call != nullptr && call->first_contact() != 0) return end_first_contact(peer, now_ns);
   if (call != nullptr && !may_take(*call, peer)) return;
@@ -141,6 +144,16 @@ void Engine::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
                                     : choose(*call, peer, now_ns);
 }
 
+// A replica that answers after another one has won the repeated offer is either distant or was
+// stalled. An echo tells which, and later ones notice when the path has recovered.
+void Engine::measure_distance(Peer& replica, bool is_late, std::uint64_t now_ns) const noexcept {
+  const bool has_lost = is_late && now_ns < silent_member_until_ns_;
+  if (!has_lost && !distant_replica_.is(replica.id, now_ns)) return;
+  if (replica.echo_ns != 0 && now_ns < replica.echo_ns + kAskNs) return;
+  replica.echo_ns = now_ns;
+  replica.echo_now = true;
+}
+
 // Whether a call is on its way for this invitation, which has come again. If its ticket were
 // returned, the member would invite the next request, and this one would take that place.
 bool Engine::follows(const Peer& peer, std::uint64_t offer) const noexcept {
@@ -151,7 +164,7 @@ bool Engine::follows(const Peer& peer, std::uint64_t offer) const noexcept {
 // Sends the message to a member that does not have it yet.
 void Engine::choose(Call& call, Peer& peer, std::uint64_t now_ns) {
   end_offer(call, &peer);
-  call.attempts.may_have_run |= call.offer()->is_direct;
+  call.attempts.may_have_run |= call.offer()->is_direct && call.offer()->may_have_arrived;
   call.attempts.was_busy = false;
   send_to(call, peer, now_ns);
 }
@@ -171,6 +184,7 @@ void Engine::bind(Call& call, Peer& peer, std::uint64_t transfer, std::uint64_t 
 Call* Engine::bind_late(Peer& peer, std::uint64_t transfer, std::uint64_t now_ns) {
   Call* call = sealing_.mode == Seal::kOff ? offered_.find_superseded(transfer) : nullptr;
   if (call == nullptr) return nullptr;
+  call->attempts.may_have_run = false;  // The earlier attempt is the current one again.
   bind(*call, peer, transfer, now_ns);
   return peer.calls.find(transfer);
 }
@@ -209,9 +223,15 @@ void Engine::fail_at_leaving(Call& call, std::uint64_t now_ns) {
 
 // A member has refused the offer as busy.
 void Engine::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns) {
-  if ((call.options.handler || call.options.records != 0) &&
-      frame.message_type.get() == busy_type::kLeaving)
+  if (call.is_one_way_by_name() && frame.announces_successor()) {
+    peer.is_moving = true;
+  } else if ((call.options.handler || call.options.records != 0) &&
+             frame.message_type.get() == busy_type::kLeaving) {
     return fail_at_leaving(call, now_ns);
+  }
+  // An agent that is leaving may be gone when a message arrives, so first contact stays open.
+  if (frame.message_type.get() == busy_type::kLeaving && !peer.is_moving)
+    peer.has_first_calls = false;
   call.attempts.was_busy = true;
   call.offer()->unanswered = 0;
   call.offer()->may_have_arrived = false;

@@ -105,6 +105,9 @@ void Engine::write_refusal(Datagram& out, std::uint64_t now_ns) {
     f.size.set(kAtWorkSize);
     f.next.set(admission_.is_stalled() ? kStalledQueue : static_cast<std::uint32_t>(waiting()));
   }
+  if (refusal.reason == RefuseReason::kBusy && closing_.has_successor &&
+      refusal.type == busy_type::kLeaving)
+    f.size.set(kAtWorkSize);
   f.extra.set(std::to_underlying(refusal.reason));
 }
 
@@ -166,6 +169,9 @@ bool Engine::write_offer(Datagram& out, std::uint64_t now_ns) {
   e.routing_key.set(call->options.conversation != 0
                         ? call->options.conversation
                         : load<Big64>(options_.self.bytes.data()).get() + kSpread * changes);
+  // A notice repeats only the envelope, and a content rule may reject just one of several offers.
+  if (call->is<Connecting>())
+    e.routing_key.set(offer->transfer << 32 | static_cast<std::uint32_t>(e.routing_key.get()));
   Frame& f = out.head.frame;
   f.flags = call->wants_reply() ? frame_flag::kAnswerWanted : 0;
   if (call->upload) f.flags |= frame_flag::kMore;
@@ -202,6 +208,7 @@ bool Engine::write_for(Peer& peer, Datagram& out, std::uint64_t now_ns) {
     peer.accepted.pop_back();
     write_head(out, peer.id, FrameKind::kAccept, &peer, now_ns);
     out.head.frame.transfer.set(transfer);
+    out.head.frame.offset.set(options_.replica_tag);
     return true;
   }
   if (std::exchange(peer.probe_now, false)) {
@@ -216,7 +223,8 @@ bool Engine::write_for(Peer& peer, Datagram& out, std::uint64_t now_ns) {
     return true;
   }
   if (std::exchange(peer.echo_now, false)) {
-    write_head(out, peer.id, FrameKind::kProbe, &peer, now_ns);
+    write_head(out, peer.id, FrameKind::kProbe, nullptr, now_ns);
+    if (peer.echo_ns != 0) out.head.envelope.routing_key.set(peer.echo_ns);
     out.head.envelope.type = std::to_underlying(MessageType::kEcho);
     out.head.envelope.message_type.set(0);
     return true;

@@ -33,6 +33,7 @@ struct RegisterReply : RouterReply {
   bool alone = false;
   bool pinned = false;
   bool caches_subscribers = false;
+  bool merges_stand_ins = false;
   bool standby = false;
   bool knows_passes = false;
   bool previous_key = false;
@@ -52,10 +53,11 @@ struct ResolveReply : RouterReply {
   std::optional<Id> address;
   std::uint64_t lease_s = 0;
   agent::RecordPage selected;
-  std::string_view matches;  // These four are the other fields of Selected.
+  std::string_view matches;  // These five are the other fields of Selected.
   std::string_view fields;
   std::uint64_t lease_ms = 0;
   std::uint64_t recall = 0;
+  bool stalled = false;
   std::string_view trust;
   std::string_view trust_mac;
 };

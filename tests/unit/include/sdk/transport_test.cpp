@@ -105,6 +105,112 @@ class Transport : public ::testing::Test {
   double dropped_ = 0;
 };
 
+// ---- Handlers that crash before their agent has acknowledged the request.
+
+class Crashes : public Transport {
+ protected:
+  void add_replicas() {
+    for (const std::size_t replica : {b_, c_, world_.add(), world_.add()})
+      world_.offer(replica, any_.id);
+  }
+  // Restarts each agent `after_ns` after it gets the request. Returns how often that happens.
+  int count_runs(std::uint64_t after_ns = 0) {
+    int runs = 0;
+    const std::uint64_t until_ns = world_.now_ns + (60 * kNsPerSecond);
+    for (std::size_t at = 0; (at = world_.step(until_ns)) != SIZE_MAX;) {
+      if (at == a_ || !world_[at].take_event()) continue;
+      ++runs;
+      idle(after_ns);
+      world_.start(at);
+    }
+    return runs;
+  }
+};
+
+TEST_F(Crashes, ARepeatableRequestRunsTwice) {
+  add_replicas();
+  for (const std::size_t bytes : {10, 5000}) {
+    for (const std::uint64_t after_ms : {0, 20}) {
+      ask(any_, bytes, {.flags = SLUICE_REPEATABLE});
+      EXPECT_EQ(count_runs(after_ms * kNsPerMs), 2) << bytes << " bytes, " << after_ms << " ms";
+      const Failure failure = world_[a_].take_event().value_or(Event{}).failure;
+      EXPECT_NE(failure.delivered, SLUICE_NOT_DELIVERED);
+      EXPECT_TRUE(failure.retryable);
+    }
+  }
+}
+
+TEST_F(Crashes, ALostAcknowledgementCountsAsAnAttempt) {
+  add_replicas();
+  world_.loses = [this](const std::string& datagram) {
+    return load<Envelope>(datagram.data()).source == world_.id(b_);
+  };
+  ask(any_, 10, {.flags = SLUICE_REPEATABLE});
+  EXPECT_EQ(count_runs(20 * kNsPerMs), 2);
+}
+
+TEST_F(Crashes, ALateAcknowledgementLeavesTheSecondAttempt) {
+  add_replicas();
+  world_.weather().delay_ns = 80 * kNsPerMs;
+  ask(any_, 10, {.flags = SLUICE_REPEATABLE});
+  EXPECT_EQ(count_runs(kNsPerSecond), 2);
+}
+
+TEST_F(Crashes, ALateRejectionLeavesBothAttempts) {
+  add_replicas();
+  world_.start(b_, {.max_waiting = 0});
+  world_.weather().delay_ns = 80 * kNsPerMs;
+  ask(any_, 10, {.flags = SLUICE_REPEATABLE});
+  EXPECT_EQ(count_runs(), 2);
+}
+
+TEST_F(Crashes, ALateNoticeLeavesBothAttempts) {
+  world_.weather().delay_ns = 80 * kNsPerMs;
+  ask(any_, 10, {.flags = SLUICE_REPEATABLE});
+  add_replicas();
+  EXPECT_EQ(count_runs(), 2);
+}
+
+TEST_F(Crashes, TheFirstRequestToAnAgentRunsOnce) {
+  ask(to(b_), 10);
+  EXPECT_EQ(count_runs(), 1);
+  const Failure failure = world_[a_].take_event().value_or(Event{}).failure;
+  EXPECT_EQ(failure.reason, SLUICE_RESTARTED);
+  EXPECT_EQ(failure.delivered, SLUICE_MAYBE_DELIVERED);
+}
+
+// ---- First contact.
+
+TEST_F(Transport, ARuleRejectsOnlyTheFirstRequestThatItMatches) {
+  world_.refuses = [](const std::string& datagram) {
+    return datagram.ends_with(std::string(20, 'x'));
+  };
+  ask(to(b_), 20);
+  ask(to(b_), 10);
+  const Outcome outcome = run();
+  EXPECT_EQ(outcome.replies, 1U);
+  ASSERT_EQ(outcome.failures.size(), 1U);
+  EXPECT_EQ(outcome.failures[0].reason, SLUICE_DENIED);
+}
+
+TEST_F(Transport, FirstRequestsToALeavingAgentWaitForItsNextProcess) {
+  world_[b_].drain(world_.now_ns, world_.now_ns);
+  ask(to(b_), 10);
+  ask(to(b_), 10);
+  idle(world_.weather().delay_ns);
+  world_.stop(b_);
+  idle(kNsPerSecond);
+  world_.start(b_);
+  EXPECT_EQ(run().replies, 2U);
+}
+
+TEST_F(Transport, AProgramWithoutTheLibraryGetsThePayloadInTheFirstDatagram) {
+  std::string first;
+  world_.watch = [&](const std::string& datagram) { first = datagram; };
+  ask(to(b_), 10);
+  EXPECT_EQ(first.substr(sizeof(Datagram::Head)), std::string(10, 'x'));
+}
+
 // ---- Long paths.
 
 TEST_F(Transport, TheFirstAcknowledgementCountsHoweverLateItIs) {
@@ -529,6 +635,30 @@ TEST_F(Transport, AnOfferWaitsForTheFarthestRouter) {
   ask(any_, 10);
   EXPECT_EQ(run().replies, 1U);
   EXPECT_EQ(offers, 1);
+}
+
+// ---- Messages that are released in order.
+
+TEST_F(Transport, TheFirstRecordDoesNotWaitForLaterOnes) {
+  const std::string text(250'000, 'x');
+  for (int i = 0; i < 8; ++i) {
+    world_[a_].submit(
+        {.to = to(b_), .payload = Payload::copy(std::as_bytes(std::span(text))), .records = 1},
+        world_.now_ns);
+  }
+  world_.flush(a_);
+  ASSERT_TRUE(world_.next(b_, kNsPerSecond));
+  EXPECT_LE(world_[b_].status().memory, text.size());
+}
+
+TEST_F(Transport, TheFirstChunkDoesNotWaitForLaterOnes) {
+  const std::string text(250'000, 'x');
+  ask(to(b_), 10, {.flags = SLUICE_PART});
+  const std::uint64_t request = world_.next(b_, kNsPerSecond).value_or(Event{}).id;
+  for (int i = 0; i < 8; ++i)
+    ASSERT_EQ(world_.reply(b_, request, text, SLUICE_PART), ReplyOutcome::kTaken);
+  ASSERT_TRUE(world_.next(a_, kNsPerSecond));
+  EXPECT_LE(world_[a_].status().memory, text.size());
 }
 
 }  // namespace
