@@ -83,6 +83,7 @@ class World final : public RouterLink {
   bool confirms = true;    // false: it registers agents without a reply
   bool is_away = false;
   bool takes_reports = false;
+  bool merges_stand_ins = false;
   int reports_to_lose = 0;
   std::vector<std::string> reports;  // of calls
   std::size_t registrations = 0;
@@ -144,6 +145,7 @@ class World final : public RouterLink {
     for (const std::string_view capability : fields(fields(request, 1).at(0), 2))
       ports[id_of_name(capability)] = offered_[std::string(capability)] = from;
     if (takes_reports) reply.bytes(16, std::string(sizeof(Ticket), 't')).number(19, 5);
+    if (merges_stand_ins) reply.number(27, 1);
     return reply.number(4, 10).take();
   }
 

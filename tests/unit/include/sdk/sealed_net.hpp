@@ -72,6 +72,7 @@ class Net {
     Id id;
     Driver driver;
     std::vector<Handled> handled;
+    bool is_paused = false;  // Its program takes no events.
   };
 
   test::Vouching vouching{.seal = Seal::kRequired};
@@ -158,7 +159,7 @@ class Net {
 
   void step(Agent& one) const {
     one.driver.advance(now_ns);
-    while (const auto event = one.driver.engine().take_event()) {
+    while (const auto event = one.is_paused ? std::nullopt : one.driver.engine().take_event()) {
       if (event->kind == SLUICE_EVENT_MESSAGE) {
         one.handled.push_back(handled_of(*event->message));
         Payload reply = Payload::copy(bytes_in(one.handled.back().text));

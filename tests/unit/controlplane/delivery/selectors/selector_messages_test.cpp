@@ -80,6 +80,16 @@ TEST_F(SelectorMessagesTest, ReachableAgentsAndOthers) {
   EXPECT_EQ(reply.selected().unreachable(), bytes_of({"a/b/c/0"}));
 }
 
+TEST_F(SelectorMessagesTest, AStandInIsListedAsItsAgent) {
+  const std::string stand_in = "a/b/c/1.stand-in-0123456789abcdef";
+  add_agent("a/b/c/0");  // takes the unreachable slot
+  add_agent(stand_in);
+  add(stand_in, {"a=1"});
+  agent::RecordQuery record;
+  record.set_selectors(bytes_of({"a=1"}));
+  EXPECT_EQ(select(record).selected().agents(), bytes_of({"a/b/c/1"}));
+}
+
 TEST_F(SelectorMessagesTest, RefusesMalformedRecords) {
   for (const std::size_t size : {0u, 15u, 17u, 65u * 16u}) {
     agent::RecordQuery record;

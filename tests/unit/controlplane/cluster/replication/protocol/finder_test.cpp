@@ -185,6 +185,22 @@ TEST_F(FinderTest, AgentsWithASelectorComeInPages) {
   EXPECT_EQ(silent, std::vector<std::string>(comes_later ? 1 : 0, "silent"));
 }
 
+TEST_F(FinderTest, AStandInWithASelectorIsListedAsItsAgent) {
+  add("a/b/c/1.stand-in-0123456789abcdef", 1, {});
+  theirs_.set_select([](const controlplane::SoughtSelectors& /*sought*/) {
+    controlplane::SelectedAgents selected;
+    selected.agents.push_back(0);
+    selected.matches.emplace_back();
+    return selected;
+  });
+  controlplane::FoundSelectors found;
+  ours_.find_selectors({.selectors = {id_of_name("a=1")}, .tenants = {1}, .most = 2},
+                       [&](auto answer) { found = std::move(answer); });
+  ours_.tick(UINT64_MAX);
+  ASSERT_EQ(found.agents.size(), 1U);
+  EXPECT_EQ(found.agents[0].id, id_of_name("a/b/c/1"));
+}
+
 TEST_F(FinderTest, RecordsOfAMessageComeFromAllRouters) {
   theirs_.set_traces([](const Id& source, std::uint32_t sequence) {
     const bool is_known = source == id_of_name("a/b/c/1") && sequence == 7;
