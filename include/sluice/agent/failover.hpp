@@ -120,10 +120,6 @@ class Failover {
   // Call this when the first registration at target() has failed: the next router then becomes the
   // target.
   void try_next_target(std::uint64_t now_ns) { leave_target(now_ns, heartbeat_ns_); }
-  // Keeps the agent at its first router for now, unless that router is out of service.
-  void postpone_return(std::uint64_t now_ns) {
-    if (is_returning_ && !is_first_leaving_) stay(now_ns);
-  }
   // Takes back the move that has just begun, and renews the registration at `due_ns`.
   void stay(std::uint64_t due_ns) noexcept {
     is_returning_ = false;

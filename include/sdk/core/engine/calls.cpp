@@ -302,7 +302,10 @@ void Engine::cancel(std::uint64_t id, std::uint64_t now_ns) {
 }
 
 void Engine::fail(Call& call, Failure failure, std::uint64_t now_ns) {
-  if (failure.reason != SLUICE_REFUSED && failure.reason != SLUICE_RESTARTED) send_cancel(call);
+  // Later records would wait for this one, even at a restarted subscriber.
+  if (call.options.records != 0 ||
+      (failure.reason != SLUICE_REFUSED && failure.reason != SLUICE_RESTARTED))
+    send_cancel(call);
   if (call.attempts.may_have_run && failure.delivered == SLUICE_NOT_DELIVERED) {
     failure.delivered = SLUICE_MAYBE_DELIVERED;
   }

@@ -144,7 +144,7 @@ void Engine::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) 
     }
   }
   // A closing agent accepts no later copy, and would have acknowledged an earlier one.
-  if (has_successor && call.is_one_way_by_name()) return await_successor(peer, call, now_ns);
+  if (has_successor && call.is_one_way_by_name()) return hold_for_successor(peer, call, now_ns);
   if (waits && frame.message_type.get() == busy_type::kLeaving && call.options.records != 0)
     return fail_at_leaving(call, now_ns);
   const bool needs_turn = call.options.job != nullptr && frame.size.get() == kAtWorkSize;

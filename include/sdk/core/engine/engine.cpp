@@ -320,8 +320,10 @@ void Engine::drop_old_pieces(Peer& peer, std::uint64_t now_ns) {
 void Engine::restarted(Peer& peer, std::uint32_t first_new, std::uint64_t now_ns) {
   release_records(peer, true);
   peer.early = {};
-  // A successor keeps the order of the records that have waited for it.
-  peer.stated_room = std::exchange(peer.is_moving, false) ? std::optional(1U) : std::nullopt;
+  // Records in flight keep their order. A probe finds out whether the new process supports that.
+  const bool orders_records = std::exchange(peer.is_moving, false) || peer.orders_records();
+  peer.stated_room = orders_records ? std::optional(1U) : std::nullopt;
+  peer.probe_now |= orders_records;
   peer.stated_backlog = 0;
   peer.packets = {};
   peer.overdue.clear();

@@ -116,9 +116,10 @@ class Engine {
 
   // Passing the name to a successor (handover.cpp). After defer_requests(), new requests wait at
   // their senders. hand_over() makes all other messages wait, too, and drains the agent.
-  void defer_requests() noexcept { closing_.has_successor = true; }
+  void defer_requests(bool defers = true) noexcept { closing_.has_successor = defers; }
   void hand_over(std::uint64_t now_ns);
-  bool has_requests() const noexcept { return requests_.size() != 0; }
+  // Whether a request is open, or its reply is still on its way.
+  bool has_requests() const;
   // See Admission::visit_new(). It visits nothing unless a one-way message waits.
   void visit_new_messages(const Admission::Visitor& visit) {
     if (posts_waiting_ != 0) admission_.visit_new(visit);
@@ -283,7 +284,7 @@ class Engine {
     std::uint64_t look_ns = kNever;    // next check whether the work is done
     std::uint64_t finish_ns = kNever;  // first call of finish()
     bool is_drained = false;
-    bool has_successor = false;
+    bool has_successor = false;  // Refusals say so, and posts are accepted to the end.
   };
   struct HeldSlot {
     std::uint32_t place = 0;
@@ -418,7 +419,7 @@ class Engine {
   void release_child(std::uint64_t child, bool cancels);
 
   // handover.cpp
-  void await_successor(Peer& peer, const Call& refused, std::uint64_t now_ns);
+  void hold_for_successor(Peer& peer, const Call& refused, std::uint64_t now_ns);
 
   // closing.cpp
   void watch_drain(std::uint64_t now_ns);

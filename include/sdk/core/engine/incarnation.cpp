@@ -61,8 +61,9 @@ void Engine::watch_accepts(Peer& peer, std::uint64_t now_ns) {
 }
 
 // To all other agents, this is a restart. So it ends what they would forget. Returns false if the
-// last one was too recent.
+// last one was too recent, or if the later start is this agent's successor.
 bool Engine::take_new_incarnation(std::uint64_t known, std::uint64_t now_ns) {
+  if (is_drained() || (is_draining() && closing_.has_successor)) return false;
   // Any agent can claim to know a later start, and must not end the calls of others again and
   // again.
   constexpr std::uint64_t kBusyPauseNs = 30 * kNsPerSecond;

@@ -239,7 +239,7 @@ void Engine::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t
   const std::uint32_t max_doublings = call.options.job != nullptr ? 4 : UINT32_MAX;
   call.offer()->due_ns = now_ns + busy_wait_ns(std::min(call.attempts.rejections++, max_doublings));
   if (frame.size.get() == kAtWorkSize) {
-    // The call waits for its turn, as it would in the member's queue.
+    // The call waits for its turn, as it would in the member's queue, or for a successor.
     call.attempts.started_ns = now_ns;
     call.attempts.missing_ns = 0;
     call.attempts.excused = call.attempts.rejections;  // only failures may use up the members

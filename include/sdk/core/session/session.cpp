@@ -315,6 +315,7 @@ void Session::take_refusal(std::size_t router, const RegisterReply& reply, std::
   // To a router with a wrong clock, a good pass has ended or is from the future.
   standing_.refused(router, has_other_time_ ? kBadTime : reply.status, error);
   error_ = error;
+  is_outdated_ = reply.status == kBadTime && !has_other_time_;
   ++refusals_;
   is_registered_ = false;
   tickets_.forget(failover_.first());

@@ -126,6 +126,8 @@ class Session {
     is_moving_ = true;
     renew(now_ns);
   }
+  // Whether error() says only that a router has seen a later request under this name.
+  bool is_outdated() const noexcept { return is_outdated_; }
   // Call this before next() if another session has just given up this name.
   void announce_arrival() noexcept { is_arriving_ = true; }
   // Takes the agent out of all subscriptions and capabilities; capability_of() still knows these.
@@ -302,6 +304,7 @@ class Session {
   ReturnPath return_path_;
   bool is_denied_ = false;  // by the first router, since it last registered the agent
   bool is_repaired_ = false;
+  bool is_outdated_ = false;
   Selectors selectors_;
   std::optional<Move> move_;
   std::optional<std::size_t> switching_to_;
