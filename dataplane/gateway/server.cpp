@@ -123,6 +123,7 @@ class Loop final : public Server, private RouterLink {
   Clock clock_{monotonic_ns(), realtime_ns()};
   std::uint64_t detached_ns_ = clock_.now_ns();
   std::optional<std::uint32_t> oldest_unread_;
+  std::uint64_t down_since_ns_ = kNever;
   std::uint64_t router_read_ns_ = 0;  // when the dataplane last made progress, or had no work
   std::string told_;                  // why it is not attached
   std::uint64_t stop_ns_ = kNever;    // from the closing of the port: the end of draining
@@ -296,17 +297,20 @@ void Loop::watch_attachment() {
 // While the dataplane restarts, the state stays as it was.
 void Loop::watch_service() {
   constexpr std::uint64_t kHungNs = 3 * kNsPerSecond;
+  constexpr std::uint64_t kRestartNs = 20 * kNsPerSecond;
   const auto unread = attachment_->oldest_unread();
   if (std::exchange(oldest_unread_, unread) != unread || !unread) router_read_ns_ = clock_.now_ns();
   if (!state_.is_attached && !is_lost()) return;
   const bool is_down = is_lost() || clock_.now_ns() >= router_read_ns_ + kHungNs;
+  down_since_ns_ = is_down ? std::min(down_since_ns_, clock_.now_ns()) : kNever;
+  const bool may_be_restarting = is_down && clock_.now_ns() < down_since_ns_ + kRestartNs;
   const bool is_out = is_down || attachment_->is_out_of_service();
   if (is_out != pool_.is_out_of_service()) {
     spdlog::info("event={}", is_out ? "out_of_service" : "in_service");
-  } else if (is_down == pool_.is_router_down()) {
+  } else if (may_be_restarting == pool_.may_be_restarting()) {
     return;
   }
-  pool_.set_out_of_service(is_out, is_down);
+  pool_.set_out_of_service(is_out, may_be_restarting);
   for (const auto& client : clients_)
     if (client) client->connection->service_changed();
 }

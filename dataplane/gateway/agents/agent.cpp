@@ -218,6 +218,9 @@ void Agent::watch_session() {
   const bool is_denied = error && error->code() == ErrorCode::kPermissionDenied;
   if (error && !error->retryable() && (is_denied || !is_offering_)) {
     was_refused_ = state_ == State::kOpening;
+    // The client's previous gateway has just withdrawn its capabilities. The next attempt succeeds.
+    if (was_refused_ && session().is_outdated())
+      return end(refused(Refusal::kNoRouter, error->message()));
     const bool is_full = error->code() == ErrorCode::kExhausted;
     return end(account_->refusal(is_full        ? Refusal::kInstances
                                  : !is_denied   ? Refusal::kDenied

@@ -235,12 +235,13 @@ class AgentPool {
   bool is_draining() const noexcept { return is_draining_; }
   // The gateway is out of service while its router is, or is lost. Clients that have another
   // gateway should then use it; the others are still served.
-  void set_out_of_service(bool is_out, bool is_router_down = false) noexcept {
-    is_router_down_ = is_router_down;
+  void set_out_of_service(bool is_out, bool may_be_restarting = false) noexcept {
+    may_be_restarting_ = may_be_restarting;
     in_service_since_ns_ = is_out ? std::nullopt : std::optional(clock_.now_ns());
   }
   bool is_out_of_service() const noexcept { return !in_service_since_ns_; }
-  bool is_router_down() const noexcept { return is_router_down_; }
+  // Whether the router is down, but has not been so for long.
+  bool may_be_restarting() const noexcept { return may_be_restarting_; }
   bool is_in_service_for(std::uint64_t ns) const noexcept {
     return in_service_since_ns_ && clock_.now_ns() >= *in_service_since_ns_ + ns;
   }
@@ -299,7 +300,7 @@ class AgentPool {
   SharedCache<mcp::ServerList> list_cache_{counters_.memory, limits_.memory_mb};
   Timer sweeper_;
   std::size_t agent_count_ = 0;
-  bool is_router_down_ = false;
+  bool may_be_restarting_ = false;
   bool is_draining_ = false;
   std::optional<std::uint64_t> in_service_since_ns_ = clock_.now_ns();
   std::vector<std::unique_ptr<Agent>> by_port_;  // they use all of the above

@@ -243,6 +243,7 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   bool keeps_backlog_ = false;
   std::uint64_t first_backlog_ = 0;  // as stated in the hello
   std::uint64_t copies_ = 0;
+  std::uint64_t visited_ = 0;  // the received messages that copy_backlog() has seen
   Starts starts_;
   std::uint64_t calls_until_ns_ = kNever;  // set while the gateway drains
   std::uint32_t parallel_ = 0;

@@ -31,6 +31,9 @@ void FrameClient::send_copy(agentlib::Message& message) {
 }
 
 void FrameClient::copy_backlog() {
+  agentlib::Engine& engine = authentication_.agent().engine();
+  const std::uint64_t received = engine.tally()[agentlib::Counter::kReceived];
+  if (received == visited_) return;
   const auto copy = [this](agentlib::Message& message) {
     if (!sink_.has_room()) return false;
     message.mark = kNoCopy;
@@ -39,7 +42,8 @@ void FrameClient::copy_backlog() {
   };
   for (const agentlib::MessagePtr& message : held_)
     if (message->mark == 0 && !copy(*message)) return;
-  authentication_.agent().engine().visit_new_messages(copy);
+  engine.visit_new_messages(copy);
+  if (sink_.has_room()) visited_ = received;
 }
 
 // Returns false if the client has no copy of the message. Consecutive starts share one frame.

@@ -214,6 +214,7 @@ void FrameClient::take_signal(const ClientFrame& frame) {
     set_backlog(*backlog);
   }
   if (has_moved_ && frame.json["hand_over"].is_true()) {
+    if (pool_.is_out_of_service()) handover_.hurry(pool_.limits().drain_s * kNsPerSecond);
     handover_.begin(is_stand_in_);
     authentication_.agent().touch();
   }
@@ -255,7 +256,7 @@ void FrameClient::drain() {
 void FrameClient::service_changed() {
   if (!is_open() || !is_revised_ || calls_until_ns_ != kNever) return;
   send(Kind::kAlive, 0,
-       pool_.is_router_down()      ? R"({"out_of_service":true})"
+       pool_.may_be_restarting()   ? R"({"out_of_service":true})"
        : pool_.is_out_of_service() ? R"({"stopping":true,"out_of_service":true})"
                                    : R"({"out_of_service":false})");
 }

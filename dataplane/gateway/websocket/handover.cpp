@@ -12,16 +12,24 @@ void Handover::begin(bool is_stand_in) noexcept {
   is_stand_in_ = is_stand_in;
 }
 
+void Handover::hurry(std::uint64_t ns) noexcept {
+  if (calls_until_ns_ != kNever) return;
+  defers_from_ns_ = clock_.now_ns() + (ns / 2);
+  defers_until_ns_ = clock_.now_ns() + ns;
+}
+
 void Handover::limit(std::uint64_t ns) noexcept {
-  requests_until_ns_ = clock_.now_ns() + (ns / 2);
+  hurry(ns);
   calls_until_ns_ = clock_.now_ns() + ns - std::min(2 * kNsPerSecond, ns / 4);
 }
 
 bool Handover::advance(Agent& agent, bool has_calls) {
   const std::uint64_t now_ns = clock_.now_ns();
-  if (now_ns >= requests_until_ns_ && !is_stand_in_) agent.engine().defer_requests();
-  const std::uint64_t due_ns = now_ns < requests_until_ns_ ? requests_until_ns_ : calls_until_ns_;
-  timer_.at(now_ns < due_ns ? due_ns : kNever);
+  if (state_ < State::kRefusing && !is_stand_in_)
+    agent.engine().defer_requests(now_ns >= defers_from_ns_ && now_ns < defers_until_ns_);
+  const auto if_ahead = [now_ns](std::uint64_t ns) { return now_ns < ns ? ns : kNever; };
+  timer_.at(
+      std::min({if_ahead(defers_from_ns_), if_ahead(defers_until_ns_), if_ahead(calls_until_ns_)}));
   const State next = next_state(agent, has_calls);
   return std::exchange(state_, next) != next;
 }

@@ -29,7 +29,10 @@ class Handover {
 
   // A stand-in's name has no successor.
   void begin(bool is_stand_in) noexcept;
-  // The gateway stops in so much time.
+  // The name should have moved in so much time. In its second half, new requests wait at their
+  // senders, because overlapping ones would hold the name here.
+  void hurry(std::uint64_t ns) noexcept;
+  // Like hurry(), but the gateway stops afterwards.
   void limit(std::uint64_t ns) noexcept;
   // Takes at most one step, and returns whether it has. `has_calls`: the client works on a request,
   // or waits for an answer.
@@ -47,8 +50,9 @@ class Handover {
   Timer timer_;
   State state_ = State::kNone;
   bool is_stand_in_ = false;
-  std::uint64_t requests_until_ns_ = kNever;  // Overlapping requests must not hold the name here.
-  std::uint64_t calls_until_ns_ = kNever;     // An endless call must not cost other messages.
+  std::uint64_t defers_from_ns_ = kNever;
+  std::uint64_t defers_until_ns_ = kNever;
+  std::uint64_t calls_until_ns_ = kNever;  // An endless call must not cost other messages.
 };
 
 }  // namespace sluice::gateway
