@@ -181,7 +181,7 @@ class Connector:
                 url = connection.url
                 self._add(connection)
                 talk = self._spawn(self._talk(connection))
-                await connection.released.wait()
+                await connection.name_is_free.wait()
                 if connection.is_handed_over and not self._is_closing:  # Senders are waiting for the name.
                     pause = _FIRST_PAUSE_S
                     continue
@@ -210,10 +210,13 @@ class Connector:
         return urls[(urls.index(last) + 1) % len(urls) if last in urls else 0]
 
     async def _connect_named(self, url: str) -> Connection:
-        """Uses a gateway that is out of service only as a last resort. Raises Error."""
-        connection = await self._connect(url, False)
+        """Avoids a gateway that is out of service. An open agent must leave it by a move, because the gateway may
+        already have confirmed messages. Raises Error."""
+        stand_in = self.current
+        is_choosy = stand_in is not None and not stand_in.is_out_of_service and not stand_in.is_stopping
+        connection = await self._connect(url, False, 0 if is_choosy else None)
         others = [other for other in self.credentials.urls if other != url]
-        if not connection.is_out_of_service or not others:
+        if not connection.is_out_of_service or not others or self._has_opened:
             return connection
         await connection.close()
         return await self._connect_first(others, False, 0) or await self._connect(url, False)
@@ -266,6 +269,8 @@ class Connector:
             if not connection.is_stand_in:
                 self.name, self.id, self._has_opened = connection.name, connection.id, True
             self._retire_by = time.monotonic() + _OFFER_S
+            if connection.is_out_of_service:
+                self._moves.restart()
             self.connections.append(connection)
             self._gone.clear()
             if self._is_closing:
@@ -300,7 +305,8 @@ class Connector:
         if frame.kind == frames.ALIVE:
             if "out_of_service" in frame.fields:
                 connection.is_out_of_service = bool(frame.fields["out_of_service"])
-                connection.is_router_down = connection.is_out_of_service and not frame.fields.get("stopping")
+                connection.is_router_down = connection.is_out_of_service and (
+                    connection.is_router_down or not frame.fields.get("stopping"))
                 self._moves.restart()
             elif frame.fields.get("handed_over"):
                 connection.is_handed_over = True
@@ -365,14 +371,13 @@ class Connector:
         if before is State.RETIRING:
             connection.is_covered = successor is not None and self._owner.is_subscribed(successor)
         if state is State.RETIRING:
-            connection.is_retiring = True
             connection.signal("moved")
         elif state is State.HANDING_OVER:
             connection.signal("hand_over")
         elif state is State.DRAINING:
             self.offers.leave(connection)
         elif state is State.RELEASED:
-            self.call_soon(connection.released.set)
+            self.call_soon(connection.name_is_free.set)
         elif state is State.CLOSED:
             connection.end()
         return True

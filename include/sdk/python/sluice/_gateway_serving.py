@@ -65,6 +65,8 @@ class Serving(Events):
             for step in range(frame.fields["count"]):
                 if (copy := connection.copies.pop(frame.fields["start"] + step, None)) is not None:
                     self._accept(connection, copy._replace(call=frame.call + 2 * step))
+                else:  # The agent has already taken this one over.
+                    connection.send(frames.encode(frames.PART, frame.call + 2 * step, last=True))
         elif frame.call == 0 and not connection.has_released:
             connection.copies[frame.fields["queued"]] = frame
         else:
@@ -75,6 +77,13 @@ class Serving(Events):
         copies, connection.copies, connection.has_released = connection.copies, {}, True
         for frame in copies.values():
             self._accept(connection, frame)
+
+    def _inherit_earlier(self, connection: Connection, capability: str) -> None:
+        """A capability moves before the name, and its new messages must not pass those at the old gateway."""
+        for older in self._connector.connections:
+            if older.began < connection.began:
+                for key in [key for key, copy in older.copies.items() if copy.fields.get("capability") == capability]:
+                    self._accept(older, older.copies.pop(key))
 
     def backlog_beside(self, connection: Connection | None) -> int:
         """Returns how many one-way messages the agent has that the gateway of this connection does not count."""
@@ -97,6 +106,8 @@ class Serving(Events):
 
     def _accept(self, connection: Connection, frame: frames.Frame) -> None:
         mode = frame.fields.get("mode", "request")
+        if mode == "send" and "capability" in frame.fields and "broadcast" not in frame.fields:
+            self._inherit_earlier(connection, frame.fields["capability"])
         fields = {name: frame.fields[name] for name in _KEPT if name in frame.fields}
         flags = ANSWER_WANTED if mode == "request" else 0
         call = Call(next(self._ids), flags, fields, frame.fields.get("timeout_ms", 0))

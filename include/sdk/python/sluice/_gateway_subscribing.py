@@ -15,6 +15,7 @@ from ._message import AWAITED, REPEATABLE, Error, check_selectors, log
 
 _WANT_AGAIN_S = 10
 _SELECTORS_AT_ONCE = 10000
+_GAP = "this agent's subscriptions were interrupted, so records and messages may have been lost"
 
 
 class Subscribing(Asking):
@@ -26,6 +27,7 @@ class Subscribing(Asking):
         self._changes = Lane(lambda: next(iter(self._connector.subscribers), None), self._want_again)
         self._restoring = 0                 # open calls that give `_wanted` to the lane's connection
         self._want_at: float | None = None  # when to repeat them after a failure
+        self._is_interrupted = False
 
     def begin_want(self, adds: bool, selectors: Sequence[str], timeout: float | None) -> Callable[[], object]:
         check_selectors(selectors)
@@ -69,9 +71,18 @@ class Subscribing(Asking):
             self._begin_on_lane(self._changes, "want", "\n".join(wanted[start:start + _SELECTORS_AT_ONCE]).encode(),
                                 self._restored)
 
+    def _report_gap(self) -> None:
+        """The warning is repeated when the gap ends, because only then can a program reload its state safely."""
+        self._counters["subscription_gaps"] += 1
+        self._is_interrupted = not any(map(self.is_subscribed, self._connector.subscribers))
+        log.warning(_GAP)
+
     def _restored(self, outcome: Any) -> None:
         self._restoring -= 1
         if isinstance(outcome, Error) and self._want_at is None and not self._is_closed:
             self._want_at = time.monotonic() + _WANT_AGAIN_S
             if self._changes.connection in self._connector.subscribers:
                 log.warning("the agent's selectors are not registered: %s", outcome)
+        if self._is_interrupted and any(map(self.is_subscribed, self._connector.subscribers)):
+            self._is_interrupted = False
+            log.warning(_GAP)

@@ -319,8 +319,7 @@ export class Agent {
     const isOrderly = connection.isHandedOver || connection.state >= State.closing;
     const isSeamless = isOrderly && connection.isCovered && !connection.isRouterDown;
     if (!this.#selectors.isEmpty && connection.maySubscribe && !isSeamless && this.#deadlineTimer === undefined) {
-      this.#asking.reporter.count('subscription_gaps');
-      this.#warn("this agent's subscriptions were interrupted, so records and messages may have been lost", why);
+      this.#selectors.reportGap(why);
     } else if (this.#service.hasHandlers && connection.handsOver && !isOrderly) {
       this.#warn('the connection to a gateway has broken, so messages in transit may have been lost', why);
     }

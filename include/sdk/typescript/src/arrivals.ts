@@ -5,6 +5,7 @@ import {Kind, type Frame} from './frames.js';
 import type {Service} from './service.js';
 
 const REMEMBERED_BROADCASTS = 16_384;
+const MAX_STARTS = 1 << 20;
 const REPORT_MS = 250;
 
 /** @internal */
@@ -20,10 +21,11 @@ export class Arrivals {
     const {start, count = 0, queued} = frame.fields;
     if (queued !== undefined && !connection.hasReleased) return void connection.copies.set(queued, frame);
     if (start === undefined) return this.#accept(connection, frame);
-    for (let step = 0; step < count && connection.copies.size > 0; step++) {
+    for (let step = 0; step < Math.min(count, MAX_STARTS); step++) {
       const copy = connection.copies.get(start + step);
       connection.copies.delete(start + step);
       if (copy) this.#accept(connection, {...copy, call: frame.call + 2 * step});
+      else connection.send(Kind.part, true, frame.call + 2 * step); // The agent has already taken this one over.
     }
   }
 
@@ -57,9 +59,20 @@ export class Arrivals {
   }
 
   #accept(connection: Connection, frame: Frame): void {
-    const {from, broadcast} = frame.fields;
+    const {from, broadcast, mode, capability} = frame.fields;
+    if (mode === 'send' && capability && !broadcast) this.#inheritEarlier(connection, capability);
     if (!broadcast || !this.#isDuplicate(connection, `${from}${broadcast}`)) this.service.accept(connection, frame);
     else if (frame.call) connection.send(Kind.fail, false, frame.call, {duplicate: true});
+  }
+
+  /** A capability moves before the name, and its new messages must not pass those at the old gateway. */
+  #inheritEarlier(connection: Connection, capability: string): void {
+    const {connections} = this.service.gateways;
+    for (const older of connections.slice(0, Math.max(0, connections.indexOf(connection)))) {
+      for (const [key, copy] of older.copies) {
+        if (copy.fields.capability === capability && older.copies.delete(key)) this.#accept(older, copy);
+      }
+    }
   }
 
   /** During a move, a plaintext broadcast can arrive on two connections. */

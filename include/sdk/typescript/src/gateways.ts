@@ -192,10 +192,14 @@ export class Gateways {
     return undefined;
   }
 
-  /** Uses a gateway that is out of service only as a last resort. */
+  /**
+   * Avoids a gateway that is out of service. An open agent's name must leave it by a move, because the gateway may
+   * already have confirmed messages.
+   */
   async #connectInService(url: URL, pass: string, isNamed: boolean): Promise<Connection | SluiceError> {
-    const result = await this.#connect(url, pass, isNamed);
-    const others = this.#urlsExcept(url);
+    const isChoosy = isNamed && this.current?.isOutOfService === false && !this.current.isStopping;
+    const result = await this.#connect(url, pass, isNamed, isChoosy ? 0 : undefined);
+    const others = isNamed && this.id ? [] : this.#urlsExcept(url);
     if (!(result instanceof Connection) || !result.isOutOfService || others.length === 0) return result;
     result.end('it is out of service');
     return await this.#connectFirst(others, pass, isNamed, 0) ?? this.#connect(url, pass, isNamed);
@@ -221,6 +225,7 @@ export class Gateways {
 
   /** Moves the agent as if its gateway were stopping, but only once a better gateway has accepted it. */
   async #compare(): Promise<void> {
+    clearTimeout(this.#compareTimer);
     const old = this.current;
     if (!old) return;
     const minServiceS = old.isOutOfService ? 0 : this.#moves.failbackS();
@@ -258,6 +263,7 @@ export class Gateways {
     this.credentials.accepted(connection.pass);
     this.connections = [...older, connection];
     [this.#url, this.#movesOn] = [connection.url, false];
+    if (connection.isOutOfService) this.#moves.restart();
     this.#compareLater();
     if (isNamed) [this.#named, this.name, this.id] = [connection, connection.name, connection.id];
     const offered = this.owner.connected(connection);
@@ -292,7 +298,7 @@ export class Gateways {
     const {stopping, renew, warning, out_of_service, handed_over} = frame.fields;
     if (out_of_service !== undefined) {
       connection.isOutOfService = out_of_service;
-      connection.isRouterDown = out_of_service && !stopping;
+      connection.isRouterDown = out_of_service && (connection.isRouterDown || !stopping);
       this.#moves.restart();
       void this.#compare();
     } else if (handed_over) {

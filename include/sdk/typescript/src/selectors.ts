@@ -37,6 +37,7 @@ export interface Recipients {
 
 const AGAIN_MS = 10_000;
 const SOON_MS = 1000;
+const GAP = "this agent's subscriptions were interrupted, so records and messages may have been lost";
 const AT_ONCE = 10_000; // of at most 500 bytes each
 
 /** @internal */
@@ -45,6 +46,7 @@ export class Selectors {
   #again: ReturnType<typeof setTimeout> | undefined;
   /** The open calls that give `#wanted` to the lane's connection. */
   #restoring = 0;
+  #interruption: SluiceError | undefined;
   readonly lane: Lane = new Lane(() => this.asking.gateways.subscribers[0], () => this.#restore());
   readonly queue: RecordQueue;
 
@@ -111,6 +113,17 @@ export class Selectors {
     return {agents: found.agents, failed: Object.fromEntries(failed), silentRouters: found.silent_routers};
   }
 
+  /** The warning is repeated when the gap ends, because only then can a program reload its state safely. */
+  reportGap(why: SluiceError): void {
+    this.#interruption = this.#isInEffect() ? undefined : why;
+    this.asking.reporter.count('subscription_gaps');
+    this.asking.reporter.warn(GAP, why);
+  }
+
+  #isInEffect(): boolean {
+    return this.asking.gateways.subscribers.some((connection) => this.isSubscribed(connection));
+  }
+
   /** Call this when a connection has ended. It may have used up the quota for subscriptions. */
   retrySoon(): void {
     if (this.#again !== undefined) this.#restoreIn(SOON_MS);
@@ -130,7 +143,12 @@ export class Selectors {
     this.end();
     const {lane, lane: {connection}} = this;
     const all = connection?.isDraining ? [] : [...this.#wanted];
-    const answered = () => void this.#restoring--;
+    const answered = () => {
+      this.#restoring--;
+      if (!this.#interruption || !this.#isInEffect()) return;
+      this.asking.reporter.warn(GAP, this.#interruption);
+      this.#interruption = undefined;
+    };
     const failed = (error: unknown) => {
       this.#restoring--;
       if (!connection?.isUp || this.asking.isClosed) return;

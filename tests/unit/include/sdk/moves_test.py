@@ -143,7 +143,9 @@ class MovesTest(Case):
             self.assertEqual(event, text)
 
     async def perform(self, subject, action="", *words):
-        if subject == "quiet":
+        if subject == "forget":
+            self.warnings.clear()
+        elif subject == "quiet":
             for _ in range(3):
                 await self.settle()
             self.assertFalse(self.unexpected())
