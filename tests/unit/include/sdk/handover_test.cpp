@@ -14,6 +14,7 @@ namespace sluice::agentlib::handover_test {
 namespace {
 
 using sealed::Net;
+using Numbers = std::vector<std::size_t>;
 constexpr const char* kName = "a/b/c/1";
 constexpr std::uint64_t kSeeds = 40;
 
@@ -47,6 +48,7 @@ class Move {
     record->number = sent.size();
     record->published_ns = net_.now_ns;
     record->is_queued = true;
+    record->publication = std::make_shared<Publication>();
     record->audience = audience_;
     dispatcher_->add(record, 0, net_.now_ns);
   }
@@ -93,12 +95,18 @@ class Move {
     run(30);
     std::uint64_t failures = dispatcher_->take_unconfirmed();
     for (const Net::Outcome* one : outcomes_)
-      failures += is_open(one) || one->failure.reason != Failure().reason ? 1 : 0;
+      failures += is_open(one) || one->failure.reason != SLUICE_OK ? 1 : 0;
     return failures;
   }
+  Numbers in_doubt() const {
+    Numbers numbers;
+    for (std::size_t i = 0; i < outcomes_.size(); ++i)
+      if (outcomes_[i]->failure.reason == SLUICE_RESTARTED) numbers.push_back(i);
+    return numbers;
+  }
 
-  std::vector<std::size_t> sent;
-  std::vector<std::size_t> handled;
+  Numbers sent;
+  Numbers handled;
 
  private:
   std::string next_text() {
@@ -134,13 +142,18 @@ TEST_P(NameHandover, KeepsEveryRecordInOrder) {
   }
 }
 
-// Concurrent sends keep their order only while none has to be sent again.
-TEST_P(NameHandover, DeliversEverySendOnce) {
+// Concurrent sends keep their order only while none has to be sent again. If the network loses
+// the last packet to the old agent, the sender cannot know its fate, and must get an error.
+TEST_P(NameHandover, DeliversEveryConfirmedSendOnce) {
   for (std::uint64_t seed = 0; seed < kSeeds; ++seed) {
     Move move(GetParam(), seed, conditions_of(seed));
     move.move_under_load(&Move::send);
-    EXPECT_EQ(move.finish(), 0U) << "seed " << seed;
+    const std::uint64_t failures = move.finish();
     if (seed % 8 != 0) std::ranges::sort(move.handled);
+    const auto in_doubt = conditions_of(seed).loss_percent != 0 ? move.in_doubt() : Numbers();
+    EXPECT_EQ(failures, in_doubt.size()) << "seed " << seed;
+    for (const std::size_t number : in_doubt)
+      if (!std::ranges::binary_search(move.handled, number)) std::erase(move.sent, number);
     EXPECT_THAT(move.handled, testing::ContainerEq(move.sent)) << "seed " << seed;
   }
 }
@@ -176,20 +189,22 @@ TEST_P(NameHandover, DeferredRequestsDoNotHoldUpOtherMessages) {
   EXPECT_THAT(move.handled, testing::ElementsAre(1, 0));
 }
 
-// A plaintext broadcast has offers only if it is long. The client drops duplicates of the others.
+// Without any encryption, a broadcast has no offers, and the client drops the duplicate. Offers
+// reach plaintext agents where encryption is optional.
 TEST_P(NameHandover, ABroadcastReachesEitherAnAgentOrItsStandIn) {
   for (const std::uint32_t flags : {0U, std::uint32_t{SLUICE_ANSWER_WANTED | SLUICE_PART}}) {
     Net net;
-    net.vouching.seal = GetParam();
-    const agent::PassClaims claims{.offer = {"news"}};
+    net.vouching.seal = std::max(GetParam(), Seal::kOffered);
+    std::optional<agent::PassClaims> claims;
+    if (GetParam() != Seal::kOff) claims.emplace().offer = {"news"};
     Net::Agent& sender = net.start("a/b/d/1");
     const Net::Agent& named = net.start(kName, {"news"}, claims);
     const Net::Agent& other = net.start("a/b/c/2", {"news"}, claims);
     Net::Agent& stand_in = net.start("a/b/c/1.stand-in-0123456789abcdef", {"news"}, claims);
     stand_in.driver.engine().options().replica_tag = load<Big32>(named.id.bytes.data()).get();
     for (std::size_t count = 1; count <= 3; ++count) {
-      const Net::Outcome& outcome = net.call(sender, "*news", std::string(5000, 'x'), flags, 3000);
-      EXPECT_EQ(outcome.failure.reason, Failure().reason);
+      const Net::Outcome& outcome = net.call(sender, "*news", "hello", flags, 3000);
+      EXPECT_EQ(outcome.failure.reason, SLUICE_OK);
       EXPECT_EQ(named.handled.size() + stand_in.handled.size(), count);
       EXPECT_EQ(other.handled.size(), count);
     }
