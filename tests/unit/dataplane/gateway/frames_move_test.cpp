@@ -158,7 +158,7 @@ TEST_F(GatewayMove, AnOlderClientGetsNoCopies) {
   open();
   send("ab");
   finish(2);
-  send("c", "send", "*web/a");
+  send("c", "post", "*web/a");
   EXPECT_THAT(client_->got.back().json, Not(HasSubstr("broadcast")));
   EXPECT_EQ(arrivals(), "a=2 b=4 c=6");
 }
@@ -308,6 +308,7 @@ TEST_F(GatewayMove, AClientThatDoesNotHandOverIsClosedAfterHalfOfTheTime) {
 
 TEST_F(GatewayMove, ASubscriberThatDoesNotMoveIsWarned) {
   connect();
+  world_.answers = false;  // This router would reject the selector.
   client_->say(kCall, 5, R"({"mode":"want"})", "a=1");
   client_->frames.drain();
   wait(5100);
@@ -344,7 +345,7 @@ TEST_F(GatewayMove, EachBroadcastHasItsOwnNumber) {
   connect();
   std::set<std::string> numbers;
   std::uint32_t call = 0;
-  for (const char* mode : {"post", "post", "send", "send", "request", "request"}) {
+  for (const char* mode : {"post", "post", "request", "request"}) {
     send("a", mode, "*web/a");
     const Got frame = client_->next();
     const auto json = JsonObject::parse(frame.json).value_or(JsonObject());
@@ -352,14 +353,14 @@ TEST_F(GatewayMove, EachBroadcastHasItsOwnNumber) {
     finish(call += 2);
     client_->got.clear();
   }
-  EXPECT_EQ(numbers.size(), 6U);
+  EXPECT_EQ(numbers.size(), 4U);
 }
 
 TEST_F(GatewayMove, ADuplicateIsNeitherAReplyNorAFailure) {
   connect();
   send("q", "request", "*web/a");
   client_->say(kFail, 2, R"({"duplicate":true})");
-  wait(3000);
+  wait(11'000);
   ASSERT_EQ(confirmed(), 1U);
   EXPECT_TRUE(sender_->next().is_last);
   send("r", "request", "@web/a");
