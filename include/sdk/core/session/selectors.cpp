@@ -84,6 +84,8 @@ std::optional<Selectors::Request> Selectors::next(std::optional<std::size_t> roo
     to_release_.pop_back();
     return Request{false, ProtobufWriter().bytes(kSelectorsField, query).take(), ++sequence};
   }
+  for (Change& change : changes_)
+    if (holds_changes_) change.moved_ns = now_ns;  // This wait is not the router's fault.
   end_overdue(now_ns);
   auto request = room && !holds_changes_ ? next_part(*room, sequence, now_ns) : std::nullopt;
   if (room && !request) request = next_question(sequence, now_ns);
