@@ -23,5 +23,6 @@ touch stop
 for name in mover steady; do
   collect $name
   is "'$name' has received everything once" "$(tail -n 1 $name.log)" "lost [], repeated []"
+  is "'$name' was not warned of a gap" "$(grep 'may have been lost' $name.log || true)" ''
 done
 finish

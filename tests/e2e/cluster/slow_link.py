@@ -1,31 +1,35 @@
 """Copies frames between two interfaces with a delay: slow_link.py INTERFACE INTERFACE ROUND-TRIP-MILLISECONDS."""
 
-import asyncio
+import collections
 import contextlib
+import os
 import socket
 import sys
+import time
 
 ALL_PROTOCOLS = 3
 SO_RCVBUFFORCE = 33
 
-
-def deliver(to, frame):
-    with contextlib.suppress(OSError):  # The scenario may have taken the link down.
-        to.send(frame)
-
-
-def receive(source, to):
-    with contextlib.suppress(OSError):
-        frame, (_, _, direction, *_) = source.recvfrom(65536)
-        if direction != socket.PACKET_OUTGOING:
-            loop.call_later(float(sys.argv[3]) / 2000, deliver, to, frame)
-
-
-loop = asyncio.new_event_loop()
+# A busy machine must not break the link, so it has the routers' priority and a large buffer, and works in batches.
+with contextlib.suppress(PermissionError):
+    os.nice(-10)
 ends = [socket.socket(socket.AF_PACKET, socket.SOCK_RAW) for _ in range(2)]
-for name, end, other in zip(sys.argv[1:], ends, reversed(ends)):
-    end.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 8 << 20)  # A busy machine must not make the link lossy.
+for name, end in zip(sys.argv[1:], ends):
+    end.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 8 << 20)
     end.bind((name, ALL_PROTOCOLS))
-    loop.add_reader(end, receive, end, other)
 print("ready", flush=True)
-loop.run_forever()
+
+delay_s = float(sys.argv[3]) / 2000
+in_transit = collections.deque()
+while True:
+    for source, to in zip(ends, reversed(ends)):
+        with contextlib.suppress(OSError):  # No frame is left.
+            while True:
+                frame, (_, _, direction, *_) = source.recvfrom(65536, socket.MSG_DONTWAIT)
+                if direction != socket.PACKET_OUTGOING:
+                    in_transit.append((time.monotonic() + delay_s, to, frame))
+    while in_transit and in_transit[0][0] <= time.monotonic():
+        _, to, frame = in_transit.popleft()
+        with contextlib.suppress(OSError):  # The scenario may have taken the link down.
+            to.send(frame)
+    time.sleep(0.002)

@@ -45,6 +45,7 @@ struct ModelRouter {
   int registrations = 0;
   int echoes = 0;
   std::uint64_t incarnation = 0;
+  bool expects_move = false;
 
   std::string change_selectors(std::string_view body) {
     ProtobufWriter state;
@@ -139,6 +140,7 @@ class SessionChangesTest : public ::testing::Test {
     if (!registers) return router.search(body);
     ++router.registrations;
     router.port = port_;
+    router.expects_move = router.expects_move || !fields(body, 11).empty();
     router.incarnation = fields(body, 6).at(0).value;
     ProtobufWriter reply;
     reply.number(4, heartbeat_s_).number(8, fields(body, 5).size());
@@ -171,10 +173,10 @@ class SessionChangesTest : public ::testing::Test {
                                         now_ns_);
   }
   Selectors::Job search() { return session_->selectors().search({Id{{1}}}, UINT64_MAX, now_ns_); }
-  static std::vector<std::string> texts(int first, int last) {
+  std::vector<std::string> texts(int first, int last) const {
     std::vector<std::string> all;
     for (int i = first; i < last; ++i)
-      all.push_back("order.customer=" + std::to_string(i));
+      all.push_back("order.customer=" + std::to_string(i) + padding_);
     return all;
   }
 
@@ -189,6 +191,7 @@ class SessionChangesTest : public ::testing::Test {
   bool was_refused_ = false;
   int lose_every_ = 0;
   int requests_ = 0;
+  std::string padding_;  // makes a few selectors need many parts
 };
 
 // ---- clocks
@@ -385,13 +388,14 @@ TEST_F(FailbackTest, ASubscriberReturnsOnlyWhenItsSelectorsAreThere) {
   EXPECT_EQ(routers_[0].selectors.size(), 400U);
 }
 
-TEST_F(FailbackTest, ASubscriberStaysWhileItsSelectorsCannotBeCopiedInTime) {
+TEST_F(FailbackTest, ASubscriberReturnsEvenIfTheCopyTakesManyHeartbeats) {
   ASSERT_TRUE(finish(want(0, 3000)));
   lose_every_ = 3;
-  EXPECT_EQ(router_later(), 1U);
-  lose_every_ = 0;
-  run(30 * kS);
+  for (int ms = 0; ms < 20'000 && session_->router() != 0; ++ms)
+    run(kMs);
+  EXPECT_EQ(routers_[0].selectors.size(), 3000U);
   EXPECT_EQ(router_later(), 0U);
+  EXPECT_EQ(session_->selectors().take_gaps(), 0U);
 }
 
 TEST_F(FailbackTest, ASubscriberMovesToARouterThatRefusesItsSelectorsOnlyIfItMust) {
@@ -463,6 +467,115 @@ TEST_F(SessionChangesTest, ASelectorMustFitBesideTheCapabilities) {
   EXPECT_THAT(finish(job).error().message(), testing::HasSubstr("does not fit"));
   EXPECT_TRUE(finish(want(0, 20)));
   EXPECT_EQ(routers_[0].selectors.size(), 20U);
+}
+
+// ---- gaps in subscriptions
+
+class SubscriberTest : public SessionChangesTest {
+ protected:
+  void SetUp() override {
+    padding_.assign(195, 'x');
+    start("10.0.0.1,10.0.0.2");
+    ASSERT_TRUE(finish(want(0, 300)));
+  }
+  void begin_slow_drain() {
+    routers_[0].is_leaving = true;
+    lose_every_ = 3;
+    run(2 * kS);
+    ASSERT_FALSE(routers_[1].selectors.empty());
+  }
+  void expect_move_without_gap() {
+    for (int ms = 0; ms < 30'000; ++ms, run(kMs))
+      ASSERT_GE(routers_.at(session_->router()).selectors.size(), 300U) << ms;
+    EXPECT_EQ(session_->router(), 1U);
+    EXPECT_EQ(gaps_later(), 0U);
+  }
+  std::uint64_t gaps_later() {
+    run(30 * kS);
+    return session_->selectors().take_gaps();
+  }
+};
+
+TEST_F(SubscriberTest, RenewsItsLeaseAtADrainingRouterUntilTheCopyIsComplete) {
+  begin_slow_drain();
+  const int registrations = routers_[0].registrations;
+  run(2 * kS);
+  EXPECT_GT(routers_[0].registrations, registrations);
+  EXPECT_TRUE(routers_[0].expects_move);
+  expect_move_without_gap();
+}
+
+TEST_F(SubscriberTest, TakesAlongWhatItChangesDuringTheCopy) {
+  begin_slow_drain();
+  ASSERT_TRUE(finish(want(300, 310)));
+  EXPECT_EQ(session_->router(), 0U);
+  session_->selectors().change({.add = {}, .remove = texts(0, 5)}, UINT64_MAX, now_ns_);
+  const auto unfinished = want(310, 900);
+  expect_move_without_gap();
+  EXPECT_TRUE(finish(unfinished));
+  const auto all = texts(5, 900);
+  EXPECT_EQ(routers_[1].selectors, std::set(all.begin(), all.end()));
+}
+
+TEST_F(SubscriberTest, WaitsForANextRouterThatIsSilent) {
+  routers_[1].is_up = false;
+  routers_[0].is_leaving = true;
+  run(9 * kS);
+  EXPECT_FALSE(routers_[0].expects_move);
+  routers_[1].is_up = true;
+  expect_move_without_gap();
+}
+
+TEST_F(SubscriberTest, CopiesItsSelectorsWhenItsRouterIsNoLongerListed) {
+  lose_every_ = 3;
+  session_->set_routers(
+      {.routers = session_->identity().routers, .before = {0, 1}, .leaves_first = true}, now_ns_);
+  expect_move_without_gap();
+}
+
+TEST_F(SubscriberTest, CountsAnExpiredLeaseOnceItsSelectorsAreBack) {
+  routers_[0].selectors.clear();
+  lose_every_ = 3;
+  run(2 * kS);
+  EXPECT_EQ(session_->selectors().take_gaps(), 0U);
+  EXPECT_EQ(gaps_later(), 1U);
+  routers_[0].selectors.clear();
+  EXPECT_TRUE(finish(want(300, 301)));
+  EXPECT_EQ(gaps_later(), 1U) << "the answer to a change has shown the loss";
+}
+
+TEST_F(SubscriberTest, CountsAFailoverEvenIfTheNextRouterHasItsSelectors) {
+  routers_[1].selectors = routers_[0].selectors;
+  routers_[0].is_up = false;
+  EXPECT_EQ(gaps_later(), 1U);
+}
+
+TEST_F(SubscriberTest, CountsACrashDuringTheCopy) {
+  begin_slow_drain();
+  routers_[0].is_up = false;
+  EXPECT_EQ(gaps_later(), 1U);
+  EXPECT_EQ(routers_[1].selectors.size(), 300U);
+}
+
+TEST_F(SubscriberTest, CountsOnceThatItsSelectorsAreRefused) {
+  routers_[1].most_selectors = 10;
+  routers_[0].is_leaving = true;
+  EXPECT_EQ(gaps_later(), 1U);
+}
+
+TEST_F(SubscriberTest, CountsOnceThatItsRouterIsCutOff) {
+  routers_[1].is_up = false;
+  routers_[0].is_leaving = routers_[0].is_alone = true;
+  EXPECT_EQ(gaps_later(), 1U);
+}
+
+TEST_F(SubscriberTest, CountsNeitherARefusedChangeNorTheSelectorsOfAnEarlierProgram) {
+  routers_[0].most_selectors = 350;
+  EXPECT_FALSE(finish(want(300, 400)));
+  EXPECT_EQ(gaps_later(), 0U);
+  start();
+  EXPECT_TRUE(finish(want(0, 5)));
+  EXPECT_EQ(gaps_later(), 0U);
 }
 
 }  // namespace

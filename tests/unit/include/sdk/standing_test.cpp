@@ -27,6 +27,7 @@ struct PlayedRouter {
   bool forwards = true;  // its dataplane runs
   bool has_lease = true;
   std::uint64_t clock_behind_ns = 0;
+  bool is_leaving = false;
 };
 
 class AgentStanding : public testing::Test, Network {
@@ -67,6 +68,7 @@ class AgentStanding : public testing::Test, Network {
   std::array<PlayedRouter, 2> routers_;
   std::unique_ptr<Driver> driver_;
   std::vector<Event> events_;
+  std::array<int, 2> messages_{};  // by router
   std::uint64_t now_ns_ = kNsPerSecond;
 
  private:
@@ -84,6 +86,7 @@ class AgentStanding : public testing::Test, Network {
     Envelope e = request;
     std::string payload;
     if (!router.forwards) return;
+    if (type == MessageType::kData) ++messages_.at(number);
     if (type == MessageType::kRegister && router.answers) {
       e.type = std::to_underlying(MessageType::kRegisterReply);
       const bool is_standby = number != driver_->session().target();
@@ -91,6 +94,7 @@ class AgentStanding : public testing::Test, Network {
                     .number(1, std::to_underlying(router.refusal))
                     .bytes(2, "no")
                     .number(4, 10)
+                    .number(7, router.is_leaving)
                     .number(8, is_standby && router.refusal == Refusal::kNone)
                     .take();
     } else if (type == MessageType::kEcho) {
@@ -215,6 +219,19 @@ TEST(HostNames, AreNeitherMistypedAddressesNorSecrets) {
                           "r:65536", "r:1x", "ws://r", "fd00::1::", "sluice-pass1.a.b"})
     EXPECT_FALSE(agent::parse_host_name(bad, 7600)) << bad;
   EXPECT_FALSE(agent::parse_host_name(std::string(64, 'a'), 7600));
+}
+
+TEST_F(AgentStanding, PostsWaitForTheAnswerOfTheNextRouterInAPlannedMove) {
+  open("10.0.0.1,10.0.0.2");
+  routers_[0].is_leaving = true;
+  routers_[1].answers = false;
+  driver_->session().renew(now_ns_);
+  run(50);
+  for (int i = 0; i < 3; ++i)
+    ASSERT_TRUE(driver_->post({.id = id_of_name("a/b/c/other")}, {}, 0, now_ns_, {}));
+  routers_[1].answers = true;
+  run(1000);
+  EXPECT_THAT(messages_, testing::ElementsAre(0, 3));
 }
 
 }  // namespace

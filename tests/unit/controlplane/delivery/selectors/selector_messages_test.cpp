@@ -136,5 +136,16 @@ TEST_F(SelectorMessagesTest, ALongAnswerGoesOnAtTheOtherRouters) {
   EXPECT_EQ(agents.size(), 300u);
 }
 
+TEST_F(SelectorMessagesTest, ARouterThatHasLostItsSubscriptionsSaysSo) {
+  agent::RecordQuery record;
+  record.set_selectors(bytes_of({"a=1"}));
+  messages_.set_finder(nullptr, std::string(120, 'r'));
+  for (const bool is_recovering : {true, false}) {
+    messages_.set_recovering([is_recovering] { return is_recovering; });
+    EXPECT_EQ(select(record).selected().silent_size(), is_recovering ? 1 : 0);
+    EXPECT_EQ(messages_.select_for_router({.tenants = {1}}).is_partial, is_recovering);
+  }
+}
+
 }  // namespace
 }  // namespace sluice::controlplane

@@ -533,5 +533,28 @@ TEST(Handover, AFailoverIsNoSignOfASecondProgram) {
   EXPECT_EQ(before.moves.size() + after.moves.size(), 0U);
 }
 
+TEST(Handover, ABusyRouterExtendsTheOverlapWithinALimit) {
+  const auto overlap_ms = [](int busy_ms) {
+    Router before;
+    Router after;
+    int ms = 0;
+    before.handover.set_barrier([&](std::uint64_t) { return ms >= busy_ms; });
+    EXPECT_TRUE(before.enroll(10));
+    after.learn(kOther);
+    after.handover.ask_for(
+        {.id = kAgent, .tenant = kTenant, .endpoint = {}, .timestamp_ns = 20, .is_arriving = true},
+        [](Answer) {});
+    before.read_from(after);
+    before.learn(kOther);
+    for (; before.handover.is_handing_over(kAgent) && ms < 9000; ++ms)
+      before.tick(kNsPerMs);
+    EXPECT_FALSE(before.has_agent());
+    return ms;
+  };
+  EXPECT_NEAR(overlap_ms(0), 250, 10);
+  EXPECT_NEAR(overlap_ms(600), 790, 10);
+  EXPECT_NEAR(overlap_ms(9000), 1750, 10);
+}
+
 }  // namespace
 }  // namespace sluice::replication::handover_test

@@ -1,0 +1,118 @@
+// A publisher whose router gets no answer from the subscriber's router, in virtual time.
+#include "sdk/core/pubsub/publisher.hpp"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+#include <vector>
+
+#include "tests/unit/include/sdk/world.hpp"
+
+namespace sluice::agentlib::publisher_test {
+namespace {
+
+using testing::ElementsAre;
+
+// Agent 0 publishes, and agent 1 subscribes to all values.
+class PublisherTest : public testing::Test {
+ protected:
+  enum class Far : std::uint8_t { kAnswers, kStalls, kIsDown };
+
+  static Identity identity() {
+    Identity identity;
+    EXPECT_TRUE(set_identity(identity, "routers", "10.0.0.1"));
+    return identity;
+  }
+  void enqueue(const std::string& selector) {
+    publisher_.enqueue({selector}, Payload::copy(std::as_bytes(std::span(selector))), {},
+                       world_.now_ns);
+  }
+  void answer(std::uint32_t sequence) {
+    const SubscriberMatch match{subscriber_, Big64(UINT64_MAX), Big64(0),
+                                Big32(short_hash(subscribers_router_)), 1};
+    const SmallFilter fields = far_ == Far::kAnswers ? SmallFilter::full() : SmallFilter();
+    ResolveReply reply;
+    reply.lease_ms = 1000;
+    reply.fields = fields.bytes();
+    reply.stalled = far_ == Far::kStalls;
+    if (far_ == Far::kAnswers) {
+      reply.matches = {reinterpret_cast<const char*>(&match), sizeof match};
+    } else {
+      reply.selected.silent_routers = {"far"};
+    }
+    session_.selectors().take(reply, sequence, world_.now_ns);
+  }
+  void run(Far far, std::uint64_t ms) {
+    far_ = far;
+    for (const std::uint64_t end_ns = world_.now_ns + (ms * kNsPerMs); world_.now_ns < end_ns;) {
+      publisher_.advance(world_.now_ns);
+      while (const auto request = session_.selectors().next(1000, lookups_, world_.now_ns))
+        answer(request->sequence);
+      world_.flush(0);
+      world_.step(world_.now_ns + kNsPerMs);
+      while (const auto event = world_[1].take_event())
+        received_.emplace_back(static_cast<const char*>(event->message->data));
+    }
+  }
+  std::uint64_t published_partly() { return world_[0].tally()[Counter::kPublishedPartly]; }
+
+  World world_{1, Weather{}};
+  Session session_{identity(), 1472};
+  Publisher publisher_{world_[world_.add()], session_};
+  Id subscriber_ = world_.id(world_.add());
+  std::string subscribers_router_ = "far";
+  Far far_ = Far::kAnswers;
+  std::uint32_t lookups_ = 0;
+  std::vector<std::string> received_;
+};
+
+TEST_F(PublisherTest, NewValuesOutwaitEachStallInOrder) {
+  enqueue("t=1");
+  run(Far::kStalls, 3000);
+  run(Far::kAnswers, 500);
+  enqueue("t=2");
+  enqueue("t=1");
+  run(Far::kStalls, 3000);
+  run(Far::kAnswers, 500);
+  EXPECT_THAT(received_, ElementsAre("t=1", "t=2", "t=1"));
+  EXPECT_LT(lookups_, 80U);
+}
+
+TEST_F(PublisherTest, KnownValuesDoNotWait) {
+  enqueue("t=1");
+  run(Far::kAnswers, 2000);
+  enqueue("t=1");
+  run(Far::kStalls, 100);
+  EXPECT_THAT(received_, ElementsAre("t=1", "t=1"));
+}
+
+TEST_F(PublisherTest, WaitsForASubscriberThatMayHaveMovedToTheStalledRouter) {
+  subscribers_router_ = "near";
+  enqueue("t=1");
+  run(Far::kAnswers, 2000);
+  enqueue("t=1");
+  run(Far::kStalls, 3000);
+  run(Far::kAnswers, 500);
+  EXPECT_THAT(received_, ElementsAre("t=1", "t=1"));
+}
+
+TEST_F(PublisherTest, ALongOutageIsReportedWithoutWaiting) {
+  enqueue("t=1");
+  run(Far::kIsDown, 10);
+  EXPECT_EQ(published_partly(), 1U);
+}
+
+TEST_F(PublisherTest, TheWaitIsLimitedAndEndsBeforeADeadline) {
+  enqueue("t=1");
+  run(Far::kStalls, 5200);
+  EXPECT_EQ(published_partly(), 1U);
+  RecordOptions options;
+  options.deadline_ns = world_.now_ns + kNsPerSecond;
+  const auto publication = publisher_.publish({"t=2"}, std::move(options), world_.now_ns);
+  run(Far::kStalls, 200);
+  EXPECT_THAT(publication->silent_routers, ElementsAre("far"));
+}
+
+}  // namespace
+}  // namespace sluice::agentlib::publisher_test
