@@ -71,22 +71,20 @@ void Sender::begin_waiting() {
   }
 }
 
-bool Sender::is_behind_leader(const Outgoing& message) const noexcept {
-  const auto lane = lanes_.find(message.sequence());
-  return lane != lanes_.end() && lane->second.leader->precedes(message);
-}
-
-// A message that begins again after its receiver's restart can precede the leader, and passes it.
-void Sender::enter_lane(Outgoing& message) {
-  Lane& lane = lanes_[message.sequence()];
-  if (lane.leader == nullptr) {
-    lane.leader = &message;
-    message.is_leader = true;
-  } else if (lane.leader->precedes(message)) {
-    message.queued = true;
-    lane.behind.push_in_order(
-        &message, [](const Outgoing* one, const Outgoing* other) { return one->precedes(*other); });
+// Returns false if the message now waits behind the leader. One that has begun never waits, and
+// neither does one that precedes the leader, as it can after its receiver's restart.
+[[gnu::noinline]] bool Sender::pass_lane(Outgoing& message, bool is_last_piece) {
+  const auto at = lanes_.find(message.sequence());
+  if (at == lanes_.end()) {
+    message.is_leader = !is_last_piece;
+    if (message.is_leader) lanes_[message.sequence()].leader = &message;
+    return true;
   }
+  if (message.sent != 0 || message.precedes(*at->second.leader)) return true;
+  message.queued = true;
+  at->second.behind.push_in_order(
+      &message, [](const Outgoing* one, const Outgoing* other) { return one->precedes(*other); });
+  return false;
 }
 
 void Sender::leave_lane(Outgoing& message) {
@@ -108,7 +106,7 @@ std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_
   if (to_sound_.message != nullptr) return sound(now_ns);
   if (!may_send()) return std::nullopt;
   most = std::min(most, size_.most(now_ns) - head_bytes_);
-  begin_waiting();
+  if (!waiting_.empty()) begin_waiting();
   while (!ready_.empty()) {
     Outgoing& message = *ready_.pop();
     message.queued = false;
@@ -129,13 +127,12 @@ std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_
     const Range piece{message.next,
                       message.next + std::min(message.payload.size() - message.next, room)};
     if (message.is_ordered) {
-      if (must_wait(message)) {
-        enter_lane(message);
-        continue;
-      }
       const bool is_last = piece.to == message.payload.size();
-      if (message.sent == 0 && !is_last) enter_lane(message);
-      if (message.is_leader && is_last) leave_lane(message);
+      if (message.is_leader) {
+        if (is_last) leave_lane(message);
+      } else if (!lanes_.empty() || (!is_last && !ready_.empty())) {  // It has competitors.
+        if (!pass_lane(message, is_last)) continue;
+      }
     }
     message.next = piece.to;
     return send(message, piece, now_ns);
@@ -157,7 +154,8 @@ bool Sender::has_follower(const Piece& first, std::uint32_t used, std::uint32_t 
   const Outgoing& next = *ready_.front();
   return next.sent == 0 && next.hold_ns <= now_ns && is_plain(next) && is_plain(head) &&
          !first.is_repeated && first.bytes.to - first.bytes.from == head.payload.size() &&
-         next.priority == head.priority && next.key == head.key && !must_wait(next) &&
+         next.priority == head.priority && next.key == head.key &&
+         (lanes_.empty() || !next.is_ordered || next.is_leader) &&
          std::uint64_t{used} + sizeof(Frame) + next.payload.size() <=
              std::min(most, size_.most(now_ns) - head_bytes_);
 }

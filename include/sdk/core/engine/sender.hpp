@@ -213,11 +213,7 @@ class Sender {
   }
   void queue(Outgoing& message);
   void begin_waiting();
-  bool must_wait(const Outgoing& message) const noexcept {
-    return message.is_ordered && message.sent == 0 && !lanes_.empty() && is_behind_leader(message);
-  }
-  bool is_behind_leader(const Outgoing& message) const noexcept;
-  void enter_lane(Outgoing& message);
+  bool pass_lane(Outgoing& message, bool is_last_piece);
   void leave_lane(Outgoing& message);
   void begin_again_if_missing(Outgoing& message);
   Piece send(Outgoing& message, Range bytes, std::uint64_t now_ns);
