@@ -125,7 +125,7 @@ std::string Engine::cause_of(const Call& call) const {
   const bool is_sent = call.is<AwaitingReply>() && !call.upload;
   std::uint32_t too_long = call.peer() == nullptr ? 0 : call.peer()->sender.size().blocked();
   if (call.attempts.notice == NoticeReason::kTooBig && too_big_bytes_ <= PathSize::kLeast) {
-    too_long = too_big_bytes_;
+    too_long = PathSize::kLeast;  // The latest notice may be about the remainder of a piece.
   }
   if (too_long != 0 && !is_sent) {
     return "datagrams of " + std::to_string(too_long) +

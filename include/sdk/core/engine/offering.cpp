@@ -65,6 +65,8 @@ void Engine::offer(Call& call, std::uint64_t now_ns) {
     // Such programs reply to an echo request.
     if (Peer* peer = find_peer(call.options.to.id)) {
       peer->echo_now = peer->incarnation == 0;
+      // A probe makes first contact on a path that drops the payload of offers.
+      peer->probe_now |= peer->incarnation == 0 && sealing_.mode == Seal::kOff;
       schedule(*peer);
     }
   }

@@ -49,6 +49,7 @@ class EngineTest : public ::testing::Test {
 };
 
 TEST_F(EngineTest, ARequestAndItsReplyAreTwoDatagrams) {
+  world_.introduce(a_, b_);
   const auto id = call(a_, to(b_), "question");
   const auto request = next(b_);
   ASSERT_TRUE(request);
@@ -446,6 +447,7 @@ TEST_F(EngineTest, RepliesThatNobodyAcknowledgesKeepNewRequestsOut) {
 
 TEST_F(EngineTest, RequestsCancelledBeforeTheyAreFetchedAreNeverSeenAndCount) {
   world_.start(b_, {.max_waiting = 2});
+  world_.introduce(a_, b_);
   for (int i = 0; i < 2; ++i)
     world_[a_].cancel(call(a_, to(b_), "never mind"), world_.now_ns);
   const std::uint64_t until = world_.now_ns + kNsPerSecond;

@@ -90,6 +90,9 @@ TEST_F(SealedInput, ASecondHostWithTheAgentsAddress) {
   EngineOptions options = web_.driver.engine().options();
   options.incarnation += 1;
   Engine forger(options);
+  const Datagram::Head overheard =
+      pay_.driver.engine().head_for(web_.id, FrameKind::kAccept, now_ns);
+  forger.input(std::as_bytes(std::span(&overheard, 1)), now_ns);
   for (const std::uint32_t flags : {+SLUICE_REPEATABLE, 0})
     forger.submit({.to = target_of(flags != 0 ? "@pay" : "acme/prod/pay/1"), .flags = flags},
                   now_ns);

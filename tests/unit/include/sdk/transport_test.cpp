@@ -204,6 +204,17 @@ TEST_F(Transport, FirstRequestsToALeavingAgentWaitForItsNextProcess) {
   EXPECT_EQ(run().replies, 2U);
 }
 
+TEST_F(Transport, AMirrorRuleDeliversOneCopyOfAFirstRequest) {
+  record();
+  ask(to(b_), 0);
+  ASSERT_TRUE(world_.next(b_, kNsPerSecond));
+  for (auto [envelope, frame] : std::exchange(sent_, {})) {
+    envelope.flags = message_flag::kCapability;
+    give(c_, envelope, frame);
+  }
+  EXPECT_EQ(world_[c_].waiting(), 1U);
+}
+
 TEST_F(Transport, AProgramWithoutTheLibraryGetsThePayloadInTheFirstDatagram) {
   std::string first;
   world_.watch = [&](const std::string& datagram) { first = datagram; };
@@ -216,7 +227,9 @@ TEST_F(Transport, AProgramWithoutTheLibraryGetsThePayloadInTheFirstDatagram) {
 TEST_F(Transport, TheFirstAcknowledgementCountsHoweverLateItIs) {
   for (const std::uint64_t ms : {100, 520, 2000}) {
     world_.weather().delay_ns = ms * kNsPerMs / 2;
-    world_[a_].submit({.to = to(world_.add())}, world_.now_ns);
+    const std::size_t receiver = world_.add();
+    world_.introduce(a_, receiver);
+    world_[a_].submit({.to = to(receiver)}, world_.now_ns);
     world_.flush(a_);
     const std::uint64_t start_ns = world_.now_ns;
     const auto event = world_.next(a_, 60 * kNsPerSecond);
@@ -455,6 +468,8 @@ TEST_F(Transport, TheEarlierProgramAnswersAgainWhenItHasTheRegistrationBack) {
 }
 
 TEST_F(Transport, TheEarlierProgramIsHeardAgainThoughTheOtherOnesClockWasAhead) {
+  world_.introduce(a_, b_);
+  idle(kNsPerMs);
   double_b(20 * kNsPerSecond);
   world_[b_].submit({.to = to(a_)}, world_.now_ns);
   world_.flush(b_);
@@ -523,13 +538,16 @@ TEST_F(Transport, AllThatTheLaterProgramHasRefusedGoesToItAtOnce) {
 }
 
 TEST_F(Transport, ARefusalOfACopyDoesNotSayThatTheMessageNeverArrived) {
+  world_.introduce(a_, b_);
   world_.loses = [this](const std::string& datagram) {
     return load<Envelope>(datagram.data()).source == world_.id(b_);
   };
   ask(to(b_), 10);
   ASSERT_TRUE(world_.next(b_, kNsPerMs));
   world_.loses = nullptr;
+  const std::uint64_t incarnation = world_[b_].options().incarnation;
   world_.start(b_);
+  world_[b_].options().incarnation = incarnation;  // It has only forgotten the sender.
   world_[b_].options().epoch_ns += 3600 * kNsPerSecond;
   const Outcome outcome = run();
   ASSERT_EQ(outcome.failures.size(), 1u);

@@ -52,6 +52,7 @@ std::string row(std::string_view name, const std::string& bytes) {
 class Recorder {
  public:
   Recorder() {
+    world_.introduce(a_, b_);
     world_.watch = [this](const std::string& bytes) { sent_.push_back(bytes); };
   }
 

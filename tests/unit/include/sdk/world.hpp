@@ -69,6 +69,14 @@ class World {
     agents_[index].next_ns = kNever;
     flush(index);
   }
+  // Completes the first contact between two idle agents, in no time and outside the network.
+  void introduce(std::size_t one, std::size_t other) {
+    (*this)[one].probe(id(other), now_ns);
+    for (const auto& [from, to] : {std::pair(one, other), std::pair(other, one)}) {
+      for (Datagram out; (*this)[from].output(out, now_ns);)
+        (*this)[to].input(std::as_bytes(std::span(&out.head, 1)), now_ns);
+    }
+  }
   void offer(std::size_t agent, const Id& capability) { members_[capability].push_back(agent); }
   void forget(std::size_t agent) { by_id_.erase(id(agent)); }
   void withdraw(std::size_t agent, const Id& capability) {
