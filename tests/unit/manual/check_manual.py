@@ -34,8 +34,8 @@ from dataclasses import dataclass, field
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 PAGES = "config/manual"
 INDEX = f"{PAGES}/index.md"
-METRICS = f"{PAGES}/metrics.md"
-GATEWAY = f"{PAGES}/gateway-protocol.md"  # explains the gateway's refusals
+METRICS = f"{PAGES}/generated/metrics.md"
+GATEWAY = f"{PAGES}/protocols/gateway.md"  # explains the gateway's refusals
 ALERTS = "config/deploy/monitoring/prometheus-alerts.yml"  # their texts name commands and keys, too
 C_INTERFACE = (ROOT / "include/sluice/agent.h").read_text(encoding="utf-8")
 FOLDERS = ("config", "controlplane", "dataplane", "include", "perf", "scripts", "tests", ".ci")
@@ -233,7 +233,7 @@ def check_links(page: Page, known: Known) -> Iterator[Problem]:
             file = (directory / path).resolve() if path else ROOT / page.name
             if not file.exists():
                 yield number, f"link: there is no {target}"
-            elif page.name.startswith(PAGES) and file.parent != ROOT / PAGES:
+            elif page.name.startswith(PAGES) and not file.is_relative_to(ROOT / PAGES):
                 yield number, f"link: {target} is outside the manual, which is installed alone"
             elif anchor and anchor not in anchors(read(file)):
                 yield number, f"anchor: {path or page.name} has no heading #{anchor}"
@@ -461,7 +461,7 @@ def product_files() -> Iterator[str]:
         for directory, inner, files in os.walk(ROOT / folder):
             inner[:] = sorted(name for name in inner if name not in GENERATED and not name.endswith(".egg-info"))
             here = pathlib.Path(directory).relative_to(ROOT)
-            if str(here) != PAGES:
+            if not here.is_relative_to(PAGES):
                 yield from (str(here / name) for name in sorted(files))
 
 
@@ -486,7 +486,7 @@ def unlinked(text: str, targets: list[str]) -> list[str]:
 
 def check_tree(known: Known) -> list[str]:
     product = list(product_files())
-    pages = sorted(path.name for path in (ROOT / PAGES).glob("*.md"))
+    pages = sorted(str(path.relative_to(ROOT / PAGES)) for path in (ROOT / PAGES).rglob("*.md"))
     readmes = ["README.md", "perf/README.md", *(name for name in product if name.endswith("/README.md"))]
     texts = {name: read(ROOT / name) for name in [*readmes, *(f"{PAGES}/{page}" for page in pages), ALERTS]}
     problems = list(check([take_apart(name, text) for name, text in texts.items()], known))
