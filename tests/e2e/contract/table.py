@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from world import HERE, WAYS
 
-CONTRACT = HERE.parents[2] / "config/manual/guarantees.md"
+CONTRACT = HERE.parents[2] / "config/manual/reference/guarantees.md"
 ROWS = []
 
 
@@ -38,16 +38,13 @@ def row(*sentences, **options):
 
 def gaps(contract, rows):
     """Yields what keeps these rows from covering this text."""
-    promises, _, exceptions = contract.partition("## Exceptions")
-    sentences = {int(number) for number in re.findall(r"^(\d+)\. ", promises, re.M)}
+    texts = {int(number): text for number, text in re.findall(r"^(\d+)\. (.*\n?(?: .*\n?)*)", contract, re.M)}
+    sentences = set(texts)
     tested = {number for each in rows for number in each.sentences}
     yield from (f"sentence {number} has no row" for number in sorted(sentences - tested))
     yield from (f"there is no sentence {number}" for number in sorted(tested - sentences))
-    # An exception begins with the numbers of its sentences, or else has them in its text.
-    named = [(re.findall(r"\d+", head[1] if (head := re.match(r"\*\*(.*?):\*\*", text)) else text), text)
-             for text in re.split(r"^- ", exceptions, flags=re.M)]
     for each in rows:
         for way in {*each.no_caller, *each.no_server}:
             for number in each.sentences:
-                if not any(str(number) in numbers and re.search(WAYS[way].term, text) for numbers, text in named):
+                if not re.search(WAYS[way].term, texts.get(number, "").partition("*Exception:*")[2]):
                     yield f"{each.name} leaves out {way}, but no exception to sentence {number} names that way"
