@@ -20,7 +20,19 @@ void extend_search_path(Variables& variables, const char* name, const Words& dir
   if (path != before) variables.emplace_back(name, path);
 }
 
+// Resolves one of the links that Meson creates beside the command and does not install. Returns an
+// empty string if there is no such link.
+std::string linked_directory(const char* link) {
+  std::error_code error;
+  const auto own = std::filesystem::read_symlink("/proc/self/exe", error).parent_path();
+  return std::filesystem::canonical(own / link, error);
+}
+
 }  // namespace
+
+bool runs_in_build_tree() {
+  return !linked_directory("sdk-python").empty();
+}
 
 std::string find_command(const std::string& name) {
   std::string found = find_program(name);
@@ -39,13 +51,10 @@ Variables with_search_paths(Variables variables) {
   // An unset PATH stands for the system's default, which must not be replaced.
   if (!variable("PATH").empty()) extend_search_path(variables, "PATH", programs);
 
-  // Meson creates these links beside the command, and does not install them.
-  std::error_code error;
-  const fs::path own = fs::read_symlink("/proc/self/exe", error).parent_path();
   for (const auto& [name, link] :
        {std::pair{"PYTHONPATH", "sdk-python"}, std::pair{"LD_LIBRARY_PATH", "sdk-library"}}) {
-    const fs::path directory = fs::canonical(own / link, error);
-    if (!error) extend_search_path(variables, name, {directory.string()});
+    const std::string directory = linked_directory(link);
+    if (!directory.empty()) extend_search_path(variables, name, {directory});
   }
   return variables;
 }

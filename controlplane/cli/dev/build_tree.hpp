@@ -8,6 +8,9 @@
 
 namespace sluice::cli::dev {
 
+// Returns whether this command runs from the build directory of a clone.
+bool runs_in_build_tree();
+
 // Searches PATH, and for Sluice's own commands also the build directory. Returns an empty string
 // if there is no such program.
 std::string find_command(const std::string& name);

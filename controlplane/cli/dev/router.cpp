@@ -8,6 +8,7 @@
 
 #include "config/os/check_run.hpp"
 #include "config/os/private_file.hpp"
+#include "controlplane/cli/dev/build_tree.hpp"
 #include "controlplane/cli/dev/files.hpp"
 #include "controlplane/cli/setup/configuration.hpp"
 #include "controlplane/cli/shell/client.hpp"
@@ -124,8 +125,9 @@ class Starter {
 
 Status check_installed(const std::string& program, std::string_view package) {
   if (::access(config::path_of_program(program).c_str(), X_OK) == 0) return {};
-  return fail(ErrorCode::kNotFound,
-              fmt::format("{} is missing; install the package {}", program, package));
+  const std::string remedy = runs_in_build_tree() ? "build it with 'scripts/quickstart --all'"
+                                                  : fmt::format("install the package {}", package);
+  return fail(ErrorCode::kNotFound, fmt::format("{} is missing; {}", program, remedy));
 }
 
 Result<std::string> create_pass(const config::Config& config, const std::string& name) {

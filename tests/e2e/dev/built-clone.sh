@@ -42,6 +42,18 @@ check "and adds nothing twice" not grep PATH <<<"$(sluice dev --env)"
 start greet /usr/bin/python3 -m sluice run "$source_root/include/sdk/examples/greet.py"
 is "the example runs after --env" "$(sluice ask @greet --data Ada --wait 60)" 'Hello, Ada'
 
+# This build directory has only the programs of the plain quickstart.
+mkdir "$work/plain"
+cp "$sluice" "$work/plain"
+ln -s "${sluice%/*}"/{console-pages,sdk-python} "$work/plain"
+for name in dataplane controlplane rules; do ln -s "$(program "sluice-$name")" "$work/plain"; done
+start plain "$work/plain/sluice" dev -- sluice job submit @dev/echo --data x --wait 60
+for name in gateway jobs; do
+  check "sluice dev names the option that builds sluice-$name" \
+    wait_for logged plain "sluice-$name is missing; build it with 'scripts/quickstart --all'"
+done
+stop plain
+
 mkdir -p "$work/venv/bin"
 printf '#!/bin/sh\necho "$@"\nexit 7\n' >"$work/venv/bin/python3"
 chmod +x "$work/venv/bin/python3"
