@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "config/schema/table.hpp"
+#include "config/schema/table_gateway.hpp"
 #include "sluice/base/edit_distance.hpp"
 
 namespace sluice::config {
@@ -67,6 +68,7 @@ KeyInfo info_of(const Key<S, T>& key, const Shared& shared) {
   KeyInfo info{.name = key.name,
                .kind = Element<T>::kIsList ? KeyInfo::Kind::kValues : KeyInfo::Kind::kValue,
                .help = rule.help,
+               .details = rule.details,
                .allowed = allowed(rule, kDefaults.*key.member),
                .words = words_in(allowed(rule, Single{})),
                .fallback = default_of(rule, kDefaults.*key.member),
@@ -122,6 +124,11 @@ const KeyInfo* KeyInfo::find(std::string_view key) const noexcept {
 
 const KeyInfo& all_keys() {
   static const KeyInfo kAll{.keys = infos_of(kConfigKeys, {})};
+  return kAll;
+}
+
+const KeyInfo& all_gateway_keys() {
+  static const KeyInfo kAll{.keys = infos_of(kGatewayFileKeys, {})};
   return kAll;
 }
 

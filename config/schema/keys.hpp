@@ -21,6 +21,7 @@ struct KeyInfo {
   std::string_view name;
   Kind kind = Kind::kSection;
   std::string_view help;
+  std::string_view details;
   std::string allowed;             // "a whole number from 4 to 64"
   std::vector<std::string> words;  // allowed words, for completion; empty: any value or a number
   std::string fallback;            // the default; empty: none
@@ -40,6 +41,8 @@ struct KeyInfo {
 
 // The whole document, as a section that contains all others.
 const KeyInfo& all_keys();
+// The same for gateway.yaml (table_gateway.hpp).
+const KeyInfo& all_gateway_keys();
 
 // Returns the known name that is most similar to the misspelt one; empty if none is similar.
 std::string_view nearest_key(std::string_view name, const std::vector<std::string_view>& known);

@@ -1,8 +1,9 @@
-// Generates the manual page sluice.yaml(5) from the table, so that it always agrees with what the
-// reader accepts.
+// Generates sluice.yaml(5) and the settings of sluice-gateway(8) from the tables, so that they
+// always agree with what the reader accepts.
+#include "config/schema/man.hpp"
+
 #include <fmt/format.h>
 
-#include "config/schema/keys.hpp"
 #include "sluice/base/roff.hpp"
 
 namespace sluice::config {
@@ -23,8 +24,9 @@ void describe(std::string& out, const std::string& prefix, const KeyInfo& key) {
     out += fmt::format(fmt::runtime(form), roff(name + "[]"), roff(key.help));
     return describe_keys(out, name + "[].", key.keys);
   }
-  out += fmt::format(".TP\n.B {}\n{}\n.br\n", roff(name), roff(key.help));
-  out += roff(fmt::format("Value: {}.", key.allowed)) + "\n.br\n";
+  out += fmt::format(".TP\n.B {}\n{}\n", roff(name), roff(key.help));
+  if (!key.details.empty()) out += roff(key.details) + "\n";
+  out += ".br\n" + roff(fmt::format("Value: {}.", key.allowed)) + "\n.br\n";
   out +=
       key.fallback.empty() ? "Required.\n" : roff(fmt::format("Default: {}.", key.fallback)) + "\n";
   out +=
@@ -102,10 +104,14 @@ or share/doc/sluice/manual below another prefix.
 
 }  // namespace
 
+std::string man_settings(const KeyInfo& document) {
+  std::string out;
+  describe_keys(out, {}, document.keys);
+  return out;
+}
+
 std::string man_page() {
-  std::string out(kHead);
-  describe_keys(out, {}, all_keys().keys);
-  return out += kTail;
+  return fmt::format("{}{}{}", kHead, man_settings(all_keys()), kTail);
 }
 
 }  // namespace sluice::config

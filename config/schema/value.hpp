@@ -57,6 +57,7 @@ struct Rule {
   bool omit_empty = false;         // not shown when empty; for keys that exclude each other
   bool network = false;            // a prefix is that of a route, so it may be 0.0.0.0/0
   std::string_view fallback;       // describes a default that depends on other values
+  std::string_view details;        // continues `help` in the manual and the man page
 };
 
 // The key that is being read, and the report for its errors.

@@ -47,7 +47,8 @@ sluice_gateway = executable('sluice-gateway',
                  version_dep],
   override_options: grouped, link_whole: processor_check, install: true, install_dir: get_option('sbindir'))
 
-install_man('../../config/deploy/man/sluice-gateway.8')
+custom_target('sluice-gateway.8', input: '../../config/deploy/man/sluice-gateway.8.in', output: 'sluice-gateway.8',
+  command: [config_man, '@INPUT@'], capture: true, install: true, install_dir: get_option('mandir') / 'man8')
 configure_file(input: '../../config/deploy/systemd/sluice-gateway.service', output: 'sluice-gateway.service',
   configuration: {'sbindir': get_option('prefix') / get_option('sbindir')},
   install: true, install_dir: get_option('prefix') / 'lib' / 'systemd' / 'system')

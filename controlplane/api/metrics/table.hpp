@@ -27,8 +27,8 @@ inline constexpr PortRow kPortRows[] = {
     {"sluice_port_received_messages_total", "Frames addressed to the message port",
      &link::PortCounters::messages},
     {"sluice_port_general_path_messages_total",
-     "Received messages that took the slower general path; absent with a dataplane of 0.2.0 or "
-     "older",
+     "Received messages that took the slower general path; absent if the dataplane is too old to "
+     "report it",
      &link::PortCounters::general},
     {"sluice_port_received_probes_total",
      "Link probes received from other routers; they do not count as messages",
@@ -44,7 +44,7 @@ inline constexpr PortRow kPortRows[] = {
      &link::PortCounters::load_reports},
     {"sluice_port_host_frames_total", "Frames passed to the kernel", &link::PortCounters::to_host},
     {"sluice_port_host_dropped_frames_total",
-     "Frames for the kernel that were dropped because its queue was full",
+     "Frames for the kernel that were dropped because its queue was full or their VLAN was wrong",
      &link::PortCounters::to_host_dropped},
     {"sluice_port_released_messages_total", "Messages released from the hold queue",
      &link::PortCounters::released},
@@ -58,7 +58,8 @@ inline constexpr PortRow kPortRows[] = {
      &link::PortCounters::held},
     {"sluice_port_punted_messages_total", "Messages passed to the control plane",
      &link::PortCounters::punted},
-    {"sluice_port_answered_messages_total", "Echo requests answered by the router",
+    {"sluice_port_answered_messages_total",
+     "Echo requests, heartbeats and call reports that the dataplane answered itself",
      &link::PortCounters::answered},
     {"sluice_port_notices_total", "Notices sent back to senders", &link::PortCounters::notices},
     {"sluice_port_limited_notices_total", "Notices not sent because of the rate limit",
@@ -119,8 +120,8 @@ inline constexpr CoreTimeRow kCoreTimeRows[] = {
 
 inline constexpr const char* kLibraryLookupsName = "sluice_table_library_lookups";
 inline constexpr const char* kLibraryLookupsHelp =
-    "1 if route look-ups have fallen back to DPDK's own, which are slower; absent with a dataplane "
-    "of 0.2.0 or older";
+    "1 if route look-ups have fallen back to DPDK's own, which are slower; absent if the dataplane "
+    "is too old to report it";
 
 // Metrics of the whole dataplane; present once a dataplane has been connected.
 struct TableRow {

@@ -1,4 +1,5 @@
 // What an operator can do about each drop reason. Commands stand between backticks.
+// `sluice drops`, the console and the manual's generated/drop-reasons.md show these texts.
 #include "controlplane/api/services/convert.hpp"
 
 namespace sluice::controlplane {
@@ -6,15 +7,17 @@ namespace sluice::controlplane {
 std::string_view remedy_for(DropReason reason) noexcept {
   switch (reason) {
     case DropReason::kTruncated:
-    case DropReason::kBadIpHeader:
     case DropReason::kBadUdpLength:
     case DropReason::kBadHeaderLength:
     case DropReason::kBadPayloadLength:
     case DropReason::kUnknownType:
     case DropReason::kReservedBits:
       return "correct the program that sends these messages; `sluice trace` shows the next one";
+    case DropReason::kBadIpHeader:
+      return "correct the program that sends these messages, which must not use IPv4 options "
+             "either; `sluice trace` shows the next one";
     case DropReason::kChained:
-      return "keep messages below ports[].mtu";
+      return "keep messages within ports[].mtu";
     case DropReason::kBadIpChecksum:
       return "check the cable and the sender";
     case DropReason::kFragment:
@@ -24,11 +27,13 @@ std::string_view remedy_for(DropReason reason) noexcept {
     case DropReason::kBadVersion:
       return "correct the sender, or find out what else sends to the message port";
     case DropReason::kHopLimit:
-      return "look for a loop between peers: `sluice peer list` on each router";
+      return "look for a loop between peers: `sluice peer list` on each router. `sluice ping "
+             "--route` also causes a few of these drops";
     case DropReason::kExpired:
       return "compare the clocks of sender and router, or allow a longer lifetime";
     case DropReason::kTypeNotAllowed:
-      return "correct the sender; load reports need ports[].source-guard";
+      return "correct the sender, which may also have addressed this type to the router itself; "
+             "load reports need ports[].source-guard";
     case DropReason::kSourceDenied:
       return "let the agent register first and send from the same socket; the log names it "
              "(event=source_denied). A port that leads to other routers needs `routers: true`";
@@ -42,7 +47,8 @@ std::string_view remedy_for(DropReason reason) noexcept {
              "tenants[].rate and tenants[].burst";
     case DropReason::kUnknownDestination:
       return "start the agent, or correct the name that the sender uses; `sluice service list` "
-             "shows the missing services and their callers";
+             "shows the missing services and their callers. Either a recent lookup of the id "
+             "failed, or a message to a capability lacks that flag in its envelope";
     case DropReason::kHoldFull:
       return "start the agent that the messages wait for, which `sluice service list` names, or "
              "raise hold.per-id and hold.total";
@@ -50,8 +56,8 @@ std::string_view remedy_for(DropReason reason) noexcept {
       return "start the agent, or correct the name that the sender uses; `sluice service list` "
              "shows the missing services. For agents that start late, raise hold.time-ms";
     case DropReason::kUnreachable:
-      return "`sluice agent show NAME` shows the agent's endpoint and state; for agents of other "
-             "routers: `sluice cluster check`";
+      return "`sluice agent show NAME` shows the agent's state and its IP address, to which the "
+             "router needs a route; for agents of other routers: `sluice cluster check`";
     case DropReason::kAdjacencyDown:
       return "`sluice neighbor list` shows the host that is not responding, `sluice cluster check` "
              "the router";
@@ -59,7 +65,8 @@ std::string_view remedy_for(DropReason reason) noexcept {
       return "restore the link or enable the port; `sluice port list` shows the port";
     case DropReason::kEmptyGroup:
       return "start a replica; `sluice service list` names the address, and `sluice capability "
-             "explain ADDRESS` says why none can be chosen";
+             "explain ADDRESS` says why none can be chosen for this sender. The last replica at "
+             "this router may also have just left";
     case DropReason::kTooBig:
       return "send smaller messages, or raise ports[].mtu";
     case DropReason::kEgressFull:

@@ -4,11 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include <cstdlib>
-#include <fstream>
-#include <sstream>
-
-#include "tests/support/source_tree.hpp"
+#include "tests/support/generated_text.hpp"
 #include "tests/unit/dataplane/gateway/clients.hpp"
 
 namespace sluice::gateway::toy::metrics_test {
@@ -38,29 +34,13 @@ TEST(GatewayMetrics, AreOnlyAtTheirOwnPort) {
 }
 
 TEST(GatewayMetrics, AreListedInTheManual) {
-  constexpr std::string_view kWriteAnew = "SLUICE_UPDATE_GOLDEN=1 scripts/test gateway";
-  const std::string path = test::source_path("config/manual/metrics.md");
-  std::ostringstream file;
-  file << std::ifstream(path).rdbuf();
-  const std::string page = file.str();
-  const std::string mark =
-      fmt::format("<!-- This table is made from the code: {} -->\n", kWriteAnew);
-  const std::size_t at = page.find(mark);
-  const std::size_t end = page.find("\n## ", at);
-  ASSERT_NE(end, std::string::npos) << path << " lacks a heading behind the line " << mark;
-  std::string made =
-      page.substr(0, at) + mark + "\n| Metric | Type | Labels | Meaning |\n|---|---|---|---|\n";
+  std::string made = "\n| Metric | Type | Labels | Meaning |\n|---|---|---|---|\n";
   for (const Metric& metric : all_metrics()) {
     made += fmt::format("| `{}` | {} | {} | {} |\n", metric.name, metric.type(),
                         metric.value == nullptr ? "reason" : "",
                         metric.help.substr(0, metric.help.rfind('.')));
   }
-  made += page.substr(end);
-  if (std::getenv("SLUICE_UPDATE_GOLDEN") != nullptr) {
-    ASSERT_TRUE(std::ofstream(path) << made << std::flush) << "cannot write " << path;
-    return;
-  }
-  EXPECT_TRUE(page == made) << path << " is out of date. Write it anew: " << kWriteAnew;
+  test::expect_generated("config/manual/generated/metrics.md", "gateway", made, "\n## ");
 }
 
 }  // namespace

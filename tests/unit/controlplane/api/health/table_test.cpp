@@ -19,6 +19,7 @@
 #include "config/os/check_run.hpp"
 #include "config/os/read_file.hpp"
 #include "controlplane/api/metrics/metrics.hpp"
+#include "tests/support/generated_text.hpp"
 #include "tests/support/source_tree.hpp"
 #include "tests/unit/controlplane/api/health/alert_rules.hpp"
 #include "tests/unit/controlplane/api/health/causes.hpp"
@@ -26,7 +27,6 @@
 namespace sluice::health::table_test {
 namespace {
 
-constexpr std::string_view kWriteAnew = "SLUICE_UPDATE_GOLDEN=1 scripts/test metrics";
 constexpr const char* kAlerts = "config/deploy/monitoring/prometheus-alerts.yml";
 constexpr unsigned kSeconds = 9;  // the tenth is for the time between two samples
 
@@ -39,19 +39,6 @@ std::string names_of(const Findings& findings) {
   for (const Finding& finding : findings)
     names += (names.empty() ? "" : " ") + finding.name;
   return names;
-}
-
-// Compares what follows the line that names kWriteAnew.
-void expect_end(const char* file, const std::string& end) {
-  const std::string text = text_of(file);
-  const std::size_t at = text.find('\n', text.find(kWriteAnew));
-  ASSERT_NE(at, std::string::npos) << file << " lacks a line with " << kWriteAnew;
-  const std::string made = text.substr(0, at + 1) + end;
-  if (std::getenv("SLUICE_UPDATE_GOLDEN") != nullptr) {
-    ASSERT_TRUE(std::ofstream(test::source_path(file)) << made << std::flush) << file;
-    return;
-  }
-  EXPECT_TRUE(text == made) << file << " is out of date. Write it anew: " << kWriteAnew;
 }
 
 TEST(Problems, EachComesAndGoesWithinTenSeconds) {
@@ -177,11 +164,11 @@ TEST(Problems, AreListedInTheManual) {
                          row.meaning, row.alert.name, row.alert.also.empty() ? "" : ", also if ",
                          row.alert.also_when);
   }
-  expect_end("config/manual/problems.md", table);
+  test::expect_generated("config/manual/generated/problems.md", "metrics", table);
 }
 
 TEST(Problems, MakeTheirAlerts) {
-  expect_end(kAlerts, alert_rules());
+  test::expect_generated(kAlerts, "metrics", alert_rules());
 }
 
 TEST(Problems, EachHasAnAlertAndEachAlertAProblem) {

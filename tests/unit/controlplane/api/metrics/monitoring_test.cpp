@@ -31,7 +31,8 @@ class Exported {
     // Another test keeps the manual's list of the gateway's metrics right.
     static const std::regex kOfGateway(R"(\| `(sluice_gateway_\w+)` \| \w+ \| (\w*) \|)");
     const std::string page =
-        config::read_file(test::source_path("config/manual/metrics.md"), 1 << 20).value_or("");
+        config::read_file(test::source_path("config/manual/generated/metrics.md"), 1 << 20)
+            .value_or("");
     for (const auto& row : matches(page, kOfGateway))
       metrics_[row[1]][row[2]] = {};
   }

@@ -4,19 +4,14 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <cstdlib>
-#include <fstream>
-#include <sstream>
 #include <string>
 #include <string_view>
 
-#include "tests/support/source_tree.hpp"
+#include "tests/support/generated_text.hpp"
 #include "tests/unit/controlplane/api/metrics/every_metric.hpp"
 
 namespace sluice::controlplane {
 namespace {
-
-constexpr std::string_view kWriteAnew = "SLUICE_UPDATE_GOLDEN=1 scripts/test metrics";
 
 // The word after "sluice_".
 std::string area_of(const std::string& name) {
@@ -58,19 +53,7 @@ std::string tables_by_area() {
 }
 
 TEST(MetricsPage, ListsWhatIsExported) {
-  const std::string path = test::source_path("config/manual/metrics.md");
-  std::ostringstream file;
-  file << std::ifstream(path).rdbuf();
-  const std::string page = file.str();
-  const std::string mark = fmt::format("<!-- The rest is made from the code: {} -->\n", kWriteAnew);
-  const std::size_t at = page.find(mark);
-  ASSERT_NE(at, std::string::npos) << path << " lacks the line " << mark;
-  const std::string made = page.substr(0, at) + mark + tables_by_area();
-  if (std::getenv("SLUICE_UPDATE_GOLDEN") != nullptr) {
-    ASSERT_TRUE(std::ofstream(path) << made << std::flush) << "cannot write " << path;
-    return;
-  }
-  EXPECT_TRUE(page == made) << path << " is out of date. Write it anew: " << kWriteAnew;
+  test::expect_generated("config/manual/generated/metrics.md", "metrics", tables_by_area());
 }
 
 }  // namespace
