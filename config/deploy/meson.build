@@ -1,5 +1,6 @@
 # What is installed beside the programs.
 subdir('man')
+subdir('manual')
 # systemd looks into lib/systemd/system of /usr/local and of /usr. The examples are for /etc/sluice/sluice.yaml and
 # /etc/logrotate.d/sluice.
 foreach unit : ['sluice-dataplane.service', 'sluice-controlplane.service', 'sluice-machine.service',

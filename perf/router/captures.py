@@ -1,6 +1,6 @@
 """Reads the captures that 'sluice loadtest pcap' writes, says whom they touch, and makes other ones of them.
 
-config/manual/wire-protocol.md has the layout of envelope and frame.
+config/manual/protocols/wire.md has the layout of envelope and frame.
 """
 import dataclasses
 import pathlib

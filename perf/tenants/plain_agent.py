@@ -1,4 +1,4 @@
-"""An agent without the library, as config/manual/wire-protocol.md describes it. It never repeats anything by itself."""
+"""An agent without the library, as config/manual/protocols/wire.md describes it. It never repeats a message."""
 
 import hashlib
 import hmac

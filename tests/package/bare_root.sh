@@ -47,7 +47,7 @@ apt_on bare / 'apt-get update' >"$work/apt.log" 2>&1
 power_off bare
 copy bare server
 power_on bare
-line=$(line_of install.md '# only the command')
+line=$(line_of appliance/install.md '# only the command')
 check "$line" apt_on bare /packages "$line"
 is "the command needs no router, driver or systemd" \
   "$(installed bare | grep -E '^(librte|dpdk|libhyperscan|systemd$|sluice)' | xargs)" sluice-cli
@@ -61,7 +61,7 @@ apt_on server / 'apt-get install --no-install-recommends systemd' >"$work/apt.lo
 power_off server
 
 # ---- Everything, first for development.
-everything=$(line_of install.md)
+everything=$(line_of appliance/install.md)
 machine_by router "$everything"
 is "it has all packages" "$(ours router)" "$(basename -a "$1"/*.deb | cut -d _ -f 1 | LC_ALL=C sort | xargs)"
 is "nothing runs" "$(running router)" ""
@@ -80,8 +80,8 @@ is "an ordinary user gets a reply under sluice dev" \
 check "setup makes a router" on router sluice setup --local --gateway
 start_echo router
 check "which answers by HTTP" wait_for 30 by_http router
-pasted=$(block console.md 'enable --now')
-check "the lines of console.md print a link" grep '#secret=' <(on router bash -ec "${pasted//sudo /}")
+pasted=$(block operate/monitoring.md 'enable --now')
+check "the lines of operate/monitoring.md print a link" grep '#secret=' <(on router bash -ec "${pasted//sudo /}")
 
 is "jobs are not enabled by their package" "$(on router systemctl is-enabled sluice-jobs)" disabled
 check "setup adds jobs" on router sluice setup --jobs
@@ -97,22 +97,22 @@ service_on() {
   echo "COMMAND=$3" >"$roots/$1/etc/sluice/agents/$2.env"
   on "$1" systemctl enable --quiet --now "sluice-agent@$2"
 }
-check "the lines for an agent as a service" on router bash -ec "$(block install.md 'sluice-agent@')"
+check "the lines for an agent as a service" on router bash -ec "$(block appliance/install.md 'sluice-agent@')"
 on router systemctl stop echo
 check "give one that answers at the local port" wait_for 30 by_http router
 agent=$(on router systemctl show --value -p MainPID sluice-agent@echo)
 check "as a dynamic user without capabilities" on router awk '/^Uid/ { user = $2 } /^CapBnd/ { may = $2 }
   END { exit !(user >= 61184 && user <= 65519 && may ~ /^0+$/) }' "/proc/$agent/status"
 
-machine_by host "$(line_of install.md '# agents')"
+machine_by host "$(line_of appliance/install.md '# agents')"
 check "a host of agents has the library and the unit" \
   on host sh -c 'python3 -c "import sluice._native" && systemctl cat sluice-agent@x'
 discard host
-machine_by host "$(line_of a2a.md)"
-check "the line of a2a.md gives its bridge" on host sluice-a2a --help
+machine_by host "$(line_of gateway/a2a.md)"
+check "the line of gateway/a2a.md gives its bridge" on host sluice-a2a --help
 discard host
 
-machine_by host "$(line_of install.md '# bridges')"
+machine_by host "$(line_of appliance/install.md '# bridges')"
 is "a host with only bridges has no router" "$(installed host | grep -cE '^(librte|sluice(-cli|-gateway)?$)')" 0
 check "sluice-bridge --serve runs sluice-a2a" \
   grep '^usage: sluice-a2a ' <(on host sluice-bridge --serve http://127.0.0.1:9000 --help)
@@ -140,13 +140,14 @@ wait "$call" || true
 is "and finishes its call" "$(<"$work/shouted")" HELLO
 wait_for 40 on host sh -c '[ "$(systemctl is-active sluice-agent@tools)" = inactive ]'
 on host systemctl start sluice-agent@tools
-# The lines of mcp-lists.md, with the pass from the router.
+# The lines of gateway/mcp.md, with the pass from the router.
 list_of() { echo "{\"mcpServers\": {\"$1\": {\"command\": \"/usr/share/sluice-bridge/example-mcp-server\"}}}"; }
 list_of first >"$roots/host/root/mcp.json"
 on router sluice pass create acme/prod/mcp --tenant 1 --file mcp.agent --offer 'mcp/*' --router ws://127.0.0.1:7680 \
   >"$work/out"
 install -m 600 "$roots/router/root/mcp.agent" "$roots/host/etc/sluice/agents/"
-check "the lines for a list of servers" on host bash -ec "$(block mcp-lists.md 'enable --now' | grep -v 'pass create')"
+check "the lines for a list of servers" \
+  on host bash -ec "$(block gateway/mcp.md 'enable --now' | grep -v 'pass create')"
 check "offer its server" wait_for 60 on router sluice agent resolve mcp/first
 list_of second >"$roots/host/etc/sluice/agents/mcp.json"
 check "and follow its changes" wait_for 60 on router sluice agent resolve mcp/second
@@ -160,7 +161,7 @@ cat >"$roots/router/root/mcp.json" <<'JSON'
 {"mcpServers": {"demo": {"command": "sh", "args": ["-c", "cp $0 ~/server && exec ~/server", "${SERVER}"]}}}
 JSON
 echo SERVER=/usr/share/sluice-bridge/example-mcp-server >"$roots/router/etc/sluice/agents/mcp.env"
-check "all lines for a list of servers" on router bash -ec "$(block mcp-lists.md 'enable --now')"
+check "all lines for a list of servers" on router bash -ec "$(block gateway/mcp.md 'enable --now')"
 check "give a tool that answers" \
   wait_for 60 shouts http://127.0.0.1:7680 "$(<"$roots/router/etc/sluice/first/gateway.pass")"
 is_listed() { grep '^demo: serving' <(on router sluice-bridge --list); }
@@ -201,9 +202,9 @@ is "and starts with it" "$(on router systemctl is-active sluice-{dataplane,contr
 discard router
 
 # ---- A restore, and the first tool.
-machine_by router "$(line_of backup.md)"
-check "the other lines of backup.md restore the router" \
-  enter router /packages /proc/self/ns/net bash -ec "$(block backup.md 'apt install' | tail -n +2)"
+machine_by router "$(line_of operate/backup-and-store.md)"
+check "the other lines of operate/backup-and-store.md restore the router" \
+  enter router /packages /proc/self/ns/net bash -ec "$(block operate/backup-and-store.md 'apt install' | tail -n +2)"
 power_off router
 power_on router
 cp -a "$work/first" "$roots/router/etc/sluice/"
@@ -212,10 +213,10 @@ check "which after a boot answers by HTTP, to the old credentials" wait_for 60 b
 is "and has the result of its job" "$(job_result)" stored
 discard router
 
-machine_by router "$(line_of mcp.md)"
+machine_by router "$(line_of gateway/mcp.md)"
 # The example server and curl stand in for the programs of npm.
-check "the other lines of mcp.md offer a server" on router bash -ec "$(block mcp.md 'apt install' |
-  sed '1d; /inspector/,$d; s#-- npx .* &#-- /usr/share/sluice-bridge/example-mcp-server >/tmp/log 2>\&1 \&#')"
+check "the other lines of gateway/mcp.md offer a server" on router bash -ec "$(block gateway/mcp.md 'apt install' |
+  sed '1d; s#-- npx .* &#-- /usr/share/sluice-bridge/example-mcp-server >/tmp/log 2>\&1 \&#')"
 check "whose tool answers" wait_for 60 shouts http://127.0.0.1:7680 "$(<"$roots/router/etc/sluice/first/gateway.pass")"
 discard router
 
@@ -231,7 +232,7 @@ else
     rm -r "$roots/old"
   done
 fi
-upgrade=$(line_of upgrading.md)
+upgrade=$(line_of operate/upgrading.md)
 machine_by router "$everything"
 # earlier FILES: the machine has these packages of the earlier release, and no others of ours.
 earlier() { apt_on router /packages/earlier "apt purge $(ours router); apt install $1" >"$work/apt.log" 2>&1; }
@@ -292,5 +293,6 @@ while read -r line; do
   [[ -z ${made_by[$line]:-} && $line != "$alone" && $line != "$upgrade" ]] || continue
   machine_by other "$line"
   discard other
-done < <(sed -n '/^apt install .*\.deb/ {s/ *#.*//; s#build-package/##g; p}' "$source_root/README.md" "$manual"/*.md)
+done < <(sed -n '/^apt install .*\.deb/ {s/ *#.*//; s#build-package/##g; p}' "$source_root/README.md" \
+  "$manual"/*/*.md)
 finish

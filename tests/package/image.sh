@@ -57,10 +57,10 @@ docker() {
     "${confined[@]}"
   fi
 }
-is "one command of the manual gives a reply" "$(eval "$(block containers.md 'docker run --rm')")" hello
+is "one command of the manual gives a reply" "$(eval "$(block start/containers.md 'docker run --rm')")" hello
 passes=()
 for start in first second; do
-  eval "$(block containers.md 'docker run -d')" >"$work/reply"
+  eval "$(block start/containers.md 'docker run -d')" >"$work/reply"
   is "three call a tool, at the $start start" "$(query '.result.content[0].text' "$work/reply")" hello
   passes+=("$(in_container router cat /tmp/sluice/dev/dev.key)" "$SLUICE_PASS")
   check "SIGTERM ends it" stop_container router

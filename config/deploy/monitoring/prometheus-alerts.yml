@@ -1,5 +1,5 @@
 # Alert rules of Prometheus for Sluice routers. The job that reads them must be called "sluice" in prometheus.yml.
-# Each belongs to problems that `sluice status` shows; the manual's page problems.md lists them.
+# Each belongs to problems that `sluice status` shows; the manual's page generated/problems.md lists them.
 groups:
   - name: sluice
     rules:

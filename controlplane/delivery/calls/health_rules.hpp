@@ -1,6 +1,6 @@
 // The rules that decide from recent outcomes whether a service or a replica is unhealthy. Each rule
 // has hysteresis: `was_active` says that it applied last time, and then half of its threshold is
-// enough. The manual's monitoring reference states the same rules. Pure functions; any thread.
+// enough. The page reference/call-statistics.md has the same rules. Pure functions; any thread.
 #pragma once
 
 #include <cstdint>

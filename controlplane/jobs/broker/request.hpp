@@ -1,5 +1,5 @@
-// Reads and checks a client's request (config/manual/jobs-protocol.md). The input is untrusted.
-// Plain values; any thread.
+// Reads and checks a client's request (config/manual/protocols/pubsub-and-jobs.md). The input is
+// untrusted. Plain values; any thread.
 #pragma once
 
 #include <job_parts.pb.h>

@@ -1,5 +1,5 @@
 // The gateway's metrics. One table gives the response at /metrics and the list in the manual's page
-// metrics.md, which a test writes. One thread.
+// generated/metrics.md, which a test writes. One thread.
 #pragma once
 
 #include <cstdint>

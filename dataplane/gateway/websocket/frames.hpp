@@ -1,4 +1,4 @@
-// The protocol sluice.1 of one WebSocket, as the page gateway-protocol.md describes it: a client's
+// The protocol sluice.1 of one WebSocket, as the page protocols/gateway.md describes it: a client's
 // agent with its calls, offers and credit. It takes the bytes of messages and the time, and has no
 // socket. All that the client sends is untrusted. One thread.
 #pragma once

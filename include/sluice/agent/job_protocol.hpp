@@ -1,4 +1,4 @@
-// The protocol between sluice-jobs and its clients, as config/manual/jobs-protocol.md specifies it.
+// The protocol between sluice-jobs and its clients (config/manual/protocols/pubsub-and-jobs.md).
 // A message is one line in URL query syntax, followed by the user's bytes. Any thread.
 #pragma once
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Holds every way of writing an agent to config/manual/guarantees.md: rows.py has the situations, ways/ the programs.
+# Holds every way of writing an agent to config/manual/reference/guarantees.md.
+# rows.py has the situations, ways/ the programs.
 # A row runs for each way as caller of the program in C, and as server for it. The runs take turns at a tenant in clear
 # and one that requires sealing, whose channels are renewed every 3 s. These words, as arguments or in SLUICE_CONTRACT,
 # choose other runs:

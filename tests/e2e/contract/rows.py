@@ -1,7 +1,7 @@
 """The table, for the sentences about a call: delivery, turns, deadlines and errors. rows_service.py has the others.
 
-A row names its sentences of config/manual/guarantees.md, and gets a Scene with a way for the caller and one for the
-server. The machine may be slow, so a row judges by order and counts, and by times only from below."""
+A row names its sentences of config/manual/reference/guarantees.md, and gets a Scene with a way for the caller and one
+for the server. The machine may be slow, so a row judges by order and counts, and by times only from below."""
 
 import asyncio
 import itertools

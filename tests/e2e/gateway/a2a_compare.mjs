@@ -1,6 +1,6 @@
 // a2a_compare.mjs DIRECT GATEWAY BRIDGE: makes the same calls at three addresses of one server of
 // tests/interop/a2a/server.mjs, with the variable PASS. Results, errors, statuses, types and extensions must be equal,
-// but for what config/manual/a2a-reference.md lists under "Differences from a direct connection".
+// but for what config/manual/gateway/a2a.md lists under "Differences from a direct connection".
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { SendMessageRequest, TaskPushNotificationConfig } from '@a2a-js/sdk';

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Two gateways behind nginx, with the configuration of config/manual/proxy.md: HTTP, events and the WebSocket. Then the
-# gateways, and two bridges each for MCP and A2A, are restarted in turn under load.
+# Two gateways behind nginx, with the configuration of config/manual/gateway/http.md: HTTP, events and the WebSocket.
+# Then the gateways, and two bridges each for MCP and A2A, are restarted in turn under load.
 # shellcheck disable=SC2317  # functions are called by name
 modules=$("$(dirname "$0")/../../../scripts/npm-modules" "$(dirname "$0")/../../support/npm") || exit 1
 sdk=$("$(dirname "$0")/../../../scripts/npm-modules" --sdk) || exit 1
@@ -21,7 +21,7 @@ start_gateway h 8081 plain 'behind-proxy: true' "url: $url"
   echo "daemon off; master_process off; pid nginx.pid; error_log stderr; events {} http { access_log off;"
   for kind in client_body proxy fastcgi uwsgi scgi; do echo "${kind}_temp_path $work/nginx-$kind;"; done
   # shellcheck disable=SC2016  # the marks of a block
-  sed -n '/^```nginx$/,/^```$/{/^```/!p}' "$source_root/config/manual/proxy.md" |
+  sed -n '/^```nginx$/,/^```$/{/^```/!p}' "$source_root/config/manual/gateway/http.md" |
     sed "s|10.0.0.1:7680|127.0.0.1:8080|; s|10.0.0.2:7680|127.0.0.1:8081|
       s|/etc/ssl/agents/fullchain.pem|gateway.crt|; s|/etc/ssl/agents/key.pem|gateway.key|"
   # What nginx does by itself: HTTP/1.0, and no upgrade.

@@ -1,6 +1,6 @@
 // mcp_direct.mjs URL NAME COMMAND...: each official client asks the server that the command starts, and then the same
 // server as mcp/NAME at a gateway, with the variable PASS. Ends with 1 if answers differ otherwise than the manual says
-// (mcp-reference.md, "Differences from a direct connection"). Each allowance is marked with "Manual" here. Progress
+// (reference/mcp.md, "Differences from a direct connection"). Each allowance is marked with "Manual" here. Progress
 // and cancelling depend on timing, and are in mcp_clients.mjs.
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';

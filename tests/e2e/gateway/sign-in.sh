@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The example of config/manual/oauth.md, with servers behind another router: clients sign in, users have their rights
-# and their lines in the log, and the gateway outlives a new pass, a new key and an issuer that fails.
+# The example of config/manual/gateway/oauth.md, with servers behind another router: clients sign in, users have their
+# rights and their lines in the log, and the gateway outlives a new pass, a new key and an issuer that fails.
 # shellcheck disable=SC2317  # functions are called by name
 here=$(cd "$(dirname "$0")" && pwd)
 pinned() { "$here/../../../scripts/npm-modules" "$@"; }
@@ -20,7 +20,7 @@ people=("${node[@]}" sign_in.mjs "$url")
 servers=(/usr/bin/python3 -B "$here/sign_in_servers.py")
 
 # block KIND: the first block of this kind in the manual.
-block() { sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/{/^\`\`\`\$/q;/^\`\`\`/!p}" "$source_root/config/manual/oauth.md"; }
+block() { sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/{/^\`\`\`\$/q;/^\`\`\`/!p}" "$source_root/config/manual/gateway/oauth.md"; }
 reloads() { grep -c 'event=reload' g.log || true; }
 has_reloaded() { [ "$(reloads)" -gt "$1" ]; }
 reload() { set -- "$(reloads)" && kill -HUP "${pid_of[g]}" && wait_for has_reloaded "$1"; }

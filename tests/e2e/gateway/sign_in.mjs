@@ -1,4 +1,4 @@
-// sign_in.mjs URL ROLE [USER]: people at a gateway with the example of config/manual/oauth.md.
+// sign_in.mjs URL ROLE [USER]: people at a gateway with the example of config/manual/gateway/oauth.md.
 //
 //   tokens USER  signs in, and prints the issuer's tokens as JSON
 //   clients      both official clients, mcp-remote and a WebSocket sign in, call a tool, and renew their token

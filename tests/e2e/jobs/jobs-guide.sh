@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Runs the examples of config/manual/jobs.md that need only `sluice dev`.
+# Runs the examples of config/manual/services/jobs.md that need only `sluice dev`.
 # shellcheck source=tests/e2e/sdk/user.sh
 . "$(dirname "$0")/../sdk/user.sh"
 
 ln -s "$(program sluice-jobs)" "$work/bin"
 SLUICE_AGENT_LIBRARY=$(program libsluice-agent.so.0)
 export SLUICE_AGENT_LIBRARY PYTHONPATH=$source_root/include/sdk/python
-take_blocks jobs.md
+take_blocks services/jobs.md
 save "${blocks[0]}"
 is "the Python example prints what the page shows" "$(sluice dev -- python3 report.py 2>"$work/dev.log")" \
   "$(<"${blocks[1]}")"

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Two uplinks with BIRD, configured with the text of config/manual/uplinks.md. 1000 agents on one host, whose routes are
-# in a route image, share the links; a link is cut and comes back; both processes are restarted.
+# Two uplinks with BIRD, configured with the text of config/manual/appliance/ip-routing.md. 1000 agents on one host,
+# whose routes are in a route image, share the links; a link is cut and comes back; both processes are restarted.
 # shellcheck source=tests/e2e/rack/flows.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/flows.sh"
 
 # manual LANGUAGE: prints the code in this language of the section about BIRD.
 manual() {
   awk -v fence='```'"$1" '/^## / {here = /BIRD/} /^```$/ {inside = 0} inside; here && $0 == fence {inside = 1}' \
-    "$source_root/config/manual/uplinks.md"
+    "$source_root/config/manual/appliance/ip-routing.md"
 }
 service=10.255.0.1
 fleet=(10.50.0.2 1000 "$service")

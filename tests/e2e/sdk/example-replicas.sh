@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# include/sdk/examples/replicas, by the line of config/manual/agents.md: with replicas at the gateway, as in a fresh
-# clone, and at the same time with replicas that have the C library.
+# include/sdk/examples/replicas, by the line of config/manual/services/python.md: with replicas at the gateway, as in a
+# fresh clone, and at the same time with replicas that have the C library.
 # shellcheck source=tests/e2e/sdk/user.sh
 . "$(dirname "$0")/user.sh"
 
-take_blocks agents.md
-line=$(line_of agents.md 'examples/replicas')
+take_blocks services/python.md
+line=$(line_of services/python.md 'examples/replicas')
 cd "$source_root"
 start gateway env SLUICE_AGENT_LIBRARY=/not/installed bash -c "$line"
 start library env SLUICE_AGENT_LIBRARY="$(program libsluice-agent.so.0)" bash -c "$line"

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# The install lines and first examples of README.md, config/manual/agents.md and clients.md, as they are written, under
-# `sluice dev` and without the C library.
+# The install lines and first examples of README.md, config/manual/services/python.md and services/typescript.md, as
+# they are written, under `sluice dev` and without the C library.
 # shellcheck disable=SC2317  # functions are called by name
 modules=$("$(dirname "$0")/../../../scripts/npm-modules" "$(dirname "$0")/../../support/npm") || exit 1
 # shellcheck source=tests/e2e/sdk/user.sh
 . "$(dirname "$0")/user.sh"
 
-for page in agents.md clients.md typed-typescript.md; do
+for page in services/python.md services/typescript.md; do
   take_blocks "$page"
   for block in "${blocks[@]}"; do save "$block" || true; done
 done
@@ -26,21 +26,22 @@ python3 -m venv --system-site-packages --without-pip "$work/venv"
 export PATH=$work/venv/bin:$PATH
 pip() { python3 -m pip "$@"; }
 
-check "the line for pip installs the package" eval "$(line_of clients.md '^pip install')"
+check "the line for pip installs the package" eval "$(line_of services/python.md '^pip install')"
 check "in the virtual environment" grep "^$work/venv/" <(python3 -c 'import sluice; print(sluice.__file__)')
 echo '{"private": true}' >package.json
-check "the line for npm installs the package" eval "$(line_of clients.md '^npm install')"
+check "the line for npm installs the package" eval "$(line_of services/typescript.md '^npm install')"
 rm -rf "$CLONE"
 
-start dev bash -c "exec $(line_of agents.md '^sluice dev$')"
+start dev bash -c "exec $(line_of services/python.md '^sluice dev$')"
 sluice dev --env --timeout 60 >/dev/null
-eval "$(line_of agents.md '^eval ')"
-is "both pages take the variables in the same way" "$(line_of clients.md '^eval ')" "$(line_of agents.md '^eval ')"
+eval "$(line_of services/python.md '^eval ')"
+is "both pages take the variables in the same way" \
+  "$(line_of services/typescript.md '^eval ')" "$(line_of services/python.md '^eval ')"
 
-eval "$(line_of agents.md '^python3 translate')" >"$work/translate.log" 2>&1
+eval "$(line_of services/python.md '^python3 translate')" >"$work/translate.log" 2>&1
 pid_of[translate]=$!
 wait_for sluice agent resolve translate/en-fr
-is "the command asks the agent in Python" "$(eval "$(line_of agents.md '^sluice ask')")" Bonjour
+is "the command asks the agent in Python" "$(eval "$(line_of services/python.md '^sluice ask')")" Bonjour
 is "and so does Python" "$(python3 ask.py)" Bonjour
 start shout python3 shout.py
 is "also without asyncio" "$(sluice ask @shout --data 'Good morning' --wait 60)" BONJOUR
@@ -48,7 +49,7 @@ is "also without asyncio" "$(sluice ask @shout --data 'Good morning' --wait 60)"
 ln -s "$modules"/{zod,@modelcontextprotocol} node_modules
 start shop node shop.mjs
 wait_for sluice agent resolve orders/price
-price=$(line_of typed-typescript.md '^curl')
+price=$(line_of services/typescript.md '^curl')
 is "a typed function in Node.js answers curl" "$(eval "$price")" '{"total":6}'
 check "and names an invalid field" grep -z 'count: .*400$' <(eval "${price/2/0} -w '%{http_code}'")
 stop shop

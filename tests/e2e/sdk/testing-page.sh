@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Every block of code in config/manual/testing.md, as it is written.
+# Every block of code in config/manual/services/testing.md, as it is written.
 # shellcheck source=tests/e2e/sdk/user.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/user.sh"
 
@@ -10,7 +10,7 @@ export PKG_CONFIG_PATH=$work LD_LIBRARY_PATH=$library PYTHONPATH=$source_root/in
 export PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
 ln -s "$sdk_modules" node_modules
 
-take_blocks testing.md
+take_blocks services/testing.md
 for block in "${blocks[@]}"; do
   [[ $block == *.sh || $block == *.yml ]] || check "block ${block##*/} names its file" save "$block"
 done
@@ -21,7 +21,7 @@ passes() {
   bash -ec "$1" >"$work/out" 2>&1 </dev/null || { cat "$work/out" && return 1; }
   [[ $1 != *'node --test'* ]] || grep -E '^(#|ℹ) pass [1-9]' "$work/out"
 }
-while read -r line; do check "$line" passes "$line"; done < <(cat "$work"/testing.md/*.sh)
+while read -r line; do check "$line" passes "$line"; done < <(cat "$work"/services/testing.md/*.sh)
 
 cp "$work/conftest.py" .
 check "with the fixture, pytest alone is enough" passes pytest
@@ -39,6 +39,6 @@ docker() {
   esac
 }
 export IMAGE_URL=file:///dev/null
-job() { eval "$(sed '1,/run: |$/d' "$work"/testing.md/*.yml)" && [ -n "${SLUICE_URL:-}" ]; }
+job() { eval "$(sed '1,/run: |$/d' "$work"/services/testing.md/*.yml)" && [ -n "${SLUICE_URL:-}" ]; }
 check "the job passes the tests through the gateway" job
 finish

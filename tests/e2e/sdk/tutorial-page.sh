@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Every block of code in config/manual/tutorial.md, in order and in one shell, with the output that the page shows.
-# The examples of apps.md and recipes.md, the official MCP clients and the runner's signals then use the same router.
+# Every block of code in config/manual/start/tutorial.md, in order and in one shell, with the output that the page
+# shows. The examples of services/python.md and services/web-frameworks.md, the official MCP clients and the runner's
+# signals then use the same router.
 # shellcheck disable=SC2317  # functions are called by name
 modules=$("$(dirname "$0")/../../../scripts/npm-modules" "$(dirname "$0")/../../support/npm") || exit 1
 # shellcheck source=tests/e2e/sdk/user.sh
@@ -22,7 +23,7 @@ run_commands() { . "$commands" >"$commands.out" || { cat "$commands.out" && fals
 services_in() { awk 'NR == 1 {$1 = $1; print} $1 ~ /^shop\/[a-z]+$/ {print $1, $2, $4, $NF}' "$1" | sort; }
 lists_services() { run_commands && diff <(services_in "$commands.out") <(services_in "$1"); }
 
-take_blocks tutorial.md
+take_blocks start/tutorial.md
 for block in "${blocks[@]}"; do
   name="block ${block##*/}"
   if [[ $block == *.python ]]; then
@@ -44,17 +45,20 @@ python3 -m mypy --strict mistakes.py >mistakes.out || true
 check "mypy finds a misspelled attribute" grep 'has no attribute "txet"' mistakes.out
 check "and a wrong argument of a decorated function" grep '"price" has incompatible type "str"' mistakes.out
 
-for page in apps.md recipes.md; do
-  take_blocks "$page"
-  for commands in "${blocks[@]}"; do
-    if [[ $commands == *.sh ]]; then
-      check "block ${commands##*/} of $page succeeds" run_commands
-    elif [[ $commands != *.console ]]; then
-      save "$commands" || cat "$commands" >>cells
-    fi
-  done
+take_blocks services/python.md
+save "$(grep -lx '# calc.py' "${blocks[@]}")"
+commands=$(grep -l '^sluice run calc:app &' "${blocks[@]}")
+check "the commands for the typed service succeed" run_commands
+is "named arguments are decoded" "$(cat "$commands.out")" 5
+
+take_blocks services/web-frameworks.md
+for commands in "${blocks[@]}"; do
+  if [[ $commands == *.sh ]]; then
+    check "block ${commands##*/} for web frameworks succeeds" run_commands
+  elif [[ $commands != *.console ]]; then
+    save "$commands" || cat "$commands" >>cells
+  fi
 done
-is "named arguments are decoded" "$(cat "$work"/apps.md/*.out)" 5
 cp "$source_root/tests/e2e/sdk/tutorial_tools.mjs" .
 check "the official MCP clients list and call the tools at both URLs" timeout 60 node tutorial_tools.mjs
 for site in Flask:8001 Django:8002 Express:8003; do

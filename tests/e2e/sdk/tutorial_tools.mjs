@@ -1,4 +1,4 @@
-// Lists and calls the tools of the tutorial and of apps.md with the official MCP clients, at both kinds of URL.
+// Lists and calls the tools of the tutorial and the Python guide with the official MCP clients, at both kinds of URL.
 import assert from 'node:assert/strict';
 import { Client, StreamableHTTPClientTransport } from '@modelcontextprotocol/client';
 import { Client as OldClient } from '@modelcontextprotocol/sdk/client/index.js';

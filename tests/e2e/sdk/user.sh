@@ -23,7 +23,7 @@ cd "$work/project" || exit
 
 # take_blocks PAGE [FILE]: sets `blocks` to the files NUMBER.LANGUAGE, which have the page's blocks of code.
 take_blocks() {
-  mkdir "$work/$1"
+  mkdir -p "$work/$1"
   awk -v folder="$work/$1" '/^```/ {file = file ? "" : sprintf("%s/%02d.%s", folder, ++n, substr($0, 4)); next}
     file {print > file}' "${2:-$source_root/config/manual/$1}"
   blocks=("$work/$1"/*)

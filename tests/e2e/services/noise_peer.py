@@ -1,4 +1,4 @@
-"""An agent that knows only config/manual/wire-protocol.md and agent.proto, with the Noise of python3-dissononce.
+"""An agent that knows only config/manual/protocols/wire.md and agent.proto, with the Noise of python3-dissononce.
 It makes one sealed request, and prints the name of the agent that has answered, and the reply.
 
     noise_peer.py PASS ROUTER-ADDRESS NAME|@CAPABILITY TEXT"""

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # One trace, by OpenTelemetry's SDKs: a client in Node.js, the gateway, an agent in Python, another at a second
 # router, and an MCP server behind a bridge. In clear and sealed, whole and in parts, with and without the gateway's
-# span. Then the example of config/manual/tracing.md. Python's SDK has a stand-in, unless it is installed.
+# span. Then the example of config/manual/services/tracing.md. Python's SDK has a stand-in, unless it is installed.
 # shellcheck disable=SC2317  # functions are called by name
 here=$(cd "$(dirname "$0")" && pwd)
 scripts=$here/../../../scripts
@@ -71,7 +71,7 @@ curl -fsS -m 60 -H "Authorization: Bearer ${pass_of[sealed]}" -H "traceparent: 0
 
 # ---- The manual's example, while the gateway gathers its spans.
 awk -v work="$work" '/^```/ {file = ""} /^(#|\/\/) [a-z]+\.(py|mjs)$/ {file = work "/" $2} file {print > file}' \
-  "$source_root/config/manual/tracing.md"
+  "$source_root/config/manual/services/tracing.md"
 export SLUICE_PASS=${pass_of[clear]} SLUICE_ROUTERS=/run/r/local/local SLUICE_URL=${url_of[plain]/http/ws}
 start translate /usr/bin/python3 "$work/translate.py"
 wait_for gets 1 '.members | length' agent resolve translate

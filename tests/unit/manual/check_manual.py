@@ -8,7 +8,8 @@ What is compared with what:
 
 link, anchor      the pages and their headings; pages link only to pages, because they are installed without the tree
                   index.md links to every page, and README.md to index.md
-page              a page or anchor that the product names (messages, alerts, man pages, scripts): the manual
+page              a page or anchor that the product names (messages, alerts, man pages, comments): the manual
+release           only the compatibility page and the protocols name a release outside of code blocks
 command, option   the manual page that PROGRAM makes of its table; of others their manual pages;
                   of scripts their text
 key               the configuration: examples in YAML are read by `PROGRAM config check`
@@ -31,8 +32,8 @@ import tempfile
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
-PAGES = "config/manual"
+from pages import PAGES, ROOT, Block, Page, Problem, anchors, read, take_apart, unroff
+
 INDEX = f"{PAGES}/index.md"
 METRICS = f"{PAGES}/generated/metrics.md"
 GATEWAY = f"{PAGES}/protocols/gateway.md"  # explains the gateway's refusals
@@ -40,11 +41,12 @@ ALERTS = "config/deploy/monitoring/prometheus-alerts.yml"  # their texts name co
 C_INTERFACE = (ROOT / "include/sluice/agent.h").read_text(encoding="utf-8")
 FOLDERS = ("config", "controlplane", "dataplane", "include", "perf", "scripts", "tests", ".ci")
 SOURCES = ("config", "controlplane", "dataplane", "include", "perf")
-PRODUCT = ("config", "controlplane", "dataplane", "include", "scripts")
 GENERATED = ("node_modules", "__pycache__", "build", "dist")
+# These directories name pages that do not exist in the tree: moved pages, and deliberate mistakes.
+WITH_OTHER_PAGES = ("config/deploy/manual/", "tests/unit/manual/")
+WITH_RELEASES = (f"{PAGES}/reference/compatibility.md", f"{PAGES}/protocols/")
+MINOR_VERSION = int(re.findall(r"\bversion: '0\.(\d+)", read(ROOT / "meson.build"))[0])
 REASONS = "Drop reason"  # first heading of the table that explains them
-
-Problem = tuple[int, str]
 
 
 @dataclass
@@ -75,14 +77,6 @@ class Known:
         return {name.split(" ")[0] for name in self.commands}
 
 
-def read(path: pathlib.Path) -> str:
-    return path.read_text(encoding="utf-8", errors="replace")
-
-
-def unroff(text: str) -> str:
-    return re.sub(r"\\f[BIR]", "", text.replace("\\-", "-").replace("\\e", "\\").replace("\\&", ""))
-
-
 def ask(program: str, *arguments: str) -> str:
     """What the command prints. It must not look for a router: the socket it is given does not exist."""
     with tempfile.TemporaryDirectory() as directory:
@@ -111,9 +105,9 @@ def read_commands(program: str) -> tuple[dict[str, Options], Options]:
 
 def read_daemons() -> dict[str, Options]:
     daemons = {}
-    for page in sorted((ROOT / "config/deploy/man").glob("*.[18]")):
+    for page in sorted((ROOT / "config/deploy/man").glob("*.[18]*")):
         names = re.findall(r"--[a-z-]+(?: [A-Z]+)?", unroff(read(page)))
-        options = daemons[page.stem] = Options()
+        options = daemons[page.name.partition(".")[0]] = Options()
         for name in names:
             if name not in options.values:
                 options.add(name)
@@ -160,63 +154,6 @@ def learn(program: str) -> Known:
         if not getattr(known, what):
             sys.exit(f"check_manual.py: found no {what}: has their table moved?")
     return known
-
-
-# ---- What a page consists of.
-
-
-@dataclass
-class Block:
-    """A block of code: its language, the number of its first line, its lines."""
-
-    language: str
-    line: int
-    text: str
-
-
-@dataclass
-class Page:
-    """A page taken apart. In `prose` the blocks of code are blank, so that line numbers stay."""
-
-    name: str
-    blocks: list[Block]
-    prose: list[str]
-
-    def inline_code(self) -> Iterator[tuple[int, str]]:
-        for number, line in enumerate(self.prose, 1):
-            for span in re.findall(r"`([^`]+)`", line):
-                yield number, span.replace("\\|", "|")
-
-
-def take_apart(name: str, text: str) -> Page:
-    blocks: list[Block] = []
-    prose: list[str] = []
-    inside = False
-    for number, line in enumerate(text.splitlines(), 1):
-        fence = re.match(r"\s*```(\w*)", line)
-        if fence:
-            inside = not inside
-            if inside:
-                blocks.append(Block(fence.group(1), number + 1, ""))
-        elif inside:
-            blocks[-1].text += line + "\n"
-        prose.append("" if fence or inside else line)
-    return Page(name, blocks, prose)
-
-
-def anchors(text: str) -> set[str]:
-    """Of the headings, as GitHub makes them."""
-    found: set[str] = set()
-    for line in take_apart("", text).prose:
-        heading = re.match(r"#+ +(.*?) *$", line)
-        if not heading:
-            continue
-        slug = re.sub(r"[^\w\- ]", "", heading.group(1).lower()).replace(" ", "-")
-        number = 0
-        while (unique := slug if number == 0 else f"{slug}-{number}") in found:
-            number += 1
-        found.add(unique)
-    return found
 
 
 # ---- Checks. Each yields line numbers and what is wrong there.
@@ -442,7 +379,20 @@ def check_reasons(page: Page, known: Known) -> Iterator[Problem]:
             yield number, f"reason: there is no drop reason {name}"
 
 
-CHECKS = (check_links, check_commands, check_keys, check_files, check_names, check_reasons)
+def check_releases(page: Page, known: Known) -> Iterator[Problem]:
+    """The current release counts too, because it becomes an old one."""
+    del known
+    if page.name.startswith(WITH_RELEASES) or not page.name.endswith(".md"):
+        return
+    text = "\n".join(page.prose)
+    # Without a word such as "release", only 0.N.0 is taken for a release. A2A has similar version numbers.
+    pattern = r"(?:(?:[Rr]eleases?|Sluice)\s+|(?<![\w.@=])(?<!A2A\s)(?=0\.\d+\.0))(0\.([1-9]\d*)(?:\.\d+)?)(?!\.?\d)"
+    for found in re.finditer(pattern, text):
+        if int(found[2]) <= MINOR_VERSION:
+            yield text.count("\n", 0, found.end()) + 1, f"release: move the fact about {found[1]} to {WITH_RELEASES[0]}"
+
+
+CHECKS = (check_links, check_commands, check_keys, check_files, check_names, check_reasons, check_releases)
 
 
 def check(pages: list[Page], known: Known) -> Iterator[str]:
@@ -455,9 +405,10 @@ def check(pages: list[Page], known: Known) -> Iterator[str]:
         yield f"{PAGES}: reason: no table explains the drop reason {name}"
 
 
-def product_files() -> Iterator[str]:
-    """The files of the product, without the manual and without what package managers and builds leave there."""
-    for folder in PRODUCT:
+def tree_files() -> Iterator[str]:
+    """The files of the tree, without the manual and without what package managers and builds leave there."""
+    yield "meson.build"
+    for folder in FOLDERS:
         for directory, inner, files in os.walk(ROOT / folder):
             inner[:] = sorted(name for name in inner if name not in GENERATED and not name.endswith(".egg-info"))
             here = pathlib.Path(directory).relative_to(ROOT)
@@ -466,13 +417,15 @@ def product_files() -> Iterator[str]:
 
 
 def check_named_pages(text: str) -> Iterator[Problem]:
-    """Pages that any text names as PAGE.md or manual/PAGE.md, with or without an anchor."""
+    """Pages that any text names as PAGE.md, FOLDER/PAGE.md or manual/FOLDER/PAGE.md, with or without an anchor."""
     for number, line in enumerate(text.splitlines(), 1):
         if ".md" not in line:
             continue
-        for name, anchor in re.findall(r"(?:manual/|(?<![\w/.-]))([a-z][a-z0-9-]*\.md)\b(?:#([\w-]+))?",
-                                       unroff(line).replace("\\n", " ")):
+        pattern = r"(manual/|(?<![\w/.-]))((?:[a-z]+/)?[a-z][a-z0-9-]*\.md)\b(?:#([\w-]+))?"
+        for prefix, name, anchor in re.findall(pattern, unroff(line).replace("\\n", " ")):
             file = ROOT / PAGES / name
+            if not prefix and not file.parent.is_dir():
+                continue
             if not file.exists():
                 yield number, f"page: the manual has no {name}"
             elif anchor and anchor not in anchors(read(file)):
@@ -485,14 +438,14 @@ def unlinked(text: str, targets: list[str]) -> list[str]:
 
 
 def check_tree(known: Known) -> list[str]:
-    product = list(product_files())
+    files = [name for name in tree_files() if not name.startswith(WITH_OTHER_PAGES)]
     pages = sorted(str(path.relative_to(ROOT / PAGES)) for path in (ROOT / PAGES).rglob("*.md"))
-    readmes = ["README.md", "perf/README.md", *(name for name in product if name.endswith("/README.md"))]
+    readmes = ["README.md", *(name for name in files if name.endswith("/README.md") and not name.startswith("tests/"))]
     texts = {name: read(ROOT / name) for name in [*readmes, *(f"{PAGES}/{page}" for page in pages), ALERTS]}
     problems = list(check([take_apart(name, text) for name, text in texts.items()], known))
     for name, targets in ("README.md", [INDEX]), (INDEX, [page for page in pages if page != "index.md"]):
         problems += [f"{name}: link: none leads to {target}" for target in unlinked(texts[name], targets)]
-    for name in product:
+    for name in files:
         problems += [f"{name}:{number}: {what}" for number, what in check_named_pages(read(ROOT / name))]
     listed = set(re.findall(r"^\| `(sluice_\w+)`", texts[METRICS] + texts[GATEWAY], re.M))
     refusals = re.findall(r'ROW\(k\w+, "(\w+)"', read(ROOT / "dataplane/gateway/common/refusals.hpp"))
@@ -504,11 +457,11 @@ def check_tree(known: Known) -> list[str]:
 
 # Text of a page, what must be found in it; None: nothing.
 CASES: list[tuple[str, str | None]] = [
-    ("[a](design.md)", None),
+    ("[a](internals/design.md)", None),
     ("[a](https://example.org/x#y)", None),
     ("[a](no-such-page.md)", "link: there is no no-such-page.md"),
     ("[a](../../README.md)", "link: ../../README.md is outside the manual"),
-    ("[a](design.md#no-such-heading)", "anchor: design.md has no heading"),
+    ("[a](internals/design.md#no-such-heading)", "anchor: internals/design.md has no heading"),
     ("`sluice agent list --tenant 1 --json`", None),
     ("`sluice COMMAND --help`", None),
     ("`sluice dev -- node --test`", None),
@@ -542,6 +495,9 @@ CASES: list[tuple[str, str | None]] = [
     ("`include/sluice/link/drop_reason.hpp` `controlplane/cli/` `sluice/agent/agent.hpp`", None),
     ("`include/sluice/link/drop_reasons.hpp`", "file: there is no include/sluice/link/drop_reasons.hpp"),
     ("`controlplane/no-such-directory/`", "file: there is no controlplane/no-such-directory"),
+    ("0.4 s, 10.0.1.0/24, 0.0.0.0, A2A 0.3.0, serf 0.99.0", None),
+    ("Routers of 0.4.0.", "release: move the fact about 0.4.0"),
+    ("Up to release\n0.4, it differs.", "2: release: move the fact about 0.4 "),
     ("sluice_store_failing", None),
     ("sluice_store_fails", "metric: there is no sluice_store_fails"),
     ("`source_denied` `event=store_failed`", None),
@@ -553,13 +509,15 @@ CASES: list[tuple[str, str | None]] = [
 
 # Text of a source or man page, and all that must be found in it.
 PRODUCT_CASES: list[tuple[str, list[Problem]]] = [
-    ('"see design.md#threads."', []),
-    (r'"see\ndesign.md"', []),
-    (r"\fBload\-testing.md\fR", []),
+    ('"see internals/design.md#architecture."', []),
+    (r'"see\ninternals/design.md"', []),
+    (r"\fBappliance/load\-testing.md\fR", []),
+    ("services/design.md", [(1, "page: the manual has no services/design.md")]),
+    ("config/manual/intern/design.md", [(1, "page: the manual has no intern/design.md")]),
     ("README.md, other/notes.md, hashlib.md5", []),
     ('\n"see desgin.md"', [(2, "page: the manual has no desgin.md")]),
     (r"/usr/share/doc/sluice/manual/no\-page.md,", [(1, "page: the manual has no no-page.md")]),
-    ("config/manual/design.md#treads", [(1, "anchor: design.md has no heading #treads")]),
+    ("config/manual/internals/design.md#treads", [(1, "anchor: internals/design.md has no heading #treads")]),
 ]
 
 

@@ -41,7 +41,7 @@ class Names(unittest.TestCase):
         self.assertIn("golden/golden", named(FINDER.around("dataplane/pipeline/pipeline.cpp")))
         self.assertIn("unit/cli", named(FINDER.around("tests/unit/controlplane/cli/golden/version/version.out")))
         self.assertIn("e2e/forward", named(FINDER.around("tests/e2e/router.sh")))
-        self.assertIn("unit/manual", named(FINDER.around("config/manual/install.md")))
+        self.assertIn("unit/manual", named(FINDER.around("config/manual/appliance/install.md")))
         self.assertIn("unit/membership", named(FINDER.around("controlplane/cluster/membership/deleted.cpp")))
 
     def test_a_data_file_or_script_concerns_the_tests_that_name_it(self):

@@ -1,6 +1,6 @@
-// The client's side of config/manual/jobs-protocol.md, which the C API, the gateway and the CLI
-// share. An Operation decides what to send and when to give up, and does no I/O; perform() runs one
-// on an agent. An object is used by one thread at a time.
+// The client's side of config/manual/protocols/pubsub-and-jobs.md, which the C API, the gateway and
+// the CLI share. An Operation decides what to send and when to give up, and does no I/O; perform()
+// runs one on an agent. An object is used by one thread at a time.
 #pragma once
 
 #include <cstdint>

@@ -110,7 +110,7 @@ TEST(MemberTable, NewMembersStandAnywhereInTheRing) {
   EXPECT_GT(places.size(), 10u);
 }
 
-// Computed by hand from the reference's formulas (memberlist-protocol.md §10).
+// Computed from memberlist's formulas.
 TEST(Suspicion, TimesOfTheReference) {
   const Profile lan;
   const auto at = [&](std::size_t n) { return suspicion_times(lan, true, n); };
