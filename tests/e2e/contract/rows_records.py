@@ -13,12 +13,12 @@ from world import C
 NO_HTTP = {"no_caller": ("http",)}
 
 
-async def subscriber(s, field="topic", group=None, way=None, **options):
-    """It handles one record at a time, so that its reports show their order."""
+async def subscriber(s, field="topic", group=None, way=None, parallel=1, **options):
+    """By default, it handles one record at a time, so that its reports show their order."""
     pass_ = await s.world.make_pass("listener", "--want", "*", tenant=s.tenant)
     router = 1 + len(s.agents) % 2 if len(s.world.routers) > 1 else 0
     agent = await s.agent(way or s.server_way, pass_, router=router, **options)
-    (await agent.serve(None, parallel=1)).has(what="done")
+    (await agent.serve(None, parallel=parallel)).has(what="done")
     await Call(agent, "want", selector=f"{field}={s.capability}", group=group).done()
     return agent
 
@@ -118,3 +118,30 @@ async def records_flow_without_the_control_plane(s):
     for call in [publish(s, publisher, "echo") for publisher in publishers]:
         await call.done()
     await s.until("all records", lambda: all(len(agent.jobs()) == 2 * len(publishers) for agent in agents))
+
+
+@row(32, 35, 36, 37, 38, together=True, alone=True, only_caller="http")
+async def records_over_http(s):
+    """An HTTP caller's record is also its message, so these handlers never return."""
+    publisher, given = await s.agent(s.pairs[0][0]), context()
+
+    def post(number):
+        record = json.dumps({"topic": s.capability, "number": number}, separators=(",", ":"))
+        return Call(publisher, "publish", record=record, data=record, traceparent=given)
+
+    members = [await subscriber(s, group="billing", way=C, parallel=4) for _ in range(2)]
+    await post(0).done()
+    late = await subscriber(s, way=C, parallel=4)
+    lost = await subscriber(s, way=C, on_line=True)
+    lost.line.cut()
+    first = post(1)
+    await s.until("the record for a new subscriber", late.jobs)
+    assert first.result() is None
+    pid = int((s.world.work / "control-plane.pid").read_text())
+    os.kill(pid, signal.SIGSTOP)
+    s.cleanup.callback(os.kill, pid, signal.SIGCONT)
+    await asyncio.sleep(1.1)  # The leases of the cached subscribers expire.
+    post(2)
+    await s.until("all records", lambda: len(late.jobs()) == 2 and len(members[0].jobs() + members[1].jobs()) >= 3)
+    assert sorted(json.loads(job)["number"] for job in members[0].jobs() + members[1].jobs()) == [0, 1, 2]
+    assert {said.traceparent for said in late.all("begun")} == {given}

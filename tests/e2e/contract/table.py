@@ -16,6 +16,7 @@ class Row:
     sentences: tuple
     no_caller: tuple = ()  # ways for which it is left out in this role
     no_server: tuple = ()
+    only_caller: str = ""  # a way for which this row replaces the others of its sentences
     lasts_s: int = 0       # about; long rows begin first
     together: bool = False  # one run has all pairs of ways
     alone: bool = False    # It disturbs the router, so it runs after all others.
@@ -26,7 +27,8 @@ class Row:
         return self.run.__name__.replace("_", "-")
 
     def takes(self, caller, server):
-        return caller.name not in self.no_caller and server.name not in self.no_server
+        return (self.only_caller in ("", caller.name) and caller.name not in self.no_caller and
+                server.name not in self.no_server)
 
 
 def row(*sentences, **options):
@@ -45,6 +47,6 @@ def gaps(contract, rows):
     yield from (f"there is no sentence {number}" for number in sorted(tested - sentences))
     for each in rows:
         for way in {*each.no_caller, *each.no_server}:
-            for number in each.sentences:
+            for number in set(each.sentences).difference(*(row.sentences for row in rows if row.only_caller == way)):
                 if not re.search(WAYS[way].term, texts.get(number, "").partition("*Exception:*")[2]):
                     yield f"{each.name} leaves out {way}, but no exception to sentence {number} names that way"

@@ -46,6 +46,8 @@ async def say_job(order, response):
 
 
 def route_of(order):
+    if "record" in order:
+        return "POST", "/publish"
     if "of" in order:
         op = order["op"]
         return "GET" if op in ("status", "result") else "POST", f"/jobs/{order['of']}/{op}".removesuffix("/status")
@@ -55,7 +57,7 @@ def route_of(order):
 
 async def call_at(session, url, pass_, order, is_last):
     """Returns False if the next gateway should be asked."""
-    (method, path), kind = route_of(order), order.get("kind", "job")
+    (method, path), kind = route_of(order), order.get("kind", "request" if "record" in order else "job")
     query = {**{key: str(int(order[key]) / 1000) for key in TIMES if key in order},
              **{key: order[key] for key in ("priority", "type", "repeatable", "conversation", "trace", "attempts")
                 if key in order},
