@@ -14,6 +14,7 @@ namespace {
 constexpr std::uint64_t kOpeningNs = 4 * kNsPerSecond;
 constexpr std::uint64_t kUnusedNs = 300 * kNsPerSecond;
 constexpr std::uint64_t kClosingNs = 20 * kNsPerSecond;
+constexpr std::uint64_t kWithdrawalNs = 50 * kNsPerMs;
 
 agentlib::Identity identity_for(const Account& account, const BindOptions& options) {
   const agent::PassClaims& claims = account.pass.claims;
@@ -259,6 +260,9 @@ bool Agent::finish() {
     listings_.reset();
   }
   if (is_superseded_ || !session().is_registered() || now_ns() >= until_ns_) return false;
+  // The client may already be back at another gateway. Once the withdrawal has been sent, any
+  // further registration would take the name away from it.
+  if (is_own_ && now_ns() + kClosingNs >= until_ns_ + kWithdrawalNs) session().forgo_registration();
   if (session().selectors().wants_any()) driver_.drain(now_ns());
   const bool has_records = driver_.finish_records(now_ns());
   const bool goes_on = !unsent_.empty() || engine().finish(now_ns()) || has_records ||

@@ -186,6 +186,7 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   void take_signal(const ClientFrame& frame);
   void keep_alive();
   void stop_waiting();
+  void warn_of_gap();
   void advance_handover();
 
   // frames_asking.cpp

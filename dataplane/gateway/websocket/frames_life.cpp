@@ -222,6 +222,7 @@ void FrameClient::take_signal(const ClientFrame& frame) {
   authentication_.agent().session().remember_offers();
   if (pool_.is_out_of_service())
     authentication_.agent().session().announce_move(pool_.clock().now_ns());
+  if (!keeps_backlog_) warn_of_gap();  // An older client does not know that itself.
   offers_.withdraw_all();
 }
 
@@ -266,14 +267,16 @@ void FrameClient::stop_waiting() {
   if (handover_.has_begun()) return;
   if (has_moved_ && pool_.clock().now_ns() < calls_until_ns_)
     return stop_timer_.at(calls_until_ns_);
-  Agent& agent = authentication_.agent();
-  if (agent.session().selectors().wants_any()) {
-    constexpr std::string_view kText =
-        "records may have been lost: the gateway is stopping, and has withdrawn this agent's "
-        "subscriptions before another gateway had them";
+  warn_of_gap();
+  authentication_.agent().drain(pool_.limits().drain_s * kNsPerSecond);
+}
+
+void FrameClient::warn_of_gap() {
+  constexpr std::string_view kText =
+      "records may have been lost: this agent leaves its gateway without handing its "
+      "subscriptions over";
+  if (authentication_.agent().session().selectors().wants_any())
     send(Kind::kAlive, 0, JsonWriter::object().member("warning", kText).take());
-  }
-  agent.drain(pool_.limits().drain_s * kNsPerSecond);
 }
 
 void FrameClient::advance_handover() {
@@ -305,6 +308,8 @@ void FrameClient::on_turn() {
     return close(*lapse, CloseCode::kGoingAway);
   if (handover_.has_begun()) return advance_handover();
   if (calls_until_ns_ == kNever || (has_moved_ && pool_.clock().now_ns() < calls_until_ns_)) return;
+  // A client that has drained its own agent may still have records to flush.
+  if (stop_timer_.due_ns != kNever) return;
   if (!is_closed() && asked_.empty() && served_.empty() &&
       authentication_.agent().engine().is_drained()) {
     on_closed();

@@ -282,6 +282,18 @@ TEST_F(GatewayMove, AStoppingGatewayDefersRequestsAfterHalfOfItsTime) {
   EXPECT_EQ(arrivals(), "s=2");
 }
 
+TEST_F(GatewayMove, ADrainingRouterDefersRequestsOnlyForAWhile) {
+  connect();
+  send("q", "request", "@web/a");
+  world_.pool.set_out_of_service(true);
+  hand_over();
+  wait(10'100);
+  send("r", "request");
+  EXPECT_EQ(arrivals(), "q=2");
+  wait(11'000);
+  EXPECT_EQ(arrivals(), "r=4");
+}
+
 TEST_F(GatewayMove, AnEndlessRequestDelaysTheReleaseOnlyUntilShortlyBeforeTheEnd) {
   connect();
   send("q", "request", "@web/a");
@@ -312,6 +324,25 @@ TEST_F(GatewayMove, ASubscriberThatDoesNotMoveIsWarned) {
   client_->say(kCall, 5, R"({"mode":"want"})", "a=1");
   client_->frames.drain();
   wait(5100);
+  EXPECT_TRUE(has_signal("records may have been lost"));
+}
+
+TEST_F(GatewayMove, AClientThatIsClosingCanStillFlush) {
+  connect();
+  client_->say(kOffer, 5, R"({"capabilities":[],"draining":true})");
+  wait(1500);
+  client_->frames.drain();
+  wait(100);
+  client_->got.clear();
+  client_->say(kCall, 7, R"({"mode":"flush"})");
+  EXPECT_EQ(client_->next().payload, "0");
+}
+
+TEST_F(GatewayMove, AnOlderSubscriberIsWarnedWhenItMoves) {
+  open();
+  world_.answers = false;
+  client_->say(kCall, 5, R"({"mode":"want"})", "a=1");
+  signal(R"({"moved":true})");
   EXPECT_TRUE(has_signal("records may have been lost"));
 }
 

@@ -142,6 +142,34 @@ TEST_P(NameHandover, KeepsEveryRecordInOrder) {
   }
 }
 
+TEST_P(NameHandover, RecordsKeepTheirOrderWithoutAnAnnouncement) {
+  for (std::uint64_t seed = 0; seed < kSeeds; ++seed) {
+    Move move(GetParam(), seed, {.late_percent = 30});
+    move.publish();
+    move.run(200);
+    move.start_receiver();
+    for (int i = 0; i < 20; ++i)
+      move.publish();
+    const std::uint64_t failures = move.finish();
+    EXPECT_TRUE(std::ranges::is_sorted(move.handled)) << "seed " << seed;
+    EXPECT_GE(move.handled.size() + failures, move.sent.size()) << "seed " << seed;
+  }
+}
+
+TEST(NameHandoverRace, TheOldAgentDoesNotOutbidItsSuccessor) {
+  for (const bool hands_over : {false, true}) {
+    Engine old({.self = id_of_name(kName), .incarnation = 5});
+    Engine peer({.self = id_of_name("a/b/d/1"), .incarnation = 1});
+    if (hands_over) old.hand_over(1);
+    Datagram::Head answer = peer.head_for(id_of_name(kName), FrameKind::kRefuse, 1);
+    answer.frame.extra.set(std::to_underlying(RefuseReason::kSuperseded));
+    answer.frame.heard.set(5);
+    answer.frame.transfer.set(6);
+    old.input(std::as_bytes(std::span(&answer, 1)), 2);
+    EXPECT_EQ(old.options().incarnation == 5, hands_over);
+  }
+}
+
 // Concurrent sends keep their order only while none has to be sent again. If the network loses
 // the last packet to the old agent, the sender cannot know its fate, and must get an error.
 TEST_P(NameHandover, DeliversEveryConfirmedSendOnce) {
