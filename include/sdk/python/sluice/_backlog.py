@@ -17,6 +17,7 @@ class Backlog:
         self._start, self._limit_of = start, limit_of
         self._waiting: dict[_Key, collections.deque[tuple[Call, memoryview]]] = {}
         self._running: dict[_Key, set[int]] = {}
+        self.waiting_bytes = 0
 
     def is_ahead_of(self, call: Call) -> bool:
         """Whether a message from a new connection must be added, too, to keep its order."""
@@ -24,6 +25,7 @@ class Backlog:
 
     def add(self, call: Call, data: memoryview) -> None:
         self._waiting.setdefault(_key_of(call), collections.deque()).append((call, data))
+        self.waiting_bytes += len(data)
         self._fill(_key_of(call))
 
     def finish(self, call: Call) -> None:
@@ -34,11 +36,13 @@ class Backlog:
     def clear(self) -> None:
         self._waiting.clear()
         self._running.clear()
+        self.waiting_bytes = 0
 
     def _fill(self, key: _Key) -> None:
         waiting, running = self._waiting[key], self._running.setdefault(key, set())
         while waiting and len(running) < self._limit_of(key[0]):
             call, data = waiting.popleft()
+            self.waiting_bytes -= len(data)
             running.add(call.id)
             self._start(call, data)
         if not running:

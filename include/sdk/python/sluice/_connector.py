@@ -28,6 +28,7 @@ from ._threads import Threads
 
 _FIRST_PAUSE_S, _LONGEST_PAUSE_S = 0.1, 10
 _STAND_IN_AGAIN_S = 2
+_BUSY_S = 4  # A stopping gateway waits a second longer for the signal `moved`.
 _STAY_S = 10  # at a gateway, before the agent tries to return to its first one
 _OFFER_S = 3  # how long an old connection keeps its capabilities while the new one has no answer to its offer
 
@@ -391,13 +392,27 @@ class Connector:
         self._owner.steer()
         return self.current
 
+    async def _connect_stand_in(self, urls: Sequence[str]) -> Connection | None:
+        """All clients of a gateway move together, so the next gateway may be busy for a moment."""
+        until = time.monotonic() + _BUSY_S
+        while True:
+            reasons = set()
+            for url in urls:
+                try:
+                    return await self._connect(url, True)
+                except Error as error:
+                    reasons.add(error.reason)
+            if "busy" not in reasons or time.monotonic() >= until:
+                return None
+            await asyncio.sleep(random.uniform(_FIRST_PAUSE_S, 2 * _FIRST_PAUSE_S))
+
     async def _seek_stand_in(self, stopping: str) -> None:
         try:
             if self._lost_stand_in:  # Its gateway may accept and drop every connection.
                 self._lost_stand_in = False
                 await asyncio.sleep(TICK_S)
             urls = sorted(self.credentials.urls, key=lambda url: url == stopping)
-            if connection := await self._connect_first(urls, True):
+            if connection := await self._connect_stand_in(urls):
                 self._add(connection)
                 self._spawn(self._talk(connection))
         finally:

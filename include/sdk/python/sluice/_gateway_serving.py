@@ -17,6 +17,7 @@ from ._message import (ANSWER_WANTED, EVENT_CANCELLED, EVENT_MESSAGE, EVENT_READ
 from ._trace_context import parse_context
 
 _STALL_S = 1
+_DEFAULT_SLOTS = 100  # for the backlog of a handler without a limit, which runs in the program's own threads
 _REMEMBERED_BROADCASTS = 16384
 # These fields of a call are kept.
 _KEPT = ("from", "caller", "capability", "type", "priority", "movable", "mode", "traceparent", "tracestate", "job")
@@ -33,7 +34,8 @@ class Serving(Events):
         self._pings: dict[Connection, int] = {}  # answered when the calls with lower ids are fetched
         self._idle_ticks = 0                     # for which the program has let messages wait
         self._backlog = Backlog(lambda call, data: self._hand_out(call, 0, data),
-                                lambda capability: self._connector.offers.limit_of(capability) or self._most_waiting)
+                                lambda capability: self._connector.offers.limit_of(capability) or _DEFAULT_SLOTS)
+        self._backlog_room = (options.get("max_memory") or 256 << 20) // 4
         # Maps each recent broadcast to the start time of the connection that has delivered it.
         self._broadcasts: collections.OrderedDict[str, float] = collections.OrderedDict()
         self._has_handlers = False
@@ -87,6 +89,8 @@ class Serving(Events):
 
     def backlog_beside(self, connection: Connection | None) -> int:
         """Returns how many one-way messages the agent has that the gateway of this connection does not count."""
+        if self._backlog.waiting_bytes >= self._backlog_room:  # Each further connection would add to it.
+            return int(self._most_waiting)
         counts_own = connection is not None and not connection.has_released
         return sum(not call.flags and not (counts_own and call.connection is connection)
                    for call in self._accepted.values())

@@ -5,6 +5,7 @@ import {Kind, type Frame} from './frames.js';
 import type {Service} from './service.js';
 
 const REMEMBERED_BROADCASTS = 16_384;
+const MAX_BACKLOG_BYTES = 64 << 20;
 const MAX_STARTS = 1 << 20;
 const REPORT_MS = 250;
 
@@ -39,6 +40,8 @@ export class Arrivals {
 
   /** Returns how many one-way messages the agent has that the gateway of this connection does not count. */
   backlogBeside(connection?: Connection): number {
+    const {backlog, gateways: {options: {maxWaiting = 1000}}} = this.service;
+    if (backlog.waitingBytes >= MAX_BACKLOG_BYTES) return maxWaiting; // Each further connection would add to it.
     const counting = connection?.hasReleased === false && connection;
     return [...this.service.accepted].filter((call) => call.mode !== 'request' && call.connection !== counting).length;
   }

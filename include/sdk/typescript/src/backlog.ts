@@ -1,10 +1,10 @@
 // Schedules the one-way messages that a gateway has left to its client.
-import type {Fields} from './frames.js';
+import type {Fields, Frame} from './frames.js';
 
 interface Queue<Item> {
   key: string;
   handler: {parallel: number};
-  waiting: [Item, () => void][];
+  waiting: [Item, number, () => void][];
   running: number;
 }
 
@@ -12,6 +12,7 @@ const keyOf = ({capability = '', priority}: Fields) => `${priority} ${capability
 
 /** @internal Gives a handler only as many messages as it has slots, so that requests need not wait behind all. */
 export class Backlog<Item> {
+  waitingBytes = 0;
   readonly #queues = new Map<string, Queue<Item>>();
   readonly #running = new Map<Item, Queue<Item>>();
 
@@ -21,11 +22,12 @@ export class Backlog<Item> {
   }
 
   /** `start` must not call back. */
-  add(item: Item, fields: Fields, handler: {parallel: number}, start: () => void): void {
+  add(item: Item, {fields, payload}: Frame, handler: {parallel: number}, start: () => void): void {
     const key = keyOf(fields);
     const queue = this.#queues.get(key) ?? {key, handler, waiting: [], running: 0};
     this.#queues.set(key, queue);
-    queue.waiting.push([item, start]);
+    queue.waiting.push([item, payload.length, start]);
+    this.waitingBytes += payload.length;
     this.#fill(queue);
   }
 
@@ -39,7 +41,8 @@ export class Backlog<Item> {
 
   #fill(queue: Queue<Item>): void {
     for (let next; queue.running < queue.handler.parallel && (next = queue.waiting.shift()); queue.running++) {
-      const [item, start] = next;
+      const [item, bytes, start] = next;
+      this.waitingBytes -= bytes;
       this.#running.set(item, queue);
       start();
     }

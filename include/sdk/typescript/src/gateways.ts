@@ -10,6 +10,7 @@ import type {Options, Platform} from './options.js';
 
 const FIRST_PAUSE_MS = 100;
 const LONGEST_PAUSE_MS = 10_000;
+const BUSY_MS = 4000; // A stopping gateway waits a second longer for the signal `moved`.
 const LOOK_MS = 2000;
 
 const serviceOf = (name: string) => name.slice(0, name.lastIndexOf('/'));
@@ -43,6 +44,8 @@ export class Gateways {
   #movesOn = false;
   #pauseMs = FIRST_PAUSE_MS;
   #rests = false;
+  /** All clients of a gateway move together, so the next gateway may be busy until then. */
+  #patientUntil = 0;
   #isClosing = false;
   #wake: () => void = () => undefined;
   #lookTimer: ReturnType<typeof setInterval> | undefined;
@@ -129,7 +132,7 @@ export class Gateways {
   }
 
   async #run(): Promise<void> {
-    for (let failures = 0; !this.#isClosing;) {
+    for (let failures = 0, lastBusy = -Infinity; !this.#isClosing;) {
       if (this.#rests) {
         this.#rests = false;
         await this.#wait(this.#pauseMs);
@@ -141,11 +144,13 @@ export class Gateways {
       }
       const why = await this.#attempt();
       failures = why ? failures + 1 : 0;
+      if (!why || why.reason === 'busy') lastBusy = why ? failures : -Infinity;
       if (!why || this.#isClosing) continue;
       const hasTriedAll = failures % this.credentials.urls.length === 0;
       if (!this.current) this.owner.away(why);
       this.#rests = hasTriedAll || !this.current;
-      if (!hasTriedAll) continue;
+      const isOneBusy = failures - lastBusy < this.credentials.urls.length && performance.now() < this.#patientUntil;
+      if (!hasTriedAll || isOneBusy) continue;
       this.#pauseMs = Math.min(2 * this.#pauseMs, LONGEST_PAUSE_MS / 2);
       this.review(this.connections.filter(({isStopping}) => isStopping));
     }
@@ -306,6 +311,7 @@ export class Gateways {
       this.review();
     } else if (stopping) {
       connection.isStopping = true;
+      this.#patientUntil = performance.now() + BUSY_MS;
       this.#movesOn ||= connection.url === this.#url;
       this.#pauseMs = FIRST_PAUSE_MS;
       this.#wake();

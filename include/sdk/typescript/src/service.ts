@@ -73,7 +73,7 @@ export class Service {
   #finish!: () => void;
   readonly #served = new HandlerTable<Served>();
   readonly #offers: Offers;
-  readonly #backlog = new Backlog<Call>();
+  readonly backlog = new Backlog<Call>();
   /** What has come in this turn of the event loop. */
   readonly #arrived: (() => void)[] = [];
   /** The gateway keeps the slot of each of these cancelled calls until its function is called. */
@@ -181,8 +181,8 @@ export class Service {
       this.reporter.count(mode === 'post' ? 'received_unconfirmed' : 'received');
       this.accepted.add(call);
       const place = () => this.#place(call, frame, served, call.next()?.payload);
-      const waits = mode !== 'request' && frame.last && (!frame.call || this.#backlog.isAheadOf(frame.fields));
-      if (waits) this.#backlog.add(call, frame.fields, served, () => this.#soon(place));
+      const waits = mode !== 'request' && frame.last && (!frame.call || this.backlog.isAheadOf(frame.fields));
+      if (waits) this.backlog.add(call, frame, served, () => this.#soon(place));
       else if (frame.last || served.parts) this.#soon(place);
       else void this.#join(call, frame, served);
     }
@@ -215,7 +215,7 @@ export class Service {
     this.#confirmations.get(call)?.();
     this.#confirmations.delete(call);
     this.accepted.delete(call);
-    this.#backlog.finish(call);
+    this.backlog.finish(call);
     if (this.#isDrained && this.accepted.size === 0) this.#finish();
   }
 

@@ -11,7 +11,7 @@ from sluice._frames import ALIVE, CALL, CANCEL, FAIL, HELLO, OFFER, PART, READY
 
 NAME = "a/b/c/chosen"
 ANSWERS = {"flush": "0", "publish": '{"agents":[],"failed":{},"silent_routers":[]}'}
-BUSY = {"reason": "busy", "delivered": "no", "retryable": True}
+CLOSING = {"reason": "closed", "delivered": "no", "retryable": True}
 
 
 def fields_in(words):
@@ -55,7 +55,8 @@ class ScriptedConnection:
         elif verb == "replaced":
             await self.send(FAIL, 0, {"reason": "closed", "retryable": False})
         elif verb == "reject":
-            await self.send(FAIL, 1 if words[0] == "hello" else self._open[words[0]].popleft(), BUSY)
+            await self.send(FAIL, 1 if words[0] == "hello" else self._open[words[0]].popleft(),
+                            {**CLOSING, **fields_in(words[1:])})
         elif verb == "answer":
             payload = "".join(words[1:]) or ANSWERS.get(words[0], "")
             kind = READY if words[0] in ("offer", "draining") else PART
@@ -77,7 +78,8 @@ class ScriptedConnection:
         if verb == "copy":
             self._copies.append(name)
             fields.update(mode="send", queued=len(self._copies))
-        await self.send(CALL, 0 if verb == "copy" else self._number(name), fields, name.encode(), True)
+        payload = name.encode().ljust(fields.pop("mib", 0) << 20)
+        await self.send(CALL, 0 if verb == "copy" else self._number(name), fields, payload, True)
 
     async def take(self, frame):
         fields = frame.fields
