@@ -85,4 +85,4 @@ class Subscribing(Asking):
                 log.warning("the agent's selectors are not registered: %s", outcome)
         if self._is_interrupted and any(map(self.is_subscribed, self._connector.subscribers)):
             self._is_interrupted = False
-            log.warning(_GAP)
+            log.warning("%s; the subscriptions are in effect again", _GAP)

@@ -146,7 +146,7 @@ export class Selectors {
     const answered = () => {
       this.#restoring--;
       if (!this.#interruption || !this.#isInEffect()) return;
-      this.asking.reporter.warn(GAP, this.#interruption);
+      this.asking.reporter.warn(`${GAP}; the subscriptions are in effect again`, this.#interruption);
       this.#interruption = undefined;
     };
     const failed = (error: unknown) => {

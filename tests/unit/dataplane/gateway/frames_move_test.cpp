@@ -346,6 +346,19 @@ TEST_F(GatewayMove, AnOlderSubscriberIsWarnedWhenItMoves) {
   EXPECT_TRUE(has_signal("records may have been lost"));
 }
 
+TEST_F(GatewayMove, TheAgentOfABrokenConnectionDoesNotRegisterAgain) {
+  connect();
+  sender_.reset();
+  client_->say(kCall, 5, R"({"mode":"publish"})", R"({"a":1})");  // Its lookup gets no answer.
+  client_ = std::make_unique<Client>(world_);
+  wait(200);
+  ASSERT_EQ(world_.pool.agents(), 1U);
+  const std::size_t registrations = world_.registrations;
+  world_.pool.attached();
+  wait(1000);
+  EXPECT_EQ(world_.registrations, registrations);
+}
+
 TEST_F(GatewayMove, AFlushIsAcceptedUntilTheEnd) {
   connect();
   client_->frames.drain();

@@ -73,7 +73,7 @@ class MovesTest(Case):
             asyncio.get_running_loop().remove_reader(self.program.stdout)
         *lines, self.output = (self.output + data).split(b"\n")
         for line in (line.decode().strip() for line in lines):
-            if not IGNORED.match(line) and line not in self.warnings:
+            if not IGNORED.match(line) and line.partition(";")[0] not in self.warnings:
                 self.events.append(line)
             if line.startswith("warns"):
                 self.warnings.add(line)
