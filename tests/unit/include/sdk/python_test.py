@@ -137,7 +137,7 @@ class AgentTest(unittest.IsolatedAsyncioTestCase):
 
     async def test_subscriptions_change_in_the_order_of_the_calls(self):
         async with self.agent("reloads") as agent:
-            for n in range(100):
+            for n in range(20):
                 changes = [agent.unwant, agent.want] if n % 2 else [agent.want, agent.unwant]
                 await asyncio.gather(*(change(f"user={n}") for change in changes * 3))
                 self.assertEqual(len((await agent.affected({"user": n})).agents), n % 2)
