@@ -142,7 +142,9 @@ void Publisher::look_up(bool has_answers, std::uint64_t now_ns) {
   while (has_answers && !unresolved_.empty()) {
     const RecordPtr& first = unresolved_.front();
     const std::size_t wanted = cache_.wanted();
-    const bool is_patient = outwaits_stall(now_ns - std::min(now_ns, first->published_ns), now_ns);
+    // The time that a record has spent in a moving backlog is not part of the stall.
+    const std::uint64_t since_ns = std::max(first->published_ns, cache_.progress_ns());
+    const bool is_patient = outwaits_stall(now_ns - std::min(now_ns, since_ns), now_ns);
     AudiencePtr audience = cache_.find(first->selectors, first->published_ns, is_patient);
     if (!audience) {
       // If its planned lookups were not enough, the same is likely for the records behind it.

@@ -235,6 +235,7 @@ bool SubscriberCache::take_answers(std::uint64_t now_ns) {
       entry_of(key).is_wanted = false;
     error_ = *outcome ? std::nullopt : std::optional(outcome->error());
     if (error_) return true;
+    if (!(*outcome)->leased.is_stalled) progress_ns_ = now_ns;
     has_leases_ = (*outcome)->leased.lease_ns != 0;
     if (has_leases_) {
       take_leased(lookup, **outcome);

@@ -49,6 +49,8 @@ class SubscriberCache {
   const std::optional<Error>& error() const noexcept { return error_; }
   // For how long lookups have been without any answer.
   std::uint64_t silence_ns(std::uint64_t now_ns) const noexcept;
+  // When a lookup last ended without a stalled router.
+  std::uint64_t progress_ns() const noexcept { return progress_ns_; }
   // Forgets the values that were not used for longest, if there are too many. Call this only after
   // progress, so that a record with many values gets all of its answers.
   void trim();
@@ -101,6 +103,7 @@ class SubscriberCache {
   std::vector<Lookup> lookups_;
   std::optional<Error> error_;
   std::uint64_t asking_since_ns_ = 0;
+  std::uint64_t progress_ns_ = 0;
   std::uint64_t ended_ns_ = 0;  // the latest lookup
   std::uint64_t retry_ns_ = 0;  // Lookups pause until then after a provisional answer.
 };

@@ -79,6 +79,20 @@ TEST_F(PublisherTest, NewValuesOutwaitEachStallInOrder) {
   EXPECT_LT(lookups_, 80U);
 }
 
+TEST_F(PublisherTest, ABacklogOutwaitsSeveralStalls) {
+  for (int n = 0; n < 100; ++n)
+    enqueue("t=" + std::to_string(n));
+  run(Far::kStalls, 3000);
+  far_ = Far::kAnswers;
+  world_.now_ns += 200 * kNsPerMs;
+  publisher_.advance(world_.now_ns);
+  if (const auto request = session_.selectors().next(1000, lookups_, world_.now_ns))
+    answer(request->sequence);
+  run(Far::kStalls, 3000);
+  run(Far::kAnswers, 1000);
+  EXPECT_EQ(received_.size(), 100U);
+}
+
 TEST_F(PublisherTest, KnownValuesDoNotWait) {
   enqueue("t=1");
   run(Far::kAnswers, 2000);
