@@ -1,6 +1,7 @@
 """Checks the ledger of ledger.sh against the guarantees. Usage: check_ledger.py LEDGER SEAL [EXAMPLES]
 
-1. A confirmed message is handled, unless its receiver is killed or it is in transit on a connection that breaks.
+1. A confirmed message is handled, unless its receiver or that receiver's gateway is killed, or it is in transit on a
+   connection that breaks.
 2. Unless the receiver is killed, one side is told of each loss: by an error for that delivery, by a count that covers
    it, or by a warning about loss at the time of the gap. Only posts and broadcasts may vanish unreported.
 3. If all operations in the ledger are planned, no call fails, and nothing is lost, repeated or reordered. Only a

@@ -21,6 +21,7 @@ class Process:
     subscribed: float = math.inf
     draining: float = math.inf
     killed: float = math.inf
+    replaced: float = math.inf
     id: str = ""
     topics: tuple = ()
     warnings: list = dataclasses.field(default_factory=list)
@@ -91,12 +92,18 @@ class Ledger:
             self._add(row)
         self.is_planned = all(fault.is_planned for fault in self.faults)
 
+    def _start(self, process):
+        for earlier in self.processes.values():
+            if earlier.agent == process.agent:
+                earlier.replaced = min(earlier.replaced, process.started)
+        self.processes[process.name] = process
+
     def _add(self, row):
         process, message = self.processes.get(row.get("process")), self.messages.get(row.get("call"))
         time = row["time"]
         match row["event"]:
             case "started":
-                self.processes[row["process"]] = Process(row["process"], row["client"], time)
+                self._start(Process(row["process"], row["client"], time))
             case "subscribed":
                 process.subscribed, process.id, process.topics = time, row["id"], row["topics"]
             case "draining":
@@ -143,5 +150,5 @@ class Ledger:
                 return process.agent == message.addressee
             return process is not message.sender and process.agent != "sink"
 
-        return [process for process in self.processes.values()
-                if matches(process) and process.started <= message.ended and message.began <= process.killed]
+        return [process for process in self.processes.values() if matches(process) and
+                process.started <= message.ended and message.began <= min(process.killed, process.replaced)]

@@ -246,9 +246,9 @@ class PlannedOperations(LedgerTest):
 
 class AllMessages(LedgerTest):
     def test_the_number_of_runs_is_limited(self):
-        self.start("b.4", [])
-        for call, process in [(self.call("request", TO_DIRECT, [DIRECT]), "b.4"),
-                              (self.call("repeatable", "@turn", BOTH), "b.4"),
+        self.start("c.4", [])
+        for call, process in [(self.call("request", TO_DIRECT, [DIRECT]), "c.4"),
+                              (self.call("repeatable", "@turn", BOTH), "c.4"),
                               (self.call("broadcast", "*turn", BOTH), CLIENT),
                               (self.call("post", TO_CLIENT, [CLIENT]), CLIENT),
                               (self.publish(BOTH), CLIENT),
