@@ -221,6 +221,7 @@ export class Gateways {
 
   /** Moves the agent as if its gateway were stopping, but only once a better gateway has accepted it. */
   async #compare(): Promise<void> {
+    clearTimeout(this.#compareTimer);
     const old = this.current;
     if (!old) return;
     const minServiceS = old.isOutOfService ? 0 : this.#moves.failbackS();
