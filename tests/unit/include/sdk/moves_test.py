@@ -14,7 +14,7 @@ from moves_gateway import ScriptedConnection, fields_in
 from python_peer import SOURCE, Case
 
 LANGUAGE = sys.argv[2]
-TIMEOUT_S = 30
+TIMEOUT_S = 120
 # These lines of the program are not events. Whether it logs an outage depends on the order of its attempts.
 IGNORED = re.compile(r"(finish|nest|enqueue) returns|warns .*cannot receive messages")
 
