@@ -55,6 +55,7 @@ class Move {
   void send() { outcomes_.push_back(&net_.submit(*sender_, kName, next_text(), 0)); }
   void request() { outcomes_.push_back(&net_.submit(*sender_, kName, next_text())); }
 
+  std::uint64_t now_ns() const { return net_.now_ns; }
   Engine& receiver() { return receiver_->driver.engine(); }
   void hand_over() { receiver().hand_over(net_.now_ns); }
   void start_receiver() {
@@ -154,6 +155,17 @@ TEST_P(NameHandover, RecordsKeepTheirOrderWithoutAnAnnouncement) {
     EXPECT_TRUE(std::ranges::is_sorted(move.handled)) << "seed " << seed;
     EXPECT_GE(move.handled.size() + failures, move.sent.size()) << "seed " << seed;
   }
+}
+
+TEST_P(NameHandover, AMessageSurvivesIfTheNewProcessSpeaksFirst) {
+  Move move(GetParam());
+  move.send();
+  move.run(200);
+  move.start_receiver();
+  move.receiver().probe(id_of_name("a/b/d/1"), move.now_ns());
+  move.send();
+  EXPECT_EQ(move.finish(), 0U);
+  EXPECT_EQ(move.handled, move.sent);
 }
 
 TEST(NameHandoverRace, TheOldAgentDoesNotOutbidItsSuccessor) {
