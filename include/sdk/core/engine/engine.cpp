@@ -240,7 +240,11 @@ void Engine::advance(Peer& peer, std::uint64_t now_ns) {
     const std::uint32_t tries = peer.sender.path().tries();
     peer.echo_now = peer.incarnation == 0 && tries >= 3;
     const std::uint64_t borne_ns = std::max(peer.borne_ns, peer.patience_s * kNsPerSecond);
-    if (tries >= kMostTries + 2 * (std::max(borne_ns, kSilenceNs) - kSilenceNs) / kNsPerSecond)
+    // All other senders wait for the successor, which a caller that has ended must not delay.
+    const bool delays_successor =
+        is_drained() && closing_.has_successor && now_ns >= peer.heard_ns + kSilenceNs;
+    if (delays_successor ||
+        tries >= kMostTries + 2 * (std::max(borne_ns, kSilenceNs) - kSilenceNs) / kNsPerSecond)
       drop_replies(peer, now_ns);
   }
   if (now_ns >= peer.ack_due_ns) peer.ack_now = true;
