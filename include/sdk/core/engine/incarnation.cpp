@@ -89,6 +89,12 @@ bool Engine::take_new_incarnation(std::uint64_t known, std::uint64_t now_ns) {
       if (!incoming.is_reply) abandon(*peer, incoming.transfer);
     peer->knew_me_ns = 0;
     end_transfers(*peer, peer->sender.next_packet(), kWhy, now_ns);
+    // The peer has not restarted, so no refusals of the earlier packets will arrive.
+    std::vector<Call*> in_doubt;
+    for (const auto& message : peer->sender.messages())
+      if (message->doubt_ns != kNever) in_doubt.push_back(message->call);
+    for (Call* call : in_doubt)
+      fail_or_ask_next(*call, restart_failure(kWhy, was_delivered(*call)), now_ns);
     schedule(*peer);
   }
   return true;

@@ -514,9 +514,11 @@ Sender::Arrived Sender::restart(std::uint32_t first_new, std::uint64_t doubt_ns)
     Outgoing& message = *messages_[i];
     if (message.sent == 0) continue;
     // Any frame can show the restart, so the refusals of recent packets may still be on their way.
-    const bool is_recent = message.in_flight != 0 && message.heard_ns == 0 &&
-                           (message.first_repeat == 0 || message.sent - message.denied <= 2);
-    if ((may_have_arrived_before(first_new, message) && !is_recent) || !message.is_numbered()) {
+    const bool is_recent =
+        message.in_flight != 0 && (message.first_repeat == 0 || message.sent - message.denied <= 2);
+    const bool may_be_refused = message.heard_ns == 0 && (is_recent || first_new == next_packet_);
+    if ((may_have_arrived_before(first_new, message) && !may_be_refused) ||
+        !message.is_numbered()) {
       old.push_back(remove(&message));
       continue;
     }
