@@ -75,6 +75,11 @@ Failure Engine::timeout_of(const Call& call) const {
   } else {
     failure.text = "the other agent did not accept the message in time";
   }
+  // A plaintext offer contains the payload, which a program without this library may have handled.
+  if (failure.reason == SLUICE_TIMEOUT && sealing_.mode == Seal::kOff &&
+      call.first_contact() != 0 && call.offer()->may_have_arrived) {
+    failure.delivered = SLUICE_MAYBE_DELIVERED;
+  }
   return failure;
 }
 
