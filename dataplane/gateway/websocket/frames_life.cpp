@@ -264,6 +264,7 @@ void FrameClient::service_changed() {
 
 // A client that has moved ends the connection by itself, and until then gets messages to its name.
 void FrameClient::stop_waiting() {
+  stop_timer_.stop();
   if (handover_.has_begun()) return;
   if (has_moved_ && pool_.clock().now_ns() < calls_until_ns_)
     return stop_timer_.at(calls_until_ns_);
