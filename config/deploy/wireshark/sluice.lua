@@ -167,7 +167,7 @@ local messages = {
   Names = {{"names", "NameCount"}, {"next", "string"}, {"silent", "string"}},
   NameCount = {{"name", "string"}, {"members", "number"}},
   Selected = {{"agents", "ids"}, {"unreachable", "ids"}, {"next", "bytes"}, {"silent", "string"}, {"matches", "bytes"},
-    {"fields", "bytes"}, {"lease_ms", "number"}, {"recall", "wide"}},
+    {"fields", "bytes"}, {"lease_ms", "number"}, {"recall", "wide"}, {"stalled", "bool"}},
   Member = {{"id", "ids"}, {"name", "string"}, {"tenant", "number"}, {"available", "bool"},
     {"capabilities", "string"}},
   CallReport = {{"rows", "CallRow"}, {"delay_ms", "number"}},
