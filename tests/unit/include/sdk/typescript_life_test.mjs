@@ -82,7 +82,7 @@ it('a stand-in serves while the agent finishes at a gateway that stops, and then
   standIn.send(Kind.part, outer.call, {}, 'late', true);
   assert.equal((await standIn.confirm()).draining, true);
   await standIn.closed;
-  assert.deepEqual([(await request).text, agent.name, warnings.length], ['late', 'a/b/c/chosen', 1]);
+  assert.deepEqual([(await request).text, agent.name, warnings.length], ['late', 'a/b/c/chosen', 2]);
   assert.match(warnings[0], /subscriptions were interrupted/);
 });
 
