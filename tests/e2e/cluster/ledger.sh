@@ -15,8 +15,12 @@ sdk=$("$(dirname "${BASH_SOURCE[0]}")/../../../scripts/npm-modules" --sdk) # bef
 . "$source_root/tests/e2e/jobs/jobs.sh"
 
 # A starved process would be a fault that is missing from the ledger. The site needs little CPU time, so it runs with
-# the priority that other scenarios give only to their dataplanes.
-[ ${#with_priority[@]} = 0 ] || renice -n -10 -p $$ >/dev/null
+# the priority that other scenarios give only to their dataplanes. Meson starts each test in its own process session,
+# and the kernel divides CPU time between those first (autogroup). Meson also sets MALLOC_PERTURB_.
+if [ ${#with_priority[@]} != 0 ]; then
+  renice -n -10 -p $$ >/dev/null
+  [ -z "${MALLOC_PERTURB_:-}" ] || [ ! -w /proc/self/autogroup ] || echo -10 >/proc/self/autogroup
+fi
 with_priority=()
 
 : "${SEED:=1}"
