@@ -129,9 +129,9 @@ async def records_over_http(s):
         record = json.dumps({"topic": s.capability, "number": number}, separators=(",", ":"))
         return Call(publisher, "publish", record=record, data=record, traceparent=given)
 
-    members = [await subscriber(s, group="billing", way=C, parallel=4) for _ in range(2)]
+    members = [await subscriber(s, group="billing", way=C, parallel=4, threads=4) for _ in range(2)]
     await post(0).done()
-    late = await subscriber(s, way=C, parallel=4)
+    late = await subscriber(s, way=C, parallel=4, threads=4)
     lost = await subscriber(s, way=C, on_line=True)
     lost.line.cut()
     first = post(1)

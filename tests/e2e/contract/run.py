@@ -92,8 +92,10 @@ async def main(work, *words):
     atexit.register(world.kill_jobs)
     for tenant in FORMS.values():
         world.usual_passes[tenant] = await world.make_pass("usual", "--instances", 10_000, tenant=tenant)
-    for alone in False, True:
-        await asyncio.gather(*(run(world, places, *each) for each in runs if each[0].alone == alone))
+    await asyncio.gather(*(run(world, places, *each) for each in runs if not each[0].alone))
+    for each in runs:
+        if each[0].alone:
+            await run(world, places, *each)
     print(f"{len(runs)} runs in {time.monotonic() - began:.0f} s\nend")
 
 
