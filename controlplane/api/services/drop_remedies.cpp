@@ -14,8 +14,7 @@ std::string_view remedy_for(DropReason reason) noexcept {
     case DropReason::kReservedBits:
       return "correct the program that sends these messages; `sluice trace` shows the next one";
     case DropReason::kBadIpHeader:
-      return "correct the program that sends these messages, which must not use IPv4 options "
-             "either; `sluice trace` shows the next one";
+      return "correct the sender, which must not use IPv4 options; see `sluice trace`";
     case DropReason::kChained:
       return "keep messages within ports[].mtu";
     case DropReason::kBadIpChecksum:
@@ -40,8 +39,7 @@ std::string_view remedy_for(DropReason reason) noexcept {
     case DropReason::kUnknownPeer:
       return "`sluice cluster check`; for a router outside the cluster: `sluice peer add`";
     case DropReason::kTenantDenied:
-      return "if the tenant should reach the other one, add the other tenant to its "
-             "tenants[].allow";
+      return "if the tenant should reach the other one, add that one to its tenants[].allow";
     case DropReason::kRateLimited:
       return "`sluice tenant limits` shows the tenant; reduce its traffic, or raise its "
              "tenants[].rate and tenants[].burst";
@@ -90,15 +88,13 @@ std::string_view remedy_for(DropReason reason) noexcept {
     case DropReason::kShutdown:
       return "no action is needed: this is normal while the dataplane stops";
     case DropReason::kForeignMac:
-      return "no action is needed: this is normal if a switch floods frames, or the port is in "
-             "promiscuous mode";
+      return "no action is needed: this is normal in promiscuous mode, or if a switch floods";
     case DropReason::kTooManyMembers:
       return "raise limits.copies, or send to one member";
     case DropReason::kRule:
       return "`sluice rule list` shows which rule matches; correct the sender or the rule";
     case DropReason::kRuleLimit:
-      return "`sluice rule list` shows which rule matches; send less, or raise the rule's rate and "
-             "burst";
+      return "`sluice rule list` shows which rule matches; send less, or raise its rate and burst";
     case DropReason::kRulesLoading:
       return "wait a few seconds; `sluice rule list` shows when the rules are in use";
     case DropReason::kReportLimited:
