@@ -12,7 +12,6 @@
 #include "config/os/private_file.hpp"
 #include "config/os/read_file.hpp"
 #include "config/process/log.hpp"
-#include "controlplane/cluster/membership/key_file.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::replication {
@@ -49,13 +48,7 @@ RouterFile::RouterFile(std::string state_dir, std::uint64_t now_ns, std::uint64_
 
 RouterExpiries RouterFile::load() const {
   const std::string text = config::read_bytes(path(), kMaxRouterFileBytes).value_or("");
-  if (auto routers = parse_routers(text, start_ns_, start_epoch_s_)) return *std::move(routers);
-  RouterExpiries members;
-  if (const auto state = membership::load_state(state_dir_ + "/cluster.state")) {
-    for (const auto& peer : state->peers)
-      members[peer.name] = start_ns_ + kKeepFailedNs;
-  }
-  return members;
+  return parse_routers(text, start_ns_, start_epoch_s_).value_or(RouterExpiries{});
 }
 
 void RouterFile::save(const RouterExpiries& routers) {

@@ -27,7 +27,7 @@ class RouterFile {
   RouterFile(std::string state_dir, std::uint64_t now_ns, std::uint64_t epoch_ns);
 
   // A router that was up counts as having just failed. Without a readable file, as after an
-  // upgrade, this returns the members in the membership's saved state.
+  // upgrade, the result is empty.
   RouterExpiries load() const;
   // Writes the file if its content has changed, or if the last attempt has failed.
   void save(const RouterExpiries& routers);

@@ -6,7 +6,6 @@
 #include <filesystem>
 #include <fstream>
 
-#include "controlplane/cluster/membership/key_file.hpp"
 #include "controlplane/cluster/replication/replication.hpp"
 #include "sluice/base/names.hpp"
 #include "tests/unit/controlplane/routing/tables/forwarding_fixture.hpp"
@@ -124,23 +123,18 @@ TEST_F(SilentRoutersTest, ARouterThatLacksItsSubscriptionsIsSilent) {
   EXPECT_EQ(search(ours_).silent, Names{"b"});
 }
 
-TEST(RouterFileTest, KeepsExpiriesAndFallsBackToTheMembers) {
+TEST(RouterFileTest, KeepsExpiries) {
   constexpr std::uint64_t kS = kNsPerSecond;
   const std::string folder = ::testing::TempDir() + "routers-" + std::to_string(::getpid());
   std::filesystem::create_directory(folder);
   const auto load = [&] { return RouterFile(folder, kS, 1100 * kS).load(); };
   EXPECT_TRUE(load().empty());
-  membership::SavedState state;
-  state.peers.push_back({"member", {controlplane::ip("10.0.0.2"), 7946}, 1});
-  ASSERT_TRUE(membership::save_state(folder + "/cluster.state", state));
-  const RouterExpiries members{{"member", kS + kKeepFailedNs}};
-  EXPECT_EQ(load(), members);
 
   RouterFile(folder, 50 * kS, 1000 * kS)
       .save({{"is up", UINT64_MAX}, {"down", 650 * kS}, {"expired", 60 * kS}});
   EXPECT_EQ(load(), (RouterExpiries{{"is up", kS + kKeepFailedNs}, {"down", 501 * kS}}));
   std::ofstream(folder + "/cluster.routers", std::ios::app) << "rubbish\n";
-  EXPECT_EQ(load(), members);
+  EXPECT_TRUE(load().empty());
   std::filesystem::remove_all(folder);
 }
 
