@@ -1,4 +1,5 @@
 // Three engines on a simulated network. The first one sends requests, and the others answer them.
+// For tests of the transport; time is virtual, and there is one thread.
 #pragma once
 
 #include <gtest/gtest.h>
