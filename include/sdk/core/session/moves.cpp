@@ -12,8 +12,11 @@ void Session::note_answer(std::size_t router, const agent::Failover::Answer& ans
   const std::size_t first = failover_.first();
   const bool was_settled = target() == first;
   failover_.answered(router, answer, now_ns);
-  if (!was_settled || target() == first || !answer.accepted || is_cut_off_) return;
-  prepare_move(router == first ? now_ns + answer.heartbeat_ns : now_ns, now_ns);
+  if (!answer.accepted) return;
+  if (was_settled && target() != first && !is_cut_off_)
+    prepare_move(router == first ? now_ns + answer.heartbeat_ns : now_ns, now_ns);
+  if (router == target() && !answer.standby && tickets_.is_superseded(router))
+    failover_.renew(now_ns);
 }
 
 // Call this when Failover has begun a planned move. `renew_ns`: when the first router is due.

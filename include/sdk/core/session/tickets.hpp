@@ -36,6 +36,8 @@ class Tickets {
       return router.ticket;
     if (std::exchange(router.asked_changes, failover_.changes()) != failover_.changes())
       router.asked_sequence = sequence;
+    for (Router& other : of_)
+      if (!due.standby && &other != &router) other.superseded_by = sequence;
     return std::nullopt;
   }
 
@@ -50,6 +52,8 @@ class Tickets {
     Router& router = of_[index];
     router.open = 0;
     router.ticket.reset();
+    if (!granted.standby && router.superseded_by && is_since(sequence, *router.superseded_by))
+      router.superseded_by.reset();
     // The reply may be to a registration from before the last change.
     if (!granted.ticket || !is_since(sequence, router.asked_sequence)) return;
     for (Router& other : of_)
@@ -72,6 +76,11 @@ class Tickets {
   bool is_valid(std::size_t index, std::uint64_t now_ns) const noexcept {
     const Router& router = of_[index];
     return router.ticket && router.changes == failover_.changes() && now_ns < router.until_ns;
+  }
+  // Whether another router may have a later registration than this one has answered. That router
+  // would take the agent over, because routers compare only the times of signed registrations.
+  bool is_superseded(std::size_t index) const noexcept {
+    return of_[index].superseded_by.has_value();
   }
   bool is_standby(std::size_t index) const noexcept { return of_[index].standby; }
   // Returns whether there was a ticket.
@@ -102,6 +111,8 @@ class Tickets {
     std::uint32_t open = 0;                    // requests since the last answer
     std::uint32_t first_open = 0;              // their sequence numbers
     std::uint32_t last_open = 0;
+    // The sequence number of a later registration at another router, other than as standby.
+    std::optional<std::uint32_t> superseded_by;
   };
 
   static bool is_since(std::uint32_t sequence, std::uint32_t first) noexcept {

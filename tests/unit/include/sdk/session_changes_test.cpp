@@ -46,6 +46,9 @@ struct ModelRouter {
   int echoes = 0;
   std::uint64_t incarnation = 0;
   bool expects_move = false;
+  bool issues_tickets = false;
+  bool is_slow = false;          // It handles requests, but its replies do not arrive in time.
+  std::uint64_t claimed_ns = 0;  // The time of the last registration other than as standby.
 
   std::string change_selectors(std::string_view body) {
     ProtobufWriter state;
@@ -115,6 +118,11 @@ class SessionChangesTest : public ::testing::Test {
       if (router.guards) deny();
       return;
     }
+    if (e.type == std::to_underlying(MessageType::kHeartbeat)) {
+      if (!router.is_slow)
+        session_->input(request.router, make_heartbeat_reply(e, {}, {}, time(0)), {}, now_ns_);
+      return;
+    }
     const bool registers = e.type == std::to_underlying(MessageType::kRegister);
     const std::string_view body =
         fields(std::string_view(request.bytes).substr(kEnvelopeBytes), 1).at(0).bytes;
@@ -122,7 +130,7 @@ class SessionChangesTest : public ::testing::Test {
     e.type =
         std::to_underlying(registers ? MessageType::kRegisterReply : MessageType::kResolveReply);
     e.timestamp_ns.set(time(router.clock_ns));
-    session_->input(request.router, e, reply, now_ns_, kSource);
+    if (!router.is_slow) session_->input(request.router, e, reply, now_ns_, kSource);
   }
   std::string answer(ModelRouter& router, bool registers, std::uint64_t sent,
                      std::string_view body) {
@@ -151,6 +159,8 @@ class SessionChangesTest : public ::testing::Test {
         .number(23, router.allows_failback)
         .number(24, router.is_alone)
         .number(25, router.pins);
+    if (fields(body, 5).empty()) router.claimed_ns = sent;
+    if (router.issues_tickets) reply.bytes(14, std::string(sizeof(Ticket), 't')).number(15, 600);
     if (seen_to_) reply.bytes(13, text_of(*seen_to_));
     return reply.bytes(20, router.change_selectors(body)).take();
   }
@@ -193,6 +203,23 @@ class SessionChangesTest : public ::testing::Test {
   int requests_ = 0;
   std::string padding_;  // makes a few selectors need many parts
 };
+
+// Of two routers that have accepted an agent, the one with the later registration keeps it.
+TEST_F(SessionChangesTest, ItsFirstRouterHasTheLatestRegistrationAfterAnAbandonedFailover) {
+  for (std::uint64_t slow_ms = 2000; slow_ms < 8000; slow_ms += 250) {
+    routers_ = {};
+    routers_[0].issues_tickets = routers_[1].issues_tickets = true;
+    start("10.0.0.1, 10.0.0.2");
+    routers_[0].is_slow = routers_[1].is_slow = true;
+    run(slow_ms * kMs);
+    routers_[0].is_slow = false;
+    run(5 * kS);
+    EXPECT_GT(routers_[0].claimed_ns, routers_[1].claimed_ns) << slow_ms;
+    const int registrations = routers_[0].registrations;
+    run(3 * kS);
+    EXPECT_EQ(routers_[0].registrations, registrations) << "short heartbeats suffice again";
+  }
+}
 
 // ---- clocks
 
