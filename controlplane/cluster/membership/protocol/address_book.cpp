@@ -68,6 +68,10 @@ std::optional<AddressBook::Due> AddressBook::due(std::uint64_t now_ns, Random& r
   const std::uint64_t wait =
       std::clamp((now_ns - best->second.lost_ns) / kRetryShare, kRetryMinNs, kRetryMaxNs);
   best->second.next_try_ns = now_ns + jittered(wait, random);
+  if (best->second.quick_retries != 0) {
+    --best->second.quick_retries;
+    best->second.next_try_ns = now_ns;
+  }
   return Due{best->first, best->second};
 }
 

@@ -27,6 +27,9 @@ namespace sluice::membership {
 inline constexpr std::uint64_t kRetryMinNs = 5 * kNsPerSecond;
 inline constexpr std::uint64_t kRetryMaxNs = 600 * kNsPerSecond;
 inline constexpr std::uint64_t kRetryShare = 20;
+// After a boot, the first attempts fail because the ports are not up yet. A saved peer is therefore
+// retried this often without that interval, so that the router finds it before entering service.
+inline constexpr std::uint8_t kQuickRetries = 5;
 // How long a member that left is remembered. No message about it circulates that long (push/pull
 // runs every 180 s at 1000 members).
 inline constexpr std::uint64_t kRememberLeftNs = 3600 * kNsPerSecond;
@@ -41,6 +44,7 @@ struct LostPeer {
   std::uint32_t own_word = 0;  // see Member::own_word
   bool left = false;
   bool removed = false;  // an operator declared that it left, after it had failed
+  std::uint8_t quick_retries = 0;
   std::uint64_t lost_ns = 0;
   std::uint64_t next_try_ns = 0;
   std::uint64_t told_ns = 0;  // when we last told it that we consider it dead

@@ -37,6 +37,7 @@ Core::Core(CoreConfig config, InternPool& pool, Output& output, std::uint64_t se
       if (peer.name == config_.name) continue;
       book_.put(peer.name, {.address = peer.address,
                             .incarnation = peer.incarnation > 0 ? peer.incarnation - 1 : 0,
+                            .quick_retries = kQuickRetries,
                             .lost_ns = now_ns,
                             .next_try_ns = now_ns});
     }

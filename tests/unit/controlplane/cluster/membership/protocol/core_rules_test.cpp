@@ -469,5 +469,18 @@ TEST(CoreRules, SavedStateContinuesItsIncarnation) {
   EXPECT_NE(again.member("a"), nullptr);
 }
 
+TEST(CoreRules, RetriesASavedPeerQuicklyOnlyAfterTheStart) {
+  CoreHarness before;
+  before.alive("a", 2);
+  const SavedState saved = before.core->save();
+  CoreHarness h("self", 1, {}, &saved);
+  h.run_for(6 * kSecond);
+  EXPECT_GE(h.sent_to<Ping>(at(2)).size(), 3u);
+  h.run_for(14 * kSecond);
+  h.out.clear();
+  h.run_for(30 * kSecond);
+  EXPECT_LE(h.sent_to<Ping>(at(2)).size(), 8u);
+}
+
 }  // namespace
 }  // namespace sluice::membership::test
