@@ -92,8 +92,8 @@ class Handover final : public controlplane::OtherRouters {
     std::uint64_t until_ns = 0;         // how long to wait for that router to claim it
     std::uint64_t overlap_ns = 0;       // for each of the two steps in which it leaves
     std::uint64_t remove_ns = 0;        // set when that router has claimed the agent
-    std::uint64_t barrier_ns =
-        0;  // The present step waits for responses after this time, unless it is 0.
+    // The present step waits for responses after this time, unless it is 0.
+    std::uint64_t barrier_ns = 0;
   };
 
   bool is_claimed_by(std::uint32_t router, const Id& id) const;
