@@ -69,6 +69,8 @@ std::string refusal(const config::Config& config, const Machine& machine, bool r
   std::string first;
   auto report = preflight(config, machine);
   if (replaces) std::erase_if(report.findings, [](const auto& f) { return f.check == "single"; });
+  // A replacement must not lose a port that the running dataplane has.
+  if (!replaces) tolerate_unusable_devices(report, config, machine);
   for (const auto& finding : report.findings) {
     if (finding.level == Level::kPass) continue;
     const bool fails = finding.level == Level::kFail;

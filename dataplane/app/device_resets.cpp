@@ -47,8 +47,10 @@ bool DeviceResets::begin(std::uint64_t now_ns) {
     const std::string_view name = port == nullptr ? std::string_view() : port->wanted.name;
     if (attempts_[index].port != name) attempts_[index] = {.port = std::string(name), .error = {}};
     if (port == nullptr) continue;
-    if (const char* why = why_dead(index)) {
-      set_aside(index, why, now_ns);
+    if (port->was_switched_on()) {
+      set_aside(index, now_ns);
+    } else if (const char* why = why_dead(index)) {
+      if (set_aside(index, now_ns)) report_reset(index, why);
     } else if (port->bond) {
       take_out_dead_members(index);
     }
@@ -95,15 +97,21 @@ const char* DeviceResets::why_dead(std::uint16_t index) {
                                                                   : nullptr;
 }
 
-void DeviceResets::set_aside(std::uint16_t index, const char* why, std::uint64_t now_ns) {
-  const OpenPort& port = *parts_.ports.at(index);
-  auto stand_in = plug_stand_in(port, parts_.ports.options(), parts_.pools);
-  if (!stand_in) return try_later({.index = index, .errors = stand_in.error().message()}, now_ns);
+bool DeviceResets::set_aside(std::uint16_t index, std::uint64_t now_ns) {
+  auto stand_in = plug_stand_in(*parts_.ports.at(index), parts_.ports.options(), parts_.pools);
+  if (!stand_in) {
+    try_later({.index = index, .errors = stand_in.error().message()}, now_ns);
+    return false;
+  }
+  closing_.push_back(exchange(index, std::move(*stand_in)));
+  return true;
+}
+
+void DeviceResets::report_reset(std::uint16_t index, const char* why) {
   spdlog::warn(
       "event=device_reset port={} reason=\"{}\" effect=\"the port is down until it is open again\"",
-      port.wanted.name, why);
+      parts_.ports.at(index)->wanted.name, why);
   link::add(parts_.status.port_health[index].resets, 1);
-  closing_.push_back(exchange(index, std::move(*stand_in)));
 }
 
 // One member always stays; if it has just died, too, the next call finds the whole bond dead.
@@ -216,6 +224,7 @@ void DeviceResets::try_later(const Attempt& failed, std::uint64_t now_ns) {
   attempts.pause_ns = std::clamp(failed.has_tried ? 2 * attempts.pause_ns : 0, kFirstResetPauseNs,
                                  kLongestResetPauseNs);
   attempts.next_ns = now_ns + attempts.pause_ns;
+  if (OpenPort* port = parts_.ports.at(failed.index); port->dark) port->open_error = failed.errors;
   if (std::exchange(attempts.error, failed.errors) == failed.errors) return;
   spdlog::error("event=device_not_opened port={} error={} effect=\"trying again\"", attempts.port,
                 quoted_value(attempts.error));

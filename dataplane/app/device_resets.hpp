@@ -1,9 +1,10 @@
-// Opens devices anew that are dead: they have asked for a reset (io/card/reset_watch.hpp), or their
-// kernel interface is gone. The port gets a stand-in without a link at once, so that it keeps its
-// place and the control plane uses other ways. The device is closed and opened on a thread of its
-// own, because that can take seconds, and again and again until it opens. Between two attempts, the
-// ports can be changed as usual. A bond runs on while a dead member leaves and a missing one joins;
-// only without any member is it opened anew as a whole.
+// Opens the devices that failed at startup, and reopens those that have asked for a reset
+// (io/card/reset_watch.hpp), have lost their kernel interface, or were enabled. The port gets a
+// stand-in without a link at once, so that it keeps its place and the control plane uses other
+// ways. The device is closed and opened on a thread of its own, because that can take seconds, and
+// again and again until it opens. Between two attempts, the ports can be changed as usual. A bond
+// runs on while a dead member leaves and a missing one joins; only without any member is it opened
+// anew as a whole.
 //
 // Manager thread only. Destroy this object before the workers and the ports.
 #pragma once
@@ -83,7 +84,8 @@ class DeviceResets {
   };
 
   const char* why_dead(std::uint16_t index);
-  void set_aside(std::uint16_t index, const char* why, std::uint64_t now_ns);
+  bool set_aside(std::uint16_t index, std::uint64_t now_ns);
+  void report_reset(std::uint16_t index, const char* why);
   void take_out_dead_members(std::uint16_t index);
   bool is_ready(const config::Port& wanted, const std::string& device, Attempt& attempt) const;
   void open_port(Attempt& attempt) const;

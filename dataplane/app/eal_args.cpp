@@ -41,6 +41,9 @@ constexpr std::array kOwned = {
     OwnedOption{"--no-pci", "ports[].device"},
 };
 
+// DPDK uses all cards unless it is given a list of them, so the list has one that does not exist.
+constexpr std::string_view kNoCard = "--allow=ffff:ff:1f.7";
+
 Status check_extra(const std::vector<std::string>& extra) {
   for (const auto& argument : extra) {
     const auto option = std::string_view(argument).substr(0, argument.find('='));
@@ -92,6 +95,12 @@ void add_memory(std::vector<std::string>& out, const MemoryPlan& memory, bool sh
                          "--single-file-segments", "--no-shconf"});
 }
 
+// A name that the machine does not know yet can turn out to be a NIC.
+bool may_be_nic(const std::string& text) {
+  const auto device = parse_device(text);
+  return !device || device->is_pci();
+}
+
 std::string argument_for(const Device& device) {
   return fmt::format("--{}={}{}{}", device.is_pci() ? "allow" : "vdev", device.name,
                      device.arguments.empty() ? "" : ",", device.arguments);
@@ -113,8 +122,7 @@ std::vector<std::string> drivers_to_load(const config::Config& config) {
   for (const auto& port : config.ports) {
     // The members of a bond are either all cards or all of one driver.
     const auto device = parse_device(devices_of(port).front());
-    if (!device) continue;
-    if (device->is_pci())
+    if (!device || device->is_pci())
       return {"librte_bus_", "librte_common_", "librte_mempool_", "librte_net_"};
     drivers.push_back(std::string(device->driver->library));
   }
@@ -147,6 +155,13 @@ Result<std::vector<std::string>> eal_arguments(const config::Config& config,
   return out;
 }
 
+void expect_nics(std::vector<std::string>& arguments, const config::Config& config) {
+  for (const auto& port : config.ports) {
+    if (std::ranges::any_of(devices_of(port), may_be_nic))
+      std::ranges::replace(arguments, std::string_view("--no-pci"), kNoCard);
+  }
+}
+
 void keep_mac_addresses(std::vector<std::string>& arguments, const Machine& machine) {
   constexpr std::string_view kInterface = ",iface=";
   for (auto& argument : arguments) {
@@ -162,8 +177,6 @@ void keep_mac_addresses(std::vector<std::string>& arguments, const Machine& mach
 
 void use_stand_ins(std::vector<std::string>& arguments, const config::Config& config,
                    bool physical) {
-  // DPDK uses all cards unless it is given a list of them, so the list has one that does not exist.
-  constexpr std::string_view kNoCard = "--allow=ffff:ff:1f.7";
   constexpr std::string_view kAddresses = "--iova-mode=";
   bool cards = false;
   for (const auto& port : config.ports) {

@@ -31,6 +31,9 @@ std::string file_prefix(const std::string& run_dir, pid_t process = 0);
 Result<std::vector<std::string>> eal_arguments(const config::Config& config,
                                                const MemoryPlan& memory, const CoreSet& manager);
 
+// Keeps DPDK's PCI bus on if the arguments lack all NICs of `config`, which may appear later.
+void expect_nics(std::vector<std::string>& arguments, const config::Config& config);
+
 // These functions change the arguments for a dataplane that replaces another one.
 //
 // Lets the kernel's ends of TAP ports keep their MAC addresses, which DPDK would change.

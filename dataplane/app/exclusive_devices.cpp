@@ -72,12 +72,11 @@ void ExclusiveDevices::begin_open() {
   task_.start([this] {
     for (const auto& [index, wanted] : closed_) {
       auto port = plug_port(wanted, devices_of(wanted), parts_.ports.options(), parts_.pools);
-      if (!port) {
+      if (!port && outcome_) {
         outcome_ =
             fail(port.error(), fmt::format("port {} ({})", wanted.name, devices_text(wanted)));
-        return;
       }
-      opened_.push_back(std::move(*port));
+      opened_.push_back(port ? std::move(*port) : nullptr);
     }
   });
 }
@@ -85,9 +84,13 @@ void ExclusiveDevices::begin_open() {
 Status ExclusiveDevices::finish() {
   task_.finish();
   if (opened_.empty()) return outcome_;
-  for (auto& port : std::exchange(opened_, {})) {
-    parts_.ports.add(closed_.front().index, std::move(port));
-    closed_.erase(closed_.begin());
+  for (auto closed = closed_.begin(); auto& port : std::exchange(opened_, {})) {
+    if (port) {
+      parts_.ports.add(closed->index, std::move(port));
+      closed = closed_.erase(closed);
+    } else {
+      ++closed;
+    }
   }
   auto connected = connect();
   return outcome_ ? connected : outcome_;

@@ -39,8 +39,8 @@ class ExclusiveDevices {
   // The number of network cards, open or closed.
   std::size_t cards() const;
   Status close();
-  // Opens what close() has closed. The error names the first port that does not open; it and those
-  // after it remain closed, and can be opened by another call.
+  // Opens what close() has closed. The error names the first port that does not open. Such ports
+  // remain closed, and can be opened by another call.
   Status open();
   // These start the driver calls of close() and open() on a thread, which wakes the manager when it
   // is done. Nothing else may change the ports until finish() has returned the outcome.
@@ -64,7 +64,7 @@ class ExclusiveDevices {
   std::vector<Closed> closed_;
   // The thread owns these three while it runs.
   std::vector<std::unique_ptr<OpenPort>> leaving_;
-  std::vector<std::unique_ptr<OpenPort>> opened_;  // in the order of `closed_`
+  std::vector<std::unique_ptr<OpenPort>> opened_;  // in the order of `closed_`; null if it failed
   Status outcome_;
   DeviceTask task_{parts_.wiring.manager()};
 };

@@ -7,6 +7,7 @@
 #include <rte_errno.h>
 #include <rte_ethdev.h>
 
+#include <algorithm>
 #include <span>
 #include <string>
 #include <vector>
@@ -62,12 +63,12 @@ Status plug_named(const std::string& text) {
 
 Result<std::unique_ptr<OpenPort>> plug_unstarted(const config::Port& wanted,
                                                  std::span<const std::string> devices,
-                                                 const PortsOptions& options,
-                                                 const Mempools& pools) {
+                                                 const PortsOptions& options, const Mempools& pools,
+                                                 Probed probed = Probed::kNo) {
   std::vector<std::string> plugged;
   Status last;
   for (const auto& text : devices) {
-    last = plug_named(text);
+    if (probed == Probed::kNo) last = plug_named(text);
     if (last) plugged.push_back(text);
   }
   if (plugged.empty() && !last) return std::unexpected(last.error());
@@ -85,9 +86,9 @@ Result<std::unique_ptr<OpenPort>> start_or_unplug(std::unique_ptr<OpenPort> port
 
 Result<std::unique_ptr<OpenPort>> plug_and_start(const config::Port& wanted,
                                                  std::span<const std::string> devices,
-                                                 const PortsOptions& options,
-                                                 const Mempools& pools) {
-  auto port = plug_unstarted(wanted, devices, options, pools);
+                                                 const PortsOptions& options, const Mempools& pools,
+                                                 Probed probed = Probed::kNo) {
+  auto port = plug_unstarted(wanted, devices, options, pools, probed);
   return port ? start_or_unplug(std::move(*port)) : std::move(port);
 }
 
@@ -101,6 +102,20 @@ bool opens_alone(const config::Port& bond, const std::string& member, const Port
   const bool opens = port.has_value();
   if (opens) unplug(std::move(*port));
   return opens;
+}
+
+Result<std::unique_ptr<OpenPort>> plug_null_device(const config::Port& wanted,
+                                                   const PortsOptions& options,
+                                                   const Mempools& pools) {
+  config::Port null = wanted;
+  null.device = stand_in(wanted.name);
+  null.members.clear();
+  auto made = plug_unstarted(null, devices_of(null), options, pools);
+  if (!made) return made;
+  (*made)->dark = true;
+  (*made)->wanted = wanted;
+  (*made)->driver.clear();
+  return start_or_unplug(std::move(*made));
 }
 
 }  // namespace
@@ -124,14 +139,46 @@ void unplug(std::unique_ptr<OpenPort> port) {
 
 Result<std::unique_ptr<OpenPort>> plug_port(const config::Port& wanted,
                                             std::span<const std::string> devices,
-                                            const PortsOptions& options, const Mempools& pools) {
-  auto whole = plug_and_start(wanted, devices, options, pools);
+                                            const PortsOptions& options, const Mempools& pools,
+                                            Probed probed) {
+  auto whole = plug_and_start(wanted, devices, options, pools, probed);
   if (whole || devices.size() == 1) return whole;
   std::vector<std::string> opening;
   for (const auto& member : devices)
     if (opens_alone(wanted, member, options, pools)) opening.push_back(member);
   if (opening.empty() || opening.size() == devices.size()) return whole;
   return plug_and_start(wanted, opening, options, pools);
+}
+
+Result<std::unique_ptr<OpenPort>> plug_at_start(const config::Port& wanted, const Machine& machine,
+                                                const PortsOptions& options,
+                                                const Mempools& pools) {
+  const auto devices = usable_devices(wanted, machine);
+  auto port = devices ? plug_port(wanted, *devices, options, pools, Probed::kYes)
+                      : std::unexpected(devices.error());
+  // Each failed attempt of the AF_XDP driver loses buffers that the other ports need.
+  const bool leaks = devices && devices->front().starts_with("net_af_xdp");
+  if (port || leaks || config::is_local_device(wanted.device)) return port;
+  auto null = plug_null_device(wanted, options, pools);
+  if (!null) return port;
+  (*null)->open_error = port.error().message();
+  return null;
+}
+
+Status check_unused_nic(const config::Port& next, const std::string& device,
+                        const PortsOptions& options, const Mempools& pools) {
+  // The running dataplane may lack the workers and buffers for `next` itself.
+  config::Port small;
+  small.name = next.name;
+  small.device = device;
+  small.mtu = std::min(small.mtu, next.mtu);
+  small.workers = {options.config->dataplane.workers.front()};
+  auto port = plug_unstarted(small, devices_of(small), options, pools);
+  if (!port && port.error().code() == ErrorCode::kUnsupported) return {};  // DPDK has no PCI bus
+  if (!port) return std::unexpected(port.error());
+  auto ok = (*port)->check_restart(next);
+  unplug(std::move(*port));
+  return ok;
 }
 
 Result<std::unique_ptr<BondMember>> plug_member(const OpenPort& bond, const std::string& device,
@@ -159,19 +206,14 @@ void unplug_member(const OpenPort& bond, std::unique_ptr<BondMember> member, Rea
 
 Result<std::unique_ptr<OpenPort>> plug_stand_in(const OpenPort& port, const PortsOptions& options,
                                                 const Mempools& pools) {
-  config::Port wanted = port.wanted;
-  wanted.device = stand_in(wanted.name);
-  wanted.members.clear();
-  auto made = plug_unstarted(wanted, devices_of(wanted), options, pools);
+  auto made = plug_null_device(port.wanted, options, pools);
   if (!made) return made;
   OpenPort& other = **made;
-  other.dark = true;
-  other.wanted = port.wanted;
   other.driver = port.driver;
   other.mac = port.mac;
   other.interface = port.interface;
   other.interface_index = port.interface_index;
-  return start_or_unplug(std::move(*made));
+  return made;
 }
 
 }  // namespace sluice::dataplane

@@ -2,10 +2,12 @@
 // second, so a running dataplane calls them on a thread of their own; one thread at a time.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <span>
 #include <string>
 
+#include "dataplane/app/machine.hpp"
 #include "dataplane/io/device.hpp"
 #include "dataplane/io/open_port.hpp"
 #include "dataplane/table/readers.hpp"
@@ -22,11 +24,21 @@ Status plug(const Device& device);
 void unplug(const Device& device);
 // Closes the port and frees its device.
 void unplug(std::unique_ptr<OpenPort> port);
-// Plugs the device of the wanted port, and opens and starts the port. A bond does without the
-// members that do not open, and those that are not among `devices`.
+// Whether DPDK has already looked for the devices, as it does when it starts.
+enum class Probed : std::uint8_t { kNo, kYes };
+// Plugs the device of the wanted port, and opens and starts the port with all of its settings. A
+// bond does without the members that do not open, and those that are not among `devices`.
 Result<std::unique_ptr<OpenPort>> plug_port(const config::Port& wanted,
                                             std::span<const std::string> devices,
-                                            const PortsOptions& options, const Mempools& pools);
+                                            const PortsOptions& options, const Mempools& pools,
+                                            Probed probed = Probed::kNo);
+// Calls plug_port() for a dataplane that starts. A network port that fails gets a stand-in, which
+// DeviceResets replaces as soon as the device opens.
+Result<std::unique_ptr<OpenPort>> plug_at_start(const config::Port& wanted, const Machine& machine,
+                                                const PortsOptions& options, const Mempools& pools);
+// Like OpenPort::check_restart(), for a NIC that no port uses. It does not start the NIC.
+Status check_unused_nic(const config::Port& next, const std::string& device,
+                        const PortsOptions& options, const Mempools& pools);
 // Plugs a member, and starts it in the running bond (Bond::admit()). `workers`: to wait for them.
 Result<std::unique_ptr<BondMember>> plug_member(const OpenPort& bond, const std::string& device,
                                                 Readers& workers);

@@ -212,8 +212,9 @@ void Manager::start_successor() {
     return;
   }
   if (const OpenPort* port = resets_.waiting_port()) {
-    return parts_.successor.give_up(fmt::format(
-        "the device of port {} was reset; try again when it is open", port->wanted.name));
+    return parts_.successor.give_up(
+        fmt::format("the device of port {} was reset or has failed; try again when it is open",
+                    port->wanted.name));
   }
   if (!parts_.changer.is_idle() || parts_.exclusive.are_closed())
     return parts_.successor.give_up(

@@ -91,16 +91,59 @@ Status check_machine(const std::vector<config::Port>& added, const Machine& mach
               ErrorSource::kConfig);
 }
 
-// Some changes wait for a restart, but those that the device cannot take are rejected immediately.
-Status check_restart(const std::vector<config::Port>& wanted, const Ports& ports) {
+// Returns the port that has the device now. The limits of a software device depend on its
+// arguments.
+const OpenPort* port_with(const Device& device, const Ports& ports) {
   for (std::uint16_t index = 0; index < ports.count(); ++index) {
-    const OpenPort* port = ports.at(index);
-    if (port == nullptr) continue;
-    const auto next = std::ranges::find(wanted, port->wanted.name, &config::Port::name);
-    if (next == wanted.end() || devices_text(*next) != devices_text(port->wanted)) continue;
-    if (auto ok = port->check_restart(*next); !ok) return fail(ok.error(), "port " + next->name);
+    if (ports.at(index) == nullptr) continue;
+    for (const auto& text : devices_of(ports.at(index)->wanted)) {
+      const auto other = parse_device(text);
+      if (text == device.text || (other && other->is_pci() && other->name == device.name))
+        return ports.at(index);
+    }
+  }
+  return nullptr;
+}
+
+// Some changes wait for a restart, but those that a device cannot take are rejected immediately.
+Status check_restart(const config::Port& next, const Ports& ports, const Mempools& pools,
+                     const Machine& machine) {
+  for (const auto& text : devices_of(next)) {
+    const auto device = parse_device(text);
+    if (!device) continue;
+    Status ok;
+    if (const OpenPort* port = port_with(*device, ports)) {
+      ok = port->check_restart(next);
+    } else if (device->is_pci() && check_device(next, text, machine)) {
+      ok = check_unused_nic(next, text, ports.options(), pools);
+    }
+    if (!ok) return fail(ok.error(), "port " + next.name);
   }
   return {};
+}
+
+// A dataplane does not start if it has network ports and cannot open any of them.
+Status check_network_remains(const std::vector<config::Port>& wanted, const Ports& ports) {
+  std::vector<std::string> unopened;
+  bool has_open_port = false;
+  for (std::uint16_t index = 0; index < ports.count(); ++index) {
+    const OpenPort* port = ports.at(index);
+    if (port == nullptr || port->local() != nullptr) continue;
+    has_open_port = has_open_port || port->open_error.empty();
+    if (!port->open_error.empty()) unopened.push_back(devices_text(port->wanted));
+  }
+  std::string remaining;
+  for (const auto& port : wanted) {
+    if (config::is_local_device(port.device)) continue;
+    if (std::ranges::count(unopened, devices_text(port)) == 0) return {};
+    remaining = port.name;
+  }
+  if (!has_open_port || remaining.empty()) return {};
+  return fail(ErrorCode::kInvalidArgument,
+              fmt::format("the next start would fail, because no remaining network port can be "
+                          "opened; first fix or delete port {}",
+                          remaining),
+              ErrorSource::kConfig);
 }
 
 Result<NewPort> open_port(const config::Port& wanted, const Ports& ports, const Mempools& pools) {
@@ -126,7 +169,10 @@ Result<PortPlan> open_ports(const std::string& text, const Ports& ports, const M
   const config::Config& running = *ports.options().config;
   config::Config& wanted = request->config;
   config::resolve_devices(wanted.ports, machine);
-  if (auto ok = check_restart(wanted.ports, ports); !ok) return std::unexpected(ok.error());
+  for (const auto& port : wanted.ports)
+    if (auto ok = check_restart(port, ports, pools, machine); !ok)
+      return std::unexpected(ok.error());
+  if (auto ok = check_network_remains(wanted.ports, ports); !ok) return std::unexpected(ok.error());
   const Status enough = check_buffers(wanted);
   std::vector<const config::Port*> now;
   for (std::uint16_t index = 0; index < ports.count(); ++index)

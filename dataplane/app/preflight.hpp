@@ -37,9 +37,14 @@ PreflightReport preflight(const config::Config& config, const Machine& machine);
 
 // The same checks for one device of a port. The error has the remedy.
 Status check_device(const config::Port& port, const std::string& device, const Machine& machine);
-// Returns the configuration without the members of bonds that are not there yet, or that the kernel
-// still has. A bond starts without them, if it has another one.
-config::Config without_absent_members(config::Config config, const Machine& machine);
+// Returns the devices of the port that pass check_device(), or the first error if none does.
+Result<std::vector<std::string>> usable_devices(const config::Port& port, const Machine& machine);
+// Returns the configuration with only the usable devices, and the ports that have any.
+config::Config with_usable_devices(config::Config config, const Machine& machine);
+// Turns the failures of devices into warnings if the router can start without those devices. Only
+// a start does this, so that `--check`, and with it setup and commits, still reject them.
+void tolerate_unusable_devices(PreflightReport& report, const config::Config& config,
+                               const Machine& machine);
 
 // Returns one line: "FAIL  cores: this machine has no core 9; remedy: ..."
 std::string to_string(const Finding& finding);

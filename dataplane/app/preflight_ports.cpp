@@ -8,6 +8,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "config/load/drop_ins.hpp"
@@ -361,12 +362,39 @@ Status check_device(const config::Port& port, const std::string& device, const M
               fmt::format("{}; {}", findings.back().message, findings.back().remedy));
 }
 
-config::Config without_absent_members(config::Config config, const Machine& machine) {
-  for (auto& port : config.ports) {
-    for (const auto& member : detail::absent_members(port, machine))
-      std::erase(port.members, member);
+Result<std::vector<std::string>> usable_devices(const config::Port& port, const Machine& machine) {
+  std::vector<std::string> usable;
+  Status first;
+  for (const auto& device : devices_of(port)) {
+    const auto ok = check_device(port, device, machine);
+    if (ok) usable.push_back(device);
+    if (first) first = ok;
+  }
+  if (usable.empty()) return std::unexpected(first.error());
+  return usable;
+}
+
+config::Config with_usable_devices(config::Config config, const Machine& machine) {
+  for (auto& port : std::exchange(config.ports, {})) {
+    auto devices = usable_devices(port, machine);
+    if (!devices) continue;
+    if (is_bond(port)) port.members = std::move(*devices);
+    config.ports.push_back(std::move(port));
   }
   return config;
+}
+
+void tolerate_unusable_devices(PreflightReport& report, const config::Config& config,
+                               const Machine& machine) {
+  if (report.ok()) return;
+  const auto rest = with_usable_devices(config, machine);
+  const auto is_local = [](const auto& port) { return config::is_local_device(port.device); };
+  PreflightReport of_rest;
+  detail::check_ports({rest, machine, of_rest.findings});
+  if (!of_rest.ok() || std::ranges::all_of(rest.ports, is_local)) return;
+  for (Finding& finding : report.findings)
+    if (finding.level == Level::kFail && finding.check.starts_with("port "))
+      finding.level = Level::kWarn;
 }
 
 }  // namespace sluice::dataplane

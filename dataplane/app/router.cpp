@@ -21,6 +21,7 @@
 
 #include "config/ring_sizes.hpp"
 #include "dataplane/app/eal_args.hpp"
+#include "dataplane/app/hotplug.hpp"
 #include "dataplane/app/kernel_waits.hpp"
 #include "dataplane/app/leftovers.hpp"
 #include "dataplane/app/manager_cores.hpp"
@@ -223,10 +224,11 @@ Status Router::make_run_dir() {
 }
 
 Status Router::start_dpdk() {
-  const config::Config present = without_absent_members(config_, machine_);
+  const config::Config present = with_usable_devices(config_, machine_);
   const CoreSet manager = manager_cores(config_, machine_);
   auto arguments = eal_arguments(present, memory_, start_cores(config_, machine_, memory_));
   if (!arguments) return std::unexpected(arguments.error());
+  expect_nics(*arguments, config_);
   for (const auto& port : config_.ports) {
     for (const auto& text : devices_of(port)) {
       const auto device = parse_device(text);
@@ -234,7 +236,7 @@ Status Router::start_dpdk() {
       if (auto ok = free_socket_file(*device); !ok) return fail(ok.error(), "port " + port.name);
     }
   }
-  auto drivers = drivers_to_load(present);
+  auto drivers = drivers_to_load(config_);
   file_prefix_ = file_prefix(config_.router.run_dir, predecessor_ ? ::getpid() : 0);
   if (predecessor_) start_beside_predecessor(present, *arguments, drivers);
   auto eal = Eal::start(std::move(*arguments), std::move(drivers), config_.log.level);
@@ -281,8 +283,13 @@ Status Router::make_mempools() {
 
 Status Router::make_ports() {
   const bool adaptive = config_.dataplane.idle == config::IdlePolicy::kAdaptive;
+  // A replacement must adopt the other dataplane's queues before it starts its ports.
+  const auto open = [this](const auto& port, const auto& options, const auto& pools) {
+    return predecessor_ ? OpenPort::open(port, options, pools)
+                        : plug_at_start(port, machine_, options, pools);
+  };
   auto ports = Ports::create({&config_, worker_nodes_, adaptive, predecessor_ != nullptr},
-                             *mempools_, status_->segment(), status_->nics());
+                             *mempools_, status_->segment(), status_->nics(), open);
   if (!ports) return std::unexpected(ports.error());
   ports_ = std::move(*ports);
   for (std::uint16_t port = 0; predecessor_ && port < ports_->count(); ++port) {

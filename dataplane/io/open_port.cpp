@@ -16,6 +16,7 @@
 #include <cstring>
 #include <deque>
 #include <optional>
+#include <utility>
 
 #include "dataplane/io/buffer_room.hpp"
 #include "dataplane/io/device.hpp"
@@ -284,6 +285,8 @@ int OpenPort::tell_mtu(std::uint32_t mtu) const {
 // without interrupts, before the next lower power of two. A configured `rx-queues` is never
 // reduced. If nothing works at a fixed speed, the search starts again without that speed.
 bool OpenPort::reduce_plan(int code) {
+  // The first failure may be transient, so the same plan gets a second attempt.
+  if (!std::exchange(has_repeated_plan_, true)) return true;
   if (plan.conf.intr_conf.rxq != 0) {
     plan.conf.intr_conf.rxq = 0;
     return true;
@@ -355,6 +358,8 @@ void OpenPort::find_mac() {
 }
 
 Status OpenPort::start() {
+  if (started_) return {};
+  has_repeated_plan_ = false;
   if (!bond) resets_.emplace(id, misses_resets(driver));
   if (const int code = start_device(); code != 0) {
     const auto what = start_hint_.empty() ? std::string("cannot start")
@@ -364,7 +369,7 @@ Status OpenPort::start() {
   started_ = true;
   if (dark) return {};
   const auto& queues = plan.queues;
-  if (wish_.max_queues != UINT16_MAX) {
+  if (queue_limit() != 0) {
     spdlog::warn(
         "event=port_queues_reduced port={} queues={} workers={} effect=\"the device rejected more "
         "queues, so workers share them, which is slower\" remedy=\"give the device more queues, or "
@@ -420,6 +425,10 @@ const char* OpenPort::why_dead() const noexcept {
   if (!bond) return resets_ && resets_->happened() ? "it was reset" : nullptr;
   const auto is_lost = [](const auto& member) { return !member || member->why_dead() != nullptr; };
   return std::ranges::all_of(bond->members(), is_lost) ? "no member is left" : nullptr;
+}
+
+bool OpenPort::was_switched_on() const {
+  return std::ranges::any_of(nics(), [](const auto& one) { return one.nic->was_switched_on(); });
 }
 
 Status OpenPort::admit(BondMember& member) const {

@@ -56,7 +56,7 @@ struct OpenPort {
   OpenPort(const OpenPort&) = delete;
   OpenPort& operator=(const OpenPort&) = delete;
 
-  Status start();
+  Status start();  // does nothing if the port runs
   void stop() noexcept;
   // May run beside the manager, which keeps `wanted`. kUnsupported: the driver can change the MTU
   // only while the port is stopped.
@@ -64,7 +64,7 @@ struct OpenPort {
   // Applies link settings and multicast groups to the devices. It can block, so it runs beside the
   // manager like set_mtu(). After a failure, call it with `wanted` to undo a partial change.
   Status change(const config::Port& next);
-  // Fails if the devices could not be opened with the speed and the queues of `next`.
+  // Fails if the devices could not be opened with the settings of `next`.
   Status check_restart(const config::Port& next) const;
   // Fails if the port has started without one of its link settings.
   Status check_settings() const;
@@ -86,6 +86,12 @@ struct OpenPort {
   // Why the device, or each member, is of no use until it is closed and opened again; otherwise
   // null.
   const char* why_dead() const noexcept;
+  // Whether the port was enabled and must be reopened: see Nic::was_switched_on().
+  bool was_switched_on() const;
+  // The number of queues beyond which the device has rejected its plan, or 0.
+  std::uint16_t queue_limit() const noexcept {
+    return wish_.max_queues == UINT16_MAX ? 0 : wish_.max_queues;
+  }
   // Like Bond::admit(), with the port's VLAN and multicast groups, and like BondMember::leave().
   // Both reserve the drivers of the other members, whose MAC addresses the bonding driver may set.
   Status admit(BondMember& member) const;
@@ -111,7 +117,8 @@ struct OpenPort {
   bool gone = false;
   std::unique_ptr<Bond> bond;  // if the port has members; `id` is then the bond's
   QueueInterrupts interrupts;  // set by start()
-  bool dark = false;           // a stand-in, without a link, for a device that was reset
+  bool dark = false;           // a stand-in, without a link, for a device that is not open
+  std::string open_error;      // why the last attempt to replace the stand-in failed
   Losses earlier_losses;       // of the devices that the port had before
 
  private:
@@ -154,6 +161,7 @@ struct OpenPort {
   bool own_mac_ = false;            // not the driver's, but made from the names of router and port
   bool partial_checksums_ = false;  // see SoftwareDriver
   bool started_ = false;
+  bool has_repeated_plan_ = false;
   std::unique_ptr<LocalPort> local_;
   bool has_groups_ = false;  // the device may accept no other multicast frames
   bool had_xdp_program_ = false;

@@ -32,15 +32,30 @@ void Ports::publish_counters() {
     nics_.port[index].rx_overflows = losses.frames - losses.damaged;
     nics_.port[index].rx_errors = losses.damaged;
     nics_.port[index].tx_errors = losses.unsent;
+    if (!port->open_error.empty()) {
+      present[port->id] = true;
+      publish_open_error(index);
+    }
     for (const auto& [nic, position] : port->nics()) {
       present[nic->dpdk_port()] = true;
       publish_reading(*nic, index, position);
     }
   }
   for (std::size_t slot = 0; slot < kMaxPorts; ++slot) {
-    if (!present[slot] && std::exchange(published_[slot], nullptr))
-      link::write_nic(nics_.nic[slot], {}, {});
+    if (present[slot] || nics_.nic[slot].info.used == 0) continue;
+    published_[slot] = nullptr;
+    link::write_nic(nics_.nic[slot], {}, {});
   }
+}
+
+// A stand-in has no readings, so its slot carries the error.
+void Ports::publish_open_error(std::uint16_t index) {
+  link::NicInfo info{};
+  info.used = info.is_unopened = 1;
+  info.port = static_cast<std::uint8_t>(index);
+  info.counted_ns = monotonic_ns();
+  info.refused.set(ports_[index]->open_error);
+  link::write_nic(nics_.nic[ports_[index]->id], info, {});
 }
 
 void Ports::publish_reading(const Nic& nic, std::uint16_t index, std::size_t position) {

@@ -20,8 +20,8 @@ Status OpenPort::check_restart(const config::Port& next) const {
     const auto speeds = link_speeds_for(next.speed_mbps, settable_speeds_, device_driver_);
     if (!speeds) return std::unexpected(speeds.error());
   }
-  if (next.rx_queues == wanted.rx_queues) return {};
   DeviceWish wish = wish_;
+  wish.mtu = is_beyond_driver(next.mtu) ? RTE_ETHER_MTU : next.mtu;
   wish.queues.rx_queues = next.rx_queues;
   const auto planned = plan_device(device_info_, wish);
   return planned ? Status() : std::unexpected(planned.error());

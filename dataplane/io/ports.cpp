@@ -41,7 +41,8 @@ Ports::Ports(const PortsOptions& options, link::StatusRegion& status, link::NicR
 }
 
 Result<std::unique_ptr<Ports>> Ports::create(const PortsOptions& options, const Mempools& pools,
-                                             link::StatusRegion& status, link::NicRegion& nics) {
+                                             link::StatusRegion& status, link::NicRegion& nics,
+                                             const Opener& open) {
   std::unique_ptr<Ports> ports(new Ports(options, status, nics));
   if (!ports->control_ || !ports->link_changed_ || !ports->reading_ready_) {
     return fail(ErrorCode::kUnavailable,
@@ -54,14 +55,29 @@ Result<std::unique_ptr<Ports>> Ports::create(const PortsOptions& options, const 
       first.device = stand_in(wanted.name);
       first.members.clear();
     }
-    auto port = OpenPort::open(first, ports->options_, pools);
+    auto port = open(first, ports->options_, pools);
     if (!port)
       return fail(port.error(), fmt::format("port {} ({})", wanted.name, devices_text(wanted)));
     (*port)->wanted = wanted;
     ports->add(index++, std::move(*port));
   }
   ports->options_.shares_devices = false;  // ports that are added later are used by nobody else
+  if (auto ok = ports->check_network(); !ok) return std::unexpected(ok.error());
   return ports;
+}
+
+Status Ports::check_network() const {
+  const OpenPort* unopened = nullptr;
+  for (const auto& port : ports_) {
+    if (!port || port->local() != nullptr) continue;
+    if (!port->dark) return {};
+    if (unopened == nullptr) unopened = port.get();
+  }
+  if (unopened == nullptr) return {};
+  return fail(ErrorCode::kUnavailable,
+              fmt::format("port {} ({}): {}", unopened->wanted.name, devices_text(unopened->wanted),
+                          unopened->open_error),
+              ErrorSource::kDataplane);
 }
 
 void Ports::add(std::uint16_t index, std::unique_ptr<OpenPort> port) {
@@ -104,6 +120,7 @@ void Ports::publish(std::uint16_t index) {
   info.workers = 0;
   for (const auto worker : port.serving)
     info.workers |= std::uint64_t{1} << worker;
+  nics_.port[index].queue_limit = port.queue_limit();
   nics_.port[index].disabled = wanted.enabled ? 0 : 1;
   for (std::uint16_t queue = 0; queue < info.rx_queues; ++queue)
     nics_.port[index].queue[queue].worker = port.plan.queues.poller[queue];
@@ -148,6 +165,7 @@ Status Ports::start() {
     if (auto ok = port->start(); !ok) return fail(ok.error(), "port " + port->wanted.name);
     publish(index);  // the device may have started with fewer queues
   }
+  publish_counters();
   return {};
 }
 
@@ -157,8 +175,8 @@ void Ports::stop() noexcept {
 }
 
 bool Ports::all_up() const noexcept {
-  const auto present =
-      std::ranges::count_if(ports_, [](const auto& port) { return port && port->wanted.enabled; });
+  const auto present = std::ranges::count_if(
+      ports_, [](const auto& port) { return port && port->wanted.enabled && !port->dark; });
   return std::popcount(table_.up.load(std::memory_order_relaxed)) == present;
 }
 

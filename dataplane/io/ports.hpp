@@ -8,6 +8,7 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -32,14 +33,17 @@ struct LinkChange {
 
 class Ports {
  public:
-  // Configures all ports in the order of the configuration, but does not start them. `pools`,
-  // `status` and `nics` must outlive this object.
+  using Opener = std::function<Result<std::unique_ptr<OpenPort>>(
+      const config::Port&, const PortsOptions&, const Mempools&)>;
+  // Opens all ports in the order of the configuration. Fails if there are network ports and
+  // `open` returns only stand-ins for them. `pools`, `status` and `nics` must outlive this object.
   static Result<std::unique_ptr<Ports>> create(const PortsOptions& options, const Mempools& pools,
-                                               link::StatusRegion& status, link::NicRegion& nics);
+                                               link::StatusRegion& status, link::NicRegion& nics,
+                                               const Opener& open = OpenPort::open);
   Ports(const Ports&) = delete;
   Ports& operator=(const Ports&) = delete;
 
-  Status start();
+  Status start();  // starts the ports that do not run yet
   void stop() noexcept;
 
   std::uint16_t count() const noexcept { return table_.count; }  // one more than the last index
@@ -75,7 +79,7 @@ class Ports {
   bool is_up(std::uint16_t port) const noexcept {
     return (table_.up.load(std::memory_order_relaxed) >> port & 1) != 0;
   }
-  bool all_up() const noexcept;  // except for disabled ports
+  bool all_up() const noexcept;  // except for ports that are disabled or not open
   // Requests the drivers' counters, such as those of lost frames. Call this every second.
   void poll_counters();
   // Call this after NicEvents::reading_ready.
@@ -90,6 +94,8 @@ class Ports {
   LinkChange ask_link(std::uint16_t index);
   LinkChange ask_driver(std::uint16_t index) const;
   LinkChange ask_tap(std::uint16_t index);
+  Status check_network() const;
+  void publish_open_error(std::uint16_t index);
   void publish_reading(const Nic& nic, std::uint16_t index, std::size_t position);
 
   PortsOptions options_;

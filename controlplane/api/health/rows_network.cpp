@@ -105,6 +105,16 @@ void interface_down(const Facts& facts, Found& found) {
 void port_down(const Facts& facts, Found& found) {
   for (const auto& port : ports_of(facts)) {
     if (port.link_up() || port.disabled()) continue;
+    if (port.has_device_error()) {
+      found
+          .add("port " + port.name(),
+               fmt::format("{} is missing or cannot be opened: {}",
+                           port.has_bond() ? "every member" : "the device " + port.device(),
+                           port.device_error()),
+               "fix the cause, or disable the port; the dataplane keeps trying to open it")
+          .labels = {{"port", port.name()}};
+      continue;
+    }
     found
         .add("port " + port.name(), "has no link",
              port.has_bond() ? "sluice port show " + port.name() : remedy_for_link(port.device()))

@@ -120,7 +120,7 @@ void collect_nics(const link::NicRegion& region, const link::StatusRegion& statu
   std::vector<nic_metrics::Device> devices;
   for (const link::NicSlot& slot : region.nic) {
     auto report = link::read_nic(slot, /*with_counters=*/true);
-    if (!report || report->info.port >= ports.size()) continue;
+    if (!report || report->info.is_unopened != 0 || report->info.port >= ports.size()) continue;
     const std::string& port = ports[report->info.port];
     if (!port.empty()) devices.push_back({port, std::move(*report)});
   }

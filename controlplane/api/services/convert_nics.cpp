@@ -42,6 +42,8 @@ void fill_nic(const link::NicReport& report, api::Nic& to) {
   to.set_fec(info.details.fec.get());
   to.set_pause(info.details.pause.get());
   to.set_refused(info.refused.get());
+  if (const auto mode = info.rx_burst_mode.get(); !mode.empty()) to.set_rx_burst_mode(mode);
+  if (const auto mode = info.tx_burst_mode.get(); !mode.empty()) to.set_tx_burst_mode(mode);
   to.set_link_stays_up(info.link_stays_up != 0);
   if (!info.details.transceiver.type.get().empty())
     fill_transceiver(info.details.transceiver, *to.mutable_transceiver());
@@ -70,10 +72,16 @@ void fill_nics(const link::NicRegion& region, const config::Port& configured, bo
   const link::NicPortInfo& port = region.port[to.index()];
   to.set_disabled(link::read(port.disabled) != 0);
   fill_losses(port, *to.mutable_losses());
+  if (const auto limit = link::read(port.queue_limit); limit != 0)
+    to.set_queue_limit(static_cast<std::uint32_t>(limit));
   std::map<int, link::NicReport> by_position;
   for (const link::NicSlot& slot : region.nic) {
     auto report = link::read_nic(slot, with_counters);
     if (!report || report->info.port != to.index()) continue;
+    if (report->info.is_unopened != 0) {
+      to.set_device_error(report->info.refused.get());
+      continue;
+    }
     const int position = report->info.position;
     by_position[position] = std::move(*report);
   }

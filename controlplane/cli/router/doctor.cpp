@@ -96,6 +96,29 @@ Findings check_plain_http(const std::string& file) {
            "in production: sluice gateway set insecure=false certificate=FILE key=FILE"}};
 }
 
+Findings check_queues(const api::Port& port) {
+  Findings found;
+  if (port.has_device_error()) return found;
+  if (port.has_queue_limit()) {
+    found.push_back({Severity::kNote, "port " + port.name(),
+                     fmt::format("the device rejected more than {} when it was opened",
+                                 counted(port.queue_limit(), "queue")),
+                     "if the device supports more, restart the dataplane"});
+  }
+  // Without dispatch, each queue is polled by one worker, and the others receive nothing.
+  const auto workers = static_cast<std::uint32_t>(port.workers_size());
+  if (!port.dispatch() && port.rx_queues() < workers) {
+    found.push_back(
+        {Severity::kNote, "port " + port.name(),
+         fmt::format("has {} for {} workers, which leaves {} without traffic from it",
+                     counted(port.rx_queues(), "receive queue"), workers,
+                     counted(workers - port.rx_queues(), "worker")),
+         fmt::format("list only {} cores in ports[].workers, and use the others for another port",
+                     port.rx_queues())});
+  }
+  return found;
+}
+
 Findings examine(const Context& c) {
   const Host host;
   const std::chrono::nanoseconds limit =
@@ -134,6 +157,8 @@ Findings examine(const Context& c) {
                         (status && c.client.socket() != c.environment.default_socket);
   if (status && is_asked) {
     append(found, problems_of(*status));
+    for (const auto& port : status->dataplane().ports())
+      append(found, check_queues(port));
     if (const auto tenants = router.call(api::ListTenantsRequest{}))
       append(found, advice_on_sealing(*tenants));
   } else if (is_asked) {

@@ -41,6 +41,8 @@ std::string nic_text(const api::Nic& nic, const Paint& paint) {
   fields.add("firmware", reported_text(nic.firmware()));
   fields.add("FEC", reported_text(nic.fec()));
   fields.add("pause frames", reported_text(nic.pause()));
+  if (nic.has_rx_burst_mode()) fields.add("RX burst mode", printable(nic.rx_burst_mode()));
+  if (nic.has_tx_burst_mode()) fields.add("TX burst mode", printable(nic.tx_burst_mode()));
   add_transceiver(nic.transceiver(), fields);
   if (!nic.refused().empty()) fields.add("not in effect", paint.bad(printable(nic.refused())));
   if (nic.link_stays_up())

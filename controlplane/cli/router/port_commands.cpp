@@ -56,7 +56,9 @@ std::string render_port(const api::ListPortsReply& r, const Paint& paint) {
     fields.add("port", fmt::format("{} ({}), index {}", printable(p.name()), p.role(), p.index()));
     fields.add("link",
                link_text(p, paint) + (p.disabled() ? "" : ", " + speed_text(p.speed_mbps())));
-    fields.add("device", fmt::format("{}, driver {}", device_text(p), printable(p.driver())));
+    fields.add("device",
+               device_text(p) + (p.driver().empty() ? "" : ", driver " + printable(p.driver())));
+    if (p.has_device_error()) fields.add("not open", paint.bad(printable(p.device_error())));
     if (!p.bond().lacp_rate().empty()) fields.add("LACP rate", printable(p.bond().lacp_rate()));
     fields.add("mac", p.mac());
     if (has_host_interface(p)) {

@@ -209,6 +209,20 @@ Result<UniqueFd> take_turn() {
   return fail(ErrorCode::kUnavailable, "another `sluice setup` is running");
 }
 
+// The dataplane starts without a port whose driver fails, but then setup has not succeeded.
+Status check_ports_are_open(const config::Config& config) {
+  Client router(config.api.socket, std::chrono::seconds(10));
+  const auto status = router.call(api::StatusRequest{});
+  if (!status) return {};  // not every plan leaves a router running
+  for (const auto& port : status->dataplane().ports()) {
+    if (!port.has_device_error() || port.disabled()) continue;
+    return fail(ErrorCode::kUnavailable,
+                fmt::format("the router is running, but cannot open port {}: {}", port.name(),
+                            port.device_error()));
+  }
+  return {};
+}
+
 Outcome make_changes(Context& c, System& system, const Plan& plan, const std::string& file,
                      bool has_asked) {
   if (has_asked) {
@@ -224,6 +238,8 @@ Outcome make_changes(Context& c, System& system, const Plan& plan, const std::st
       carry_out(system, plan, [&](const Change& change) { print_change(c, change, false); });
   if (!done) return std::unexpected(done.error());
   ThisSystem::hold_interrupts(false);
+  if (auto ok = plan.daemons ? check_ports_are_open(plan.config) : Status(); !ok)
+    return std::unexpected(ok.error());
   const bool tries = !plan.agents.empty() && !plan.starts_after_reboot;
   if (auto ok = tries ? send_first_request(system, plan.config, file) : Status(); !ok) {
     return fail(

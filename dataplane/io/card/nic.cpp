@@ -38,6 +38,7 @@ Nic::Nic(Options options, const config::Port& wanted)
   next_.info.used = 1;
   next_.info.counted_ns = monotonic_ns();
   next_.info.driver.set(options_.driver);
+  read_burst_modes();
   if (!options_.is_member) read_link();
   read_counters();
   publish();
@@ -114,25 +115,25 @@ void Nic::run() {
     const unsigned requests = std::exchange(requests_, 0);
     const bool enabled = enabled_;
     lock.unlock();
-    if ((requests & kStop) != 0) return;
     const std::lock_guard in_driver(driver_);
+    if (enabled) switch_link(true);  // also for a bond member that is about to be closed
+    if ((requests & kStop) != 0) return;
     if ((requests & kLink) != 0) read_link();
     if (requests == kLink) continue;
-    switch_link(enabled);
+    if (!enabled) switch_link(false);
     if ((requests & kCounters) != 0) read_counters();
     if ((requests & kDetails) != 0 || monotonic_ns() >= next_details_ns_) read_details();
     publish();
   }
 }
 
-// Turning the link off is tried once. Turning it on is repeated with each reading until it works.
+// Each direction is tried once. If turning the link on fails, reopening the device does it.
 void Nic::switch_link(bool on) {
-  link_refusal_.clear();
   if (on) {
     next_.info.link_stays_up = 0;
-    link_is_off_ = link_is_off_ && ::rte_eth_dev_set_link_up(options_.dpdk_port) != 0;
-    if (link_is_off_)
-      link_refusal_ = fmt::format("the driver {} fails to turn the link on", options_.driver);
+    if (!std::exchange(link_is_off_, false)) return;
+    ::rte_eth_dev_set_link_up(options_.dpdk_port);
+    was_switched_on_.store(true, std::memory_order_relaxed);
   } else if (!link_is_off_ && next_.info.link_stays_up == 0) {
     link_is_off_ = options_.is_physical && ::rte_eth_dev_set_link_down(options_.dpdk_port) == 0;
     next_.info.link_stays_up = link_is_off_ ? 0 : 1;
@@ -164,6 +165,18 @@ void Nic::read_modes() {
   next_.info.details.pause.set(settings_.pause());
 }
 
+// DPDK marks both functions as experimental.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+void Nic::read_burst_modes() {
+  rte_eth_burst_mode mode{};
+  if (::rte_eth_rx_burst_mode_get(options_.dpdk_port, 0, &mode) == 0)
+    next_.info.rx_burst_mode.set(mode.info);
+  if (::rte_eth_tx_burst_mode_get(options_.dpdk_port, 0, &mode) == 0)
+    next_.info.tx_burst_mode.set(mode.info);
+}
+#pragma GCC diagnostic pop
+
 void Nic::read_details() {
   link::NicDetails& details = next_.info.details;
   std::array<char, 256> version{};
@@ -176,8 +189,7 @@ void Nic::read_details() {
 }
 
 void Nic::publish() {
-  std::vector<std::string_view> refusals{options_.speed_refusal, fec_.refusal, pause_.refusal,
-                                         link_refusal_};
+  std::vector<std::string_view> refusals{options_.speed_refusal, fec_.refusal, pause_.refusal};
   std::erase(refusals, std::string_view());
   next_.info.refused.set(fmt::format("{}", fmt::join(refusals, "; ")));
   auto fresh = std::make_shared<const NicReading>(next_);

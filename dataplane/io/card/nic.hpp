@@ -7,6 +7,7 @@
 // apply() and reserve() can block, so the manager must not call them.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
@@ -71,6 +72,9 @@ class Nic {
   void request_counters() { request(kCounters); }
   void request_details() { request(kDetails); }
   std::shared_ptr<const NicReading> reading() const;  // never null
+  // Whether the link was turned off and on again. Drivers then lose settings (ice the FEC mode, and
+  // i40e autonegotiation), so the device must be reopened. Relaxed, because no data depends on it.
+  bool was_switched_on() const noexcept { return was_switched_on_.load(std::memory_order_relaxed); }
   std::uint16_t dpdk_port() const noexcept { return options_.dpdk_port; }
 
   // Removes the callbacks of a running capture before the device is stopped. The manager sets it.
@@ -94,10 +98,12 @@ class Nic {
   void read_link();
   void read_counters();
   void read_modes();
+  void read_burst_modes();
   void read_details();
   void publish();
 
   const Options options_;
+  std::atomic<bool> was_switched_on_{false};
 
   std::timed_mutex driver_;  // held during every driver call; protects the members below
   LinkSettings settings_;
@@ -106,7 +112,6 @@ class Nic {
   NicReading next_;
   std::uint64_t next_details_ns_ = 0;
   bool link_is_off_ = false;
-  std::string link_refusal_;
 
   mutable std::mutex mutex_;  // never held during a driver call; protects the members below
   std::condition_variable wake_;

@@ -85,7 +85,11 @@ struct NicInfo {
   NicText<32> driver;
   NicText<512> refused;  // explains the configured settings that are not in effect
   NicDetails details;
-  std::array<std::uint64_t, 25> reserved;
+  NicText<96> rx_burst_mode;  // both are empty if the driver does not report them
+  NicText<96> tx_burst_mode;
+  // 1: the slot describes no device. The port could not be opened, and `refused` says why.
+  std::uint8_t is_unopened;
+  std::array<std::uint8_t, 7> reserved;
 };
 
 struct NicSlot {
@@ -105,7 +109,8 @@ struct NicPortInfo {
   std::uint64_t rx_overflows;
   std::uint64_t rx_errors;
   std::uint64_t tx_errors;
-  std::array<std::uint64_t, 4> reserved;
+  std::uint64_t queue_limit;  // the device has rejected more queues than this; otherwise 0
+  std::array<std::uint64_t, 3> reserved;
   std::array<ReceiveQueueInfo, kMaxReceiveQueues> queue;
 };
 

@@ -375,7 +375,7 @@ TEST(PreflightMachine, DpdkStartsWithoutTheMembersThatAreMissing) {
   config::resolve_devices(config.ports, fake.machine());
   EXPECT_EQ(config.ports[0].members[0], "net_af_packet_eth7,iface=eth7");
   EXPECT_TRUE(preflight(config, fake.machine()).ok());
-  EXPECT_EQ(without_absent_members(config, fake.machine()).ports[0].members,
+  EXPECT_EQ(with_usable_devices(config, fake.machine()).ports[0].members,
             std::vector<std::string>{"net_af_packet_eth8,iface=eth8"});
 }
 

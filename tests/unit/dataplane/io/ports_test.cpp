@@ -184,6 +184,12 @@ int rte_eth_link_get_nowait(std::uint16_t, rte_eth_link* link) {
 int rte_eth_dev_fw_version_get(std::uint16_t, char*, std::size_t) {
   return -ENOTSUP;
 }
+int rte_eth_rx_burst_mode_get(std::uint16_t, std::uint16_t, rte_eth_burst_mode*) {
+  return -ENOTSUP;
+}
+int rte_eth_tx_burst_mode_get(std::uint16_t, std::uint16_t, rte_eth_burst_mode*) {
+  return -ENOTSUP;
+}
 int rte_eth_fec_get(std::uint16_t, std::uint32_t*) {
   return -ENOTSUP;
 }
