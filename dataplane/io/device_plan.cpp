@@ -4,8 +4,8 @@
 #include <rte_eal.h>
 
 #include <algorithm>
+#include <array>
 #include <bit>
-#include <numeric>
 #include <string>
 
 namespace sluice::dataplane {
@@ -14,11 +14,18 @@ namespace {
 constexpr std::uint64_t kRssWish = RTE_ETH_RSS_NONFRAG_IPV4_UDP | RTE_ETH_RSS_NONFRAG_IPV6_UDP |
                                    RTE_ETH_RSS_IPV4 | RTE_ETH_RSS_IPV6;
 
+// Without a key, ice, iavf and ena choose a random one, and some keys leave queues without traffic.
+// This is the key of Microsoft's RSS specification, repeated for NICs that need 52 bytes.
+constexpr std::array<std::uint8_t, 52> kRssKey = {
+    0x6d, 0x5a, 0x56, 0xda, 0x25, 0x5b, 0x0e, 0xc2, 0x41, 0x67, 0x25, 0x3d, 0x43,
+    0xa3, 0x8f, 0xb0, 0xd0, 0xca, 0x2b, 0xcb, 0xae, 0x7b, 0x30, 0xb4, 0x77, 0xcb,
+    0x2d, 0xa3, 0x80, 0x30, 0xf2, 0x0c, 0x6a, 0x42, 0xb7, 0x3b, 0xbe, 0xac, 0x01,
+    0xfa, 0x6d, 0x5a, 0x56, 0xda, 0x25, 0x5b, 0x0e, 0xc2, 0x41, 0x67, 0x25, 0x3d};
+
 // Limits that drivers of DPDK 22.11 have, but do not report in rte_eth_dev_info.
 struct Limits {
   bool equal_queues = false;
   bool power_of_two_rx_queues = false;
-  bool power_of_two_descriptors = false;
   std::uint16_t most_rx_queues = UINT16_MAX;
   std::uint16_t most_waking_queues = UINT16_MAX;  // with more, some have no interrupt of their own
   // The card uses this much of each buffer: a multiple of the step, or the largest power of two.
@@ -49,7 +56,6 @@ Limits limits_of(std::string_view driver, const rte_eth_dev_info& info) {
   // The driver copies two file descriptors per queue pair into a message of this fixed size,
   // without a bounds check. Before DPDK 24.11, a fifth pair overflows the stack.
   if (driver == "net_tap") return {.equal_queues = true, .most_rx_queues = RTE_MP_MAX_FD_NUM / 2};
-  if (driver == "net_ena") return {.power_of_two_descriptors = true};
   // The driver enables as many pairs as there are queues of either kind, but only receive queues
   // that were set up have buffers. The host sends frames to all of them.
   if (driver == "net_virtio") return {.equal_queues = true};
@@ -60,28 +66,13 @@ Limits limits_of(std::string_view driver, const rte_eth_dev_info& info) {
   return {};
 }
 
-std::uint16_t fit_descriptors(std::uint32_t wanted, const rte_eth_desc_lim& limit,
-                              bool power_of_two) {
-  std::uint32_t count = wanted;
-  if (limit.nb_align > 1) count = (count + limit.nb_align - 1) / limit.nb_align * limit.nb_align;
-  if (limit.nb_max != 0) count = std::min<std::uint32_t>(count, limit.nb_max);
-  count = std::max<std::uint32_t>(count, limit.nb_min);
-  if (power_of_two) {
-    const auto lower = std::bit_floor(count);
-    count = lower >= limit.nb_min ? lower : std::bit_ceil(count);
-  }
-  return static_cast<std::uint16_t>(std::min<std::uint32_t>(count, UINT16_MAX));
-}
-
-// Intel's drivers report sent frames in steps of tx_rs_thresh, and refuse a ring that is not made
-// of whole steps. ixgbe does not say so in its limits.
-rte_eth_desc_lim transmit_limits(const rte_eth_dev_info& info) {
-  rte_eth_desc_lim limit = info.tx_desc_lim;
-  const std::uint16_t step = info.default_txconf.tx_rs_thresh;
-  if (step <= 1) return limit;
-  limit.nb_align = std::lcm(step, std::max<std::uint16_t>(limit.nb_align, 1));
-  limit.nb_max = static_cast<std::uint16_t>(limit.nb_max / limit.nb_align * limit.nb_align);
-  return limit;
+// Intel's drivers need a power of two for vector receive, and ena and gve reject any other size.
+// The size is rounded down, because the buffer pool is planned for the configured one.
+std::uint16_t fit_descriptors(std::uint32_t wanted, const rte_eth_desc_lim& limit) {
+  const std::uint32_t most = limit.nb_max != 0 ? limit.nb_max : UINT16_MAX;
+  const std::uint32_t least = std::bit_ceil<std::uint32_t>(std::max(limit.nb_min, limit.nb_align));
+  return static_cast<std::uint16_t>(
+      std::min(std::max(std::bit_floor(std::min(wanted, most)), least), most));
 }
 
 std::uint32_t used_part(std::uint32_t buffer_bytes, const Limits& limits) {
@@ -96,6 +87,11 @@ rte_eth_conf make_conf(const rte_eth_dev_info& info, const DeviceWish& wish,
   if (rx_queues > 1 && (info.flow_type_rss_offloads & kRssWish) != 0) {
     conf.rxmode.mq_mode = RTE_ETH_MQ_RX_RSS;
     conf.rx_adv_conf.rss_conf.rss_hf = info.flow_type_rss_offloads & kRssWish;
+    if (wish.software == nullptr && info.hash_key_size != 0 &&
+        info.hash_key_size <= kRssKey.size()) {
+      conf.rx_adv_conf.rss_conf.rss_key = const_cast<std::uint8_t*>(kRssKey.data());  // only read
+      conf.rx_adv_conf.rss_conf.rss_key_len = info.hash_key_size;
+    }
   }
   // Checksum offloads are not used: the pipeline verifies the IPv4 checksum in a header that
   // it reads anyway, and updates UDP checksums instead of computing them; software drivers would
@@ -153,9 +149,8 @@ Result<DevicePlan> plan_device(const rte_eth_dev_info& info, const DeviceWish& w
   auto descriptors = wish.descriptors;
   if (wish.software != nullptr && wish.software->max_descriptors != 0)
     descriptors = std::min(descriptors, wish.software->max_descriptors);
-  const bool power_of_two = limits.power_of_two_descriptors;
-  plan.rx_descriptors = fit_descriptors(descriptors, info.rx_desc_lim, power_of_two);
-  plan.tx_descriptors = fit_descriptors(descriptors, transmit_limits(info), power_of_two);
+  plan.rx_descriptors = fit_descriptors(descriptors, info.rx_desc_lim);
+  plan.tx_descriptors = fit_descriptors(descriptors, info.tx_desc_lim);
   plan.longest_frame = used_part(wish.buffer_bytes, limits);
   return plan;
 }

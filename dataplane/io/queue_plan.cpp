@@ -72,12 +72,13 @@ Result<QueuePlan> plan_queues(const QueueWish& wish, const QueueLimits& limits) 
     if (!wish.rx_queues) rx = std::min(std::max(rx, tx), most_rx);
     tx = rx;
   }
-  // Rounds down, because workers without a queue can receive over rings.
+  // Rounds down, because the device may not have more.
   if (limits.power_of_two_rx) rx = std::bit_floor(rx);
   QueuePlan plan;
   plan.rx_queues = static_cast<std::uint16_t>(rx);
   plan.tx_queues = static_cast<std::uint16_t>(tx);
-  plan.dispatch = rx < serving;
+  // Dispatch moves most frames to another core, which a few more workers do not make up for.
+  plan.dispatch = 2 * rx <= serving;
   assign_workers(wish, plan);
   return plan;
 }

@@ -32,8 +32,8 @@ struct QueuePlan {
   std::uint16_t rx_queues = 0;
   std::uint16_t tx_queues = 0;
   std::vector<std::uint16_t> poller;  // by receive queue: the worker that polls it
-  // True if there are fewer receive queues than serving workers. Workers without a queue then
-  // receive frames over rings.
+  // True if there are at least twice as many serving workers as receive queues. Workers without a
+  // queue then receive frames over rings. Otherwise, they receive nothing from this port.
   bool dispatch = false;
   std::vector<std::uint16_t> sender;    // by worker: the worker through whose queue it sends
   std::vector<std::uint16_t> tx_owner;  // by transmit queue: the worker that uses it

@@ -27,6 +27,15 @@ TEST(QueuePlan, TooFewQueuesMeanDispatchAndSendingThroughOthers) {
   EXPECT_FALSE(plan->own_tx(2));
 }
 
+TEST(QueuePlan, DispatchNeedsTwiceAsManyWorkersAsQueues) {
+  const auto plan = plan_queues({{}, {0, 1, 2}, 3, {2, 1, 0}}, {2, 2, false});
+  ASSERT_TRUE(plan);
+  EXPECT_FALSE(plan->dispatch);
+  EXPECT_EQ(plan->poller, (Workers{0, 1}));
+  EXPECT_EQ(plan->tx_owner, plan->poller) << "a frame stays on its core";
+  EXPECT_TRUE(plan_queues({{}, {0, 1, 2, 3}, 4}, {2, 2, false})->dispatch);
+}
+
 TEST(QueuePlan, MoreQueuesThanWorkersArePolledInTurn) {
   const auto plan = plan_queues({4U, {0, 1}, 2}, {8, 8, false});
   ASSERT_TRUE(plan);
