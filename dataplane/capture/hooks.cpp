@@ -20,7 +20,10 @@ std::shared_ptr<void> CaptureHooks::attach(const std::shared_ptr<CaptureHooks>& 
   // DPDK appends these callbacks, so they also see the frames that earlier callbacks produce.
   for (std::uint16_t queue = 0; queue < self->device_.rx_queues; ++queue)
     self->receive_.push_back(::rte_eth_add_rx_callback(port, queue, on_receive, self));
-  for (std::uint16_t queue = 0; queue < self->device_.tx_queues; ++queue)
+  TransmitTap::Slot* tap = self->device_.tap;
+  // Pairs with the acquire load in PacketOffload::transmit().
+  if (tap != nullptr) tap->store(&self->tap_, std::memory_order_release);
+  for (std::uint16_t queue = 0; tap == nullptr && queue < self->device_.tx_queues; ++queue)
     self->transmit_.push_back(::rte_eth_add_tx_callback(port, queue, on_transmit, self));
   std::shared_ptr<void> guard(self, [hooks](void* /*self*/) { hooks->detach(); });
   const auto rejected =
@@ -31,8 +34,9 @@ std::shared_ptr<void> CaptureHooks::attach(const std::shared_ptr<CaptureHooks>& 
 void CaptureHooks::detach() noexcept {
   for (std::uint16_t queue = 0; queue < device_.rx_queues; ++queue)
     ::rte_eth_remove_rx_callback(device_.dpdk_port, queue, receive_[queue]);
-  for (std::uint16_t queue = 0; queue < device_.tx_queues; ++queue)
-    ::rte_eth_remove_tx_callback(device_.dpdk_port, queue, transmit_[queue]);
+  if (device_.tap != nullptr) device_.tap->store(nullptr, std::memory_order_relaxed);
+  for (std::uint16_t queue = 0; const auto* callback : transmit_)
+    ::rte_eth_remove_tx_callback(device_.dpdk_port, queue++, callback);
   is_detached_.store(true, std::memory_order_release);
 }
 

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "dataplane/capture/recorder.hpp"
+#include "dataplane/io/card/transmit_tap.hpp"
 
 namespace sluice::dataplane {
 
@@ -22,6 +23,7 @@ class CaptureHooks {
     std::uint8_t position;  // in a bond, or 0
     std::uint16_t rx_queues;
     std::uint16_t tx_queues;
+    TransmitTap::Slot* tap = nullptr;  // replaces the transmit callbacks
   };
 
   // The workers have consecutive lcores, starting at `first_lcore`.
@@ -49,6 +51,7 @@ class CaptureHooks {
   unsigned first_lcore_;
   std::vector<const rte_eth_rxtx_callback*> receive_;  // by queue
   std::vector<const rte_eth_rxtx_callback*> transmit_;
+  const TransmitTap tap_{on_transmit, this};
   std::atomic<bool> is_detached_{false};
 };
 

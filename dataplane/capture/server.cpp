@@ -153,7 +153,8 @@ Status CaptureServer::attach(Capture& capture) const {
   for (const auto& [nic, position] : port->nics()) {
     if (nic->capture_guard) continue;
     const CaptureHooks::Device device{nic->dpdk_port(), static_cast<std::uint8_t>(position),
-                                      port->plan.queues.rx_queues, port->plan.queues.tx_queues};
+                                      port->plan.queues.rx_queues, port->plan.queues.tx_queues,
+                                      nic->tap()};
     capture.hooks.push_back(
         std::make_shared<CaptureHooks>(*capture.recorder, device, first_lcore_));
     nic->capture_guard = CaptureHooks::attach(capture.hooks.back());

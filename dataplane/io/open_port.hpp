@@ -146,7 +146,7 @@ struct OpenPort {
   void choose_speed(const rte_eth_dev_info& info);
   bool give_up_speed(int code);
   std::unique_ptr<Nic> make_nic(std::uint16_t dpdk_port, const std::string& device,
-                                const std::string& driver_name, const PacketOffload* offload) const;
+                                const std::string& driver_name, PacketOffload* offload) const;
   std::unique_ptr<PacketOffload> make_offload(std::uint16_t dpdk_port,
                                               const std::string& device) const;
   Status equip(BondMember& member) const;

@@ -49,7 +49,7 @@ bool OpenPort::give_up_speed(int code) {
 
 std::unique_ptr<Nic> OpenPort::make_nic(std::uint16_t dpdk_port, const std::string& device,
                                         const std::string& driver_name,
-                                        const PacketOffload* offload) const {
+                                        PacketOffload* offload) const {
   const auto parsed = parse_device(device);
   // During a replacement, the settings are meant for the device that replaces the stand-in.
   const bool stands_in = device == stand_in(wanted.name);
@@ -62,7 +62,8 @@ std::unique_ptr<Nic> OpenPort::make_nic(std::uint16_t dpdk_port, const std::stri
                                             .is_member = bond != nullptr,
                                             .speed_refusal = stands_in ? "" : speed_refusal_,
                                             .events = options_.events,
-                                            .amend = amend},
+                                            .amend = amend,
+                                            .tap = offload != nullptr ? &offload->tap() : nullptr},
                                stands_in ? config::Port() : wanted);
 }
 

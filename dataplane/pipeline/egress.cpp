@@ -105,6 +105,9 @@ unsigned Egress::transmit(unsigned port, rte_mbuf** frames, std::uint32_t* tags,
   if ((direct_ >> port & 1) != 0) {
     sent = rte_eth_tx_burst(ports_.port[port].dpdk_port, ways_[port].tx_queue, frames,
                             static_cast<std::uint16_t>(n));
+    // A transmit callback that sends frames itself leaves null pointers (io/packet/offload.cpp).
+    while (sent < n && frames[sent] == nullptr)
+      ++sent;
   } else if (own_queue(port)) {
     sent = offer_to_bond(port, frames, tags, n);
   } else {
@@ -139,14 +142,15 @@ unsigned Egress::offer_to_bond(unsigned port, rte_mbuf** frames, std::uint32_t* 
   if (sent == n) return sent;
   std::array<rte_mbuf*, 2 * kMaxBurst> refused{};  // by position
   for (unsigned i = sent; i < n; ++i)
-    refused[frames[i]->hash.usr] = frames[i];
-  for (unsigned i = n, end = n; i-- > 0;) {
+    if (frames[i] != nullptr) refused[frames[i]->hash.usr] = frames[i];
+  unsigned end = n;
+  for (unsigned i = n; i-- > 0;) {
     if (refused[i] == nullptr) continue;
     frames[--end] = refused[i];
     frames[end]->hash.usr = tags[i];
     std::swap(tags[i], tags[end]);
   }
-  return sent;
+  return end;
 }
 
 void Egress::flush_port(unsigned port, Tally& tally) noexcept {

@@ -19,6 +19,7 @@
 #include "config/config.hpp"
 #include "dataplane/io/card/link_settings.hpp"
 #include "dataplane/io/card/lost_frames.hpp"
+#include "dataplane/io/card/transmit_tap.hpp"
 #include "sluice/base/result.hpp"
 #include "sluice/link/nics.hpp"
 
@@ -52,6 +53,7 @@ class Nic {
     std::string speed_refusal;
     NicEvents events;
     std::function<void(DriverCounters&)> amend = {};  // completes each reading of the counters
+    TransmitTap::Slot* tap = nullptr;                 // null: a capture adds transmit callbacks
   };
   using Reservation = std::unique_lock<std::timed_mutex>;
 
@@ -75,6 +77,7 @@ class Nic {
   // Whether the link was turned off and on again. Drivers then lose settings (ice the FEC mode, and
   // i40e autonegotiation), so the device must be reopened. Relaxed, because no data depends on it.
   bool was_switched_on() const noexcept { return was_switched_on_.load(std::memory_order_relaxed); }
+  TransmitTap::Slot* tap() const noexcept { return options_.tap; }
   std::uint16_t dpdk_port() const noexcept { return options_.dpdk_port; }
 
   // Removes the callbacks of a running capture before the device is stopped. The manager sets it.

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <linux/if_packet.h>
+#include <rte_malloc.h>
 #include <rte_mbuf_dyn.h>
 #include <sys/socket.h>
 
@@ -12,6 +13,7 @@
 #include <string_view>
 
 #include "dataplane/io/device.hpp"
+#include "dataplane/io/packet/driver_sockets.hpp"
 #include "sluice/link/status.hpp"
 
 namespace sluice::dataplane {
@@ -20,15 +22,9 @@ namespace {
 // A limit, not an allocation: for a longest frame in each slot of DPDK's ring.
 constexpr int kWholeFramesBytes = 32 << 20;
 
-// DPDK does not report a queue's socket. It is the first member of the driver's structure for the
-// queue, from 22.11 to 25.11. Returns -1 if what is there is no packet socket of the interface.
-int socket_of_queue(std::uint16_t dpdk_port, std::uint16_t queue, unsigned ifindex) noexcept {
-  const int socket = load<int>(rte_eth_fp_ops[dpdk_port].rxq.data[queue]);
-  sockaddr_ll address{};
-  socklen_t bytes = sizeof address;
-  const bool fits = ::getsockname(socket, reinterpret_cast<sockaddr*>(&address), &bytes) == 0 &&
-                    address.sll_family == AF_PACKET && std::cmp_equal(address.sll_ifindex, ifindex);
-  return fits ? socket : -1;
+bool is_slow_protocol(const rte_mbuf& frame) noexcept {
+  return frame.data_len >= sizeof(EthernetHeader) &&
+         load<EthernetHeader>(first_segment(frame).data()).type.get() == RTE_ETHER_TYPE_SLOW;
 }
 
 bool set_option(int socket, int level, int option, int value) noexcept {
@@ -76,34 +72,34 @@ Result<std::unique_ptr<PacketOffload>> PacketOffload::create(std::uint16_t dpdk_
   const std::size_t slot_bytes =
       given ? std::strtoul(given->c_str(), nullptr, 10) : JoinedDatagrams::kUsualSlotBytes;
   std::unique_ptr<PacketOffload> made(new PacketOffload(dpdk_port, std::move(peers)));
+  const auto sockets = claim_driver_sockets(info.if_index, info.max_rx_queues);
+  if (sockets.size() != info.max_rx_queues)
+    return fail(ErrorCode::kUnsupported, "the driver's sockets were not found");
   Status ok;
   for (std::uint16_t queue = 0; ok && queue < info.nb_rx_queues; ++queue)
-    ok = made->add_receiver(queue, info.if_index, slot_bytes);
+    ok = made->add_receiver(sockets[queue], slot_bytes);
   for (std::uint16_t queue = 0; ok && queue < info.nb_tx_queues; ++queue)
-    ok = made->add_sender(info.if_index);
+    ok = made->add_sender(sockets.front(), info.if_index);
   if (!ok) return std::unexpected(ok.error());
   // A worker may already poll a bond's new member, so a hook cannot be taken back. If DPDK has no
   // memory for one, that queue works as the plain driver does.
   for (std::uint16_t queue = 0; queue < info.nb_rx_queues; ++queue)
     made->hooks_.emplace_back(dpdk_port, queue, receive, &made->receivers_[queue]);
-  // A transmit callback cannot take frames away from the driver and report them as sent.
-  auto& functions = rte_eth_fp_ops[dpdk_port];
-  made->drivers_queues_ = std::exchange(functions.txq.data, made->queues_.data());
-  made->drivers_transmit_ = std::exchange(functions.tx_pkt_burst, &transmit);
+  for (std::uint16_t queue = 0; queue < info.nb_tx_queues; ++queue) {
+    auto& own = made->transmitters_.emplace_back(Transmitter{made->senders_[queue], made->tap_});
+    own.callback = ::rte_eth_add_tx_callback(dpdk_port, queue, transmit, &own);
+  }
   return made;
 }
 
-// DPDK resets the functions itself when it stops the device.
 PacketOffload::~PacketOffload() {
-  auto& functions = rte_eth_fp_ops[dpdk_port_];
-  if (functions.tx_pkt_burst != transmit) return;
-  functions.tx_pkt_burst = drivers_transmit_;
-  functions.txq.data = drivers_queues_;
+  for (std::uint16_t queue = 0; const Transmitter& own : transmitters_) {
+    if (::rte_eth_remove_tx_callback(dpdk_port_, queue++, own.callback) == 0)
+      ::rte_free(const_cast<rte_eth_rxtx_callback*>(own.callback));
+  }
 }
 
-Status PacketOffload::add_receiver(std::uint16_t queue, unsigned ifindex, std::size_t slot_bytes) {
-  const int socket = socket_of_queue(dpdk_port_, queue, ifindex);
-  if (socket < 0) return fail(ErrorCode::kUnsupported, "the driver's socket was not found");
+Status PacketOffload::add_receiver(int socket, std::size_t slot_bytes) {
   if (!set_option(socket, SOL_PACKET, PACKET_COPY_THRESH, 1)) return socket_failed();
   // In a user namespace, net.core.rmem_max is the limit.
   for (const int option : {SO_RCVBUF, SO_RCVBUFFORCE})
@@ -114,12 +110,11 @@ Status PacketOffload::add_receiver(std::uint16_t queue, unsigned ifindex, std::s
 
 // The driver's socket cannot get PACKET_VNET_HDR, because it already has its rings. The new socket
 // stays unbound, so it receives nothing and is not handed to a replacement dataplane (wires.hpp).
-Status PacketOffload::add_sender(unsigned ifindex) {
+Status PacketOffload::add_sender(int drivers, unsigned ifindex) {
   static constexpr rte_mbuf_dynflag kSent{"sluice_packet_sent", 0};
   const int bit = ::rte_mbuf_dynflag_register(&kSent);
   if (bit < 0)
     return fail(ErrorCode::kExhausted, "DPDK has no memory left; raise dataplane.memory-mb");
-  const int drivers = socket_of_queue(dpdk_port_, 0, ifindex);
   UniqueFd socket(::socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0));
   if (!socket || !set_option(socket.get(), SOL_PACKET, PACKET_VNET_HDR, 1) ||
       !copy_option(drivers, socket.get(), SOL_PACKET, PACKET_QDISC_BYPASS) ||
@@ -127,7 +122,7 @@ Status PacketOffload::add_sender(unsigned ifindex) {
     return socket_failed();
   }
   const PacketSender::Options options{.ifindex = ifindex, .sent_flag = std::uint64_t{1} << bit};
-  queues_.push_back(&senders_.emplace_back(std::move(socket), *peers_, options));
+  senders_.emplace_back(std::move(socket), *peers_, options);
   return {};
 }
 
@@ -140,8 +135,18 @@ std::uint16_t PacketOffload::receive(std::uint16_t /*port*/, std::uint16_t /*que
   return own.splitter.pass(frames, n, capacity);
 }
 
-std::uint16_t PacketOffload::transmit(void* sender, rte_mbuf** frames, std::uint16_t n) {
-  return static_cast<PacketSender*>(sender)->transmit(frames, n);
+// A callback cannot report frames as sent, so it replaces them with null pointers, which the egress
+// stage counts. The bonding driver passes these on, but would repeat its own LACP frames, which
+// therefore go through the driver.
+std::uint16_t PacketOffload::transmit(std::uint16_t port, std::uint16_t queue, rte_mbuf** frames,
+                                      std::uint16_t n, void* transmitter) {
+  const auto& own = *static_cast<Transmitter*>(transmitter);
+  // Pairs with the release store in CaptureHooks::attach().
+  if (const TransmitTap* tap = own.tap.load(std::memory_order_acquire))
+    tap->function(port, queue, frames, n, tap->context);
+  if (n == 1 && is_slow_protocol(*frames[0])) return n;
+  std::fill_n(frames, own.sender.transmit(frames, n), nullptr);
+  return 0;
 }
 
 void PacketOffload::amend(DriverCounters& counters) const {

@@ -1,6 +1,6 @@
 // Adds segmentation offload and jumbo frames to a started device of DPDK's AF_PACKET driver, which
-// is a port or a bond member. A receive hook splits joined datagrams, and PacketSender replaces the
-// driver's transmit function. Both work below the pipeline, bonds and captures, which see only
+// is a port or a bond member. A receive hook splits joined datagrams, and a transmit callback sends
+// through PacketSender. Both work below the pipeline, bonds and captures, which see only
 // single datagrams. Other devices run none of this code.
 //
 // Create the object before a worker transmits on the device. Destroy it when no worker uses the
@@ -14,10 +14,10 @@
 #include <memory>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "dataplane/io/card/lost_frames.hpp"
 #include "dataplane/io/card/receive_hook.hpp"
+#include "dataplane/io/card/transmit_tap.hpp"
 #include "dataplane/io/joined_datagrams.hpp"
 #include "dataplane/io/packet/peers.hpp"
 #include "dataplane/io/packet/sender.hpp"
@@ -37,6 +37,7 @@ class PacketOffload {
 
   // Adds what the driver does not see to a new reading of its counters. Any thread.
   void amend(DriverCounters& counters) const;
+  TransmitTap::Slot& tap() noexcept { return tap_; }
 
  private:
   struct Receiver {
@@ -47,22 +48,28 @@ class PacketOffload {
     OffloadPeers& peers;
   };
 
+  struct Transmitter {
+    PacketSender& sender;
+    const TransmitTap::Slot& tap;
+    const rte_eth_rxtx_callback* callback = nullptr;
+  };
+
   PacketOffload(std::uint16_t dpdk_port, std::shared_ptr<OffloadPeers> peers)
       : dpdk_port_(dpdk_port), peers_(std::move(peers)) {}
-  Status add_receiver(std::uint16_t queue, unsigned ifindex, std::size_t slot_bytes);
-  Status add_sender(unsigned ifindex);
+  Status add_receiver(int socket, std::size_t slot_bytes);
+  Status add_sender(int drivers, unsigned ifindex);
   static std::uint16_t receive(std::uint16_t port, std::uint16_t queue, rte_mbuf** frames,
                                std::uint16_t n, std::uint16_t capacity, void* receiver);
-  static std::uint16_t transmit(void* sender, rte_mbuf** frames, std::uint16_t n);
+  static std::uint16_t transmit(std::uint16_t port, std::uint16_t queue, rte_mbuf** frames,
+                                std::uint16_t n, void* transmitter);
 
   std::uint16_t dpdk_port_;
   std::shared_ptr<OffloadPeers> peers_;
   std::deque<Receiver> receivers_;
   std::deque<ReceiveHook> hooks_;
   std::deque<PacketSender> senders_;
-  std::vector<void*> queues_;  // the senders, as DPDK looks them up
-  eth_tx_burst_t drivers_transmit_ = nullptr;
-  void** drivers_queues_ = nullptr;
+  std::deque<Transmitter> transmitters_;
+  TransmitTap::Slot tap_{nullptr};
 };
 
 }  // namespace sluice::dataplane

@@ -21,6 +21,7 @@ constexpr std::uint16_t kDpdkPort = 3;
 struct Driver {
   std::array<unsigned, 2> room{};
   std::array<std::vector<std::uint32_t>, 2> sent;
+  bool leaves_nulls = false;  // for the frames that were sent, as AF_PACKET members do
 
   static std::uint16_t send(void* queue, rte_mbuf** frames, std::uint16_t n) {
     auto& driver = *static_cast<Driver*>(queue);
@@ -34,6 +35,7 @@ struct Driver {
       --driver.room[member];
       driver.sent[member].push_back(frames[i]->pkt_len);
       rte_pktmbuf_free(frames[i]);
+      if (driver.leaves_nulls) refused[member].push_back(nullptr);
     }
     for (const auto& some : refused) {
       n = static_cast<std::uint16_t>(n - some.size());
@@ -106,6 +108,19 @@ TEST_F(EgressToBond, EachFrameIsSentOnceInOrderAndCountedWhenItLeaves) {
   EXPECT_EQ(driver.sent[0], (Numbers{2, 4, 6, 8, 10}));
   EXPECT_EQ(driver.sent[1], (Numbers{1, 3, 5, 7, 9}));
   EXPECT_EQ(counters->port[0].egress_bytes, 55U);
+  EXPECT_EQ(rte_mempool_in_use_count(pool), 0U);
+}
+
+TEST_F(EgressToBond, FramesThatACallbackHasTakenCountAsSent) {
+  std::array frames{frame(1), frame(2), frame(3), frame(4), frame(5)};
+  driver.leaves_nulls = true;
+  driver.room = {1, 2};
+  egress->send_complete(frames.data(), 5, false);
+  EXPECT_EQ(counted(), (Numbers{1, 2, 3}));
+  driver.room = {9, 9};
+  EXPECT_TRUE(egress->drain());
+  EXPECT_EQ(counted(), (Numbers{1, 2, 3, 4, 5}));
+  EXPECT_EQ(counters->port[0].egress_bytes, 15U);
   EXPECT_EQ(rte_mempool_in_use_count(pool), 0U);
 }
 
