@@ -1,0 +1,73 @@
+#!/usr/bin/env bash
+# The router starts without NICs and bond members that are missing or fail, reports them, and opens them later.
+# shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
+. "$(dirname "$0")/../router.sh"
+# shellcheck source=tests/support/nic.sh
+. "$source_root/tests/support/nic.sh"
+prepare_nics 2
+shown() { get ".ports[0] | $2" port show "$1"; }
+commit() { ask config "$@" >"$work/out" && ask config commit; }
+rejects() { refused "$1" commit "${@:2}" && ask config discard; }
+reports() { get '.problems[].message' status | grep -E "$1"; }
+pings() { in_host "h$1" ping -q -c 1 -W 1 "10.77.$1.1"; }
+nic_port() { echo "  - {name: p$1, device: '$(nic_address "$1")', addresses: [10.77.$1.1/24]}"; }
+for n in 1 2 4 5; do add_nic $n ixgbe && bind_nic $n; done
+add_nic 6 gve
+bind_nic 6
+write_router r <<YAML
+ports:
+$(for n in 1 2 3; do nic_port $n; done)
+  - {name: both, bond: active-backup, members: ['$(nic_address 4)', '$(nic_address 5)'], addresses: [10.77.5.1/24]}
+  - {name: named, device: late}
+  - {name: local, device: local, addresses: [169.254.1.1/24]}
+$tenants
+YAML
+
+touch /run/nics/{1,2,4,5}/fails
+check "the start fails if no network port opens" refused 'start_failed.*port p1 .*cannot start' \
+  "${with_priority[@]}" "$dataplane" --config "$work/r.yaml"
+mv /run/nics/1/fails{,-once}
+rm /run/nics/5/fails
+start_router r
+check "the healthy port works" wait_for pings 1
+is "one failed attempt has cost it no queue" "$(shown p1 .rx_queues)" 2
+check "the bond works with its other member" wait_for pings 5
+check "status names the failing NIC" wait_for reports "$(nic_address 2) .*cannot start"
+check "the missing NIC" wait_for reports "no PCI device $(nic_address 3)"
+check "the missing interface" wait_for reports "no interface or NIC 'late'"
+check "and the failing member" wait_for reports "member $(nic_address 4) is missing or cannot be opened"
+
+check "a port that is not open can be disabled" ask port disable p2
+check "which ends its problem" wait_for not reports "$(nic_address 2)"
+check "and enabled" ask port enable p2
+check "a commit rejects another missing NIC" rejects 'no PCI device' set ports.p1.device "$(nic_address 9)"
+ask config set ports.p1.mtu 9000 >"$work/out"
+check "an MTU that the port's next NIC lacks" rejects 'to 8896' set ports.p1.device "$(nic_address 6)"
+ask config delete ports.both >"$work/out"
+check "and deleting the last ports that open" rejects 'next start would fail' delete ports.p1
+
+rm /run/nics/{2,4}/fails
+add_nic 3 ice
+bind_nic 3
+veth - late - far-end
+for n in 2 3; do check "p$n opens without a restart" wait_for pings $n; done
+becomes "so does the interface" true shown named .link_up
+becomes "the member joins its bond" 2 shown both '.nics | length'
+check "no problem remains" wait_for not reports 'cannot be opened'
+
+ask port disable both >"$work/out"
+becomes "a disabled bond turns its links off" off sort -u /run/nics/{4,5}/link
+ask port enable both >"$work/out"
+becomes "and returns with both members" 'active standby' shown both '[.bond.members[].state] | sort | join(" ")'
+
+# The simulated NICs accept only two queues.
+commit set dataplane.workers '[1, 2, 3]' >"$work/out"
+stop r-dp
+is "the dataplane stops cleanly" "$exit_status" 0
+start_dataplane r
+wait_ready r
+is "one worker more than queues does not cause dispatch" "$(shown p1 '"\(.rx_queues) \(.dispatch)"')" '2 false'
+advises() { grep -E "$1" <(ask doctor); }
+check "doctor names the rejected queues" wait_for advises 'port p1: the device rejected more than 2 queues'
+check "and the surplus worker" wait_for advises 'port p1: .* leaves 1 worker without traffic'
+finish
