@@ -10,7 +10,7 @@ changed() { sed "$1" "$work/r.yaml" >"$work/changed.yaml"; }
 write_router r <<<"$two_ports"
 changed "s/workers: .*/workers: [77]/"
 check "no such core" refused 'no core 77.*dataplane\.workers' "$dataplane" --config "$work/changed.yaml"
-changed "s/net_tap1,iface=wire1/0000:ff:1f.7/"
+changed "s/net_tap1,iface=wire1/0000:ff:1f.7/; s/net_tap2,iface=wire2/0000:ff:1f.6/"
 check "no such device" refused 'no PCI device 0000:ff:1f\.7' "$dataplane" --config "$work/changed.yaml"
 changed "s/mbufs: .*/mbufs: 1048576/; s/memory-mb: auto/memory-mb: 512/"
 check "memory-mb too small" refused 'MiB needed.*dataplane\.memory-mb' \
