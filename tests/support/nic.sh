@@ -33,7 +33,7 @@ prepare_nics() {
   with_priority+=(env "LD_PRELOAD=$LD_PRELOAD $build/tests/support/libsimulated_nic.so")
 }
 
-# add_nic N DRIVER [HOST]: the NIC has its Linux driver and the interface ethN. With HOST, its cable ends at the interface
+# add_nic N DRIVER [HOST]: the NIC has its Linux driver and the interface ethN. With HOST, its cable ends at
 # wireN of that existing host, without an address.
 add_nic() {
   local n=$1 to=${3:-h$1} at linux vendor model fact

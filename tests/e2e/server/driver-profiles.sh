@@ -46,7 +46,8 @@ works() {
     shown "$name" '"\(.link_up) \(.rx_queues) \(.resets) \(.nics[0].fec) \(.nics[0].pause)"'
   check "$name: and forwards" wait_for ping_as "h$n" "asker$n" "10.77.$n.1" echo --count 1
 }
-when='after the start' each works
+when='after the start'
+each works
 
 is_fast() {
   is "$name: the NIC has a fixed RSS key and vector receive" "$(state rss-key) $(state receive)" 'given vector'
@@ -81,13 +82,15 @@ is_disabled() {
 set_all enabled false
 each is_disabled
 set_all enabled true
-when='after enabling' each works
+when='after enabling'
+each works
 
 stop r-dp
 is "the dataplane stops cleanly" "$exit_status" 0
 start_dataplane r
 wait_ready r
-when='after a restart' each works
+when='after a restart'
+each works
 has_mtu() { is "$name: the NIC has the new MTU" "$(state mtu)" 1400; }
 each has_mtu
 finish
