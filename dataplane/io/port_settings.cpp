@@ -20,8 +20,8 @@ Status OpenPort::check_restart(const config::Port& next) const {
     const auto speeds = link_speeds_for(next.speed_mbps, settable_speeds_, device_driver_);
     if (!speeds) return std::unexpected(speeds.error());
   }
-  if (next.rx_queues == wanted.rx_queues) return {};
   DeviceWish wish = wish_;
+  wish.mtu = is_beyond_driver(next.mtu) ? RTE_ETHER_MTU : next.mtu;
   wish.queues.rx_queues = next.rx_queues;
   const auto planned = plan_device(device_info_, wish);
   return planned ? Status() : std::unexpected(planned.error());
@@ -49,7 +49,7 @@ bool OpenPort::give_up_speed(int code) {
 
 std::unique_ptr<Nic> OpenPort::make_nic(std::uint16_t dpdk_port, const std::string& device,
                                         const std::string& driver_name,
-                                        const PacketOffload* offload) const {
+                                        PacketOffload* offload) const {
   const auto parsed = parse_device(device);
   // During a replacement, the settings are meant for the device that replaces the stand-in.
   const bool stands_in = device == stand_in(wanted.name);
@@ -62,7 +62,8 @@ std::unique_ptr<Nic> OpenPort::make_nic(std::uint16_t dpdk_port, const std::stri
                                             .is_member = bond != nullptr,
                                             .speed_refusal = stands_in ? "" : speed_refusal_,
                                             .events = options_.events,
-                                            .amend = amend},
+                                            .amend = amend,
+                                            .tap = offload != nullptr ? &offload->tap() : nullptr},
                                stands_in ? config::Port() : wanted);
 }
 

@@ -7,6 +7,7 @@
 // apply() and reserve() can block, so the manager must not call them.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
@@ -18,6 +19,7 @@
 #include "config/config.hpp"
 #include "dataplane/io/card/link_settings.hpp"
 #include "dataplane/io/card/lost_frames.hpp"
+#include "dataplane/io/card/transmit_tap.hpp"
 #include "sluice/base/result.hpp"
 #include "sluice/link/nics.hpp"
 
@@ -51,6 +53,7 @@ class Nic {
     std::string speed_refusal;
     NicEvents events;
     std::function<void(DriverCounters&)> amend = {};  // completes each reading of the counters
+    TransmitTap::Slot* tap = nullptr;                 // null: a capture adds transmit callbacks
   };
   using Reservation = std::unique_lock<std::timed_mutex>;
 
@@ -71,6 +74,10 @@ class Nic {
   void request_counters() { request(kCounters); }
   void request_details() { request(kDetails); }
   std::shared_ptr<const NicReading> reading() const;  // never null
+  // Whether the link was turned off and on again. Drivers then lose settings (ice the FEC mode, and
+  // i40e autonegotiation), so the device must be reopened. Relaxed, because no data depends on it.
+  bool was_switched_on() const noexcept { return was_switched_on_.load(std::memory_order_relaxed); }
+  TransmitTap::Slot* tap() const noexcept { return options_.tap; }
   std::uint16_t dpdk_port() const noexcept { return options_.dpdk_port; }
 
   // Removes the callbacks of a running capture before the device is stopped. The manager sets it.
@@ -94,10 +101,12 @@ class Nic {
   void read_link();
   void read_counters();
   void read_modes();
+  void read_burst_modes();
   void read_details();
   void publish();
 
   const Options options_;
+  std::atomic<bool> was_switched_on_{false};
 
   std::timed_mutex driver_;  // held during every driver call; protects the members below
   LinkSettings settings_;
@@ -106,7 +115,6 @@ class Nic {
   NicReading next_;
   std::uint64_t next_details_ns_ = 0;
   bool link_is_off_ = false;
-  std::string link_refusal_;
 
   mutable std::mutex mutex_;  // never held during a driver call; protects the members below
   std::condition_variable wake_;
