@@ -14,7 +14,7 @@ Status Admission::check_new(const AgentSpec& spec, ClaimSource source, std::size
     if (spec.peer == kNoIndex) {
       if (auto ok = check_address(spec.endpoint.address); !ok) return ok;
     }
-    if (checks_.storage) {
+    if (checks_.storage && !spec.is_stored) {
       if (auto ok = checks_.storage(); !ok) return ok;
     }
   }

@@ -67,6 +67,7 @@ struct AgentSpec {
   std::uint8_t generation = 0;
   std::uint16_t contact = 0;  // in Contacts
   bool standby = false;
+  bool is_stored = false;  // The agent has left, but the store still has its registration.
 };
 
 // Returns an error if the id is all zero, the name does not match the id, or the capabilities are

@@ -22,6 +22,7 @@ class Departures {
     std::uint64_t timestamp_ns;  // of the last request
     std::uint64_t until_ns;      // monotonic
     std::uint16_t tenant;
+    bool is_stored = false;  // The store has the agent's registration, and not yet this departure.
   };
 
   explicit Departures(Directory& directory) : directory_(directory) {}
@@ -37,6 +38,11 @@ class Departures {
   }
   void set_timestamp(const Id& id, std::uint64_t timestamp_ns) {
     parts_[number_of(id)].at(id).timestamp_ns = timestamp_ns;
+  }
+  // Call this when a departure of the agent has become durable.
+  void note_written(const Id& id) {
+    Part& part = parts_[number_of(id)];
+    if (const auto at = part.find(id); at != part.end()) at->second.is_stored = false;
   }
   // Call this when the agent is back, or when its record now serves another purpose. The observers
   // are then not notified when the departure expires.

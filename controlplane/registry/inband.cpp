@@ -266,7 +266,8 @@ InBand::Outcome InBand::do_register(const Request& request) {
        .short_s = ticket_s,
        .is_of_previous_key = request.proof.is_of_previous_key,
        .seals = body.seals() && request.proof.claims != nullptr,
-       .seal_terms = renewals_ != nullptr ? renewals_->seal_terms(tenant) : std::uint8_t{0}},
+       .seal_terms = renewals_ != nullptr ? renewals_->seal_terms(tenant) : std::uint8_t{0},
+       .is_from_other_router = request.answer.has_value()},
       request.now);
   if (!granted) return refuse(request, granted.error());
   if (body.moving() && is_leaving()) others_->expect_move(request.envelope.source);

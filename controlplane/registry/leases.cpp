@@ -101,6 +101,11 @@ Result<Leases::Granted> Leases::register_agent(const Registration& request, Time
   if (auto ok = check_time(request.id, request.timestamp_ns, now); !ok) {
     return std::unexpected(ok.error());
   }
+  // A program that restarts unregisters first. Until that is durable, its return is only a move of
+  // a stored agent, which a disk failure does not prevent.
+  const auto* departure = departures_.find(request.id);
+  const bool is_stored = departure != nullptr && departure->is_stored &&
+                         departure->tenant == request.tenant && !request.is_from_other_router;
   const auto claimed =
       directory_.claim({.id = request.id,
                         .name = request.name,
@@ -109,7 +114,8 @@ Result<Leases::Granted> Leases::register_agent(const Registration& request, Time
                         .endpoint = request.endpoint,
                         .capabilities = request.capabilities,
                         .contact = request.contact,
-                        .standby = request.standby},
+                        .standby = request.standby,
+                        .is_stored = is_stored},
                        claim.source, static_cast<std::uint32_t>(now.realtime_ns / kNsPerSecond));
   if (!claimed) return std::unexpected(claimed.error());
 
@@ -151,7 +157,7 @@ Result<Leases::Granted> Leases::register_agent(const Registration& request, Time
     tell(lease, now.realtime_ns / kNsPerSecond + request.short_s);
   // A repeated request changes nothing, but its reply promises as much as that of the first.
   lease.is_unsaved = (changed || lease.is_unsaved) && directory_.admission().survives_restart();
-  lease.is_new = lease.is_unsaved && (claimed->fresh || lease.is_new);
+  lease.is_new = lease.is_unsaved && (claimed->fresh ? !is_stored : lease.is_new);
   return Granted{.slot = claimed->slot,
                  .lease_s = lease_s,
                  .fresh = claimed->fresh,
@@ -278,7 +284,9 @@ Status Leases::check_time(const Id& id, std::uint64_t timestamp_ns, Time now) co
 
 void Leases::depart(const Agent& agent, std::uint64_t timestamp_ns, std::uint64_t now_ns) {
   const Id id = agent.id;
-  departures_.add(id, {timestamp_ns, now_ns + Departures::kKeptNs, agent.tenant});
+  const Lease* lease = find(agent);
+  const bool is_stored = lease != nullptr && !lease->is_new;
+  departures_.add(id, {timestamp_ns, now_ns + Departures::kKeptNs, agent.tenant, is_stored});
   [[maybe_unused]] const auto removed = directory_.remove(id);
 }
 

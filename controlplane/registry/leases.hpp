@@ -87,6 +87,7 @@ struct Registration {
   bool is_of_previous_key = false;
   bool seals = false;
   std::uint8_t seal_terms = 0;
+  bool is_from_other_router = false;
 };
 
 // The sender of a request other than a registration: its proven identity and its address.

@@ -114,6 +114,7 @@ class Journal final : public RegistryObserver, public PeerJournal, public Addres
   struct Batch {
     std::uint64_t number = 0;  // starts at 1
     std::vector<Key> agents;
+    std::vector<Id> departed;  // those of `agents` that have left
     std::vector<std::string> peers;
     std::set<std::uint16_t> tenants;
     std::vector<StoredAddress> addresses;
@@ -145,8 +146,8 @@ class Journal final : public RegistryObserver, public PeerJournal, public Addres
   void flush();
   void write_one();
   Batch take_batch();
-  void fill(const Batch& batch, store::WriteBatch& out);
-  void encode(const Key& key, std::uint64_t batch, Time now);
+  void fill(Batch& batch, store::WriteBatch& out);
+  void encode(const Key& key, Batch& batch, Time now);
   void written(const std::shared_ptr<const Batch>& batch, const Status& status);
   void unpark_durable(const Batch& batch);
   void owe_again(const Batch& batch);

@@ -84,11 +84,14 @@ is_unconfirmed() {
   start_in h2 late "$sluice" listen "${late[@]}"
   wait_for ask agent show "$(agent late)"
 }
+listen_as h2 known 10.77.2.1
 hang_disk
 endure 2 'active down' disk_hangs is_unconfirmed
 check "but not confirmed, although it has repeated its request" not logged late listening
 check "commands that write fail" \
   wait_for refused 'the disk does not answer' ask agent add "$(agent printer)" 10.77.2.2:9000 --tenant 1
+stop known
+check "a known agent registers again after a restart" wait_for ping_as h2 known 10.77.2.1 router/r --count 1
 resume_disk
 check "the problem goes" wait_for not has disk_hangs
 check "and agents register again" wait_for ping_as h2 last 10.77.2.1 router/r --count 1
