@@ -1,0 +1,29 @@
+#!/usr/bin/env bash
+# Neighbours use a port's IPv6 link-local address as a next hop, so every kind of start must yield the same address.
+# shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
+. "$(dirname "$0")/../router.sh"
+write_router r <<'YAML'
+ports:
+  - {name: p1, device: "net_af_packet1,iface=nic", addresses: [10.77.1.1/24]}
+  - {name: p2, device: "net_null2,no-rx=1", addresses: [10.77.2.1/24]}
+YAML
+add_nic() {
+  ip link add nic address 02:77:00:00:00:01 type veth peer name wire
+  ip link set nic addrgenmode none
+  ip link set wire up
+  ip link set nic up
+}
+link_local() { ip -6 -o address show dev sl-p1 scope link | grep -o 'fe80[^/]*'; }
+start_slowly() { LD_PRELOAD="${LD_PRELOAD:-} $build/tests/support/libslow_mac_change.so" start_dataplane r; }
+
+add_nic
+start_router r
+wait_for link_local
+first=$(link_local)
+note "the address is $first"
+
+stop r-dp
+start_slowly
+wait_for link_local
+is "a restart beside a running control plane keeps the address" "$(link_local)" "$first"
+finish
