@@ -8,6 +8,7 @@
 
 #include "config/os/device.hpp"
 #include "config/os/lifelines.hpp"
+#include "controlplane/cli/setup/drivers.hpp"
 
 namespace sluice::cli::setup {
 namespace {
@@ -59,7 +60,12 @@ void add_uses(const System& system, const BusyInterfaces& busy, Card& card) {
   }
   const auto folder = folder_of_interface(card.name);
   const auto master = machine.link_name(folder + "/master");
-  if (!master.empty()) card.uses.push_back("is a member of " + master);
+  if (!master.empty() && is_netvsc(system, master)) {
+    card.synthetic = master;
+    card.obstacle = "is a part of the hv_netvsc interface " + master;
+  } else if (!master.empty()) {
+    card.uses.push_back("is a member of " + master);
+  }
   for (const auto& entry : machine.list(folder)) {
     if (entry.starts_with(kUpper) && entry.substr(kUpper.size()) != master)
       card.uses.push_back("carries " + entry.substr(kUpper.size()));
@@ -69,6 +75,8 @@ void add_uses(const System& system, const BusyInterfaces& busy, Card& card) {
 void add_pci(const System& system, const config::PciDevice& device, Card& card) {
   card.pci = device;
   card.driver = device.driver;
+  card.lacks_required_iommu =
+      card.needs_vfio() && !device.iommu_group && requires_iommu(system, device);
   const auto functions =
       number_in(system.line("/sys/bus/pci/devices/" + device.address + "/sriov_numvfs"));
   if (functions != 0 && !device.is_bifurcated())
@@ -149,6 +157,12 @@ const Card* find_card(const Cards& cards, std::string_view device) {
   return found;
 }
 
+std::string interface_or_device(const std::string& device) {
+  const auto parsed = config::parse_device(device);
+  if (!parsed || parsed->is_pci()) return device;
+  return parsed->argument(parsed->driver->interface_argument).value_or(device);
+}
+
 config::TakenCard describe(const System& system, const config::PciDevice& device) {
   config::TakenCard card{.address = device.address,
                          .driver = device.driver,
@@ -171,6 +185,7 @@ std::string state_of(const Card& card) {
   if (!card.uses.empty()) return fmt::format("{}", fmt::join(card.uses, ", "));
   if (!card.obstacle.empty()) return card.obstacle;
   if (!card.pci) return "only through the kernel";
+  if (card.lacks_required_iommu) return "free, but without an IOMMU only through the kernel";
   return card.needs_vfio() && !card.pci->iommu_group ? "free, but without an IOMMU" : "free";
 }
 

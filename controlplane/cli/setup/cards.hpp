@@ -26,10 +26,12 @@ struct Card {
   std::string driver;
   std::uint32_t speed_mbit = 0;  // of the link, otherwise the highest; 0: unknown
   Link link = Link::kUnknown;
-  bool is_taken = false;     // the router has it
-  bool is_lifeline = false;  // the machine is reached through it
-  Words uses;                // what the kernel does with it: "has the address 10.0.0.5"
-  std::string obstacle;      // why DPDK cannot drive it
+  bool is_taken = false;              // the router has it
+  bool is_lifeline = false;           // the machine is reached through it
+  Words uses;                         // what the kernel does with it: "has the address 10.0.0.5"
+  std::string obstacle;               // why DPDK cannot drive it
+  std::string synthetic;              // the hv_netvsc interface whose virtual function it is
+  bool lacks_required_iommu = false;  // --no-iommu cannot help
 
   bool is_free() const { return pci && !is_taken && uses.empty() && obstacle.empty(); }
   // Whether DPDK gets it only if setup takes it from the kernel.
@@ -41,6 +43,8 @@ using Cards = std::vector<Card>;
 Cards list_cards(const System& system, const config::Taken& taken);
 // Returns the card that the text of a device means, by name or by PCI address; null if none.
 const Card* find_card(const Cards& cards, std::string_view device);
+// Returns the kernel interface that a software device such as AF_PACKET uses; otherwise `device`.
+std::string interface_or_device(const std::string& device);
 // What the record needs to know of a card before it leaves its driver.
 config::TakenCard describe(const System& system, const config::PciDevice& device);
 

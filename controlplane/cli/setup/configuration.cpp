@@ -10,6 +10,7 @@
 #include "config/load/memory_need.hpp"
 #include "config/os/device.hpp"
 #include "config/os/read_file.hpp"
+#include "config/port_devices.hpp"
 #include "controlplane/cli/setup/sizing.hpp"
 #include "controlplane/cli/setup/workers.hpp"
 
@@ -79,6 +80,10 @@ Value gateway_port(const config::Port& port) {
   return map({}, std::move(keys));
 }
 
+bool names_mtu(const PortWish& port) {
+  return std::ranges::any_of(port.keys, [](const auto& key) { return key.first == "mtu"; });
+}
+
 class Composer {
  public:
   Composer(const System& system, const Cards& cards, const Wishes& wishes)
@@ -136,6 +141,30 @@ class Composer {
   }
 
  private:
+  // Returns 0 if the MTU is unknown. Once a NIC has left the kernel, only `old` has its MTU.
+  std::uint32_t mtu_of(const std::string& device, const config::Config* old) const {
+    const auto name = interface_or_device(device);
+    const Card* card = find_card(cards_, name);
+    if (card == nullptr || card->link != Link::kUnknown)
+      return number_in(
+          system_.line("/sys/class/net/" + (card != nullptr ? card->name : name) + "/mtu"));
+    if (old == nullptr) return 0;
+    for (const config::Port& port : old->ports) {
+      for (const auto& other : config::devices_of(port))
+        if (find_card(cards_, other) == card) return port.mtu;
+    }
+    return 0;
+  }
+
+  // A small MTU is a limit of the network, as in Google Cloud. Jumbo frames remain the user's
+  // choice.
+  std::uint32_t inherited_mtu(const PortWish& port, const config::Config* old) const {
+    std::uint32_t smallest = config::Port().mtu;
+    for (const auto& device : port.devices)
+      if (const auto mtu = mtu_of(device, old); mtu != 0) smallest = std::min(smallest, mtu);
+    return smallest;
+  }
+
   // The ports of gateways stay, because no option describes them.
   Value ports(const config::Config* old) const {
     Value all{.kind = Value::Kind::kList, .key = "ports"};
@@ -146,6 +175,8 @@ class Composer {
                   list("addresses", port.addresses)};
       for (const auto& [key, value] : port.keys)
         keys.push_back(scalar(key, value));
+      if (const auto mtu = inherited_mtu(port, old); mtu != config::Port().mtu && !names_mtu(port))
+        keys.push_back(scalar("mtu", mtu));
       if (const auto own = workers_.of_port.find(port.name); own != workers_.of_port.end())
         keys.push_back(list("workers", own->second));
       all.children.push_back(map({}, std::move(keys)));
@@ -187,11 +218,14 @@ class Composer {
 // not count, so that the same command can be repeated after the file was tuned.
 bool fulfils(const config::Config& old, const config::Config& wanted, const Wishes& wishes) {
   const auto named = [](const config::Port& p) {
-    return std::tie(p.name, p.device, p.members, p.addresses, p.vlan, p.mtu, p.role, p.bond,
-                    p.lacp_rate);
+    return std::tie(p.name, p.device, p.members, p.addresses, p.vlan, p.role, p.bond, p.lacp_rate);
   };
   for (std::size_t i = 0; i < wishes.ports.size(); ++i) {
-    const auto same = [&](const auto& port) { return named(port) == named(wanted.ports[i]); };
+    const auto same = [&](const auto& port) {
+      return named(port) == named(wanted.ports[i]) &&
+             (names_mtu(wishes.ports[i]) ? port.mtu == wanted.ports[i].mtu
+                                         : port.mtu <= config::Port().mtu);
+    };
     if (std::ranges::none_of(old.ports, same)) return false;
   }
   return (!wishes.ports.empty() || local_port_of(old) != nullptr) &&

@@ -6,12 +6,11 @@
 #include <tuple>
 
 #include "controlplane/cli/setup/cards.hpp"
+#include "controlplane/cli/setup/drivers.hpp"
 #include "controlplane/cli/setup/sizing.hpp"
 
 namespace sluice::cli::setup {
 namespace {
-
-constexpr const char* kNoIommuSwitch = "/sys/module/vfio/parameters/enable_unsafe_noiommu_mode";
 
 std::string driver_at(const System& system, const std::string& address) {
   return system.machine().link_name("/sys/bus/pci/devices/" + address + "/driver");

@@ -6,6 +6,7 @@
 #include "config/os/device.hpp"
 #include "config/os/lifelines.hpp"
 #include "config/port_devices.hpp"
+#include "controlplane/cli/setup/drivers.hpp"
 
 namespace sluice::cli::setup {
 namespace {
@@ -23,7 +24,7 @@ class NeedsFinder {
   Result<Needs> run(const config::Config& config) {
     for (const auto& port : config.ports) {
       for (const auto& device : config::devices_of(port)) {
-        if (does_without(port, device)) continue;
+        if (does_without(config, port, device)) continue;
         if (auto ok = add_device(std::string(device)); !ok)
           return fail(ok.error(), "port " + port.name);
       }
@@ -33,7 +34,7 @@ class NeedsFinder {
       if (auto ok = check_iommu(needs_.taken.cards[i].address); !ok)
         return std::unexpected(ok.error());
     }
-    for (const auto& member : needs_.missing_members)
+    for (const auto& member : needs_.missing)
       keep_in_record(member);
     needs_.taken.config_file = wishes_.file;
     needs_.taken.boot_loader = wishes_.boot_loader || before_.boot_loader;
@@ -56,20 +57,43 @@ class NeedsFinder {
            (parsed || !system_.machine().has_interface(device.substr(0, device.find(','))));
   }
 
-  // A bond starts without a member that is missing, unless the user has just named that one.
-  bool does_without(const config::Port& port, const std::string& member) {
-    const auto missing = [this](const std::string& device) { return is_missing(device); };
-    if (wishes_.names_ports() || !missing(member) || std::ranges::all_of(port.members, missing))
-      return false;
-    needs_.missing_members.push_back(member);
+  // Whether an earlier setup acquired this NIC, and it has since disappeared.
+  bool was_removed(const std::string& text) const {
+    const auto& machine = system_.machine();
+    const auto device = config::parse_device(config::resolve_device(text, machine));
+    if (device && device->is_pci())
+      return lists(before_, device->name) && !machine.pci_device(device->name);
+    return has(before_.links, interface_or_device(text));
+  }
+
+  // The router starts without a missing NIC if it has another one, unless the user has just named
+  // the NIC.
+  bool does_without(const config::Config& config, const config::Port& port,
+                    const std::string& device) {
+    if (wishes_.names_ports() || !is_missing(device)) return false;
+    const auto has_nic = [this](const config::Port& one) {
+      return std::ranges::any_of(config::devices_of(one), [this](const std::string& other) {
+        return !config::is_local_device(other) && !is_missing(other);
+      });
+    };
+    const bool runs = has_nic(port);
+    if (!runs && !(was_removed(device) && std::ranges::any_of(config.ports, has_nic))) return false;
+    needs_.missing.push_back(device);
+    needs_.notes.push_back(
+        fmt::format("The NIC {} is missing; {}.", device,
+                    runs ? "its bond runs without it" : "port " + port.name + " stays down"));
     return true;
   }
 
   // So that a boot takes the card again when it is back.
   void keep_in_record(const std::string& member) {
     const auto device = config::parse_device(config::resolve_device(member, system_.machine()));
-    for (const config::TakenCard& card : before_.cards)
-      if (device && card.address == device->name) needs_.taken.cards.push_back(card);
+    for (const config::TakenCard& card : before_.cards) {
+      if (!device || card.address != device->name) continue;
+      needs_.taken.cards.push_back(card);
+      needs_.taken.no_iommu = needs_.taken.no_iommu || before_.no_iommu;
+    }
+    needs_.has_cards = needs_.has_cards || !before_.pages.empty();
     const std::string link = device ? device->argument("iface").value_or("") : member;
     if (has(before_.links, link)) needs_.taken.links.push_back(link);
   }
@@ -83,8 +107,69 @@ class NeedsFinder {
     const Card* card = find_card(cards_, device);
     if (card != nullptr && has(seen_, card->name)) return refuse(card->name + " is named twice");
     if (card != nullptr) seen_.push_back(card->name);
-    if (card != nullptr && card->pci) return add_card(*card);
+    if (card != nullptr && card->pci) {
+      const auto ok = check_bypass(*card, device);
+      return ok ? add_card(*card) : ok;
+    }
     return add_link(std::string(parsed ? parsed->name : config::interface_name_of(device)));
+  }
+
+  // Says how to get the same router through the NIC's kernel driver.
+  std::string kernel_advice(const Card& card) const {
+    const Card* synthetic = card.synthetic.empty() ? nullptr : find_card(cards_, card.synthetic);
+    const Card& usable = synthetic != nullptr ? *synthetic : card;
+    if (usable.link == Link::kUnknown)
+      return "Return it to its kernel driver, and run setup again.";
+    Wishes next = wishes_;
+    std::string advice = "It works through the kernel, but slowly.";
+    if (usable.is_lifeline) {
+      advice += fmt::format(" However, {} {}, which you must first move to another interface.",
+                            usable.name, usable.uses.front());
+    }
+    if (!next.names_ports()) {
+      return fmt::format("{} Replace it in {} with \"net_af_packet{},iface={}\", and run:\n  {}",
+                         advice, next.file, &usable - cards_.data(), usable.name,
+                         command_for(next));
+    }
+    for (PortWish& port : next.ports) {
+      for (auto& device : port.devices) {
+        const Card* named = find_card(cards_, interface_or_device(device));
+        if (named != nullptr && !named->synthetic.empty()) device = named->synthetic;
+      }
+    }
+    next.kernel_driver = true;
+    next.no_iommu = next.boot_loader = false;
+    next.replace = system_.machine().exists(next.file);
+    return fmt::format("{} Run setup with --kernel-driver:\n  {}", advice, command_for(next));
+  }
+
+  Status check_not_below_netvsc(const Card& card) const {
+    if (card.synthetic.empty()) return {};
+    return refuse(fmt::format(
+        "{} {} (Azure or Hyper-V), and receives only some of that interface's traffic, so kernel "
+        "bypass cannot work. {}",
+        card.name, card.obstacle, kernel_advice(card)));
+  }
+
+  // Rejects a NIC that DPDK cannot drive on this machine, whatever the user forces.
+  Status check_bypass(const Card& card, const std::string& device) const {
+    if (auto ok = check_not_below_netvsc(card); !ok) return ok;
+    if (!card.obstacle.empty()) {
+      return refuse(fmt::format("{} {}{}", card.name, card.obstacle,
+                                card.link == Link::kUnknown ? "" : ". " + kernel_advice(card)));
+    }
+    // A router that already runs this way keeps its NIC. With this argument, ENA needs no
+    // interrupts.
+    const bool is_proven = card.pci && before_.no_iommu && lists(before_, card.pci->address);
+    if (!card.lacks_required_iommu || is_proven || device.contains("control_path_poll_interval=") ||
+        (!allows_no_iommu() && gets_iommu_at_boot())) {
+      return {};
+    }
+    return refuse(fmt::format(
+        "kernel bypass cannot work on {} without an IOMMU, because this kernel's vfio requires one "
+        "and the NIC does not work with uio_pci_generic. {}\nFor kernel bypass, use a kernel with "
+        "CONFIG_VFIO_NOIOMMU, or a machine with VT-d or AMD-Vi and the option --boot-loader.",
+        card.name, kernel_advice(card)));
   }
 
   // The dataplane never starts on such an interface while the kernel has it.
@@ -103,18 +188,19 @@ class NeedsFinder {
                   fmt::format("this machine has no NIC {}; see: sluice setup --list", name));
     }
     if (const Card* card = find_card(cards_, name)) {
+      if (auto ok = check_not_below_netvsc(*card); !ok) return ok;
       if (auto ok = check_lifeline(*card); !ok) return ok;
+    }
+    if (is_netvsc(system_, name) && !has(before_.links, name)) {
+      needs_.notes.push_back(fmt::format(
+          "{} works through the kernel, which is slow: Sluice has no kernel bypass for hv_netvsc.",
+          name));
     }
     needs_.taken.links.push_back(name);
     return {};
   }
 
   Status add_card(const Card& card) {
-    if (!card.obstacle.empty()) {
-      return refuse(fmt::format(
-          "{} {}{}", card.name, card.obstacle,
-          card.link == Link::kUnknown ? "" : "; with --kernel-driver it works, but slowly"));
-    }
     if (card.pci && card.pci->is_bifurcated()) {
       if (auto ok = check_lifeline(card); !ok) return ok;
       needs_.taken.links.push_back(card.name);
@@ -180,13 +266,22 @@ class NeedsFinder {
     return {};
   }
 
+  bool allows_no_iommu() const {
+    return wishes_.no_iommu || before_.no_iommu || system_.machine().vfio_without_iommu();
+  }
+  bool booted_with_iommu_on() const {
+    return has(split(system_.line("/proc/cmdline"), ' '), "intel_iommu=on");
+  }
+  bool gets_iommu_at_boot() const {
+    return !booted_with_iommu_on() && (wishes_.boot_loader || before_.boot_loader);
+  }
+
   Status do_without_iommu(const Card& card) {
-    if (wishes_.no_iommu || before_.no_iommu || system_.machine().vfio_without_iommu()) {
+    if (allows_no_iommu()) {
       needs_.taken.no_iommu = true;
       return {};
     }
-    const bool is_asked_for = has(split(system_.line("/proc/cmdline"), ' '), "intel_iommu=on");
-    if (!is_asked_for && (wishes_.boot_loader || before_.boot_loader)) {
+    if (gets_iommu_at_boot()) {
       needs_.waits_for_iommu = true;
       return {};
     }
@@ -195,10 +290,11 @@ class NeedsFinder {
         "  --kernel-driver  leave the NIC with its kernel driver, which is slow\n"
         "  --no-iommu       run without an IOMMU, as is usual in a cloud's virtual machines",
         card.name,
-        is_asked_for ? "The kernel found no IOMMU: enable VT-d or AMD-Vi in the firmware, or add"
-                     : "Add one of\n"
-                       "  --boot-loader    enable the IOMMU for the next boot; the firmware must "
-                       "have VT-d or AMD-Vi enabled"));
+        booted_with_iommu_on()
+            ? "The kernel found no IOMMU: enable VT-d or AMD-Vi in the firmware, or add"
+            : "Add one of\n"
+              "  --boot-loader    enable the IOMMU for the next boot; the firmware must "
+              "have VT-d or AMD-Vi enabled"));
   }
 
   const System& system_;

@@ -11,7 +11,8 @@ struct Needs {
   config::Taken taken;           // without the huge pages
   bool has_cards = false;        // that DPDK drives itself
   bool waits_for_iommu = false;  // the cards can be taken only after a reboot
-  Words missing_members;         // without which their bonds start
+  Words missing;                 // NICs without which the router starts
+  Words notes;                   // for the user
 };
 
 // `before`: what the router has now.

@@ -90,9 +90,8 @@ class Planner {
     if (!needs) return std::unexpected(needs.error());
     after_ = std::move(needs->taken);
     plan_.starts_after_reboot = needs->waits_for_iommu;
-    for (const auto& member : needs->missing_members)
-      plan_.notes.push_back(
-          fmt::format("The NIC {} is missing; its bond runs without it.", member));
+    plan_.notes.insert(plan_.notes.end(), needs->notes.begin(), needs->notes.end());
+    has_all_nics_ = needs->missing.empty();
     if (needs->has_cards && next_.config.dataplane.huge_pages != config::HugePages::kOff)
       after_.pages = choose_pages(system_, next_.config, before_, running_ != 0);
     if (is_ours || after_.empty()) return {};
@@ -257,7 +256,7 @@ class Planner {
     if (!plan_.daemons->has_units()) return;
     const auto needed =
         config::needed_drop_ins(next_.config, wishes_.file, after_.no_iommu, system_.machine());
-    for (auto& change : drop_in_changes(system_, needed, true))
+    for (auto& change : drop_in_changes(system_, needed, has_all_nics_))
       add(std::move(change));
     for (auto& change : store_mount_changes(system_, next_.config.store.directory))
       add(std::move(change));
@@ -366,6 +365,7 @@ class Planner {
   int running_ = 0;
   bool needs_stop_ = false;
   bool has_gateway_ = false;
+  bool has_all_nics_ = true;  // Otherwise, it is unknown which drop-ins are needless.
 };
 
 }  // namespace

@@ -58,6 +58,8 @@ class Interview {
     for (const auto& name : split(text, '+')) {
       const Card* card = find_card(cards_, name);
       if (card == nullptr) return fmt::format("There is no NIC '{}'", name);
+      if (!card->synthetic.empty())
+        return fmt::format("{} {}; choose that interface", name, card->obstacle);
       if (has(chosen_, card->name)) return name + " already has a port";
       if (card->uses.empty() || has(wishes_.forced, card->name)) continue;
       const auto again = ask_(printable(
@@ -90,6 +92,7 @@ class Interview {
       const Card& card = *find_card(cards_, name);
       chosen_.push_back(card.name);
       lacks_iommu_ = lacks_iommu_ || (card.pci && card.needs_vfio() && !card.pci->iommu_group);
+      requires_iommu_ = requires_iommu_ || card.lacks_required_iommu;
     }
     const auto name = answer("Name of the port",
                              first ? "agents" : fmt::format("port{}", wishes_.ports.size() + 1),
@@ -110,13 +113,16 @@ class Interview {
   }
 
   void ask_way() {
-    const auto way = answer(
+    std::string ways =
         "This machine has no enabled IOMMU.\n"
         "  1  leave the NICs with their kernel driver: works at once, but is slow\n"
-        "  2  enable the IOMMU in the boot loader: the router starts after a reboot\n"
-        "  3  run without an IOMMU: fast, but the NICs can write to all memory\n"
-        "Your choice",
-        "1", [](const std::string& text) { return must(has({"1", "2", "3"}, text), "1, 2 or 3"); });
+        "  2  enable the IOMMU in the boot loader: the router starts after a reboot\n";
+    if (!requires_iommu_)
+      ways += "  3  run without an IOMMU: fast, but the NICs can write to all memory\n";
+    const auto way = answer(ways + "Your choice", "1", [this](const std::string& text) {
+      return requires_iommu_ ? must(has({"1", "2"}, text), "1 or 2")
+                             : must(has({"1", "2", "3"}, text), "1, 2 or 3");
+    });
     wishes_.kernel_driver = way == "1";
     wishes_.boot_loader = way == "2";
     wishes_.no_iommu = way == "3";
@@ -135,6 +141,7 @@ class Interview {
   Wishes& wishes_;
   Words chosen_;
   bool lacks_iommu_ = false;
+  bool requires_iommu_ = false;
   bool ended_ = false;
 };
 

@@ -4,7 +4,9 @@
 #include <fmt/ranges.h>
 
 #include <array>
+#include <cctype>
 
+#include "config/config.hpp"
 #include "config/os/core_list.hpp"
 #include "sluice/wire/inet.hpp"
 
@@ -35,7 +37,45 @@ std::string add_part(const std::string& part, PortWish& port) {
   return {};
 }
 
+std::string as_shell_word(const std::string& text) {
+  const auto is_plain = [](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
+           std::string_view("+,-./:=_").contains(c);
+  };
+  if (std::ranges::all_of(text, is_plain)) return text;
+  return fmt::format("'{}'", fmt::join(split(text, '\''), "'\\''"));
+}
+
 }  // namespace
+
+std::string command_for(const Wishes& wishes) {
+  std::string command = "sluice setup";
+  const auto add = [&](std::string_view option, const std::string& value) {
+    if (!value.empty()) command += fmt::format(" --{} {}", option, as_shell_word(value));
+  };
+  if (wishes.file != config::kDefaultPath) add("config", wishes.file);
+  for (const PortWish& port : wishes.ports) {
+    auto text = fmt::format("{}={},{}", port.name, fmt::join(port.devices, "+"),
+                            fmt::join(port.addresses, ","));
+    for (const auto& [key, value] : port.keys)
+      text += fmt::format(",{}={}", key, value);
+    add("port", text);
+  }
+  for (const auto& next_hop : wishes.default_next_hops)
+    add("default-route", next_hop);
+  add("tenant", wishes.tenant);
+  if (!wishes.workers.empty()) add("workers", config::to_string(wishes.workers));
+  for (const auto& name : wishes.forced)
+    add("force", name);
+  if (wishes.local && wishes.ports.empty()) command += " --local";
+  if (wishes.with_gateway) command += " --gateway";
+  if (wishes.with_jobs) command += " --jobs";
+  if (wishes.replace) command += " --replace";
+  if (wishes.boot_loader) command += " --boot-loader";
+  if (wishes.no_iommu) command += " --no-iommu";
+  if (wishes.kernel_driver) command += " --kernel-driver";
+  return command;
+}
 
 Result<PortWish> parse_port(std::string_view text) {
   const auto wrong = [&](std::string_view why) {

@@ -43,6 +43,8 @@ struct Wishes {
 Result<PortWish> parse_port(std::string_view text);
 // Parses "2,3" or "2-5".
 Result<config::CoreSet> parse_workers(std::string_view text);
+// The shell command that expresses these wishes.
+std::string command_for(const Wishes& wishes);
 
 // Shows a prompt and returns the answer; nullopt: there are no more answers.
 using Ask = std::function<std::optional<std::string>(const std::string& prompt)>;

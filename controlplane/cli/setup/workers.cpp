@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "config/port_devices.hpp"
+#include "controlplane/cli/setup/drivers.hpp"
 #include "controlplane/cli/setup/sizing.hpp"
 
 namespace sluice::cli::setup {
@@ -18,6 +19,7 @@ struct PortNic {
   std::string port;
   const Card* card;
   std::uint32_t mbit;  // reported or estimated; 0 if unknown, or if the kernel drives the NIC
+  const char* basis;   // of the estimate
 };
 using PortNics = std::vector<PortNic>;
 
@@ -27,9 +29,11 @@ PortNics nics_of(const System& system, const Cards& cards, const Wishes& wishes)
     for (const auto& device : port.devices) {
       const Card* card = find_card(cards, device);
       if (card == nullptr || !card->pci) continue;
-      const auto mbit = card->speed_mbit != 0 ? card->speed_mbit
-                                              : estimate_speed_mbit(system, card->pci->address);
-      nics.push_back({port.name, card, wishes.kernel_driver ? 0 : mbit});
+      const auto of_instance = instance_speed_mbit(system, *card->pci);
+      auto mbit = card->speed_mbit != 0 ? card->speed_mbit : of_instance;
+      if (mbit == 0) mbit = estimate_speed_mbit(system, card->pci->address);
+      nics.push_back({port.name, card, wishes.kernel_driver ? 0 : mbit,
+                      of_instance != 0 ? "the size of this instance" : "its PCIe link"});
     }
   }
   return nics;
@@ -54,7 +58,7 @@ void note_unknown_speeds(const PortNics& nics, WorkerPlan& plan) {
     plan.notes.push_back(fmt::format(
         "The speed of {} is unknown{}. To choose the cores yourself, use --workers.",
         nic.card->name,
-        nic.mbit == 0 ? "" : fmt::format("; its PCIe link suggests {} Gbit/s", nic.mbit / 1000)));
+        nic.mbit == 0 ? "" : fmt::format("; {} suggests {} Gbit/s", nic.basis, nic.mbit / 1000)));
   }
 }
 

@@ -238,6 +238,22 @@ TEST_F(SetupPlan, ABondStartsWithoutAMissingCardAndGetsItWithoutAStop) {
   EXPECT_THAT(changes(wish({})), ElementsAre("give eth2 (0000:03:00.0) to vfio-pci"));
 }
 
+TEST_F(SetupPlan, TheOtherPortsStartWithoutARemovedNic) {
+  ASSERT_EQ(set_up(wish({"a=eth1,10.0.0.1/24", "b=eth2,10.0.1.1/24"})), "");
+  system_.reboot();
+  system_.erase("/sys/bus/pci/devices/0000:02:00.0");
+  system_.erase("/sys/class/net/eth1");
+  EXPECT_FALSE(take_all(system_, taken())) << "the failure makes systemd try again";
+  EXPECT_EQ(system_.driver(3), "vfio-pci");
+  EXPECT_THAT(plan_setup(system_, wish({})).value().notes,
+              testing::Contains("The NIC eth1 is missing; port a stays down."));
+  ASSERT_EQ(set_up(wish({})), "");
+  EXPECT_TRUE(system_.is_running());
+  EXPECT_EQ(taken().cards.size(), 2U);
+  system_.erase("/sys/bus/pci/devices/0000:03:00.0");
+  EXPECT_THAT(set_up(wish({})), HasSubstr("has no NIC eth1"));
+}
+
 TEST_F(SetupPlan, ALinkTakesNoAdvertisedRouteWhileTheRouterHasIt) {
   const std::string file = advertised_route_switch("br0");
   system_.add_interface("br0");
