@@ -8,7 +8,13 @@
 #include <sched.h>
 #include <unistd.h>
 
+#include <bit>
+#include <chrono>
 #include <cstdio>
+#include <thread>
+
+#include "dataplane/io/card/lost_frames.hpp"
+#include "dataplane/loadtest/link_wait.hpp"
 
 namespace sluice::loadtest {
 namespace {
@@ -94,7 +100,7 @@ std::optional<std::string> start_dpdk(const std::vector<std::string>& devices, i
   return std::nullopt;
 }
 
-std::optional<std::uint16_t> open_port(const std::string& device, rte_mempool* pool,
+std::optional<GeneratorPort> open_port(const std::string& device, rte_mempool* pool,
                                        std::uint16_t descriptors, std::uint32_t mtu) {
   const auto found = find_port(device_name(device));
   if (!found) return std::nullopt;
@@ -109,8 +115,36 @@ std::optional<std::uint16_t> open_port(const std::string& device, rte_mempool* p
       rte_eth_dev_start(port) != 0) {
     return std::nullopt;
   }
-  rte_eth_promiscuous_enable(port);  // the router sends to the hosts' addresses, not to the card's
-  return port;
+  // Static neighbours can have any address, and solicitations are multicast. A virtual function may
+  // refuse both modes.
+  rte_eth_promiscuous_enable(port);
+  if (is_virtual_device(device)) return GeneratorPort{port, std::nullopt};
+  rte_eth_allmulticast_enable(port);
+  rte_ether_addr mac{};
+  if (rte_eth_macaddr_get(port, &mac) != 0) return std::nullopt;
+  return GeneratorPort{port, std::bit_cast<MacAddress>(mac)};
+}
+
+Status wait_for_port(const std::string& device, std::uint16_t port) {
+  if (is_virtual_device(device)) return {};
+  return wait_for_link(device, [port] {
+    rte_eth_link link{};
+    // A driver that cannot report its link may still carry traffic.
+    if (rte_eth_link_get_nowait(port, &link) != 0 || link.link_status == RTE_ETH_LINK_UP)
+      return true;
+    std::this_thread::sleep_for(std::chrono::seconds(1));
+    return false;
+  });
+}
+
+DeviceLosses losses_of(std::uint16_t port) {
+  rte_eth_dev_info info{};
+  dataplane::DriverCounters counters;
+  if (rte_eth_dev_info_get(port, &info) != 0 ||
+      !dataplane::update_counters(port, info.driver_name, counters))
+    return {};
+  return {.missed = counters.losses.frames - counters.losses.damaged,
+          .unsent = counters.losses.unsent};
 }
 
 double link_bits_per_s(std::uint16_t port) {

@@ -37,23 +37,26 @@ Kind kind_of(std::uint8_t flags) {
 }
 
 // Answers a question for the MAC address of a host. Returns whether the port has taken the frame.
-bool answer(std::uint16_t port, rte_mbuf* frame) {
-  const std::size_t bytes = answer_neighbor(start_of(frame), frame->data_len);
+bool answer(const GeneratorPort& port, rte_mbuf* frame) {
+  const std::size_t bytes = answer_neighbor(start_of(frame), frame->data_len, port.mac);
   if (bytes == 0) return false;
   frame->data_len = static_cast<std::uint16_t>(bytes);
   frame->pkt_len = frame->data_len;
-  return rte_eth_tx_burst(port, 0, &frame, 1) == 1;
+  return rte_eth_tx_burst(port.id, 0, &frame, 1) == 1;
 }
 
 }  // namespace
 
-Generator::Generator(std::uint16_t in, std::uint16_t out, rte_mempool* pool, Traffic traffic)
+Generator::Generator(const GeneratorPort& in, const GeneratorPort& out, rte_mempool* pool,
+                     Traffic traffic)
     : in_(in),
       out_(out),
       pool_(pool),
       traffic_(std::move(traffic)),
       tsc_hz_(static_cast<double>(rte_get_tsc_hz())),
       cores_(traffic_.router, tsc_hz_) {
+  for (Template& message : traffic_.templates)
+    set_source_mac(message.frame.data(), in_.mac);
   if (!traffic_.classes.empty()) return;
   for (const Template& from : traffic_.templates)
     traffic_.classes.push_back(
@@ -83,7 +86,7 @@ unsigned Generator::send(unsigned n, Outcome& outcome) {
     frames[i]->data_len = static_cast<std::uint16_t>(from.frame.size());
     frames[i]->pkt_len = frames[i]->data_len;
   }
-  const unsigned sent = rte_eth_tx_burst(in_, 0, frames.data(), static_cast<std::uint16_t>(n));
+  const unsigned sent = rte_eth_tx_burst(in_.id, 0, frames.data(), static_cast<std::uint16_t>(n));
   if (sent < n) {
     ++outcome.held_up;
     rte_pktmbuf_free_bulk(frames.data() + sent, n - sent);
@@ -116,6 +119,7 @@ void Generator::make_reply(std::uint8_t* frame, const Offsets& at) {
   envelope.sequence = Big32(reply_sequence_[envelope.traffic_class()]++);
   change_envelope(frame, at, [&](std::uint8_t* to) { store(to, envelope); });
   swap_addresses(frame, at);
+  set_source_mac(frame, out_.mac);
 }
 
 bool Generator::take(std::uint16_t port, std::uint8_t* frame, std::size_t bytes,
@@ -125,9 +129,9 @@ bool Generator::take(std::uint16_t port, std::uint8_t* frame, std::size_t bytes,
   const auto envelope = load<Envelope>(frame + at->envelope());
   if (!is_between_agents(envelope.type) || envelope.message_type.get() != trial_) return false;
   if (checks_ && !is_udp_checksum_right(frame, *at)) ++damaged_;
-  if (port != out_ && !traffic_.replies) return false;
-  const Kind kind = port != out_ ? Kind::kReply : kind_of(envelope.flags);
-  const bool request = traffic_.replies && port == out_;
+  if (port != out_.id && !traffic_.replies) return false;
+  const Kind kind = port != out_.id ? Kind::kReply : kind_of(envelope.flags);
+  const bool request = traffic_.replies && port == out_.id;
   if (!request) ++outcome.received;
   ClassResult& result = result_of(outcome, kind, envelope.traffic_class());
   const std::uint64_t duplicates = result.order.duplicates();
@@ -148,15 +152,15 @@ bool Generator::take(std::uint16_t port, std::uint8_t* frame, std::size_t bytes,
   return request;
 }
 
-unsigned Generator::receive(std::uint16_t port, Outcome& outcome) {
+unsigned Generator::receive(const GeneratorPort& port, Outcome& outcome) {
   std::array<rte_mbuf*, kBurst> frames;
-  const unsigned n = rte_eth_rx_burst(port, 0, frames.data(), kBurst);
+  const unsigned n = rte_eth_rx_burst(port.id, 0, frames.data(), kBurst);
   if (n == 0) return 0;
   const std::uint64_t now_tsc = rte_rdtsc();
   unsigned replies = 0;
   for (unsigned i = 0; i < n; ++i) {
     if (answer(port, frames[i])) continue;
-    if (take(port, start_of(frames[i]), frames[i]->data_len, now_tsc, outcome)) {
+    if (take(port.id, start_of(frames[i]), frames[i]->data_len, now_tsc, outcome)) {
       frames[replies++] = frames[i];
     } else {
       rte_pktmbuf_free(frames[i]);
@@ -164,7 +168,9 @@ unsigned Generator::receive(std::uint16_t port, Outcome& outcome) {
   }
   if (replies == 0) return n;
   const unsigned sent =
-      rte_eth_tx_burst(port, 0, frames.data(), static_cast<std::uint16_t>(replies));
+      rte_eth_tx_burst(port.id, 0, frames.data(), static_cast<std::uint16_t>(replies));
+  outcome.replies += replies;
+  outcome.unsent += replies - sent;
   if (sent < replies) rte_pktmbuf_free_bulk(frames.data() + sent, replies - sent);
   return n;
 }
@@ -181,13 +187,11 @@ void Generator::judge(std::uint64_t now_tsc, bool is_behind) {
     undisturbed_from_ = end_tsc;
 }
 
-std::uint64_t Generator::missed() const {
-  const auto of_port = [](std::uint16_t port) {
-    rte_eth_stats stats{};
-    rte_eth_stats_get(port, &stats);
-    return stats.imissed;
-  };
-  return of_port(out_) + (traffic_.replies ? of_port(in_) : 0);
+DeviceLosses Generator::device_losses() const {
+  const DeviceLosses in = losses_of(in_.id);
+  const DeviceLosses out = losses_of(out_.id);
+  if (!traffic_.replies) return {.missed = out.missed, .unsent = in.unsent};
+  return {.missed = in.missed + out.missed, .unsent = in.unsent + out.unsent};
 }
 
 Outcome Generator::run(double rate, double seconds) {
@@ -199,7 +203,7 @@ Outcome Generator::run(double rate, double seconds) {
   outcome.rate = rate;
   outcome.asked_seconds = seconds;
   outcome.wanted = std::max<std::uint64_t>(1, static_cast<std::uint64_t>(rate * seconds));
-  const std::uint64_t missed_before = missed();
+  const DeviceLosses before = device_losses();
   const WorkerTimes router_before = cores_.worker_times();
   const WorkerTimes own_before = own_times();
   const std::uint64_t begin = rte_rdtsc();
@@ -230,7 +234,9 @@ Outcome Generator::run(double rate, double seconds) {
   wait_for_last(outcome);
   cores_.turn(rte_rdtsc());
   judge(rte_rdtsc(), false);
-  outcome.missed = missed() - missed_before;
+  const DeviceLosses after = device_losses();
+  outcome.missed = after.missed - std::min(after.missed, before.missed);
+  outcome.unsent += after.unsent - std::min(after.unsent, before.unsent);
   return outcome;
 }
 

@@ -10,9 +10,12 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "dataplane/loadtest/core_watch.hpp"
+#include "dataplane/loadtest/devices.hpp"
+#include "dataplane/loadtest/loss_account.hpp"
 #include "dataplane/loadtest/traffic.hpp"
 #include "sluice/loadtest/histogram.hpp"
 #include "sluice/loadtest/sender_order.hpp"
@@ -62,6 +65,10 @@ struct Outcome {
   double held_up_share = 0;     // of the time, in turns in which the port accepted no more frames
   std::uint64_t missed = 0;     // frames for which this program's devices had no room
   unsigned tries = 1;           // with the earlier ones that were disturbed
+  std::uint64_t unsent = 0;   // messages and replies that this program's devices failed to transmit
+  std::uint64_t replies = 0;  // that this program made
+  bool includes_other_frames = false;  // in `received`, because the generator counts only totals
+  std::optional<LossAccount> lost;     // absent without the router's counters
   // The results by kind and traffic class; null if there were no messages.
   std::array<std::array<std::unique_ptr<ClassResult>, kTrafficClasses>, kKinds> of_kind;
 
@@ -83,7 +90,7 @@ struct Traffic {
 
 class Generator {
  public:
-  Generator(std::uint16_t in, std::uint16_t out, rte_mempool* pool, Traffic traffic);
+  Generator(const GeneratorPort& in, const GeneratorPort& out, rte_mempool* pool, Traffic traffic);
 
   // Sends for `seconds` seconds, then waits for the last messages.
   Outcome run(double rate, double seconds);
@@ -96,11 +103,11 @@ class Generator {
  private:
   static constexpr unsigned kBurst = 32;
 
-  std::uint64_t missed() const;
+  DeviceLosses device_losses() const;
   void wait_for_last(Outcome& outcome);
   unsigned send(unsigned n, Outcome& outcome);
   void stamp(std::uint8_t* envelope, std::uint64_t number, std::uint64_t now_tsc);
-  unsigned receive(std::uint16_t port, Outcome& outcome);
+  unsigned receive(const GeneratorPort& port, Outcome& outcome);
   // Returns whether the frame is now a reply, which has to be sent.
   bool take(std::uint16_t port, std::uint8_t* frame, std::size_t bytes, std::uint64_t now_tsc,
             Outcome& outcome);
@@ -108,8 +115,8 @@ class Generator {
   // Sorts the latencies since the last call into disturbed and undisturbed ones.
   void judge(std::uint64_t now_tsc, bool is_behind);
 
-  std::uint16_t in_;
-  std::uint16_t out_;
+  GeneratorPort in_;
+  GeneratorPort out_;
   rte_mempool* pool_;
   Traffic traffic_;
   std::array<std::uint32_t, kTrafficClasses> sequence_{};  // next in this trial, by class

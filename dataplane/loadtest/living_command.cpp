@@ -169,7 +169,7 @@ std::string summary_of(const LivingCounts& c) {
 // Moves frames between the agents and the port.
 class Wire {
  public:
-  Wire(LivingAgents& agents, std::uint16_t port, rte_mempool* pool)
+  Wire(LivingAgents& agents, const GeneratorPort& port, rte_mempool* pool)
       : agents_(agents), port_(port), pool_(pool) {}
 
   // Sleeps if there is little to do, so that a router on this machine can have the core.
@@ -179,7 +179,7 @@ class Wire {
     }
     if (may_send && waiting_.empty()) make();
     const auto sent =
-        rte_eth_tx_burst(port_, 0, waiting_.data(), static_cast<std::uint16_t>(waiting_.size()));
+        rte_eth_tx_burst(port_.id, 0, waiting_.data(), static_cast<std::uint16_t>(waiting_.size()));
     waiting_.erase(waiting_.begin(), waiting_.begin() + sent);
     if (sent < kFramesAtOnce) std::this_thread::sleep_for(kNap);
   }
@@ -197,16 +197,18 @@ class Wire {
       if (frame == nullptr) return;
       const std::size_t bytes = agents_.write(rte_pktmbuf_mtod(frame, std::uint8_t*));
       if (bytes == 0) return rte_pktmbuf_free(frame);
+      set_source_mac(rte_pktmbuf_mtod(frame, std::uint8_t*), port_.mac);
       add(frame, bytes);
     }
   }
 
   unsigned receive() {
     std::array<rte_mbuf*, kFramesAtOnce> frames{};
-    const unsigned n = rte_eth_rx_burst(port_, 0, frames.data(), kFramesAtOnce);
+    const unsigned n = rte_eth_rx_burst(port_.id, 0, frames.data(), kFramesAtOnce);
     for (rte_mbuf* frame : std::span(frames).first(n)) {
       auto* start = rte_pktmbuf_mtod(frame, std::uint8_t*);
-      if (const std::size_t bytes = answer_neighbor(start, frame->data_len); bytes != 0) {
+      if (const std::size_t bytes = answer_neighbor(start, frame->data_len, port_.mac);
+          bytes != 0) {
         add(frame, bytes);
         continue;
       }
@@ -217,7 +219,7 @@ class Wire {
   }
 
   LivingAgents& agents_;
-  std::uint16_t port_;
+  GeneratorPort port_;
   rte_mempool* pool_;
   std::vector<rte_mbuf*> waiting_;  // for room in the port
 };
@@ -311,10 +313,12 @@ Status live(const LivingArguments& arguments) {
     return fail(ErrorCode::kUnavailable,
                 fmt::format("the device {} cannot be used", arguments.device));
   Wire wire(*agents, *port, pool);
-  Status done =
-      arguments.orders ? live_by_orders(*agents, wire) : live_for_a_time(arguments, *agents, wire);
-  rte_eth_dev_stop(*port);
-  rte_eth_dev_close(*port);
+  Status done = wait_for_port(arguments.device, port->id);
+  if (done)
+    done = arguments.orders ? live_by_orders(*agents, wire)
+                            : live_for_a_time(arguments, *agents, wire);
+  rte_eth_dev_stop(port->id);
+  rte_eth_dev_close(port->id);
   rte_eal_cleanup();
   if (arguments.json.empty()) return done;
   std::ofstream file(arguments.json);

@@ -4,10 +4,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "config/os/machine.hpp"
+#include "sluice/wire/inet.hpp"
 
 namespace sluice::loadtest {
 
@@ -30,6 +32,8 @@ struct PktgenOptions {
   bool huge_pages = false;
   std::uint64_t free_mb = UINT64_MAX;  // of the kind of memory that Pktgen will use
   int router = 0;                      // process id of the router if it is on this machine, or 0
+  bool is_promiscuous = true;
+  std::optional<MacAddress> source_mac;  // replaces those of the capture
 };
 
 struct PktgenLayout {

@@ -13,6 +13,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <charconv>
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
@@ -28,6 +29,7 @@
 #include "config/os/memory_file.hpp"
 #include "config/os/spawn.hpp"
 #include "dataplane/loadtest/devices.hpp"
+#include "dataplane/loadtest/link_wait.hpp"
 #include "dataplane/loadtest/pktgen_script.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/text.hpp"
@@ -119,7 +121,8 @@ std::string complaints_in(std::string_view text) {
 
 // Pktgen reads only classic pcap, and would also send the frames that are no messages. It makes one
 // buffer for each frame, so the messages are repeated until they can fill all transmit queues.
-std::string capture_of(const std::vector<Template>& messages, std::size_t queues) {
+std::string capture_of(const std::vector<Template>& messages, std::size_t queues,
+                       const std::optional<MacAddress>& source_mac) {
   constexpr std::size_t kFramesPerQueue = 4096;
   const std::size_t copies = (queues * kFramesPerQueue + messages.size() - 1) / messages.size();
   std::string capture;
@@ -134,6 +137,7 @@ std::string capture_of(const std::vector<Template>& messages, std::size_t queues
     const auto bytes = static_cast<std::uint32_t>(message.frame.size());
     add(std::array<std::uint32_t, 4>{0, 0, bytes, bytes});
     add(message.frame);
+    set_source_mac(reinterpret_cast<std::uint8_t*>(&capture[capture.size() - bytes]), source_mac);
   }
   return capture;
 }
@@ -152,7 +156,8 @@ std::vector<std::string> command_for(const PktgenOptions& options, const PktgenL
   words.insert(words.begin(), {options.program, layout.lcores_option});
   words.insert(words.end(), {"--", "-f", path_of(kCommands)});
   // virtio-user accepts every frame but has no promiscuous mode, which is fatal to Pktgen 24.10.
-  if (!options.out.starts_with("net_virtio_user")) words.emplace_back("-P");
+  if (options.is_promiscuous && !options.out.starts_with("net_virtio_user"))
+    words.emplace_back("-P");
   words.insert(words.end(), layout.port_options.begin(), layout.port_options.end());
   if (has_jumbo_frames) words.emplace_back("-j");
   words.insert(words.end(), {"-s", fmt::format("{}:{}", layout.sending_port, path_of(kCapture))});
@@ -193,7 +198,7 @@ Result<PktgenModel> check_pktgen(const std::string& program) {
 }
 
 Result<std::unique_ptr<PktgenProcess>> PktgenProcess::create(
-    const PktgenOptions& options, const std::vector<Template>& messages) {
+    PktgenOptions& options, const std::vector<Template>& messages) {
   config::CoreSet all_cores = options.cores;
   all_cores.insert(options.main_core);
   for (const std::uint32_t core : all_cores) {
@@ -205,7 +210,22 @@ Result<std::unique_ptr<PktgenProcess>> PktgenProcess::create(
   const double begin_s = pktgen->now_s();
   const std::uint64_t begin_tsc = rte_rdtsc();
   if (auto ok = pktgen->start(options, messages); !ok) return std::unexpected(ok.error());
-  if (auto ok = pktgen->greet(); !ok) return std::unexpected(ok.error());
+  const auto start_again = [&] {
+    pktgen.reset();
+    return create(options, messages);
+  };
+  if (auto ok = pktgen->greet(); !ok) {
+    // Pktgen 24.10 exits if a NIC refuses promiscuous mode, as a virtual function may.
+    if (!options.is_promiscuous || !text_of(pktgen->screen_).contains("promiscuous failed"))
+      return std::unexpected(ok.error());
+    options.is_promiscuous = false;
+    return start_again();
+  }
+  // A virtual function sends only from its own address, but Pktgen has already read the capture.
+  if (!options.source_mac && !is_virtual_device(options.in)) {
+    options.source_mac = pktgen->sender_mac();
+    if (options.source_mac) return start_again();
+  }
   pktgen->tsc_hz_ = static_cast<double>(rte_rdtsc() - begin_tsc) / (pktgen->now_s() - begin_s);
   // This thread, too, must disturb neither the sender nor a worker of the router.
   cpu_set_t cores;
@@ -242,7 +262,8 @@ Status PktgenProcess::start(const PktgenOptions& options, const std::vector<Temp
   const UniqueFd commands =
       config::memory_file("pktgen", fmt::format("lua dofile([[{}]])\nquit\n", path_of(kScript)));
   const UniqueFd script = config::memory_file("pktgen", script_for(layout_));
-  const UniqueFd capture = config::memory_file("pktgen", capture_of(messages, layout_.senders));
+  const UniqueFd capture =
+      config::memory_file("pktgen", capture_of(messages, layout_.senders, options.source_mac));
   UniqueFd its_answers;
   std::tie(unread_orders_, orders_) = make_pipe();
   std::tie(answers_, its_answers) = make_pipe();
@@ -262,7 +283,7 @@ Status PktgenProcess::greet() {
   if (!answer) return std::unexpected(answer.error());
   pid_t pid = 0;
   std::istringstream words(*answer);
-  std::getline(words >> pid >> std::ws, version_);
+  std::getline(words >> pid >> setup_.counts_only_totals >> std::ws, version_);
   own_ = CoreWatch(pid, 0);
   std::error_code none;
   for (const auto& task :
@@ -319,7 +340,8 @@ Result<PktgenCounts> PktgenProcess::ask(Order order, std::uint64_t number) {
   PktgenCounts counts;
   if (!(std::istringstream(*answer) >> counts.is_sending >> counts.sent >>
         counts.sent_last_second >> counts.missed >> counts.arp_at_sender >> counts.ipv4 >>
-        counts.ipv6 >> counts.large >> counts.small >> counts.arp >> counts.received)) {
+        counts.ipv6 >> counts.large >> counts.small >> counts.arp >> counts.received >>
+        counts.is_current)) {
     return fail(ErrorCode::kCorrupt,
                 "cannot parse the counters of this Pktgen release: " + *answer);
   }
@@ -340,10 +362,34 @@ WorkerTimes PktgenProcess::own_times() const {
   return times;
 }
 
+std::optional<MacAddress> PktgenProcess::sender_mac() {
+  const std::string digits = exchange("mac", kAnswerPatienceS).value_or("");
+  MacAddress mac{};
+  if (digits.size() != 2 * mac.size()) return std::nullopt;
+  for (std::size_t i = 0; i < mac.size(); ++i)
+    std::from_chars(&digits[2 * i], &digits[2 * i + 2], mac[i], 16);
+  return mac;
+}
+
+std::array<double, 2> PktgenProcess::links_mbps() {
+  std::array<double, 2> mbps{};
+  std::istringstream(exchange("link", kAnswerPatienceS).value_or("")) >> mbps[0] >> mbps[1];
+  return mbps;
+}
+
 double PktgenProcess::link_bits_per_s() {
   constexpr double kUnknown = UINT32_MAX;
-  const double mbps = std::strtod(exchange("link", kAnswerPatienceS).value_or("").c_str(), nullptr);
-  return mbps < kUnknown ? mbps * 1e6 : 0;
+  const double mbps = std::ranges::min(links_mbps());
+  return mbps > 0 && mbps < kUnknown ? mbps * 1e6 : 0;
+}
+
+Status PktgenProcess::wait_for_links(const PktgenOptions& options) {
+  const std::array devices = {options.in, options.out};
+  for (std::size_t i = 0; i < devices.size(); ++i) {
+    if (is_virtual_device(devices[i])) continue;
+    if (auto ok = wait_for_link(devices[i], [&] { return links_mbps()[i] >= 0; }); !ok) return ok;
+  }
+  return {};
 }
 
 double PktgenProcess::now_s() const {

@@ -4,8 +4,10 @@
 
 #include <sys/types.h>
 
+#include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,8 +26,9 @@ Result<PktgenModel> check_pktgen(const std::string& program);
 
 class PktgenProcess final : public Pktgen {
  public:
-  // Returns when Pktgen is ready to send.
-  static Result<std::unique_ptr<PktgenProcess>> create(const PktgenOptions& options,
+  // Returns when Pktgen is ready to send. It may have to start again with other `options`, which
+  // then also suit the next capture.
+  static Result<std::unique_ptr<PktgenProcess>> create(PktgenOptions& options,
                                                        const std::vector<Template>& messages);
   explicit PktgenProcess(int router) : router_(router, 0) {}
   ~PktgenProcess() override;
@@ -36,6 +39,7 @@ class PktgenProcess final : public Pktgen {
   const PktgenSetup& setup() const noexcept { return setup_; }
   // Returns the speed of the slower link; 0 if it is not known. Takes a second.
   double link_bits_per_s();
+  Status wait_for_links(const PktgenOptions& options);
 
   Result<PktgenCounts> ask(Order order, std::uint64_t number) override;
   WorkerTimes own_times() const override;
@@ -46,6 +50,9 @@ class PktgenProcess final : public Pktgen {
  private:
   Status start(const PktgenOptions& options, const std::vector<Template>& messages);
   Status greet();
+  std::optional<MacAddress> sender_mac();
+  // Returns the speeds of the sending and the receiving port; -1 without a link. Takes a second.
+  std::array<double, 2> links_mbps();
   Result<std::string> exchange(std::string_view order, double patience_s);
   void set_timers_nice(int nice) const;
 

@@ -20,7 +20,7 @@ local function corrected(read, port)
 end
 
 -- In the order of PktgenCounts. What has arrived is read first, before a queue can drain.
-local function counts()
+local function counts_by_type()
   local kinds = corrected(pktgen.pktStats, RECEIVER)
   local sizes = corrected(pktgen.portSizes, RECEIVER)
   local device = pktgen.portStats(receiver, "port")[RECEIVER]
@@ -29,11 +29,38 @@ local function counts()
     pktgen.portStats(sender, "rate")[SENDER].opackets,
     device.imissed, corrected(pktgen.pktStats, SENDER).arp_pkts, kinds.ip_pkts, kinds.ipv6_pkts,
     sizes._128_255 + sizes._256_511 + sizes._512_1023 + sizes._1024_1518 + sizes.jumbo,
-    sizes.runt + sizes._64 + sizes._65_127, kinds.arp_pkts, device.ipackets or 0
+    sizes.runt + sizes._64 + sizes._65_127, kinds.arp_pkts, device.ipackets or 0, 0
 end
 
+local function totals(port)
+  local stats, received, sent = pktgen.portStats(tostring(port))[port], 0, 0
+  for _, queue in pairs(stats.qstats) do
+    received, sent = received + queue.ipackets, sent + queue.opackets
+  end
+  return {device = stats.curr, received = received, sent = sent}
+end
+
+-- Release 26.02 counts only totals. Each frame that it sends beyond those that were ordered answers
+-- an ARP request, which is therefore not counted as a message.
+local ordered = 0
+local function counts_from_totals()
+  local to, from = totals(RECEIVER), totals(SENDER)
+  local arp, arp_at_sender = to.sent, from.received
+  if SENDER == RECEIVER then
+    arp = ordered > 0 and math.max(to.sent - ordered, 0) or 0
+    arp_at_sender = arp
+  end
+  local is_current = from.device.opackets + from.device.oerrors >= from.sent and
+    to.device.ipackets >= to.received
+  return pktgen.isSending(sender)[SENDER] == "y" and 1 or 0, from.device.opackets, 0,
+    to.device.imissed, arp_at_sender, math.max(to.received - arp, 0), 0, 0, 0, arp, 0,
+    is_current and 1 or 0
+end
+local counts = pktgen.pktStats and counts_by_type or counts_from_totals
+
+-- Returns -1 if the link is down.
 local function mbps(port)
-  return tonumber(pktgen.linkState(tostring(port))[port]:match("UP%-(%d+)")) or 0
+  return tonumber(pktgen.linkState(tostring(port))[port]:match("UP%-(%d+)")) or -1
 end
 
 local follow = {}
@@ -42,6 +69,7 @@ function follow.clear() pktgen.clr() return counts() end
 -- link's speed, which software ports only pretend to have.
 function follow.pace(cycles) pktgen.set("all", "cycles", cycles) return counts() end
 function follow.start(frames)
+  ordered = frames
   pktgen.set(sender, "count", frames)
   pktgen.start(sender)
   return counts()
@@ -53,19 +81,23 @@ function follow.link()
   pktgen.screen("on")
   pktgen.delay(1200)
   pktgen.screen("off")
-  return math.min(mbps(SENDER), mbps(RECEIVER))
+  return mbps(SENDER), mbps(RECEIVER)
+end
+function follow.mac()
+  if not pktgen.portInfo then return "" end
+  return (pktgen.portInfo(sender)[SENDER].info.l2_l3_info.src_mac:gsub(":", ""))
 end
 function follow.greet()
-  if not pktgen.pktStats then
-    error("this release cannot count frames by type; use release 23.06.1 or 24.10.3", 0)
-  end
   if pktgen.totalPorts() <= math.max(SENDER, RECEIVER) then error("a device is missing", 0) end
+  if not pcall(counts) then
+    error("the counters of this release are unknown; use release 23.06.1, 24.10.3 or 26.02", 0)
+  end
   pktgen.screen("off")
   pktgen.set(sender, "burst", BURST)
   pktgen.pcap(sender, "enable")
   pktgen.process("all", "enable")  -- answers ARP for every address
   pktgen.delay(100)
-  return io.open("/proc/self/stat"):read("n"), pktgen.info.Pktgen_Version
+  return io.open("/proc/self/stat"):read("n"), pktgen.pktStats and 0 or 1, pktgen.info.Pktgen_Version
 end
 
 local function failure(why) return "error " .. why end

@@ -133,8 +133,8 @@ class PktgenTrial {
   void wait_for_counters() {
     const double begin_s = pktgen_.now_s();
     const PktgenCounts before = counts_;
-    while (ok_ && messages() < outcome_.wanted && counts_.sent == before.sent &&
-           counts_.sent_last_second == before.sent_last_second &&
+    while (ok_ && messages() < outcome_.wanted && !counts_.is_current &&
+           counts_.sent == before.sent && counts_.sent_last_second == before.sent_last_second &&
            pktgen_.now_s() - begin_s < kPktgenLongestWaitS) {
       look_after(kWaitStepS);
     }
@@ -148,6 +148,7 @@ class PktgenTrial {
     outcome_.received = std::min(most, messages());
     outcome_.sent = std::clamp(sent, outcome_.received, most);
     outcome_.missed = counts_.missed;
+    outcome_.includes_other_frames = setup_.counts_only_totals;
     const double due = outcome_.rate * outcome_.seconds * (1 - kLateShare);
     if (!is_countable() && static_cast<double>(outcome_.sent) >= due)
       outcome_.wanted = outcome_.sent;

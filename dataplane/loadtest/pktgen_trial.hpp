@@ -29,6 +29,7 @@ struct PktgenCounts {
   std::uint64_t small = 0;
   std::uint64_t arp = 0;
   std::uint64_t received = 0;  // by the device, so read only once a second
+  bool is_current = false;     // the devices' counters are known to include every frame so far
 };
 
 class Pktgen {
@@ -57,6 +58,8 @@ struct PktgenSetup {
   bool skips_missed_bursts = false;
   // Several threads update the counters of received frames without synchronisation.
   bool has_lossy_counters = false;
+  // Pktgen does not count by type, so PktgenCounts::ipv4 has all frames except ARP requests.
+  bool counts_only_totals = false;
 };
 
 Result<Outcome> run_trial(Pktgen& pktgen, const PktgenSetup& setup, double rate, double seconds);

@@ -5,7 +5,6 @@
 #include <rte_eal.h>
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -25,6 +24,7 @@
 
 #include "config/os/machine.hpp"
 #include "config/os/whole_file.hpp"
+#include "dataplane/loadtest/counts_socket.hpp"
 #include "dataplane/loadtest/devices.hpp"
 #include "dataplane/loadtest/generator.hpp"
 #include "dataplane/loadtest/pktgen_process.hpp"
@@ -168,8 +168,8 @@ Result<Facts> facts_at_start(const Options& options, const GeneratorPlacement& p
 
 struct Ports {
   rte_mempool* pool = nullptr;
-  std::uint16_t in = 0;
-  std::uint16_t out = 0;
+  GeneratorPort in;
+  GeneratorPort out;
 };
 
 Result<Ports> open_ports(const Options& options, int core, const std::vector<Traffic>& captures) {
@@ -196,28 +196,27 @@ Result<Ports> open_ports(const Options& options, int core, const std::vector<Tra
                           mtu == 0 ? "" : fmt::format(" with an MTU of {}", mtu)));
 }
 
-WorkerCounts request_counts(int socket) {
-  constexpr std::size_t kMostWorkers = 1024;
-  if (socket < 0 || ::send(socket, "?", 1, MSG_NOSIGNAL) != 1) return {};
-  WorkerCounts counts(kMostWorkers);
-  const auto bytes = ::recv(socket, counts.data(), counts.size() * sizeof(WorkerCount), 0);
-  counts.resize(bytes < 0 ? 0 : static_cast<std::size_t>(bytes) / sizeof(WorkerCount));
-  return counts;
+ReadRouter router_of(const Options& options) {
+  return [socket = options.counts_socket](CountsRequest request) {
+    return request_router_counts(socket, request);
+  };
 }
 
 Status measure_with_shares(const Options& options, Trials& trials, Series& series) {
-  const WorkerCounts before = request_counts(options.counts_socket);
+  const WorkerCounts before = request_worker_counts(options.counts_socket);
   if (auto ok = trials.measure(); !ok) return ok;
-  series.workers = shares_between(before, request_counts(options.counts_socket));
+  series.workers = shares_between(before, request_worker_counts(options.counts_socket));
   return {};
 }
 
 // Tests one capture with this program's generator.
 Status test_here(const Options& options, const Ports& ports, const TrialLog& log, Traffic traffic,
                  Method& method, Series& series) {
+  if (auto ok = wait_for_port(options.in, ports.in.id); !ok) return ok;
+  if (auto ok = wait_for_port(options.out, ports.out.id); !ok) return ok;
   Generator generator(ports.in, ports.out, ports.pool, std::move(traffic));
   Trials trials([&](double rate, double seconds) { return generator.run(rate, seconds); }, log,
-                method, series);
+                method, series, router_of(options));
   generator.check_checksums(true);
   if (auto ok = trials.warm_up(); !ok) return ok;
   generator.check_checksums(false);
@@ -228,12 +227,12 @@ Status test_here(const Options& options, const Ports& ports, const TrialLog& log
   }
   method.watches_router = generator.watches_router();
   if (!method.is_virtual)
-    method.link_bits_per_s = std::min(link_bits_per_s(ports.in), link_bits_per_s(ports.out));
+    method.link_bits_per_s = std::min(link_bits_per_s(ports.in.id), link_bits_per_s(ports.out.id));
   return measure_with_shares(options, trials, series);
 }
 
 // Pktgen reads its capture only when it starts, so each one gets a Pktgen of its own.
-Status test_with_pktgen(const Options& options, const PktgenOptions& placed, const TrialLog& log,
+Status test_with_pktgen(const Options& options, PktgenOptions& placed, const TrialLog& log,
                         const Traffic& traffic, Report& report, Series& series) {
   fmt::print(stderr, "{}: starting Pktgen\n", size_text(series));
   const auto started = PktgenProcess::create(placed, traffic.templates);
@@ -244,9 +243,11 @@ Status test_with_pktgen(const Options& options, const PktgenOptions& placed, con
   Method& method = report.method;
   Trials trials(
       [&](double rate, double seconds) { return run_trial(pktgen, pktgen.setup(), rate, seconds); },
-      log, method, series);
+      log, method, series, router_of(options));
+  // Pktgen 24.10 reports a link without a speed as down, so the first messages decide.
+  const Status has_links = pktgen.wait_for_links(placed);
   fmt::print(stderr, "{}: waiting for the first messages to come back\n", size_text(series));
-  if (auto ok = trials.warm_up(); !ok) return ok;
+  if (auto ok = trials.warm_up(); !ok) return has_links ? ok : has_links;
   method.watches_router = !pktgen.router_times().empty();
   if (!method.is_virtual) method.link_bits_per_s = pktgen.link_bits_per_s();
   return measure_with_shares(options, trials, series);
@@ -264,17 +265,18 @@ Status test_all(const Options& options, const GeneratorPlacement& placement,
   const auto core = static_cast<int>(*placement.cores.begin());
   const auto ports = report.method.is_pktgen ? Ports() : open_ports(options, core, captures);
   if (!ports) return std::unexpected(ports.error());
+  PktgenOptions pktgen = placement.pktgen;
   Status done;
   for (std::size_t i = 0; i < captures.size() && done; ++i) {
     if (i != 0) write_so_far(options, report);
     Series series = series_of(captures[i]);
     done = report.method.is_pktgen
-               ? test_with_pktgen(options, placement.pktgen, log, captures[i], report, series)
+               ? test_with_pktgen(options, pktgen, log, captures[i], report, series)
                : test_here(options, *ports, log, std::move(captures[i]), report.method, series);
     if (done) report.series.push_back(std::move(series));
   }
   if (!report.method.is_pktgen) {
-    for (const std::uint16_t port : std::set{ports->in, ports->out}) {
+    for (const std::uint16_t port : std::set{ports->in.id, ports->out.id}) {
       rte_eth_dev_stop(port);
       rte_eth_dev_close(port);
     }
@@ -321,6 +323,8 @@ int test_rates(const Options& options, std::string_view version) {
   if (!options.title.empty()) report.title = options.title;
   report.method.is_pktgen = !options.pktgen.empty();
   report.method.is_virtual = is_virtual_device(options.in) || is_virtual_device(options.out);
+  report.method.hides_overflows =
+      options.out.starts_with("net_af_packet") || options.out.starts_with("net_tap");
   const Status done = test_all(options, *placement, std::move(captures), report);
   if (report.series.empty()) return complain(done.error().message());
   if (!done) report.about.emplace_back("ended early", done.error().message());

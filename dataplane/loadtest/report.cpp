@@ -25,12 +25,16 @@ struct Words {
 };
 constexpr std::array<Words, kKinds> kKindWords = {
     {{"agent", "to agents"}, {"capability", "to capabilities"}, {"reply", "and back"}}};
-constexpr std::array<Words, 6> kLimitWords = {{{"none", "nothing"},
-                                               {"router", "the router"},
-                                               {"generator", "the generator"},
-                                               {"link", "the link"},
-                                               {"core", "a disturbed core"},
-                                               {"ceiling", "the end of the search"}}};
+constexpr std::array<Words, 9> kLimitWords = {
+    {{"none", "nothing"},
+     {"router", "the router"},
+     {"generator", "the generator"},
+     {"link", "the link"},
+     {"core", "a disturbed core"},
+     {"ceiling", "the end of the search"},
+     {"way_in", "the way in"},
+     {"way_out", "the way out"},
+     {"way_in", "the way in or the router's receive queue"}}};
 
 const Words& words_of(Limit limit) {
   return kLimitWords[std::to_underlying(limit)];
@@ -59,14 +63,44 @@ Verdict disturbed(const Outcome& trial) {
                       lost_cores(trial) * 100)};
 }
 
-Verdict verdict_on_loss(const Outcome& trial, const Method& method) {
+// Whether the generator or a worker was without its core for long enough to explain the loss.
+bool is_lost_in_pauses(const Outcome& trial, std::uint64_t lost) {
   constexpr double kQueued = 256;  // a pause in which fewer messages arrive fills no queue
-  const std::uint64_t lost = trial.sent - std::min(trial.sent, trial.received);
   const double in_pauses = lost_cores(trial) * static_cast<double>(trial.sent);
-  if (in_pauses >= std::max(kQueued, static_cast<double>(lost) / 2)) return disturbed(trial);
+  return in_pauses >= std::max(kQueued, static_cast<double>(lost) / 2);
+}
+
+// Names the place that lost the most messages. A pause explains only the overflow of a queue.
+Verdict verdict_on_account(const Outcome& trial, const LossAccount& lost, const Method& method) {
+  const std::uint64_t all = trial.sent - trial.received;
+  const std::uint64_t hidden = method.hides_overflows ? lost.way_out : 0;
+  const std::string why =
+      fmt::format("{} of {} messages were lost: {}{}", all, trial.sent, places_text(lost),
+                  hidden != 0 ? ", which includes the kernel's queue for the generator" : "");
+  const std::uint64_t in_queues = lost.generator + lost.router - lost.rejected + hidden +
+                                  (lost.way_in_includes_queue ? lost.way_in : 0);
+  if (2 * in_queues >= all && is_lost_in_pauses(trial, all))
+    return {Limit::kCore, fmt::format("{}, and {}", disturbed(trial).why, why)};
+  const Limit way_in = lost.way_in_includes_queue ? Limit::kWayInOrQueue : Limit::kWayIn;
+  using Place = std::pair<std::uint64_t, Limit>;
+  const std::array<Place, 4> places = {{{lost.router, Limit::kRouter},
+                                        {lost.generator, Limit::kGenerator},
+                                        {lost.way_in, way_in},
+                                        {lost.way_out, Limit::kWayOut}}};
+  return {std::ranges::max(places, {}, &Place::first).second, why};
+}
+
+Verdict verdict_on_loss(const Outcome& trial, const Method& method) {
+  if (trial.lost) return verdict_on_account(trial, *trial.lost, method);
+  const std::uint64_t lost = trial.sent - std::min(trial.sent, trial.received);
+  if (is_lost_in_pauses(trial, lost)) return disturbed(trial);
   if (trial.missed != 0 && 2 * trial.missed >= lost) {
     return {Limit::kGenerator,
             fmt::format("the generator's device had no buffer space for {} frames", trial.missed)};
+  }
+  if (2 * trial.unsent >= lost) {
+    return {Limit::kGenerator,
+            fmt::format("the generator's device failed to transmit {} frames", trial.unsent)};
   }
   return {Limit::kRouter,
           fmt::format("{} of {} messages were lost{}", lost, trial.sent,
@@ -126,6 +160,28 @@ void add_findings(const Series& series, const Method& method, std::vector<Limit>
   }
 }
 
+// Returns an empty text if the router's counters have located every loss.
+std::string unlocated_losses(const Report& report) {
+  const auto is_unlocated = [](const Outcome& trial) {
+    return trial.received < trial.sent && !trial.lost;
+  };
+  bool has_any = false;
+  std::uint64_t sent = 0;
+  std::uint64_t received = 0;
+  for (const Series& series : report.series) {
+    has_any |= std::ranges::any_of(series.trials, is_unlocated) ||
+               std::ranges::any_of(series.latencies, is_unlocated);
+    sent += series.total_sent;
+    received += series.total_received;
+  }
+  if (!has_any) return {};
+  return fmt::format(
+      "The router's counters were not available, so its losses include those on the way in and "
+      "out. In total, the generator sent {} messages and received {}; compare these with the "
+      "router's counters.",
+      sent, received);
+}
+
 // Returns an empty text if no trial was disturbed.
 std::string disturbances(const Report& report) {
   std::size_t all = 0;
@@ -179,7 +235,8 @@ Facts counting_by_pktgen() {
            "nothing has arrived for {:g} ms, or after {:g} s, and Pktgen has read its counters",
            kLateShare * 100, kPktgenLateS * 1e3, kPktgenQuietS * 1e3, kPktgenLongestWaitS)},
       {"counts",
-       "Pktgen's own frame counters; ARP and neighbour discovery are left out. Pktgen counts as "
+       "Pktgen's own frame counters; ARP is left out, and so is neighbour discovery if Pktgen "
+       "counts frames by type. Pktgen counts as "
        "slowed by back pressure if half a queue of messages arrives after it was stopped, also in "
        "two short trials at twice the rate"},
       {"latency", "not measured, nor is order: Pktgen does not mark the messages of a capture"}};
@@ -235,6 +292,11 @@ void write_outcome(JsonWriter& json, const Outcome& outcome) {
   json.member("kept_rate", outcome.kept_rate()).member("held_up", outcome.held_up);
   json.raw("lost_core", fmt::format("{:.4f}", outcome.lost_core));
   json.raw("router_lost_core", fmt::format("{:.4f}", outcome.router_lost_core));
+  if (const auto& lost = outcome.lost) {
+    json.key("lost").begin_object().member("generator", lost->generator);
+    json.member("way_in", lost->way_in).member("router", lost->router);
+    json.member("way_out", lost->way_out).end_object();
+  }
   json.member("tries", outcome.tries).key("classes").begin_array();
   for_each_result(outcome, [&](std::size_t kind, std::size_t i, const ClassResult& result) {
     json.begin_object().member("class", i).member("kind", kKindWords[kind].json);
@@ -340,10 +402,16 @@ Summary summary_of(const Report& report) {
     if (limit != Limit::kNone && limit != Limit::kRouter) others.push_back(words_of(limit).people);
   const bool also_router = std::ranges::count(limits, Limit::kRouter) != 0;
   summary.is_of_router = others.empty();
-  if (!others.empty()) {
-    summary.headline =
-        fmt::format("{} was {}, not the router: it may carry more.",
-                    also_router ? "In part, the limit" : "The limit", fmt::join(others, " or "));
+  const std::string unlocated = also_router ? unlocated_losses(report) : "";
+  if (!unlocated.empty()) summary.findings.push_back(unlocated);
+  const std::string_view subject = also_router ? "In part, the limit" : "The limit";
+  if (std::ranges::count(limits, Limit::kWayInOrQueue) != 0) {
+    summary.headline = fmt::format("{} was {}.", subject, fmt::join(others, " or "));
+  } else if (!others.empty()) {
+    summary.headline = fmt::format("{} was {}, not the router: it may carry more.", subject,
+                                   fmt::join(others, " or "));
+  } else if (!unlocated.empty() && report.method.link_bits_per_s != 0) {
+    summary.headline = "The limit was either the router or the network that connects it.";
   } else if (also_router) {
     summary.headline = "The limit was the router.";
   } else {

@@ -23,6 +23,9 @@ enum class Limit : std::uint8_t {
   kLink,
   kCore,     // other programs used a core of generator or router
   kCeiling,  // the highest rate of the search
+  kWayIn,    // the network from the generator to the router
+  kWayOut,
+  kWayInOrQueue,  // the router's port does not count the overflows of its receive queue
 };
 
 struct Verdict {
@@ -48,6 +51,9 @@ struct Series {
   std::vector<Outcome> trials;     // of the search, in order
   std::vector<Outcome> latencies;  // at shares of the highest rate without loss, or the only trial
   WorkerShares workers;  // over all trials; empty if the router's counters were not available
+  // These include the warm-up, repeated trials and replies, as the router's counters do.
+  std::uint64_t total_sent = 0;
+  std::uint64_t total_received = 0;
 };
 
 struct Method {
@@ -67,6 +73,8 @@ struct Method {
   double link_bits_per_s = 0;    // 0: not known
   bool is_pktgen = false;        // the generator, which then measures no latency
   std::string label = "router";  // of the rates in the log
+  // The generator receives through a queue in the kernel, whose overflows it cannot count.
+  bool hides_overflows = false;
 
   double short_trial() const {
     return short_seconds == 0 ? seconds * kShortShare : std::min(short_seconds, seconds);

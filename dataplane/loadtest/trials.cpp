@@ -7,13 +7,53 @@
 #include <cstdio>
 #include <utility>
 
+#include "dataplane/loadtest/link_wait.hpp"
 #include "sluice/base/json_writer.hpp"
 #include "sluice/loadtest/search.hpp"
 
 namespace sluice::loadtest {
+namespace {
 
-Trials::Trials(Run run, TrialLog log, const Method& method, Series& series)
-    : run_(std::move(run)), log_(std::move(log)), method_(method), series_(series) {}
+// If nothing distinguishes messages from other frames, a few arrivals prove nothing.
+bool has_come_back(const Outcome& trial) {
+  const bool is_certain = !trial.includes_other_frames || trial.lost;
+  return trial.received != 0 && (is_certain || 2 * trial.received >= trial.sent);
+}
+
+// Says where to look after a trial in which no message came back.
+std::string advice_after(const Outcome& trial, const Method& method) {
+  const LossAccount lost = trial.lost.value_or(LossAccount());
+  if (lost.is_router_link_down) return "A port of the router has no link: see 'sluice port list'";
+  if (2 * lost.generator > trial.sent) return "The generator's devices lost them";
+  if (2 * lost.way_in > trial.sent)
+    return "They were lost on the way in: check that --in is connected to the router's port, and "
+           "that the network accepts their VLAN, size and source MAC address";
+  if (2 * lost.way_out > trial.sent)
+    return "The router forwarded them, but they were lost on the way out: check that --out is "
+           "connected to the router's port, and that it receives the MAC addresses in 'sluice "
+           "neighbor list'";
+  std::string advice =
+      "On the router, 'sluice port list' shows whether its ports are up, and 'sluice drops' why "
+      "messages were not forwarded";
+  if (method.is_pktgen)
+    advice +=
+        ". With IPv6 or a VLAN, Pktgen does not answer ARP or neighbour discovery for the "
+        "simulated hosts: see 'sluice loadtest neighbors'";
+  if (!method.is_virtual)
+    advice +=
+        ". With IPv6 on an untrusted virtual function, set 'neighbors' of the router's ports to "
+        "the generator's MAC addresses";
+  return advice;
+}
+
+}  // namespace
+
+Trials::Trials(Run run, TrialLog log, const Method& method, Series& series, ReadRouter router)
+    : run_(std::move(run)),
+      log_(std::move(log)),
+      method_(method),
+      series_(series),
+      router_(std::move(router)) {}
 
 // Sends messages until the router has resolved the addresses of the hosts. A capture can contain
 // deliberate faults, so a loss that stays the same is accepted. It must last, because one family
@@ -27,36 +67,42 @@ Status Trials::warm_up() {
   const double least_s = method_.is_pktgen ? 1.5 : 0;
   const auto enough = static_cast<double>(std::min<std::size_t>(series_.messages, 2000));
   std::uint64_t sent = 0;
-  std::uint64_t before = 0;
+  // The router's link can come up after the generator's, and a switch can block a new link for 30
+  // s.
+  const double silent_patience_s = method_.is_virtual ? kPatienceS : kLinkPatienceS;
+  Outcome last;
   double same_s = 0;
-  double passed_s = 0;
-  while (passed_s < kPatienceS) {
-    const auto outcome = logged("warm-up", enough / kTryS, kTryS);
+  double silent_s = 0;
+  double flowing_s = 0;
+  while (silent_s < silent_patience_s && flowing_s < kPatienceS) {
+    auto outcome = logged("warm-up", enough / kTryS, kTryS);
     if (!outcome) return std::unexpected(outcome.error());
     const double took_s = kTryS + outcome->waited_seconds;
-    passed_s += took_s;
-    same_s = outcome->received == before ? same_s + took_s : 0;
+    same_s = outcome->received == last.received ? same_s + took_s : 0;
     sent += outcome->sent;
-    before = outcome->received;
-    if (before != 0 && passed_s >= least_s && (outcome->loss() == 0 || same_s >= kSettledS)) break;
+    last = *std::move(outcome);
+    if (!has_come_back(last)) {
+      if (silent_s < kSettledS && silent_s + took_s >= kSettledS)
+        fmt::print(stderr, "no message has arrived yet; trying for {:g} s\n", silent_patience_s);
+      silent_s += took_s;
+      continue;
+    }
+    flowing_s += took_s;
+    if (silent_s + flowing_s >= least_s && (last.loss() == 0 || same_s >= kSettledS)) break;
   }
-  if (before != 0) return {};
+  if (has_come_back(last)) return {};
   return fail(ErrorCode::kUnavailable,
-              fmt::format("no message of {} came back; {} were sent. On the router, 'sluice port "
-                          "list' shows whether its ports are up, and 'sluice drops' why messages "
-                          "were not forwarded{}",
-                          size_text(series_), sent,
-                          method_.is_pktgen
-                              ? ". With IPv6 or a VLAN, Pktgen does not answer ARP or neighbour "
-                                "discovery for the simulated hosts: see 'sluice loadtest neighbors'"
-                              : ""));
+              fmt::format("{} of {} came back; {} were sent. {}",
+                          last.received == 0 ? "no message" : "too few messages",
+                          size_text(series_), sent, advice_after(last, method_)));
 }
 
 Status Trials::measure() {
   if (method_.rate != 0) {
     auto outcome = checked("fixed", method_.rate, method_.seconds);
     if (!outcome) return std::unexpected(outcome.error());
-    return series_.latencies.emplace_back(*std::move(outcome)).received == 0 ? warm_up() : Status();
+    return has_come_back(series_.latencies.emplace_back(*std::move(outcome))) ? Status()
+                                                                              : warm_up();
   }
   if (auto ok = search(); !ok) return ok;
   for (const Rate& rate : series_.rates)
@@ -73,8 +119,13 @@ Status Trials::measure() {
 
 // Every message that is sent passes here, so the sums of the log are those of the router.
 Result<Outcome> Trials::logged(std::string_view name, double rate, double seconds) {
+  const auto before = router_ ? router_(CountsRequest::kRouter) : std::nullopt;
   auto outcome = run_(rate, seconds);
-  if (!outcome || !log_) return outcome;
+  if (!outcome) return outcome;
+  if (before) account_for(*outcome, before, router_);
+  series_.total_sent += outcome->sent + outcome->replies;
+  series_.total_received += outcome->received + outcome->replies;
+  if (!log_) return outcome;
   JsonWriter json(false);
   json.begin_object().member("trial", name).raw("mpps", fmt::format("{:.3f}", rate / 1e6));
   json.member("sent", outcome->sent).member("received", outcome->received);
@@ -111,7 +162,7 @@ Result<Outcome> Trials::repeated(std::string_view name, double rate, double seco
     fmt::print(stderr, "{}{}\n", trial_line(*outcome, series_, method_),
                log_ ? fmt::format(" (\"{}\")", name) : "");
     // A router that is gone must not pass for a slow one.
-    if (auto ok = outcome->received == 0 ? warm_up() : Status(); !ok)
+    if (auto ok = has_come_back(*outcome) ? Status() : warm_up(); !ok)
       return fail(ok.error(), "during the test");
     return outcome;
   }

@@ -19,8 +19,8 @@ class Trials {
   // Sends at a rate for a time, and waits for the last messages.
   using Run = std::function<Result<Outcome>(double rate, double seconds)>;
 
-  // `log` may be empty. `method` and `series` must outlive this object.
-  Trials(Run run, TrialLog log, const Method& method, Series& series);
+  // `log` and `router` may be empty. `method` and `series` must outlive this object.
+  Trials(Run run, TrialLog log, const Method& method, Series& series, ReadRouter router = {});
 
   // Sends a few messages until they come back. Fails if none does.
   Status warm_up();
@@ -38,6 +38,7 @@ class Trials {
   TrialLog log_;
   const Method& method_;
   Series& series_;
+  ReadRouter router_;
 };
 
 }  // namespace sluice::loadtest

@@ -25,6 +25,7 @@
 #include "config/os/whole_file.hpp"
 #include "controlplane/cli/loadtest/generator_cores.hpp"
 #include "controlplane/cli/loadtest/load_inputs.hpp"
+#include "controlplane/cli/loadtest/router_counts.hpp"
 #include "controlplane/cli/loadtest/worker_counts.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "sluice/base/clock.hpp"
@@ -271,7 +272,7 @@ Status run_program(const Context& c, const Tested& router, Words words) {
   while (::waitpid(*pid, &status, WNOHANG) == 0) {
     if (!Interruption::check()) ::kill(*pid, SIGTERM);
     // Each wake-up can disturb a core of the test.
-    serve_worker_counts(c, router.in, own_end.get(), 4 * kPause);
+    serve_counts(c, router, own_end.get(), 4 * kPause);
   }
   if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return {};
   if (auto ok = Interruption::check(); !ok) return ok;
@@ -325,6 +326,7 @@ Status generate_elsewhere(const Context& c, const Tested& router,
   }
   std::ranges::transform(method_options(c), std::back_inserter(words), for_shell);
   const auto before = worker_counts(c, router.in);
+  const auto totals_before = router_counts(c, router);
   const std::string command =
       fmt::format("{} --in DEVICE --out DEVICE --huge-pages --core N --page loadtest.html",
                   fmt::join(words, " "));
@@ -336,6 +338,14 @@ Status generate_elsewhere(const Context& c, const Tested& router,
                             printable(folder.string()), printable(command)));
   while (Interruption::check())
     c.environment.sleep(kPause);
+  wait_for_nic_counters(c, router);
+  if (const auto totals = loadtest::counts_between(totals_before, router_counts(c, router))) {
+    c.environment.err(
+        fmt::format("{} messages reached the router, and {} left it; compare these with the "
+                    "generator's totals\n",
+                    totals->received + totals->overflows,
+                    totals->forwarded - std::min(totals->forwarded, totals->unsent)));
+  }
   const auto shares = loadtest::shares_between(before, worker_counts(c, router.in));
   if (shares.size() > 1)
     c.environment.err(

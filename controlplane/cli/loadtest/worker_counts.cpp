@@ -1,9 +1,7 @@
 #include "controlplane/cli/loadtest/worker_counts.hpp"
 
-#include <poll.h>
-#include <sys/socket.h>
-
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 
 #include "controlplane/cli/shell/client.hpp"
@@ -32,15 +30,6 @@ loadtest::WorkerCounts worker_counts(const Context& c, const api::Port& port) {
       if (counted.port() == port.name()) counts.back().messages = processed(counted.counters());
   }
   return counts;
-}
-
-void serve_worker_counts(const Context& c, const api::Port& port, int socket,
-                         std::chrono::milliseconds timeout) {
-  pollfd readable{socket, POLLIN, 0};
-  if (::poll(&readable, 1, static_cast<int>(timeout.count())) <= 0) return;
-  if (char request = 0; ::recv(socket, &request, 1, 0) != 1) return;
-  const loadtest::WorkerCounts counts = worker_counts(c, port);
-  ::send(socket, counts.data(), counts.size() * sizeof(loadtest::WorkerCount), MSG_NOSIGNAL);
 }
 
 }  // namespace sluice::cli::load_run

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 #include "sluice/loadtest/fleet.hpp"
 #include "sluice/loadtest/packet.hpp"
@@ -41,13 +42,14 @@ inline void send_back(std::uint8_t* frame, const MacAddress& from) noexcept {
   store(frame, EthernetHeader{old.source, from, old.type});
 }
 
-inline std::size_t answer_arp(std::uint8_t* frame, std::size_t bytes, std::size_t at) noexcept {
+inline std::size_t answer_arp(std::uint8_t* frame, std::size_t bytes, std::size_t at,
+                              const std::optional<MacAddress>& mac) noexcept {
   if (bytes < at + sizeof(ArpPacket)) return 0;
   const auto asked = load<ArpPacket>(frame + at);
   if (asked.operation.get() != ArpPacket::kQuestion || asked.sender == asked.target) return 0;
   ArpPacket answer = asked;
   answer.operation.set(ArpPacket::kAnswer);
-  answer.sender_mac = mac_of_host(IpAddress::v4(asked.target));
+  answer.sender_mac = mac.value_or(mac_of_host(IpAddress::v4(asked.target)));
   answer.sender = asked.target;
   answer.target_mac = asked.sender_mac;
   answer.target = asked.sender;
@@ -56,8 +58,8 @@ inline std::size_t answer_arp(std::uint8_t* frame, std::size_t bytes, std::size_
   return bytes;
 }
 
-inline std::size_t answer_solicitation(std::uint8_t* frame, std::size_t bytes,
-                                       std::size_t at) noexcept {
+inline std::size_t answer_solicitation(std::uint8_t* frame, std::size_t bytes, std::size_t at,
+                                       const std::optional<MacAddress>& mac) noexcept {
   const std::size_t body = at + sizeof(Ipv6Header);
   if (bytes < body + offsetof(NeighborMessage, option)) return 0;
   auto ip = load<Ipv6Header>(frame + at);
@@ -74,7 +76,7 @@ inline std::size_t answer_solicitation(std::uint8_t* frame, std::size_t bytes,
                                .target = target.bytes,
                                .option = NeighborMessage::kTargetMacOption,
                                .option_units = 1,
-                               .mac = mac_of_host(target)};
+                               .mac = mac.value_or(mac_of_host(target))};
   ip.payload_length.set(sizeof answer);
   ip.hop_limit = UINT8_MAX;
   ip.destination = ip.source;
@@ -92,10 +94,12 @@ inline std::size_t answer_solicitation(std::uint8_t* frame, std::size_t bytes,
 
 // Turns a question for any host into the answer, and returns its length. Returns 0 and changes
 // nothing if the frame is no such question. There must be room for kMaxNeighborAnswerBytes.
-inline std::size_t answer_neighbor(std::uint8_t* frame, std::size_t bytes) noexcept {
+// All hosts share `mac` if it is given.
+inline std::size_t answer_neighbor(std::uint8_t* frame, std::size_t bytes,
+                                   const std::optional<MacAddress>& mac = {}) noexcept {
   const Packet packet = packet_of(frame, bytes);
-  if (packet.type == kEtherTypeArp) return answer_arp(frame, bytes, packet.at);
-  return packet.type == kEtherTypeIpv6 ? answer_solicitation(frame, bytes, packet.at) : 0;
+  if (packet.type == kEtherTypeArp) return answer_arp(frame, bytes, packet.at, mac);
+  return packet.type == kEtherTypeIpv6 ? answer_solicitation(frame, bytes, packet.at, mac) : 0;
 }
 
 }  // namespace sluice::loadtest

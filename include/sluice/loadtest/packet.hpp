@@ -113,6 +113,11 @@ void change_envelope(std::uint8_t* frame, const Offsets& at, const Change& chang
   store_udp_checksum(frame, at, checksum_fold(checksum_add(envelope, kEnvelopeBytes, without)));
 }
 
+// Replaces the frame's source address if `mac` is given.
+inline void set_source_mac(std::uint8_t* frame, const std::optional<MacAddress>& mac) noexcept {
+  if (mac) store(frame + offsetof(EthernetHeader, source), *mac);
+}
+
 // Exchanges source and destination in the Ethernet, IP and UDP headers. The checksums stay right.
 inline void swap_addresses(std::uint8_t* frame, const Offsets& at) noexcept {
   const auto swap = [&](std::size_t first, std::size_t bytes) {

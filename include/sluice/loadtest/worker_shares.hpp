@@ -11,8 +11,7 @@
 
 namespace sluice::loadtest {
 
-// The generator requests the counts by sending one byte on a packet socket. The answer is an array
-// of this struct.
+// An array of this struct is the answer to CountsRequest::kWorkers.
 struct WorkerCount {
   std::uint32_t worker = 0;
   std::uint32_t core = 0;

@@ -33,6 +33,10 @@ DEVICES="0000:03:00.1 03:00.0" check "cards may have any order" search --rate 1k
 is "and have their speed" "$(query '.about[] | select(.label == "link").text' "$work/cards.json")" "25 Gbit/s"
 STAND_IN=lossy search --rate 4k >"$work/lossy.log" 2>&1
 is "the inflated counters of release 24.10 hide no loss" "$(query 'select(.trial == "fixed").received' "$RESULT")" 100
+STAND_IN=totals check "release 26.02 is accepted" search --rate 3k
+is "and its totals do not count ARP as messages" \
+  "$(query 'select(.trial == "fixed") | "\(.sent) \(.received)"' "$RESULT")" "150 100"
+STAND_IN=vf DEVICES="03:00.0 03:00.1" check "Pktgen works on virtual functions with slow links" search --rate 1k
 
 # ---- From the router's command.
 run() { ask loadtest run --pktgen "$stand_in" --rate 1k --seconds 0.05 --sizes 200 --page "$work/page.html" "$@"; }

@@ -3,6 +3,8 @@
 -- STAND_IN changes that: "slow" never gets beyond 1000 frames, "ends" does so in its second trial, "panics" before
 -- the first, and "plain" has no Lua. "old" maps threads to ports like release 23.06, and the others like 24.10.
 -- "lossy" receives at most 100 frames, and counts each one 16 times, as 24.10 does.
+-- "totals" also receives at most 100, and has the counters of 26.02, which include 7 ARP requests.
+-- "vf" has virtual functions: they refuse promiscuous mode, get their links late, and send only from their own address.
 local mode = os.getenv("STAND_IN")
 local given = {}
 for i, word in ipairs(arg) do given[word] = arg[i + 1] or true end
@@ -69,6 +71,30 @@ function pktgen.pktStats(port)
 end
 function pktgen.portSizes(port)
   return of_port(port, {_128_255 = 0, _256_511 = 0, _512_1023 = 0, _1024_1518 = 0, jumbo = 0})
+end
+
+function pktgen.portInfo(port) return of_port(port, {info = {l2_l3_info = {src_mac = "02:b1:00:00:00:0a"}}}) end
+
+if mode == "totals" then
+  pktgen.pktStats, pktgen.portSizes = nil, nil
+  function pktgen.portStats(port, what)
+    assert(not what, "portStats, wrong number of arguments")
+    local rx, tx = port == cabled and 0 or math.min(sent, 100), port == cabled and sent or 0
+    return of_port(port, {curr = {ipackets = rx + 7, opackets = tx + 7, imissed = 0, oerrors = 0},
+      qstats = {[0] = {ipackets = 7, opackets = 7}, {ipackets = rx, opackets = tx}}})
+  end
+elseif mode == "vf" then
+  assert(not given["-P"], "Enabling promiscuous failed")
+  local start, queries = pktgen.start, 0
+  function pktgen.linkState(port)
+    queries = queries + 1
+    return of_port(port, queries > 40 and "<UP-25000-FD>" or "<--Down-->")
+  end
+  function pktgen.start(port)
+    assert(queries > 40, "the link is down")
+    assert(io.open(capture, "rb"):read(52):sub(47) == "\x02\xb1\0\0\0\x0a", "the source address is spoofed")
+    start(port)
+  end
 end
 
 load(io.open(given["-f"]):read("l"):match("^lua (.*)") or "")()

@@ -202,6 +202,11 @@ TEST(LoadNeighbor, AnswersSolicitationsExceptThoseForAFreeAddress) {
     return frame;
   };
   EXPECT_EQ(answer_neighbor(solicitation("::").data(), kShortest), 0);
+  const MacAddress own{2, 0, 0, 0, 0, 7};
+  auto from_nic = solicitation("fd00::1");
+  ASSERT_EQ(answer_neighbor(from_nic.data(), kShortest, own), from_nic.size());
+  EXPECT_EQ(load<EthernetHeader>(from_nic.data()).source, own);
+  EXPECT_EQ(load<MacAddress>(&from_nic[from_nic.size() - own.size()]), own);
   auto frame = solicitation("fd00::1");
   EXPECT_EQ(answer_neighbor(frame.data(), kShortest - 1), 0);
   ASSERT_EQ(answer_neighbor(frame.data(), kShortest), frame.size());
