@@ -4,7 +4,9 @@
 #include <charconv>
 #include <utility>
 
+#include "sdk/core/engine/tool_call.hpp"
 #include "sluice/agent/pass.hpp"
+#include "sluice/base/names.hpp"
 #include "sluice/wire/frame.hpp"
 
 namespace sluice::agentlib {
@@ -121,6 +123,14 @@ std::uint16_t Access::judge(const Caller* caller, std::uint64_t sent_to) const {
   if (caller == nullptr || !caller->limits_calls()) return 0;
   const auto capability = registry_->capability_of(sent_to);
   return capability && agent::may_reach(caller->claims(), *capability) ? 0 : denied_type::kPass;
+}
+
+std::uint64_t Access::tool_server_of(std::uint64_t function) const {
+  const auto name = registry_ != nullptr ? registry_->capability_of(function) : nullptr;
+  if (!name) return 0;
+  const Id id = id_of_name(tool_call::server_of(*name));
+  const std::uint64_t server = load<Big64>(id.bytes.data()).get();
+  return registry_->capability_of(server) ? server : 0;
 }
 
 bool Access::may_serve(const Caller* member, std::string_view capability) const {

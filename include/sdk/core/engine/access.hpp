@@ -94,6 +94,9 @@ class Access {
     const bool is_free = lists_.empty() && (caller == nullptr || !caller->limits_calls());
     return is_free ? 0 : judge(caller, sent_to);
   }
+  // Returns the address of the MCP server that gets routed tool calls to this capability, or 0 if
+  // the agent does not offer both.
+  std::uint64_t tool_server_of(std::uint64_t function) const;
   // Whether the agent that answers an offer to this capability may take the message.
   bool may_serve(const Caller* member, std::string_view capability) const;
 

@@ -273,7 +273,7 @@ void Admission::expire(std::uint64_t now_ns) {
 // ---- Accepted messages.
 
 void Admission::add(MessagePtr message, std::uint64_t now_ns) {
-  const std::uint32_t index = places_of(message->sent_to);
+  const std::uint32_t index = places_of(message->slot_address());
   Places& places = places_[index];
   if (index == 0) return make_ready(std::move(message), now_ns);
   const bool was_full = places.taken >= places.count;

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "sdk/core/engine/engine.hpp"
+#include "sdk/core/engine/tool_call.hpp"
 
 namespace sluice::agentlib {
 namespace {
@@ -27,11 +28,22 @@ CallKey key_of(CallKind kind, const Options& options) noexcept {
   return {kind, CallTarget::kId};
 }
 
-CallKey key_of(const Call& call) noexcept {
-  const CallKind to_one = call.wants_reply() ? CallKind::kRequest : CallKind::kSend;
-  CallKey key = key_of(call.options.to.all ? CallKind::kToAll : to_one, call.options);
-  if (call.options.tool) key.tool = *call.options.tool;
-  return key;
+CallKind kind_of(const Call& call) noexcept {
+  if (call.options.to.all) return CallKind::kToAll;
+  return call.wants_reply() ? CallKind::kRequest : CallKind::kSend;
+}
+
+// A routed tool call counts for its function, and also as a tool of its MCP server.
+template <class Visit>
+void for_each_key(CallKind kind, const CallOptions& options, const Visit& visit) {
+  CallKey key = key_of(kind, options);
+  if (options.type == tool_call::kRoutedType && options.tool) {
+    visit(key);
+    const std::string server = tool_call::server_of(key.name);
+    return visit(CallKey{kind, key.target, server, *options.tool});
+  }
+  if (options.tool) key.tool = *options.tool;
+  visit(key);
 }
 
 bool is_counted(const Call& call) noexcept {
@@ -106,18 +118,25 @@ std::shared_ptr<const std::string> service_of(std::string_view agent) {
 
 // `failure` nullptr: it has succeeded.
 void Engine::count(const Call& call, const Failure* failure, std::uint64_t now_ns) {
-  for (std::uint32_t left = std::max(call.options.records, 1U); left != 0; --left)
-    count_one(call, failure, now_ns);
+  if (!call_counts_.is_on() || !is_counted(call)) return;
+  if (failure != nullptr &&
+      tool_call::is_misdirected(call.options.type, failure->reason, failure->delivered,
+                                failure->code, failure->text))
+    return;
+  for_each_key(kind_of(call), call.options, [&](const CallKey& key) {
+    for (std::uint32_t left = std::max(call.options.records, 1U); left != 0; --left)
+      count_one(call, key, failure, now_ns);
+  });
 }
 
-void Engine::count_one(const Call& call, const Failure* failure, std::uint64_t now_ns) {
+void Engine::count_one(const Call& call, const CallKey& key, const Failure* failure,
+                       std::uint64_t now_ns) {
   const CallOptions& given = call.options;
-  if (!call_counts_.is_on() || !is_counted(call)) return;
   const Peer* peer = call.peer();
   const bool is_missing = given.to.capability && call.attempts.missing_ns != 0 && peer == nullptr;
   // A bridge greets before the call itself, which is not made if the greeting finds nobody.
   if (is_greeting(call) && !(failure != nullptr && is_missing)) return;
-  CallRow& row = call_counts_.row(key_of(call), now_ns);
+  CallRow& row = call_counts_.row(key, now_ns);
   ++row.calls;
   const Id* member = member_of(call);
   MemberCalls* one = member != nullptr ? row.member(*member) : nullptr;
@@ -165,11 +184,13 @@ bool Engine::count_open(std::uint64_t now_ns) {
       return;
     const std::uint64_t age_us = microseconds_between(call.attempts.started_ns, now_ns);
     if (age_us < kLongCallUs) return;
-    CallRow& row = call_counts_.row(key_of(call), now_ns);
-    ++row.open;
-    if (age_us < kOverdueAfterUs || call.has_parts || call.upload) return;
-    ++row.overdue;
-    if (MemberCalls* one = row.member(*member_of(call))) ++one->overdue;
+    for_each_key(kind_of(call), call.options, [&](const CallKey& key) {
+      CallRow& row = call_counts_.row(key, now_ns);
+      ++row.open;
+      if (age_us < kOverdueAfterUs || call.has_parts || call.upload) return;
+      ++row.overdue;
+      if (MemberCalls* one = row.member(*member_of(call))) ++one->overdue;
+    });
   });
   requests_.for_each([&](const Request& request) {
     if (request.is_fetched) ++call_counts_.handled(request.sent_to, now_ns).open;
@@ -187,12 +208,12 @@ void Engine::count_failure(const CallOptions& given, CallFailure failure,
                            const std::optional<Id>& member, std::string_view why,
                            std::uint64_t now_ns, std::uint16_t code) {
   if (!call_counts_.is_on()) return;
-  CallKey key = key_of(CallKind::kRequest, given);
-  if (given.tool) key.tool = *given.tool;
-  CallRow& row = call_counts_.row(key, now_ns);
-  if (!member) ++row.calls;
-  call_counts_.fail(row, failure, code, member && *member != Id{} ? &*member : nullptr, why, now_ns,
-                    trace_id_of(given.trace));
+  for_each_key(CallKind::kRequest, given, [&](const CallKey& key) {
+    CallRow& row = call_counts_.row(key, now_ns);
+    if (!member) ++row.calls;
+    call_counts_.fail(row, failure, code, member && *member != Id{} ? &*member : nullptr, why,
+                      now_ns, trace_id_of(given.trace));
+  });
 }
 
 }  // namespace sluice::agentlib

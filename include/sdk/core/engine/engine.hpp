@@ -382,6 +382,7 @@ class Engine {
   void end_first_contact(Peer& peer, std::uint64_t now_ns);
   bool drop_if_denied(Message& message);
   bool may_take(Call& call, const Peer& member);
+  bool lacks_tool_server(const Call& call, const Peer& member) const;
   Failure denial_of(const Call& call, std::uint16_t why) const;
 
   // fan_out.cpp: sealed posts and calls to all members
@@ -516,7 +517,8 @@ class Engine {
 
   void count(const Call& call, const Failure* failure, std::uint64_t now_ns);
   void count_handled(const Message& message, bool has_failed, std::uint16_t code);
-  void count_one(const Call& call, const Failure* failure, std::uint64_t now_ns);
+  void count_one(const Call& call, const CallKey& key, const Failure* failure,
+                 std::uint64_t now_ns);
   void tell(sluice_event_kind kind, const Call& call, MessagePtr message, Failure&& failure);
 
   KeepsBlocks keeps_blocks_;

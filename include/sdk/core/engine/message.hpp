@@ -48,6 +48,8 @@ class RequestOwner {
 struct Message : sluice_message {
   std::weak_ptr<RequestOwner> owner;
   std::uint64_t sent_to = 0;  // the first 7 bytes of the id that the sender addressed
+  // A routed tool call takes a slot of this capability, and `sent_to` is its MCP server.
+  std::uint64_t function = 0;
   std::shared_ptr<const std::string> capability_name;  // that `capability` points to
   std::shared_ptr<const Caller> caller;                // nullptr: it came in clear
   std::size_t block_bytes = 0;                         // of memory, with the payload
@@ -60,6 +62,8 @@ struct Message : sluice_message {
   bool was_read = false;                  // a first part: the program has read the last one
   std::optional<TraceContext> trace;
   std::unique_ptr<const JobOption> job;  // is null unless this is an attempt of a job
+
+  std::uint64_t slot_address() const noexcept { return function != 0 ? function : sent_to; }
   std::atomic<std::uint32_t> lends = 0;  // further owners: see Payload::lend()
 
   std::byte* bytes() noexcept { return reinterpret_cast<std::byte*>(this + 1); }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sdk/core/engine/engine.hpp"
+#include "sdk/core/engine/tool_call.hpp"
 
 namespace sluice::agentlib {
 namespace {
@@ -28,8 +29,9 @@ bool Engine::continues_run(Call& call, std::uint64_t now_ns) {
   if (now_ns >= router_.runs_until_ns) return false;
   call.run = run;
   Peer* peer = member ? find_peer(*member) : nullptr;
-  if (peer != nullptr) send_to(call, *peer, now_ns);
-  return peer != nullptr;
+  if (peer == nullptr || lacks_tool_server(call, *peer)) return false;
+  send_to(call, *peer, now_ns);
+  return true;
 }
 
 void Engine::offer(Call& call, std::uint64_t now_ns) {
@@ -112,6 +114,7 @@ bool Engine::fits_offer(const Call& call, std::uint64_t now_ns) const noexcept {
 void Engine::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   constexpr std::uint64_t kRememberNs = 10 * kNsPerSecond;
   const bool is_invitation = frame.size.get() == kInvitationSize;
+  peer.accepts_tools = frame.message_type.get() == tool_call::kRoutedType;
   if (!is_invitation) peer.replica_tag = frame.offset.get();
   Call* call = offered_.find(frame.transfer.get(), peer.id);
   measure_distance(peer, call == nullptr && !is_invitation, now_ns);
@@ -165,6 +168,13 @@ bool Engine::follows(const Peer& peer, std::uint64_t offer) const noexcept {
 
 // Sends the message to a member that does not have it yet.
 void Engine::choose(Call& call, Peer& peer, std::uint64_t now_ns) {
+  if (lacks_tool_server(call, peer)) {
+    return fail(call,
+                {.reason = SLUICE_UNREACHABLE,
+                 .delivered = SLUICE_NOT_DELIVERED,
+                 .text = "the replica does not accept tool calls through this capability"},
+                now_ns);
+  }
   end_offer(call, &peer);
   call.attempts.may_have_run |= call.offer()->is_direct && call.offer()->may_have_arrived;
   call.attempts.was_busy = false;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sdk/core/engine/engine.hpp"
+#include "sdk/core/engine/tool_call.hpp"
 
 namespace sluice::agentlib {
 
@@ -76,6 +77,7 @@ void Engine::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* peer,
   if (peer == nullptr) return;
   if (kind == FrameKind::kAck && (options_.features & agent_feature::kShared) != 0)
     state_room(f, now_ns);
+  if (kind == FrameKind::kAccept && peer->routes_tools) f.message_type.set(tool_call::kRoutedType);
   if (peer->may_run && (kind == FrameKind::kAck || kind == FrameKind::kAccept))
     f.flags = frame_flag::kAgain;
   f.next.set(peer->packets.next());

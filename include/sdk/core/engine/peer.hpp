@@ -167,6 +167,8 @@ struct Peer : Timed {
   std::uint64_t heard_ns = 0;            // when a frame last arrived, or when added
   std::uint32_t features = 0;            // agent_feature
   bool knows_features = false;
+  bool routes_tools = false;     // It has offered a routed tool call; see tool_call.hpp.
+  bool accepts_tools = false;    // Its latest accept frame says that it understands such calls.
   bool sends_jobs = false;       // It has sent a job. The agents of sluice-jobs send nothing else.
   std::uint64_t knew_me_ns = 0;  // by its clock: its first frame for this incarnation; 0: none
   std::uint64_t throttled_ns = 0;  // under the Throttle, its next piece waits until then

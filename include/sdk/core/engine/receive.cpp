@@ -5,6 +5,7 @@
 
 #include "sdk/core/engine/compression.hpp"
 #include "sdk/core/engine/engine.hpp"
+#include "sdk/core/engine/tool_call.hpp"
 
 namespace sluice::agentlib {
 namespace {
@@ -418,6 +419,8 @@ void Engine::take_message(Peer& peer, const Received& in, const Frame& frame, Me
   const bool is_post = (frame.flags & frame_flag::kPost) != 0;
   tally_.count(is_post ? Counter::kReceivedUnconfirmed : Counter::kReceived);
   message->sent_to = addressed(in.envelope);
+  if (tool_call::is_routed(frame))
+    message->function = std::exchange(message->sent_to, access_.tool_server_of(message->sent_to));
   message->broadcast = broadcast_number(in.envelope, peer.incarnation, frame.transfer.get());
   message->priority = in.envelope.traffic_class();
   admission_.arrived(*message, frame.transfer.get(), now_ns);

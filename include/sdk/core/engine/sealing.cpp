@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "sdk/core/engine/engine.hpp"
+#include "sdk/core/engine/tool_call.hpp"
 #include "sluice/wire/options.hpp"
 
 namespace sluice::agentlib {
@@ -81,6 +82,14 @@ bool Engine::may_take(Call& call, const Peer& member) {
   call.offer()->hindrance = {
       "the agent that answered may not offer the capability; its pass or tenant does not allow it"};
   return false;
+}
+
+// Returns true if this is a routed tool call that must not be sent to this replica of its function.
+bool Engine::lacks_tool_server(const Call& call, const Peer& member) const {
+  const CallOptions& given = call.options;
+  if (given.type != tool_call::kRoutedType || !given.capability) return false;
+  return !member.accepts_tools ||
+         !access_.may_serve(member.caller.get(), tool_call::server_of(*given.capability));
 }
 
 // Routers tell of a new setting one agent after the other, so the other one gets a moment.

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "sdk/core/engine/engine.hpp"
+#include "sdk/core/engine/tool_call.hpp"
 
 namespace sluice::agentlib {
 namespace {
@@ -20,6 +21,13 @@ Admission::Sender kind_of(const Peer& peer) noexcept {
 // Whether its sender waits for the handler. A message in parts is confirmed when it has been read.
 bool is_request(const Frame& frame) noexcept {
   return (frame.flags & (frame_flag::kAnswerWanted | frame_flag::kMore)) != 0;
+}
+
+// Returns a denied_type, or 0 if the agent may accept this offer or piece.
+std::uint16_t denial_by(const Access& access, const Received& in, const Frame& frame) {
+  if (!tool_call::is_routed(frame)) return access.denial(in.caller, addressed(in.envelope));
+  const std::uint64_t server = access.tool_server_of(addressed(in.envelope));
+  return server != 0 ? access.denial(in.caller, server) : denied_type::kCallers;
 }
 
 }  // namespace
@@ -90,7 +98,8 @@ void Engine::take_offer(Peer& peer, const Received& in, const Frame& frame, std:
   const std::uint32_t size = frame.size.get();
   const bool is_to_capability = (in.envelope.flags & message_flag::kCapability) != 0;
   if (ignores_broadcast(in.envelope, frame, now_ns)) return;
-  if (const auto why = is_to_capability ? access_.denial(in.caller, addressed(in.envelope)) : 0)
+  peer.routes_tools |= tool_call::is_routed(frame);
+  if (const auto why = is_to_capability ? denial_by(access_, in, frame) : 0)
     return deny(peer.id, frame, static_cast<std::uint16_t>(why));
   if (size > SLUICE_MAX_MESSAGE_BYTES || size > options_.max_memory) {
     return refuse(peer.id, frame, RefuseReason::kTooLarge);
@@ -121,7 +130,7 @@ bool Engine::ignores_broadcast(const Envelope& envelope, const Frame& frame,
 // Whether the agent takes this piece of a new message; otherwise it has answered or ignored it.
 bool Engine::admits(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns) {
   if (ignores_broadcast(in.envelope, frame, now_ns)) return false;
-  if (const std::uint16_t why = access_.denial(in.caller, addressed(in.envelope)))
+  if (const std::uint16_t why = denial_by(access_, in, frame))
     return deny(peer.id, frame, why), false;
   // Its sender may have asked another member since, so a late copy of a refused packet is refused.
   const bool may_be_refused = now_ns < peer.refused_until_ns && frame.packet.get() != 0 &&
@@ -190,7 +199,7 @@ bool Engine::begin_handler(Message& message) {
   request.is_fetched = true;
   request.place = std::exchange(message.place, 0);
   request.handled_bytes = message.size;
-  request.sent_to = message.sent_to;
+  request.sent_to = message.slot_address();
   call_counts_.note_open(now_ns_);
   if (request.peer != nullptr) return true;
   tally_.count(Counter::kDroppedCancelled);  // nobody waits for the answer any more

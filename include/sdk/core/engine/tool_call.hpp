@@ -1,0 +1,42 @@
+// A routed tool call is an MCP request that is addressed to the capability of the tool's function,
+// such as shop/price. That capability selects the replica and provides the concurrency slot. The
+// replica checks access for mcp/shop and delivers the request to the handler of mcp/shop, so a
+// caller can do nothing that a request to mcp/shop could not. Plain functions; any thread.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "sluice/agent.h"
+#include "sluice/wire/frame.hpp"
+
+namespace sluice::agentlib::tool_call {
+
+// The message type of a routed call, which programs cannot send. A replica repeats it in its accept
+// frames, because earlier releases would give the request to the function's own handler.
+inline constexpr std::uint16_t kRoutedType = 0xffff;
+// The type of a tool call to mcp/NAME from a gateway that could route it. An App redirects such a
+// call without running it, and other servers ignore the type.
+inline constexpr std::uint16_t kRoutableType = 0xfffd;
+
+inline bool is_routed(const Frame& frame) noexcept {
+  constexpr unsigned kKind = frame_flag::kAnswerWanted | frame_flag::kMore;
+  return frame.message_type.get() == kRoutedType &&
+         (frame.flags & kKind) == frame_flag::kAnswerWanted;
+}
+
+inline std::string server_of(std::string_view function) {
+  return std::string("mcp/").append(function.substr(0, function.find('/')));
+}
+
+// Returns true if a failed call has not run, and the gateway will try another route. Only the last
+// attempt counts in the statistics.
+constexpr bool is_misdirected(std::uint16_t type, sluice_reason reason, sluice_delivered delivered,
+                              std::uint16_t code, std::string_view text) noexcept {
+  if (type == kRoutableType) return code == 421 && text == "route this call to the tool's function";
+  return type == kRoutedType && delivered == SLUICE_NOT_DELIVERED &&
+         (reason == SLUICE_UNREACHABLE || reason == SLUICE_DENIED);
+}
+
+}  // namespace sluice::agentlib::tool_call
