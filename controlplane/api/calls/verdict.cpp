@@ -47,7 +47,15 @@ std::string main_reason(const Figures& figures) {
     if (is_caller_fault(static_cast<CallFailure>(i)))
       client_errors -= std::min(client_errors, std::exchange(errors[i], 0));
   std::uint64_t& of_handlers = errors[std::to_underlying(CallFailure::kHandlerError)];
-  of_handlers += figures.handler_failures - std::min(of_handlers, client_errors);
+  std::uint64_t& of_tools = errors[std::to_underlying(CallFailure::kToolError)];
+  // Reports do not say how the client errors divide between these two reasons.
+  for (std::uint64_t* count :
+       {of_tools > of_handlers ? &of_tools : &of_handlers, &of_handlers, &of_tools}) {
+    const std::uint64_t excused = std::min(*count, client_errors);
+    *count -= excused;
+    client_errors -= excused;
+  }
+  of_handlers += figures.handler_failures;
   const auto* most = std::ranges::max_element(errors);
   if (*most == 0) return {};
   std::string words(to_string(static_cast<CallFailure>(most - errors.begin())));

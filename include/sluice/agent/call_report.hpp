@@ -79,7 +79,8 @@ inline constexpr std::size_t kMaxErrorTextBytes = 160;
 
 // Whether the handler has blamed the request.
 constexpr bool is_client_error(CallFailure reason, std::uint16_t code) noexcept {
-  return reason == CallFailure::kHandlerError && code / 100 == 4;
+  return (reason == CallFailure::kHandlerError || reason == CallFailure::kToolError) &&
+         code / 100 == 4;
 }
 
 // The one rule for whose fault a failed call is. Only the service's faults decide its health, its
@@ -156,7 +157,7 @@ struct CallRow {
 
   std::uint32_t calls = 0;  // with the failed ones
   std::array<std::uint32_t, kCallFailures> failed{};
-  std::uint32_t client_errors = 0;  // among the handler errors
+  std::uint32_t client_errors = 0;  // among the handler errors and tool errors
   std::uint32_t abandoned = 0;      // See Outcomes for these three.
   std::uint32_t open = 0;
   std::uint32_t overdue = 0;

@@ -89,8 +89,20 @@ function callerTable({service: {callers, recent}}) {
     `${counted(recent.sends, 'is a send', 'are sends')} and ${counted(recent.posts, 'is a post', 'are posts')}.`)];
 }
 
-const toolTable = ({tools}) => table(['Tool', '>Calls', '>Errors', '>p50?', '>p99', '>Total?'], tools.map((tool) =>
-  [h('b.name', tool.name), ...figureCells(tool), number(tool.total.calls)]));
+function toolTable({tools}) {
+  const headings = ['Tool', '>Calls', '>Errors', '>p50?', '>p99', '>Caller faults?', '>Total?'];
+  return table(headings, tools.map((tool) =>
+    [h('b.name', tool.name), ...figureCells(tool), number(tool.recent.failed - tool.recent.errors),
+      number(tool.total.calls)]));
+}
+
+const CODE_MEANINGS = new Map([[400, 'invalid input'], [401, 'denied'], [403, 'denied'], [404, 'not found']]);
+
+// Encryption hides the text of an error, so its reason and code must explain it.
+function meaningOf({reason, code}) {
+  if (code >= 400 && code < 500) return `${CODE_MEANINGS.get(code) ?? 'rejected'}, the caller's fault`;
+  return reason === 'handler_error' && !code && 'crashed, or failed without a code';
+}
 
 function reasonTable({service: {recent, total}, coverage}) {
   const lately = new Map(recent.failures.map(({reason, calls}) => [reason, calls]));
@@ -102,7 +114,7 @@ function errorList({errors}, nowNs) {
   if (errors.length === 0) return empty('None was reported');
   return h('ul.entries', errors.map((error) => h('li',
     h('div', h('b', words(error.reason), error.code > 0 && ` ${error.code}`),
-      error.tool && [' in ', h('b', error.tool)],
+      error.tool && [' in ', h('b', error.tool)], meaningOf(error) && ` · ${meaningOf(error)}`,
       error.text && h('code', error.text),
       h('small', error.caller, error.member && [' → ', agentLink(error.member)],
         error.trace_id && ` · trace ${error.trace_id}`)),
