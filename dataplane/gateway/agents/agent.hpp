@@ -150,6 +150,7 @@ class Agent final : public Caller, private agentlib::Network {
   void set_timer();
 
   // options.cpp
+  static Result<agentlib::CallOptions> target_of(std::string_view to, std::string_view function);
   std::expected<agentlib::CallOptions, Failure> options_of(const Ask& ask) const;
 
   // calls.cpp
@@ -161,7 +162,8 @@ class Agent final : public Caller, private agentlib::Network {
   // `to`: as in Ask. `member`: that has answered; none: the engine never had the call.
   void count_failure(std::string_view to, std::shared_ptr<const std::string> tool,
                      CallFailure failure, const std::optional<Id>& member, std::string_view why,
-                     const std::optional<TraceContext>& trace, std::uint16_t code = 0);
+                     const std::optional<TraceContext>& trace, std::uint16_t code = 0,
+                     std::string_view function = {});
   void end_concluded();
 
   std::shared_ptr<Account> account_;

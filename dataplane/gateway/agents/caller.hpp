@@ -87,6 +87,8 @@ struct Ask {
   // `member` that has gone is no failure if the route then asks another.
   bool is_reported = true;
   bool may_move = false;
+  // Routes a tool call for "@mcp/NAME" through this capability; see sdk/core/engine/tool_call.hpp.
+  std::string_view function = {};
 };
 
 // A part of a reply. The last one ends the call, and may be empty. With "*" it is always empty, and

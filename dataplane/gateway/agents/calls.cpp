@@ -5,6 +5,7 @@
 
 #include "dataplane/gateway/agents/agent.hpp"
 #include "dataplane/gateway/agents/selector_jobs.hpp"
+#include "sdk/core/engine/tool_call.hpp"
 #include "sluice/base/expression.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/protobuf.hpp"
@@ -75,7 +76,9 @@ class Agent::OpenCall final : public Call {
     options.payload = ask.borrows || is_quick ? agentlib::Payload::borrow(payload)
                                               : agentlib::Payload::copy(payload);
     to_ = ask.to;
+    function_ = ask.function;
     tool_ = options.tool;
+    type_ = options.type;
     trace_ = options.trace;
     is_reported_ = ask.is_reported;
     may_move_ = ask.may_move;
@@ -113,7 +116,7 @@ class Agent::OpenCall final : public Call {
                 std::uint16_t code) override {
     is_concluded_ = true;
     if (failure && is_reported_)
-      agent_.count_failure(to_, tool_, *failure, from_, why, trace_, code);
+      agent_.count_failure(to_, tool_, *failure, from_, why, trace_, code, function_);
   }
   void tell_room() {
     if (on_room_) std::exchange(on_room_, nullptr)();
@@ -252,7 +255,9 @@ class Agent::OpenCall final : public Call {
     }
     std::expected<Part, Failure> outcome = Part{.is_last = event.kind != SLUICE_EVENT_PART};
     if (event.kind == SLUICE_EVENT_FAILED) {
-      ++agent.pool_.counters().failed_calls;
+      if (const agentlib::Failure& why = event.failure; !agentlib::tool_call::is_misdirected(
+              type_, why.reason, why.delivered, why.code, why.text))
+        ++agent.pool_.counters().failed_calls;
       if (member_ && event.failure.reason == SLUICE_UNREACHABLE) agent.members_.erase(*member_);
       if (event.failure.notice == NoticeReason::kUnknownDestination) explain(event.failure.text);
       outcome = std::unexpected(failure_from(std::move(event.failure)));
@@ -275,6 +280,7 @@ class Agent::OpenCall final : public Call {
   OnReply on_reply_;
   std::string to_;                                    // as in the Ask
   std::optional<std::pair<Id, std::string>> member_;  // the key in Agent::members_
+  std::string function_;
   std::optional<TraceContext> trace_;
   std::shared_ptr<const std::string> tool_;
   Id from_;  // of the last part
@@ -282,6 +288,7 @@ class Agent::OpenCall final : public Call {
   MemoryCharge memory_{agent_.account_};
   std::uint64_t id_ = 0;  // in the engine
   std::uint32_t lifetime_ms_ = 0;
+  std::uint16_t type_ = 0;
   // Until the router has said where the call goes.
   std::unique_ptr<agentlib::CallOptions> waiting_;
   std::unique_ptr<Lookup> lookup_;

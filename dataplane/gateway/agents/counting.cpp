@@ -16,8 +16,8 @@ std::shared_ptr<const std::string> Agent::tool_of(const Ask& ask) {
 void Agent::count_failure(std::string_view to, std::shared_ptr<const std::string> tool,
                           CallFailure failure, const std::optional<Id>& member,
                           std::string_view why, const std::optional<TraceContext>& trace,
-                          std::uint16_t code) {
-  auto options = agentlib::options_for(to);
+                          std::uint16_t code, std::string_view function) {
+  auto options = target_of(to, function);
   if (!options) return;
   options->tool = std::move(tool);
   options->trace = trace;

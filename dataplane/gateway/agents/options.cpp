@@ -1,14 +1,22 @@
 // The engine's options for a call.
 #include "dataplane/gateway/agents/agent.hpp"
+#include "sdk/core/engine/tool_call.hpp"
 
 namespace sluice::gateway {
+
+Result<agentlib::CallOptions> Agent::target_of(std::string_view to, std::string_view function) {
+  if (function.empty()) return agentlib::options_for(to);
+  auto options = agentlib::options_for(std::string("@").append(function));
+  if (options) options->type = agentlib::tool_call::kRoutedType;
+  return options;
+}
 
 std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) const {
   constexpr std::size_t kOnePiece = 1000;  // as in the library
   const auto wrong = [](std::string text, Refusal refusal = Refusal::kInvalid) {
     return std::unexpected(refused(refusal, std::move(text)));
   };
-  auto target = agentlib::options_for(ask.to);
+  auto target = target_of(ask.to, ask.function);
   if (!target) return wrong(target.error().message());
   agentlib::CallOptions options = *std::move(target);
   const agentlib::Target& to = options.to;
@@ -40,7 +48,7 @@ std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) 
   // The routers keep few records, which are for operators.
   if (ask.wants_records && !limits_calls()) options.flags |= SLUICE_TRACE;
   if (ask.timeout_ms != 0) options.deadline_ns = now_ns() + ask.timeout_ms * kNsPerMs;
-  options.type = ask.type;
+  if (ask.function.empty()) options.type = ask.type;
   options.conversation = ask.conversation;
   options.priority = ask.priority;
   options.parent = ask.parent;

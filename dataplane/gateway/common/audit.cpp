@@ -95,7 +95,14 @@ void CallRecord::end_with_error(std::optional<CallFailure> counted, std::string_
   // A server could put any text there, and spans contain no payload.
   if (its_rpc_code.find_first_not_of("-0123456789") == std::string_view::npos)
     rpc_code = for_record(its_rpc_code);
-  end(counted == CallFailure::kToolError ? "tool_error" : "error");
+  end("error");
+}
+
+void CallRecord::end_with_tool_error(std::uint16_t its_code) noexcept {
+  if (!result.empty()) return;
+  code = its_code;
+  is_service_fault = !is_caller_fault(CallFailure::kToolError, code);
+  end("tool_error");
 }
 
 std::string caller_fields(std::string_view user, std::string_view client, std::string_view service,

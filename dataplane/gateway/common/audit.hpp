@@ -67,6 +67,8 @@ struct CallRecord {
   void end(Refusal refusal, sluice_delivered was_delivered) noexcept;
   // Ends a call whose reply contains an error. `counted` is the failure in the call statistics.
   void end_with_error(std::optional<CallFailure> counted, std::string_view its_rpc_code = {});
+  // Ends a call whose result has `isError`. `its_code` is the handler's code, or 0.
+  void end_with_tool_error(std::uint16_t its_code) noexcept;
 };
 
 // The fields of a line that say who calls. The holder of a pass has only a `service`, and a user

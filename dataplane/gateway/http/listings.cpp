@@ -20,6 +20,9 @@ constexpr std::size_t kEnoughCapabilities = 1000;
 constexpr std::size_t kEnoughLookups = 32;  // for one list
 constexpr std::size_t kMostLookups = 500;   // while it has no name
 
+constexpr std::uint32_t kNames = 21;  // of Resolve and of ResolveReply
+enum NamesField : std::uint8_t { kName = 1, kNext = 2, kSilent = 3 };
+
 // Returns the last field of this number, as agent.proto has it.
 ProtobufField field_in(std::string_view message, std::uint64_t number) {
   ProtobufField found;
@@ -67,8 +70,6 @@ class Listings::CapabilityFetch {
       std::make_shared<Awaited<CapabilityList>>();
 
  private:
-  static constexpr std::uint32_t kNames = 21;  // of Resolve and of ResolveReply
-
   void ask() {
     if (!owner_.lookups_.allow(owner_.clock_.now_ns())) return again_.after(10 * kNsPerMs);
     const std::string query =
@@ -97,7 +98,6 @@ class Listings::CapabilityFetch {
   }
 
   void add(std::string_view page, CapabilityList& list) const {
-    enum : std::uint8_t { kName = 1, kNext = 2, kSilent = 3 };
     list.next = field_in(page, kNext).bytes;
     ProtobufReader reader(page);
     while (const auto field = reader.next()) {
@@ -118,6 +118,17 @@ class Listings::CapabilityFetch {
   Timer again_;
   Timer forget_;
 };
+
+std::unique_ptr<Lookup> count_replicas(Caller& caller, const std::string& capability,
+                                       std::function<void(std::uint64_t)> on_count) {
+  const std::string query = ProtobufWriter().bytes(1, capability).take();
+  auto on_answer = [on_count = std::move(on_count)](const auto& reply) {
+    const std::string_view page = field_in(reply.value_or(""), kNames).bytes;
+    const std::uint64_t count = field_in(field_in(page, kName).bytes, 2).value;
+    if (count != 0 && field_in(page, kSilent).bytes.empty()) on_count(count);
+  };
+  return caller.resolve(ProtobufWriter().bytes(kNames, query).take(), std::move(on_answer));
+}
 
 std::string CapabilityList::to_json(const Caller& caller) const {
   std::vector<std::string> entries;

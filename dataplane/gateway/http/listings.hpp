@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -58,6 +59,11 @@ struct CapabilityList {
   // Has those that the caller may call.
   std::string to_json(const Caller& caller) const;
 };
+
+// Asks how many replicas a capability has in the whole cluster. `on_count` is called only if there
+// are some, and all routers have answered.
+std::unique_ptr<Lookup> count_replicas(Caller& caller, const std::string& capability,
+                                       std::function<void(std::uint64_t)> on_count);
 
 class Listings {
  public:

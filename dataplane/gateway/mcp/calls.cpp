@@ -5,11 +5,16 @@
 
 #include "dataplane/gateway/mcp/handler.hpp"
 #include "dataplane/gateway/mcp/links.hpp"
+#include "dataplane/gateway/mcp/replica_survey.hpp"
+#include "dataplane/gateway/mcp/tool_replies.hpp"
+#include "dataplane/gateway/mcp/tool_routes.hpp"
 
 namespace sluice::gateway::mcp {
 namespace {
 
 constexpr std::size_t kMostAnswerBytes = 1 << 20;  // of the tool `ask`
+// A tool call waits this long for a missing function before it tries its other routes.
+constexpr std::uint32_t kFunctionWaitMs = 100;
 // Only old clients have these methods, and they would change a server for all of its callers.
 constexpr std::array<std::string_view, 5> kOldMethods = {
     "initialize", "ping", "logging/setLevel", "resources/subscribe", "resources/unsubscribe"};
@@ -20,29 +25,6 @@ std::optional<Id> member_in(Json request_state) {
   if (!request_state.raw().starts_with(kBegin)) return std::nullopt;
   const std::string_view rest = request_state.raw().substr(kBegin.size());
   return parse_id(rest.substr(0, rest.find(':')));
-}
-
-// A server's greeting for a caller who may use only tools, and hears of no changes.
-std::string with_only_tools(const JsonObject& discovered) {
-  return JsonWriter::object()
-      .fields(AllBut{discovered, {"capabilities", "cacheScope"}})
-      .raw("capabilities", R"({"tools":{}})")
-      .member("cacheScope", "private")
-      .take();
-}
-
-std::string with_allowed_tools(const JsonObject& page, const Caller& caller,
-                               std::string_view server) {
-  std::vector<std::string> tools;
-  for (const Json tool : elements_of(page["tools"])) {
-    const auto name = members_of(tool)["name"].text();
-    if (name && caller.may_use(server, *name)) tools.emplace_back(tool.raw());
-  }
-  return JsonWriter::object()
-      .fields(AllBut{page, {"tools", "cacheScope"}})
-      .raw("tools", json_array(tools))
-      .member("cacheScope", "private")
-      .take();
 }
 
 class CallHandler final : public RequestHandler {
@@ -60,12 +42,14 @@ class CallHandler final : public RequestHandler {
   }
   // A greeting or a list is filtered by all of the caller's rights, so it has no single target.
   std::optional<CallTarget> target() const override {
-    if (!call_ || is_about_server()) return std::nullopt;
+    if ((!call_ && !routes_) || is_about_server()) return std::nullopt;
     return CallTarget{address_, !tool_.empty(), tool_};
   }
 
  private:
   void work() override {
+    if (routes_) return pass_on_tool_call(server_);
+    if (!first_list_.empty()) return list_all_tools();
     const std::string& method = message_.method;
     if (method == "tools/call") return call_tool();
     if (message_.is_old && method == "ping") return answer("{}");
@@ -200,8 +184,12 @@ class CallHandler final : public RequestHandler {
       return fail(refused(Refusal::kDenied, "the tool " + cited_text(name) + " is not allowed"));
     }
     tool_ = parts->name;
+    pass_on_tool_call(parts->server);
+  }
+
+  void pass_on_tool_call(const std::string& server) {
     if (!place_.is_joined()) return pass_on_to_named_server();
-    pass_on_with(parts->server, "name", json_text(parts->name));
+    pass_on_with(server, "name", json_text(tool_));
   }
 
   // Returns false if the request has to wait, or has failed. Only the list knows a fitted name.
@@ -209,6 +197,10 @@ class CallHandler final : public RequestHandler {
     using Need = ServerLists::Need;
     const std::string& server = parts.server;
     if (!tools_) tools_ = ServerLists::of(exchange_)->list(server, ListKind::kTools, Need::kSoon);
+    // A call does not wait for the slowest replica of an App to confirm a known tool.
+    if (auto last = ServerLists::of(exchange_)->last_of_app(server);
+        !tools_->is_ready && last && last->find(parts.name) != nullptr)
+      tools_ = std::make_shared<AwaitedList>(AwaitedList{true, std::move(last)});
     if (waits_for(*tools_)) return false;
     if (is_fitted && tools_->failure && !std::exchange(is_patient_, true)) {
       tools_ = ServerLists::of(exchange_)->list(server, ListKind::kTools, Need::kAtAll);
@@ -305,13 +297,42 @@ class CallHandler final : public RequestHandler {
   void pass_on(const std::string& server, const std::string& request) {
     server_ = server;
     address_ = "@mcp/" + server;
+    const auto member = member_in(message_.params["requestState"]);
+    if (!tool_.empty() && !member) return try_next_route(request);
     call({.to = address_,
           .payload = request,
-          .member = member_in(message_.params["requestState"]),
+          .member = member,
           .is_of_tools = message_.method == "tools/call" || is_about_server(),
           .tool = tool_,
           .is_reported = message_.method != "subscriptions/listen"},  // it lasts for hours
          [this](const Part& part) { take_part(part); });
+  }
+
+  void try_next_route(const std::string& request) {
+    const auto lists = ServerLists::of(exchange_);
+    if (!routes_) routes_ = std::make_unique<ToolRoutes>(*lists, server_, tool_);
+    if (AwaitedList* list = routes_->advance(*lists)) {
+      waits_for(*list);
+      return keep_alive();
+    }
+    const ToolRoute& route = routes_->current();
+    const bool is_routed = !route.function.empty();
+    call({.to = address_,
+          .payload = request,
+          .member = route.replica,
+          .type = is_routed ? std::uint16_t{0} : route.type,
+          .wait_ms = is_routed || route.replica ? kFunctionWaitMs : 0,
+          .is_of_tools = true,
+          .tool = tool_,
+          .may_move = true,
+          .function = route.function},
+         [this](const Part& part) { take_part(part); });
+  }
+
+  // Ends the current call, and continues in work().
+  void continue_later() {
+    work_after(0);
+    call_.reset();
   }
 
   void call(Ask ask, std::function<void(const Part&)> take) {
@@ -326,7 +347,9 @@ class CallHandler final : public RequestHandler {
         ask, [this, take = std::move(take)](const std::expected<Part, Failure>& part) {
           if (CallRecord* record = exchange_.record(); record != nullptr && part)
             record->member = to_string(part->from);
-          if (!has_ended()) part ? take(*part) : fail(part.error());
+          if (has_ended()) return;
+          if (part) return take(*part);
+          routes_ && routes_->retries_after(part.error()) ? continue_later() : fail(part.error());
         });
     if (!begun) return fail(begun.error());
     call_ = *std::move(begun);
@@ -355,6 +378,9 @@ class CallHandler final : public RequestHandler {
     if (const Json error = (*said)["error"]; error.is_object()) {
       // Clients try out the other methods, and are often told that there is no such thing.
       const std::string_view code = members_of(error)["code"].raw();
+      if (routes_ && code == std::to_string(kInvalidParams) && routes_->has_next() &&
+          says_unknown_tool(error))
+        return continue_later();
       const bool is_failure =
           message_.method == "tools/call" || code == std::to_string(kInternalError);
       const auto counted = is_failure ? std::optional(CallFailure::kHandlerError) : std::nullopt;
@@ -365,6 +391,44 @@ class CallHandler final : public RequestHandler {
     if (!(*said)["result"].is_object())
       return reject_server("the server's reply is not an MCP response");
     const Json result = (*said)["result"];
+    conclude(result);
+    if (!is_list_of_app(result)) return take_allowed(result);
+    first_list_ = result.raw();
+    continue_later();
+  }
+
+  void conclude(Json result) {
+    if (const auto lists = lists_.lock(); lists && message_.method == "tools/call") {
+      lists->doubt(server_);  // Some tools switch others on.
+      if (routes_) routes_->note_result(*lists);
+    }
+    if (!result.raw().contains("isError") || !members_of(result)["isError"].is_true())
+      return call_->conclude(std::nullopt, {}, 0);
+    // As in a direct call, the code 0 stands for an unexpected exception.
+    const auto given = members_of(members_of(result)["_meta"])["sluice/code"].number();
+    const auto code = static_cast<std::uint16_t>(given <= 0x7fffU ? given.value_or(0) : 0);
+    call_->conclude(given == 0U ? CallFailure::kHandlerError : CallFailure::kToolError, {}, code);
+    if (CallRecord* record = exchange_.record()) record->end_with_tool_error(code);
+  }
+
+  bool is_list_of_app(Json result) const {
+    if (message_.method != "tools/list" || message_.params["cursor"].is_text()) return false;
+    const auto lists = lists_.lock();
+    return digest_in(members_of(result)) || (lists && lists->last_of_app(server_));
+  }
+
+  void list_all_tools() {
+    if (!tools_)
+      tools_ = ServerLists::of(exchange_)->list(server_, ListKind::kTools, ServerLists::Need::kNew);
+    if (waits_for(*tools_)) return;
+    if (tools_->list && tools_->list->is_of_app)
+      first_list_ =
+          with_all_tools(JsonObject::parse(first_list_).value_or(JsonObject()), *tools_->list);
+    const std::string response = response_with(message_.id, first_list_);
+    take_allowed(JsonObject::parse(response).value_or(JsonObject())["result"]);
+  }
+
+  void take_allowed(Json result) {
     if (!is_about_server() || exchange_.caller().may_call("mcp/" + server_))
       return take_result(result);
     const std::string narrowed = response_with(
@@ -375,14 +439,6 @@ class CallHandler final : public RequestHandler {
   }
 
   void take_result(Json result) {
-    // Some tools switch others on.
-    if (const auto lists = lists_.lock(); lists && message_.method == "tools/call")
-      lists->doubt(server_);
-    const bool is_error =
-        result.raw().contains("isError") && members_of(result)["isError"].is_true();
-    call_->conclude(is_error ? std::optional(CallFailure::kToolError) : std::nullopt, {}, 0);
-    if (CallRecord* record = exchange_.record(); record != nullptr && is_error)
-      record->end_with_error(CallFailure::kToolError);
     const auto marked = marks_links_ ? result_with_marks(server_, result) : std::nullopt;
     const std::string_view text = marked ? std::string_view(*marked) : result.raw();
     if (!message_.is_old && !message_.is_greeting()) return answer(text);
@@ -400,6 +456,8 @@ class CallHandler final : public RequestHandler {
   std::string server_;
   std::string tool_;  // as the server names it
   std::shared_ptr<AwaitedList> tools_;
+  std::unique_ptr<ToolRoutes> routes_;
+  std::string first_list_;  // One replica of an App has sent this result of tools/list.
   bool is_patient_ = false;
   bool marks_links_ = place_.is_joined();
 };

@@ -225,6 +225,17 @@ std::expected<JsonObject, std::string> mendable(ListKind kind, Json json) {
   return *std::move(entry);
 }
 
+// A server can name only a capability from which the names of the server and the tool derive.
+std::string function_of(std::string_view server, std::string_view tool, Json meta) {
+  std::string function = members_of(meta)["sluice/function"].text().value_or("");
+  const std::size_t slash = function.find('/');
+  std::string derived = slash == std::string::npos ? function : function.substr(slash + 1);
+  std::ranges::replace(derived, '/', '_');
+  if (function.substr(0, slash) != server || derived != tool || !check_capability_name(function))
+    return {};
+  return function;
+}
+
 }  // namespace
 
 const ListForm& form_of(ListKind kind) noexcept {
@@ -238,7 +249,8 @@ const ListForm& form_of(ListKind kind) noexcept {
 
 std::size_t Entry::memory_bytes() const noexcept {
   std::size_t bytes = sizeof *this + name.size() + listed_name.size() + json.size() +
-                      old_json.size() + mended.size();
+                      old_json.size() + mended.size() + function.size() +
+                      (replicas.size() * sizeof(Id));
   for (const MirroredArgument& argument : mirrored) {
     bytes += sizeof argument + argument.header.size();
     for (const std::string& step : argument.path)
@@ -265,6 +277,7 @@ std::expected<Entry, std::string> read_entry(std::string_view server, ListKind k
   if (std::string old = for_old.write(*members, listed); old != entry.json)
     entry.old_json = std::move(old);
   entry.mended = for_old.notes;
+  entry.function = function_of(server, name, (*members)["_meta"]);
   std::vector<std::string> path;
   find_mirrored(members_of((*members)["inputSchema"]), path, entry.mirrored);
   return entry;

@@ -37,6 +37,10 @@ struct Entry {
   std::string old_json = {};  // for old clients; empty: the same
   std::vector<MirroredArgument> mirrored = {};
   std::string mended = {};  // what was changed, for the operator
+  // An App names the capability of the tool's function.
+  std::string function = {};
+  // If not all replicas of an App have the tool, these are some that do.
+  std::vector<Id> replicas = {};
 
   std::size_t memory_bytes() const noexcept;
   friend bool operator==(const Entry&, const Entry&) = default;

@@ -7,6 +7,7 @@
 #include <set>
 #include <tuple>
 
+#include "dataplane/gateway/mcp/replica_survey.hpp"
 #include "sluice/agent/pass.hpp"
 
 namespace sluice::gateway::mcp {
@@ -42,6 +43,7 @@ class ServerLists::Fetch {
         late_(owner.clock_, [this] { hand_out(*soon_, timeout("2 s")); }),
         give_up_(owner.clock_, [this] { end(timeout("30 s")); }),
         again_(owner.clock_, [this] { ask(); }),
+        restart_(owner.clock_, [this] { begin(); }),
         forget_(owner.clock_, [&owner, key] { owner.fetches_.erase(key); }) {}
   ~Fetch() {
     end_call();
@@ -52,12 +54,22 @@ class ServerLists::Fetch {
   Fetch& operator=(const Fetch&) = delete;
 
   std::shared_ptr<AwaitedList> get(Need need) {
+    if (need == Need::kNew) {
+      if (!next_) next_ = std::make_shared<AwaitedList>();
+      if (has_rested_for(0)) restart_.after(0);
+      forget_.stop();
+      return next_;
+    }
     const bool may_be_old = need == Need::kToWatch && !is_doubted;
     if (!whole_ || has_rested_for(may_be_old ? watched_ns_ : fresh_ns_)) begin();
     return need == Need::kAtAll || whole_->is_ready ? whole_ : soon_;
   }
   bool has_rested_for(std::uint64_t ns) const noexcept {
     return (!whole_ || whole_->is_ready) && owner_.clock_.now_ns() >= ended_ns_ + ns;
+  }
+  bool is_awaited() const noexcept { return next_ != nullptr; }
+  std::shared_ptr<const ServerList> last_of_app() const {
+    return last_ && last_->is_of_app ? last_ : nullptr;
   }
 
   bool is_doubted = false;
@@ -91,7 +103,8 @@ class ServerLists::Fetch {
 
   void begin() {
     soon_ = std::make_shared<AwaitedList>();
-    whole_ = std::make_shared<AwaitedList>();
+    whole_ = next_ ? std::exchange(next_, nullptr) : std::make_shared<AwaitedList>();
+    restart_.stop();
     is_doubted = is_expected = false;
     forget_.stop();
     late_.after(kLateNs);
@@ -122,6 +135,7 @@ class ServerLists::Fetch {
   void end_call() {
     if (call_ && !is_of_tools()) --owner_.other_calls_;
     call_.reset();
+    survey_.reset();
   }
 
   void take(const Part& part) {
@@ -137,6 +151,9 @@ class ServerLists::Fetch {
     if (!(*message)["result"].is_object())
       return end(unsound(error["message"].text().value_or("its reply is not an MCP response")));
     const JsonObject result = members_of((*message)["result"]);
+    if (is_of_tools() && !draft_.member && !result["nextCursor"] &&
+        (digest_in(result) || last_of_app()))
+      return survey(part.from, (*message)["result"]);
     if (const auto failure = add_page(result[form_of(kind_).member])) return end(failure);
     if (result["nextCursor"].text().value_or("").empty()) return end(std::nullopt);
     draft_.cursor = result["nextCursor"].raw();
@@ -151,6 +168,33 @@ class ServerLists::Fetch {
     end_call();
   }
 
+  // ---- the replicas of an App
+
+  void survey(const Id& first, Json result) {
+    survey_ = std::make_unique<ReplicaSurvey>(owner_.caller_, [this] { end(merge_versions()); });
+    if (const auto failure = survey_->begin(server_, first, result)) return end(failure);
+    call_.reset();
+  }
+
+  std::optional<Failure> merge_versions() {
+    for (const ReplicaSurvey::Tool& tool : survey_->merged_tools())
+      add_listed(tool.definition, tool.replicas);
+    draft_.list.is_of_app = survey_->has_app();
+    const std::uint64_t now_ns = owner_.clock_.now_ns();
+    if (survey_->is_complete()) {
+      keeps_unheard_until_ns_ = 0;
+    } else if (keeps_unheard_until_ns_ == 0) {
+      keeps_unheard_until_ns_ = now_ns + kWatchedNs;
+    }
+    if (last_ && now_ns < keeps_unheard_until_ns_) {  // A slow replica still has its tools.
+      draft_.list.is_of_app = true;
+      for (const Entry& entry : last_->entries)
+        if (!draft_.names.contains(entry.listed_name) && draft_.names.size() < kMostEntries)
+          add(entry);
+    }
+    return charge();
+  }
+
   // ---- entries
 
   std::optional<Failure> add_page(Json page) {
@@ -161,19 +205,23 @@ class ServerLists::Fetch {
     }
     const auto entries = page.elements();
     if (!entries) return unsound("its reply is not a list, or has more than 10,000 entries");
-    for (const Json json : *entries) {
-      const bool fits = draft_.list.entries.size() < kMostEntries &&
-                        draft_.listed_bytes + json.raw().size() <= kMostServerBytes;
-      auto entry = fits ? read_entry(server_, kind_, json)
-                        : std::unexpected("it exceeds the server's 1000 entries or 1 MiB");
-      if (fits) draft_.listed_bytes += json.raw().size();
-      if (entry) {
-        add(*std::move(entry));
-      } else if (draft_.list.left_out.size() < kMostLeftOut) {
-        leave_out(members_of(json)[form_of(kind_).key].text().value_or(""), entry.error());
-      }
-    }
+    for (const Json json : *entries)
+      add_listed(json, {});
     return charge();
+  }
+
+  void add_listed(Json json, const std::vector<Id>& replicas) {
+    const bool fits = draft_.list.entries.size() < kMostEntries &&
+                      draft_.listed_bytes + json.raw().size() <= kMostServerBytes;
+    auto entry = fits ? read_entry(server_, kind_, json)
+                      : std::unexpected("it exceeds the server's 1000 entries or 1 MiB");
+    if (fits) draft_.listed_bytes += json.raw().size();
+    if (entry) {
+      entry->replicas = replicas;
+      add(*std::move(entry));
+    } else if (draft_.list.left_out.size() < kMostLeftOut) {
+      leave_out(members_of(json)[form_of(kind_).key].text().value_or(""), entry.error());
+    }
   }
 
   void add(Entry entry) {
@@ -234,7 +282,7 @@ class ServerLists::Fetch {
     for (Timer* timer : {&late_, &give_up_, &again_})
       timer->stop();
     ended_ns_ = owner_.clock_.now_ns();
-    forget_.after(last_ ? kKeptNs : 2 * watched_ns_);
+    next_ ? restart_.after(0) : forget_.after(last_ ? kKeptNs : 2 * watched_ns_);
     if (is_evicted) {  // Only the requests that have waited for the list still hold it.
       release_last();
       soon_ = whole_ = nullptr;
@@ -290,6 +338,7 @@ class ServerLists::Fetch {
   std::string address_;
   std::shared_ptr<AwaitedList> soon_;
   std::shared_ptr<AwaitedList> whole_;  // is ready when nothing is on its way
+  std::shared_ptr<AwaitedList> next_;   // The next fetch will fill this list.
   Draft draft_;
   std::shared_ptr<const ServerList> last_;
   std::size_t last_bytes_ = 0;
@@ -298,12 +347,20 @@ class ServerLists::Fetch {
   std::uint64_t ended_ns_ = 0;
   std::uint64_t fresh_ns_ = 0;    // for so long after the end, whole_ is good
   std::uint64_t watched_ns_ = 0;  // and for so long to a watcher
+  std::uint64_t keeps_unheard_until_ns_ = 0;
   std::unique_ptr<Call> call_;
+  std::unique_ptr<ReplicaSurvey> survey_;
   Timer late_;
   Timer give_up_;
   Timer again_;
+  Timer restart_;
   Timer forget_;
 };
+
+const Entry* ServerList::find(std::string_view name) const {
+  const auto entry = std::ranges::find(entries, name, &Entry::name);
+  return entry == entries.end() ? nullptr : &*entry;
+}
 
 std::shared_ptr<ServerLists> ServerLists::of(Exchange& exchange) {
   const auto listings = Listings::of(exchange);
@@ -321,6 +378,21 @@ std::shared_ptr<AwaitedList> ServerLists::list(const std::string& server, ListKi
   return fetch->get(need);
 }
 
+std::shared_ptr<const ServerList> ServerLists::last_of_app(const std::string& server) const {
+  const auto fetch = fetches_.find({server, ListKind::kTools});
+  return fetch == fetches_.end() ? nullptr : fetch->second->last_of_app();
+}
+
+void ServerLists::avoid_function(const std::string& server, const std::string& tool) {
+  if (avoided_until_ns_.size() >= kMostEntries) avoided_until_ns_.clear();
+  avoided_until_ns_[{server, tool}] = clock_.now_ns() + kFreshNs;
+}
+
+bool ServerLists::avoids_function(const std::string& server, const std::string& tool) const {
+  const auto until = avoided_until_ns_.find({server, tool});
+  return until != avoided_until_ns_.end() && clock_.now_ns() < until->second;
+}
+
 std::vector<std::string> ServerLists::servers_in(const CapabilityList& list) {
   std::set<std::string> servers;
   if (!list.silent.empty()) servers.insert(servers_.begin(), servers_.end());
@@ -330,7 +402,8 @@ std::vector<std::string> ServerLists::servers_in(const CapabilityList& list) {
   }
   // Servers that have gone must not use up the memory of all.
   std::erase_if(fetches_, [&](const auto& one) {
-    return one.second->has_rested_for(kAbsentKeptNs) && !servers.contains(one.first.first);
+    return one.second->has_rested_for(kAbsentKeptNs) && !one.second->is_awaited() &&
+           !servers.contains(one.first.first);
   });
   servers_.assign(servers.begin(), servers.end());
   return servers_;

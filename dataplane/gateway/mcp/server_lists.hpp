@@ -30,7 +30,10 @@ struct LeftOut {
 struct ServerList {
   std::vector<Entry> entries;
   std::vector<LeftOut> left_out;  // the first 100
+  bool is_of_app = false;         // The list has the tools of all replicas of an App.
 
+  // Returns the entry that its server lists under this name, or nullptr.
+  const Entry* find(std::string_view name) const;
   friend bool operator==(const ServerList&, const ServerList&) = default;
 };
 using AwaitedList = Awaited<std::shared_ptr<const ServerList>>;  // null only with a failure
@@ -43,6 +46,7 @@ class ServerLists {
     kSoon,     // within 2 s, and not older than 10 s
     kAtAll,    // within 30 s
     kToWatch,  // within 2 s. Servers may have a quota, so it can be a minute old
+    kNew,      // The list is fetched after this request for it, within 30 s.
   };
 
   // Those of the exchange's agent. Only the agent may own them beyond a call.
@@ -50,8 +54,13 @@ class ServerLists {
   ServerLists(Listings& listings, Caller& caller, Clock& clock)
       : listings_(listings), caller_(caller), clock_(clock) {}
 
-  // The list of one member of mcp/`server`.
+  // The list of one member of mcp/`server`, or the tools of all replicas of an App.
   std::shared_ptr<AwaitedList> list(const std::string& server, ListKind kind, Need need);
+  // Returns the last tool list of an App, however old it is, or nullptr for other servers.
+  std::shared_ptr<const ServerList> last_of_app(const std::string& server) const;
+  // A tool that works, but not through its function, skips that route for some seconds.
+  void avoid_function(const std::string& server, const std::string& tool);
+  bool avoids_function(const std::string& server, const std::string& tool) const;
   // The servers in a list for "mcp/*". While a router is silent, also those of the last list.
   std::vector<std::string> servers_in(const CapabilityList& list);
   // Counts how often clients were given other tools of this server than before.
@@ -78,6 +87,7 @@ class ServerLists {
   std::size_t other_calls_ = 0;                 // those that are open, and not for tools
   std::vector<std::string> servers_;
   std::map<Key, std::shared_ptr<Fetch>> fetches_;
+  std::map<std::pair<std::string, std::string>, std::uint64_t> avoided_until_ns_;
 };
 
 }  // namespace sluice::gateway::mcp

@@ -24,6 +24,7 @@ struct Asked {
   OnReply on_reply = {};
   OnAnswer on_answer = {};
   std::string tool = {};
+  std::string function = {};
   bool is_open = true;  // its handle exists
   bool is_paused = false;
 
@@ -66,7 +67,8 @@ class ScriptedCaller final : public Caller {
                                                              ask.type,
                                                              std::move(on_reply),
                                                              {},
-                                                             std::string(ask.tool)}));
+                                                             std::string(ask.tool),
+                                                             std::string(ask.function)}));
   }
   std::unique_ptr<Lookup> resolve(std::string resolve, OnAnswer on_answer) override {
     return std::make_unique<Handle>(lookups.emplace_back(

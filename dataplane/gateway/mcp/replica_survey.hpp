@@ -1,0 +1,66 @@
+// Collects the tool lists of all replicas of an App, which differ during a deployment, or if
+// several apps share a server name. Replicas with the same list as the first one send only its
+// digest. One thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "dataplane/gateway/agents/caller.hpp"
+#include "dataplane/gateway/common/json.hpp"
+
+namespace sluice::gateway::mcp {
+
+// Returns the digest in a result of tools/list. Only an App sends one.
+std::optional<std::string> digest_in(const JsonObject& result);
+
+class ReplicaSurvey {
+ public:
+  struct Tool {
+    Json definition;           // This is a view of the survey's memory.
+    std::vector<Id> replicas;  // See Entry::replicas.
+  };
+
+  // `on_end` is called once, and may destroy the survey.
+  ReplicaSurvey(Caller& caller, std::function<void()> on_end)
+      : caller_(caller), on_end_(std::move(on_end)) {}
+
+  // Asks all replicas, after `first` has sent `result`. If this fails, `on_end` is not called.
+  std::optional<Failure> begin(const std::string& server, const Id& first, Json result);
+
+  // Returns each tool once. The choice among differing definitions does not depend on the order of
+  // the replies.
+  std::vector<Tool> merged_tools() const;
+  bool has_app() const noexcept { return has_app_; }
+  // Returns true if as many replicas have answered as the routers know.
+  bool is_complete() const noexcept { return answered_.size() >= expected_; }
+
+ private:
+  struct Version {
+    std::string result;  // This JSON object has the member `tools`.
+    std::set<Id> replicas;
+  };
+
+  bool add(const Id& replica, Json result);
+  void take_reply(const std::expected<Part, Failure>& part);
+  void end();
+
+  Caller& caller_;
+  std::function<void()> on_end_;
+  std::map<std::string, Version> versions_;
+  std::set<Id> answered_;
+  std::uint64_t expected_ = UINT64_MAX;
+  std::size_t bytes_ = 0;
+  bool has_app_ = false;
+  std::unique_ptr<Call> call_;
+  std::unique_ptr<Lookup> lookup_;
+};
+
+}  // namespace sluice::gateway::mcp
