@@ -83,7 +83,7 @@ class App:
                     name, tool = tool_names(capability)
                     if f"mcp/{name}" in self._declared:
                         raise ValueError(f"the app already has a function for 'mcp/{name}'")
-                    servers.setdefault(name, ToolServer(name)).add(tool, service)
+                    servers.setdefault(name, ToolServer(name, agent._handlers)).add(tool, service)
             except Exception as error:  # Evaluating an annotation can raise any exception.
                 function = innermost(declared.function).__name__
                 raise Error(f"cannot serve '{capability}' with {function}(): {error}") from error

@@ -13,7 +13,8 @@ class Handling:
     """A handler's work on one message. Tasks that the handler starts share it with their context. `message` is None
     once their calls are independent; they stay in its trace."""
 
-    __slots__ = ("link", "message", "context", "has_started", "is_in_thread")
+    __slots__ = ("link", "message", "context", "has_started", "is_in_thread", "step")
+    step: Any  # The handler's span is set only if the message is traced.
 
     def __init__(self, link: Any, message: Message) -> None:
         self.link = link

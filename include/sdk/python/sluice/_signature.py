@@ -13,6 +13,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ._json import to_json, without_nan
+from ._media import is_media_type
 from ._message import WHOLE, Message, encode
 from ._models import (Adapter, Invalid, PydanticMissing, Schema, adapter_for, alternatives, model_of, parse_json,
                       resolved, values_of)
@@ -142,6 +143,8 @@ class Result:
         self.is_stream = (typing.get_origin(annotation) or annotation) in _STREAMS
         if self.is_stream:
             annotation = next(iter(typing.get_args(annotation)), Any)
+        if is_media_type(annotation):
+            annotation = Any
         self._annotation = annotation
         self._adapter: Adapter | None = None
         if annotation not in (_EMPTY, Any, object, type(None), typing.NoReturn, str, bytes, Message, typing.BinaryIO):

@@ -3,22 +3,32 @@
 
 from __future__ import annotations
 
+import functools
+import hashlib
 import inspect
 import json
 import re
+from collections.abc import Iterator
 from typing import Any
 
+from ._handlers import Handlers
+from ._json import to_json
 from ._link import version
-from ._message import Message, failure_of, note_failure
+from ._media import Media
+from ._message import HandlerError, Message, failure_of, note_failure
 from ._models import Invalid, Schema, parse_json
+from ._options import handling
 from ._service import STREAMED, Service
 from ._signature import innermost
-
-Json = dict[str, Any]
+from ._tool_content import Json, error_result, is_result, media_result, text_result
+from ._tool_progress import Progress
+from ._traces import UNTRACED
 
 _REVISION = "2026-07-28"
 _PARSE_ERROR, _INVALID_REQUEST, _METHOD_NOT_FOUND, _INVALID_PARAMS = -32700, -32600, -32601, -32602
 _NOT_CACHED = {"ttlMs": 0, "cacheScope": "private"}
+_ROUTABLE_TYPE = 0xfffd  # The library's tool_call.hpp defines this message type and the redirection.
+_REDIRECTION = 421, "route this call to the tool's function"
 _MAX_STREAMED_BYTES = 4 << 20  # A result holds its items twice, and must fit into one message.
 
 
@@ -41,8 +51,8 @@ def _without_formats(schema: Any) -> Any:
             if key != "format" or schema.get("type") != "string"}
 
 
-def _text_result(text: str, **more: Any) -> Json:
-    return {"content": [{"type": "text", "text": text}], **more}
+class _FinishedResult(bytes):
+    """The JSON of a whole MCP result. Service.call() passes on only text and bytes from a thread."""
 
 
 class Tool:
@@ -50,7 +60,8 @@ class Tool:
 
     def __init__(self, name: str, service: Service) -> None:
         self._service = service
-        self.definition: Json = {"name": name, "inputSchema": service.arguments.tool_schema()}
+        self.definition: Json = {"name": name, "inputSchema": service.arguments.tool_schema(),
+                                 "_meta": {"sluice/function": service.declared.capability}}
         if description := inspect.getdoc(innermost(service.declared.function)):
             self.definition["description"] = description
         schema = service.result.schema()
@@ -65,20 +76,44 @@ class Tool:
         result = {"type": "array", "items": schema} if self._service.result.is_stream else schema
         return {"type": "object", "properties": {"result": result}, "required": ["result"], **definitions}
 
-    async def call(self, message: Message, arguments: Any) -> Json:
+    async def call(self, message: Message, arguments: Any, progress: Progress) -> Json:
         """Failures are results and not protocol errors, so that the model can read them and correct its call."""
+        step = getattr(handling.get(), "step", UNTRACED)
+        step.name_after(self._service.declared.capability)
+        try:
+            return await self._run(message, self._admit(message, arguments), progress)
+        except Exception as exception:
+            step.note_error(exception)
+            note_failure(message, exception)
+            return error_result(*failure_of(exception))
+
+    def _admit(self, message: Message, arguments: Any) -> list[Any]:
         if not self._service.allows(message):
             who = "unauthenticated callers" if message.caller is None else message.caller.service
-            return _text_result(f"this tool does not accept calls from {who}", isError=True)
+            raise HandlerError(403, f"this tool does not accept calls from {who}")
         try:
-            return await self._run(message, self._service.arguments.from_tool(arguments))
+            return self._service.arguments.from_tool(arguments)
         except Invalid as error:
-            return _text_result(str(error), isError=True)
-        except Exception as exception:
-            note_failure(message, exception)
-            return _text_result(failure_of(exception)[0], isError=True)
+            raise HandlerError(400, str(error)) from None
 
-    async def _run(self, message: Message, values: list[Any]) -> Json:
+    def _convert(self, value: Any) -> str | bytes:
+        if isinstance(value, Media):
+            return _FinishedResult(to_json(media_result(value, self._service.declared.capability)))
+        converted = self._service.result.to_tool(value)
+        # The annotation has been applied by now, so it filters a ready-made result like any other.
+        if isinstance(converted, bytes) and is_result(value) and is_result(json.loads(converted)):
+            return _FinishedResult(converted)
+        return converted
+
+    def _finished(self, result: Json) -> Json:
+        """Clients require structured content that fits the output schema, which describes the function's value."""
+        if "outputSchema" not in self.definition:
+            return result
+        if self._wraps:
+            return {**result, "structuredContent": {"result": result}}
+        return {"structuredContent": result, **result}
+
+    async def _run(self, message: Message, values: list[Any], progress: Progress) -> Json:
         items: list[Any] = []
         size = 0
 
@@ -88,17 +123,20 @@ class Tool:
             if size > _MAX_STREAMED_BYTES:
                 raise ValueError(f"a tool can yield at most {_MAX_STREAMED_BYTES >> 20} MiB")
             items.append(item)
+            await progress.count_item(len(items), item)
 
-        result = await self._service.call(message, values, self._service.result.to_tool, collect)
+        result = await self._service.call(message, values, self._convert, collect)
+        if isinstance(result, _FinishedResult):
+            return self._finished(json.loads(result))
         if result is STREAMED and not self._wraps and all(isinstance(item, str) for item in items):
             result = "".join(items)
         elif result is STREAMED:
             result = b"[%s]" % b",".join(json.dumps(item).encode() if isinstance(item, str) else item for item in items)
         if isinstance(result, str):
-            return _text_result(result)
+            return text_result(result)
         value = json.loads(result)
         structured = {"result": value} if self._wraps or not isinstance(value, dict) else value
-        return _text_result(value if isinstance(value, str) else result.decode(), structuredContent=structured)
+        return text_result(value if isinstance(value, str) else result.decode(), structuredContent=structured)
 
 
 class _ProtocolError(Exception):
@@ -108,8 +146,9 @@ class _ProtocolError(Exception):
 class ToolServer:
     """The handler of the capability mcp/NAME."""
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, handlers: Handlers) -> None:
         self._name = name
+        self._handlers = handlers
         self._tools: dict[str, Tool] = {}
 
     def add(self, name: str, service: Service) -> None:
@@ -117,31 +156,48 @@ class ToolServer:
             raise ValueError(f"the MCP server '{self._name}' already has a tool '{name}'")
         self._tools[name] = Tool(name, service)
 
-    async def answer(self, message: Message) -> str:
+    async def answer(self, message: Message) -> str | Iterator[str]:
         response: Json = {"jsonrpc": "2.0", "id": None}
+        has_streamed = False
         try:
             request = parse_json(bytes(message))
             if not isinstance(request, dict) or not isinstance(request.get("params", {}), dict):
                 raise _ProtocolError(_INVALID_REQUEST, "the message is not a JSON-RPC request")
             response["id"] = request.get("id")
-            result = await self._result(message, request.get("method"), request.get("params", {}))
+            params = request.get("params", {})
+            meta = params["_meta"] if isinstance(params.get("_meta"), dict) else {}
+            if request.get("method") == "tools/call":
+                with Progress(self._handlers, message, meta.get("progressToken")) as progress:
+                    result = await self._call(message, params, progress)
+                has_streamed = progress.has_sent
+            else:
+                result = self._describe(request.get("method"), meta)
             response["result"] = {"resultType": "complete", **result}
         except Invalid as error:
             response["error"] = {"code": _PARSE_ERROR, "message": str(error)}
         except _ProtocolError as error:
             response["error"] = {"code": error.args[0], "message": error.args[1]}
-        return json.dumps(response, separators=(",", ":"))
+        text = json.dumps(response, separators=(",", ":"))
+        return iter([text]) if has_streamed else text
 
-    async def _result(self, message: Message, method: Any, params: Json) -> Json:
+    @functools.cached_property
+    def _digest(self) -> str:
+        return hashlib.sha256(json.dumps([tool.definition for tool in self._tools.values()]).encode()).hexdigest()[:16]
+
+    def _describe(self, method: Any, meta: Json) -> Json:
         if method == "server/discover":
             about = {"io.modelcontextprotocol/serverInfo": {"name": self._name, "version": version()}}
             return {"supportedVersions": [_REVISION], "capabilities": {"tools": {}}, "_meta": about, **_NOT_CACHED}
-        if method == "tools/list":
-            return {"tools": [tool.definition for tool in self._tools.values()], **_NOT_CACHED}
-        if method != "tools/call":
+        if method != "tools/list":
             raise _ProtocolError(_METHOD_NOT_FOUND, f"this server does not support the method {method!r}")
+        # A gateway asks all replicas, and names the list that it already has.
+        tools = [] if meta.get("sluice/digest") == self._digest else [tool.definition for tool in self._tools.values()]
+        return {"tools": tools, "_meta": {"sluice/digest": self._digest}, **_NOT_CACHED}
+
+    async def _call(self, message: Message, params: Json, progress: Progress) -> Json:
+        if message.type == _ROUTABLE_TYPE:
+            raise HandlerError(*_REDIRECTION)
         tool = self._tools.get(str(params.get("name")))
-        if tool is None:
-            raise _ProtocolError(_INVALID_PARAMS, f"this replica has no tool {params.get('name')!r}; every app that "
-                                                  f"serves 'mcp/{self._name}' must have the same tools")
-        return await tool.call(message, params.get("arguments") or {})
+        if tool is None:  # Gateways recognise this text, and try other replicas.
+            raise _ProtocolError(_INVALID_PARAMS, f"this replica has no tool {params.get('name')!r}; see tools/list")
+        return await tool.call(message, params.get("arguments") or {}, progress)

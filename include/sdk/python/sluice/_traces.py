@@ -67,6 +67,12 @@ class Step:
     def abandoned(self) -> None:
         """Nobody has waited for the handler's reply."""
 
+    def name_after(self, capability: str) -> None:
+        """The handler runs the function of this other capability."""
+
+    def note_error(self, error: BaseException | None) -> None:
+        """Records an error without ending the span."""
+
 
 UNTRACED = Step(None)
 
@@ -90,6 +96,10 @@ class _Sending(Step):
         return reply
 
     def _end(self, error: BaseException | None) -> None:
+        self.note_error(error)
+        self._span.end()
+
+    def note_error(self, error: BaseException | None) -> None:
         if isinstance(error, (asyncio.CancelledError, KeyboardInterrupt)):
             self._fail("cancelled")
         elif isinstance(error, (Error, HandlerError)):
@@ -99,7 +109,6 @@ class _Sending(Step):
             self._fail(getattr(error, "reason", "refused"), error.code if isinstance(error, HandlerError) else 0)
         elif isinstance(error, Exception):  # a stream that the program has left is no failure
             self._fail(type(error).__name__)
-        self._span.end()
 
     def _fail(self, kind: str, code: int = 0) -> None:
         """Without the error's text, which may tell what sealing hides."""
@@ -128,6 +137,10 @@ class _Processing(_Sending):
 
     def abandoned(self) -> None:
         self._fail("cancelled")
+
+    def name_after(self, capability: str) -> None:
+        self._span.update_name(f"process {capability}")
+        self._span.set_attribute("messaging.destination.name", capability)
 
     def _fail(self, kind: str, code: int = 0) -> None:
         reason = "refused"  # This is how the call ends for the caller.

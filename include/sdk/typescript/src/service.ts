@@ -23,6 +23,8 @@ export type Handler = (message: Input) => Payload;
 export interface Route {
   capability: string;
   handler: Handler;
+  /** The handler sets this for its span if its reply describes a failure. */
+  failure?: {error: unknown};
 }
 
 /** @internal */
@@ -258,7 +260,7 @@ export class Service {
     const input = new Input(data, call);
     if (first.fields.job) call.job = this.jobs.attemptOf(input, first.fields.job);
     call.context = input.traceparent ? {traceparent: input.traceparent, tracestate: input.tracestate} : undefined;
-    const run = () => spans ? answerInSpan(spans, handler, input, call) : answer(handler, input, call);
+    const run = () => spans ? answerInSpan(spans, handler, input, call, route) : answer(handler, input, call);
     served.running++;
     call.isRunning = true;
     try {
@@ -305,8 +307,8 @@ export function answer(handler: Handler, input: Input, call: Call): Promise<void
   return Promise.resolve(result).then((value) => reply(value, input, call));
 }
 
-async function answerInSpan(spans: Spans, handler: Handler, input: Input, call: Call): Promise<void> {
-  const step = spans.processing(input.capability, input.sender, input.wantsReply, call.context);
+async function answerInSpan(spans: Spans, handler: Handler, input: Input, call: Call, route?: Route): Promise<void> {
+  const step = spans.processing(route?.capability ?? input.capability, input.sender, input.wantsReply, call.context);
   call.context = step.context;
   try {
     await spans.within(step, () => answer(handler, input, call));
@@ -314,7 +316,7 @@ async function answerInSpan(spans: Spans, handler: Handler, input: Input, call: 
     step.endHandler(call.failure, input.timeLeftMs, {error});
     throw error;
   }
-  step.endHandler(call.failure, input.timeLeftMs);
+  step.endHandler(call.failure, input.timeLeftMs, route?.failure);
 }
 
 function reply(result: Payload, input: Input, call: Call): Promise<void> | undefined {

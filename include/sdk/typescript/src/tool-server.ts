@@ -1,9 +1,11 @@
 // Serves the capability mcp/NAME with MCP 2026-07-28. The gateway translates for clients of earlier revisions.
-import {Input, type Message} from './call.js';
-import {SluiceError} from './error.js';
+import type {Message} from './call.js';
+import {HandlerError, SluiceError} from './error.js';
 import {bytesOf} from './payload.js';
 import {isRecord} from './schema.js';
 import type {Route} from './service.js';
+import {errorResult} from './tool-content.js';
+import {Progress} from './tool-progress.js';
 import type {Tool} from './tool.js';
 
 const REVISION = '2026-07-28';
@@ -11,6 +13,9 @@ const INVALID_REQUEST = -32600;
 const METHOD_NOT_FOUND = -32601;
 const INVALID_PARAMS = -32602;
 const UNCACHED = {ttlMs: 0, cacheScope: 'private'};
+// The library's tool_call.hpp defines this message type and the redirection.
+const ROUTABLE_TYPE = 0xfffd;
+const redirection = () => new HandlerError(421, "route this call to the tool's function");
 
 const recordOf = (value: unknown) => isRecord(value) ? value : {};
 const success = (id: unknown, result: object) => ({jsonrpc: '2.0', id, result: {resultType: 'complete', ...result}});
@@ -24,9 +29,16 @@ function requestIn(message: Message): Record<string, unknown> {
   }
 }
 
+/** Returns the 64-bit FNV-1a hash of the JSON. Browsers have no synchronous hash function. */
+function digestOf(value: object): string {
+  const step = (hash: bigint, byte: number) => BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
+  return bytesOf(value).reduce(step, 0xcbf29ce484222325n).toString(16);
+}
+
 /** @internal */
 export class ToolServer {
   readonly #tools = new Map<unknown, Tool>();
+  #digest: string | undefined;
 
   constructor(readonly name: string) {}
 
@@ -38,17 +50,21 @@ export class ToolServer {
 
   /** Recognizes a tool call, which runs under the concurrency limit and the access list of the tool's capability. */
   route(message: Message): Route | undefined {
+    if (message.type === ROUTABLE_TYPE) return undefined;
     const {id = null, method, params} = requestIn(message);
     const {name, arguments: given, _meta: meta} = recordOf(params);
     const tool = this.#tools.get(name);
     if (method !== 'tools/call' || !tool || !isRecord(given ?? {})) return undefined;
-    const {progressToken} = recordOf(meta);
-    const handler = async (input: Input) => success(id, await tool.call(recordOf(given), input, (progress, text) => {
-      if (progressToken === undefined || !input.wantsReply) return undefined;
-      return Input.callOf(input).write(bytesOf(
-        {jsonrpc: '2.0', method: 'notifications/progress', params: {progressToken, progress, message: text}}));
-    }));
-    return {capability: tool.capability, handler};
+    const route: Route = {capability: tool.capability, async handler(input) {
+      try {
+        return success(id, await tool.call(recordOf(given), input, new Progress(input, recordOf(meta).progressToken)));
+      } catch (error) {
+        if (!(error instanceof HandlerError)) throw error; // The agent logs it, and the gateway reports it.
+        route.failure = {error};
+        return success(id, errorResult(error.message || `error ${error.code}`, error.code));
+      }
+    }};
+    return route;
   }
 
   /** Answers all other requests. */
@@ -59,8 +75,10 @@ export class ToolServer {
         return success(id, {supportedVersions: [REVISION], capabilities: {tools: {}}, ...UNCACHED,
           _meta: {'io.modelcontextprotocol/serverInfo': {name: this.name, version: '0'}}});
       case 'tools/list':
-        return success(id, {tools: Array.from(this.#tools.values(), (tool) => tool.definition), ...UNCACHED});
+        return success(id, this.#list(recordOf(recordOf(params)._meta)['sluice/digest']));
       case 'tools/call':
+        if (message.type === ROUTABLE_TYPE) throw redirection();
+        // Gateways recognize the second text, and try other replicas.
         return failure(id, INVALID_PARAMS, this.#tools.has(recordOf(params).name) ? 'the arguments must be an object' :
           'there is no tool of this name; see tools/list');
       case undefined:
@@ -68,5 +86,12 @@ export class ToolServer {
       default:
         return failure(id, METHOD_NOT_FOUND, 'this method is not supported');
     }
+  }
+
+  /** A gateway asks all replicas, and names the list that it already has. */
+  #list(knownDigest: unknown): object {
+    const tools = Array.from(this.#tools.values(), (tool) => tool.definition);
+    this.#digest ??= digestOf(tools);
+    return {tools: knownDigest === this.#digest ? [] : tools, _meta: {'sluice/digest': this.#digest}, ...UNCACHED};
   }
 }

@@ -1,10 +1,12 @@
 // Presents one typed function as an MCP tool: its definition, its arguments and its result.
 import {Input, Message} from './call.js';
-import {HandlerError, SluiceError, textOf} from './error.js';
+import {SluiceError, textOf} from './error.js';
 import {MOST_PAYLOAD} from './frames.js';
 import {asObjectSchema, objectSchemaOf, type ObjectSchema} from './json-schema.js';
 import {bytesOf, isBinary, jsonOf, partsOf} from './payload.js';
 import type {JsonSchema} from './schema.js';
+import {binaryBlock, isResult, textBlock} from './tool-content.js';
+import type {Progress} from './tool-progress.js';
 import type {TypedFunction} from './typed.js';
 
 export interface ToolOptions {
@@ -14,8 +16,6 @@ export interface ToolOptions {
   /** The JSON Schema to list, if the schema library cannot produce one. Calls are still validated by `input`. */
   inputSchema?: object;
 }
-
-const textBlock = (text: string) => ({type: 'text', text});
 
 function inputSchemaOf(capability: string, {input}: TypedFunction, given?: object): ObjectSchema {
   if (given || !input) return asObjectSchema((given ?? {type: 'object'}) as JsonSchema, 'input');
@@ -57,43 +57,36 @@ export class Tool {
     this.#input = inputSchemaOf(capability, typed, inputSchema);
     this.#output = outputSchemaOf(typed);
     this.definition = {name: this.name, title, description: description ?? this.#input.json.description, annotations,
-      inputSchema: this.#input.json, outputSchema: this.#output?.json};
+      inputSchema: this.#input.json, outputSchema: this.#output?.json, _meta: {'sluice/function': capability}};
   }
 
-  /** Returns the MCP result. `progress` is awaited after each item that the function yields. */
-  async call(given: Record<string, unknown>, message: Input,
-             progress: (count: number, text?: string) => Promise<unknown> | undefined): Promise<object> {
-    try {
-      const result = await this.typed.call(this.#input.isWrapped ? given.input : given, message);
-      const stream = partsOf(result);
-      if (!stream) return this.#resultOf(result);
-      if (this.#output) throw new TypeError('a streaming tool with an output schema must be a generator function');
-      const items: unknown[] = [];
-      let size = 0;
-      for await (const item of stream) {
-        if (item === undefined) continue;
-        // Each item is copied, because a generator may reuse its object or buffer.
-        const chunk = new Message(new Uint8Array(bytesOf(item)), {});
-        if ((size += chunk.data.length + 1) > MOST_PAYLOAD) throw new RangeError("the tool's result exceeds 16 MiB");
-        items.push(isBinary(item) ? chunk.data : typeof item === 'string' ? item : chunk.json());
-        await (progress(items.length, isBinary(item) ? undefined : chunk.text) ?? Input.callOf(message).pace());
-        if (message.cancelled) break;
-      }
-      return this.#resultOf(await joined(items));
-    } catch (error) {
-      if (!(error instanceof HandlerError)) throw error; // the agent logs it, and the gateway reports it
-      return {content: [textBlock(error.message || `error ${error.code}`)], isError: true};
+  /** Returns the MCP result. */
+  async call(given: Record<string, unknown>, message: Input, progress: Progress): Promise<object> {
+    const result = await this.typed.call(this.#input.isWrapped ? given.input : given, message);
+    if (result instanceof Blob && result.type && result.size <= MOST_PAYLOAD) {
+      return {content: [binaryBlock(new Uint8Array(await result.arrayBuffer()), this.capability, result.type)]};
     }
+    const stream = partsOf(result);
+    if (!stream) return !this.typed.output && isResult(result) ? result : this.#resultOf(result);
+    if (this.#output) throw new TypeError('a streaming tool with an output schema must be a generator function');
+    const items: unknown[] = [];
+    let size = 0;
+    for await (const item of stream) {
+      if (item === undefined) continue;
+      // Each item is copied, because a generator may reuse its object or buffer.
+      const chunk = new Message(new Uint8Array(bytesOf(item)), {});
+      if ((size += chunk.data.length + 1) > MOST_PAYLOAD) throw new RangeError("the tool's result exceeds 16 MiB");
+      items.push(isBinary(item) ? chunk.data : typeof item === 'string' ? item : chunk.json());
+      await (progress.countItem(items.length, isBinary(item) ? undefined : chunk.text) ?? Input.callOf(message).pace());
+      if (message.cancelled) break;
+    }
+    return this.#resultOf(await joined(items));
   }
 
   #resultOf(value: unknown): object {
     const wrapped = this.#output?.isWrapped ? {} : undefined;
     if (value === undefined) return {content: [], structuredContent: wrapped};
-    if (isBinary(value)) {
-      const blob = btoa(Array.from(bytesOf(value), (byte) => String.fromCharCode(byte)).join(''));
-      const resource = {uri: `sluice:${this.capability}`, mimeType: 'application/octet-stream', blob};
-      return {content: [{type: 'resource', resource}], structuredContent: wrapped};
-    }
+    if (isBinary(value)) return {content: [binaryBlock(bytesOf(value), this.capability)], structuredContent: wrapped};
     const result = value instanceof Message ? value.text : value;
     if (typeof result === 'string') return {content: [textBlock(result)], structuredContent: wrapped && {result}};
     const text = jsonOf(result);

@@ -49,7 +49,7 @@ class NonRecordingSpan:
     def end(self, *_):
         pass
 
-    set_attribute = set_status = end
+    set_attribute = set_status = update_name = end
 
 
 INVALID_SPAN = NonRecordingSpan(SpanContext(0, 0, False))

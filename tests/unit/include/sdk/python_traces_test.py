@@ -107,6 +107,23 @@ class SpansTest(Case):
         span = await self.span("send all")
         self.assertTrue(span.status.is_ok and "sluice.member" not in span.attributes)
 
+    async def test_a_tool_call_has_the_span_of_its_function(self):
+        agent, peer = await self.open(revision=2)
+        app, errors = sluice.App(), [KeyError(), sluice.HandlerError(404)]
+
+        @app.serve("shop/find", tool=True)
+        async def find():
+            raise errors.pop()
+        app._add_handlers(agent)
+        await peer.confirm_until(["mcp/shop", "shop/find"])
+        request = b'{"id":1,"method":"tools/call","params":{"name":"find"}}'
+        await peer.ask(2, request, capability="mcp/shop")
+        await self.has_failed("process shop/find", "refused", "UNSET", code=404)
+        exporter.clear()
+        with self.assertLogs("sluice"):
+            await peer.ask(4, request, capability="mcp/shop")
+            await self.has_failed("process shop/find", "KeyError")
+
     async def test_a_handler_has_a_span_for_its_parts_tasks_and_threads(self):
         with tracer.start_as_current_span("opener"):
             agent, peer = await self.open(revision=2)

@@ -5,7 +5,7 @@ import {readFileSync} from 'node:fs';
 import {setTimeout as sleep} from 'node:timers/promises';
 import * as telemetry from '@opentelemetry/api';
 import {InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor} from '@opentelemetry/sdk-trace-node';
-import {HandlerError, SluiceError, connect} from 'sluice-agent';
+import {App, HandlerError, SluiceError, connect} from 'sluice-agent';
 import {message} from 'sluice-agent/testing';
 import {Kind} from './node_modules/sluice-agent/dist/frames.js';
 import {isCallerFault} from './node_modules/sluice-agent/dist/traces.js';
@@ -36,6 +36,19 @@ async function failure(name, code = SpanStatusCode.ERROR) {
   assert.deepEqual(status, {code});
   return ['error.type', 'sluice.delivered', 'sluice.code'].map((key) => attributes[key]).join(' ').trim();
 }
+
+it('a tool call has the span of its function', async (t) => {
+  const {peer, agent, ask} = await open(t, TRACED);
+  const app = new App();
+  const codes = [503, 404];
+  app.serve('shop/find', {tool: true}, () => Promise.reject(new HandlerError(codes.pop())));
+  await Promise.all([app.attach(agent), peer.confirm(), peer.confirm()]);
+  const request = JSON.stringify({id: 1, method: 'tools/call', params: {name: 'find'}});
+  ask(2, request, {capability: 'mcp/shop'});
+  assert.equal(await failure('process shop/find', SpanStatusCode.UNSET), 'refused  404');
+  ask(4, request, {capability: 'mcp/shop'});
+  assert.equal(await failure('process shop/find'), 'refused  503');
+});
 
 it('a call has a span whose context goes along', async (t) => {
   const {peer, agent} = await open(t, TRACED);

@@ -15,6 +15,9 @@ class Span(trace.NonRecordingSpan):
     def set_attribute(self, key, value):
         self.attributes[key] = value
 
+    def update_name(self, name):
+        self.name = name
+
     def set_status(self, status):
         self.status = status
 

@@ -1,0 +1,26 @@
+"""Binary results that have a MIME type."""
+
+from __future__ import annotations
+
+import types
+import typing
+
+
+class Media(bytes):
+    """A tool returns Media(data, "image/png") to send an image, audio or a file. A direct call receives the bytes."""
+
+    mime_type: str
+
+    def __new__(cls, data: bytes, mime_type: str = "application/octet-stream") -> Media:
+        if not isinstance(mime_type, str) or "/" not in mime_type:
+            raise ValueError("'mime_type' must be a MIME type such as 'image/png'")
+        media = super().__new__(cls, data)
+        media.mime_type = mime_type
+        return media
+
+
+def is_media_type(annotation: object) -> bool:
+    """Returns true for Media, and for its unions with str and None. Such results need no validation."""
+    is_union = typing.get_origin(annotation) in (typing.Union, getattr(types, "UnionType", typing.Union))
+    choices = typing.get_args(annotation) if is_union else (annotation,)
+    return Media in choices and all(one in (Media, str, type(None)) for one in choices)

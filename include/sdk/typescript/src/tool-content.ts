@@ -1,0 +1,40 @@
+// Builds and recognizes the results of MCP tools.
+import {isRecord} from './schema.js';
+
+type Checks = Record<string, (value: unknown) => boolean>;
+
+const isText = (value: unknown) => typeof value === 'string';
+const BLOCK_MEMBERS = new Map<unknown, Checks>([
+  ['text', {text: isText}],
+  ['image', {data: isText, mimeType: isText}],
+  ['audio', {data: isText, mimeType: isText}],
+  ['resource', {resource: isRecord}],
+  ['resource_link', {uri: isText, name: isText}],
+]);
+
+export const textBlock = (text: string): object => ({type: 'text', text});
+
+/** The code tells the gateway whose fault the failure is. */
+export const errorResult = (text: string, code: number): object =>
+  ({content: [textBlock(text)], isError: true, _meta: {'sluice/code': code}});
+
+export function binaryBlock(bytes: Uint8Array, capability: string, mimeType = 'application/octet-stream'): object {
+  const data = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
+  const [type] = mimeType.split('/');
+  return type === 'image' || type === 'audio' ? {type, data, mimeType} :
+    {type: 'resource', resource: {uri: `sluice:${capability}`, mimeType, blob: data}};
+}
+
+function isBlock(block: unknown): boolean {
+  if (!isRecord(block)) return false;
+  const members = BLOCK_MEMBERS.get(block.type);
+  return members !== undefined && Object.entries(members).every(([key, fits]) => fits(block[key]));
+}
+
+/** The test is strict, so that ordinary data with a member `content` remains data. */
+export function isResult(value: unknown): value is object {
+  if (!isRecord(value) || !Array.isArray(value.content)) return false;
+  const {content, isError = false, structuredContent = {}, _meta: meta = {}, ...others} = value;
+  return content.every(isBlock) && (content.length > 0 || Object.keys(value).length > 1) &&
+    typeof isError === 'boolean' && isRecord(structuredContent) && isRecord(meta) && Object.keys(others).length === 0;
+}
