@@ -8,7 +8,9 @@ from collections.abc import Callable, Collection
 from typing import Any, TypeVar
 
 from ._agent import Agent
+from ._arguments import check_capability, checked_parallel
 from ._callers import checked_callers
+from ._handler_table import Handler
 from ._message import Error
 from ._service import Declaration, Service
 from ._signature import innermost
@@ -63,13 +65,14 @@ class App:
         allowed = checked_callers(callers)
         frame = sys._getframe(1)
         scope = {} if frame.f_locals is frame.f_globals else dict(frame.f_locals)
+        revision = len(self._declared)
 
         def declare(function: _Function) -> _Function:
             if self._agent is not None:
                 raise RuntimeError("declare all functions before the app starts")
             if capability in self._declared:
                 raise ValueError(f"the app already has a function for '{capability}'")
-            self._declared[capability] = Declaration(capability, function, parallel, allowed, tool, scope)
+            self._declared[capability] = Declaration(capability, function, parallel, allowed, tool, scope, revision)
             return function
         return declare
 
@@ -87,7 +90,9 @@ class App:
             except Exception as error:  # Evaluating an annotation can raise any exception.
                 function = innermost(declared.function).__name__
                 raise Error(f"cannot serve '{capability}' with {function}(): {error}") from error
-            agent.serve(capability, declared.parallel, callers=declared.callers)(service.answer)
+            check_capability(capability)
+            agent._handlers.add(Handler(capability, service.answer, checked_parallel(declared.parallel), False,
+                                        declared.callers, declared.revision, origin=declared.function))
         for name, server in servers.items():
             agent.serve(f"mcp/{name}", sys.maxsize)(server.answer)  # Each tool has its own limit.
 

@@ -33,6 +33,11 @@ class Handler:
     places: Any = None  # The semaphore or the threads that enforce `parallel`.
     announced: Callers = None  # The list that the link was last given.
     has_inherited: bool = False  # It has had a list of its function, so replacing that list must not make it public.
+    origin: Any = None  # The program's own function. It differs from `function` if an App has wrapped it.
+
+    def __post_init__(self) -> None:
+        if self.origin is None:
+            self.origin = self.function
 
     @property
     def is_label(self) -> bool:
@@ -40,8 +45,8 @@ class Handler:
 
     def shares_function(self, other: Handler) -> bool:
         if self.revision == other.revision:  # Other decorators may stand between the two.
-            return self.is_label or other.is_label or inspect.unwrap(self.function) == inspect.unwrap(other.function)
-        return self.function == other.function
+            return self.is_label or other.is_label or inspect.unwrap(self.origin) == inspect.unwrap(other.origin)
+        return bool(self.origin == other.origin)
 
     def stays_public(self, other: Handler) -> bool:
         """Programs for release 0.4.0 serve public and restricted capabilities with one function, in separate calls."""
@@ -106,6 +111,10 @@ class HandlerTable:
 
     def _default_list(self) -> Callers:
         return self.by_capability[None].callers if None in self.by_capability else None
+
+    def allows(self, link: Any, message: Message, capability: str) -> bool:
+        """Whether the sender may call this capability, whichever address the message has."""
+        return all(link.is_from(message, callers) for callers in self._routes[capability][1])
 
     def select(self, link: Any, message: Message) -> Handler | None:
         """Returns the handler to run, or None if the message was refused or must first be joined."""

@@ -33,6 +33,7 @@ class Declaration:
     callers: Callers
     is_tool: bool
     scope: dict[str, Any]
+    revision: int  # Stacked decorators share it; see Handler.
 
 
 def _converted(items: Any, convert: Callable[[Any], Any]) -> Iterator[Any]:
@@ -58,7 +59,7 @@ class Service:
         self._threads = Threads(declared.parallel)
 
     def allows(self, message: Message) -> bool:
-        return self.declared.callers is None or bool(self._handlers.agent.is_from(message, self.declared.callers))
+        return self._handlers.allows(self._handlers.agent, message, self.declared.capability)
 
     async def answer(self, message: Message) -> Any:
         """Handles a message to the function's capability."""

@@ -3,6 +3,7 @@ import type {Agent} from './agent.js';
 import {ignoredOptions, type Source} from './arguments.js';
 import type {Input} from './call.js';
 import {SluiceError} from './error.js';
+import {wrapping} from './handlers.js';
 import type {Options} from './options.js';
 import {isSchema, type Schema} from './schema.js';
 import {ROUTER, type Handler, type ServeOptions} from './service.js';
@@ -69,7 +70,7 @@ export abstract class BaseApp {
     const {input, output, description, tool, parallel, callers} = options;
     const typed = new TypedFunction(body, input, output);
     if (tool) this.#addTool(new Tool(capability, typed, description, tool === true ? {} : tool));
-    const handler: Handler = (message) => typed.handle(message);
+    const handler = wrapping<Handler>(body, (message) => typed.handle(message));
     this.#handlers.set(capability, [handler, {parallel, callers}]);
     return handler;
   }

@@ -2,8 +2,15 @@
 // protect its capabilities that have no list. The name '' stands for messages that name no capability.
 import type {Terms} from './offers.js';
 
+const ORIGIN = Symbol.for('sluice.origin');
+const originOf = (handler: object) => (handler as {[ORIGIN]?: object})[ORIGIN] ?? handler;
+
+/** @internal Makes a wrapper count as the function that it wraps, so that both have the same caller lists. */
+export const wrapping = <Wrapper extends object>(wrapped: object, wrapper: Wrapper): Wrapper =>
+  Object.assign(wrapper, {[ORIGIN]: originOf(wrapped)});
+
 /** @internal */
-export class HandlerTable<Entry extends Terms & {handler: unknown}> {
+export class HandlerTable<Entry extends Terms & {handler: object}> {
   readonly #entries = new Map<string, Entry>();
   /** The entry that gets all other messages, if the agent has only one function. */
   #only: Entry | undefined;
@@ -52,9 +59,11 @@ export class HandlerTable<Entry extends Terms & {handler: unknown}> {
   #update(): void {
     const entries = [...this.#entries.values()];
     const main = [...this.#entries].find(([name]) => !name.includes(':'))?.[1] ?? entries[0];
-    this.#only = entries.every(({handler}) => handler === main?.handler) ? main : undefined;
+    this.#only = main && entries.every(({handler}) => originOf(handler) === originOf(main.handler)) ? main : undefined;
+    const restricted = entries.filter(({callers}) => callers);
     for (const entry of entries) {
-      const sources = [...entries.filter(({handler}) => handler === entry.handler), this.get('')];
+      const origin = originOf(entry.handler);
+      const sources = [...restricted.filter(({handler}) => originOf(handler) === origin), this.get('')];
       this.#inherited.set(entry, sources.flatMap((source) => source?.callers ? [source.callers] : []));
     }
   }
