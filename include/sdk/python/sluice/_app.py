@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
+import inspect
 import os
 import sys
-from collections.abc import Callable, Collection
-from typing import Any, TypeVar
+from collections.abc import AsyncIterator, Callable, Collection
+from typing import Any, TypeVar, Union
 
 from ._agent import Agent
 from ._arguments import check_capability, checked_parallel
@@ -17,6 +19,7 @@ from ._signature import innermost
 from ._tools import ToolServer, tool_names
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
+_Lifespan = Callable[["App"], Union[contextlib.AbstractAsyncContextManager[object], AsyncIterator[object]]]
 
 
 class App:
@@ -27,17 +30,32 @@ class App:
         @app.serve("orders/price", parallel=4, tool=True)
         def price(order: Order) -> Quote: ...
 
+    `lifespan(app)` is an async context manager or generator. It is entered before the app connects, and left after
+    the last call has ended. With `mask_errors`, callers receive "internal error" for every exception other than a
+    HandlerError, and only the log has its text.
+
     `file` and `options` are those of Agent. Creating an App does not connect to a router."""
 
-    def __init__(self, file: str | os.PathLike[str] | None = None, **options: Any) -> None:
+    def __init__(self, file: str | os.PathLike[str] | None = None, *, lifespan: _Lifespan | None = None,
+                 mask_errors: bool = False, **options: Any) -> None:
+        if lifespan is not None and (not callable(lifespan) or inspect.iscoroutinefunction(lifespan)
+                                     or inspect.isgeneratorfunction(inspect.unwrap(lifespan))):
+            raise TypeError("'lifespan' must be an async function that takes the app and yields once")
         self.file = file
         self.options = options
+        self._lifespan: Any = lifespan
+        if inspect.isasyncgenfunction(lifespan):
+            self._lifespan = contextlib.asynccontextmanager(lifespan)
+        self._masks_errors = mask_errors
+        self._cleanup: contextlib.AsyncExitStack | None = None  # It is set while the app starts, runs or stops.
         self._declared: dict[str, Declaration] = {}
         self._agent: Agent | None = None
 
     @property
     def agent(self) -> Agent:
         """The open agent, with which async functions can call other services."""
+        if self._agent is None and self._cleanup is not None:
+            raise RuntimeError("the app has no agent while its lifespan starts or ends: open a sluice.Agent there")
         if self._agent is None:
             raise RuntimeError("the app is not running: use 'sluice run MODULE:APP' or 'async with app'")
         return self._agent
@@ -78,6 +96,7 @@ class App:
 
     def _add_handlers(self, agent: Any) -> None:
         """Annotations are evaluated only now, so that they can name classes that are defined after the function."""
+        agent._handlers.masks_errors = self._masks_errors
         servers: dict[str, ToolServer] = {}
         for capability, declared in self._declared.items():
             try:
@@ -98,12 +117,16 @@ class App:
 
     async def __aenter__(self) -> App:
         """Returns when the router has accepted all capabilities."""
-        if self._agent is not None:
+        if self._cleanup is not None:
             raise RuntimeError("the app is already running")
-        agent = Agent(self.file, **self.options)
-        self._add_handlers(agent)
-        self._agent = agent
+        self._cleanup = cleanup = contextlib.AsyncExitStack()
         try:
+            if self._lifespan is not None:
+                await cleanup.enter_async_context(self._lifespan(self))
+            agent = Agent(self.file, **self.options)
+            self._add_handlers(agent)
+            self._agent = agent
+            cleanup.push_async_callback(self._close_agent)
             await agent.__aenter__()
             await agent.ready()
         except BaseException:
@@ -112,7 +135,15 @@ class App:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        """Finishes the calls in progress, and closes the agent."""
+        """Finishes the calls in progress, closes the agent, and ends the lifespan. The lifespan is not given the
+        exception, so that the code after a plain `yield` also runs after a failure."""
+        try:
+            if self._cleanup is not None:
+                await self._cleanup.aclose()
+        finally:
+            self._cleanup = None
+
+    async def _close_agent(self) -> None:
         try:
             await self.agent.close()
         finally:

@@ -14,6 +14,7 @@ import traceback
 from collections.abc import Sequence
 from types import ModuleType
 
+from ._agent import Agent
 from ._app import App
 from ._message import CLOSE_TIMEOUT_MS, Error, milliseconds
 
@@ -80,13 +81,13 @@ def _restore_signals_in_children() -> None:
 
 async def _serve(app: App) -> None:
     loop, task = asyncio.get_running_loop(), asyncio.current_task()
-    is_serving = False
+    agent: Agent | None = None
 
     def stop() -> None:
         for number in _SIGNALS:
             signal.signal(number, signal.SIG_DFL)
-        if is_serving:
-            app.agent.drain()
+        if agent is not None:
+            agent.drain()
             _say("draining; a second signal exits immediately")
         elif task is not None:
             task.cancel()
@@ -97,9 +98,9 @@ async def _serve(app: App) -> None:
         except NotImplementedError:  # Event loops on Windows do not handle signals.
             signal.signal(number, lambda *_: loop.call_soon_threadsafe(stop))
     async with app:
-        is_serving = True
-        _say(f"serving {', '.join(app.capabilities)} as {app.agent.name}")
-        await app.agent.run()
+        agent = app.agent
+        _say(f"serving {', '.join(app.capabilities)} as {agent.name}")
+        await agent.run()
 
 
 def main(arguments: Sequence[str]) -> int:

@@ -76,7 +76,7 @@ class Tool:
             return _text_result(str(error), isError=True)
         except Exception as exception:
             note_failure(message, exception)
-            return _text_result(failure_of(exception)[0], isError=True)
+            return _text_result(failure_of(exception, self._service._handlers.masks_errors)[0], isError=True)
 
     async def _run(self, message: Message, values: list[Any]) -> Json:
         items: list[Any] = []

@@ -6,10 +6,20 @@ import {SluiceError} from './error.js';
 import {wrapping} from './handlers.js';
 import type {Options} from './options.js';
 import {isSchema, type Schema} from './schema.js';
-import {ROUTER, type Handler, type ServeOptions} from './service.js';
+import {MASKS_ERRORS, ROUTER, type Handler, type ServeOptions} from './service.js';
 import {ToolServer} from './tool-server.js';
 import {Tool, type ToolOptions} from './tool.js';
 import {TypedFunction} from './typed.js';
+
+export interface AppOptions {
+  /**
+   * An async generator function that yields once. run() executes the code before `yield` before it connects, and the
+   * rest after the last call has ended.
+   */
+  lifespan?: () => AsyncIterator<unknown>;
+  /** Callers receive 'internal error' for every exception other than a HandlerError, and only the log has its text. */
+  maskErrors?: boolean;
+}
 
 export interface FunctionOptions<In extends Schema = Schema, Out extends Schema = Schema>
   extends Pick<ServeOptions, 'parallel' | 'callers'> {
@@ -53,7 +63,14 @@ function check(capability: string, options: FunctionOptions, body: unknown): voi
 export abstract class BaseApp {
   readonly #handlers = new Map<string, [Handler, ServeOptions]>();
   readonly #servers = new Map<string, ToolServer>();
+  readonly #options: AppOptions;
   #agent: Agent | undefined;
+  #isInLifespan = false;
+
+  constructor(options: AppOptions = {}) {
+    for (const problem of ignoredOptions('new App()', options)) console.warn(`sluice: ${problem}`);
+    this.#options = {...options};
+  }
 
   /** The agent that serves the functions. They can call other services through it. */
   get agent(): Agent {
@@ -71,12 +88,13 @@ export abstract class BaseApp {
     const typed = new TypedFunction(body, input, output);
     if (tool) this.#addTool(new Tool(capability, typed, description, tool === true ? {} : tool));
     const handler = wrapping<Handler>(body, (message) => typed.handle(message));
-    this.#handlers.set(capability, [handler, {parallel, callers}]);
+    this.#handlers.set(capability, [handler, {parallel, callers, [MASKS_ERRORS]: this.#options.maskErrors}]);
     return handler;
   }
 
   /** Serves the functions on an agent that the program opens and closes itself. Returns when they are registered. */
   async attach(agent: Agent): Promise<void> {
+    if (this.#options.lifespan && !this.#isInLifespan) throw new SluiceError('an app with a lifespan needs run()');
     if (this.#handlers.size === 0) throw new SluiceError('the app has no functions; declare them with app.serve()');
     this.#agent = agent;
     await Promise.all(Array.from(this.#handlers, ([capability, terms]) => agent.serve(capability, ...terms)));
@@ -91,14 +109,22 @@ export abstract class BaseApp {
    * starts draining, and a second signal abandons the remaining work.
    */
   async run(source: Source = {}, options?: Options): Promise<void> {
-    const agent = await this.connect(source, options);
-    const stopWatching = this.watchSignals?.(agent);
+    const lifespan = this.#options.lifespan?.();
+    if (this.#options.lifespan && (typeof lifespan?.next !== 'function' || (await lifespan.next()).done)) {
+      throw new SluiceError('`lifespan` must be an async generator function that yields once');
+    }
+    this.#isInLifespan = true;
+    let agent: Agent | undefined;
+    let stopWatching: (() => void) | undefined;
     try {
+      agent = await this.connect(source, options);
+      stopWatching = this.watchSignals?.(agent);
       await this.attach(agent);
       await agent.run();
     } finally {
-      await agent.close();
-      stopWatching?.();
+      await agent?.close();
+      this.#isInLifespan = false;
+      await Promise.resolve(lifespan?.next()).finally(stopWatching);
     }
   }
 

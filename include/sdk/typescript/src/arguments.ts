@@ -17,6 +17,7 @@ const KNOWN = {
   'publish/subscribe': ['timeoutMs'],
   'want()': ['timeoutMs', 'group'],
   'enqueue()': ['traceparent', 'tracestate'],
+  'new App()': ['lifespan', 'maskErrors'],
   'App.serve()': ['input', 'output', 'description', 'tool', 'parallel', 'callers'],
   'a tool': ['title', 'annotations', 'inputSchema'],
 };

@@ -7,7 +7,7 @@ import {SluiceError} from './error.js';
 import type {Options, Platform} from './options.js';
 
 export {Agent} from './agent.js';
-export type {FunctionOptions, TypedHandler} from './app.js';
+export type {AppOptions, FunctionOptions, TypedHandler} from './app.js';
 export type {Source} from './arguments.js';
 export type {CallOptions, PostOptions} from './asking.js';
 export {Input, Message} from './call.js';

@@ -27,6 +27,8 @@ export interface Route {
 
 /** @internal */
 export const ROUTER = Symbol.for('sluice.router');
+/** @internal */
+export const MASKS_ERRORS = Symbol.for('sluice.masksErrors');
 
 export interface ServeOptions {
   /** For how many messages the handler runs at a time; while it does, other members are preferred. Default: 100. */
@@ -41,12 +43,15 @@ export interface ServeOptions {
   callers?: readonly string[];
   /** @internal Diverts some messages to another of the agent's capabilities. */
   [ROUTER]?: (message: Message) => Route | undefined;
+  /** @internal Only the text of a HandlerError reaches the caller. */
+  [MASKS_ERRORS]?: boolean;
 }
 
 interface Served extends Terms {
   handler: Handler;
   router: ServeOptions[typeof ROUTER];
   parts: boolean;
+  masksErrors: boolean;
   running: number;
   /** Calls that wait for a place, and what begins each. */
   queue: Map<Call, () => void>;
@@ -92,7 +97,7 @@ export class Service {
       throw new SluiceError("the options of serve() must be an object, such as {callers: ['acme/prod/web']}");
     }
     this.reporter.checkOptions('serve()', options);
-    const {parallel = 100, parts = false, [ROUTER]: router} = options;
+    const {parallel = 100, parts = false, [ROUTER]: router, [MASKS_ERRORS]: masksErrors = false} = options;
     const callers = checkedCallers(options.callers);
     if (typeof handler !== 'function' || !(parallel >= 1)) {
       throw new SluiceError('serve() needs a function as handler, and `parallel` of at least 1');
@@ -100,11 +105,11 @@ export class Service {
     this.hasHandlers = true;
     const before = this.#served.get(capability);
     if (before) { // it is offered already, or will be
-      this.#served.set(capability, Object.assign(before, {handler, router, parallel, parts, callers}));
+      this.#served.set(capability, Object.assign(before, {handler, router, parallel, parts, callers, masksErrors}));
       this.#resume(before);
       return this.#offers.repeat();
     }
-    this.#served.set(capability, {handler, router, parallel, parts, callers, running: 0, queue: new Map()});
+    this.#served.set(capability, {handler, router, parallel, parts, callers, masksErrors, running: 0, queue: new Map()});
     return new Promise((resolve, reject) => this.#offers.add(capability, (error) => {
       if (!error) return resolve();
       this.#served.delete(capability);
@@ -264,19 +269,20 @@ export class Service {
     try {
       const running = context ? context.run(call, run) : run();
       if (running) {
-        return void running.catch((error) => this.#failed(call, first, error)).then(() => this.#end(call, served));
+        return void running.catch((error) => this.#failed(call, first, served, error))
+          .then(() => this.#end(call, served));
       }
     } catch (error) {
-      this.#failed(call, first, error);
+      this.#failed(call, first, served, error);
     }
     this.#end(call, served);
   }
 
-  #failed(call: Call, first: Frame, error: unknown): void {
+  #failed(call: Call, first: Frame, {masksErrors}: Served, error: unknown): void {
     if (call.failure) return;
     this.reporter.count('handler_failed');
     if (!(error instanceof HandlerError)) this.reporter.warn(`the handler of ${addressed(first)} has failed`, error);
-    call.refuse(refusalOf(error));
+    call.refuse(refusalOf(masksErrors && !(error instanceof HandlerError) ? 'internal error' : error));
   }
 
   #end(call: Call, served: Served): void {
