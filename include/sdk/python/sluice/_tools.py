@@ -85,7 +85,7 @@ class Tool:
         except Exception as exception:
             step.note_error(exception)
             note_failure(message, exception)
-            return error_result(*failure_of(exception))
+            return error_result(*failure_of(exception, self._service._handlers.masks_errors))
 
     def _admit(self, message: Message, arguments: Any) -> list[Any]:
         if not self._service.allows(message):
