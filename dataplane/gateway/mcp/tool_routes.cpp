@@ -42,12 +42,12 @@ AwaitedList* ToolRoutes::advance(ServerLists& lists) {
   }
   current_ = std::move(planned_.front());
   planned_.pop_front();
-  has_tried_function_ |= !current_.function.empty();
   return nullptr;
 }
 
-bool ToolRoutes::retries_after(const Failure& failure) const {
+bool ToolRoutes::retries_after(const Failure& failure) {
   if (failure.refusal) return false;
+  is_function_unreachable_ |= !current_.function.empty() && failure.reason == SLUICE_UNREACHABLE;
   if (current_.replica)
     return failure.reason == SLUICE_UNREACHABLE && failure.delivered == SLUICE_NOT_DELIVERED;
   return tool_call::is_misdirected(current_.type, failure.reason, failure.delivered, failure.code,
@@ -55,7 +55,7 @@ bool ToolRoutes::retries_after(const Failure& failure) const {
 }
 
 void ToolRoutes::note_result(ServerLists& lists) const {
-  if (has_tried_function_ && current_.function.empty()) lists.avoid_function(server_, tool_);
+  if (is_function_unreachable_ && current_.function.empty()) lists.avoid_function(server_, tool_);
 }
 
 }  // namespace sluice::gateway::mcp

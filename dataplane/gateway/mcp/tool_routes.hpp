@@ -29,7 +29,7 @@ class ToolRoutes {
   const ToolRoute& current() const noexcept { return current_; }
   bool has_next() const noexcept { return !has_replanned_ || !planned_.empty(); }
   // Returns true if the tool has not run on the current route, and another route follows.
-  bool retries_after(const Failure& failure) const;
+  bool retries_after(const Failure& failure);
   // Call this when the current route has produced a result.
   void note_result(ServerLists& lists) const;
 
@@ -42,7 +42,7 @@ class ToolRoutes {
   ToolRoute current_;
   std::shared_ptr<AwaitedList> refreshed_;
   bool has_replanned_ = false;
-  bool has_tried_function_ = false;
+  bool is_function_unreachable_ = false;
 };
 
 }  // namespace sluice::gateway::mcp

@@ -13,8 +13,10 @@ SLUICE_AGENT_LIBRARY=$(program libsluice-agent.so.0)
 export SLUICE_AGENT_LIBRARY PYTHONPATH=$source_root/include/sdk/python PYTHONDONTWRITEBYTECODE=1 PYTHONUNBUFFERED=1
 
 tenants='tenants:
-  - {id: 1, seal: required, token-key: 00112233445566778899aabbccddeeff, allow: [{tenant: 2, capabilities: []}]}
-  - {id: 2, seal: required, token-key: ffeeddccbbaa99887766554433221100, allow: [{tenant: 1, capabilities: [mcp/*]}]}'
+  - {id: 1, name: one, seal: required, token-key: 00112233445566778899aabbccddeeff,
+     allow: [{tenant: 2, capabilities: []}]}
+  - {id: 2, name: two, seal: required, token-key: ffeeddccbbaa99887766554433221100,
+     allow: [{tenant: 1, capabilities: [mcp/*]}]}'
 start_gateway_router 'capabilities: [{address: py/cart/add, policy: hash}, {address: ts/cart/add, policy: hash}]'
 start_gateway g 8080 plain
 cd "$work"
@@ -30,6 +32,7 @@ done
 for name in pya pyb tsa tsb; do wait_for logged $name serving; done
 
 post() { curl -sS -m 60 -H "Authorization: Bearer $pass" --json "$2" "${url_of[g]}$1" "${@:3}"; }
+status_of() { post "$1" '{}' -o /dev/null -w '%{http_code}'; }
 # call TOOL [PARAMETERS [CURL OPTION...]]
 call() {
   post "/mcp/$app" '{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"'"$1\"${2:+,$2}}}" "${@:3}"
@@ -48,10 +51,10 @@ for app in py ts; do
   check "$app: a pass with --tool follows the function's policy" is_sticky
   check "and cannot call another tool" grep 'not allowed' <<<"$(text_of single)"
   pass=$(make_pass functions --call "$app/**")
-  is "a pass for the functions has no tools" "$(call cart_add | query .status)" 403
+  is "a pass for the functions has no tools" "$(status_of /mcp/$app)" 403
   pass=$(make_pass server --call mcp/$app)
   check "a pass for the server follows the function's policy" is_sticky
-  is "and cannot call the function directly" "$(post /any/$app/cart/add '{}' | query .status)" 403
+  is "and cannot call the function directly" "$(status_of /any/$app/cart/add)" 403
   is "or reach a function that is not a tool" "$(text_of internal)" -32602
   check "the function's callers apply" grep 'does not accept' <<<"$(text_of private)"
   is "and admit a listed service" "$(pass=$(make_pass admin --tool $app/private) text_of private)" secret
