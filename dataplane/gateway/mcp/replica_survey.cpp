@@ -87,6 +87,16 @@ std::vector<ReplicaSurvey::Tool> ReplicaSurvey::merged_tools() const {
   return tools;
 }
 
+std::size_t ReplicaSurvey::fingerprint() const {
+  std::string all;
+  for (const auto& [key, version] : versions_) {
+    all += version.result;
+    for (const Id& replica : version.replicas)
+      all += to_string(replica);
+  }
+  return std::hash<std::string>()(all);
+}
+
 void ReplicaSurvey::take_reply(const std::expected<Part, Failure>& part) {
   if (!part || part->is_last) return end();
   const JsonObject response = JsonObject::parse(part->data).value_or(JsonObject());

@@ -38,6 +38,8 @@ class ReplicaSurvey {
   // Returns each tool once. The choice among differing definitions does not depend on the order of
   // the replies.
   std::vector<Tool> merged_tools() const;
+  // Surveys with the same fingerprint have the same merged tools.
+  std::size_t fingerprint() const;
   bool has_app() const noexcept { return has_app_; }
   // Returns true if as many replicas have answered as the routers know.
   bool is_complete() const noexcept { return answered_.size() >= expected_; }

@@ -84,6 +84,7 @@ class ServerLists::Fetch {
     std::set<std::string> cursors;
     std::string cursor;  // as JSON
     std::optional<Id> member;
+    std::optional<std::size_t> fingerprint;  // Only a complete survey has one.
     std::size_t received_bytes = 0;
     std::size_t listed_bytes = 0;
     std::size_t memory_bytes = 0;
@@ -177,6 +178,14 @@ class ServerLists::Fetch {
   }
 
   std::optional<Failure> merge_versions() {
+    if (survey_->is_complete()) draft_.fingerprint = survey_->fingerprint();
+    // Checking hundreds of definitions again would delay the gateway's other requests.
+    if (last_ && last_->left_out.empty() && draft_.fingerprint &&
+        draft_.fingerprint == last_fingerprint_) {
+      draft_.list = *last_;
+      count(last_bytes_);
+      return charge();
+    }
     for (const ReplicaSurvey::Tool& tool : survey_->merged_tools())
       add_listed(tool.definition, tool.replicas);
     draft_.list.is_of_app = survey_->has_app();
@@ -302,6 +311,7 @@ class ServerLists::Fetch {
     if (is_of_tools() && (!last_ || digest != last_digest_)) log_entries();
     last_ = owner_.caller_.list_cache().intern(std::move(draft_.list), digest, draft_.memory_bytes);
     last_digest_ = digest;
+    last_fingerprint_ = draft_.fingerprint;
     all_bytes() += draft_.memory_bytes - std::exchange(last_bytes_, draft_.memory_bytes);
   }
 
@@ -343,6 +353,7 @@ class ServerLists::Fetch {
   std::shared_ptr<const ServerList> last_;
   std::size_t last_bytes_ = 0;
   std::size_t last_digest_ = 0;
+  std::optional<std::size_t> last_fingerprint_;
   std::size_t given_digest_ = 0;
   std::uint64_t ended_ns_ = 0;
   std::uint64_t fresh_ns_ = 0;    // for so long after the end, whole_ is good
