@@ -61,7 +61,11 @@ async function check(client, Transport, path, prefix) {
   let tools = [];
   const listed = (name) => tools.find((tool) => tool.name === prefix + name);
   for (; !listed('union'); await sleep(50)) ({tools} = await client.listTools()); // a slow server is listed later
-  assert.equal(listed('union').inputSchema.oneOf.length, 2);
+  for (const [name, members, needed] of [['union', ['is', 'n'], ['is']], ['both', ['n', 'm'], ['n', 'm']]]) {
+    const {properties, required, oneOf, allOf} = listed(name).inputSchema;
+    assert.deepEqual([Object.keys(properties), required, oneOf ?? allOf], [members, needed, undefined]);
+  }
+  assert.deepEqual(listed('union').inputSchema.properties.is.anyOf.map((one) => one.const), ['a', 'b']);
   assert.equal(listed('named').inputSchema.properties.n.description, 'How many');
   assert.equal(listed('dates').inputSchema.properties.at.format, 'date-time');
   for (const [name, [, given, expected = given]] of Object.entries(ECHOES)) {

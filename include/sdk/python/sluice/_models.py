@@ -6,7 +6,8 @@ from __future__ import annotations
 
 import importlib
 import json
-from typing import Any, Union
+import types
+from typing import Annotated, Any, Optional, Union
 
 from ._json import to_json
 
@@ -53,14 +54,60 @@ def parse_json(data: bytes) -> Any:
         raise Invalid(f"Invalid JSON: {error}") from None
 
 
+def is_model(kind: Any) -> bool:
+    return hasattr(kind, "model_dump") and hasattr(kind, "model_fields") or (
+        hasattr(kind, "__config__") and hasattr(kind, "__fields__"))
+
+
+def model_fields(kind: Any) -> dict[str, Any]:
+    return getattr(kind, "model_fields" if hasattr(kind, "model_dump") else "__fields__", {})
+
+
+def has_given_fields(value: Any) -> bool:
+    """Whether the value is a model that has taken at least one field from its input."""
+    given = getattr(value, "__pydantic_fields_set__", None)
+    return bool(getattr(value, "__fields_set__", None) if given is None else given)
+
+
+def _annotation_1(field: Any) -> Any:
+    """Pydantic 1 resolves forward references only in the tree of a field, so the annotation is rebuilt from that."""
+    shapes = _pydantic().fields if _is_version_1() else importlib.import_module("pydantic.v1.fields")
+    parts = tuple(map(_annotation_1, field.sub_fields or ()))
+    annotation: Any
+    if field.shape == shapes.SHAPE_SINGLETON:
+        annotation = Union[parts] if parts else field.type_
+    elif field.shape == shapes.SHAPE_GENERIC:
+        annotation = field.outer_type_
+    elif field.key_field is not None:
+        annotation = types.GenericAlias(dict, (Any, *parts))
+    else:
+        annotation = types.GenericAlias(tuple if field.shape == shapes.SHAPE_TUPLE else list, parts)
+    return Optional[annotation] if field.allow_none else annotation
+
+
+def field_annotations(model: Any) -> dict[str, Any]:
+    """A field counts as Any if it has its own serialiser, or if it is excluded and so may refer to its parent."""
+    if not hasattr(model, "model_dump"):
+        return {name: Any if field.field_info.exclude is True else _annotation_1(field)
+                for name, field in model.__fields__.items()}
+    custom = {name for one in model.__pydantic_decorators__.field_serializers.values() for name in one.info.fields}
+    return {name: Any if field.exclude or name in custom else
+            Annotated[(field.annotation, *field.metadata)] if field.metadata else field.annotation
+            for name, field in model.model_fields.items()}
+
+
 class _Adapter2:
+    """Calls the validator and the serialiser directly, which avoids the many keyword arguments of their wrappers."""
+
+    omits_subclass_fields = True
+
     def __init__(self, annotation: Any) -> None:
         self._adapter = _pydantic().TypeAdapter(annotation)
         self._error = _pydantic().ValidationError
 
     def decode(self, data: bytes) -> Any:
         try:
-            return self._adapter.validate_json(data)
+            return self._adapter.validator.validate_json(data)
         except self._error as error:
             raise _invalid(error) from None
 
@@ -71,7 +118,7 @@ class _Adapter2:
             raise _invalid(error) from None
 
     def encode(self, value: Any) -> bytes:
-        data: bytes = self._adapter.dump_json(value, by_alias=True)
+        data: bytes = self._adapter.serializer.to_json(value, by_alias=True)
         return data
 
     def input_schema(self) -> Schema:
@@ -89,6 +136,8 @@ def _has_default_encoding(model: Any, base: Any) -> bool:
 
 
 class _Adapter1:
+    omits_subclass_fields = False
+
     def __init__(self, annotation: Any) -> None:
         pydantic = _pydantic()
         self._error = pydantic.ValidationError
@@ -105,7 +154,6 @@ class _Adapter1:
                 return self._model(__root__=value).__root__
             if self._is_plain and type(value) is dict:
                 return self._model(**value)
-            # Rebuilding another model, such as a subclass, drops the fields that the annotation does not declare.
             return self._model.parse_obj(value.dict(by_alias=True) if hasattr(value, "__fields__") else value)
         except self._error as error:
             raise _invalid(error) from None
@@ -114,7 +162,7 @@ class _Adapter1:
 
     def encode(self, value: Any) -> bytes:
         if not self._is_model:
-            return to_json(value)
+            return to_json(list(value) if isinstance(value, set) else value)
         if self._is_plain and _SCALARS.issuperset(map(type, vars(value).values())):
             return to_json(vars(value))  # This is more than twice as fast as json().
         text: str = value.json(by_alias=True, separators=(",", ":"), ensure_ascii=False)
@@ -147,9 +195,9 @@ def model_of(fields: Fields) -> Any:
     return _pydantic().create_model("Arguments", __config__=config, **dict(zip(names, fields.values())))
 
 
-def values_of(adapter: Adapter, data: bytes) -> list[Any]:
-    """Decodes a JSON object with the adapter of such a model, and returns the values in the order of its fields."""
-    values = vars(adapter.decode(data or b"{}"))
+def values_of(arguments: Any) -> list[Any]:
+    """Returns the values of an instance of such a model, in the order of its fields."""
+    values = vars(arguments)
     return [values[f"argument_{index}"] for index in range(len(values))]
 
 

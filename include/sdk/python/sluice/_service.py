@@ -15,7 +15,7 @@ from ._handlers import Handlers
 from ._message import HandlerError, Message, has_parts, parts_of
 from ._models import Invalid
 from ._options import handling
-from ._signature import Arguments, Result, innermost, signature_of
+from ._signature import Arguments, Result, Warnings, innermost, signature_of
 from ._threads import Threads
 from ._upload import async_parts_of
 
@@ -50,7 +50,9 @@ class Service:
     def __init__(self, declared: Declaration, handlers: Handlers) -> None:
         self.declared = declared
         signature = signature_of(declared.function, declared.scope)
-        self.arguments, self.result = Arguments(declared.function, signature), Result(signature)
+        warnings = Warnings(declared.capability)
+        self.arguments = Arguments(declared.function, signature, warnings)
+        self.result = Result(signature, declared.scope, warnings)
         self._is_async = any(inspect.iscoroutinefunction(one) or inspect.isasyncgenfunction(one)
                              for one in (declared.function, innermost(declared.function)))
         self._handlers = handlers

@@ -7,15 +7,16 @@ import contextlib
 import functools
 import inspect
 import json
-import types
+import re
 import typing
 from collections.abc import Callable
 from typing import Any
 
 from ._json import to_json, without_nan
-from ._message import WHOLE, Message, encode
-from ._models import (Adapter, Invalid, PydanticMissing, Schema, adapter_for, alternatives, model_of, parse_json,
-                      resolved, values_of)
+from ._message import WHOLE, Message, encode, log
+from ._models import (Adapter, Invalid, PydanticMissing, Schema, adapter_for, alternatives, has_given_fields, is_model,
+                      model_of, parse_json, resolved, values_of)
+from ._shapes import Shapes, evaluated
 
 _STREAMS = (collections.abc.Iterator, collections.abc.Iterable, collections.abc.Generator,
             collections.abc.AsyncIterator, collections.abc.AsyncIterable, collections.abc.AsyncGenerator)
@@ -32,16 +33,13 @@ def innermost(function: Any) -> Any:
 
 def signature_of(function: Callable[..., Any], scope: dict[str, Any]) -> inspect.Signature:
     """Evaluates postponed annotations, and omits what functools.partial has bound, so that callers cannot set it."""
-    def evaluated(annotation: Any) -> Any:
-        holder: Any = types.SimpleNamespace(__annotations__={"value": annotation})
-        return typing.get_type_hints(holder, module, {**scope}, include_extras=True)["value"]
-
     module = getattr(innermost(function), "__globals__", {})
     bound = getattr(inspect.unwrap(function), "keywords", ())
     signature = inspect.signature(function)
-    parameters = [one.replace(annotation=evaluated(one.annotation))
+    parameters = [one.replace(annotation=evaluated(one.annotation, module, scope))
                   for one in signature.parameters.values() if one.name not in bound]
-    return signature.replace(parameters=parameters, return_annotation=evaluated(signature.return_annotation))
+    result = evaluated(signature.return_annotation, module, scope)
+    return signature.replace(parameters=parameters, return_annotation=result)
 
 
 def _text(data: bytes, name: str) -> str:
@@ -51,11 +49,25 @@ def _text(data: bytes, name: str) -> str:
         raise Invalid(f"{name}: the text is not valid UTF-8") from None
 
 
+class Warnings:
+    """Logs each kind of mistake once for a function. The call goes on, because a program may rely on its result."""
+
+    def __init__(self, capability: str) -> None:
+        self._capability = capability
+        self.given: set[str] = set()
+
+    def add(self, kind: str, text: str) -> None:
+        if kind not in self.given:
+            self.given.add(kind)
+            log.warning("'%s' %s", self._capability, text)
+
+
 class Arguments:
     """A single parameter receives the whole payload, and several receive the members of a JSON object. Parameters of
     the type Message do not count. The decoding methods return one value for each of the others, or raise Invalid."""
 
-    def __init__(self, function: Callable[..., Any], signature: inspect.Signature) -> None:
+    def __init__(self, function: Callable[..., Any], signature: inspect.Signature, warnings: Warnings) -> None:
+        self._warnings = warnings
         # functools.partial makes the parameters after a bound one keyword-only, which must not change the payload.
         self._keyword_only = inspect.getfullargspec(innermost(function)).kwonlyargs
         parameters = list(signature.parameters.values())
@@ -71,6 +83,8 @@ class Arguments:
                         for one in parameters if one.name not in self._messages}
         self._is_simple = self._positional == list(self._fields) and not self._messages
         self._object: Adapter | None = None  # It is set if the only parameter's fields are also a tool's arguments.
+        self._optional: set[str] | None = None  # These are the fields of that parameter, if it requires none.
+        self._has_constraints = False  # That parameter's default is a Field().
         self.from_payload = self._choose_decoder()
 
     @functools.cached_property
@@ -82,10 +96,10 @@ class Arguments:
             return lambda data: []
         name, (annotation, default) = next(iter(self._fields.items()))
         if len(self._fields) > 1 or name in self._keyword_only:
-            return functools.partial(values_of, self._named)
+            return self._from_members
         if annotation in (str, bytes) and (default in (..., None) or isinstance(default, annotation)):
             return lambda data: [default if not data and default is not ... else
-                                 data if annotation is bytes else _text(data, name)]
+                                 data if annotation is bytes else self._whole_text(data, name)]
         schema = self._named.input_schema()
         (member, described), = schema["properties"].items()
         choices = [one for one in alternatives(described, schema) if one.get("type") != "null"]
@@ -93,14 +107,53 @@ class Arguments:
             adapter = adapter_for(annotation)
             if len(choices) == 1:
                 self._object = adapter
-            return lambda data: [adapter.decode(data or b"{}")] if data or default is ... else self._from_object({})
+            if any("properties" in one and not one.get("required") for one in choices):
+                self._optional = {field for one in choices for field in one.get("properties", ())}
+            self._has_constraints = type(default).__name__ == "FieldInfo"
+            self._member = member
+            if self._optional is None and default is ...:
+                return lambda data: [adapter.decode(data or b"{}")]
+            return lambda data: (self._from_whole(adapter, data or b"{}") if data or default is ... else
+                                 self._from_object({}))
         if all(one.get("type") == "string" and not one.keys() & {"format", "enum", "const"} for one in choices):
-            return lambda data: self._from_object({member: _text(data, member)} if data or default is ... else {})
+            return lambda data: self._from_object(
+                {member: self._whole_text(data, member)} if data or default is ... else {})
         kinds = {one.get("type", "string" if "enum" in one else "object") for one in choices}
         return functools.partial(self._from_value, member, kinds)
 
     def _from_object(self, members: Any) -> list[Any]:
-        return values_of(self._named, json.dumps(members).encode())
+        return self._from_members(json.dumps(members).encode())
+
+    def _from_members(self, data: bytes) -> list[Any]:
+        arguments = self._named.decode(data or b"{}")
+        if data and not has_given_fields(arguments):
+            self._warn_if_ignored(data, set())
+        return values_of(arguments)
+
+    def _from_whole(self, adapter: Adapter, data: bytes) -> list[Any]:
+        value = adapter.decode(data)
+        if self._optional is not None and not has_given_fields(value):
+            self._warn_if_ignored(data, self._optional.union(value if isinstance(value, dict) else ()))
+        if self._has_constraints and isinstance(value, dict) and "constraints" not in self._warnings.given:
+            try:
+                self._from_object({self._member: parse_json(data)})
+            except Invalid as error:
+                self._warnings.add("constraints", f"accepted a payload that violates its Field(): {str(error)!r:.200}; "
+                                                  "to reject such payloads, write Annotated[dict[...], Field(...)]")
+        return [value]
+
+    def _warn_if_ignored(self, data: bytes, known: set[str]) -> None:
+        members = None if "ignored" in self._warnings.given else parse_json(data)
+        if isinstance(members, dict) and members and known.isdisjoint(members):
+            self._warnings.add("ignored", f"runs with its defaults, because it knows none of the payload's members "
+                                          f"{list(members)!r:.200}; it expects {sorted(known or self._fields)}")
+
+    def _whole_text(self, data: bytes, name: str) -> str:
+        text = _text(data, name)
+        if text[:1] == "{" and re.match(rf'{{\s*"{re.escape(name)}"\s*:', text):
+            self._warnings.add("text", f"received a whole JSON object as the text of '{name}'; to receive only that "
+                                       f"member, make the parameter keyword-only: (*, {name}: str)")
+        return text
 
     def _from_value(self, member: str, kinds: set[str], data: bytes) -> list[Any]:
         """The SDKs send strings without quotes, so a date or a literal can arrive as JSON or as text."""
@@ -117,7 +170,8 @@ class Arguments:
         return self._from_object(value if isinstance(value, dict) and "object" not in kinds else {member: value})
 
     def from_tool(self, members: Any) -> list[Any]:
-        return [self._object.decode(json.dumps(members).encode())] if self._object else self._from_object(members)
+        data = json.dumps(members).encode()
+        return self._from_whole(self._object, data) if self._object else self._from_members(data)
 
     def tool_schema(self) -> Schema:
         if self._is_untyped:
@@ -135,9 +189,13 @@ class Arguments:
 
 
 class Result:
-    """Checks and encodes a function's result, or each item of a stream. Without Pydantic, nothing is checked."""
+    """Checks and encodes a function's result, or each item of a stream. Without Pydantic, no result is rejected."""
 
-    def __init__(self, signature: inspect.Signature) -> None:
+    def __init__(self, signature: inspect.Signature, scope: dict[str, Any], warnings: Warnings) -> None:
+        def report(where: str, value: Any) -> None:
+            warnings.add(where, f"returned a value that does not match the annotation of {where}; its type is "
+                                f"{type(value).__name__}")
+
         annotation = signature.return_annotation
         self.is_stream = (typing.get_origin(annotation) or annotation) in _STREAMS
         if self.is_stream:
@@ -147,6 +205,10 @@ class Result:
         if annotation not in (_EMPTY, Any, object, type(None), typing.NoReturn, str, bytes, Message, typing.BinaryIO):
             with contextlib.suppress(PydanticMissing):
                 self._adapter = adapter_for(annotation)
+        else:
+            annotation = Any
+        shapes = Shapes(scope, self._adapter is not None and self._adapter.omits_subclass_fields, report)
+        self._fit = shapes.of(annotation, "its result").fit
 
     def is_complete(self, value: Any) -> bool:
         """Recognises the usual results quickly. Probing a model for the methods of an iterator is slow."""
@@ -156,11 +218,13 @@ class Result:
         if self._adapter is None:
             if value is None and self._annotation in (str, bytes):
                 raise TypeError(f"the function returned None instead of {self._annotation.__name__}")
+            value = self._fit(value)
             if isinstance(value, (dict, list, tuple, float)):
                 return without_nan(to_json(value))
             return b"" if value is None else encode(value)
         value = self._checked(self._adapter, value)
-        return value if isinstance(value, (str, bytes)) else without_nan(self._adapter.encode(value))
+        # isinstance() is slow for a model, because it also looks up the attribute __class__.
+        return value if issubclass(type(value), (str, bytes)) else without_nan(self._adapter.encode(value))
 
     def to_tool(self, value: Any) -> str | bytes:
         """Returns text as a string, and any other value as JSON in bytes."""
@@ -171,8 +235,12 @@ class Result:
         return without_nan(to_json(value))
 
     def _checked(self, adapter: Adapter, value: Any) -> Any:
+        if type(value) is self._annotation:
+            return self._fit(value)
+        if self._annotation in type(value).__mro__ and is_model(self._annotation):
+            value = self._fit(value)  # Pydantic 1 rebuilds it, and could take the subclass's fields for extra ones.
         try:
-            return value if type(value) is self._annotation else adapter.validate(value)
+            return self._fit(adapter.validate(value))
         except Invalid as error:
             raise TypeError(f"the result, of the type {type(value).__name__}, does not match the function's "
                             f"annotation: {error}") from None

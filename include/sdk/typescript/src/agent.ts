@@ -254,6 +254,11 @@ export class Agent {
     onWarning('queued records may have been lost: await flush() or close() before the process exits');
   }
 
+  /** @internal */
+  warn(text: string): void {
+    this.#warn(text);
+  }
+
   #warn(whole: string, cause?: unknown): void {
     const text = withoutPasses(whole);
     if (cause === undefined && text === this.#warned.text && performance.now() < this.#warned.at + 5000) return;

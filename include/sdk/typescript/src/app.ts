@@ -68,7 +68,7 @@ export abstract class BaseApp {
   #isInLifespan = false;
 
   constructor(options: AppOptions = {}) {
-    for (const problem of ignoredOptions('new App()', options)) console.warn(`sluice: ${problem}`);
+    for (const problem of ignoredOptions('new App()', options)) this.#warn(problem);
     this.#options = {...options};
   }
 
@@ -85,7 +85,7 @@ export abstract class BaseApp {
     if (this.#agent) throw new SluiceError('declare all functions before calling run() or attach()');
     this.#checkUnused(capability);
     const {input, output, description, tool, parallel, callers} = options;
-    const typed = new TypedFunction(body, input, output);
+    const typed = new TypedFunction(body, (text) => this.#warn(`'${capability}' ${text}`), input, output);
     if (tool) this.#addTool(new Tool(capability, typed, description, tool === true ? {} : tool));
     const handler = wrapping<Handler>(body, (message) => typed.handle(message));
     this.#handlers.set(capability, [handler, {parallel, callers, [MASKS_ERRORS]: this.#options.maskErrors}]);
@@ -132,6 +132,11 @@ export abstract class BaseApp {
   protected abstract connect(source: Source, options?: Options): Promise<Agent>;
   /** @internal Returns a function that stops watching. */
   protected watchSignals?(agent: Agent): () => void;
+
+  #warn(text: string): void {
+    if (this.#agent) this.#agent.warn(text);
+    else console.warn('sluice: %s', text);
+  }
 
   #checkUnused(capability: string): void {
     if (this.#handlers.has(capability) || this.#servers.has(capability)) {

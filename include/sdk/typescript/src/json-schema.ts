@@ -20,23 +20,60 @@ export interface ObjectSchema {
 }
 
 const DEFINITIONS = '#/$defs/';
-const AS_STRING: Record<string, JsonSchema> = {
+const AS_JSON: Record<string, JsonSchema> = {
   date: {type: 'string', format: 'date-time'},
   bigint: {type: 'string', pattern: '^-?[0-9]+$'},
+  set: {type: 'array'},
 };
 
 // By default, Zod rejects a whole schema that contains one date, big integer or transform.
 const ZOD_OPTIONS = {
   unrepresentable: 'any',
   override: ({zodSchema, jsonSchema}: {zodSchema: ZodInternals; jsonSchema: JsonSchema}) =>
-    Object.assign(jsonSchema, AS_STRING[zodSchema._zod?.def.type ?? '']),
+    Object.assign(jsonSchema, AS_JSON[zodSchema._zod?.def.type ?? '']),
 };
 
 /** @internal Returns nothing if the library does not implement Standard JSON Schema. */
 export function objectSchemaOf(schema: Schema & ZodInternals, side: Side): ObjectSchema | undefined {
   const {vendor, jsonSchema}: Convertible = schema['~standard'];
   const json = jsonSchema?.[side]({target: 'draft-2020-12', ...vendor === 'zod' && {libraryOptions: ZOD_OPTIONS}});
-  return json && asObjectSchema(json, side, schema._zod?.[side === 'input' ? 'optin' : 'optout'] !== undefined);
+  if (!json) return undefined;
+  const found = asObjectSchema(json, side, schema._zod?.[side === 'input' ? 'optin' : 'optout'] !== undefined);
+  return side === 'input' ? {...found, json: merged(found.json, found.json)} : found;
+}
+
+/** @internal Returns the members of an input object that requires none, as far as the library reveals them. */
+export function memberNamesOf(schema: Schema & {shape?: object; entries?: object}): string[] {
+  try {
+    const found = objectSchemaOf(schema, 'input');
+    if (!found) return Object.keys(schema.shape ?? schema.entries ?? {});
+    const {json, isWrapped} = found;
+    const object = isWrapped ? merged(propertiesOf(json).input ?? {}, json) : json;
+    return requiredOf(object).length > 0 ? [] : Object.keys(propertiesOf(object));
+  } catch {
+    return [];
+  }
+}
+
+const propertiesOf = ({properties = {}}: JsonSchema) => properties as Record<string, JsonSchema>;
+const requiredOf = ({required = []}: JsonSchema) => required as string[];
+
+/**
+ * Some model providers reject oneOf, anyOf and allOf at the root of an input schema, so the properties of the branches
+ * are listed together. Calls are still validated against the original schema.
+ */
+function merged(node: JsonSchema, root: JsonSchema): JsonSchema {
+  const {anyOf, oneOf, allOf, ...rest} = resolved(node, root);
+  const branches = ((anyOf ?? oneOf ?? allOf) as JsonSchema[] | undefined)?.map((one) => merged(one, root));
+  if (!branches) return rest;
+  const names = [...new Set(branches.flatMap((one) => Object.keys(propertiesOf(one))))];
+  const properties = Object.fromEntries(names.map((name) => {
+    const all = branches.map(propertiesOf).filter((one) => Object.hasOwn(one, name)).map((one) => one[name]);
+    const distinct = [...new Map(all.map((one) => [JSON.stringify(one), one])).values()];
+    return [name, distinct.length === 1 ? distinct[0] : {[allOf ? 'allOf' : 'anyOf']: distinct}];
+  }));
+  const required = names.filter((name) => branches[allOf ? 'some' : 'every']((one) => requiredOf(one).includes(name)));
+  return {...rest, properties: {...propertiesOf(rest), ...properties}, required: [...requiredOf(rest), ...required]};
 }
 
 /** @internal */

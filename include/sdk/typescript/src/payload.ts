@@ -26,6 +26,29 @@ export function jsonOf(value: unknown): string {
   }
 }
 
+/**
+ * JSON.stringify() turns every Set and Map into {}. This makes a Set an array, and a Map an object, or an array of
+ * pairs if its keys are objects. Returns the value itself if it contains neither.
+ */
+export function withoutCollections(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || 'toJSON' in value || isBinary(value)) return value;
+  if (hasTag(value, 'Set')) return Array.from(value as Set<unknown>, withoutCollections);
+  if (hasTag(value, 'Map')) {
+    const pairs = Array.from(value as Map<unknown, unknown>, withoutCollections) as [PropertyKey, unknown][];
+    return pairs.some(([key]) => typeof key === 'object') ? pairs : Object.fromEntries(pairs);
+  }
+  if (Array.isArray(value)) {
+    const items = value.map(withoutCollections);
+    return items.every((item, index) => Object.is(item, value[index])) ? value : items;
+  }
+  let copy: Record<string, unknown> | undefined;
+  for (const [key, member] of value instanceof Message ? [] : Object.entries(value)) {
+    const converted = withoutCollections(member);
+    if (!Object.is(converted, member)) (copy ??= {...value})[key] = converted;
+  }
+  return copy ?? value;
+}
+
 export function bytesOf(payload: Payload): Uint8Array {
   let bytes: Uint8Array;
   if (payload === undefined) bytes = EMPTY;

@@ -41,7 +41,7 @@ export function validate(schema: ZodSchema, value: unknown): Validated | Promise
     schema['~standard'].validate(value);
 }
 
-/** @internal Validates parsed JSON, in which dates and big integers can only be strings or numbers. */
+/** @internal Validates parsed JSON, which has no types for dates, big integers, sets and maps. */
 export async function validateJson(schema: Schema, value: unknown): Promise<Validated> {
   const result = await validate(schema, value);
   if (!result.issues) return result;
@@ -63,6 +63,8 @@ function revive(root: {value: unknown}, issue: Issue & {expected?: unknown}): bo
   const expected = String(issue.expected).toLowerCase();
   if (expected === 'date' && isIsoDate(text)) parent[key] = new Date(text);
   if (expected === 'bigint' && /^-?\d{1,1000}$/.test(text)) parent[key] = BigInt(text);
+  if (expected === 'set' && Array.isArray(given)) parent[key] = new Set(given);
+  if (expected === 'map' && isRecord(given)) parent[key] = new Map(Object.entries(given));
   return parent[key] !== given;
 }
 

@@ -4,7 +4,7 @@ import {Backlog} from './backlog.js';
 import {Call, Input, Message, NORMAL_PRIORITY} from './call.js';
 import {checkedCallers, refusalBy} from './callers.js';
 import type {Connection} from './connection.js';
-import {HandlerError, SluiceError, refusalOf} from './error.js';
+import {HandlerError, SluiceError, refusalOf, textOf} from './error.js';
 import {Kind, MOST_PAYLOAD, type Frame} from './frames.js';
 import type {Gateways} from './gateways.js';
 import {HandlerTable} from './handlers.js';
@@ -281,8 +281,10 @@ export class Service {
   #failed(call: Call, first: Frame, {masksErrors}: Served, error: unknown): void {
     if (call.failure) return;
     this.reporter.count('handler_failed');
-    if (!(error instanceof HandlerError)) this.reporter.warn(`the handler of ${addressed(first)} has failed`, error);
-    call.refuse(refusalOf(masksErrors && !(error instanceof HandlerError) ? 'internal error' : error));
+    const isExpected = error instanceof HandlerError;
+    const detail = masksErrors ? `: ${textOf(error)}` : ''; // not every log shows the cause
+    if (!isExpected) this.reporter.warn(`the handler of ${addressed(first)} has failed${detail}`, error);
+    call.refuse(refusalOf(masksErrors && !isExpected ? 'internal error' : error));
   }
 
   #end(call: Call, served: Served): void {

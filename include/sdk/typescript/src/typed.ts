@@ -1,8 +1,9 @@
 // A function with schemas: decodes and validates its input, and validates what it returns or yields.
 import type {Input} from './call.js';
 import {HandlerError, textOf} from './error.js';
-import {partsOf} from './payload.js';
-import {describe, validate, validateJson, type Schema, type Validated} from './schema.js';
+import {memberNamesOf} from './json-schema.js';
+import {partsOf, withoutCollections} from './payload.js';
+import {describe, isRecord, validate, validateJson, type Schema, type Validated} from './schema.js';
 
 const BAD_REQUEST = 400;
 const decoder = new TextDecoder('utf-8', {fatal: true});
@@ -17,7 +18,7 @@ function textIn({data}: Input): string {
 }
 
 /** Callers send strings without quotes, so a payload that does not fit as JSON may still fit as text. */
-async function decode(schema: Schema, text: string): Promise<Validated> {
+async function decode(schema: Schema, text: string, parse: (value: unknown) => Promise<Validated>): Promise<Validated> {
   let value: unknown;
   try {
     value = text === '' ? {} : JSON.parse(text);
@@ -26,7 +27,7 @@ async function decode(schema: Schema, text: string): Promise<Validated> {
     const looksLikeJson = /^\s*[[{]/.test(text);
     return result.issues && looksLikeJson ? {issues: [{message: `malformed JSON: ${textOf(error)}`}]} : result;
   }
-  const result = await validateJson(schema, value);
+  const result = await parse(value);
   if (!result.issues || typeof value === 'string') return result;
   for (const other of text === '' ? [undefined, text] : [text]) {
     const retried = await validate(schema, other);
@@ -37,8 +38,12 @@ async function decode(schema: Schema, text: string): Promise<Validated> {
 
 /** @internal */
 export class TypedFunction {
-  constructor(readonly body: (input: unknown, message: Input) => unknown, readonly input?: Schema,
-              readonly output?: Schema) {}
+  #memberNames: string[] | undefined;
+  #hasWarnedOfInput = false;
+  #hasWarnedOfResult = false;
+
+  constructor(readonly body: (input: unknown, message: Input) => unknown, readonly warn: (text: string) => void,
+              readonly input?: Schema, readonly output?: Schema) {}
 
   get isGenerator(): boolean {
     return Object.prototype.toString.call(this.body).endsWith('GeneratorFunction]');
@@ -46,12 +51,27 @@ export class TypedFunction {
 
   /** Calls the function with the message's payload. */
   handle(message: Input): Promise<unknown> {
-    return this.#run(this.input && decode(this.input, textIn(message)), message);
+    const {input} = this;
+    return this.#run(input && decode(input, textIn(message), (value) => this.#parse(input, value)), message);
   }
 
   /** Calls the function with a value that has been parsed from JSON. */
   call(value: unknown, message: Input): Promise<unknown> {
-    return this.#run(this.input && validateJson(this.input, value), message);
+    return this.#run(this.input && this.#parse(this.input, value), message);
+  }
+
+  /** A payload of the wrong shape is valid if all fields are optional. A program may rely on that, so it only warns. */
+  async #parse(schema: Schema, value: unknown): Promise<Validated> {
+    const result = await validateJson(schema, value);
+    if (result.issues || this.#hasWarnedOfInput || !isRecord(value)) return result;
+    const given = Object.keys(value);
+    if (given.length === 0 || given.some((name) => Object.hasOwn(Object(result.value) as object, name))) return result;
+    const known = this.#memberNames ??= memberNamesOf(schema);
+    if (known.length === 0 || given.some((name) => known.includes(name))) return result;
+    this.#hasWarnedOfInput = true;
+    this.warn("runs with its defaults, because it knows none of the payload's members " +
+      `${JSON.stringify(given).slice(0, 200)}; it expects ${JSON.stringify(known)}`);
+    return result;
   }
 
   async #run(validation: Promise<Validated> | undefined, message: Input): Promise<unknown> {
@@ -59,17 +79,26 @@ export class TypedFunction {
     if (input?.issues) throw invalid(describe(input.issues));
     if (message.cancelled) return undefined;
     const result = await this.body(input?.value, message);
-    if (!this.output) return result;
+    if (!this.output && (!message.wantsReply || result instanceof Blob)) return result;
     const items = partsOf(result);
-    return items ? checkedItems(this.output, items) : checked(await validate(this.output, result));
+    return items ? this.#checkedItems(items) : this.#checked(result);
   }
-}
 
-function checked(result: Validated): unknown {
-  if (result.issues) throw new TypeError(`the result does not match the output schema: ${describe(result.issues)}`);
-  return result.value;
-}
+  async *#checkedItems(items: AsyncIterable<unknown> | Iterable<unknown>): AsyncGenerator {
+    for await (const item of items) yield this.#checked(item);
+  }
 
-async function* checkedItems(schema: Schema, items: AsyncIterable<unknown> | Iterable<unknown>): AsyncGenerator {
-  for await (const item of items) yield checked(await validate(schema, item));
+  async #checked(value: unknown): Promise<unknown> {
+    if (this.output) {
+      const result = await validate(this.output, value);
+      if (result.issues) throw new TypeError(`the result does not match the output schema: ${describe(result.issues)}`);
+      return withoutCollections(result.value);
+    }
+    // Contents that no schema declares may be private, so they are not sent.
+    if (!this.#hasWarnedOfResult && !Object.is(withoutCollections(value), value)) {
+      this.#hasWarnedOfResult = true;
+      this.warn('returned a Set or a Map, which is sent as {}; declare it in `output`, or convert it');
+    }
+    return value;
+  }
 }

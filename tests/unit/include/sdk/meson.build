@@ -74,6 +74,16 @@ if not get_option('agent-only') and get_option('b_sanitize') == 'none'
     suite: 'unit', timeout: 60)
   test('agent_python_app', python, args: ['-B', files('python_app_test.py'), meson.project_source_root()],
     suite: 'unit', timeout: 60)
+  test('agent_python_signatures', python,
+    args: ['-B', files('python_signatures_test.py'), meson.project_source_root()], suite: 'unit', timeout: 60)
+  # Debian 12 has Pydantic 1 and Debian 13 has Pydantic 2. Another interpreter in PATH can supply the second version.
+  python_in_path = find_program('python3')
+  if run_command(python_in_path, '-c', 'import pydantic_core', check: false).returncode() == 0
+    foreach part : ['app', 'signatures']
+      test('agent_pydantic2_' + part, python_in_path,
+        args: ['-B', files('python_' + part + '_test.py'), meson.project_source_root()], suite: 'unit', timeout: 60)
+    endforeach
+  endif
   test('agent_python_traces', python, args: ['-B', files('python_traces_test.py'), meson.project_source_root()],
     suite: 'unit', timeout: 300)
   test('agent_typescript', find_program('typescript.sh'), suite: 'unit', timeout: 600)  # the first run uses npm
