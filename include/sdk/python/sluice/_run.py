@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+import contextlib
 import importlib
 import logging
 import os
@@ -17,6 +18,7 @@ from types import ModuleType
 from ._agent import Agent
 from ._app import App
 from ._message import CLOSE_TIMEOUT_MS, Error, milliseconds
+from ._reload import Reloader
 
 _SIGNALS = (signal.SIGTERM, signal.SIGINT)
 
@@ -79,28 +81,42 @@ def _restore_signals_in_children() -> None:
     os.register_at_fork(before=block, after_in_parent=unblock, after_in_child=restore)
 
 
-async def _serve(app: App) -> None:
+async def _serve(app: App, reloader: Reloader | None) -> None:
     loop, task = asyncio.get_running_loop(), asyncio.current_task()
     agent: Agent | None = None
+
+    def end() -> None:
+        if agent is not None:
+            agent.drain()
+        elif task is not None:
+            task.cancel()
 
     def stop() -> None:
         for number in _SIGNALS:
             signal.signal(number, signal.SIG_DFL)
+        if reloader is not None:
+            reloader.is_cancelled = True
+        end()
         if agent is not None:
-            agent.drain()
             _say("draining; a second signal exits immediately")
-        elif task is not None:
-            task.cancel()
+
+    async def end_after_change() -> None:
+        if reloader is not None:
+            await reloader.watch()
+            _say(f"{reloader.changed[0]} has changed; restarting")
+            end()
 
     for number in _SIGNALS:
         try:
             loop.add_signal_handler(number, stop)
         except NotImplementedError:  # Event loops on Windows do not handle signals.
             signal.signal(number, lambda *_: loop.call_soon_threadsafe(stop))
+    watching = loop.create_task(end_after_change())
     async with app:
         agent = app.agent
         _say(f"serving {', '.join(app.capabilities)} as {agent.name}")
         await agent.run()
+        watching.cancel()
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -110,9 +126,30 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--file", help="the credentials file; default: that of the App, or else the environment")
     parser.add_argument("--drain-timeout", metavar="SECONDS", type=float,
                         help=f"how long calls may run after the signal; default: {CLOSE_TIMEOUT_MS // 1000}")
+    parser.add_argument("--reload", action="store_true",
+                        help="restart when a Python file below the current directory changes; for development")
     options = parser.parse_args(arguments)
     if options.drain_timeout is not None and not options.drain_timeout >= 0:
         parser.error("--drain-timeout must not be negative")
+    return _run_until_change(options) if options.reload else _run(options)
+
+
+def _run_until_change(options: argparse.Namespace) -> int:
+    """An application that fails is started again after the next edit."""
+    reloader = Reloader(os.path.dirname(options.target.partition(":")[0]))
+    try:
+        status = _run(options, reloader)
+    except (Exception, SystemExit):
+        traceback.print_exc()
+        status = 1
+    if status and not reloader.is_cancelled and not reloader.changed:
+        with contextlib.suppress(KeyboardInterrupt):
+            _say("waiting for a file to change")
+            reloader.wait()
+    return status
+
+
+def _run(options: argparse.Namespace, reloader: Reloader | None = None) -> int:
     try:
         app = _load(options.target)
         logging.basicConfig(format="%(name)s: %(message)s")  # This does nothing if the module has set up logging.
@@ -122,7 +159,7 @@ def main(arguments: Sequence[str]) -> int:
             app.options["close_timeout_ms"] = milliseconds(options.drain_timeout)
         if hasattr(os, "register_at_fork"):
             _restore_signals_in_children()
-        asyncio.run(_serve(app))
+        asyncio.run(_serve(app, reloader))
     except Error as error:
         _say(str(error))
         return 1

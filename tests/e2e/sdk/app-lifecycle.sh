@@ -1,0 +1,94 @@
+#!/usr/bin/env bash
+# The lifespan of an App in Python and TypeScript, and `sluice run --reload`, on a development router.
+sdk=$("$(dirname "$0")/../../../scripts/npm-modules" --sdk) # The scenario has no network later.
+# shellcheck source=tests/e2e/router.sh
+. "$(dirname "$0")/../router.sh"
+library=$(program libsluice-agent.so.0)
+start dev "$sluice" dev --dir "$work/dev"
+eval "$("$sluice" dev --dir "$work/dev" --env --timeout 60)"
+export PYTHONPATH=$source_root/include/sdk/python SLUICE_AGENT_LIBRARY=$library PYTHONUNBUFFERED=1
+export PYTHONPYCACHEPREFIX=$work/bytecode
+unset PYTHONDONTWRITEBYTECODE
+mkdir -p "$work/project/texts"
+cd "$work/project"
+ln -s "$sdk" node_modules
+mkfifo release
+
+echo 'WORD = "one"' >texts/words.py
+cat >shop.py <<'END'
+import contextlib, sluice
+from texts.words import WORD
+
+@contextlib.asynccontextmanager
+async def lifespan(app):
+    assert WORD, "no word"
+    print("event: opened")
+    yield
+    print("event: closed")
+
+app = sluice.App(lifespan=lifespan)
+app.serve("word")(lambda: WORD)
+
+@app.serve("held")
+def held() -> str:
+    print("event: called")
+    text = open("release").read()
+    print("event: returned")
+    return text
+END
+cat >shop.mjs <<'END'
+import {readFile} from 'node:fs/promises';
+import {App} from 'sluice-agent';
+const app = new App({async *lifespan() {
+  console.log('event: opened');
+  yield;
+  console.log('event: closed');
+}});
+app.serve('held', {}, () => {
+  console.log('event: called');
+  return readFile('release').finally(() => console.log('event: returned'));
+});
+await app.run(process.argv[2]);
+END
+
+events() { sed -n 's/^event: //p' "$work/$1.log" | xargs; }
+call() { "$sluice" ask "$1" --data '' --wait 60 --timeout 60; }
+hold() {
+  call @held >"$work/$1-caller.log" 2>&1 &
+  wait_for logged "$1" 'event: called'
+}
+check_lifespan() { # NAME COMMAND...
+  start "$@"
+  hold "$1"
+  kill "${pid_of[$1]}"
+  wait_for logged "$1" draining
+  echo finished >release
+  stop "$1" 0
+  is "$1: the lifespan ends after the last call" "$exit_status $(events "$1")" '0 opened called returned closed'
+  check "$1: a missing credentials file is an error" not to_log "$1-failed" "${@:2}" --file=absent
+  is "$1: the lifespan also ends after that error" "$(events "$1-failed")" 'opened closed'
+}
+to_log() { "${@:2}" >"$work/$1.log" 2>&1; }
+check_lifespan python /usr/bin/python3 -m sluice run shop:app
+check_lifespan typescript node shop.mjs
+
+start reloading /usr/bin/python3 -m sluice run shop:app --reload
+hold reloading
+echo 'WORD = "two"' >edited
+touch -d "@$(stat -c %Y texts/words.py)" edited # The cached bytecode still appears to be valid.
+mv edited texts/words.py
+wait_for logged reloading 'words.py has changed'
+echo finished >release
+check "a call in progress survives a reload" wait_for logged reloading-caller finished
+check "the changed module is imported again" wait_for prints two call @word
+is "each version has its own lifespan" "$(events reloading)" 'opened called returned closed opened'
+echo 'WORD = (' >texts/words.py
+check "a syntax error is shown" wait_for logged reloading SyntaxError
+echo 'WORD = ""' >texts/words.py
+check "a failed lifespan is shown" wait_for logged reloading 'AssertionError: no word'
+echo 'WORD = "three"' >texts/words.py
+check "the next edit starts the app again" wait_for prints three call @word
+stop reloading
+is "SIGTERM ends the runner" "$exit_status" 0
+stop dev
+finish
