@@ -9,6 +9,7 @@
 #   WAY                                  only these ways: c cxx python python-sync python-gateway typescript http
 #   CALLER:SERVER, or all-pairs          these pairs of ways
 #   sealed, clear                        each run in this form, or with both words in both
+#   app, agent                           Python and TypeScript serve only through App, or Agent, instead of in turns
 #   cluster                              callers on one router, and servers on two others
 #
 #   SLUICE_CONTRACT='11 typescript' scripts/test contract

@@ -15,7 +15,7 @@ import sys
 import traceback
 
 sys.path.insert(0, sys.argv[1])
-for module in "aiohttp", "in_python", "sluice", "sluice._gateway", "sluice._native":
+for module in "aiohttp", "in_python", "pydantic", "sluice", "sluice._gateway", "sluice._native":
     importlib.import_module(module)
 programs = {path.name: compile(path.read_text(), path, "exec") for path in pathlib.Path(sys.argv[1]).glob("*.py")}
 gc.freeze()

@@ -12,6 +12,7 @@ import traceback
 
 import rows  # noqa: F401
 import rows_callers  # noqa: F401
+import rows_declarations  # noqa: F401
 import rows_jobs  # noqa: F401
 import rows_records  # noqa: F401
 import rows_service  # noqa: F401
@@ -40,11 +41,11 @@ def check_table():
 
 
 def choose(words):
-    """Returns the runs, each a row, its pairs of ways, and a tenant."""
+    """Returns the runs, each a row, its pairs of ways, a tenant, and whether handlers are declared through App."""
     pairs = {f"{caller.name}:{server.name}": (caller, server)
              for caller, server in itertools.product(WAYS.values(), repeat=2) if server.serves}
     names = {row: {row.name, *map(str, row.sentences)} for row in ROWS}
-    if unknown := words - {"all-pairs", "cluster"}.union(FORMS, WAYS, pairs, *names.values()):
+    if unknown := words - {"all-pairs", "cluster", "app", "agent"}.union(FORMS, WAYS, pairs, *names.values()):
         sys.exit(f"no row, sentence or way: {' '.join(unknown)}\nthe rows: {' '.join(row.name for row in ROWS)}")
     ways = [way for name, way in WAYS.items() if name in words] or list(WAYS.values())
     chosen = [pair for name, pair in pairs.items() if name in words] or [
@@ -55,18 +56,21 @@ def choose(words):
     for row in sorted([row for row in ROWS if names[row] & words] or ROWS, key=lambda row: -row.lasts_s):
         taken = [pair for pair in chosen if row.takes(*pair)]
         if row.together:
-            runs += [(row, taken, SEALED)] if taken else []
+            runs += [(row, taken, SEALED, "app" in words)] if taken else []
             continue
         for pair in taken:
             turn = ROWS.index(row) + sum(list(WAYS).index(way.name) for way in pair) + (pair[0] is C)
             tenants = [row.tenant] if row.tenant else forms or [(SEALED, CLEAR)[turn % 2]]
-            runs += [(row, [pair], tenant) for tenant in tenants]
+            # Of Python's two ways, one uses App in each row. This alternates half as often as the tenant does.
+            has_turn = (ROWS.index(row) // 2 + pair[1].at_gateway) % 2 == 1
+            uses_app = pair[1].has_app and ("app" in words or "agent" not in words and has_turn)
+            runs += [(row, [pair], tenant, uses_app) for tenant in tenants]
     return runs
 
 
-async def run(world, places, row, pairs, tenant):
+async def run(world, places, row, pairs, tenant, uses_app):
     async with places:
-        scene, faults = Scene(world, pairs, tenant), []
+        scene, faults = Scene(world, pairs, tenant, uses_app), []
         with scene.cleanup:
             try:
                 await row.run(scene)
@@ -78,6 +82,7 @@ async def run(world, places, row, pairs, tenant):
                           *(line[:200] for line in scene.transcript[-12:])]
         who = "all ways" if row.together else f"{pairs[0][0].name}:{pairs[0][1].name}"
         who += "" if row.together else ":sealed" if tenant == SEALED else ":clear"
+        who += ":app" * uses_app
         if faults:
             (world.work / f"{row.name}-{who}.txt").write_text("\n".join(scene.transcript) + "\n")
         verdict(f"{row.name} {who} ({', '.join(map(str, row.sentences))})", faults)

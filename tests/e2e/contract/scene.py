@@ -27,7 +27,8 @@ class Said(dict):
 
 
 class Scene:
-    def __init__(self, world, pairs, tenant):
+    def __init__(self, world, pairs, tenant, uses_app=False):
+        self.uses_app = uses_app
         self.world = world
         self.pairs = pairs
         self.tenant = tenant
@@ -100,6 +101,7 @@ class Scene:
             agent.routers = await agent.line.lay(way)
         agent.set_pass(pass_ or self.usual_pass)
         given = {"file": agent.file} if by_file else {"pass": agent.pass_, "routers": agent.routers}
+        options.setdefault("app", self.uses_app and way.has_app)
         (await agent.start(**given, threads=threads, **options)).has(what="opened")
         return agent
 

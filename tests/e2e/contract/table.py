@@ -21,6 +21,7 @@ class Row:
     together: bool = False  # one run has all pairs of ways
     alone: bool = False    # It disturbs the router, so it runs after all others.
     tenant: int = 0        # if it needs a certain one
+    needs_app: bool = False  # It tests an option of App.
 
     @property
     def name(self):
@@ -28,7 +29,7 @@ class Row:
 
     def takes(self, caller, server):
         return (self.only_caller in ("", caller.name) and caller.name not in self.no_caller and
-                server.name not in self.no_server)
+                server.name not in self.no_server and (server.has_app or not self.needs_app))
 
 
 def row(*sentences, **options):

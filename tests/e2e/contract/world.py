@@ -22,6 +22,7 @@ class Way:
     term: str  # an expression for how the contract's exceptions name it
     at_gateway: bool = False
     serves: bool = True
+    has_app: bool = False
 
     def endpoint(self, router):
         """Of the router with this index, or of its gateway."""
@@ -35,10 +36,10 @@ class Way:
 WAYS = {way.name: way for way in (
     Way("c", "in_c", r"\bC\b(?!\+)"),
     Way("cxx", "in_cxx", r"C\+\+"),
-    Way("python", "with_asyncio.py", "with asyncio"),
+    Way("python", "with_asyncio.py", "with asyncio", has_app=True),
     Way("python-sync", "without_asyncio.py", r"sluice\.sync"),
-    Way("python-gateway", "with_asyncio.py", r"\bclient", at_gateway=True),
-    Way("typescript", "in_node.mjs", r"\bclient|TypeScript", at_gateway=True),
+    Way("python-gateway", "with_asyncio.py", r"\bclient", at_gateway=True, has_app=True),
+    Way("typescript", "in_node.mjs", r"\bclient|TypeScript", at_gateway=True, has_app=True),
     Way("http", "by_http.py", "HTTP", at_gateway=True, serves=False),
 )}
 C = WAYS["c"]

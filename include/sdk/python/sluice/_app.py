@@ -96,6 +96,7 @@ class App:
 
     def _add_handlers(self, agent: Any) -> None:
         """Annotations are evaluated only now, so that they can name classes that are defined after the function."""
+        first_revision = agent._handlers.revision
         agent._handlers.masks_errors = self._masks_errors
         servers: dict[str, ToolServer] = {}
         for capability, declared in self._declared.items():
@@ -110,8 +111,8 @@ class App:
                 function = innermost(declared.function).__name__
                 raise Error(f"cannot serve '{capability}' with {function}(): {error}") from error
             check_capability(capability)
-            agent._handlers.add(Handler(capability, service.answer, checked_parallel(declared.parallel), False,
-                                        declared.callers, declared.revision, origin=declared.function))
+            agent._add(Handler(capability, service.answer, checked_parallel(declared.parallel), False,
+                               declared.callers, first_revision + declared.revision, origin=declared.function))
         for name, server in servers.items():
             agent.serve(f"mcp/{name}", sys.maxsize)(server.answer)  # Each tool has its own limit.
 

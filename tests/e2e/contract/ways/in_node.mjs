@@ -3,11 +3,13 @@ import {once} from 'node:events';
 import {writeSync} from 'node:fs';
 import process from 'node:process';
 import {createInterface} from 'node:readline';
-import {HandlerError, connect} from 'sluice-agent';
+import {App, HandlerError, connect} from 'sluice-agent';
 
 const cancellers = new Map(); // by the id of the call
 const jobs = new Map();
 let agent;
+let usesApp;
+let app;
 
 function parse(line) {
   const [what, ...fields] = line.replaceAll('\v', '\n').split('\t');
@@ -84,7 +86,7 @@ async function follow(order) {
 
 async function* inParts(message) {
   const {text, sender, capability, type, priority, wantsReply, timeLeftMs, signal} = message;
-  const [job] = text.split(' ');
+  const [job] = /(?<=")[a-z]+-tool-\d+/.exec(text) ?? text.split(' ');
   say('begun', {job, text, sender, capability, type, priority, wants_reply: wantsReply, caller: callerOf(message),
     attempt: message.job && `${message.job.id} ${message.job.attempt}`,
     time_left: timeLeftMs === undefined ? undefined : Math.floor(timeLeftMs), ...contextOf(message)});
@@ -115,6 +117,15 @@ async function whole(message) {
 const report = (order, promise) =>
   promise.then(() => sayMessage('done', order), (error) => sayError('failed', order, error));
 
+const typed = new Map([whole, inParts].map((handler) => [handler, (_, message) => handler(message)]));
+
+async function declareInApp(order, handler, options) {
+  const declaring = app ?? new App({maskErrors: 'mask_errors' in order});
+  declaring.serve(order.capability, {...options, tool: 'tool' in order}, handler);
+  app = order.more && declaring;
+  if (!order.more) await declaring.attach(agent);
+}
+
 const actions = {
   call,
   durable: (order) => reportFields(order, durable(order)),
@@ -128,13 +139,17 @@ const actions = {
   cancel: ({id}) => cancellers.get(id).abort(),
   drain: () => agent.drain(),
   serve(order) {
-    const handler = order.parts ? inParts : whole;
+    const isInApp = usesApp && order.capability;
+    const plain = order.parts ? inParts : whole;
+    const handler = isInApp ? typed.get(plain) : plain;
     const given = [order.shared ? handler : handler.bind(),
       {...numbers(order, {parallel: 'parallel'}), callers: order.callers?.split(',')}];
-    report(order, order.capability ? agent.serve(order.capability, ...given) : agent.serve(...given));
+    if (isInApp) report(order, declareInApp(order, ...given));
+    else report(order, order.capability ? agent.serve(order.capability, ...given) : agent.serve(...given));
   },
   async open(order) {
     const {file, pass, routers} = order;
+    usesApp = order.app;
     try {
       agent = await connect({file, pass, routers, ...numbers(order, {max_waiting: 'maxWaiting'}), openTimeoutMs: 60_000,
         onWarning: (text) => say('warning', {text})});

@@ -7,10 +7,12 @@ import re
 import sluice
 from lines import TIMES, say
 
+_decorators = []
+
 
 class Warnings(logging.Handler):
     def emit(self, record):
-        say("warning", text=record.getMessage())
+        say("warning", text=record.getMessage() + (f": {record.exc_info[1]}" if record.exc_info else ""))
 
 
 def arguments_of_agent(order):
@@ -29,7 +31,15 @@ def options_of_call(order):
 
 def options_of_handler(order):
     return {**({"parallel": int(order["parallel"])} if "parallel" in order else {}),
-            **({"callers": order["callers"].split(",")} if "callers" in order else {})}
+            **({"callers": order["callers"].split(",")} if "callers" in order else {}),
+            **({"tool": True} if "tool" in order else {})}
+
+
+def declare(owner, order, handler):
+    """Python evaluates stacked decorators from the top, and then applies them from the bottom."""
+    _decorators.append(owner.serve(order.get("capability"), **options_of_handler(order)))
+    while _decorators and "stacked" not in order:
+        _decorators.pop()(handler)
 
 
 def caller_of(message):
@@ -90,7 +100,7 @@ def say_about(order, agent):
 
 
 def job_of(message):
-    return message.text.split()[0]
+    return (re.findall(r'"([a-z]+-tool-\d+)"', message.text) or message.text.split())[0]
 
 
 def say_begun(message):

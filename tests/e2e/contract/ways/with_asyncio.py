@@ -11,7 +11,8 @@ from lines import orders, say
 
 
 class Program:
-    def __init__(self, agent):
+    def __init__(self, agent, uses_app):
+        self.uses_app, self.app = uses_app, None
         self.agent = agent
         self.tasks = {}  # by the id of their order
         self.jobs = collections.defaultdict(asyncio.Queue)
@@ -58,7 +59,7 @@ class Program:
             raise
         yield order["text"]
 
-    async def whole(self, message):
+    async def whole(self, message: sluice.Message):
         return "".join([part async for part in self.in_parts(message)])
 
     async def follow(self, order):
@@ -77,8 +78,19 @@ class Program:
         if "shared" not in order:
             handler = functools.partial(handler)
         with shared.reported(order):
-            self.agent.serve(order.get("capability"), **shared.options_of_handler(order))(handler)
+            if self.uses_app and "capability" in order:
+                self.declare_in_app(order, handler)
+            else:
+                shared.declare(self.agent, order, handler)
             await self.agent.ready()
+
+    def declare_in_app(self, order, handler):
+        """The rows add handlers to an open agent, for which App has no public method."""
+        self.app = self.app or sluice.App(mask_errors="mask_errors" in order)
+        shared.declare(self.app, order, handler)
+        if "more" not in order:
+            app, self.app = self.app, None
+            app._add_handlers(self.agent)
 
     async def durable(self, order):
         with shared.reported(order) as fields:
@@ -122,9 +134,10 @@ class Program:
 
 async def main():
     given = orders()
+    first = await given.__anext__()
     try:
-        async with sluice.Agent(**shared.arguments_of_agent(await given.__anext__())) as agent:
-            program = Program(agent)
+        async with sluice.Agent(**shared.arguments_of_agent(first)) as agent:
+            program = Program(agent, "app" in first)
             program.tasks["run"] = asyncio.create_task(program.run())
             say("opened")
             async for order in given:

@@ -89,7 +89,7 @@ class Program:
         if "shared" not in order:
             handler = functools.partial(handler)
         with shared.reported(order):
-            self.agent.serve(order.get("capability"), **shared.options_of_handler(order))(handler)
+            shared.declare(self.agent, order, handler)
 
     def durable(self, order):
         with shared.reported(order) as fields:
