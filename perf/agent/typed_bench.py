@@ -53,10 +53,12 @@ async def serve(app: Any) -> None:
     async with app:
         app.agent.serve("untyped/async")(untyped_async)
         app.agent.serve("untyped/thread", thread=True)(untyped)
+        app.agent.serve("cpu")(lambda _: time.process_time())
         await app.agent.run()
 
 
-async def rate(agent: Any, to: str, seconds: float) -> float:
+async def rate(agent: Any, to: str, seconds: float) -> tuple[float, float]:
+    """Returns the requests per second, and per second of the server's CPU time, which other load affects less."""
     async def call() -> int:
         count = 0
         while count == 0 or time.monotonic() < began + seconds:
@@ -66,8 +68,10 @@ async def rate(agent: Any, to: str, seconds: float) -> float:
 
     order = {"item": "tea", "count": 2, "unit_price": 4}
     await agent.request(to, order, 60, wait=60)
+    cpu_before = (await agent.request("@cpu", "", 60, wait=60)).json()
     began = time.monotonic()
-    return sum(await asyncio.gather(*(call() for _ in range(IN_FLIGHT)))) / (time.monotonic() - began)
+    total = sum(await asyncio.gather(*(call() for _ in range(IN_FLIGHT))))
+    return total / (time.monotonic() - began), total / ((await agent.request("@cpu", "", 60)).json() - cpu_before)
 
 
 def report(name: str, unit: str, handler: str, values: list[float]) -> None:
@@ -81,9 +85,10 @@ async def measure(agent: Any, runs: int, seconds: float) -> None:
         for handler in "async", "thread":
             pairs = [(await rate(agent, f"@typed/{handler}", seconds),
                       await rate(agent, f"@untyped/{handler}", seconds)) for _ in range(1 + runs)][1:]
-            report("typed", "requests/s", handler, [pair[0] for pair in pairs])
-            report("untyped", "requests/s", handler, [pair[1] for pair in pairs])
-            report("typed_to_untyped", "ratio", handler, [pair[0] / pair[1] for pair in pairs])
+            report("typed", "requests/s", handler, [pair[0][0] for pair in pairs])
+            report("untyped", "requests/s", handler, [pair[1][0] for pair in pairs])
+            report("typed_to_untyped", "ratio", handler, [pair[0][0] / pair[1][0] for pair in pairs])
+            report("typed_to_untyped_by_cpu", "ratio", handler, [pair[0][1] / pair[1][1] for pair in pairs])
 
 
 def main() -> None:
