@@ -24,7 +24,7 @@ from ._models import Adapter, PydanticMissing, adapter_for, field_annotations, i
 _NONE = type(None)
 _COLLECTIONS = (list, tuple, set, frozenset, collections.deque)
 _UNIONS = (typing.Union, getattr(types, "UnionType", typing.Union))
-_JSON_TYPES: dict[Any, tuple[type, ...]] = {str: (str,), int: (int,), float: (float, int), bool: (bool,), _NONE: (_NONE,)}
+_JSON_TYPES: dict[Any, tuple[type, ...]] = {float: (float, int), **{one: (one,) for one in (str, int, bool, _NONE)}}
 # With this metadata, the program itself decides what is sent.
 _CUSTOM = {"SerializeAsAny", "PlainSerializer", "WrapSerializer"}
 
@@ -72,7 +72,7 @@ class _Leaf(Shape):
     def distance(self, value: Any) -> float:
         if isinstance(value, self._types) or self._class is typing.Literal and value in self._annotation.__args__:
             return 0
-        if self._types and self._class in _JSON_TYPES:  # Pydantic would accept "3" as an integer, but it would be sent as a string.
+        if self._types and self._class in _JSON_TYPES:  # Pydantic would accept the string "3" as an integer.
             return math.inf
         try:
             with contextlib.suppress(PydanticMissing):

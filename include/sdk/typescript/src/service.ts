@@ -109,7 +109,8 @@ export class Service {
       this.#resume(before);
       return this.#offers.repeat();
     }
-    this.#served.set(capability, {handler, router, parallel, parts, callers, masksErrors, running: 0, queue: new Map()});
+    this.#served.set(capability,
+      {handler, router, parallel, parts, callers, masksErrors, running: 0, queue: new Map()});
     return new Promise((resolve, reject) => this.#offers.add(capability, (error) => {
       if (!error) return resolve();
       this.#served.delete(capability);

@@ -10,14 +10,16 @@ import {it, open, text} from './typescript_peer.mjs';
 
 const User = z.object({name: z.string()});
 const NAMES = {z, User, Team: z.object({users: z.array(User)}), Selection: z.object({owner: z.string().default('all')}),
-  Level: z.object({units: z.int().min(0).default(0)}), stored: {name: 'a', hash: 'h'}};
+  Level: z.object({units: z.int().min(0).default(0)}), Sets: z.map(z.string(), z.set(z.int())),
+  stored: {name: 'a', hash: 'h'}};
 
 function* rows() {
   let declaration;
   for (const line of readFileSync(`${process.argv[2]}/signatures.tsv`, 'utf8').match(/^[(\t].*/gm)) {
     const [python, second, payload, usual] = line.split('\t');
+    const expected = /\ttypescript=([^\t]*)/.exec(line)?.[1] ?? usual;
     if (python) declaration = second;
-    else if (declaration !== '-') yield [declaration, second, payload, /\ttypescript=([^\t]*)/.exec(line)?.[1] ?? usual];
+    else if (declaration !== '-') yield [declaration, second, payload, expected];
   }
 }
 
@@ -42,7 +44,8 @@ for (const [declaration, kind, payload, expected] of rows()) {
     const attached = app.attach(agent);
     while (!(await peer.confirm()).capabilities.includes(capability));
     await attached;
-    ask(2, tool ? `{"id":1,"method":"tools/call","params":{"name":"f","arguments":${payload}}}` : payload, {capability});
+    const toolCall = `{"id":1,"method":"tools/call","params":{"name":"f","arguments":${payload}}}`;
+    ask(2, tool ? toolCall : payload, {capability});
     const [outcome, word = outcome === 'fails' && 'has failed'] = expected.split(' warns ');
     assert.equal(await outcomeAt(peer, tool), outcome);
     assert.deepEqual(warnings.map((line) => line.includes(word)), word ? [true] : [], String(warnings));
