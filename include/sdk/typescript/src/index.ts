@@ -7,7 +7,7 @@ import {SluiceError} from './error.js';
 import type {Options, Platform} from './options.js';
 
 export {Agent} from './agent.js';
-export type {FunctionOptions, TypedHandler} from './app.js';
+export type {AppOptions, FunctionOptions, TypedHandler} from './app.js';
 export type {Source} from './arguments.js';
 export type {CallOptions, PostOptions} from './asking.js';
 export {Input, Message} from './call.js';
@@ -20,6 +20,7 @@ export type {Payload} from './payload.js';
 export type {Schema} from './schema.js';
 export type {Recipients, RecordOptions, SelectorOptions, WantOptions} from './selectors.js';
 export type {Handler, ServeOptions} from './service.js';
+export {reportProgress} from './tool-progress.js';
 export type {ToolOptions} from './tool.js';
 export type {Telemetry} from './traces.js';
 

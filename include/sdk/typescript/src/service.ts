@@ -4,7 +4,7 @@ import {Backlog} from './backlog.js';
 import {Call, Input, Message, NORMAL_PRIORITY} from './call.js';
 import {checkedCallers, refusalBy} from './callers.js';
 import type {Connection} from './connection.js';
-import {HandlerError, SluiceError, refusalOf} from './error.js';
+import {HandlerError, SluiceError, refusalOf, textOf} from './error.js';
 import {Kind, MOST_PAYLOAD, type Frame} from './frames.js';
 import type {Gateways} from './gateways.js';
 import {HandlerTable} from './handlers.js';
@@ -23,10 +23,14 @@ export type Handler = (message: Input) => Payload;
 export interface Route {
   capability: string;
   handler: Handler;
+  /** The handler sets this for its span if its reply describes a failure. */
+  failure?: {error: unknown};
 }
 
 /** @internal */
 export const ROUTER = Symbol.for('sluice.router');
+/** @internal */
+export const MASKS_ERRORS = Symbol.for('sluice.masksErrors');
 
 export interface ServeOptions {
   /** For how many messages the handler runs at a time; while it does, other members are preferred. Default: 100. */
@@ -41,12 +45,15 @@ export interface ServeOptions {
   callers?: readonly string[];
   /** @internal Diverts some messages to another of the agent's capabilities. */
   [ROUTER]?: (message: Message) => Route | undefined;
+  /** @internal Only the text of a HandlerError reaches the caller. */
+  [MASKS_ERRORS]?: boolean;
 }
 
 interface Served extends Terms {
   handler: Handler;
   router: ServeOptions[typeof ROUTER];
   parts: boolean;
+  masksErrors: boolean;
   running: number;
   /** Calls that wait for a place, and what begins each. */
   queue: Map<Call, () => void>;
@@ -92,7 +99,7 @@ export class Service {
       throw new SluiceError("the options of serve() must be an object, such as {callers: ['acme/prod/web']}");
     }
     this.reporter.checkOptions('serve()', options);
-    const {parallel = 100, parts = false, [ROUTER]: router} = options;
+    const {parallel = 100, parts = false, [ROUTER]: router, [MASKS_ERRORS]: masksErrors = false} = options;
     const callers = checkedCallers(options.callers);
     if (typeof handler !== 'function' || !(parallel >= 1)) {
       throw new SluiceError('serve() needs a function as handler, and `parallel` of at least 1');
@@ -100,11 +107,12 @@ export class Service {
     this.hasHandlers = true;
     const before = this.#served.get(capability);
     if (before) { // it is offered already, or will be
-      this.#served.set(capability, Object.assign(before, {handler, router, parallel, parts, callers}));
+      this.#served.set(capability, Object.assign(before, {handler, router, parallel, parts, callers, masksErrors}));
       this.#resume(before);
       return this.#offers.repeat();
     }
-    this.#served.set(capability, {handler, router, parallel, parts, callers, running: 0, queue: new Map()});
+    this.#served.set(capability,
+      {handler, router, parallel, parts, callers, masksErrors, running: 0, queue: new Map()});
     return new Promise((resolve, reject) => this.#offers.add(capability, (error) => {
       if (!error) return resolve();
       this.#served.delete(capability);
@@ -258,25 +266,28 @@ export class Service {
     const input = new Input(data, call);
     if (first.fields.job) call.job = this.jobs.attemptOf(input, first.fields.job);
     call.context = input.traceparent ? {traceparent: input.traceparent, tracestate: input.tracestate} : undefined;
-    const run = () => spans ? answerInSpan(spans, handler, input, call) : answer(handler, input, call);
+    const run = () => spans ? answerInSpan(spans, handler, input, call, route) : answer(handler, input, call);
     served.running++;
     call.isRunning = true;
     try {
       const running = context ? context.run(call, run) : run();
       if (running) {
-        return void running.catch((error) => this.#failed(call, first, error)).then(() => this.#end(call, served));
+        return void running.catch((error) => this.#failed(call, first, served, error))
+          .then(() => this.#end(call, served));
       }
     } catch (error) {
-      this.#failed(call, first, error);
+      this.#failed(call, first, served, error);
     }
     this.#end(call, served);
   }
 
-  #failed(call: Call, first: Frame, error: unknown): void {
+  #failed(call: Call, first: Frame, {masksErrors}: Served, error: unknown): void {
     if (call.failure) return;
     this.reporter.count('handler_failed');
-    if (!(error instanceof HandlerError)) this.reporter.warn(`the handler of ${addressed(first)} has failed`, error);
-    call.refuse(refusalOf(error));
+    const isExpected = error instanceof HandlerError;
+    const detail = masksErrors ? `: ${textOf(error)}` : ''; // not every log shows the cause
+    if (!isExpected) this.reporter.warn(`the handler of ${addressed(first)} has failed${detail}`, error);
+    call.refuse(refusalOf(masksErrors && !isExpected ? 'internal error' : error));
   }
 
   #end(call: Call, served: Served): void {
@@ -305,8 +316,8 @@ export function answer(handler: Handler, input: Input, call: Call): Promise<void
   return Promise.resolve(result).then((value) => reply(value, input, call));
 }
 
-async function answerInSpan(spans: Spans, handler: Handler, input: Input, call: Call): Promise<void> {
-  const step = spans.processing(input.capability, input.sender, input.wantsReply, call.context);
+async function answerInSpan(spans: Spans, handler: Handler, input: Input, call: Call, route?: Route): Promise<void> {
+  const step = spans.processing(route?.capability ?? input.capability, input.sender, input.wantsReply, call.context);
   call.context = step.context;
   try {
     await spans.within(step, () => answer(handler, input, call));
@@ -314,7 +325,7 @@ async function answerInSpan(spans: Spans, handler: Handler, input: Input, call: 
     step.endHandler(call.failure, input.timeLeftMs, {error});
     throw error;
   }
-  step.endHandler(call.failure, input.timeLeftMs);
+  step.endHandler(call.failure, input.timeLeftMs, route?.failure);
 }
 
 function reply(result: Payload, input: Input, call: Call): Promise<void> | undefined {
