@@ -68,6 +68,7 @@ check_lifespan() { # NAME COMMAND...
   check "$1: a missing credentials file is an error" not to_log "$1-failed" "${@:2}" --file=absent
   is "$1: the lifespan also ends after that error" "$(events "$1-failed")" 'opened closed'
 }
+# shellcheck disable=SC2317  # check calls it.
 to_log() { "${@:2}" >"$work/$1.log" 2>&1; }
 check_lifespan python /usr/bin/python3 -m sluice run shop:app
 check_lifespan typescript node shop.mjs
