@@ -24,7 +24,8 @@ from ._models import Adapter, PydanticMissing, adapter_for, field_annotations, i
 _NONE = type(None)
 _COLLECTIONS = (list, tuple, set, frozenset, collections.deque)
 _UNIONS = (typing.Union, getattr(types, "UnionType", typing.Union))
-_JSON_TYPES: dict[Any, tuple[type, ...]] = {float: (float, int), **{one: (one,) for one in (str, int, bool, _NONE)}}
+_JSON_TYPES: dict[Any, tuple[type, ...]] = {str: (str,), int: (int,), float: (float, int), bool: (bool,),
+                                            _NONE: (_NONE,)}
 # With this metadata, the program itself decides what is sent.
 _CUSTOM = {"SerializeAsAny", "PlainSerializer", "WrapSerializer"}
 
