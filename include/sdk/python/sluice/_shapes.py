@@ -21,7 +21,7 @@ from typing import Any
 
 from ._models import Adapter, PydanticMissing, adapter_for, field_annotations, is_model, model_fields
 
-_NONE = type(None)
+_NONE: type = type(None)
 _COLLECTIONS = (list, tuple, set, frozenset, collections.deque)
 _UNIONS = (typing.Union, getattr(types, "UnionType", typing.Union))
 _JSON_TYPES: dict[Any, tuple[type, ...]] = {str: (str,), int: (int,), float: (float, int), bool: (bool,),
