@@ -9,13 +9,15 @@
 
 #include "controlplane/registry/capabilities.hpp"
 #include "controlplane/registry/name_arena.hpp"
+#include "sluice/agent/capability_list.hpp"
 #include "sluice/base/ids.hpp"
 #include "sluice/base/result.hpp"
 #include "sluice/wire/inet.hpp"
 
 namespace sluice::controlplane {
 
-inline constexpr std::size_t kMaxCapabilitiesPerAgent = 32;
+// An agent that has reached the limit can still be marked as draining.
+inline constexpr std::size_t kMaxCapabilitiesPerAgent = agent::kMaxCapabilities + 1;
 
 // How the registry learned of an agent.
 enum class AgentKind : std::uint8_t {

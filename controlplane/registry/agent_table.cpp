@@ -93,8 +93,11 @@ bool is_draining(const AgentTable& agents, std::uint32_t slot) {
 bool AgentTable::has_capabilities(std::uint32_t slot, std::span<const std::string> names) const {
   const auto set = capabilities_.set(agents_[slot].capabilities);
   if (set.size() != names.size()) return false;
+  const bool is_sorted = std::ranges::is_sorted(names);  // Long lists are sorted.
   return std::ranges::all_of(set, [&](std::uint32_t capability) {
-    return std::ranges::find(names, capabilities_.at(capability).name) != names.end();
+    const std::string& name = capabilities_.at(capability).name;
+    return is_sorted ? std::ranges::binary_search(names, name)
+                     : std::ranges::find(names, name) != names.end();
   });
 }
 

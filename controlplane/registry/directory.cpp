@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "sluice/base/names.hpp"
+#include "sluice/base/traits.hpp"
 
 namespace sluice::controlplane {
 
@@ -21,6 +22,15 @@ std::unexpected<Error> refuse(const Agent& held, ClaimSource next) {
   return fail(ErrorCode::kAlreadyExists, agent + " is registered under another tenant");
 }
 
+Status check_list_size(std::span<const std::string> names) {
+  std::size_t bytes = 0;
+  for (const std::string& name : names)
+    bytes += name.size();
+  if (std::ranges::find(names, kDrainingName) == names.end())
+    return agent::check_capability_limits(names.size(), bytes);
+  return agent::check_capability_limits(names.size() - 1, bytes - kDrainingName.size());
+}
+
 }  // namespace
 
 Status check_spec(const Id& id, std::string_view name, std::span<const std::string> capabilities) {
@@ -33,9 +43,7 @@ Status check_spec(const Id& id, std::string_view name, std::span<const std::stri
           "agent id " + to_string(id) + " does not match the name '" + std::string(name) + "'");
     }
   }
-  if (capabilities.size() > kMaxCapabilitiesPerAgent) {
-    return fail(ErrorCode::kInvalidArgument, "an agent can have at most 32 capabilities");
-  }
+  if (auto ok = check_list_size(capabilities); !ok) return ok;
   for (const auto& capability : capabilities) {
     if (auto ok = check_capability_name(capability); !ok) return ok;
   }
@@ -178,16 +186,10 @@ void Directory::set_waits(std::uint32_t slot, bool waits) {
 Result<bool> Directory::set_capability(std::uint32_t slot, const std::string& name, bool offered) {
   const Agent& agent = table_.at(slot);
   auto names = table_.capabilities().names_of(agent.capabilities);
-  if (offered) {
-    names.push_back(name);
-  } else {
-    std::erase(names, name);
-  }
-  if (names.size() > kMaxCapabilitiesPerAgent) {
-    return fail(ErrorCode::kExhausted, "agent " + to_string(agent.id) + " has " +
-                                           std::to_string(kMaxCapabilitiesPerAgent) +
-                                           " capabilities and has reached the limit");
-  }
+  std::erase(names, name);
+  if (offered) names.push_back(name);
+  if (auto ok = check_list_size(names); !ok)
+    return fail(ErrorCode::kExhausted, ok.error().message());
   const bool changed = set_capabilities(slot, names);
   if (changed && !agent.is_configured()) record_changed(agent.id, agent.tenant);
   return changed;

@@ -195,6 +195,7 @@ InBand::Outcome InBand::refuse(const Request& request, int status, const std::st
     reply.set_accepted_ns(accepted_ns);
     reply.set_leaving(is_out_of_service());
     reply.set_knows_passes(status == agent::BAD_TOKEN);
+    reply.set_knows_long_lists(status == agent::BAD_REQUEST);
     outcome.reply = reply_to(request, MessageType::kRegisterReply, reply.SerializeAsString());
   }
   outcome.warn = true;
@@ -211,10 +212,19 @@ InBand::Outcome InBand::do_register(const Request& request) {
   thread_local std::string reply_bytes;
   thread_local agent::Register body;
   thread_local agent::RegisterReply reply;
-  if (!request.read_body(body)) {
+  if (!request.read_body(body) ||
+      (body.has_long_list() && body.long_list().digest().size() != sizeof(Id))) {
     return refuse(request, agent::BAD_REQUEST, "the request body is not a valid registration");
   }
+  const agent::LongList& list = body.long_list();
+  if (!list.part().empty()) {
+    ++counters_.accepted;
+    lists_.add(request.who(), list.digest(), list.offset(), list.part());
+    return {};
+  }
   std::vector<std::string> capabilities(body.capabilities().begin(), body.capabilities().end());
+  auto listed = body.has_long_list() ? lists_.find(request.who(), list.digest()) : std::nullopt;
+  if (listed) capabilities.swap(*listed);
   if (const auto denied = credentials_.check_register(request.proof, request.envelope.source,
                                                       body.name(), capabilities, body.seals())) {
     return refuse(request, *denied);
@@ -223,6 +233,7 @@ InBand::Outcome InBand::do_register(const Request& request) {
     return refuse(request, agent::UNAVAILABLE,
                   "this router is leaving the cluster; register with another router");
   }
+  if (body.has_long_list() && !listed) return request_list(request, list.digest());
   // Standby registrations have no purpose without a cluster: there is no other router whose agents
   // this one could take over.
   const bool standby = body.standby() && others_ != nullptr;
@@ -235,19 +246,7 @@ InBand::Outcome InBand::do_register(const Request& request) {
       !follow_pass(*selectors_, credentials_, request.envelope.source, request.proof)) {
     return {};
   }
-  // An agent that an operator is draining is unaware of this, and its request must not end the
-  // draining.
-  const Id replica = replica_id(request.envelope.source, body.name());
-  auto held = registry_.agents().find(request.envelope.source);
-  if (held == kNoIndex && replica != request.envelope.source)
-    held = registry_.agents().find(replica);
-  const bool is_drained =
-      held != kNoIndex
-          ? is_draining(registry_.agents(), held)
-          : others_ != nullptr && others_->is_drained(replica, request.envelope.tenant.get());
-  if (is_drained && std::ranges::find(capabilities, kDrainingName) == capabilities.end()) {
-    capabilities.emplace_back(kDrainingName);
-  }
+  keep_draining(request, body.name(), capabilities);
   const std::uint32_t ticket_s =
       renewals_ != nullptr ? renewals_->ticket_s(request.envelope, request.marks) : 0;
   const std::uint16_t tenant = request.envelope.tenant.get();
@@ -269,6 +268,7 @@ InBand::Outcome InBand::do_register(const Request& request) {
        .seal_terms = renewals_ != nullptr ? renewals_->seal_terms(tenant) : std::uint8_t{0}},
       request.now);
   if (!granted) return refuse(request, granted.error());
+  lists_.close(request.who());
   if (body.moving() && is_leaving()) others_->expect_move(request.envelope.source);
 
   reply.Clear();
@@ -321,6 +321,38 @@ InBand::Outcome InBand::do_register(const Request& request) {
   }
   describe(request, body.name(), standby, *granted, outcome);
   return outcome;
+}
+
+InBand::Outcome InBand::request_list(const Request& request, const std::string& digest) {
+  const auto offset = lists_.open(request.who(), digest, request.now.monotonic_ns);
+  if (!offset) {
+    ++counters_.rate_limited;
+    return {};
+  }
+  ++counters_.accepted;
+  agent::RegisterReply reply;
+  reply.set_status(agent::NOT_READY);
+  reply.set_wanted_list(digest);
+  reply.set_wanted_offset(static_cast<std::uint32_t>(*offset));
+  return {reply_to(request, MessageType::kRegisterReply, reply.SerializeAsString()), {}};
+}
+
+// An agent that an operator is draining is unaware of this, and its request must not end the
+// draining.
+void InBand::keep_draining(const Request& request, const std::string& name,
+                           std::vector<std::string>& capabilities) const {
+  const Id replica = replica_id(request.envelope.source, name);
+  auto held = registry_.agents().find(request.envelope.source);
+  if (held == kNoIndex && replica != request.envelope.source)
+    held = registry_.agents().find(replica);
+  const bool is_drained =
+      held != kNoIndex
+          ? is_draining(registry_.agents(), held)
+          : others_ != nullptr && others_->is_drained(replica, request.envelope.tenant.get());
+  if (is_drained && std::ranges::find(capabilities, kDrainingName) == capabilities.end()) {
+    capabilities.emplace_back(kDrainingName);
+    std::ranges::sort(capabilities);
+  }
 }
 
 // Writes the line for the log if a registration has changed something.

@@ -18,6 +18,7 @@
 #include "controlplane/registry/credentials/credential_check.hpp"
 #include "controlplane/registry/credentials/vouchers.hpp"
 #include "controlplane/registry/delayed_replies.hpp"
+#include "controlplane/registry/list_uploads.hpp"
 #include "controlplane/registry/other_routers.hpp"
 #include "controlplane/registry/recent_moves.hpp"
 #include "controlplane/registry/registry.hpp"
@@ -127,6 +128,9 @@ class InBand {
   Outcome refuse(const Request& request, const Error& error);
   Outcome refuse(const Request& request, const Denied& denied);
   Outcome do_register(const Request& request);
+  Outcome request_list(const Request& request, const std::string& digest);
+  void keep_draining(const Request& request, const std::string& name,
+                     std::vector<std::string>& capabilities) const;
   void describe(const Request& request, const std::string& name, bool standby,
                 const Leases::Granted& granted, Outcome& outcome);
   bool is_for_this_router(const Request& request, const std::string& router) const;
@@ -168,6 +172,7 @@ class InBand {
   DelayedReplies replies_;
   std::vector<IpAddress> public_;
   RecentMoves moves_;
+  ListUploads lists_{registry_.agents()};
   TenantLines request_lines_{200, 20'000'000};
   TenantLines refusal_lines_{20, 500'000'000};
   InBandCounters counters_;

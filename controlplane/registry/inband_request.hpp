@@ -23,7 +23,10 @@ struct InBand::Request {
   std::uint32_t marks = 0;  // of the dataplane
 
   bool read_body(google::protobuf::MessageLite& message) const {
-    return message.ParseFromArray(parts.body.data(), static_cast<int>(parts.body.size()));
+    std::string_view body = parts.body;
+    if (type() == MessageType::kRegister && body.size() > 1 && body[0] == agent::kLongListPrefix)
+      body.remove_prefix(1);
+    return message.ParseFromArray(body.data(), static_cast<int>(body.size()));
   }
   MessageType type() const { return static_cast<MessageType>(envelope.type); }
   MessageType reply_type() const {

@@ -37,6 +37,19 @@ std::string names_of(const std::vector<std::string>& routers) {
                      others == 0 ? "" : fmt::format(" and {} more", others));
 }
 
+// A long list would leave no room for other members, so only its labels and the requested
+// capability stay. A reply about the agent itself also has the first of the other names.
+void shorten_long_list(agent::Member& member, const Id& sought) {
+  constexpr int kMaxNames = agent::kMaxInlineCapabilities + 1;  // The agent may be draining.
+  auto& names = *member.mutable_capabilities();
+  if (names.size() <= kMaxNames) return;
+  const auto others = std::stable_partition(
+      names.begin(), names.end(),
+      [&](const std::string& name) { return name.contains(':') || id_of_name(name) == sought; });
+  const auto limit = names.begin() + kMaxNames;
+  names.erase(member.id() == text_of(sought) ? limit : std::min(others, limit), names.end());
+}
+
 }  // namespace
 
 Resolver::Resolver(const agent::Resolve& body, const Tenants& tenants, std::uint16_t asker)
@@ -66,6 +79,7 @@ bool Resolver::may_know(const Id& agent, std::uint16_t tenant) const {
 bool Resolver::add(agent::Member member) {
   const auto is_same = [&](const agent::Member& other) { return other.id() == member.id(); };
   if (std::ranges::any_of(reply_.members(), is_same)) return true;
+  shorten_long_list(member, sought_.id);
   const auto fits = [&] {
     return reply_.ByteSizeLong() + member.ByteSizeLong() + 8 <= kMaxReplyBytes;
   };

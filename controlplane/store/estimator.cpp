@@ -68,7 +68,7 @@ constexpr std::uint64_t kMostHeld = 65536;
 // Memory that must stay free when a route image is loaded without huge pages. Also the disk space
 // that must stay free when one is built.
 constexpr double kLeftBesideImage = 64.0 * (1 << 20);
-constexpr double kMostCapabilities = 32;  // for one agent
+constexpr double kMostCapabilities = 1000;  // for one agent
 
 constexpr std::uint64_t kLeastLease = 5;
 constexpr std::uint64_t kUsualLease = 30;

@@ -9,6 +9,7 @@
 #include "controlplane/cli/shell/handlers.hpp"
 #include "sluice/base/ids.hpp"
 #include "sluice/base/name_search.hpp"
+#include "sluice/base/traits.hpp"
 
 namespace sluice::cli {
 namespace {
@@ -30,6 +31,16 @@ std::string capabilities_text(const api::Agent& a) {
   return printable(fmt::format("{}", fmt::join(a.capabilities(), " ")));
 }
 
+// A row of the table counts a long list, which `agent show` prints.
+std::string capabilities_cell(const api::Agent& a) {
+  constexpr int kMaxListed = 32;
+  if (a.capabilities_size() <= kMaxListed) return capabilities_text(a);
+  std::string text = fmt::format("({} capabilities)", a.capabilities_size());
+  if (std::ranges::find(a.capabilities(), kDrainingName) != a.capabilities().end())
+    text += fmt::format(" {}", kDrainingName);
+  return text;
+}
+
 Table agent_table() {
   return Table(
       {"AGENT", ">TENANT", "ORIGIN", "ENDPOINT", "STATE", "PORT", ">LEASE LEFT", "CAPABILITIES"});
@@ -38,7 +49,7 @@ Table agent_table() {
 void add_row(Table& table, const api::Agent& a, const Paint& paint) {
   table.row({name_or_id(a.name(), a.id()), std::to_string(a.tenant()), origin_text(a), a.endpoint(),
              reach_text(a.reachability(), paint), a.port().empty() ? "-" : printable(a.port()),
-             lease_text(a), capabilities_text(a)});
+             lease_text(a), capabilities_cell(a)});
 }
 
 std::string render_agent(const api::Agent& a, const Paint& paint) {

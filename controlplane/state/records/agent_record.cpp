@@ -1,5 +1,6 @@
 #include "controlplane/state/records/agent_record.hpp"
 
+#include <algorithm>
 #include <string>
 
 #include "sluice/base/bytes.hpp"
@@ -18,6 +19,7 @@ constexpr std::uint8_t kDeparted = 2;
 constexpr std::size_t kDepartedBytes = 18;
 constexpr std::size_t kAgentBytes = 52;
 constexpr std::size_t kMaxPeerBytes = 255;
+constexpr std::size_t kLongCount = 255;  // The number of capabilities precedes their names.
 // With a pass, this bit of `moves` is Credential::is_internal. Release 0.4.0 would reject a record
 // with another field.
 constexpr std::uint32_t kInternalBit = 1U << 31;
@@ -137,7 +139,7 @@ void encode_agent(const StoredAgent& agent, std::vector<std::uint8_t>& out) {
   put(out, has_credential ? kVersionWithCredential : has_contact ? kVersionWithContact : kVersion);
   put(out, kAgent);
   put(out, agent.standby ? kStandbyOrigin : static_cast<std::uint8_t>(agent.kind));
-  put(out, static_cast<std::uint8_t>(agent.capabilities.size()));
+  put(out, static_cast<std::uint8_t>(std::min(agent.capabilities.size(), kLongCount)));
   put(out, static_cast<std::uint8_t>(agent.name.size()));
   put(out, static_cast<std::uint8_t>(agent.peer.size()));
   put(out, agent.endpoint.port);
@@ -152,6 +154,8 @@ void encode_agent(const StoredAgent& agent, std::vector<std::uint8_t>& out) {
   if (has_credential) put_credential(out, agent.credential);
   put_text(out, agent.name);
   put_text(out, agent.peer.substr(0, kMaxPeerBytes));
+  if (agent.capabilities.size() >= kLongCount)
+    put(out, static_cast<std::uint16_t>(agent.capabilities.size()));
   for (const auto capability : agent.capabilities) {
     put(out, static_cast<std::uint8_t>(capability.size()));
     put_text(out, capability);
@@ -188,8 +192,7 @@ Result<std::variant<StoredAgent, StoredDeparted>> decode_agent(
   if (origin < 1 || origin > kStandbyOrigin) return bad(id, "its origin is invalid");
   agent.standby = origin == kStandbyOrigin;
   agent.kind = agent.standby ? AgentKind::kRegistered : static_cast<AgentKind>(origin);
-  const auto capabilities = reader.get<std::uint8_t>();
-  if (capabilities > kMaxCapabilitiesPerAgent) return bad(id, "it has too many capabilities");
+  std::size_t capabilities = reader.get<std::uint8_t>();
   const auto name_bytes = reader.get<std::uint8_t>();
   const auto peer_bytes = reader.get<std::uint8_t>();
   agent.endpoint.port = reader.get<std::uint16_t>();
@@ -209,8 +212,14 @@ Result<std::variant<StoredAgent, StoredDeparted>> decode_agent(
     agent.moves &= ~kInternalBit;
   }
   agent.peer = reader.text(peer_bytes);
+  if (capabilities == kLongCount) {
+    capabilities = reader.get<std::uint16_t>();
+    if (reader.ok() && capabilities < kLongCount)
+      return bad(id, "its number of capabilities is invalid");
+  }
+  if (capabilities > kMaxCapabilitiesPerAgent) return bad(id, "it has too many capabilities");
   agent.capabilities.reserve(capabilities);
-  for (unsigned i = 0; i < capabilities && reader.ok(); ++i)
+  for (std::size_t i = 0; i < capabilities && reader.ok(); ++i)
     agent.capabilities.push_back(reader.text(reader.get<std::uint8_t>()));
   if (!reader.ok()) return bad(id, "it is truncated");
   if (!reader.at_end()) return bad(id, "it has extra bytes at the end");

@@ -10,6 +10,7 @@
 //            32 lease renewed, realtime ns (8)       40 last request ns (8)
 //            48 moves (4)        52 name, peer, then per capability a byte of length and its text
 //            With a pass, the top bit of `moves` marks an internal pass of durable jobs.
+//            With 255 or more capabilities, byte 3 is 255, and their number (2) follows the peer.
 //
 // The record of an agent whose contact (the router's address that it registered at) is known has
 // version 2. There the address (16) is at 52, and the texts follow it.

@@ -118,7 +118,9 @@ void FrameClient::collect(std::string_view piece) {
 void FrameClient::skip(std::string_view header_bytes, const Failure& refusal) {
   const auto header = load<FrameHeader>(header_bytes.data());
   const std::uint32_t call = header.call.get();
-  if (header.kind != std::to_underlying(Kind::kCall)) return abandon(call, refusal);
+  if (header.kind != std::to_underlying(Kind::kCall) &&
+      header.kind != std::to_underlying(Kind::kOffer))
+    return abandon(call, refusal);
   if (takes_number(call)) refuse(call, refusal);
 }
 
@@ -179,7 +181,7 @@ void FrameClient::take_frame(const ClientFrame& frame) {
     if (!takes_number(frame.call)) return;
     if (is_renewal) return take_renewal(frame);
     return kind == Kind::kHello   ? take_hello(frame)
-           : kind == Kind::kOffer ? offers_.take(frame.call, frame.json, parallel_)
+           : kind == Kind::kOffer ? offers_.take(frame.call, frame.json, frame.payload, parallel_)
                                   : take_call(frame);
   }
   if (kind == Kind::kReady || frame.call == 0 || frame.call > (is_odd ? last_odd_ : last_even_))

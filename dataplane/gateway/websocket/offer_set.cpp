@@ -4,20 +4,23 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <iterator>
 
 #include "dataplane/gateway/agents/agent.hpp"
+#include "sluice/agent/capability_list.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::gateway {
 namespace {
 
-constexpr std::size_t kMostOffers = 64;  // that wait for the router
-constexpr std::size_t kMostOffered = 32;
-constexpr std::size_t kMostLimits = 256;
+constexpr std::size_t kMostOffers = 64;    // that wait for the router
+constexpr std::size_t kMaxLongOffers = 8;  // An offer in a payload waits behind fewer others.
+constexpr std::size_t kMaxOfferBytes = 512 << 10;
+constexpr std::size_t kMostLimits = 2 * agent::kMaxCapabilities;
 constexpr std::uint64_t kOfferNs = 5 * kNsPerSecond;
 
-bool has_name(const std::vector<std::string>& names, const std::string& name) {
-  return std::ranges::find(names, name) != names.end();
+bool has_name(const std::vector<std::string>& sorted, const std::string& name) {
+  return std::ranges::binary_search(sorted, name);
 }
 
 // For the engine. The empty name stands for all that has nothing of its own.
@@ -60,17 +63,33 @@ Status OfferSet::read_callers(Json value, Offer& wanted) const {
   return {};
 }
 
-void OfferSet::take(std::uint32_t call, const JsonObject& frame, std::uint32_t default_limit) {
+void OfferSet::take(std::uint32_t call, const JsonObject& frame, std::string_view payload,
+                    std::uint32_t default_limit) {
+  const bool is_long = frame.members().empty() && !payload.empty();
+  if (offers_.size() >= (is_long ? kMaxLongOffers : kMostOffers)) {
+    return answer_(call, refused(Refusal::kPassRequests,
+                                 "too many offer frames (capability updates) at once"));
+  }
+  if (!is_long) return read(call, frame, default_limit);
+  if (payload.size() > kMaxOfferBytes) {
+    return answer_(
+        call,
+        refused(Refusal::kInvalid,
+                "an agent's capabilities and 'callers' lists can have at most 512 KiB together"));
+  }
+  read(call, JsonObject::parse(payload).value_or(JsonObject()), default_limit);
+}
+
+void OfferSet::read(std::uint32_t call, const JsonObject& frame, std::uint32_t default_limit) {
   const auto wrong = [&](Refusal refusal, std::string text) {
     answer_(call, refused(refusal, std::move(text)));
   };
   const auto names = frame["capabilities"].elements();
-  if (!names || names->size() > kMostOffered)
-    return wrong(Refusal::kInvalid, "an offer frame must have a list of at most 32 capabilities");
+  if (!names) return wrong(Refusal::kInvalid, "an offer frame must have a list of capabilities");
+  if (const auto ok = agent::check_capability_limits(names->size(), 0); !ok)
+    return wrong(Refusal::kInvalid, ok.error().message());
   if (authentication_.is_user() && !names->empty())
     return deny(call, names->front().text().value_or(""), "users cannot offer capabilities");
-  if (offers_.size() >= kMostOffers)
-    return wrong(Refusal::kPassRequests, "too many offer frames (capability updates) at once");
   Offer wanted{.call = call, .drains = frame["draining"].is_true()};
   const agent::PassClaims& claims = authentication_.account()->pass.claims;
   for (const Json& name : *names) {
@@ -83,6 +102,7 @@ void OfferSet::take(std::uint32_t call, const JsonObject& frame, std::uint32_t d
                             claims.offer.empty() ? std::string("nothing")
                                                  : fmt::to_string(fmt::join(claims.offer, ", "))));
   }
+  std::ranges::sort(wanted.capabilities);
   if (const auto limits = frame["limits"].object()) {
     for (const auto& [name, value] : limits->members()) {
       const std::uint64_t count = std::min<std::uint64_t>(value.number().value_or(0), UINT32_MAX);
@@ -141,14 +161,14 @@ std::optional<Failure> OfferSet::offer(const std::vector<std::string>& capabilit
   agentlib::Session& session = authentication_.agent().session();
   const std::uint64_t now = services_.pool.clock().now_ns();
   session.forget_error();
+  std::vector<std::string> removed;
   for (const auto* names : {&offered_, &offers_.front().capabilities}) {
-    for (const std::string& name : *names)
-      if (!has_name(capabilities, name)) session.withdraw(name, now);
+    std::ranges::copy_if(*names, std::back_inserter(removed),
+                         [&](const std::string& name) { return !has_name(capabilities, name); });
   }
-  for (const std::string& name : capabilities) {
-    if (const auto ok = session.serve(name, now); !ok)
-      return refused(Refusal::kInvalid, ok.error().message());
-  }
+  session.withdraw_all(removed, now);
+  if (const auto ok = session.serve_all(capabilities, now); !ok)
+    return refused(Refusal::kInvalid, ok.error().message());
   return std::nullopt;
 }
 
@@ -158,7 +178,8 @@ void OfferSet::begin_next() {
   for (; !offers_.empty(); offers_.pop_front()) {
     const Offer& wanted = offers_.front();
     for (const auto& [name, count] : wanted.limits) {
-      if (!has_name(limited_, name) && limited_.size() < kMostLimits) limited_.push_back(name);
+      if (!has_name(limited_, name) && limited_.size() < kMostLimits)
+        limited_.insert(std::ranges::lower_bound(limited_, name), name);
       if (!has_name(limited_, name)) continue;
       agent.engine().limit(key_of(name), count);
     }

@@ -32,7 +32,9 @@ class OfferSet {
            Answer answer);
 
   // The client must have been admitted. `default_limit` replaces a concurrency limit of 0.
-  void take(std::uint32_t call, const JsonObject& frame, std::uint32_t default_limit);
+  // A frame without fields has its JSON in the payload, which can be longer.
+  void take(std::uint32_t call, const JsonObject& frame, std::string_view payload,
+            std::uint32_t default_limit);
   // Withdraws all capabilities, but keeps the access lists for messages to the agent's name.
   void withdraw_all();
   bool is_pending() const noexcept { return !offers_.empty(); }
@@ -43,13 +45,14 @@ class OfferSet {
  private:
   using Lists = std::vector<std::pair<std::uint64_t, agentlib::CallerList>>;  // see Access::allow()
   struct Offer {
-    std::uint32_t call = 0;  // is 0 for withdraw_all(), which gets no answer
-    std::vector<std::string> capabilities;
+    std::uint32_t call = 0;                 // is 0 for withdraw_all(), which gets no answer
+    std::vector<std::string> capabilities;  // sorted
     std::vector<std::pair<std::string, std::uint32_t>> limits;
     Lists callers;
     bool drains = false;
   };
 
+  void read(std::uint32_t call, const JsonObject& frame, std::uint32_t default_limit);
   Status read_callers(Json value, Offer& wanted) const;
   void deny(std::uint32_t call, std::string_view capability, std::string why);
   void add(Offer&& wanted);

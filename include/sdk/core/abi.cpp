@@ -241,10 +241,20 @@ size_t sluice_counters(sluice_agent* agent, sluice_counter* counters, size_t mos
 }
 
 int sluice_serve(sluice_agent* agent, const char* capability, sluice_error* error) {
+  return sluice_serve_all(agent, &capability, 1, error);
+}
+
+int sluice_serve_all(sluice_agent* agent, const char* const* capabilities, size_t count,
+                     sluice_error* error) {
   return guarded(error, kFailed, [&] {
     if (!is_usable(agent, error)) return kFailed;
-    if (capability == nullptr) return tell(error, SLUICE_INVALID, "the capability is missing");
-    const auto ok = agent->core->serve(capability);
+    std::vector<std::string> names;
+    for (std::size_t i = 0; i < count; ++i) {
+      if (capabilities == nullptr || capabilities[i] == nullptr)
+        return tell(error, SLUICE_INVALID, "the capability is missing");
+      names.emplace_back(capabilities[i]);
+    }
+    const auto ok = agent->core->serve(std::move(names));
     return ok ? 0 : tell(error, ok.error());
   });
 }

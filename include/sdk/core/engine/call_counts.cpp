@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "sdk/core/engine/failure.hpp"
+#include "sluice/agent/capability_list.hpp"
 
 namespace sluice::agentlib {
 namespace {
@@ -45,7 +46,7 @@ std::size_t CallCounts::find_or_add(const CallKey& wanted) {
 
 // Senders choose the address, so the last row takes the messages for all further addresses.
 CallRow& CallCounts::handled(std::uint64_t sent_to, std::uint64_t now_ns) {
-  constexpr std::size_t kMaxAddresses = 64;
+  constexpr std::size_t kMaxAddresses = agent::kMaxCapabilities + 32;
   for (auto& [address, known] : handled_)
     if (address == sent_to) return known;
   if (handled_.size() == kMaxAddresses) return handled_.back().second;

@@ -58,7 +58,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   Result<Destination> destination_of(std::string_view text);
   // Waits for the router's answer.
   Result<Destination> resolve(const std::string& text);
-  Status serve(const std::string& capability);
+  Status serve(std::vector<std::string> capabilities);
   std::optional<Failure> why_unregistered();
   Status post(const Target& to, Bytes payload, std::uint16_t type, const PostOptions& options);
   std::uint64_t submit(CallOptions&& options);

@@ -10,18 +10,20 @@
 
 namespace sluice::agentlib {
 
-// One capability at a time is on trial, so that a refusal concerns no other.
-Status Core::serve(const std::string& capability) {
+// One call at a time has its capabilities on trial, so that a refusal concerns no other.
+Status Core::serve(std::vector<std::string> capabilities) {
   constexpr std::uint64_t kTimeoutNs = 5 * kNsPerSecond;
-  if (auto ok = check_no_pass(capability); !ok) return ok;
+  for (const std::string& capability : capabilities)
+    if (auto ok = check_no_pass(capability); !ok) return ok;
   const std::uint64_t deadline_ns = monotonic_ns() + kTimeoutNs;
   Lock lock(mutex_);
   Waiter me;
   me.wants_answer = true;
   if (!wait(lock, deadline_ns, me, [this] { return !session_.has_trial(); }))
     return std::unexpected(Session::unconfirmed());
-  if (session_.offers(capability)) return {};
-  if (auto ok = session_.begin_trial(capability, monotonic_ns()); !ok) return ok;
+  std::erase_if(capabilities, [this](const std::string& name) { return session_.offers(name); });
+  if (capabilities.empty()) return {};
+  if (auto ok = session_.begin_trial(capabilities, monotonic_ns()); !ok) return ok;
   try {
     step(monotonic_ns());
     wait(lock, deadline_ns, me, [this] { return session_.is_trial_decided(); });

@@ -104,6 +104,9 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
     kPinned = 25,
     kCaches = 26,
     kMergesStandIns = 27,
+    kWantedList = 28,
+    kWantedOffset = 29,
+    kKnowsLongLists = 30,
   };
   RegisterReply reply;
   bool is_inner_whole = true;
@@ -117,6 +120,9 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
     if (field.number == kPinned) reply.pinned = field.value != 0;
     if (field.number == kCaches) reply.caches_subscribers = field.value != 0;
     if (field.number == kMergesStandIns) reply.merges_stand_ins = field.value != 0;
+    if (field.number == kWantedList) reply.wanted_list = field.bytes;
+    if (field.number == kWantedOffset) reply.wanted_offset = field.value;
+    if (field.number == kKnowsLongLists) reply.knows_long_lists = field.value != 0;
     if (field.number == kFailback) reply.failback = field.value != 0;
     if (field.number == kAlone) reply.alone = field.value != 0;
     if (field.number == kStandby) reply.standby = field.value != 0;

@@ -47,6 +47,9 @@ struct RegisterReply : RouterReply {
   bool error_texts = false;
   std::uint64_t cluster_round_trip_ms = 0;
   std::optional<agent::SelectorReport> selectors;
+  std::string_view wanted_list;
+  std::uint64_t wanted_offset = 0;
+  bool knows_long_lists = false;
 };
 
 struct ResolveReply : RouterReply {

@@ -51,6 +51,7 @@ void Session::set_routers(const RouterList& list, std::uint64_t now_ns) {
   failover_ = agent::Failover(list.routers.size());
   spread();
   tickets_.reset(list.routers.size());
+  if (long_list_) encode_capabilities();  // The uploads refer to the old numbers.
   move_.reset();
   switching_to_.reset();
   if (!list.leaves_first) return;
@@ -92,6 +93,7 @@ std::optional<Session::Request> Session::next(const Time& now) {
     failover_.renew(now.steady_ns);
   }
   advance_move(now.steady_ns);
+  if (auto request = next_list_part(now)) return request;
   if (auto request = next_registration(now)) return request;
   if (auto request = next_for_copy(now)) return request;
   if (auto question = next_for_trust(now)) return question;
@@ -169,6 +171,7 @@ std::optional<Session::Request> Session::next_question(const Time& now) {
 }
 
 std::uint64_t Session::next_ns() const noexcept {
+  if (long_list_ && long_list_->has_parts()) return 0;
   const std::uint64_t registration_ns =
       std::min(move_ ? move_->next_ns() : UINT64_MAX, failover_.next_ns());
   std::uint64_t next = std::min({registers_ ? registration_ns : UINT64_MAX, return_path_.next_ns(),
@@ -216,10 +219,11 @@ std::string Session::registration(std::size_t router, bool standby) const {
   ProtobufWriter body;
   body.bytes(1, identity_.name);
   for (const Capability& capability : capabilities_)
-    if (!is_leaving_) body.bytes(2, *capability.name);
+    if (!is_leaving_ && !long_list_) body.bytes(2, *capability.name);
   const auto& address = identity_.routers[router].address.bytes;
   body.bytes(4, {reinterpret_cast<const char*>(address.data()), address.size()});
   std::string text = body.number(5, standby).take();
+  if (long_list_) text.insert(0, long_list_->reference());
   const bool is_arriving = !standby && (is_arriving_ || router != failover_.first());
   const bool is_moving =
       is_moving_ || (move_ && move_->is_announced && router == failover_.first());
@@ -253,8 +257,8 @@ void Session::input(std::size_t router, const Envelope& envelope, std::string_vi
   } else if (type == MessageType::kHeartbeatReply) {
     take_heartbeat_reply(router, envelope, now_ns);
   } else if (type == MessageType::kRegisterReply) {
-    const auto reply = read_register_reply(payload);
-    if (!reply) return;
+    auto reply = read_register_reply(payload);
+    if (!reply || take_list_reply(router, sequence, *reply, now_ns)) return;
     if (corrects_clock(envelope, *reply)) {
       renew_ns_ = std::min(renew_ns_, now_ns + kCorrectedNs);
       return;
@@ -294,7 +298,7 @@ void Session::take_notice(std::size_t router, const Envelope& notice, const Enve
 }
 
 // Takes the first router's refusal of the latest registration. Returns true if the next one
-// differs: it has another token or pass, or lacks the capability on trial.
+// differs: it has another token or pass, or lacks the capabilities on trial.
 bool Session::tries_otherwise(const RegisterReply& reply, std::uint64_t now_ns) {
   const bool may_be_credential =
       reply.status == kBadToken || reply.status == std::to_underlying(agent::Refusal::kLimit);
@@ -304,7 +308,7 @@ bool Session::tries_otherwise(const RegisterReply& reply, std::uint64_t now_ns) 
   }
   if (!trial_ || is_trial_decided()) return false;
   trial_->refusal = reply.error();
-  withdraw(trial_->capability, now_ns);
+  withdraw_all(trial_->capabilities, now_ns);
   return true;
 }
 

@@ -7,12 +7,14 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "sdk/core/session/credential_keeper.hpp"
 #include "sdk/core/session/identity.hpp"
+#include "sdk/core/session/long_list.hpp"
 #include "sdk/core/session/replies.hpp"
 #include "sdk/core/session/return_path.hpp"
 #include "sdk/core/session/router_list.hpp"
@@ -105,9 +107,11 @@ class Session {
 
   // Offers a capability. The router knows it when confirmed() has reached the returned number.
   Result<std::uint64_t> serve(const std::string& capability, std::uint64_t now_ns);
-  // Like serve(), for one new capability at a time. If the router refuses it, it is withdrawn, and
-  // the agent stays registered. end_trial() also withdraws one that is not decided.
-  Status begin_trial(const std::string& capability, std::uint64_t now_ns);
+  // Offers all of the capabilities, or none of them.
+  Result<std::uint64_t> serve_all(std::span<const std::string> capabilities, std::uint64_t now_ns);
+  // Like serve_all(), for new capabilities. If the router refuses them, they are withdrawn, and the
+  // agent stays registered. end_trial() also withdraws them if the trial is not decided.
+  Status begin_trial(const std::vector<std::string>& capabilities, std::uint64_t now_ns);
   bool has_trial() const noexcept { return trial_.has_value(); }
   bool is_trial_decided() const noexcept {
     return !trial_ || trial_->refusal || confirmed_ >= trial_->change;
@@ -118,6 +122,7 @@ class Session {
   bool offers_any() const noexcept { return !capabilities_.empty(); }
   // Removes a capability that a router refuses; otherwise it would refuse all later registrations.
   void withdraw(const std::string& capability, std::uint64_t now_ns);
+  void withdraw_all(std::span<const std::string> capabilities, std::uint64_t now_ns);
   // Lets capability_of() know the present capabilities after their withdrawal, for messages that
   // are on their way.
   void remember_offers() { remembered_ = capabilities_; }
@@ -219,8 +224,8 @@ class Session {
   };
 
   struct Trial {
-    std::string capability;
-    std::uint64_t change;  // that has added it
+    std::vector<std::string> capabilities;
+    std::uint64_t change;  // that has added them
     std::optional<Error> refusal;
   };
 
@@ -240,6 +245,10 @@ class Session {
   const agent::Pass* sealing_pass() const noexcept {
     return seals() ? credential_.proven_pass() : nullptr;
   }
+  void encode_capabilities();
+  std::optional<Request> next_list_part(const Time& now);
+  bool take_list_reply(std::size_t router, std::uint32_t sequence, RegisterReply& reply,
+                       std::uint64_t now_ns);
   std::optional<Request> next_registration(const Time& now);
   std::optional<Request> next_for_copy(const Time& now);
   std::size_t room_beside(const std::string& registration) const noexcept;
@@ -280,6 +289,7 @@ class Session {
   std::size_t datagram_bytes_;
   std::vector<Capability> capabilities_;
   std::vector<Capability> remembered_;
+  std::unique_ptr<LongList> long_list_;  // This is null if the names fit into a registration.
   std::vector<Address> addresses_;
   std::optional<Trial> trial_;
   Standing standing_{identity_.routers.size()};

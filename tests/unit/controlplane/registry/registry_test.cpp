@@ -331,7 +331,7 @@ TEST_F(RegistryTest, RefusesWhatCannotBe) {
   EXPECT_EQ(with(id_of_name("a/b/c/1"), "a/b/c/2", {}), ErrorCode::kInvalidArgument);
   EXPECT_EQ(with(id_of_name("x"), "x", {}), ErrorCode::kInvalidArgument);
   EXPECT_EQ(with(id_of_name("x"), "", {"bad name"}), ErrorCode::kInvalidArgument);
-  EXPECT_EQ(with(id_of_name("x"), "", std::vector<std::string>(33, "echo")),
+  EXPECT_EQ(with(id_of_name("x"), "", std::vector<std::string>(1001, "echo")),
             ErrorCode::kInvalidArgument);
   EXPECT_EQ(registry_.agents().size(), 0u);
 }

@@ -80,6 +80,16 @@ class GatewayRevised : public testing::Test {
   std::uint32_t asked_ = 1;
 };
 
+TEST_F(GatewayRevised, AnOfferCanBeInThePayload) {
+  server_->say(kOffer, 5, {}, R"({"capabilities":["web/b"]})" + std::string(100'000, ' '));
+  EXPECT_EQ(server_->next().kind, kReady);
+  server_->say(kOffer, 7, {}, R"({"capabilities":[]})" + std::string(512 << 10, ' '));
+  EXPECT_THAT(server_->next().json, HasSubstr("at most 512 KiB"));
+  server_->say(kOffer, 9, {}, "{");
+  EXPECT_EQ(server_->next().kind, kFail);
+  EXPECT_TRUE(world_.ports.contains(id_of_name("web/b")));
+}
+
 TEST_F(GatewayRevised, ASuspendedClientGetsNothingAndItsRequestGoesToAnother) {
   ask();
   add_member();

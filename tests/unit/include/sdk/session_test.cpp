@@ -114,16 +114,9 @@ TEST_F(SessionTest, AnAddressThatARouterHasForgottenIsAskedForAgain) {
   EXPECT_EQ(questions_after(0), 1u);
 }
 
-TEST_F(SessionTest, CapabilitiesMustFitIntoOneRegistration) {
-  std::size_t offered = 0;
-  Result<std::uint64_t> served;
-  for (; offered < 32; ++offered) {
-    served = session_.serve(std::to_string(offered) + std::string(200, 'x'), now_ns_);
-    if (!served) break;
-  }
-  EXPECT_EQ(offered, 6u);
-  ASSERT_FALSE(served);
-  EXPECT_THAT(served.error().message(), testing::HasSubstr("too long for one datagram"));
+TEST_F(SessionTest, CapabilitiesThatFitStayInTheRegistration) {
+  for (int i = 0; i < 6; ++i)
+    ASSERT_TRUE(session_.serve(std::to_string(i) + std::string(200, 'x'), now_ns_));
   std::size_t largest = 0;
   while (const auto request = session_.next({now_ns_, now_ns_}))
     largest = std::max(largest, request->bytes.size());

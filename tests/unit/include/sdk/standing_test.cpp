@@ -181,7 +181,7 @@ TEST_F(AgentStanding, ARefusedCapabilityLeavesTheRegistrationAsItIs) {
   open("10.0.0.1,10.0.0.2");
   Session& session = driver_->session();
   routers_[0].refusal = routers_[1].refusal = Refusal::kBadToken;
-  ASSERT_TRUE(session.begin_trial("forbidden", now_ns_));
+  ASSERT_TRUE(session.begin_trial({"forbidden"}, now_ns_));
   run(10);
   routers_ = {};
   run(100);
