@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import collections
 import time
+from collections.abc import Sequence
 from typing import Any
 
 from . import _frames as frames
@@ -60,7 +61,11 @@ class Serving(Events):
         return caller is not None and any(fits(one, caller, message._message.own_tenant) for one in callers)
 
     def serve(self, capability: str) -> None:
-        self._connector.offers.add(capability)
+        if errors := self.serve_all([capability]):
+            raise errors[capability]
+
+    def serve_all(self, capabilities: Sequence[str]) -> dict[str, Error]:
+        return self._connector.offers.add(capabilities)
 
     def _take_call(self, connection: Connection, frame: frames.Frame) -> None:
         if "start" in frame.fields:

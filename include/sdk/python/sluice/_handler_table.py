@@ -57,20 +57,28 @@ class HandlerTable:
         self.by_capability: dict[str | None, Handler] = {}
         self.revision = 0
         self._routes: dict[str | None, tuple[Handler, list[tuple[str, ...]]]] = {}  # A caller must be on each list.
+        self._unannounced: dict[str | None, None] = {}  # The lists of these routes may have changed.
         self._changing = threading.RLock()
 
     def add(self, handler: Handler) -> None:
         with self._changing:
+            affects_all = handler.capability is None or handler.capability in self.by_capability
             self.by_capability[handler.capability] = handler
             self.revision += 1
             handlers = self.by_capability.values()
-            routes = {one.capability: (one, self._inherit_lists(one)) for one in handlers}
+            changed = {one.capability: (one, self._inherit_lists(one)) for one in handlers
+                       if affects_all or one is handler or one.has_inherited
+                       or (handler.callers and not one.callers and one.shares_function(handler))}
+            self._unannounced.update(dict.fromkeys(changed))
+            routes = {**self._routes, **changed}
+            if None not in self.by_capability:
+                routes.pop(None, None)
             main = min(handlers, key=lambda one: one.is_label)
             if None not in routes and all(map(main.shares_function, handlers)):
                 routes[None] = main, [one.callers for one in handlers if one.callers]
             self._routes = routes
             restricted = [one for one in handlers if one.callers]
-        for name, (public, lists) in routes.items():
+        for name, (public, lists) in changed.items():
             if not lists and any(handler in (one, public) and one.shares_function(public) for one in restricted):
                 log.warning("any service can still call '%s', although its function has a 'callers' list for another "
                             "capability; give it a list or a function of its own", without_secrets(str(name)))
@@ -91,12 +99,14 @@ class HandlerTable:
             if added.reads_parts:
                 link.accept_parts()
             default, default_lists = self._routes[None] if None in self._routes else (None, [])
-            for name, (handler, lists) in self._routes.items():
+            for name in {**self._unannounced, capability: None}:
+                handler, lists = self._routes[name]
                 inherited = [one for one in lists if one is not self._default_list()]
                 callers = handler.callers or next(iter(inherited), None)
                 if name is not None and (handler is added or callers != handler.announced):
                     handler.announced = callers
                     link.allow(name, callers)
+            self._unannounced.clear()
             # The link would also apply this list to the public capabilities.
             is_closed = default_lists and all(lists for _, lists in self._routes.values())
             link.allow(None, default_lists[0] if is_closed else None)

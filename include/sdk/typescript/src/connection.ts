@@ -2,7 +2,7 @@
 import type {Call} from './call.js';
 import {State, nextState} from './departure.js';
 import {SluiceError, textOf} from './error.js';
-import {EMPTY, Kind, REVISION, decode, errorOf, header, type Frame} from './frames.js';
+import {EMPTY, Kind, REVISION, decode, errorOf, header, longOffer, type Frame} from './frames.js';
 import type {Options, Platform, Socket} from './options.js';
 
 export const PROTOCOL = 'sluice.1';
@@ -207,7 +207,8 @@ export class Connection {
     if (!this.isUp) return this.ended;
     const number = this.nextNumber();
     try {
-      this.send(kind, false, number, fields);
+      const payload = kind === Kind.offer ? longOffer(fields) : undefined;
+      this.send(kind, false, number, payload ? undefined : fields, payload);
     } catch (tooLong) {
       return tooLong as SluiceError;
     }

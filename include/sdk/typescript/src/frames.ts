@@ -90,6 +90,15 @@ export function header(kind: number, last: boolean, call: number, fields?: objec
   return scratch.subarray(0, 8 + length);
 }
 
+/** Returns the fields of an offer as a payload if they are too long for the header. */
+export function longOffer(fields: object): Uint8Array | undefined {
+  const bytes = encoder.encode(JSON.stringify(fields, wellFormed));
+  if (bytes.length > 512 << 10) {
+    throw new SluiceError("an agent's capabilities and 'callers' lists can have at most 512 KiB together");
+  }
+  return bytes.length > room.length ? bytes : undefined;
+}
+
 function isCaller(value: unknown): boolean {
   const {name, service, tenant, pass_id: passId, user} = value as Record<string, unknown>;
   return typeof tenant === 'number' && [name, service, passId, user ?? ''].every((one) => typeof one === 'string');

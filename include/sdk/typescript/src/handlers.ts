@@ -9,6 +9,7 @@ export class HandlerTable<Entry extends Terms & {handler: unknown}> {
   #only: Entry | undefined;
   /** The lists of each entry's function, followed by the default list. A removed entry may still have queued calls. */
   readonly #inherited = new WeakMap<Entry, string[][]>();
+  #isStale = false;
 
   get(capability: string): Entry | undefined {
     return this.#entries.get(capability);
@@ -16,20 +17,29 @@ export class HandlerTable<Entry extends Terms & {handler: unknown}> {
 
   set(capability: string, entry: Entry): void {
     this.#entries.set(capability, entry);
-    this.#update();
+    this.#isStale = true;
   }
 
   delete(capability: string): void {
+    this.#refresh();
     this.#entries.delete(capability);
-    this.#update();
+    this.#isStale = true;
+  }
+
+  /** An app adds hundreds of entries at once, so the lists are computed when they are first needed. */
+  #refresh(): void {
+    if (this.#isStale) this.#update();
+    this.#isStale = false;
   }
 
   find(capability = ''): Entry | undefined {
+    this.#refresh();
     return this.get(capability) ?? this.#only;
   }
 
   /** A caller must be on each of these lists to reach the entry through this capability. */
   listsOf(entry: Entry, capability = ''): string[][] {
+    this.#refresh();
     const isOwnName = this.get(capability) === entry;
     // A path such as 'shop/prices' is not a label, so a function may serve it publicly beside restricted capabilities.
     const isPath = capability.includes('/') && !capability.includes(':');

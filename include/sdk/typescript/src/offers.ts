@@ -5,6 +5,9 @@ import {Kind} from './frames.js';
 import type {Gateways} from './gateways.js';
 
 const AGAIN_MS = 10_000; // after a gateway has refused what an earlier one had confirmed
+const MAX_SINGLE_OFFERS = 32; // More new capabilities than this share one frame.
+
+const batchesOf = (names: string[]) => names.length > MAX_SINGLE_OFFERS ? [names] : names.map((name) => [name]);
 
 /** @internal How a handler takes its messages. */
 export interface Terms {
@@ -60,25 +63,39 @@ export class Offers {
     clearTimeout(this.#again);
     if (this.#known.size === 0 || !await this.#offer(connection, [...this.#known])) return;
     this.#held = [];
-    for (const name of this.#known) {
-      const error = await this.#offer(connection, [...this.#held, name]);
-      if (!connection.isUp || this.#hasEnded) return;
-      if (!error) continue;
+    const decided = (name: string, error?: SluiceError) => {
+      if (!error) return;
       this.warn(`this agent cannot receive messages${name && ` for '${name}'`}: ${error.message}`, error);
       clearTimeout(this.#again);
       this.#again = setTimeout(() => void this.repeat(), AGAIN_MS);
+    };
+    for (const batch of batchesOf([...this.#known])) await this.#extend(connection, batch, decided);
+  }
+
+  async #offerPending(connection: Connection): Promise<void> {
+    for (const batch of batchesOf([...this.#pending.keys()])) {
+      let wasRefused = false;
+      await this.#extend(connection, batch, (name, error) => {
+        const answered = this.#pending.get(name);
+        this.#pending.delete(name);
+        if (error) wasRefused = true;
+        else this.#known.add(name);
+        answered?.(error);
+      });
+      if (wasRefused) await this.#offer(connection, this.#held); // the limits depend on the handlers that are left
     }
   }
 
-  /** One at a time, so that a refusal hits the right one. */
-  async #offerPending(connection: Connection): Promise<void> {
-    for (const [name, answered] of this.#pending) {
-      const error = await this.#offer(connection, [...this.#held, name]);
-      if ((error && !connection.isUp) || !this.#pending.delete(name)) return;
-      if (!error) this.#known.add(name);
-      answered(error);
-      if (error) await this.#offer(connection, this.#held); // the limits depend on the handlers that are left
-    }
+  /** Adds the names in one frame. A refusal does not say which name it means, so each half is then tried by itself. */
+  async #extend(connection: Connection, names: string[],
+                decided: (name: string, error?: SluiceError) => void): Promise<void> {
+    if (names.length === 0) return;
+    const error = await this.#offer(connection, [...this.#held, ...names]);
+    if ((error && !connection.isUp) || this.#hasEnded) return;
+    const concernsAll = error?.retryable && names.every((name) => this.#pending.has(name));
+    if (!error || concernsAll || names.length === 1) return names.forEach((name) => decided(name, error));
+    await this.#extend(connection, names.slice(0, names.length >> 1), decided);
+    await this.#extend(connection, names.slice(names.length >> 1), decided);
   }
 
   async #offer(connection: Connection, names: string[]): Promise<SluiceError | undefined> {

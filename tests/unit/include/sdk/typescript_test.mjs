@@ -255,6 +255,20 @@ it('a refused capability does not take the others with it', async (t) => {
   await good;
 });
 
+it('many capabilities share frames, and a refusal concerns only one of them', async (t) => {
+  const {peer, agent} = await open(t);
+  const names = Array.from({length: 500}, (_, number) => `crm/${number}`);
+  const outcomes = Promise.allSettled(names.map((name) => agent.serve(name, () => '')));
+  for (let frames = 0, held = 0; held < 499; frames++) {
+    assert.ok(frames < 20);
+    const {call, fields: {capabilities}} = await peer.expect(Kind.offer);
+    const isRefused = capabilities.includes('crm/77');
+    if (!isRefused) held = capabilities.length;
+    peer.send(isRefused ? Kind.fail : Kind.ready, call, isRefused ? {reason: 'denied'} : {});
+  }
+  assert.deepEqual((await outcomes).flatMap(({status}, number) => status === 'rejected' ? [number] : []), [77]);
+});
+
 it('closing finishes handlers and sends, and cancels requests', async (t) => {
   const {peer, agent, serve, ask} = await open(t);
   await serve('a', async () => (await agent.request('@inner')).text);
