@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A load test from simulated virtual functions: it waits for their links, and names each place that loses 2 %.
 # With SLUICE_PKTGEN=PROGRAM, a real Pktgen is the generator.
-# shellcheck disable=SC2317  # functions are called by name
+# shellcheck disable=SC2119,SC2120,SC2317  # functions are called by name
 unset SLUICE_WORKERS # The preloaded library replaces that of the simulated server.
 # shellcheck source=tests/e2e/router.sh
 . "$(dirname "$0")/../router.sh"

@@ -20,6 +20,7 @@ veth - eth1 h1 wire
 PATH=$(dirname "$sluice"):$PATH
 cd "$work" || exit
 
+# shellcheck disable=SC2016  # the backticks are Markdown
 mapfile -t lines < <(sed -n '/^## Run the appliance/,/^## /p' "$source_root/README.md" |
   sed -n '/^```console/,/^```$/ {/^```/!p}' | sed -e ':join' -e '/\\$/ {N; s/\\\n//; b join}')
 runs() { bash -c "$1" </dev/null 2>&1 | tee said; }
