@@ -339,7 +339,8 @@ Status Router::make_host_interfaces() {
     Result<HostInterface> interface =
         predecessor_ ? HostInterface::share(std::move(inheritance_.host_interfaces[port]),
                                             wanted.host_interface)
-                     : HostInterface::open(config_.router, wanted, ports_->table().port[port].mac);
+                     : HostInterface::open(config_.router, wanted, ports_->table().port[port].mac,
+                                           !ports_->at(port)->dark);
     if (!interface) return std::unexpected(interface.error());
     if (predecessor_ && is_exclusive(wanted)) {  // the stand-in has another MAC address
       ports_->at(port)->mac = interface->mac();

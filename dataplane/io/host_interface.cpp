@@ -40,20 +40,23 @@ void put_advertised_routes_last(const std::string& name) {
 }  // namespace
 
 Result<HostInterface> HostInterface::open(const std::string& name, const MacAddress& mac,
-                                          std::uint32_t mtu) {
+                                          std::uint32_t mtu, bool has_device) {
   UniqueFd fd(::open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC));
   if (!fd)
     return failed(name, "cannot open /dev/net/tun",
                   "run modprobe tun, and start the dataplane with CAP_NET_ADMIN");
   HostInterface interface(std::move(fd), name);
   if (auto ok = interface.attach(); !ok) return std::unexpected(ok.error());
+  // Linux derives the link-local address at the first carrier, so that must wait for the NIC's own
+  // MAC address.
+  if (!has_device) interface.set_carrier(false);
   if (auto ok = interface.set_up(mac, mtu); !ok) return std::unexpected(ok.error());
   return interface;
 }
 
 Result<HostInterface> HostInterface::open(const config::Router& router, const config::Port& port,
-                                          const MacAddress& mac) {
-  if (router.kernel) return open(port.host_interface, mac, port.mtu);
+                                          const MacAddress& mac, bool has_device) {
+  if (router.kernel) return open(port.host_interface, mac, port.mtu, has_device);
   UniqueFd socket(::socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!socket) return failed(port.host_interface, "cannot open a socket", "");
   HostInterface interface(std::move(socket), port.host_interface);

@@ -28,12 +28,12 @@ class HostInterface {
   HostInterface() = default;
   // Creates the interface, or takes over the one that an earlier dataplane left. Sets the port's
   // MAC address and MTU, brings the interface up, and disables offloads so that the kernel delivers
-  // complete checksums.
+  // complete checksums. If the port has no device yet, the interface starts without a carrier.
   static Result<HostInterface> open(const std::string& name, const MacAddress& mac,
-                                    std::uint32_t mtu);
+                                    std::uint32_t mtu, bool has_device = true);
   // Opens the interface of this port, or the socket in its place.
   static Result<HostInterface> open(const config::Router& router, const config::Port& port,
-                                    const MacAddress& mac);
+                                    const MacAddress& mac, bool has_device = true);
 
   // Shares an interface with the process that made it; two processes can read from it.
   static HostInterface share(UniqueFd fd, const std::string& name);

@@ -26,4 +26,12 @@ stop r-dp
 start_slowly
 wait_for link_local
 is "a restart beside a running control plane keeps the address" "$(link_local)" "$first"
+
+stop r-dp
+ip link delete nic
+start_slowly
+check "a port has no address before it knows its NIC" not link_local
+add_nic
+wait_for link_local
+is "a NIC that appears after the start yields the same address" "$(link_local)" "$first"
 finish
