@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # A new user on a virtual machine with systemd, two Intel cards and the package: three commands lead to an answered
 # request, the router forwards again after a reboot, and --undo gives the cards back. The cards are igb if QEMU has it
-# (Debian 13), otherwise e1000e. Started by scripts/package --try-machine.
+# (Debian 13), otherwise e1000e. Finally, the router boots with one NIC removed.
+# Started by scripts/package --try-machine.
 #   rebooted_router.sh FOLDER    which guest_disk.sh has filled
 # shellcheck disable=SC2317,SC2016  # functions are called by name; the guest expands
 # shellcheck source=tests/support/netns.sh
@@ -19,17 +20,23 @@ for n in 1 2; do
   cards+=(-netdev "tap,id=n$n,ifname=wire$n,script=no,downscript=no"
     -device "$model,addr=$((2 * n)),netdev=n$n,mac=02:77:00:00:01:0$n,romfile=")
 done
-start guest qemu-system-x86_64 -accel tcg,thread=multi -cpu max -smp 2 -m 2048 -nodefaults -display none \
-  -machine q35,kernel-irqchip=off -device intel-iommu,intremap=on,caching-mode=on \
-  -kernel "$folder/vmlinuz" -initrd "$folder/initrd.img" \
-  -append 'root=/dev/vda rw console=ttyS0 quiet intel_iommu=on net.ifnames=0 mitigations=off' \
-  -drive "file=$folder/disk.img,format=raw,if=none,id=disk,cache=unsafe" -device virtio-blk-pci,addr=1d,drive=disk \
-  -serial "file:$work/guest-console.log" -chardev "socket,id=shell,path=$work/guest.sock,server=on,wait=off" \
-  -device virtio-serial-pci,addr=1e -device virtconsole,chardev=shell "${cards[@]}"
-wait_for 30 test -S "$work/guest.sock"
 mkfifo "$work/guest-shell.in"
-: >"$work/guest-shell.out"
-start guest-shell /usr/bin/python3 "$guest_tool" relay "$work/guest.sock" "$work/guest-shell.in" "$work/guest-shell.out"
+# power_on HOST QEMU-ARGUMENT...: HOST has the TAP interfaces of the NICs.
+power_on() {
+  : >"$work/guest-console.log"
+  start_in "$1" guest qemu-system-x86_64 -accel tcg,thread=multi -cpu max -smp 2 -m 2048 -nodefaults -display none \
+    -machine q35,kernel-irqchip=off -device intel-iommu,intremap=on,caching-mode=on \
+    -kernel "$folder/vmlinuz" -initrd "$folder/initrd.img" \
+    -append 'root=/dev/vda rw console=ttyS0 quiet intel_iommu=on net.ifnames=0 mitigations=off' \
+    -drive "file=$folder/disk.img,format=raw,if=none,id=disk,cache=unsafe" -device virtio-blk-pci,addr=1d,drive=disk \
+    -serial "file:$work/guest-console.log" -chardev "socket,id=shell,path=$work/guest.sock,server=on,wait=off" \
+    -device virtio-serial-pci,addr=1e -device virtconsole,chardev=shell "${@:2}"
+  wait_for 30 test -S "$work/guest.sock"
+  : >"$work/guest-shell.out"
+  start guest-shell /usr/bin/python3 "$guest_tool" relay "$work/guest.sock" "$work/guest-shell.in" \
+    "$work/guest-shell.out"
+}
+power_on - "${cards[@]}"
 has_booted() {
   alive guest || bail "QEMU has ended"
   [ "$(grep -c 'guest: up' "$work/guest-console.log")" -ge "$1" ] || { sleep 1; false; }
@@ -87,6 +94,24 @@ is "and their names, and all huge pages" "$(guest 'echo $(ls /sys/class/net) $(c
   "eth0 eth1 lo 0"
 is "the next boot starts no router" "$(guest 'systemctl is-enabled sluice-dataplane sluice-controlplane | xargs')" \
   "disabled disabled"
+
+# ---- The first NIC is removed, so Linux gives its name to the second one.
+check "setup starts the router again" says 'a first request was answered' 'sluice setup'
+guest 'systemctl poweroff' 5 || true
+wait_for 300 not alive guest
+collect guest
+collect guest-shell
+power_on h2 "${cards[@]:4}"
+wait_for_boot 1
+check "without the first NIC, the router starts by itself" says . 'sluice status --wait 300'
+start_in h2 survivor chroot "$folder/root" sluice answer survivor --file /tmp/two.agent
+check "an agent behind the remaining NIC registers" wait_for logged survivor answering
+check "its port forwards" says '^hello' "sluice ask @survivor --file $first/asker.agent --timeout 30 --data hello"
+check "status names the missing NIC" says 'port one.*(eth0|0000:00:02\.0)' 'sluice status'
+is "the dataplane has started only once" "$(guest 'systemctl show -P NRestarts sluice-dataplane')" 0
+check "setup keeps everything for the NIC's return" says '^nothing to change' 'sluice setup --dry-run'
+stop survivor
+check "--undo works without the NIC" says "^give eth1 .* back to $model" 'sluice setup --undo'
 stop guest
 stop guest-shell
 finish
