@@ -36,6 +36,11 @@ class NeedsFinder {
     }
     for (const auto& member : needs_.missing)
       keep_in_record(member);
+    // Missing NICs come last, which is no reason to rewrite the record.
+    if (std::ranges::is_permutation(needs_.taken.cards, before_.cards))
+      needs_.taken.cards = before_.cards;
+    if (std::ranges::is_permutation(needs_.taken.links, before_.links))
+      needs_.taken.links = before_.links;
     needs_.taken.config_file = wishes_.file;
     needs_.taken.boot_loader = wishes_.boot_loader || before_.boot_loader;
     return std::move(needs_);

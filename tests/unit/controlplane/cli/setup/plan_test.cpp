@@ -247,6 +247,7 @@ TEST_F(SetupPlan, TheOtherPortsStartWithoutARemovedNic) {
   EXPECT_EQ(system_.driver(3), "vfio-pci");
   EXPECT_THAT(plan_setup(system_, wish({})).value().notes,
               testing::Contains("The NIC eth1 is missing; port a stays down."));
+  EXPECT_THAT(changes(wish({})), ElementsAre("start the router"));
   ASSERT_EQ(set_up(wish({})), "");
   EXPECT_TRUE(system_.is_running());
   EXPECT_EQ(taken().cards.size(), 2U);
