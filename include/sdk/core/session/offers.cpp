@@ -67,8 +67,7 @@ std::optional<Session::Request> Session::next_list_part(const Time& now) {
 }
 
 // Returns true if the reply only requests the list. Rewords the refusal of an older router.
-bool Session::take_list_reply(std::size_t router, std::uint32_t sequence, RegisterReply& reply,
-                              std::uint64_t now_ns) {
+bool Session::take_list_reply(std::size_t router, RegisterReply& reply, std::uint64_t now_ns) {
   if (!long_list_) return !reply.wanted_list.empty();
   if (reply.wanted_list.empty()) {
     if (reply.status == std::to_underlying(agent::Refusal::kBadRequest) &&
@@ -81,7 +80,7 @@ bool Session::take_list_reply(std::size_t router, std::uint32_t sequence, Regist
     return false;
   }
   standing_.answered(router);
-  tickets_.registered(router, sequence, {}, now_ns);
+  tickets_.forget(router);
   // Without progress, Failover repeats the registration later, and finally tries another router.
   if (long_list_->request(router, reply.wanted_list, reply.wanted_offset))
     failover_.come_back(router, 0, now_ns);

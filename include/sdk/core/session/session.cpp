@@ -258,7 +258,7 @@ void Session::input(std::size_t router, const Envelope& envelope, std::string_vi
     take_heartbeat_reply(router, envelope, now_ns);
   } else if (type == MessageType::kRegisterReply) {
     auto reply = read_register_reply(payload);
-    if (!reply || take_list_reply(router, sequence, *reply, now_ns)) return;
+    if (!reply || take_list_reply(router, *reply, now_ns)) return;
     if (corrects_clock(envelope, *reply)) {
       renew_ns_ = std::min(renew_ns_, now_ns + kCorrectedNs);
       return;

@@ -247,8 +247,7 @@ class Session {
   }
   void encode_capabilities();
   std::optional<Request> next_list_part(const Time& now);
-  bool take_list_reply(std::size_t router, std::uint32_t sequence, RegisterReply& reply,
-                       std::uint64_t now_ns);
+  bool take_list_reply(std::size_t router, RegisterReply& reply, std::uint64_t now_ns);
   std::optional<Request> next_registration(const Time& now);
   std::optional<Request> next_for_copy(const Time& now);
   std::size_t room_beside(const std::string& registration) const noexcept;

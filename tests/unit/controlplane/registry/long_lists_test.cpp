@@ -5,7 +5,6 @@
 #include <random>
 
 #include "controlplane/state/records/agent_record.hpp"
-#include "controlplane/store/entry.hpp"
 #include "sdk/core/session/session.hpp"
 #include "sluice/base/traits.hpp"
 #include "tests/unit/controlplane/registry/inband_fixture.hpp"
@@ -160,7 +159,7 @@ TEST_F(LongListTest, AgentsOfAllSizesAreStored) {
     const auto stored = std::get<StoredAgent>(stored_of(registry_, id_of_name(kName), 1, now()));
     std::vector<std::uint8_t> record;
     encode_agent(stored, record);
-    EXPECT_LE(record.size(), store::kMaxRecordBytes);
+    EXPECT_LE(record.size(), 65535U) << "the largest record of the store";
     const auto back = decode_agent(stored.id, 1, record);
     ASSERT_TRUE(back) << back.error().message();
     EXPECT_EQ(std::get<StoredAgent>(*back).capabilities, stored.capabilities);
@@ -175,6 +174,25 @@ TEST_F(LongListTest, AQueryListsAllReplicas) {
   const auto reply = resolve(kName, query);
   ASSERT_EQ(reply.members_size(), 3);
   EXPECT_THAT(reply.members(2).capabilities(), testing::ElementsAre(query.capability()));
+}
+
+TEST_F(LongListTest, AQueryByIdKeepsTheNamesThatDecideMembership) {
+  Names names = tools(500);
+  names.insert(names.end(), {"gpu", "mcp/crm", "zoo/a"});
+  ASSERT_EQ(enroll(kName, {}, names).status(), agent::OK);
+  const Id id = id_of_name(kName);
+  agent::Resolve query;
+  query.set_id(id.bytes.data(), id.bytes.size());
+  const auto has = [&](const std::string& name) {
+    const auto reply = resolve(kName, query);
+    return std::ranges::count(reply.members(0).capabilities(), name) == 1;
+  };
+  EXPECT_TRUE(has("gpu"));
+  EXPECT_TRUE(has("mcp/crm"));
+  EXPECT_FALSE(has("zoo/a"));
+  query.set_member_of("crm/* and zoo/* and not " + names[499]);
+  EXPECT_TRUE(has("zoo/a"));
+  EXPECT_TRUE(has(names[499]));
 }
 
 TEST_F(LongListTest, UploadsIgnoreStrayPartsAndReplays) {
