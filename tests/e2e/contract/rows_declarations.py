@@ -81,8 +81,6 @@ async def check_case(server, callers, form, declarations, verdicts, wrong):
         kinds = [as_request, as_job] if is_capability else [as_request]
         if form == "App with tools" and is_capability and ":" not in address:
             kinds = [as_request, as_tool, as_request_to_the_mcp_server]
-        elif form == "App with tools" and not is_capability and "-=" not in declarations:
-            direct = "none"  # The MCP server is a second handler, so these addresses are ambiguous.
         calls = await asyncio.gather(*(asyncio.gather(*(kind(one, to) for one in callers.values())) for kind in kinds))
         await server.about()  # The driver has now reported all handlers that have begun.
         for kind, names in zip(kinds, calls):

@@ -114,7 +114,9 @@ class App:
             agent._add(Handler(capability, service.answer, checked_parallel(declared.parallel), False,
                                declared.callers, first_revision + declared.revision, origin=declared.function))
         for name, server in servers.items():
-            agent.serve(f"mcp/{name}", sys.maxsize)(server.answer)  # Each tool has its own limit.
+            # Each tool has its own limit and caller lists.
+            agent._add(Handler(f"mcp/{name}", server.answer, checked_parallel(sys.maxsize), False,
+                               revision=agent._handlers.revision, is_dispatcher=True))
 
     async def __aenter__(self) -> App:
         """Returns when the router has accepted all capabilities."""

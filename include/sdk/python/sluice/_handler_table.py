@@ -34,6 +34,7 @@ class Handler:
     announced: Callers = None  # The list that the link was last given.
     has_inherited: bool = False  # It has had a list of its function, so replacing that list must not make it public.
     origin: Any = None  # The program's own function. It differs from `function` if an App has wrapped it.
+    is_dispatcher: bool = False  # It passes calls to the other handlers, so it does not count as a function.
 
     def __post_init__(self) -> None:
         if self.origin is None:
@@ -78,8 +79,8 @@ class HandlerTable:
             routes = {**self._routes, **changed}
             if None not in self.by_capability:
                 routes.pop(None, None)
-            main = min(handlers, key=lambda one: one.is_label)
-            if None not in routes and all(map(main.shares_function, handlers)):
+            main = min(handlers, key=lambda one: (one.is_dispatcher, one.is_label))
+            if None not in routes and all(one.is_dispatcher or main.shares_function(one) for one in handlers):
                 routes[None] = main, [one.callers for one in handlers if one.callers]
             self._routes = routes
             restricted = [one for one in handlers if one.callers]

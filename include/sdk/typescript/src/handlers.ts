@@ -10,7 +10,7 @@ export const wrapping = <Wrapper extends object>(wrapped: object, wrapper: Wrapp
   Object.assign(wrapper, {[ORIGIN]: originOf(wrapped)});
 
 /** @internal */
-export class HandlerTable<Entry extends Terms & {handler: object}> {
+export class HandlerTable<Entry extends Terms & {handler: object; router?: unknown}> {
   readonly #entries = new Map<string, Entry>();
   /** The entry that gets all other messages, if the agent has only one function. */
   #only: Entry | undefined;
@@ -68,8 +68,10 @@ export class HandlerTable<Entry extends Terms & {handler: object}> {
 
   #update(): void {
     const entries = [...this.#entries.values()];
-    const main = [...this.#entries].find(([name]) => !name.includes(':'))?.[1] ?? entries[0];
-    this.#only = main && entries.every(({handler}) => originOf(handler) === originOf(main.handler)) ? main : undefined;
+    // An entry with a router passes calls to the other entries, so it does not count as a function.
+    const functions = [...this.#entries].filter(([, {router}]) => !router);
+    const main = functions.find(([name]) => !name.includes(':')) ?? functions[0];
+    this.#only = new Set(functions.map(([, {handler}]) => originOf(handler))).size === 1 ? main?.[1] : undefined;
     const restricted = entries.filter(({callers}) => callers);
     for (const entry of entries) {
       const origin = originOf(entry.handler);
