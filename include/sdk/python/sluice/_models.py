@@ -85,13 +85,17 @@ def _annotation_1(field: Any) -> Any:
     return Optional[annotation] if field.allow_none else annotation
 
 
+def is_excluded(field: Any) -> bool:
+    return getattr(field, "field_info", field).exclude is True
+
+
 def field_annotations(model: Any) -> dict[str, Any]:
     """A field counts as Any if it has its own serialiser, or if it is excluded and so may refer to its parent."""
     if not hasattr(model, "model_dump"):
-        return {name: Any if field.field_info.exclude is True else _annotation_1(field)
+        return {name: Any if is_excluded(field) else _annotation_1(field)
                 for name, field in model.__fields__.items()}
     custom = {name for one in model.__pydantic_decorators__.field_serializers.values() for name in one.info.fields}
-    return {name: Any if field.exclude or name in custom else
+    return {name: Any if is_excluded(field) or name in custom else
             Annotated[(field.annotation, *field.metadata)] if field.metadata else field.annotation
             for name, field in model.model_fields.items()}
 

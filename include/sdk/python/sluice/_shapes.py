@@ -14,12 +14,13 @@ import functools
 import json
 import math
 import sys
+import threading
 import types
 import typing
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from ._models import Adapter, PydanticMissing, adapter_for, field_annotations, is_model, model_fields
+from ._models import Adapter, PydanticMissing, adapter_for, field_annotations, is_excluded, is_model, model_fields
 
 _NONE: type = type(None)
 _COLLECTIONS = (list, tuple, set, frozenset, collections.deque)
@@ -47,6 +48,10 @@ class Shape:
         """A union chooses its member with the lowest distance. Infinity means that the value has another type."""
         return sys.maxsize
 
+    def overlap(self, value: Any) -> float:
+        """Counts the declared fields in a value. If no member of a union fits, it chooses the one with the most."""
+        return -1
+
     def fit(self, value: Any) -> Any:
         """Returns the value itself if nothing must change."""
         return value
@@ -61,6 +66,10 @@ class Shape:
             converted = self._adapter.validate(value)
             return self.fit(converted) if self.distance(converted) < math.inf else converted
         self._shapes.report(self._where, value)
+        return self._stripped(value)
+
+    def _stripped(self, value: Any) -> Any:
+        """Removes the undeclared fields from a value that cannot be converted."""
         return value
 
 
@@ -104,6 +113,12 @@ class _Union(Shape):
         distance, index = min((part.distance(value), index) for index, part in enumerate(self._parts))
         return self._parts[index].fit(value) if distance < math.inf else self._converted(value)
 
+    def overlap(self, value: Any) -> float:
+        return max(part.overlap(value) for part in self._parts)
+
+    def _stripped(self, value: Any) -> Any:
+        return max(self._others, key=lambda part: part.overlap(value)).fit(value)
+
 
 class _Items(Shape):
     """A collection whose items all have one shape, or a tuple with a shape for each item."""
@@ -133,6 +148,15 @@ class _Items(Shape):
             return items
         return next(kind for kind in _COLLECTIONS if isinstance(value, kind))(items)
 
+    def overlap(self, value: Any) -> float:
+        items = value if isinstance(value, _COLLECTIONS) else [value]
+        return max((part.overlap(item) for part in self._parts for item in items), default=-1)
+
+    def _stripped(self, value: Any) -> Any:
+        if isinstance(value, _COLLECTIONS):
+            return [self._stripped(item) for item in value]
+        return max(self._parts, key=lambda part: part.overlap(value)).fit(value)
+
 
 class _Values(Shape):
     """A mapping whose values all have one shape."""
@@ -149,6 +173,12 @@ class _Values(Shape):
         changes = {key: new for key, old in value.items()
                    if type(old) not in part.exact and (new := part.fit(old)) is not old}
         return {**value, **changes} if changes else value
+
+    def overlap(self, value: Any) -> float:
+        return max(map(self._parts[0].overlap, value.values() if isinstance(value, Mapping) else [value]), default=-1)
+
+    def _stripped(self, value: Any) -> Any:
+        return self._parts[0].fit(value)
 
 
 class _Record(Shape):
@@ -173,21 +203,21 @@ class _Record(Shape):
                 changes[name] = new
         return changes
 
-    def _declared(self, members: Mapping[str, Any], aliases: Iterable[str] = ()) -> dict[str, Any]:
-        known = {*self._fields, *aliases}
-        return {**{name: one for name, one in members.items() if name in known}, **self._changes(members)}
+    @functools.cached_property
+    def _sent(self) -> dict[str, Shape]:
+        """The fields that callers may see, under their names and their aliases."""
+        if not is_model(self._class):
+            return self._fields
+        return {key: self._fields[name] for name, field in model_fields(self._class).items()
+                if not is_excluded(field) for key in (name, field.alias or name)}
 
-    def _converted(self, value: Any) -> Any:
-        """Even a value that cannot be converted loses its undeclared fields."""
-        converted = super()._converted(value)
-        if converted is not value:
-            return converted
-        if is_model(type(value)):
-            value = vars(value)
-        elif dataclasses.is_dataclass(value):
-            value = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-        aliases = [field.alias for field in model_fields(self._class).values()]
-        return self._declared(value, aliases) if isinstance(value, Mapping) else value
+    def overlap(self, value: Any) -> float:
+        return len(self._sent.keys() & (_members_of(value) or {}).keys())
+
+    def _stripped(self, value: Any) -> Any:
+        if (members := _members_of(value)) is not None:
+            return {name: self._sent[name].fit(one) for name, one in members.items() if name in self._sent}
+        return [self.fit(item) for item in value] if isinstance(value, _COLLECTIONS) else value
 
 
 class _Model(_Record):
@@ -196,10 +226,14 @@ class _Model(_Record):
             return self._converted(value)
         members = value.__dict__
         changes = self._changes(members)
-        if type(value) is not self._class and not hasattr(self._class, "model_dump"):  # Pydantic 2 does this itself.
+        if type(value) is not self._class and not hasattr(self._class, "model_dump"):
             has_extras = self._class.__config__.extra == "allow"
             members = {name: one for name, one in members.items()
                        if name in self._fields or has_extras and name not in value.__fields__}
+        elif type(value) is not self._class and not self._shapes.omits_subclass_fields:
+            value = copy.copy(value)
+            object.__setattr__(value, "__class__", self._class)
+            members = {name: one for name, one in members.items() if name in self._fields}
         elif not changes:
             return value
         fitted = copy.copy(value)
@@ -229,7 +263,7 @@ class _TypedDict(_Record):
         if not isinstance(value, Mapping):
             return self._converted(value)
         # Pydantic 2 omits undeclared keys itself, unless its configuration allows them.
-        return {**value, **self._changes(value)} if self._shapes.omits_subclass_fields else self._declared(value)
+        return {**value, **self._changes(value)} if self._shapes.omits_subclass_fields else self._stripped(value)
 
 
 class _NamedTuple(_Record):
@@ -307,6 +341,34 @@ class Shapes:
         if dataclasses.is_dataclass(kind):
             return {field.name: hints.get(field.name, Any) for field in dataclasses.fields(kind)}
         return hints
+
+
+class ResultFilter:
+    """Pydantic 2 omits the fields of subclasses itself, but it encodes values by their own types in and around a value
+    of the wrong type. A result that has such a value is therefore fitted again, without relying on the encoder."""
+
+    def __init__(self, annotation: Any, scope: dict[str, Any], omits_subclass_fields: bool,
+                 report: Callable[[str, Any], None]) -> None:
+        def note(where: str, value: Any) -> None:
+            self._thread.must_repeat = omits_subclass_fields
+            report(where, value)
+
+        self._thread = threading.local()
+        self._usual = Shapes(scope, omits_subclass_fields, note).of(annotation, "its result")
+        self._thorough = Shapes(scope, False, report).of(annotation, "its result")
+
+    def fit(self, value: Any) -> Any:
+        self._thread.must_repeat = False
+        fitted = self._usual.fit(value)
+        return self._thorough.fit(value) if self._thread.must_repeat else fitted
+
+
+def _members_of(value: Any) -> Mapping[str, Any] | None:
+    if is_model(type(value)):
+        return dict(vars(value))
+    if dataclasses.is_dataclass(value):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    return value if isinstance(value, Mapping) else None
 
 
 def evaluated(annotation: Any, module: dict[str, Any], scope: dict[str, Any]) -> Any:

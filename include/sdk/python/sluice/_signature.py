@@ -17,7 +17,7 @@ from ._media import is_media_type
 from ._message import WHOLE, Message, encode, log
 from ._models import (Adapter, Invalid, PydanticMissing, Schema, adapter_for, alternatives, has_given_fields, is_model,
                       model_of, parse_json, resolved, values_of)
-from ._shapes import Shapes, evaluated
+from ._shapes import ResultFilter, evaluated
 
 _STREAMS = (collections.abc.Iterator, collections.abc.Iterable, collections.abc.Generator,
             collections.abc.AsyncIterator, collections.abc.AsyncIterable, collections.abc.AsyncGenerator)
@@ -210,8 +210,8 @@ class Result:
                 self._adapter = adapter_for(annotation)
         else:
             annotation = Any
-        shapes = Shapes(scope, self._adapter is not None and self._adapter.omits_subclass_fields, report)
-        self._fit = shapes.of(annotation, "its result").fit
+        omits_subclass_fields = self._adapter is not None and self._adapter.omits_subclass_fields
+        self._fit = ResultFilter(annotation, scope, omits_subclass_fields, report).fit
 
     def is_complete(self, value: Any) -> bool:
         """Recognises the usual results quickly. Probing a model for the methods of an iterator is slow."""

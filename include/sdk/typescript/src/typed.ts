@@ -41,6 +41,7 @@ export class TypedFunction {
   #memberNames: string[] | undefined;
   #hasWarnedOfInput = false;
   #hasWarnedOfResult = false;
+  #hasWarnedOfBlob = false;
 
   constructor(readonly body: (input: unknown, message: Input) => unknown, readonly warn: (text: string) => void,
               readonly input?: Schema, readonly output?: Schema) {}
@@ -92,13 +93,21 @@ export class TypedFunction {
     if (this.output) {
       const result = await validate(this.output, value);
       if (result.issues) throw new TypeError(`the result does not match the output schema: ${describe(result.issues)}`);
-      return withoutCollections(result.value);
+      return this.#simplified(result.value);
     }
     // Contents that no schema declares may be private, so they are not sent.
-    if (!this.#hasWarnedOfResult && !Object.is(withoutCollections(value), value)) {
+    if (!this.#hasWarnedOfResult && !Object.is(this.#simplified(value), value)) {
       this.#hasWarnedOfResult = true;
       this.warn('returned a Set or a Map, which is sent as {}; declare it in `output`, or convert it');
     }
     return value;
+  }
+
+  #simplified(result: unknown): unknown {
+    return withoutCollections(result, (blob) => {
+      if (blob === result || this.#hasWarnedOfBlob) return;
+      this.#hasWarnedOfBlob = true;
+      this.warn('returned a Blob inside another value, where it is sent as {}; return the Blob by itself');
+    });
   }
 }

@@ -85,6 +85,17 @@ class Page:
     users: "list[User]"
 
 
+class Account(BaseModel):
+    number: int
+    holder: User = Field(alias="heldBy")
+    pin: str = Field(exclude=True)
+
+
+@dataclasses.dataclass
+class Owned:
+    owner: Union[int, Team, User, Account, list[User]]
+
+
 @dataclasses.dataclass
 class Box(Generic[Item]):
     item: Item
@@ -148,7 +159,7 @@ class SignatureTest(unittest.TestCase):
                 outcome, logged = asyncio.run(call_twice(names["function"], kind, payload))
                 wanted, _, word = wanted.partition(" warns ")
                 self.assertEqual(outcome, wanted, logged)
-                word = "does not match" if wanted == "fails" else word
+                word = "does not match" if wanted == "fails" and not word else word
                 self.assertEqual([word in line for line in logged], [True] if word else [], logged)
                 self.assertEqual(names["stored"].hash, "h")
 
