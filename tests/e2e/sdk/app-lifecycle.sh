@@ -89,7 +89,30 @@ echo 'WORD = ""' >texts/words.py
 check "a failed lifespan is shown" wait_for logged reloading 'AssertionError: no word'
 echo 'WORD = "three"' >texts/words.py
 check "the next edit starts the app again" wait_for prints three call @word
+echo 'import threading; threading.Thread(target=threading.Event().wait).start(); WORD = "four"' >texts/words.py
+wait_for prints four call @word
+echo 'WORD = "five"' >texts/words.py
+check "a thread that never ends does not prevent a reload" wait_for prints five call @word
 stop reloading
 is "SIGTERM ends the runner" "$exit_status" 0
+
+cat >blocked.py <<'END'
+import signal, sluice, time
+
+async def lifespan(app):
+    while True:
+        print("handler:", repr(signal.getsignal(signal.SIGTERM)))
+        time.sleep(0.2)
+    yield
+
+app = sluice.App(lifespan=lifespan)
+app.serve("word")(lambda: "")
+END
+start blocked /usr/bin/python3 -m sluice run blocked:app
+wait_for logged blocked handler:
+kill "${pid_of[blocked]}"
+wait_for logged blocked SIG_DFL
+stop blocked
+is "a second signal ends an app that blocks its event loop" "$exit_status" 143
 stop dev
 finish

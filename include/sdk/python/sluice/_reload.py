@@ -8,9 +8,12 @@ import contextlib
 import importlib.util
 import os
 import sys
+import threading
 import time
+from collections.abc import Callable
 
 _POLL_S = 0.3
+_THREADS_TIMEOUT_S = 3
 _IGNORED = ("__pycache__", "node_modules", "site-packages")
 
 
@@ -51,6 +54,18 @@ class Reloader:
         while not self.changed:
             time.sleep(_POLL_S)
             self.changed = self._changes()
+
+    def limit_wait_for_threads(self, say: Callable[[str], None]) -> None:
+        """Python runs exit functions only after all threads have ended, so one that stays would prevent the restart."""
+        def restart_later() -> None:
+            time.sleep(_THREADS_TIMEOUT_S)
+            threads = [one for one in threading.enumerate() if not one.daemon and one is not threading.main_thread()]
+            if threads:
+                say(f"the thread '{threads[0].name}' has not ended; restarting anyway")
+                self._restart()
+
+        if self.changed and not self.is_cancelled:
+            threading.Thread(target=restart_later, daemon=True).start()
 
     def _restart(self) -> None:
         if self.is_cancelled or not self.changed:

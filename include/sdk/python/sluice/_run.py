@@ -91,9 +91,12 @@ async def _serve(app: App, reloader: Reloader | None) -> None:
         elif task is not None:
             task.cancel()
 
-    def stop() -> None:
+    def exit_at_next_signal(*_: object) -> None:
         for number in _SIGNALS:
             signal.signal(number, signal.SIG_DFL)
+
+    def stop() -> None:
+        exit_at_next_signal()
         if reloader is not None:
             reloader.is_cancelled = True
         end()
@@ -109,6 +112,8 @@ async def _serve(app: App, reloader: Reloader | None) -> None:
     for number in _SIGNALS:
         try:
             loop.add_signal_handler(number, stop)
+            # This also runs if the application blocks the loop, which learns of signals through its wakeup descriptor.
+            signal.signal(number, exit_at_next_signal)
         except NotImplementedError:  # Event loops on Windows do not handle signals.
             signal.signal(number, lambda *_: loop.call_soon_threadsafe(stop))
     watching = loop.create_task(end_after_change())
@@ -146,6 +151,7 @@ def _run_until_change(options: argparse.Namespace) -> int:
         with contextlib.suppress(KeyboardInterrupt):
             _say("waiting for a file to change")
             reloader.wait()
+    reloader.limit_wait_for_threads(_say)
     return status
 
 

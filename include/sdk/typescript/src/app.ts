@@ -122,9 +122,12 @@ export abstract class BaseApp {
       await this.attach(agent);
       await agent.run();
     } finally {
-      await agent?.close();
-      this.#isInLifespan = false;
-      await Promise.resolve(lifespan?.next()).finally(stopWatching);
+      try {
+        await agent?.close();
+      } finally {
+        this.#isInLifespan = false;
+        await Promise.resolve(lifespan?.next()).finally(stopWatching);
+      }
     }
   }
 

@@ -107,3 +107,16 @@ it("a tool call obeys the function's callers and shares its slots", async (t) =>
   assert.deepEqual(JSON.parse(text(await peer.next())),
     {jsonrpc: '2.0', id: 8, result: {resultType: 'complete', content: [{type: 'text', text: 'tool'}]}});
 });
+
+it('the lifespan and the signal handlers end even if closing the agent fails', async () => {
+  const events = [];
+  const app = new App({async *lifespan() {
+    yield;
+    events.push('lifespan');
+  }});
+  app.serve('a', {}, () => '');
+  app.connect = () => ({serve() {}, run() {}, close: () => Promise.reject(new Error('cannot close'))});
+  app.watchSignals = () => () => events.push('signals');
+  await assert.rejects(app.run(), /cannot close/);
+  assert.deepEqual(events, ['lifespan', 'signals']);
+});
