@@ -297,13 +297,13 @@ void Loop::watch_attachment() {
 // While the dataplane restarts, the state stays as it was.
 void Loop::watch_service() {
   constexpr std::uint64_t kHungNs = 3 * kNsPerSecond;
-  constexpr std::uint64_t kRestartNs = 20 * kNsPerSecond;
+  constexpr std::uint64_t kLongestRestartNs = 20 * kNsPerSecond;
   const auto unread = attachment_->oldest_unread();
   if (std::exchange(oldest_unread_, unread) != unread || !unread) router_read_ns_ = clock_.now_ns();
   if (!state_.is_attached && !is_lost()) return;
   const bool is_down = is_lost() || clock_.now_ns() >= router_read_ns_ + kHungNs;
   down_since_ns_ = is_down ? std::min(down_since_ns_, clock_.now_ns()) : kNever;
-  const bool may_be_restarting = is_down && clock_.now_ns() < down_since_ns_ + kRestartNs;
+  const bool may_be_restarting = is_down && clock_.now_ns() < down_since_ns_ + kLongestRestartNs;
   const bool is_out = is_down || attachment_->is_out_of_service();
   if (is_out != pool_.is_out_of_service()) {
     spdlog::info("event={}", is_out ? "out_of_service" : "in_service");
