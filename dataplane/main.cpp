@@ -48,7 +48,8 @@ CheckRecord record_of(const Finding& finding) {
 }
 
 int check(const config::Config& config, const Machine& machine, bool tsv) {
-  const auto report = preflight(config, machine);
+  auto report = preflight(config, machine);
+  tolerate_unusable_devices(report, config, machine);
   for (const auto& finding : report.findings)
     tsv ? record_of(finding).print() : fmt::print("{}\n", to_string(finding));
   return report.ok() ? kExitOk : kExitFailed;
@@ -63,14 +64,20 @@ int clean(config::Config config, const Machine& machine) {
 }
 
 // Logs every warning and failure, and returns the first failure; empty: there is none. Failures
-// also go to standard error, for users who start the program by hand. A dataplane that `replaces`
+// also go to standard error, for users who start the program by hand. A dataplane that replaces
 // another one is not the only one.
-std::string refusal(const config::Config& config, const Machine& machine, bool replaces) {
+std::string refusal(const config::Config& config, const Machine& machine,
+                    const Predecessor* predecessor) {
   std::string first;
   auto report = preflight(config, machine);
-  if (replaces) std::erase_if(report.findings, [](const auto& f) { return f.check == "single"; });
-  // A replacement must not lose a port that the running dataplane has.
-  if (!replaces) tolerate_unusable_devices(report, config, machine);
+  if (predecessor == nullptr) {
+    tolerate_unusable_devices(report, config, machine);
+  } else {
+    std::erase_if(report.findings, [](const auto& f) { return f.check == "single"; });
+    // A replacement must not lose a port that the running dataplane has open.
+    for (const auto& port : config.ports)
+      if (!predecessor->has_open(port)) tolerate_port(report, port);
+  }
   for (const auto& finding : report.findings) {
     if (finding.level == Level::kPass) continue;
     const bool fails = finding.level == Level::kFail;
@@ -95,7 +102,7 @@ int run(const config::Config& config, const Machine& machine, const std::string&
   if (!log) return complain(log.error().message());
   spdlog::info("event=version release={} commit={}", build::release(), build::commit());
   remove_leftovers(config, machine);
-  if (const auto why = refusal(config, machine, predecessor != nullptr); !why.empty()) {
+  if (const auto why = refusal(config, machine, predecessor.get()); !why.empty()) {
     if (predecessor) predecessor->fail(why);
     return kExitFailed;
   }

@@ -37,6 +37,16 @@ std::string obstacle_in(std::string_view line) {
   return place + record->message_and_remedy();
 }
 
+std::vector<std::string> unopened_in(std::string_view output) {
+  std::vector<std::string> found;
+  while (!output.empty()) {
+    const auto record = CheckRecord::parse(cut(output, '\n'));
+    if (record && record->cause == "device")
+      found.push_back(fmt::format("{}: {}", record->check, record->message_and_remedy()));
+  }
+  return found;
+}
+
 bool same_for_dataplane(const std::string& before, const std::string& after) {
   const auto old = parse(before, {});
   const auto next = parse(after, {});
@@ -56,7 +66,7 @@ std::vector<std::string> obstacles_in(std::string_view output) {
   return found;
 }
 
-std::vector<std::string> obstacles_to_start(const std::string& text) {
+StartProblems problems_at_start(const std::string& text) {
   const std::string program = path_of_program("sluice-dataplane");
   if (::access(program.c_str(), X_OK) != 0) return {};
   // The dataplane inherits the descriptor, and reads the text through it.
@@ -67,22 +77,28 @@ std::vector<std::string> obstacles_to_start(const std::string& text) {
   auto run = CheckRun::start(
       program, {"--check", "--tsv", "--config", fmt::format("/proc/self/fd/{}", file.get())});
   if (!run) return {};
-  return obstacles_in(run->finish(std::chrono::steady_clock::now() + kCheckTakes).text);
+  const auto output = run->finish(std::chrono::steady_clock::now() + kCheckTakes);
+  return {obstacles_in(output.text), unopened_in(output.text)};
 }
 
 Status check_next_start(const std::string& before, const std::string& after) {
   if (same_for_dataplane(before, after)) return {};
-  auto found = obstacles_to_start(after);
-  if (found.empty()) return {};
-  const auto known = obstacles_to_start(before);
-  std::erase_if(found, [&](const std::string& obstacle) {
-    return std::ranges::find(known, obstacle) != known.end();
-  });
-  if (found.empty()) return {};
+  auto found = problems_at_start(after);
+  if (found.obstacles.empty() && found.unopened.empty()) return {};
+  const auto known = problems_at_start(before);
+  for (const auto& problem : known.obstacles) {
+    std::erase(found.obstacles, problem);
+    std::erase(found.unopened, problem);
+  }
+  for (const auto& problem : known.unopened)
+    std::erase(found.unopened, problem);
+  const bool starts = found.obstacles.empty();
+  if (starts && found.unopened.empty()) return {};
   return fail(
       ErrorCode::kInvalidArgument,
-      fmt::format("with this configuration, the next start of sluice-dataplane would fail: {}",
-                  fmt::join(found, "\n")),
+      fmt::format("with this configuration, the next start of sluice-dataplane would fail{} {}",
+                  starts ? " to open" : ":",
+                  fmt::join(starts ? found.unopened : found.obstacles, "\n")),
       ErrorSource::kConfig);
 }
 

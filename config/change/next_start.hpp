@@ -12,14 +12,19 @@
 
 namespace sluice::config {
 
-// Returns the problems that would prevent the dataplane from starting with this configuration text,
-// each with its remedy. Leaves out problems that do not depend on the configuration: missing
-// privileges, too little free memory, a running dataplane.
-std::vector<std::string> obstacles_to_start(const std::string& text);
-// Returns these problems from the output of the dataplane's --check --tsv.
+struct StartProblems {
+  std::vector<std::string> obstacles;  // these prevent the start
+  std::vector<std::string> unopened;   // the dataplane starts without these ports
+};
+
+// Returns the problems that the dataplane would have at a start with this configuration text, each
+// with its remedy. Leaves out problems that do not depend on the configuration: missing privileges,
+// too little free memory, a running dataplane.
+StartProblems problems_at_start(const std::string& text);
+// Returns the obstacles from the output of the dataplane's --check --tsv.
 std::vector<std::string> obstacles_in(std::string_view output);
 
-// Fails if the dataplane would start with the text `before`, but not with `after`.
+// Fails if the dataplane would start, or open a port, with the text `before`, but not with `after`.
 Status check_next_start(const std::string& before, const std::string& after);
 
 }  // namespace sluice::config

@@ -1,5 +1,6 @@
 #include "dataplane/app/device_resets.hpp"
 
+#include <net/if.h>
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
@@ -7,6 +8,7 @@
 #include <utility>
 
 #include "config/load/device_names.hpp"
+#include "config/load/memory_need.hpp"
 #include "config/process/log.hpp"
 #include "dataplane/app/hotplug.hpp"
 #include "dataplane/app/preflight.hpp"
@@ -79,14 +81,6 @@ bool DeviceResets::finish(std::uint64_t now_ns) {
   return true;
 }
 
-const OpenPort* DeviceResets::waiting_port() const noexcept {
-  for (std::uint16_t index = 0; index < parts_.ports.count(); ++index) {
-    const OpenPort* port = parts_.ports.at(index);
-    if (port != nullptr && port->dark) return port;
-  }
-  return nullptr;
-}
-
 // ---- dead devices ------------------------------------------------------------------------------
 
 const char* DeviceResets::why_dead(std::uint16_t index) {
@@ -136,21 +130,43 @@ void DeviceResets::Attempt::note(const std::string& error) {
   errors += errors.empty() ? error : "; " + error;
 }
 
+// Each failed attempt of the AF_XDP driver loses buffers. A device therefore gets only a few
+// attempts until its interface or its port changes, and none at the expense of the other ports.
+const char* DeviceResets::why_no_xdp_attempt(std::uint16_t index, const std::string& interface) {
+  constexpr unsigned kMostAttempts = 4;
+  OpenPort& port = *parts_.ports.at(index);
+  const unsigned present = ::if_nametoindex(interface.c_str());
+  if (std::exchange(attempts_[index].interfaces[interface], present) != present)
+    port.renew_attempts();
+  if (port.failed_attempts == 0) return nullptr;
+  const config::Config& running = *parts_.ports.options().config;
+  if (parts_.pools.total() - parts_.pools.free() + mbufs_in_use(running) > running.dataplane.mbufs)
+    return "the AF_XDP driver has failed (see the log); another attempt needs a dataplane restart";
+  if (port.failed_attempts < kMostAttempts) return nullptr;
+  return "the AF_XDP driver has failed (see the log); for another attempt, disable and enable the "
+         "port";
+}
+
 // Checks the device as a start would. An interface that was made anew is switched off at first.
 bool DeviceResets::is_ready(const config::Port& wanted, const std::string& device,
-                            Attempt& attempt) const {
+                            Attempt& attempt) {
   if (const auto ok = check_device(wanted, device, parts_.machine); !ok) {
     attempt.note(ok.error().message());
     return false;
   }
-  if (const auto parsed = parse_device(device); parsed && !parsed->is_pci()) {
-    const auto key = parsed->driver->interface_argument;
-    if (!key.empty()) switch_on(parsed->argument(key).value_or(""));
+  const auto parsed = parse_device(device);
+  if (!parsed || parsed->is_pci() || parsed->driver->interface_argument.empty()) return true;
+  const auto interface = parsed->argument(parsed->driver->interface_argument).value_or("");
+  if (const char* why =
+          is_af_xdp(device) ? why_no_xdp_attempt(attempt.index, interface) : nullptr) {
+    attempt.note(why);
+    return false;
   }
+  switch_on(interface);
   return true;
 }
 
-void DeviceResets::open_port(Attempt& attempt) const {
+void DeviceResets::open_port(Attempt& attempt) {
   const auto wanted = with_present_names(parts_.ports.at(attempt.index)->wanted, parts_.machine);
   std::vector<std::string> ready;
   for (const auto& device : devices_of(wanted))
@@ -162,7 +178,7 @@ void DeviceResets::open_port(Attempt& attempt) const {
   attempt.port = std::move(*port);
 }
 
-void DeviceResets::open_members(Attempt& attempt) const {
+void DeviceResets::open_members(Attempt& attempt) {
   const OpenPort& port = *parts_.ports.at(attempt.index);
   const auto wanted = with_present_names(port.wanted, parts_.machine);
   attempt.members.resize(wanted.members.size());
@@ -186,6 +202,7 @@ void DeviceResets::put_in_port(Attempt& attempt, std::uint64_t now_ns) {
   // The driver invents an address if the card's host does not answer in time, and the host may
   // then refuse it. So a new address is asked for once more, when the link shows the host is there.
   const bool is_in_doubt = misses_resets(attempt.port->driver) && !attempts_[index].doubts_mac &&
+                           !parts_.ports.at(index)->driver.empty() &&
                            attempt.port->mac != parts_.ports.at(index)->mac;
   unplug(exchange(index, std::move(attempt.port)));
   // A device that is reset again at once gets a pause, too.
@@ -207,6 +224,7 @@ void DeviceResets::put_in_members(Attempt& attempt, std::uint64_t now_ns) {
     port.wanted.members[position] = member->device();
     port.bond->exchange(position, std::move(member));
     parts_.ports.publish(attempt.index);
+    port.renew_attempts();
     attempts_[attempt.index] = {
         .port = port.wanted.name, .next_ns = now_ns + kFirstResetPauseNs, .error = {}};
   }
@@ -224,7 +242,9 @@ void DeviceResets::try_later(const Attempt& failed, std::uint64_t now_ns) {
   attempts.pause_ns = std::clamp(failed.has_tried ? 2 * attempts.pause_ns : 0, kFirstResetPauseNs,
                                  kLongestResetPauseNs);
   attempts.next_ns = now_ns + attempts.pause_ns;
-  if (OpenPort* port = parts_.ports.at(failed.index); port->dark) port->open_error = failed.errors;
+  OpenPort& port = *parts_.ports.at(failed.index);
+  if (failed.has_tried) ++port.failed_attempts;
+  if (port.dark) port.open_error = failed.errors;
   if (std::exchange(attempts.error, failed.errors) == failed.errors) return;
   spdlog::error("event=device_not_opened port={} error={} effect=\"trying again\"", attempts.port,
                 quoted_value(attempts.error));

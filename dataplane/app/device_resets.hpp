@@ -12,6 +12,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -54,8 +55,6 @@ class DeviceResets {
   bool is_busy() const noexcept { return task_.is_busy(); }
   // Takes over the result of the attempt. False: it has not ended yet.
   bool finish(std::uint64_t now_ns);
-  // Returns a port that has only a stand-in, or null.
-  const OpenPort* waiting_port() const noexcept;
 
   // A device can have another MAC address each time that it is opened. Gives the ports' present
   // addresses to their host interfaces, next hops and neighbours.
@@ -65,9 +64,10 @@ class DeviceResets {
   struct Attempts {
     std::string port;  // its name, because another port can get its index
     std::uint64_t next_ns = 0;
-    std::uint64_t pause_ns = 0;  // after the last one
-    std::string error;           // of the last one; it is logged once
-    bool doubts_mac = false;     // so the device is opened once more
+    std::uint64_t pause_ns = 0;                    // after the last one
+    std::string error;                             // of the last one; it is logged once
+    bool doubts_mac = false;                       // so the device is opened once more
+    std::map<std::string, unsigned> interfaces{};  // the last index of each AF_XDP interface
   };
   struct LeavingMember {
     const OpenPort* bond;
@@ -87,9 +87,10 @@ class DeviceResets {
   bool set_aside(std::uint16_t index, std::uint64_t now_ns);
   void report_reset(std::uint16_t index, const char* why);
   void take_out_dead_members(std::uint16_t index);
-  bool is_ready(const config::Port& wanted, const std::string& device, Attempt& attempt) const;
-  void open_port(Attempt& attempt) const;
-  void open_members(Attempt& attempt) const;
+  const char* why_no_xdp_attempt(std::uint16_t index, const std::string& interface);
+  bool is_ready(const config::Port& wanted, const std::string& device, Attempt& attempt);
+  void open_port(Attempt& attempt);
+  void open_members(Attempt& attempt);
   void put_in_port(Attempt& attempt, std::uint64_t now_ns);
   void put_in_members(Attempt& attempt, std::uint64_t now_ns);
   std::unique_ptr<OpenPort> exchange(std::uint16_t index, std::unique_ptr<OpenPort> port);
@@ -97,8 +98,8 @@ class DeviceResets {
   std::optional<std::uint16_t> most_due(std::uint64_t now_ns) const;
 
   Parts parts_;
-  std::array<Attempts, kMaxPorts> attempts_;
   // During an attempt, these belong to its thread.
+  std::array<Attempts, kMaxPorts> attempts_;
   std::vector<std::unique_ptr<OpenPort>> closing_;
   std::vector<LeavingMember> leaving_;
   std::optional<Attempt> attempt_;

@@ -106,6 +106,13 @@ std::string argument_for(const Device& device) {
                      device.arguments.empty() ? "" : ",", device.arguments);
 }
 
+void set_iova_mode(std::vector<std::string>& arguments, bool physical) {
+  constexpr std::string_view kAddresses = "--iova-mode=";
+  const auto is_set = [&](const auto& argument) { return argument.starts_with(kAddresses); };
+  if (std::ranges::none_of(arguments, is_set))
+    arguments.push_back(fmt::format("{}{}", kAddresses, physical ? "pa" : "va"));
+}
+
 }  // namespace
 
 std::string file_prefix(const std::string& run_dir, pid_t process) {
@@ -155,11 +162,14 @@ Result<std::vector<std::string>> eal_arguments(const config::Config& config,
   return out;
 }
 
-void expect_nics(std::vector<std::string>& arguments, const config::Config& config) {
-  for (const auto& port : config.ports) {
-    if (std::ranges::any_of(devices_of(port), may_be_nic))
-      std::ranges::replace(arguments, std::string_view("--no-pci"), kNoCard);
-  }
+void expect_nics(std::vector<std::string>& arguments, const config::Config& config, bool physical) {
+  const auto has_nic = [](const auto& port) {
+    return std::ranges::any_of(devices_of(port), may_be_nic);
+  };
+  const auto no_pci = std::ranges::find(arguments, std::string_view("--no-pci"));
+  if (no_pci == arguments.end() || std::ranges::none_of(config.ports, has_nic)) return;
+  *no_pci = kNoCard;
+  if (physical) set_iova_mode(arguments, true);
 }
 
 void keep_mac_addresses(std::vector<std::string>& arguments, const Machine& machine) {
@@ -177,7 +187,6 @@ void keep_mac_addresses(std::vector<std::string>& arguments, const Machine& mach
 
 void use_stand_ins(std::vector<std::string>& arguments, const config::Config& config,
                    bool physical) {
-  constexpr std::string_view kAddresses = "--iova-mode=";
   bool cards = false;
   for (const auto& port : config.ports) {
     const auto device = parse_device(devices_of(port).front());
@@ -189,9 +198,7 @@ void use_stand_ins(std::vector<std::string>& arguments, const config::Config& co
   }
   if (!cards) return;
   arguments.emplace_back(kNoCard);
-  const auto is_set = [&](const auto& argument) { return argument.starts_with(kAddresses); };
-  if (std::ranges::none_of(arguments, is_set))
-    arguments.push_back(fmt::format("{}{}", kAddresses, physical ? "pa" : "va"));
+  set_iova_mode(arguments, physical);
 }
 
 }  // namespace sluice::dataplane

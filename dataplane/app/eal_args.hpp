@@ -32,7 +32,8 @@ Result<std::vector<std::string>> eal_arguments(const config::Config& config,
                                                const MemoryPlan& memory, const CoreSet& manager);
 
 // Keeps DPDK's PCI bus on if the arguments lack all NICs of `config`, which may appear later.
-void expect_nics(std::vector<std::string>& arguments, const config::Config& config);
+// `physical`: whether they will need physical addresses.
+void expect_nics(std::vector<std::string>& arguments, const config::Config& config, bool physical);
 
 // These functions change the arguments for a dataplane that replaces another one.
 //

@@ -16,7 +16,7 @@ namespace {
 constexpr auto kLook = std::chrono::microseconds(50);
 
 bool has_exclusive_device(const OpenPort* port) {
-  return port != nullptr && is_exclusive(port->wanted);
+  return port != nullptr && !port->dark && is_exclusive(port->wanted);
 }
 
 std::size_t cards_of(const config::Port& port) {

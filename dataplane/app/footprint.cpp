@@ -28,6 +28,7 @@ bool is_known(Remnant::Kind kind) noexcept {
 void add_remnants(const OpenPort& port, const std::string& identity, const config::Router& router,
                   std::vector<Remnant>& all) {
   using enum Remnant::Kind;
+  if (port.dark) return;
   if (port.wire().kind == WireKind::kSockets)
     all.push_back({kFilter, port.interface, port.interface_index, 0, identity});
   if (port.xdp_program != 0)

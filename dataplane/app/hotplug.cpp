@@ -104,20 +104,6 @@ bool opens_alone(const config::Port& bond, const std::string& member, const Port
   return opens;
 }
 
-Result<std::unique_ptr<OpenPort>> plug_null_device(const config::Port& wanted,
-                                                   const PortsOptions& options,
-                                                   const Mempools& pools) {
-  config::Port null = wanted;
-  null.device = stand_in(wanted.name);
-  null.members.clear();
-  auto made = plug_unstarted(null, devices_of(null), options, pools);
-  if (!made) return made;
-  (*made)->dark = true;
-  (*made)->wanted = wanted;
-  (*made)->driver.clear();
-  return start_or_unplug(std::move(*made));
-}
-
 }  // namespace
 
 void unplug(std::unique_ptr<OpenPort> port) {
@@ -156,12 +142,11 @@ Result<std::unique_ptr<OpenPort>> plug_at_start(const config::Port& wanted, cons
   const auto devices = usable_devices(wanted, machine);
   auto port = devices ? plug_port(wanted, *devices, options, pools, Probed::kYes)
                       : std::unexpected(devices.error());
-  // Each failed attempt of the AF_XDP driver loses buffers that the other ports need.
-  const bool leaks = devices && devices->front().starts_with("net_af_xdp");
-  if (port || leaks || config::is_local_device(wanted.device)) return port;
+  if (port || config::is_local_device(wanted.device)) return port;
   auto null = plug_null_device(wanted, options, pools);
   if (!null) return port;
   (*null)->open_error = port.error().message();
+  (*null)->failed_attempts = devices ? 1 : 0;
   return null;
 }
 
@@ -204,11 +189,26 @@ void unplug_member(const OpenPort& bond, std::unique_ptr<BondMember> member, Rea
   unplug_each({&device, 1});
 }
 
+Result<std::unique_ptr<OpenPort>> plug_null_device(const config::Port& wanted,
+                                                   const PortsOptions& options,
+                                                   const Mempools& pools) {
+  config::Port null = wanted;
+  null.device = stand_in(wanted.name);
+  null.members.clear();
+  auto made = plug_unstarted(null, devices_of(null), options, pools);
+  if (!made) return made;
+  (*made)->dark = true;
+  (*made)->wanted = wanted;
+  (*made)->driver.clear();
+  return start_or_unplug(std::move(*made));
+}
+
 Result<std::unique_ptr<OpenPort>> plug_stand_in(const OpenPort& port, const PortsOptions& options,
                                                 const Mempools& pools) {
   auto made = plug_null_device(port.wanted, options, pools);
   if (!made) return made;
   OpenPort& other = **made;
+  other.keep_limits_of(port);
   other.driver = port.driver;
   other.mac = port.mac;
   other.interface = port.interface;

@@ -15,6 +15,10 @@
 
 namespace sluice::dataplane {
 
+inline bool is_af_xdp(const std::string& device) noexcept {
+  return device.starts_with("net_af_xdp");
+}
+
 // Loads the driver of a software device, unless it is loaded. It remains until the process ends.
 Status load_driver(const Device& device);
 // Makes DPDK find the device, and first loads its driver if no port has needed it yet.
@@ -44,6 +48,10 @@ Result<std::unique_ptr<BondMember>> plug_member(const OpenPort& bond, const std:
                                                 Readers& workers);
 // Takes a member out of its running bond, closes it and frees its device.
 void unplug_member(const OpenPort& bond, std::unique_ptr<BondMember> member, Readers& workers);
+// Returns a started stand-in for a port whose device this process has never opened.
+Result<std::unique_ptr<OpenPort>> plug_null_device(const config::Port& wanted,
+                                                   const PortsOptions& options,
+                                                   const Mempools& pools);
 // Returns a started port that looks like `port`, but has no link and does not use its device.
 Result<std::unique_ptr<OpenPort>> plug_stand_in(const OpenPort& port, const PortsOptions& options,
                                                 const Mempools& pools);

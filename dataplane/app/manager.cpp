@@ -211,22 +211,19 @@ void Manager::start_successor() {
     replace_again_ = true;
     return;
   }
-  if (const OpenPort* port = resets_.waiting_port()) {
-    return parts_.successor.give_up(
-        fmt::format("the device of port {} was reset or has failed; try again when it is open",
-                    port->wanted.name));
-  }
   if (!parts_.changer.is_idle() || parts_.exclusive.are_closed())
     return parts_.successor.give_up(
         "the dataplane is changing its ports; try again when that is done");
   std::vector<config::Port> ports;  // as they are now
   std::vector<Wire> wires;
+  std::vector<std::string> unopened;
   for (std::uint16_t port = 0; port < parts_.ports.count(); ++port) {
     if (parts_.ports.at(port) == nullptr) continue;
     ports.push_back(parts_.ports.at(port)->wanted);
     wires.push_back(parts_.ports.wire(port));
+    if (parts_.ports.at(port)->dark) unopened.push_back(ports.back().name);
   }
-  auto ok = parts_.successor.start(ports, wires);
+  auto ok = parts_.successor.start(ports, wires, std::move(unopened));
   if (ok) ok = watch(parts_.successor.fd(), kSuccessor);
   if (!ok) return parts_.successor.give_up(ok.error().message());
   parts_.changer.hold(true);

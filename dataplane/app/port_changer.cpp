@@ -28,7 +28,7 @@ void PortChanger::request(const link::ObjectId& id, UniqueFd file) {
   on_thread(Step::kOpening, [this] {
     const auto text = link::read_text(file_.get());
     plan_ =
-        text ? open_ports(*text, parts_.ports, parts_.pools, parts_.machine)
+        text ? open_ports(*text, parts_.ports, parts_.pools, parts_.machine, checked_)
              : fail(ErrorCode::kInvalidArgument,
                     "the dataplane cannot read the port configuration sent by the control plane");
     if (plan_) outcome_ = set_mtus();
@@ -145,6 +145,7 @@ void PortChanger::change(const ChangedPort& next) {
   if (port.wanted.mtu != next.wanted.mtu)
     parts_.tables.adjacencies.set_mtu(next.index, static_cast<std::uint16_t>(next.wanted.mtu));
   port.wanted = next.wanted;
+  port.renew_attempts();
   parts_.ports.publish(next.index);
 }
 

@@ -85,7 +85,8 @@ class PortChanger {
   link::ObjectId id_{};
   UniqueFd file_;
   link::ObjectId next_id_{};
-  UniqueFd next_file_;  // of the queued request; closed: there is none
+  UniqueFd next_file_;                 // of the queued request; closed: there is none
+  std::vector<config::Port> checked_;  // see open_ports()
   Result<PortPlan> plan_;
   std::vector<ChangedPort> before_;     // properties of the changed ports before the change
   std::vector<std::uint16_t> resized_;  // whose devices may have another MTU already

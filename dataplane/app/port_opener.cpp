@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bit>
 #include <iterator>
 #include <utility>
 
@@ -11,6 +12,7 @@
 #include "dataplane/app/hotplug.hpp"
 #include "dataplane/app/memory_plan.hpp"
 #include "dataplane/app/preflight.hpp"
+#include "dataplane/app/restart_checks.hpp"
 
 namespace sluice::dataplane {
 namespace {
@@ -29,10 +31,19 @@ Status check_buffers(const config::Config& wanted) {
 
 // Checks that the running dataplane has enough buffers. `wanted` contains the ports that the
 // dataplane will have until its next start.
-Status check_running_buffers(const config::Config& wanted, const config::Config& running) {
+Status check_running_buffers(const config::Config& wanted, const Ports& ports) {
+  const config::Config& running = *ports.options().config;
   config::Config next = running;
   next.ports = wanted.ports;
   next.hold = wanted.hold;
+  for (std::uint16_t index = 0; index < ports.count(); ++index) {
+    const OpenPort* open = ports.at(index);
+    if (open == nullptr || open->dark) continue;
+    // Its receive rings may have been rounded up.
+    const auto port = std::ranges::find(next.ports, open->wanted.name, &config::Port::name);
+    if (port != next.ports.end() && open->plan.rx_descriptors == std::bit_ceil(port->descriptors))
+      port->descriptors = open->plan.rx_descriptors;
+  }
   const auto needed = mbufs_in_use(next);
   if (needed <= running.dataplane.mbufs) return {};
   return fail(
@@ -69,7 +80,7 @@ Status check_devices(const std::vector<config::Port>& added, const Ports& ports,
     }
     for (std::uint16_t i = 0; i < ports.count(); ++i) {
       const auto common = ports.at(i) != nullptr ? common_device(port, ports.at(i)->wanted) : "";
-      if (common.empty()) continue;
+      if (common.empty() || ports.at(i)->wanted.name == port.name) continue;
       return fail(ErrorCode::kUnsupported,
                   fmt::format("port {}: port {} still uses {}", port.name, ports.at(i)->wanted.name,
                               common),
@@ -91,59 +102,53 @@ Status check_machine(const std::vector<config::Port>& added, const Machine& mach
               ErrorSource::kConfig);
 }
 
-// Returns the port that has the device now. The limits of a software device depend on its
-// arguments.
-const OpenPort* port_with(const Device& device, const Ports& ports) {
+// A port that is not open takes the settings of its device at once, if the running dataplane can
+// support them. Returns such ports with these settings.
+std::vector<ChangedPort> find_repairs(const config::Config& wanted, const Ports& ports,
+                                      const Machine& machine) {
+  config::Config next = wanted;
+  next.ports.clear();
+  for (std::uint16_t index = 0; index < ports.count(); ++index)
+    if (ports.at(index) != nullptr) next.ports.push_back(ports.at(index)->wanted);
+  std::vector<ChangedPort> repairs;
   for (std::uint16_t index = 0; index < ports.count(); ++index) {
-    if (ports.at(index) == nullptr) continue;
-    for (const auto& text : devices_of(ports.at(index)->wanted)) {
-      const auto other = parse_device(text);
-      if (text == device.text || (other && other->is_pci() && other->name == device.name))
-        return ports.at(index);
+    if (ports.at(index) == nullptr || !ports.at(index)->dark) continue;
+    const config::Port& old = ports.at(index)->wanted;
+    const auto asked = std::ranges::find(wanted.ports, old.name, &config::Port::name);
+    if (asked == wanted.ports.end() || config::is_local_device(asked->device)) continue;
+    config::Port& port = *std::ranges::find(next.ports, old.name, &config::Port::name);
+    port.device = asked->device;
+    port.members = asked->members;
+    port.bond = asked->bond;
+    port.lacp_rate = asked->lacp_rate;
+    port.rx_queues = asked->rx_queues;
+    port.descriptors = asked->descriptors;
+    port.speed_mbps = asked->speed_mbps;
+    if (port != old && check_running_buffers(next, ports) &&
+        check_devices({port}, ports, machine)) {
+      repairs.push_back({index, port, static_cast<std::size_t>(asked - wanted.ports.begin())});
+    } else {
+      port = old;
     }
   }
-  return nullptr;
+  return repairs;
 }
 
-// Some changes wait for a restart, but those that a device cannot take are rejected immediately.
-Status check_restart(const config::Port& next, const Ports& ports, const Mempools& pools,
-                     const Machine& machine) {
-  for (const auto& text : devices_of(next)) {
-    const auto device = parse_device(text);
-    if (!device) continue;
-    Status ok;
-    if (const OpenPort* port = port_with(*device, ports)) {
-      ok = port->check_restart(next);
-    } else if (device->is_pci() && check_device(next, text, machine)) {
-      ok = check_unused_nic(next, text, ports.options(), pools);
-    }
-    if (!ok) return fail(ok.error(), "port " + next.name);
+// Calls compare_ports(), and adds the repairs.
+PortDifferences find_differences(config::Config& wanted, const Ports& ports,
+                                 const Machine& machine) {
+  std::vector<const config::Port*> now;
+  for (std::uint16_t index = 0; index < ports.count(); ++index)
+    now.push_back(ports.at(index) != nullptr ? &ports.at(index)->wanted : nullptr);
+  const auto repairs = find_repairs(wanted, ports, machine);
+  for (const auto& repair : repairs)
+    now[repair.index] = &repair.wanted;
+  auto found = compare_ports(wanted.ports, now, *ports.options().config);
+  for (const auto& repair : repairs) {
+    if (std::ranges::count(found.changed, repair.index, &ChangedPort::index) == 0)
+      found.changed.push_back(repair);
   }
-  return {};
-}
-
-// A dataplane does not start if it has network ports and cannot open any of them.
-Status check_network_remains(const std::vector<config::Port>& wanted, const Ports& ports) {
-  std::vector<std::string> unopened;
-  bool has_open_port = false;
-  for (std::uint16_t index = 0; index < ports.count(); ++index) {
-    const OpenPort* port = ports.at(index);
-    if (port == nullptr || port->local() != nullptr) continue;
-    has_open_port = has_open_port || port->open_error.empty();
-    if (!port->open_error.empty()) unopened.push_back(devices_text(port->wanted));
-  }
-  std::string remaining;
-  for (const auto& port : wanted) {
-    if (config::is_local_device(port.device)) continue;
-    if (std::ranges::count(unopened, devices_text(port)) == 0) return {};
-    remaining = port.name;
-  }
-  if (!has_open_port || remaining.empty()) return {};
-  return fail(ErrorCode::kInvalidArgument,
-              fmt::format("the next start would fail, because no remaining network port can be "
-                          "opened; first fix or delete port {}",
-                          remaining),
-              ErrorSource::kConfig);
+  return found;
 }
 
 Result<NewPort> open_port(const config::Port& wanted, const Ports& ports, const Mempools& pools) {
@@ -162,29 +167,33 @@ Result<NewPort> open_port(const config::Port& wanted, const Ports& ports, const 
 }  // namespace
 
 Result<PortPlan> open_ports(const std::string& text, const Ports& ports, const Mempools& pools,
-                            const Machine& machine) {
+                            const Machine& machine, std::vector<config::Port>& checked) {
   auto request = config::read_ports_request(text);
   // The control plane has already checked the text, so an error means that it knows newer values.
   if (!request) return fail(ErrorCode::kUnsupported, request.error().message());
-  const config::Config& running = *ports.options().config;
   config::Config& wanted = request->config;
   config::resolve_devices(wanted.ports, machine);
-  for (const auto& port : wanted.ports)
-    if (auto ok = check_restart(port, ports, pools, machine); !ok)
-      return std::unexpected(ok.error());
-  if (auto ok = check_network_remains(wanted.ports, ports); !ok) return std::unexpected(ok.error());
+  if (auto ok = check_restart(wanted.ports, ports); !ok) return std::unexpected(ok.error());
   const Status enough = check_buffers(wanted);
-  std::vector<const config::Port*> now;
-  for (std::uint16_t index = 0; index < ports.count(); ++index)
-    now.push_back(ports.at(index) != nullptr ? &ports.at(index)->wanted : nullptr);
-  PortPlan plan{compare_ports(wanted.ports, now, running), {}};
+  auto asked = wanted.ports;
+  PortPlan plan{find_differences(wanted, ports, machine), {}};
   std::ranges::move(request->unknown, std::back_inserter(plan.waiting));
+  Status can_add;
   if (!plan.added.empty()) {
-    Status ok = enough;
-    if (ok) ok = check_running_buffers(wanted, running);
-    if (ok) ok = check_devices(plan.added, ports, machine);
-    if (ok) ok = check_machine(plan.added, machine);
-    if (!ok) return std::unexpected(ok.error());
+    can_add = enough;
+    if (can_add) can_add = check_running_buffers(wanted, ports);
+    if (can_add) can_add = check_devices(plan.added, ports, machine);
+    if (can_add) can_add = check_machine(plan.added, machine);
+  }
+  for (const auto& port : asked) {
+    if (has_same_demands(checked, port) || (can_add && has_same_demands(plan.added, port)))
+      continue;
+    if (auto ok = check_unused_nics(port, ports, pools, machine); !ok)
+      return std::unexpected(ok.error());
+  }
+  if (!can_add) {
+    if (can_add.error().code() == ErrorCode::kUnsupported) checked = std::move(asked);
+    return std::unexpected(can_add.error());
   }
   for (const auto& port : plan.added) {
     auto open = open_port(port, ports, pools);
@@ -194,6 +203,7 @@ Result<PortPlan> open_ports(const std::string& text, const Ports& ports, const M
     }
     plan.opened.push_back(std::move(*open));
   }
+  checked = std::move(asked);
   return plan;
 }
 

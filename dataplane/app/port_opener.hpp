@@ -26,9 +26,10 @@ struct PortPlan : PortDifferences {
 };
 
 // Opens what `text` adds (config/load/ports_request.hpp). kUnsupported: only a restarted dataplane
-// can have these ports. `ports` must not change during the call.
+// can have these ports. `ports` must not change during the call. `checked` remembers the ports of
+// the previous request, whose unused NICs need not be probed again.
 Result<PortPlan> open_ports(const std::string& text, const Ports& ports, const Mempools& pools,
-                            const Machine& machine);
+                            const Machine& machine, std::vector<config::Port>& checked);
 void close_ports(std::vector<NewPort> ports);
 
 }  // namespace sluice::dataplane

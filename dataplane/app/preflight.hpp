@@ -24,6 +24,7 @@ struct Finding {
   std::string message;  // what was found
   std::string remedy;   // what to do; empty when passed
   // "configuration" or "environment", for a failure whose cause is unusual for its check.
+  // "device", for a warning that the router starts without a device.
   std::string cause = {};
 };
 
@@ -41,10 +42,11 @@ Status check_device(const config::Port& port, const std::string& device, const M
 Result<std::vector<std::string>> usable_devices(const config::Port& port, const Machine& machine);
 // Returns the configuration with only the usable devices, and the ports that have any.
 config::Config with_usable_devices(config::Config config, const Machine& machine);
-// Turns the failures of devices into warnings if the router can start without those devices. Only
-// a start does this, so that `--check`, and with it setup and commits, still reject them.
+// Turns the failures of devices into warnings if the router can start without those devices.
 void tolerate_unusable_devices(PreflightReport& report, const config::Config& config,
                                const Machine& machine);
+// Does so for one port. Errors in its configuration remain failures.
+void tolerate_port(PreflightReport& report, const config::Port& port);
 
 // Returns one line: "FAIL  cores: this machine has no core 9; remedy: ..."
 std::string to_string(const Finding& finding);

@@ -55,7 +55,8 @@ bool refuse_lifeline(const PreflightContext& context, const std::string& check,
                            "a port would make the machine unreachable",
                            name),
                "choose another device, or first move the route and the sessions to another "
-               "interface");
+               "interface",
+               "configuration");
   return true;
 }
 
@@ -250,15 +251,18 @@ bool check_one(const PreflightContext& context, const std::string& check, const 
   // Loading has checked all but the devices that were Linux names.
   if (auto why = device ? config::why_unusable(text, port.mtu) : device.error().message();
       !why.empty()) {
+    const bool may_appear = !device && !config::interface_name_of(text).empty();
     context.fail(check, std::move(why),
-                 is_bond(port) ? "correct ports[].members" : "correct ports[].device");
+                 is_bond(port) ? "correct ports[].members" : "correct ports[].device",
+                 may_appear ? "" : "configuration");
     return false;
   }
   const auto [other, fresh] = taken.emplace(device->name, port.name);
   if (!fresh) {
     context.fail(check, fmt::format("{} is already used by port {}", device->name, other->second),
                  is_bond(port) ? "give each member a device name of its own"
-                               : "use a different device for each port");
+                               : "use a different device for each port",
+                 "configuration");
     return false;
   }
   if (device->is_pci())
@@ -304,7 +308,8 @@ bool check_members(const PreflightContext& context, const std::string& check,
     if (!first || !other) continue;
     if (first->driver != other->driver) {
       context.fail(check, fmt::format("{} and {} are not of the same type", first->text, text),
-                   "make all members NICs that DPDK drives, or give all the same software driver");
+                   "make all members NICs that DPDK drives, or give all the same software driver",
+                   "configuration");
       return false;
     }
     if (!first->is_pci()) continue;
@@ -389,12 +394,20 @@ void tolerate_unusable_devices(PreflightReport& report, const config::Config& co
   if (report.ok()) return;
   const auto rest = with_usable_devices(config, machine);
   const auto is_local = [](const auto& port) { return config::is_local_device(port.device); };
-  PreflightReport of_rest;
-  detail::check_ports({rest, machine, of_rest.findings});
-  if (!of_rest.ok() || std::ranges::all_of(rest.ports, is_local)) return;
-  for (Finding& finding : report.findings)
-    if (finding.level == Level::kFail && finding.check.starts_with("port "))
-      finding.level = Level::kWarn;
+  if (std::ranges::all_of(rest.ports, is_local)) return;
+  for (const auto& port : config.ports)
+    if (!is_local(port)) tolerate_port(report, port);
+}
+
+void tolerate_port(PreflightReport& report, const config::Port& port) {
+  for (Finding& finding : report.findings) {
+    if (finding.level != Level::kFail || finding.check != "port " + port.name ||
+        finding.cause == "configuration") {
+      continue;
+    }
+    finding.level = Level::kWarn;
+    if (finding.cause.empty()) finding.cause = "device";
+  }
 }
 
 }  // namespace sluice::dataplane

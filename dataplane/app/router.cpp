@@ -19,6 +19,7 @@
 #include <thread>
 #include <utility>
 
+#include "config/os/taken_cards.hpp"
 #include "config/ring_sizes.hpp"
 #include "dataplane/app/eal_args.hpp"
 #include "dataplane/app/hotplug.hpp"
@@ -63,6 +64,28 @@ std::vector<std::jthread> delete_interfaces(std::vector<HostInterface> interface
 std::optional<ShortKernelWaits> short_waits_for(const config::Config& config) {
   if (!config.router.kernel) return std::nullopt;
   return std::optional<ShortKernelWaits>(std::in_place);
+}
+
+// Removes the ports whose socket files are in the way. Fails if that leaves no network port.
+Status free_socket_files(std::vector<config::Port>& ports) {
+  Status failure;
+  std::erase_if(ports, [&](const config::Port& port) {
+    return std::ranges::any_of(devices_of(port), [&](const std::string& text) {
+      const auto device = parse_device(text);
+      const auto ok = device ? free_socket_file(*device) : Status();
+      if (!ok && failure) failure = fail(ok.error(), "port " + port.name);
+      return !ok;
+    });
+  });
+  return std::ranges::all_of(ports, config::is_local_device, &config::Port::device) ? failure
+                                                                                    : Status();
+}
+
+// DPDK does not start if it is asked for physical addresses and cannot read them.
+bool expects_physical_addresses(const MemoryPlan& memory, const Machine& machine) {
+  const auto taken = config::read_taken(machine);
+  return taken && taken->no_iommu && memory.huge_pages &&
+         machine.has_privilege(Privilege::kSysAdmin);
 }
 
 }  // namespace
@@ -224,18 +247,17 @@ Status Router::make_run_dir() {
 }
 
 Status Router::start_dpdk() {
-  const config::Config present = with_usable_devices(config_, machine_);
+  config::Config present = with_usable_devices(config_, machine_);
+  if (predecessor_) {
+    std::erase_if(present.ports,
+                  [this](const auto& port) { return !predecessor_->has_open(port); });
+  } else if (auto ok = free_socket_files(present.ports); !ok) {
+    return ok;
+  }
   const CoreSet manager = manager_cores(config_, machine_);
   auto arguments = eal_arguments(present, memory_, start_cores(config_, machine_, memory_));
   if (!arguments) return std::unexpected(arguments.error());
-  expect_nics(*arguments, config_);
-  for (const auto& port : config_.ports) {
-    for (const auto& text : devices_of(port)) {
-      const auto device = parse_device(text);
-      if (predecessor_ || !device) continue;  // the other dataplane still has its sockets
-      if (auto ok = free_socket_file(*device); !ok) return fail(ok.error(), "port " + port.name);
-    }
-  }
+  expect_nics(*arguments, config_, expects_physical_addresses(memory_, machine_));
   auto drivers = drivers_to_load(config_);
   file_prefix_ = file_prefix(config_.router.run_dir, predecessor_ ? ::getpid() : 0);
   if (predecessor_) start_beside_predecessor(present, *arguments, drivers);
@@ -285,8 +307,9 @@ Status Router::make_ports() {
   const bool adaptive = config_.dataplane.idle == config::IdlePolicy::kAdaptive;
   // A replacement must adopt the other dataplane's queues before it starts its ports.
   const auto open = [this](const auto& port, const auto& options, const auto& pools) {
-    return predecessor_ ? OpenPort::open(port, options, pools)
-                        : plug_at_start(port, machine_, options, pools);
+    if (!predecessor_) return plug_at_start(port, machine_, options, pools);
+    return predecessor_->has_open(port) ? OpenPort::open(port, options, pools)
+                                        : plug_null_device(port, options, pools);
   };
   auto ports = Ports::create({&config_, worker_nodes_, adaptive, predecessor_ != nullptr},
                              *mempools_, status_->segment(), status_->nics(), open);
@@ -342,7 +365,8 @@ Status Router::make_host_interfaces() {
                      : HostInterface::open(config_.router, wanted, ports_->table().port[port].mac,
                                            !ports_->at(port)->dark);
     if (!interface) return std::unexpected(interface.error());
-    if (predecessor_ && is_exclusive(wanted)) {  // the stand-in has another MAC address
+    // A stand-in has another MAC address.
+    if (predecessor_ && (is_exclusive(wanted) || ports_->at(port)->dark)) {
       ports_->at(port)->mac = interface->mac();
       ports_->publish(port);
     }

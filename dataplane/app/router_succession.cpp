@@ -9,6 +9,7 @@
 
 #include "dataplane/app/card_times.hpp"
 #include "dataplane/app/eal_args.hpp"
+#include "dataplane/app/hotplug.hpp"
 #include "dataplane/app/leftovers.hpp"
 #include "dataplane/app/router.hpp"
 #include "dataplane/io/device.hpp"
@@ -25,10 +26,9 @@ constexpr std::uint64_t kProgrammingNs = 60 * kNsPerSecond;
 
 // Nobody could open an AF_XDP port again, not even the old process: the driver of DPDK 22.11.11
 // keeps the socket bound when it closes the port, and each attempt loses buffers.
-Status check_replaceable(const config::Config& config) {
+Status check_replaceable(const config::Config& config, const Predecessor& predecessor) {
   for (const auto& port : config.ports) {
-    const auto is_xdp = [](const std::string& device) { return device.starts_with("net_af_xdp"); };
-    if (std::ranges::none_of(devices_of(port), is_xdp)) continue;
+    if (!predecessor.has_open(port) || std::ranges::none_of(devices_of(port), is_af_xdp)) continue;
     return fail(ErrorCode::kUnsupported,
                 "port " + port.name +
                     " is an AF_XDP port, which cannot be handed over; run: systemctl restart "
@@ -43,7 +43,7 @@ Status check_replaceable(const config::Config& config) {
 
 Status Router::inherit() {
   if (!predecessor_) return {};
-  if (auto ok = check_replaceable(config_); !ok) return ok;
+  if (auto ok = check_replaceable(config_, *predecessor_); !ok) return ok;
   auto inheritance = predecessor_->inherit(config_.router, config_.ports);
   if (!inheritance) return std::unexpected(inheritance.error());
   inheritance_ = std::move(*inheritance);

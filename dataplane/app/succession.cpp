@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <poll.h>
 #include <spdlog/spdlog.h>
 #include <sys/socket.h>
@@ -25,6 +26,7 @@
 #include "dataplane/io/device.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/passed_descriptors.hpp"
+#include "sluice/base/text.hpp"
 
 namespace sluice::dataplane {
 namespace {
@@ -34,6 +36,8 @@ namespace {
 constexpr const char* kVariable = "SLUICE_PREDECESSOR";
 constexpr std::string_view kVersion = "1";
 constexpr std::string_view kVersionWithRelease = "2";  // only used if there are exclusive devices
+// Only used if ports are not open. Their names follow the version, separated by spaces.
+constexpr std::string_view kVersionWithUnopened = "3";
 constexpr int kInheritedFd = 3;
 constexpr std::size_t kLaunchStack = 65536;
 constexpr timespec kLongestEnd{.tv_sec = 5, .tv_nsec = 0};
@@ -41,7 +45,7 @@ constexpr timespec kLongestIntroduction{.tv_sec = 1, .tv_nsec = 0};
 constexpr std::uint32_t kTapMtu = 1500;  // DPDK sets it when it opens a TAP port
 constexpr std::string_view kInstead = "run: systemctl restart sluice-dataplane";
 
-// A packet of both protocol versions, for both directions. Later versions must still accept it.
+// A packet of all protocol versions, for both directions. Later versions must still accept it.
 struct Packet {
   SuccessionStep step = SuccessionStep::kNone;
   std::uint8_t huge_pages = 0;
@@ -65,8 +69,9 @@ std::vector<std::size_t> by_name(std::span<const config::Port> ports) {
 
 // Returns a digest of the settings that must be the same in both processes: the ports, the run
 // directory, and the router's name, from which MAC addresses can be derived. All releases must
-// compute the same digest.
-std::uint64_t digest_of(const config::Router& router, std::span<const config::Port> ports) {
+// compute the same digest. The name of a missing device can resolve differently in each process.
+std::uint64_t digest_of(const config::Router& router, std::span<const config::Port> ports,
+                        std::span<const std::string> unopened) {
   std::uint64_t hash = 0xcbf29ce484222325;  // FNV-1a
   const auto add = [&](std::string_view text) {
     for (const char c : text)
@@ -78,7 +83,7 @@ std::uint64_t digest_of(const config::Router& router, std::span<const config::Po
   for (const auto i : by_name(ports)) {
     const auto& port = ports[i];
     add(port.name);
-    add(devices_text(port));
+    if (std::ranges::count(unopened, port.name) == 0) add(devices_text(port));
     add(port.host_interface);
     add(fmt::format("{} {}", port.mtu, port.vlan));
   }
@@ -204,7 +209,8 @@ Successor::Successor(std::string config_file, const config::Router& router)
 
 Successor::~Successor() = default;
 
-Status Successor::start(std::span<const config::Port> ports, std::span<const Wire> wires) {
+Status Successor::start(std::span<const config::Port> ports, std::span<const Wire> wires,
+                        std::vector<std::string> unopened) {
   disk_.post("refusal", [file = refusal_file_] { ::unlink(file.c_str()); });
   if (auto ok = check_parent(); !ok) return ok;
   if (auto ok = check_replaceable(ports); !ok) return ok;
@@ -218,7 +224,8 @@ Status Successor::start(std::span<const config::Port> ports, std::span<const Wir
     return fail(ErrorCode::kExhausted, fmt::format("socketpair: {}", std::strerror(errno)));
   socket_ = UniqueFd(ends[0]);
   const UniqueFd theirs(ends[1]);
-  digest_ = digest_of(router_, ports);
+  unopened_ = std::move(unopened);
+  digest_ = digest_of(router_, ports, unopened_);
   order_ = by_name(ports);
   wires_.assign(wires.begin(), wires.end());
   for (const auto& wire : wires_)
@@ -234,10 +241,11 @@ Status Successor::start(std::span<const config::Port> ports, std::span<const Wir
 // Starts the process as a child of this one's parent, because systemd only waits for the end of the
 // main process if that is its own child.
 Status Successor::spawn(int socket) {
-  launch_.reset(new Launch{{program_, "--config", config_file_},
-                           environment(needs_release_ ? kVersionWithRelease : kVersion),
-                           socket,
-                           cores_});
+  std::string version(needs_release_ ? kVersionWithRelease : kVersion);
+  if (!unopened_.empty())
+    version = fmt::format("{} {}", kVersionWithUnopened, fmt::join(unopened_, " "));
+  launch_.reset(
+      new Launch{{program_, "--config", config_file_}, environment(version), socket, cores_});
   int fd = -1;
   const pid_t pid = ::clone(&Launch::run, launch_->stack.data() + launch_->stack.size(),
                             CLONE_VM | CLONE_PARENT | CLONE_PIDFD | SIGCHLD, launch_.get(), &fd);
@@ -252,7 +260,7 @@ SuccessionStep Successor::read() {
   std::vector<UniqueFd> unexpected;
   if (!receive(socket_.get(), packet, unexpected)) {
     why_ = "the new process exited; run: journalctl -u sluice-dataplane";
-    if (needs_release_ && !has_answered_)
+    if ((needs_release_ || !unopened_.empty()) && !has_answered_)
       why_ += fmt::format("; if the installed program is from an earlier release, {}", kInstead);
     if (const int error = launch_->error) why_ = cannot_start(program_, error);
     return SuccessionStep::kFailed;
@@ -317,15 +325,27 @@ void Successor::give_up(std::string_view why, std::string_view consequence) {
 std::unique_ptr<Predecessor> Predecessor::find() {
   const char* text = ::getenv(kVariable);
   if (text == nullptr) return nullptr;
-  const bool known = text == kVersion || text == kVersionWithRelease;
+  const std::string value = text;
+  std::string_view rest = value;
+  const auto version = cut(rest, ' ');
+  const bool known =
+      version == kVersion || version == kVersionWithRelease || version == kVersionWithUnopened;
   ::unsetenv(kVariable);
   if (!known || ::fcntl(kInheritedFd, F_SETFD, FD_CLOEXEC) != 0) return nullptr;
-  return std::unique_ptr<Predecessor>(new Predecessor(UniqueFd(kInheritedFd)));
+  std::unique_ptr<Predecessor> found(new Predecessor(UniqueFd(kInheritedFd)));
+  while (!rest.empty())
+    found->unopened_.emplace_back(cut(rest, ' '));
+  return found;
+}
+
+bool Predecessor::has_open(const config::Port& port) const {
+  return std::ranges::count(unopened_, port.name) == 0;
 }
 
 Result<Inheritance> Predecessor::inherit(const config::Router& router,
                                          std::span<const config::Port> ports) {
-  const Packet wish{.step = SuccessionStep::kInherit, .digest = digest_of(router, ports)};
+  const Packet wish{.step = SuccessionStep::kInherit,
+                    .digest = digest_of(router, ports, unopened_)};
   Packet answer;
   std::vector<UniqueFd> all;
   if (!send_with_descriptors(socket_.get(), wish, {}) || !receive(socket_.get(), answer, all))

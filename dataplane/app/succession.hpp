@@ -5,7 +5,7 @@
 // Only one process at a time can use some devices, such as network cards. The new process is
 // programmed with null devices in their place (stand_in() in dataplane/io/device.hpp), and opens
 // the real ones when the old process has closed them (exclusive_devices.hpp). Their ports are dark
-// only in between.
+// only in between. A port that the old process has not opened keeps its stand-in in the new one.
 //
 //   old: Successor                          new: Predecessor
 //   starts the program  ------------------>
@@ -70,8 +70,9 @@ class Successor {
   Successor& operator=(const Successor&) = delete;
 
   // Starts the currently installed program. `wires`: those of this process, in the order of
-  // `ports`.
-  Status start(std::span<const config::Port> ports, std::span<const Wire> wires);
+  // `ports`. `unopened`: the names of the ports that have only a stand-in.
+  Status start(std::span<const config::Port> ports, std::span<const Wire> wires,
+               std::vector<std::string> unopened);
   int fd() const noexcept { return socket_.get(); }  // readable: call read()
   pid_t pid() const noexcept { return pid_; }
   SuccessionStep read();
@@ -112,6 +113,7 @@ class Successor {
   std::uint64_t digest_ = 0;
   bool needs_release_ = false;  // there are exclusive devices
   bool has_answered_ = false;
+  std::vector<std::string> unopened_;
   std::vector<std::size_t> order_;  // in which the descriptors are sent
   std::vector<Wire> wires_;
   std::vector<FirstQueueOnly> steering_;
@@ -125,6 +127,8 @@ class Predecessor {
   // Null if no dataplane has started this process.
   static std::unique_ptr<Predecessor> find();
 
+  // Whether the old process has opened the device of this port.
+  bool has_open(const config::Port& port) const;
   Result<Inheritance> inherit(const config::Router& router, std::span<const config::Port> ports);
   void tell(SuccessionStep step) noexcept;
   // Returns when the old process has closed the exclusive devices.
@@ -137,6 +141,7 @@ class Predecessor {
   explicit Predecessor(UniqueFd socket) : socket_(std::move(socket)) {}
 
   UniqueFd socket_;
+  std::vector<std::string> unopened_;
 };
 
 }  // namespace sluice::dataplane

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <numeric>
 #include <string>
 
 namespace sluice::dataplane {
@@ -26,6 +27,7 @@ constexpr std::array<std::uint8_t, 52> kRssKey = {
 struct Limits {
   bool equal_queues = false;
   bool power_of_two_rx_queues = false;
+  bool power_of_two_descriptors = false;
   std::uint16_t most_rx_queues = UINT16_MAX;
   std::uint16_t most_waking_queues = UINT16_MAX;  // with more, some have no interrupt of their own
   // The card uses this much of each buffer: a multiple of the step, or the largest power of two.
@@ -56,6 +58,7 @@ Limits limits_of(std::string_view driver, const rte_eth_dev_info& info) {
   // The driver copies two file descriptors per queue pair into a message of this fixed size,
   // without a bounds check. Before DPDK 24.11, a fifth pair overflows the stack.
   if (driver == "net_tap") return {.equal_queues = true, .most_rx_queues = RTE_MP_MAX_FD_NUM / 2};
+  if (driver == "net_ena" || driver == "net_gve") return {.power_of_two_descriptors = true};
   // The driver enables as many pairs as there are queues of either kind, but only receive queues
   // that were set up have buffers. The host sends frames to all of them.
   if (driver == "net_virtio") return {.equal_queues = true};
@@ -66,13 +69,28 @@ Limits limits_of(std::string_view driver, const rte_eth_dev_info& info) {
   return {};
 }
 
-// Intel's drivers need a power of two for vector receive, and ena and gve reject any other size.
-// The size is rounded down, because the buffer pool is planned for the configured one.
-std::uint16_t fit_descriptors(std::uint32_t wanted, const rte_eth_desc_lim& limit) {
-  const std::uint32_t most = limit.nb_max != 0 ? limit.nb_max : UINT16_MAX;
-  const std::uint32_t least = std::bit_ceil<std::uint32_t>(std::max(limit.nb_min, limit.nb_align));
-  return static_cast<std::uint16_t>(
-      std::min(std::max(std::bit_floor(std::min(wanted, most)), least), most));
+std::uint16_t fit_descriptors(std::uint32_t wanted, const rte_eth_desc_lim& limit,
+                              bool power_of_two) {
+  std::uint32_t count = wanted;
+  if (limit.nb_align > 1) count = (count + limit.nb_align - 1) / limit.nb_align * limit.nb_align;
+  if (limit.nb_max != 0) count = std::min<std::uint32_t>(count, limit.nb_max);
+  count = std::max<std::uint32_t>(count, limit.nb_min);
+  if (power_of_two) {
+    const auto lower = std::bit_floor(count);
+    count = lower >= limit.nb_min ? lower : std::bit_ceil(count);
+  }
+  return static_cast<std::uint16_t>(std::min<std::uint32_t>(count, UINT16_MAX));
+}
+
+// Intel's drivers report sent frames in steps of tx_rs_thresh, and refuse a ring that is not made
+// of whole steps. ixgbe does not say so in its limits.
+rte_eth_desc_lim transmit_limits(const rte_eth_dev_info& info) {
+  rte_eth_desc_lim limit = info.tx_desc_lim;
+  const std::uint16_t step = info.default_txconf.tx_rs_thresh;
+  if (step <= 1) return limit;
+  limit.nb_align = std::lcm(step, std::max<std::uint16_t>(limit.nb_align, 1));
+  limit.nb_max = static_cast<std::uint16_t>(limit.nb_max / limit.nb_align * limit.nb_align);
+  return limit;
 }
 
 std::uint32_t used_part(std::uint32_t buffer_bytes, const Limits& limits) {
@@ -149,8 +167,12 @@ Result<DevicePlan> plan_device(const rte_eth_dev_info& info, const DeviceWish& w
   auto descriptors = wish.descriptors;
   if (wish.software != nullptr && wish.software->max_descriptors != 0)
     descriptors = std::min(descriptors, wish.software->max_descriptors);
-  plan.rx_descriptors = fit_descriptors(descriptors, info.rx_desc_lim);
-  plan.tx_descriptors = fit_descriptors(descriptors, info.tx_desc_lim);
+  // Intel's drivers use vector receive only if the size of the ring is a power of two.
+  const auto rounded = wish.rounds_up ? std::bit_ceil(descriptors) : descriptors;
+  const bool power_of_two = limits.power_of_two_descriptors;
+  plan.rx_descriptors = fit_descriptors(rounded, info.rx_desc_lim, power_of_two);
+  plan.tx_descriptors =
+      fit_descriptors(power_of_two ? rounded : descriptors, transmit_limits(info), power_of_two);
   plan.longest_frame = used_part(wish.buffer_bytes, limits);
   return plan;
 }

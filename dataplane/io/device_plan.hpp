@@ -26,6 +26,7 @@ struct DeviceWish {
   const SoftwareDriver* software = nullptr;  // null: a card
   std::uint32_t buffer_bytes = 2048;         // room for data in a buffer, without headroom
   bool has_vlan = false;
+  bool rounds_up = false;  // there are enough buffers for rings of the next power of two
   std::uint16_t max_queues = UINT16_MAX;  // lowered after the device has rejected a plan
 };
 

@@ -18,6 +18,7 @@
 #include <optional>
 #include <utility>
 
+#include "config/load/memory_need.hpp"
 #include "dataplane/io/buffer_room.hpp"
 #include "dataplane/io/device.hpp"
 #include "dataplane/io/interface_request.hpp"
@@ -98,6 +99,23 @@ std::vector<unsigned> ports_per_worker(const config::Config& config) {
   return counts;
 }
 
+// Returns the number of earlier network ports that have the same workers.
+std::size_t turn_of(const config::Port& port, const config::Config& config) {
+  const auto own = std::ranges::find(config.ports, port.name, &config::Port::name);
+  return static_cast<std::size_t>(std::count_if(config.ports.begin(), own, [&](const auto& other) {
+    return other.workers == port.workers && !config::is_local_device(other.device);
+  }));
+}
+
+// Whether the buffers suffice if the rings of all ports are rounded up to powers of two.
+bool has_buffers_to_round_up(const config::Port& port, config::Config config) {
+  std::erase_if(config.ports, [&](const auto& other) { return other.name == port.name; });
+  config.ports.push_back(port);
+  for (auto& one : config.ports)
+    one.descriptors = std::bit_ceil(one.descriptors);
+  return mbufs_in_use(config) <= config.dataplane.mbufs;
+}
+
 // The pipeline expects the VLAN tag in the frame.
 std::uint16_t restore_tags(std::uint16_t /*port*/, std::uint16_t /*queue*/, rte_mbuf** frames,
                            std::uint16_t n, std::uint16_t /*capacity*/, void* /*context*/) {
@@ -163,6 +181,7 @@ Status OpenPort::find_devices() {
 }
 
 Wire OpenPort::wire() const {
+  if (dark) return {};
   if (driver == "net_tap") return {WireKind::kQueues, tap_interface, tap_fd};
   if (driver == "net_af_packet") return {WireKind::kSockets, interface, -1};
   return {};
@@ -208,16 +227,19 @@ Status OpenPort::configure() {
     shared.emplace(interface, interface_index);
   }
   if (driver == "net_af_xdp") had_xdp_program_ = xdp_program_of(interface_index) != 0;
-  DeviceWish wish{.mtu = is_beyond_driver(wanted.mtu) ? RTE_ETHER_MTU : wanted.mtu,
-                  .descriptors = wanted.descriptors,
-                  .queues = {wanted.rx_queues, serving,
-                             static_cast<std::uint16_t>(options_.worker_nodes.size()),
-                             rank_workers(serving, ports_per_worker(*options_.config), id)},
-                  .rx_interrupts = options_.rx_interrupts && software == nullptr && !bond,
-                  .software = software,
-                  .buffer_bytes = rte_pktmbuf_data_room_size(pools_.of(-1)) -
-                                  std::uint32_t{RTE_PKTMBUF_HEADROOM},
-                  .has_vlan = wanted.vlan != 0};
+  DeviceWish wish{
+      .mtu = is_beyond_driver(wanted.mtu) ? RTE_ETHER_MTU : wanted.mtu,
+      .descriptors = wanted.descriptors,
+      .queues = {wanted.rx_queues, serving,
+                 static_cast<std::uint16_t>(options_.worker_nodes.size()),
+                 rank_workers(serving, ports_per_worker(*options_.config), id),
+                 turn_of(wanted, *options_.config)},
+      .rx_interrupts = options_.rx_interrupts && software == nullptr && !bond,
+      .software = software,
+      .buffer_bytes =
+          rte_pktmbuf_data_room_size(pools_.of(-1)) - std::uint32_t{RTE_PKTMBUF_HEADROOM},
+      .has_vlan = wanted.vlan != 0,
+      .rounds_up = software == nullptr && has_buffers_to_round_up(wanted, *options_.config)};
   // net_tap has descriptors only with interrupts enabled, and one of them is needed to watch its
   // link.
   if (driver == "net_tap") wish.rx_interrupts = true;
@@ -372,7 +394,7 @@ Status OpenPort::start() {
   if (queue_limit() != 0) {
     spdlog::warn(
         "event=port_queues_reduced port={} queues={} workers={} effect=\"the device rejected more "
-        "queues, so workers share them, which is slower\" remedy=\"give the device more queues, or "
+        "queues, so not every worker has its own\" remedy=\"give the device more queues, or "
         "use fewer workers\"",
         wanted.name, wish_.max_queues, wish_.queues.workers);
   }
@@ -507,6 +529,7 @@ void OpenPort::stop() noexcept {
 }
 
 Status OpenPort::set_mtu(std::uint32_t mtu) {
+  if (dark) return {};
   const auto reservations = reserve_drivers();
   if (!reservations) return std::unexpected(reservations.error());
   const int code = tell_mtu(mtu);

@@ -3,6 +3,7 @@
 // thread at a time.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -66,6 +67,10 @@ struct OpenPort {
   Status change(const config::Port& next);
   // Fails if the devices could not be opened with the settings of `next`.
   Status check_restart(const config::Port& next) const;
+  // Lets a stand-in answer check_restart() for the devices of `port`.
+  void keep_limits_of(const OpenPort& port);
+  // Call this when the cause of the failed attempts may be gone.
+  void renew_attempts() noexcept { failed_attempts = std::min(failed_attempts, 1U); }
   // Fails if the port has started without one of its link settings.
   Status check_settings() const;
   struct PlacedNic {
@@ -115,11 +120,12 @@ struct OpenPort {
   unsigned tap_index = 0;
   int tap_fd = -1;  // owned by the driver; set by start()
   bool gone = false;
-  std::unique_ptr<Bond> bond;  // if the port has members; `id` is then the bond's
-  QueueInterrupts interrupts;  // set by start()
-  bool dark = false;           // a stand-in, without a link, for a device that is not open
-  std::string open_error;      // why the last attempt to replace the stand-in failed
-  Losses earlier_losses;       // of the devices that the port had before
+  std::unique_ptr<Bond> bond;    // if the port has members; `id` is then the bond's
+  QueueInterrupts interrupts;    // set by start()
+  bool dark = false;             // a stand-in, without a link, for a device that is not open
+  std::string open_error;        // why the last attempt to replace the stand-in failed
+  unsigned failed_attempts = 0;  // of a driver, to open the device or a member
+  Losses earlier_losses;         // of the devices that the port had before
 
  private:
   OpenPort(const config::Port& port, const PortsOptions& options, const Mempools& pools)
@@ -156,7 +162,8 @@ struct OpenPort {
   const PortsOptions& options_;
   const Mempools& pools_;
   rte_eth_dev_info device_info_{};
-  DeviceWish wish_;  // from which `plan` was made
+  DeviceWish wish_;            // from which `plan` was made
+  std::string known_devices_;  // those whose limits a stand-in has kept
   std::string_view start_hint_;
   bool own_mac_ = false;            // not the driver's, but made from the names of router and port
   bool partial_checksums_ = false;  // see SoftwareDriver

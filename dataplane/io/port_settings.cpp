@@ -15,7 +15,7 @@
 namespace sluice::dataplane {
 
 Status OpenPort::check_restart(const config::Port& next) const {
-  if (dark) return {};
+  if (dark && known_devices_ != devices_text(wanted)) return {};
   if (next.speed_mbps != wanted.speed_mbps) {
     const auto speeds = link_speeds_for(next.speed_mbps, settable_speeds_, device_driver_);
     if (!speeds) return std::unexpected(speeds.error());
@@ -25,6 +25,14 @@ Status OpenPort::check_restart(const config::Port& next) const {
   wish.queues.rx_queues = next.rx_queues;
   const auto planned = plan_device(device_info_, wish);
   return planned ? Status() : std::unexpected(planned.error());
+}
+
+void OpenPort::keep_limits_of(const OpenPort& port) {
+  known_devices_ = devices_text(port.wanted);
+  device_info_ = port.device_info_;
+  device_driver_ = port.device_driver_;
+  settable_speeds_ = port.settable_speeds_;
+  wish_ = port.wish_;
 }
 
 void OpenPort::choose_speed(const rte_eth_dev_info& info) {

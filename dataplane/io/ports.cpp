@@ -61,7 +61,8 @@ Result<std::unique_ptr<Ports>> Ports::create(const PortsOptions& options, const 
     (*port)->wanted = wanted;
     ports->add(index++, std::move(*port));
   }
-  ports->options_.shares_devices = false;  // ports that are added later are used by nobody else
+  ports->options_.shares_devices = false;    // ports that are added later are used by nobody else
+  if (options.shares_devices) return ports;  // a replacement has lost no port
   if (auto ok = ports->check_network(); !ok) return std::unexpected(ok.error());
   return ports;
 }

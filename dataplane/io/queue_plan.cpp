@@ -10,7 +10,11 @@ namespace {
 
 void assign_workers(const QueueWish& wish, QueuePlan& plan) {
   const auto& preferred = wish.preferred.empty() ? wish.serving : wish.preferred;
-  const auto& pollers = plan.dispatch ? preferred : wish.serving;
+  auto pollers = plan.dispatch ? preferred : wish.serving;
+  if (!plan.dispatch && plan.rx_queues < pollers.size()) {
+    const auto first = static_cast<std::ptrdiff_t>(wish.turn * plan.rx_queues % pollers.size());
+    std::rotate(pollers.begin(), pollers.begin() + first, pollers.end());
+  }
   for (std::size_t queue = 0; queue < plan.rx_queues; ++queue)
     plan.poller.push_back(pollers[queue % pollers.size()]);
 

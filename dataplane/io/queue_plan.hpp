@@ -19,6 +19,8 @@ struct QueueWish {
   // The serving workers, in the order in which they take on work that not all of them can share.
   // If this is empty, the order is that of `serving`.
   std::vector<std::uint16_t> preferred{};
+  // Ports with too few queues for their workers take turns, so that every worker gets some queue.
+  std::size_t turn = 0;
 };
 
 struct QueueLimits {

@@ -3,6 +3,7 @@
 // what its row of drivers.tsv says. nic.sh creates it, with these files in /run/nics/N:
 //   profile      the number of queues that carry traffic, and the row
 //   fails        while this file exists, the NIC fails to start with EIO
+//   broken       while this file exists, the NIC cannot even be configured
 //   fails-once   the next start fails, and removes the file
 //   mtu, rss-key, receive, link   written by this library, to show the NIC's state
 #define ALLOW_EXPERIMENTAL_API
@@ -164,12 +165,13 @@ int rte_eth_macaddr_get(std::uint16_t port, rte_ether_addr* mac) {
 int rte_eth_dev_configure(std::uint16_t port, std::uint16_t rx, std::uint16_t tx,
                           const rte_eth_conf* conf) {
   NIC_OR_REAL(rte_eth_dev_configure, port, rx, tx, conf);
+  if (::access(nic->file("broken").c_str(), F_OK) == 0) return -EIO;
   rte_eth_dev_info backing{};
   if (REAL(rte_eth_dev_info_get)(port, &backing) != 0) return -ENODEV;
   if (rx > backing.max_rx_queues || tx > backing.max_tx_queues) return -EINVAL;
   const rte_eth_rss_conf& rss = conf->rx_adv_conf.rss_conf;
   if (rss.rss_key != nullptr && rss.rss_key_len != nic->key_bytes) return -EINVAL;
-  nic->show("rss-key", rss.rss_key != nullptr ? "given" : "default");
+  nic->show("rss-key", rss.rss_key != nullptr && !nic->has("own-key") ? "given" : "default");
   if (const int code = nic->set_mtu(conf->rxmode.mtu); code != 0) return code;
   const rte_eth_conf plain{};
   return REAL(rte_eth_dev_configure)(port, rx, tx, &plain);

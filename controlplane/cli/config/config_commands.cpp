@@ -78,18 +78,28 @@ void fill(const std::vector<config::Diagnostic>& from,
   }
 }
 
-// Returns the problems that would prevent the dataplane from starting with this file on this
-// machine.
-std::vector<config::Diagnostic> obstacles_in(const Context& c, const std::string& file) {
-  std::vector<config::Diagnostic> found;
+struct StartDiagnostics {
+  std::vector<config::Diagnostic> all;
+  bool prevent_start = false;
+};
+
+// Returns the problems that the dataplane would have at a start with this file on this machine.
+StartDiagnostics start_diagnostics(const Context& c, const std::string& file) {
+  StartDiagnostics found;
   const auto text = config::read_file(file, config::kMaxFileBytes);
   const RouterNetwork network(c.client.socket());
   if (!text) return found;
-  for (const auto& obstacle : config::obstacles_to_start(*text)) {
-    // The interfaces seen here may be those of another namespace.
-    if (!network.is_reached() && obstacle.starts_with("port")) continue;
-    found.push_back({file, 0, 0, {}, "sluice-dataplane could not start here: " + obstacle});
-  }
+  const auto add = [&](const std::string& effect, const std::vector<std::string>& problems) {
+    for (const auto& problem : problems) {
+      // The interfaces seen here may be those of another namespace.
+      if (!network.is_reached() && problem.starts_with("port")) continue;
+      found.all.push_back({file, 0, 0, {}, effect + problem});
+    }
+  };
+  const auto problems = config::problems_at_start(*text);
+  add("sluice-dataplane could not start here: ", problems.obstacles);
+  found.prevent_start = !found.all.empty();
+  add("sluice-dataplane would start without a device of ", problems.unopened);
   return found;
 }
 
@@ -117,7 +127,7 @@ api::CheckConfigReply check_here(const Context& c, const std::string& file) {
   fill(checked.diagnostics, *reply.mutable_diagnostics());
   fill(checked.warnings, *reply.mutable_warnings());
   if (!reply.ok()) return reply;
-  const auto obstacles = obstacles_in(c, file);
+  const auto obstacles = start_diagnostics(c, file).all;
   reply.set_ok(obstacles.empty() || !names_unknown_interface(c, checked.config));
   fill(obstacles, reply.ok() ? *reply.mutable_warnings() : *reply.mutable_diagnostics());
   return reply;
@@ -132,9 +142,9 @@ Result<api::CheckConfigReply> check_running(Context& c) {
     return fail(ErrorCode::kUnsupported,
                 "the router's release does not support end-to-end encryption; upgrade it");
   if (!reply || !reply->ok()) return reply;
-  const auto found = obstacles_in(c, reply->file());
-  fill(found, *reply->mutable_diagnostics());
-  reply->set_ok(found.empty());
+  const auto found = start_diagnostics(c, reply->file());
+  reply->set_ok(!found.prevent_start);
+  fill(found.all, reply->ok() ? *reply->mutable_warnings() : *reply->mutable_diagnostics());
   return reply;
 }
 
@@ -188,7 +198,8 @@ Outcome config_reload(Context& c) {
   const Result<api::ReloadConfigReply> reply = c.client.call(api::ReloadConfigRequest{});
   auto shown = show(c, reply, render_reload);
   if (shown && reply) {
-    for (const auto& obstacle : obstacles_in(c, reply->file()))
+    const auto found = start_diagnostics(c, reply->file());
+    for (const auto& obstacle : found.all)
       c.environment.err(fmt::format("warning: {}\n", printable(to_string(obstacle))));
   }
   return shown;

@@ -105,6 +105,21 @@ class Composer {
 
   const Words& notes() const { return workers_.notes; }  // about the last composed text
 
+  // Names the ports of an existing file whose MTU is larger than setup would choose.
+  Words mtu_notes(const config::Config& old) const {
+    Words found;
+    for (const PortWish& wish : wishes_.ports) {
+      const auto port = std::ranges::find(old.ports, wish.name, &config::Port::name);
+      const auto mtu = inherited_mtu(wish, &old);
+      if (port == old.ports.end() || names_mtu(wish) || port->mtu <= mtu) continue;
+      found.push_back(fmt::format(
+          "Port {} has the MTU {}, but its interface has only {}. To use the "
+          "smaller one, repeat this command with --replace, and add mtu={} to the port.",
+          wish.name, port->mtu, mtu, mtu));
+    }
+    return found;
+  }
+
   // Sets cores, ports and what follows from them in `text`, which has the configuration `old`.
   // Without one, makes a whole text.
   Result<std::string> compose(std::string text, const config::Config* old) {
@@ -283,7 +298,11 @@ Result<Configuration> configure(const System& system, const Cards& cards, const 
     auto text = text_for(composer, wishes, result.before);
     if (!text) return std::unexpected(text.error());
     result.text = std::move(*text);
-    if (result.is_changed()) result.notes = composer.notes();
+    if (result.is_changed()) {
+      result.notes = composer.notes();
+    } else if (const auto old = config::parse(result.text, wishes.file)) {
+      result.notes = composer.mtu_notes(*old);
+    }
   }
   auto config = result.is_changed() ? checked(result.text, wishes.file)
                                     : config::parse(result.text, wishes.file);

@@ -43,6 +43,10 @@ bool requires_iommu(const System& system, const config::PciDevice& device) {
   return !works_with_uio(system, device) && !vfio_has_no_iommu_mode(system);
 }
 
+bool needs_no_interrupts(const config::PciDevice& device, const std::string& text) {
+  return device.vendor == kAmazon && text.contains("control_path_poll_interval=");
+}
+
 bool is_netvsc(const System& system, const std::string& interface) {
   return system.machine().link_name("/sys/class/net/" + interface + "/device/driver") ==
          "hv_netvsc";

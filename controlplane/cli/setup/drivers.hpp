@@ -16,6 +16,9 @@ inline constexpr const char* kNoIommuSwitch =
 // and the NIC does not work with uio_pci_generic.
 bool requires_iommu(const System& system, const config::PciDevice& device);
 
+// Whether the arguments in `text` make the NIC poll instead, as ENA can in recent DPDK releases.
+bool needs_no_interrupts(const config::PciDevice& device, const std::string& text);
+
 // Whether the interface is a synthetic NIC of Hyper-V or Azure.
 bool is_netvsc(const System& system, const std::string& interface);
 

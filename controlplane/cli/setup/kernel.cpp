@@ -174,8 +174,11 @@ Status take_all(System& system, const config::Taken& taken) {
   };
   for (const auto& pages : taken.pages)
     note(take_pages(system, pages));
-  for (const auto& card : taken.cards)
+  for (const auto& card : taken.cards) {
+    // DPDK looks for vfio only when it starts, and a missing NIC may appear after that.
+    if (!system.machine().pci_device(card.address)) note(load_driver(system, std::string(kVfio)));
     note(take_card(system, card, taken.no_iommu));
+  }
   for (const auto& link : taken.links) {
     // Bonds and VLANs of the kernel do not exist yet; whoever makes them switches them on.
     if (!system.machine().has_interface(link)) continue;

@@ -145,6 +145,11 @@ class NeedsFinder {
     next.kernel_driver = true;
     next.no_iommu = next.boot_loader = false;
     next.replace = system_.machine().exists(next.file);
+    if (next.replace && !wishes_.replace) {
+      advice += fmt::format(
+          " The command below adds --replace, which replaces the ports and cores that {} has now.",
+          next.file);
+    }
     return fmt::format("{} Run setup with --kernel-driver:\n  {}", advice, command_for(next));
   }
 
@@ -163,18 +168,22 @@ class NeedsFinder {
       return refuse(fmt::format("{} {}{}", card.name, card.obstacle,
                                 card.link == Link::kUnknown ? "" : ". " + kernel_advice(card)));
     }
-    // A router that already runs this way keeps its NIC. With this argument, ENA needs no
-    // interrupts.
+    // A router that already runs this way keeps its NIC.
     const bool is_proven = card.pci && before_.no_iommu && lists(before_, card.pci->address);
-    if (!card.lacks_required_iommu || is_proven || device.contains("control_path_poll_interval=") ||
+    if (!card.lacks_required_iommu || is_proven ||
+        (card.pci && needs_no_interrupts(*card.pci, device)) ||
         (!allows_no_iommu() && gets_iommu_at_boot())) {
       return {};
     }
     return refuse(fmt::format(
         "kernel bypass cannot work on {} without an IOMMU, because this kernel's vfio requires one "
         "and the NIC does not work with uio_pci_generic. {}\nFor kernel bypass, use a kernel with "
-        "CONFIG_VFIO_NOIOMMU, or a machine with VT-d or AMD-Vi and the option --boot-loader.",
-        card.name, kernel_advice(card)));
+        "CONFIG_VFIO_NOIOMMU, or a machine with VT-d or AMD-Vi and the option --boot-loader.{}",
+        card.name, kernel_advice(card),
+        system_.machine().exists("/sys/module/vfio")
+            ? ""
+            : " If this kernel has that setting, run 'modprobe vfio' so that setup can detect "
+              "it."));
   }
 
   // The dataplane never starts on such an interface while the kernel has it.

@@ -76,6 +76,7 @@ class Planner {
     if (!next) return std::unexpected(next.error());
     next_ = std::move(*next);
     plan_.notes = next_.notes;
+    if (!next_.is_changed()) plan_.doubts = next_.notes;
     plan_.daemons = std::make_unique<Daemons>(system_, wishes_.file, next_.config.router.run_dir);
     if (auto ok = decide_on_gateway(); !ok) return ok;
     running_ = plan_.daemons->running();

@@ -30,7 +30,8 @@ struct Plan {
   std::string gateway_url;         // empty: no gateway is wanted
   std::string gateway_pass;        // a file; empty: none
   bool starts_after_reboot = false;
-  Words notes;  // what the user must know afterwards
+  Words notes;   // what the user must know afterwards
+  Words doubts;  // the notes on an unchanged configuration, which can also explain a failure
 };
 
 // A plan refers to `system`, which must outlive it.

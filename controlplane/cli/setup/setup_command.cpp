@@ -209,39 +209,47 @@ Result<UniqueFd> take_turn() {
   return fail(ErrorCode::kUnavailable, "another `sluice setup` is running");
 }
 
-// The dataplane starts without a port whose driver fails, but then setup has not succeeded.
-Status check_ports_are_open(const config::Config& config) {
+// The dataplane starts without a port whose driver fails, but if the user has just named that port,
+// setup has not succeeded.
+Status check_ports_are_open(const Context& c, const config::Config& config, const Wishes& wishes) {
   Client router(config.api.socket, std::chrono::seconds(10));
   const auto status = router.call(api::StatusRequest{});
   if (!status) return {};  // not every plan leaves a router running
   for (const auto& port : status->dataplane().ports()) {
     if (!port.has_device_error() || port.disabled()) continue;
-    return fail(ErrorCode::kUnavailable,
-                fmt::format("the router is running, but cannot open port {}: {}", port.name(),
-                            port.device_error()));
+    const auto problem = fmt::format("the router is running, but cannot open port {}: {}",
+                                     port.name(), port.device_error());
+    if (std::ranges::count(wishes.ports, port.name(), &PortWish::name) != 0)
+      return fail(ErrorCode::kUnavailable, problem);
+    c.environment.err(fmt::format("warning: {}\n", printable(problem)));
   }
   return {};
 }
 
-Outcome make_changes(Context& c, System& system, const Plan& plan, const std::string& file,
+Outcome make_changes(Context& c, System& system, const Plan& plan, const Wishes& wishes,
                      bool has_asked) {
   if (has_asked) {
     const auto answer = ask_user(c, "Make these changes? [y/N]: ").value_or("");
     if (!has({"y", "Y", "yes"}, trimmed(answer)))
       return fail(ErrorCode::kUnavailable, "nothing was changed");
   }
+  const auto with_notes = [&](const Error& error) {
+    for (const auto& note : plan.doubts)
+      c.environment.err(fmt::format("warning: {}\n", printable(note)));
+    return std::unexpected(error);
+  };
   // The caller's connection may end with its card, and the machine would be left without a router.
   std::signal(SIGHUP, SIG_IGN);
   std::signal(SIGPIPE, SIG_IGN);
   ThisSystem::hold_interrupts(true);
   const auto done =
       carry_out(system, plan, [&](const Change& change) { print_change(c, change, false); });
-  if (!done) return std::unexpected(done.error());
+  if (!done) return with_notes(done.error());
   ThisSystem::hold_interrupts(false);
-  if (auto ok = plan.daemons ? check_ports_are_open(plan.config) : Status(); !ok)
-    return std::unexpected(ok.error());
+  if (auto ok = plan.daemons ? check_ports_are_open(c, plan.config, wishes) : Status(); !ok)
+    return with_notes(ok.error());
   const bool tries = !plan.agents.empty() && !plan.starts_after_reboot;
-  if (auto ok = tries ? send_first_request(system, plan.config, file) : Status(); !ok) {
+  if (auto ok = tries ? send_first_request(system, plan.config, wishes.file) : Status(); !ok) {
     return fail(
         ErrorCode::kUnavailable,
         fmt::format(
@@ -294,7 +302,7 @@ Outcome run(Context& c, System& system) {
     for (const auto& note : c.json || plan->changes.empty() ? Words() : plan->notes)
       c.print(printable(note) + "\n");
   }
-  if (!only_looks) return make_changes(c, system, *plan, wishes->file, *has_asked);
+  if (!only_looks) return make_changes(c, system, *plan, *wishes, *has_asked);
   if (c.json) print_json(c, *plan, false);
   if (!c.json) c.print(plan->changes.empty() ? "nothing to change\n" : "\nNothing was changed.\n");
   return kDone;

@@ -74,4 +74,15 @@ sed -i 's/net_af_packet1/net_af_xdp0/' "$work/r.yaml"
 start_dataplane r
 stop r-dp
 check "an orderly stop leaves none" not has_program
+
+# The interface has no such queue, so the driver fails, and loses buffers each time.
+sed -i 's/iface=eth1/&,start_queue=500/; s/mbufs: .*/mbufs: auto/; s/memory-mb: .*/memory-mb: auto/' "$work/r.yaml"
+stop r-cp
+start_router r
+check "the other port works if the driver fails" wait_for in_host h2 ping -c 1 -W 1 10.77.2.1
+gave_up() { get '.problems[].message' status | grep 'the AF_XDP driver has failed'; }
+check "the attempts are limited" wait_for gave_up
+ask config set ports.p1.device net_af_xdp0,iface=eth1 >"$work/out"
+check "a commit corrects the port" ask config commit
+check "which then opens" wait_for in_host h1 ping -c 1 -W 1 10.77.1.1
 finish

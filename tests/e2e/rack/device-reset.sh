@@ -46,7 +46,6 @@ check "also for the kernel" wait_for grep -x 0 /sys/class/net/sl-p1/carrier
 check "the other port forwards on" answers two --timeout 60
 ask config add ports.p3 device=net_null3 >"$work/out"
 check "ports can be changed meanwhile" ask config commit
-check "a replacement is put off" refused "the device of port p1 was reset" ask dataplane replace
 
 mac=02:77:00:00:01:99
 ip link set dev away name eth1 address $mac
@@ -92,4 +91,17 @@ done
 check "every message is accounted for" wait_for accounted
 stop r-dp
 is "the dataplane ends in order" "$exit_status" 0
+
+NOTIFY_SOCKET=$work/notify SLUICE_RESET_CARD=$work/resets start_dataplane r
+wait_ready r
+ip link set dev eth1 down
+ip link set dev eth1 name away
+reset net_af_packet1
+wait_for p1_is 'false 1 net_af_packet'
+check "the dataplane can be replaced while a device is away" ask dataplane replace
+wait_ready r
+pid_of[r-dp]=$(get .dataplane.pid status)
+is "the port keeps its MAC address" "$(get '.ports[0].mac' port show p1)" $mac
+ip link set dev away name eth1
+check "and the new dataplane opens the device when it is back" wait_for answers one
 finish

@@ -11,24 +11,30 @@ rejects() { refused "$1" commit "${@:2}" && ask config discard; }
 reports() { get '.problems[].message' status | grep -E "$1"; }
 pings() { in_host "h$1" ping -q -c 1 -W 1 "10.77.$1.1"; }
 nic_port() { echo "  - {name: p$1, device: '$(nic_address "$1")', addresses: [10.77.$1.1/24]}"; }
-for n in 1 2 4 5; do add_nic $n ixgbe && bind_nic $n; done
+for n in 1 2 4 5 7 8; do add_nic $n ixgbe && bind_nic $n; done
 add_nic 6 gve
 bind_nic 6
 write_router r <<YAML
 ports:
 $(for n in 1 2 3; do nic_port $n; done)
   - {name: both, bond: active-backup, members: ['$(nic_address 4)', '$(nic_address 5)'], addresses: [10.77.5.1/24]}
+  - {name: p7, device: '$(nic_address 7)', addresses: [10.77.7.1/24], rx-queues: 4}
+  - {name: p8, device: '0000:b2:00.0', addresses: [10.77.8.1/24]}
+  - {name: vhost, device: 'net_vhost0,iface=/run/in-the-way'}
   - {name: named, device: late}
   - {name: local, device: local, addresses: [169.254.1.1/24]}
 $tenants
 YAML
 
-touch /run/nics/{1,2,4,5}/fails
+touch /run/nics/{1,2,4,5}/fails /run/in-the-way
 check "the start fails if no network port opens" refused 'start_failed.*port p1 .*cannot start' \
   "${with_priority[@]}" "$dataplane" --config "$work/r.yaml"
 mv /run/nics/1/fails{,-once}
 rm /run/nics/5/fails
-start_router r
+start systemd "$source_root/tests/e2e/service_manager.py" "$work/notify"
+wait_for logged systemd listening
+NOTIFY_SOCKET=$work/notify start_dataplane r
+start_controlplane r
 check "the healthy port works" wait_for pings 1
 is "one failed attempt has cost it no queue" "$(shown p1 .rx_queues)" 2
 check "the bond works with its other member" wait_for pings 5
@@ -36,6 +42,16 @@ check "status names the failing NIC" wait_for reports "$(nic_address 2) .*cannot
 check "the missing NIC" wait_for reports "no PCI device $(nic_address 3)"
 check "the missing interface" wait_for reports "no interface or NIC 'late'"
 check "and the failing member" wait_for reports "member $(nic_address 4) is missing or cannot be opened"
+check "a file in the way of a socket affects only its port" wait_for reports 'in-the-way exists and is not a socket'
+check "config check passes" ask config check
+check "with a warning" grep 'would start without a device of port p3' <(ask config check 2>&1)
+stop r-cp
+start_controlplane r
+check "the dataplane is replaced although ports are not open" ask dataplane replace
+wait_ready r
+pid_of[r-dp]=$(get .dataplane.pid status)
+for n in 1 5; do check "NIC $n works afterwards" wait_for pings $n; done
+check "and the new dataplane tries the others" wait_for reports "$(nic_address 2) .*cannot start"
 
 check "a port that is not open can be disabled" ask port disable p2
 check "which ends its problem" wait_for not reports "$(nic_address 2)"
@@ -46,7 +62,19 @@ check "an MTU that the port's next NIC lacks" rejects 'to 8896' set ports.p1.dev
 ask config delete ports.both >"$work/out"
 check "and deleting the last ports that open" rejects 'next start would fail' delete ports.p1
 
-rm /run/nics/{2,4}/fails
+check "a commit corrects the queues of a port that is not open" commit set ports.p7.rx-queues 2
+check "and the device of another one" commit set ports.p8.device "$(nic_address 8)"
+for n in 7 8; do check "p$n then opens" wait_for pings $n; done
+check "an open port's new device waits for a restart" commit set ports.p8.device "$(nic_address 6)"
+touch /run/nics/{6/broken,7/fails}
+check "if that NIC breaks meanwhile, other ports can still be changed" ask port disable p7
+rm /run/nics/6/broken
+becomes "the link of the disabled port is off" off cat /run/nics/7/link
+ask port enable p7 >"$work/out"
+check "its NIC fails when it is enabled" wait_for reports "$(nic_address 7) .*cannot start"
+check "but its limits remain known" rejects 'has only 16' set ports.p7.rx-queues 17
+
+rm /run/nics/{2,4,7}/fails /run/in-the-way
 add_nic 3 ice
 bind_nic 3
 veth - late - far-end
@@ -63,7 +91,7 @@ becomes "and returns with both members" 'active standby' shown both '[.bond.memb
 # The simulated NICs accept only two queues.
 commit set dataplane.workers '[1, 2, 3]' >"$work/out"
 stop r-dp
-is "the dataplane stops cleanly" "$exit_status" 0
+check "the dataplane stops cleanly" wait_for logged r-dp event=stopped
 start_dataplane r
 wait_ready r
 is "one worker more than queues does not cause dispatch" "$(shown p1 '"\(.rx_queues) \(.dispatch)"')" '2 false'

@@ -50,7 +50,8 @@ when='after the start'
 each works
 
 is_fast() {
-  is "$name: the NIC has a fixed RSS key and vector receive" "$(state rss-key) $(state receive)" 'given vector'
+  is "$name: the NIC has vector receive" "$(state receive)" vector
+  nic_has "$n" own-key || is "$name: and a fixed RSS key" "$(state rss-key)" given
   nic_has "$n" burst-mode || return 0
   check "$name: the burst mode is shown" grep -E '^RX burst mode +Vector' <(ask port show "$name")
 }
@@ -82,6 +83,10 @@ is_disabled() {
 set_all enabled false
 each is_disabled
 set_all enabled true
+is_reopened() {
+  ! nic_has "$n" link || check "$name: the NIC is reopened" wait_for logged r-dp "device_opened_again port=$name"
+}
+each is_reopened
 when='after enabling'
 each works
 

@@ -32,6 +32,19 @@ TEST(EalArguments, WithoutHugePagesAndPci) {
                                    "--no-telemetry"}));
 }
 
+TEST(EalArguments, ThePciBusStaysOnForMissingNics) {
+  auto config = small_config();
+  const auto expecting = [&](const char* device, bool physical) {
+    config.ports[0].device = device;
+    Arguments arguments{"--no-pci"};
+    expect_nics(arguments, config, physical);
+    return arguments;
+  };
+  EXPECT_EQ(expecting("net_null0", true), Arguments{"--no-pci"});
+  EXPECT_EQ(expecting("eth7", false), Arguments{"--allow=ffff:ff:1f.7"});
+  EXPECT_EQ(expecting("0000:03:00.0", true), (Arguments{"--allow=ffff:ff:1f.7", "--iova-mode=pa"}));
+}
+
 TEST(EalArguments, HugePagesLeaveNoFiles) {
   const auto arguments = eal_arguments(small_config(), plan(true, {0, 2}), CoreSet{0});
   ASSERT_TRUE(arguments);

@@ -379,6 +379,28 @@ TEST(PreflightMachine, DpdkStartsWithoutTheMembersThatAreMissing) {
             std::vector<std::string>{"net_af_packet_eth8,iface=eth8"});
 }
 
+TEST(PreflightMachine, AStartToleratesAMissingDeviceButNoConfigurationError) {
+  const FakeMachine fake;
+  fake.interface("eth9");
+  fake.route("eth9\t00000000\t0102000A\t0003\t0\t0\t0\t00000000\t0\t0\t0\n");
+  auto config = small_config();
+  config.ports.push_back(config.ports[0]);
+  config.ports[1].name = "p1";
+  config.ports[1].host_interface = "sl-p1";
+  const auto starts_with_device = [&](const std::string& device) {
+    config.ports[1].device = device;
+    PreflightReport report;
+    detail::check_ports({config, fake.machine(), report.findings});
+    tolerate_unusable_devices(report, config, fake.machine());
+    return report.ok();
+  };
+  EXPECT_TRUE(starts_with_device(kNic));
+  EXPECT_TRUE(starts_with_device("eth7"));
+  EXPECT_FALSE(starts_with_device("net_af_packet0,iface=eth9"));
+  EXPECT_FALSE(starts_with_device("net_af_packet0"));
+  EXPECT_FALSE(starts_with_device(config.ports[0].device));
+}
+
 TEST(PreflightMachine, AGoodNicPasses) {
   const FakeMachine fake;
   fake.write("/dev/vfio/vfio", "");

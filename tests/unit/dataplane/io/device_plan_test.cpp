@@ -33,6 +33,9 @@ struct Card {
   // Expected with 3 workers, and with 20.
   std::uint16_t rx_of_3;
   std::uint16_t rx_of_20;
+  // Expected with 1500 descriptors.
+  std::uint16_t rx_descriptors;
+  std::uint16_t tx_descriptors;
 };
 
 constexpr std::uint64_t kUdp = RTE_ETH_RSS_NONFRAG_IPV4_UDP | RTE_ETH_RSS_NONFRAG_IPV6_UDP;
@@ -49,7 +52,9 @@ constexpr Card kCards[] = {
      kUdp,
      0,  //
      3,
-     16},
+     16,
+     1504,
+     1504},
     {"x550",
      "net_ixgbe",
      64,
@@ -61,7 +66,9 @@ constexpr Card kCards[] = {
      kUdp,
      0,  //
      3,
-     20},
+     20,
+     1504,
+     1504},
     {"x710",
      "net_i40e",
      64,
@@ -73,7 +80,9 @@ constexpr Card kCards[] = {
      kUdp,
      0,  //
      3,
-     20},
+     20,
+     1504,
+     1504},
     {"e810",
      "net_ice",
      256,
@@ -85,7 +94,9 @@ constexpr Card kCards[] = {
      kUdp,
      0,  //
      3,
-     20},
+     20,
+     1504,
+     1504},
     {"iavf",
      "net_iavf",
      256,
@@ -97,7 +108,9 @@ constexpr Card kCards[] = {
      kUdp,
      0,  //
      3,
-     20},
+     20,
+     1504,
+     1504},
     {"connectx",
      "mlx5_pci",
      1024,
@@ -109,7 +122,9 @@ constexpr Card kCards[] = {
      kUdp,
      0,  //
      3,
-     20},
+     20,
+     1500,
+     1500},
     {"bnxt",
      "net_bnxt",
      74,
@@ -121,7 +136,9 @@ constexpr Card kCards[] = {
      kUdp,
      1,  //
      3,
-     20},
+     20,
+     1500,
+     1500},
     {"ena",
      "net_ena",
      8,
@@ -133,7 +150,9 @@ constexpr Card kCards[] = {
      kUdp,
      0,  //
      3,
-     8},
+     8,
+     1024,
+     1024},
     {"vmxnet3",
      "net_vmxnet3",
      16,
@@ -145,7 +164,9 @@ constexpr Card kCards[] = {
      kUdp,
      0,  //
      2,
-     16},
+     16,
+     1500,
+     1500},
     {"vmxnet3v6",
      "net_vmxnet3",
      32,
@@ -157,7 +178,9 @@ constexpr Card kCards[] = {
      kUdp,
      0,  //
      3,
-     20},
+     20,
+     1500,
+     1500},
     {"virtio",
      "net_virtio",
      4,
@@ -169,7 +192,9 @@ constexpr Card kCards[] = {
      0,
      0,  //
      3,
-     4},
+     4,
+     1500,
+     1500},
     {"i225",
      "net_igc",
      4,
@@ -181,11 +206,14 @@ constexpr Card kCards[] = {
      kUdp,
      0,  //
      3,
-     4},
+     4,
+     1504,
+     1504},
 };
 
 constexpr Card kI350 = {
-    "i350", "net_e1000_igb", 8, 8, 16361, {32, 4096, 8}, {32, 4096, 8}, 128, kUdp, 0, 3, 8};
+    "i350", "net_e1000_igb", 8, 8, 16361, {32, 4096, 8}, {32, 4096, 8}, 128, kUdp, 0, 3, 8, 1504,
+    1504};
 
 rte_eth_dev_info info_of(const Card& card) {
   rte_eth_dev_info info{};
@@ -232,8 +260,18 @@ TEST_P(DevicePlans, DescriptorsFitTheRings) {
   const auto& card = GetParam();
   const auto plan = plan_device(info_of(card), wish_of(1));
   ASSERT_TRUE(plan);
+  EXPECT_EQ(plan->rx_descriptors, card.rx_descriptors);
+  EXPECT_EQ(plan->tx_descriptors, card.tx_descriptors);
+}
+
+TEST_P(DevicePlans, SpareBuffersRoundTheReceiveRingUp) {
+  auto wish = wish_of(1);
+  wish.descriptors = 800;
+  wish.rounds_up = true;
+  const auto plan = plan_device(info_of(GetParam()), wish);
+  ASSERT_TRUE(plan);
   EXPECT_EQ(plan->rx_descriptors, 1024);
-  EXPECT_EQ(plan->tx_descriptors, 1024);
+  EXPECT_GE(plan->tx_descriptors, 800);
 }
 
 TEST_P(DevicePlans, AFullQueueNeverStopsTheOthers) {
@@ -267,7 +305,7 @@ TEST(DevicePlan, ATransmitRingIsMadeOfWholeSteps) {
   info.default_txconf.tx_rs_thresh = 32;
   auto wish = wish_of(1);
   for (const auto& [wanted, got] :
-       {std::pair{64U, 64}, {1000U, 512}, {2000U, 1024}, {3000U, 2048}, {32768U, 4096}}) {
+       {std::pair{64U, 64}, {1000U, 1024}, {2000U, 2016}, {3000U, 3008}, {32768U, 4096}}) {
     wish.descriptors = wanted;
     EXPECT_EQ(plan_device(info, wish)->tx_descriptors, got);
   }

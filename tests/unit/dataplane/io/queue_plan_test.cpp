@@ -36,6 +36,15 @@ TEST(QueuePlan, DispatchNeedsTwiceAsManyWorkersAsQueues) {
   EXPECT_TRUE(plan_queues({{}, {0, 1, 2, 3}, 4}, {2, 2, false})->dispatch);
 }
 
+TEST(QueuePlan, PortsWithTooFewQueuesUseAllWorkersBetweenThem) {
+  QueueWish wish{{}, {0, 1, 2, 3, 4}, 5};
+  EXPECT_EQ(plan_queues(wish, {3, 3, false})->poller, (Workers{0, 1, 2}));
+  wish.turn = 1;
+  EXPECT_EQ(plan_queues(wish, {3, 3, false})->poller, (Workers{3, 4, 0}));
+  EXPECT_EQ(plan_queues(wish, {3, 3, false})->tx_owner, (Workers{3, 4, 0}));
+  EXPECT_EQ(plan_queues(wish, {5, 5, false})->poller, wish.serving);
+}
+
 TEST(QueuePlan, MoreQueuesThanWorkersArePolledInTurn) {
   const auto plan = plan_queues({4U, {0, 1}, 2}, {8, 8, false});
   ASSERT_TRUE(plan);

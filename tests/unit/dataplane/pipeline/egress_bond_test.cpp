@@ -1,6 +1,7 @@
 // Egress to a bond of which one member is congested. Its driver then refuses frames from the middle
 // of a burst.
 #include <gtest/gtest.h>
+#include <rte_dev.h>
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
 
@@ -15,16 +16,19 @@
 namespace sluice::dataplane::egress_bond_test {
 namespace {
 
-constexpr std::uint16_t kDpdkPort = 3;
+constexpr std::uint16_t kDpdkPort = 0;
 
 // Like DPDK's bonding driver. The length of a frame is its number, and chooses the member.
+// This is the transmit callback of a null device, which frees the frames that it is given.
 struct Driver {
   std::array<unsigned, 2> room{};
   std::array<std::vector<std::uint32_t>, 2> sent;
   bool leaves_nulls = false;  // for the frames that were sent, as AF_PACKET members do
 
-  static std::uint16_t send(void* queue, rte_mbuf** frames, std::uint16_t n) {
-    auto& driver = *static_cast<Driver*>(queue);
+  static std::uint16_t send(std::uint16_t /*port*/, std::uint16_t /*queue*/, rte_mbuf** frames,
+                            std::uint16_t n, void* context) {
+    auto& driver = *static_cast<Driver*>(context);
+    unsigned passed = 0;
     std::array<std::vector<rte_mbuf*>, 2> refused;
     for (unsigned i = 0; i < n; ++i) {
       const auto member = frames[i]->pkt_len % 2;
@@ -34,8 +38,12 @@ struct Driver {
       }
       --driver.room[member];
       driver.sent[member].push_back(frames[i]->pkt_len);
-      rte_pktmbuf_free(frames[i]);
-      if (driver.leaves_nulls) refused[member].push_back(nullptr);
+      if (driver.leaves_nulls) {
+        rte_pktmbuf_free(frames[i]);
+        refused[member].push_back(nullptr);
+      } else {
+        frames[passed++] = frames[i];
+      }
     }
     for (const auto& some : refused) {
       n = static_cast<std::uint16_t>(n - some.size());
@@ -50,8 +58,13 @@ struct EgressToBond : ::testing::Test {
   void SetUp() override {
     pool = rte_pktmbuf_pool_create("bond", 63, 0, 0, RTE_MBUF_DEFAULT_BUF_SIZE, SOCKET_ID_ANY);
     ASSERT_NE(pool, nullptr);
-    rte_eth_fp_ops[kDpdkPort].tx_pkt_burst = Driver::send;
-    rte_eth_fp_ops[kDpdkPort].txq = {.data = &queue, .clbk = no_callbacks.data()};
+    const rte_eth_conf conf{};
+    ASSERT_EQ(rte_dev_probe("net_null0"), 0);
+    ASSERT_EQ(rte_eth_dev_configure(kDpdkPort, 0, 1, &conf), 0);
+    ASSERT_EQ(rte_eth_tx_queue_setup(kDpdkPort, 0, 64, 0, nullptr), 0);
+    ASSERT_EQ(rte_eth_dev_start(kDpdkPort), 0);
+    callback = rte_eth_add_tx_callback(kDpdkPort, 0, Driver::send, &driver);
+    ASSERT_NE(callback, nullptr);
     ports.port[0] = {.dpdk_port = kDpdkPort, .bond = true};
     ports.index_of_dpdk_port[kDpdkPort] = 0;
     ports.up = 1;
@@ -59,7 +72,9 @@ struct EgressToBond : ::testing::Test {
                                       *counters);
   }
   void TearDown() override {
-    rte_eth_fp_ops[kDpdkPort] = before;
+    EXPECT_EQ(rte_eth_remove_tx_callback(kDpdkPort, 0, callback), 0);
+    EXPECT_EQ(rte_eth_dev_stop(kDpdkPort), 0);
+    EXPECT_EQ(rte_eal_hotplug_remove("vdev", "net_null0"), 0);
     rte_mempool_free(pool);
   }
 
@@ -78,10 +93,8 @@ struct EgressToBond : ::testing::Test {
     return numbers;
   }
 
-  const struct rte_eth_fp_ops before = rte_eth_fp_ops[kDpdkPort];
   Driver driver;
-  void* queue = &driver;
-  std::array<void*, 1> no_callbacks{};
+  const rte_eth_rxtx_callback* callback = nullptr;
   rte_mempool* pool = nullptr;
   PortTable ports;
   std::unique_ptr<link::WorkerCounters> counters = std::make_unique<link::WorkerCounters>();

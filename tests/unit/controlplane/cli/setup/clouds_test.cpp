@@ -1,4 +1,5 @@
 // Setup on simulated machines of AWS, Google Cloud and Azure, and with other virtual functions.
+#include "controlplane/cli/setup/kernel.hpp"
 #include "fake_system.hpp"
 
 namespace sluice::cli::setup::clouds {
@@ -76,6 +77,7 @@ TEST_F(SetupInCloud, ARouterThatAlreadyRunsWithUioKeepsItsNic) {
   ASSERT_EQ(undo(), "");
   EXPECT_THAT(set_up(wish({})), HasSubstr("with \"net_af_packet0,iface=eth1\""));
   EXPECT_THAT(set_up(wishes_), HasSubstr("--replace --kernel-driver"));
+  EXPECT_THAT(set_up(wishes_), HasSubstr("replaces the ports and cores"));
 }
 
 TEST_F(SetupInCloud, TheAdviceKeepsTheOtherOptionsAndNamesWhatMustComeFirst) {
@@ -123,6 +125,24 @@ TEST_F(SetupInCloud, ASmallMtuIsInheritedAndOutlastsTheInterface) {
   wishes_.replace = true;
   ASSERT_EQ(set_up(wishes_), "");
   EXPECT_EQ(written().ports[0].mtu, 1460U);
+}
+
+TEST_F(SetupInCloud, ARepeatedSetupNamesAnMtuThatIsTooLarge) {
+  system_.add({.name = "eth1", .driver = "gve"});
+  wishes_.kernel_driver = true;
+  ASSERT_EQ(set_up(wishes_), "");
+  EXPECT_THAT(plan_setup(system_, wishes_).value().doubts, IsEmpty());
+  system_.put("/sys/class/net/eth1/mtu", "1460");
+  EXPECT_THAT(plan_setup(system_, wishes_).value().doubts,
+              Contains(HasSubstr("--replace, and add mtu=1460")));
+}
+
+TEST_F(SetupInCloud, ABootLoadsVfioForANicThatIsAttachedLater) {
+  system_.erase("/sys/bus/pci/drivers/vfio-pci");
+  config::Taken record;
+  record.cards.emplace_back().address = "0000:09:00.0";
+  EXPECT_FALSE(take_all(system_, record));
+  EXPECT_THAT(system_.actions, Contains(HasSubstr("modprobe vfio-pci")));
 }
 
 TEST_F(SetupInCloud, EveryKindOfPortInheritsOnlyASmallMtu) {
