@@ -49,10 +49,12 @@ CheckRecord record_of(const Finding& finding) {
 
 int check(const config::Config& config, const Machine& machine, bool tsv) {
   auto report = preflight(config, machine);
+  // Scripts rely on this status to find a missing NIC, although the start would tolerate it.
+  const int status = report.ok() ? kExitOk : kExitFailed;
   tolerate_unusable_devices(report, config, machine);
   for (const auto& finding : report.findings)
     tsv ? record_of(finding).print() : fmt::print("{}\n", to_string(finding));
-  return report.ok() ? kExitOk : kExitFailed;
+  return status;
 }
 
 int clean(config::Config config, const Machine& machine) {

@@ -119,6 +119,16 @@ Findings check_queues(const api::Port& port) {
   return found;
 }
 
+// The status reports the ports that are not open, unless the operator has disabled them.
+void remove_device_warnings(Findings& found, const auto& ports) {
+  for (const api::Port& port : ports) {
+    if (!port.has_device_error()) continue;
+    std::erase_if(found, [&](const Finding& f) {
+      return f.severity == Severity::kHarms && f.check == "port " + port.name();
+    });
+  }
+}
+
 Findings examine(const Context& c) {
   const Host host;
   const std::chrono::nanoseconds limit =
@@ -156,6 +166,7 @@ Findings examine(const Context& c) {
   const bool is_asked = config || !c.args.has("config") || c.args.has("socket") ||
                         (status && c.client.socket() != c.environment.default_socket);
   if (status && is_asked) {
+    remove_device_warnings(found, status->dataplane().ports());
     append(found, problems_of(*status));
     for (const auto& port : status->dataplane().ports())
       append(found, check_queues(port));

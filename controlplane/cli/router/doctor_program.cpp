@@ -39,8 +39,11 @@ Findings findings_in(const CheckOutput& output, std::string_view program, std::s
       found.push_back({Severity::kStops, std::string(program), std::string(line), {}});
     }
   }
-  const auto stops = [](const Finding& f) { return f.severity == Severity::kStops; };
-  if (output.status != 0 && std::ranges::none_of(found, stops)) {
+  const auto explains_status = [&](const Finding& f) {
+    const bool lacks_device = f.severity == Severity::kHarms && f.check.starts_with("port ");
+    return f.severity == Severity::kStops || (lacks_device && output.status == 1);
+  };
+  if (output.status != 0 && std::ranges::none_of(found, explains_status)) {
     found.push_back({output.status ? Severity::kStops : Severity::kNote, std::string(program),
                      "its --check " + ended_badly(output),
                      fmt::format("{} --check --config {}", program, file)});

@@ -75,7 +75,8 @@ Status Daemons::check() {
     (warns ? warnings_ : failures)
         .push_back(warns || line.starts_with("FAIL  ") ? line.substr(6) : line);
   }
-  if (output->status == 0) return {};
+  const bool only_lacks_devices = output->status == 1 && failures.empty() && !warnings_.empty();
+  if (output->status == 0 || only_lacks_devices) return {};
   return fail(ErrorCode::kUnavailable,
               fmt::format("the dataplane cannot start:\n{}", fmt::join(failures, "\n")));
 }

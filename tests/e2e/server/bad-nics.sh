@@ -26,6 +26,7 @@ $(for n in 1 2 3; do nic_port $n; done)
 $tenants
 YAML
 
+check "--check fails for a missing NIC" refused 'WARN +port p3' "$dataplane" --check --config "$work/r.yaml"
 touch /run/nics/{1,2,4,5}/fails /run/in-the-way
 check "the start fails if no network port opens" refused 'start_failed.*port p1 .*cannot start' \
   "${with_priority[@]}" "$dataplane" --config "$work/r.yaml"
@@ -43,6 +44,7 @@ check "the missing NIC" wait_for reports "no PCI device $(nic_address 3)"
 check "the missing interface" wait_for reports "no interface or NIC 'late'"
 check "and the failing member" wait_for reports "member $(nic_address 4) is missing or cannot be opened"
 check "a file in the way of a socket affects only its port" wait_for reports 'in-the-way exists and is not a socket'
+is "doctor names a missing NIC once" "$(grep -c "no PCI device $(nic_address 3)" <(ask doctor))" 1
 check "config check passes" ask config check
 check "with a warning" grep 'would start without a device of port p3' <(ask config check 2>&1)
 stop r-cp
