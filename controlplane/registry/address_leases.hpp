@@ -22,6 +22,8 @@ class AddressLeases {
   // `visit` returns false.
   virtual void for_each_agent(const Id& address, std::span<const std::uint16_t> tenants,
                               const std::function<bool(std::uint32_t slot)>& visit) const = 0;
+  // Returns true if an operator has chosen how this tenant's messages select a replica.
+  virtual bool has_policy(const Id& /*address*/, std::uint16_t /*tenant*/) const { return false; }
 };
 
 }  // namespace sluice::controlplane

@@ -146,6 +146,7 @@ class InBand {
   std::optional<Outcome> lease_address(const Request& request, const std::string& text,
                                        Resolver& resolver);
   Outcome resolved(const Request& request, const Resolver& resolver);
+  Outcome do_bindings(const Request& request, const std::string& ids);
   Outcome do_trust(const Request& request, std::uint32_t tenant);
   Outcome do_select(const Request& request, const agent::RecordQuery& record);
   Outcome do_list(const Request& request, const agent::NameQuery& query);

@@ -5,6 +5,7 @@
 #include "agent.pb.h"
 #include "controlplane/registry/inband_request.hpp"
 #include "controlplane/registry/name_list.hpp"
+#include "sluice/base/bytes.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::controlplane {
@@ -23,6 +24,7 @@ InBand::Outcome InBand::do_resolve(const Request& request) {
     return refuse(request, ok.error());
   }
   if (body.has_trust()) return do_trust(request, body.trust());
+  if (body.has_bindings()) return do_bindings(request, body.bindings());
   if (body.has_record()) return do_select(request, body.record());
   if (body.has_names()) return do_list(request, body.names());
   Resolver resolver(body, tenants_, request.envelope.tenant.get());
@@ -60,6 +62,31 @@ std::optional<InBand::Outcome> InBand::lease_address(const Request& request,
   });
   if (!lease_s) return refuse(request, lease_s.error());
   return std::nullopt;
+}
+
+// A router applies rules to the messages of its own agents, so no other router is asked.
+InBand::Outcome InBand::do_bindings(const Request& request, const std::string& ids) {
+  if (ids.size() % sizeof(Id) != 0 || ids.size() > agent::kMaxBindingsPerQuery * sizeof(Id))
+    return refuse(request, agent::BAD_REQUEST, "the request must contain up to 32 ids");
+  const std::uint16_t asker = request.envelope.tenant.get();
+  const TenantInfo& tenant = tenants_.at(asker);
+  agent::ResolveReply reply;
+  for (std::size_t offset = 0; offset < ids.size(); offset += sizeof(Id)) {
+    const auto id = load<Id>(ids.data() + offset);
+    const auto has_policy = [&](std::uint16_t owner) {
+      return addresses_ != nullptr && addresses_->has_policy(id, owner);
+    };
+    auto binding = agent::Binding::kFree;
+    if (has_policy(asker) || std::ranges::any_of(tenant.allow, has_policy))
+      binding = agent::Binding::kBound;
+    for (const Id& destination : {id, Id{}}) {
+      if (const auto rule = tenant.bindings.find(destination); rule != tenant.bindings.end())
+        binding = std::max(binding, rule->second);
+    }
+    reply.mutable_bindings()->push_back(static_cast<char>(binding));
+  }
+  ++counters_.accepted;
+  return {reply_to(request, MessageType::kResolveReply, reply.SerializeAsString()), {}, false};
 }
 
 InBand::Outcome InBand::do_trust(const Request& request, std::uint32_t tenant) {

@@ -39,15 +39,29 @@ std::string names_of(const std::vector<std::string>& routers) {
 
 // A long list would leave no room for other members, so only its labels and the requested
 // capability stay. A reply about the agent itself also has the first of the other names.
-void shorten_long_list(agent::Member& member, const Id& sought) {
+// One match for each pattern in `wanted` comes first, so that no later cut removes it.
+void shorten_long_list(agent::Member& member, const Id& sought,
+                       const std::vector<std::string>& wanted) {
   constexpr int kMaxNames = agent::kMaxInlineCapabilities + 1;  // The agent may be draining.
   auto& names = *member.mutable_capabilities();
+  auto others = names.begin();
+  for (const std::string& pattern : wanted) {
+    const auto match = std::find_if(others, names.end(), [&](const std::string& name) {
+      return covers(std::span(&pattern, 1), name);
+    });
+    if (match != names.end()) std::iter_swap(others++, match);
+  }
   if (names.size() <= kMaxNames) return;
-  const auto others = std::stable_partition(
-      names.begin(), names.end(),
-      [&](const std::string& name) { return name.contains(':') || id_of_name(name) == sought; });
-  const auto limit = names.begin() + kMaxNames;
-  names.erase(member.id() == text_of(sought) ? limit : std::min(others, limit), names.end());
+  const auto keep = [&](const auto& is_kept) {
+    others = std::stable_partition(others, names.end(), is_kept);
+  };
+  keep([&](const std::string& name) { return name.contains(':') || id_of_name(name) == sought; });
+  if (member.id() == text_of(sought)) {  // Earlier gateways do not say what they look for.
+    keep([](const std::string& name) { return name.starts_with("mcp/"); });
+    keep([](const std::string& name) { return !name.contains('/'); });
+    others = names.end();
+  }
+  names.erase(std::min(others, names.begin() + kMaxNames), names.end());
 }
 
 }  // namespace
@@ -64,6 +78,9 @@ Resolver::Resolver(const agent::Resolve& body, const Tenants& tenants, std::uint
     address = expression ? expression->text() : body.capability();
     sought_.id = id_of_name(address);
   }
+  if (body.has_id() && !body.member_of().empty()) {
+    if (const auto expression = Expression::parse(body.member_of())) wanted_ = expression->names();
+  }
   serving_ = serving_tenants(tenants, asker, address);
   sought_.tenants.insert(sought_.tenants.begin(), asker);
   if (sought_.kind == Sought::Kind::kMembers) sought_.tenants = serving_;
@@ -79,7 +96,7 @@ bool Resolver::may_know(const Id& agent, std::uint16_t tenant) const {
 bool Resolver::add(agent::Member member) {
   const auto is_same = [&](const agent::Member& other) { return other.id() == member.id(); };
   if (std::ranges::any_of(reply_.members(), is_same)) return true;
-  shorten_long_list(member, sought_.id);
+  shorten_long_list(member, sought_.id, wanted_);
   const auto fits = [&] {
     return reply_.ByteSizeLong() + member.ByteSizeLong() + 8 <= kMaxReplyBytes;
   };

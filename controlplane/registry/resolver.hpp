@@ -45,6 +45,7 @@ class Resolver {
 
   Sought sought_;
   std::vector<std::uint16_t> serving_;  // tenants whose agents count as members
+  std::vector<std::string> wanted_;     // The names and patterns of Resolve.member_of.
   agent::ResolveReply reply_;
   std::vector<std::string> silent_;  // routers that did not answer
   bool complete_ = false;

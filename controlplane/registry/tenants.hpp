@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "sluice/agent/binding.hpp"
 #include "sluice/agent/seal.hpp"
 #include "sluice/base/ids.hpp"
 
@@ -31,6 +32,8 @@ struct TenantInfo {
   Seal seal = Seal::kOff;
   bool seal_readable = false;
   bool jobs = false;
+  // The destinations of its content rules. The nil id stands for all destinations.
+  std::map<Id, agent::Binding> bindings = {};
 
   friend bool operator==(const TenantInfo&, const TenantInfo&) = default;
 };

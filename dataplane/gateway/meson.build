@@ -16,7 +16,7 @@ gateway_routes_lib = static_library('sluice-gateway-routes',
   'a2a/calls.cpp', 'a2a/cards.cpp', 'a2a/rpc.cpp', 'a2a/search.cpp',
   'http/listings.cpp', 'mcp/calls.cpp', 'mcp/changes.cpp', 'mcp/entries.cpp', 'mcp/handler.cpp',
   'mcp/joined.cpp', 'mcp/links.cpp', 'mcp/request.cpp', 'mcp/routes.cpp', 'mcp/schemas.cpp', 'mcp/server_lists.cpp',
-  'mcp/replica_survey.cpp', 'mcp/tool_replies.cpp', 'mcp/tool_routes.cpp',
+  'mcp/bindings.cpp', 'mcp/replica_survey.cpp', 'mcp/tool_replies.cpp', 'mcp/tool_routes.cpp',
   dependencies: gateway_deps, override_options: grouped)
 gateway_sign_in_lib = static_library('sluice-gateway-sign-in',
   'common/audit.cpp', 'common/otlp.cpp', 'common/rights.cpp', 'common/spans.cpp',

@@ -86,6 +86,12 @@ Result<std::uint32_t> CapabilityGroups::lease(const Expression& expression, std:
                   "reserved for other tenants (limits.reserved-percent)");
 }
 
+bool CapabilityGroups::has_policy(const Id& address, std::uint16_t tenant) const {
+  const AddressSettings* settings = book_.settings(address, tenant);
+  return settings != nullptr &&
+         (settings->policy != GroupPolicy::kRoundRobin || settings->prefer != Nearness::kAny);
+}
+
 void CapabilityGroups::configure(const std::vector<std::pair<Expression, AddressUse>>& uses) {
   for (const Id& capability : with_policy_)
     small_.set_policy(capability, GroupPolicy::kRoundRobin);

@@ -82,6 +82,7 @@ class CapabilityGroups final : public RegistryObserver, public AddressLeases {
                       const std::function<bool(std::uint32_t slot)>& visit) const override {
     any_size_.for_each_agent(address, tenants, visit);
   }
+  bool has_policy(const Id& address, std::uint16_t tenant) const override;
 
   AddressBook& book() { return book_; }
   const AddressBook& book() const { return book_; }

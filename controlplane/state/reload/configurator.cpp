@@ -9,6 +9,7 @@
 #include "config/jobs.hpp"
 #include "controlplane/registry/renewals.hpp"
 #include "sluice/agent/pass.hpp"
+#include "sluice/base/names.hpp"
 #include "sluice/base/traits.hpp"
 #include "sluice/route/limits.hpp"
 
@@ -125,6 +126,20 @@ void configure_shares(const config::Config& config, Shares& shares) {
   shares.time.set_limited(percent != 0 && tenants.size() > 1);
 }
 
+void add_bindings(const config::ContentRule& rule, TenantInfo& tenant) {
+  const bool steers = rule.action == config::RuleAction::kSteer;
+  const auto add = [&](const Id& destination) {
+    agent::Binding& binding = tenant.bindings[destination];
+    binding = std::max(binding, steers ? agent::Binding::kSteered : agent::Binding::kBound);
+  };
+  // The other actions have the same effect on every route that a call can take.
+  if (rule.to.empty() && (steers || rule.action == config::RuleAction::kMirror)) add(Id{});
+  for (const std::string& to : rule.to) {
+    if (to.starts_with('@')) add(id_of_name(std::string_view(to).substr(1)));
+    if (const auto id = parse_id(to)) add(*id);
+  }
+}
+
 }  // namespace
 
 Tenants tenants_of(const config::Config& config) {
@@ -140,6 +155,10 @@ Tenants tenants_of(const config::Config& config) {
     tenants[tenant.id].seal = tenant.seal;
     tenants[tenant.id].seal_readable = tenant.has_readable_payloads();
     tenants[tenant.id].jobs = tenant.jobs;
+  }
+  for (const auto* rules : {&config.rules, &config.file_rules}) {
+    for (const config::ContentRule& rule : *rules)
+      if (tenants.contains(rule.tenant)) add_bindings(rule, tenants[rule.tenant]);
   }
   return tenants;
 }

@@ -78,7 +78,6 @@ class Agent::OpenCall final : public Call {
     to_ = ask.to;
     function_ = ask.function;
     tool_ = options.tool;
-    type_ = options.type;
     trace_ = options.trace;
     is_reported_ = ask.is_reported;
     may_move_ = ask.may_move;
@@ -199,7 +198,7 @@ class Agent::OpenCall final : public Call {
       return std::nullopt;
     }
     lookup_ = agent_.resolve(
-        ProtobufWriter().bytes(2, id_bytes(member)).take(),
+        ProtobufWriter().bytes(2, id_bytes(member)).bytes(24, member_->second).take(),
         [this, meant = std::move(*address)](const auto& reply) { take_member(reply, meant); });
     return std::nullopt;
   }
@@ -239,6 +238,11 @@ class Agent::OpenCall final : public Call {
     if (is_capability) text += "; GET /capabilities lists what is offered";
   }
 
+  bool is_retried(const agentlib::Failure& why) const {
+    return tool_ && (agentlib::tool_call::is_redirection(why.code, why.text) ||
+                     agentlib::tool_call::is_misdirected(may_move_, why.reason, why.delivered));
+  }
+
   bool tell(agentlib::Event event) {
     Agent& agent = agent_;
     if (id_ != 0) agent.engine().fetched(event);
@@ -255,9 +259,7 @@ class Agent::OpenCall final : public Call {
     }
     std::expected<Part, Failure> outcome = Part{.is_last = event.kind != SLUICE_EVENT_PART};
     if (event.kind == SLUICE_EVENT_FAILED) {
-      if (const agentlib::Failure& why = event.failure; !agentlib::tool_call::is_misdirected(
-              type_, why.reason, why.delivered, why.code, why.text))
-        ++agent.pool_.counters().failed_calls;
+      if (!is_retried(event.failure)) ++agent.pool_.counters().failed_calls;
       if (member_ && event.failure.reason == SLUICE_UNREACHABLE) agent.members_.erase(*member_);
       if (event.failure.notice == NoticeReason::kUnknownDestination) explain(event.failure.text);
       outcome = std::unexpected(failure_from(std::move(event.failure)));
@@ -288,7 +290,6 @@ class Agent::OpenCall final : public Call {
   MemoryCharge memory_{agent_.account_};
   std::uint64_t id_ = 0;  // in the engine
   std::uint32_t lifetime_ms_ = 0;
-  std::uint16_t type_ = 0;
   // Until the router has said where the call goes.
   std::unique_ptr<agentlib::CallOptions> waiting_;
   std::unique_ptr<Lookup> lookup_;

@@ -58,6 +58,7 @@ std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) 
   options.tool = tool_of(ask);
   options.trace = ask.context;
   options.is_counted = ask.is_reported;
+  options.has_fallback = ask.may_move && !ask.tool.empty();
   return options;
 }
 

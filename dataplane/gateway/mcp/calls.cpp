@@ -8,6 +8,7 @@
 #include "dataplane/gateway/mcp/replica_survey.hpp"
 #include "dataplane/gateway/mcp/tool_replies.hpp"
 #include "dataplane/gateway/mcp/tool_routes.hpp"
+#include "sdk/core/engine/tool_call.hpp"
 
 namespace sluice::gateway::mcp {
 namespace {
@@ -196,7 +197,7 @@ class CallHandler final : public RequestHandler {
   bool has_tools_of(const Target& parts, bool is_fitted) {
     using Need = ServerLists::Need;
     const std::string& server = parts.server;
-    if (!tools_) tools_ = ServerLists::of(exchange_)->list(server, ListKind::kTools, Need::kSoon);
+    if (!tools_) tools_ = ServerLists::of(exchange_)->list(server, ListKind::kTools, Need::kToCall);
     // A call does not wait for the slowest replica of an App to confirm a known tool.
     if (auto last = ServerLists::of(exchange_)->last_of_app(server);
         !tools_->is_ready && last && last->find(parts.name) != nullptr)
@@ -294,11 +295,11 @@ class CallHandler final : public RequestHandler {
   // Whether the result may name what the caller must not use.
   bool is_about_server() const { return message_.is_greeting() || message_.method == "tools/list"; }
 
-  void pass_on(const std::string& server, const std::string& request) {
+  void pass_on(const std::string& server, std::string request) {
     server_ = server;
     address_ = "@mcp/" + server;
     const auto member = member_in(message_.params["requestState"]);
-    if (!tool_.empty() && !member) return try_next_route(request);
+    if (!tool_.empty() && !member) return try_next_route(std::move(request));
     call({.to = address_,
           .payload = request,
           .member = member,
@@ -308,23 +309,22 @@ class CallHandler final : public RequestHandler {
          [this](const Part& part) { take_part(part); });
   }
 
-  void try_next_route(const std::string& request) {
+  void try_next_route(std::string request) {
     const auto lists = ServerLists::of(exchange_);
-    if (!routes_) routes_ = std::make_unique<ToolRoutes>(*lists, server_, tool_);
-    if (AwaitedList* list = routes_->advance(*lists)) {
-      waits_for(*list);
-      return keep_alive();
+    if (!routes_) {
+      routes_ =
+          std::make_unique<ToolRoutes>(*lists, exchange_.clock(), server_, tool_, !message_.is_old);
     }
+    if (!routes_->advance(*lists, work_timer())) return keep_alive();
     const ToolRoute& route = routes_->current();
-    const bool is_routed = !route.function.empty();
+    if (route.invites_redirection) request += agentlib::tool_call::kRoutableSuffix;
     call({.to = address_,
           .payload = request,
           .member = route.replica,
-          .type = is_routed ? std::uint16_t{0} : route.type,
-          .wait_ms = is_routed || route.replica ? kFunctionWaitMs : 0,
+          .wait_ms = route.has_fallback() ? kFunctionWaitMs : 0,
           .is_of_tools = true,
           .tool = tool_,
-          .may_move = true,
+          .may_move = route.has_fallback(),
           .function = route.function},
          [this](const Part& part) { take_part(part); });
   }
@@ -394,6 +394,7 @@ class CallHandler final : public RequestHandler {
     conclude(result);
     if (!is_list_of_app(result)) return take_allowed(result);
     first_list_ = result.raw();
+    tools_ = ServerLists::of(exchange_)->complete_tools(server_, part);
     continue_later();
   }
 
@@ -404,10 +405,11 @@ class CallHandler final : public RequestHandler {
     }
     if (!result.raw().contains("isError") || !members_of(result)["isError"].is_true())
       return call_->conclude(std::nullopt, {}, 0);
-    // As in a direct call, the code 0 stands for an unexpected exception.
+    // An App sends the code 0 for an unexpected exception. The statistics show that as 500, because
+    // 0 there means that the server has sent no code.
     const auto given = members_of(members_of(result)["_meta"])["sluice/code"].number();
-    const auto code = static_cast<std::uint16_t>(given <= 0x7fffU ? given.value_or(0) : 0);
-    call_->conclude(given == 0U ? CallFailure::kHandlerError : CallFailure::kToolError, {}, code);
+    const auto code = static_cast<std::uint16_t>(given && *given <= 0x7fffU ? *given : 0);
+    call_->conclude(CallFailure::kToolError, {}, given == 0U ? std::uint16_t{500} : code);
     if (CallRecord* record = exchange_.record()) record->end_with_tool_error(code);
   }
 
@@ -418,8 +420,6 @@ class CallHandler final : public RequestHandler {
   }
 
   void list_all_tools() {
-    if (!tools_)
-      tools_ = ServerLists::of(exchange_)->list(server_, ListKind::kTools, ServerLists::Need::kNew);
     if (waits_for(*tools_)) return;
     if (tools_->list && tools_->list->is_of_app)
       first_list_ =

@@ -50,6 +50,7 @@ class RequestHandler : public Handler {
   bool waits_for(Awaited<List>& awaited) {
     return awaited.wakes(ready_);
   }
+  const std::shared_ptr<Timer>& work_timer() const noexcept { return ready_; }
   void work_after(std::uint64_t ns) {
     if (ready_) ready_->after(ns);
   }

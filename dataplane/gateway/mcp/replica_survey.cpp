@@ -1,5 +1,7 @@
 #include "dataplane/gateway/mcp/replica_survey.hpp"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "dataplane/gateway/http/listings.hpp"
@@ -51,7 +53,7 @@ bool ReplicaSurvey::add(const Id& replica, Json result) {
   has_app_ |= digest.has_value();
   // An App of release 0.5.0 sends no digest. Its list names no functions, so it sorts last.
   const std::string key =
-      digest.value_or("~" + std::to_string(std::hash<std::string_view>()(members["tools"].raw())));
+      digest.value_or(fmt::format("~{}", std::hash<std::string_view>()(members["tools"].raw())));
   if (!versions_.contains(key)) {
     if (bytes_ > kMaxSurveyBytes) return false;
     bytes_ += result.raw().size();

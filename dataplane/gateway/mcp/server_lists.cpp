@@ -17,6 +17,7 @@ namespace {
 constexpr std::uint64_t kLateNs = 1900 * kNsPerMs;
 constexpr std::uint64_t kGiveUpNs = 30 * kNsPerSecond;
 constexpr std::uint64_t kFreshNs = 10 * kNsPerSecond;
+constexpr std::uint64_t kMinIntervalNs = 100 * kNsPerMs;  // Clients can ask for a new list.
 constexpr std::uint64_t kWatchedNs = 60 * kNsPerSecond;
 constexpr std::uint64_t kAbsentKeptNs = 300 * kNsPerSecond;
 constexpr std::uint64_t kKeptNs = 3600 * kNsPerSecond;
@@ -47,6 +48,7 @@ class ServerLists::Fetch {
         forget_(owner.clock_, [&owner, key] { owner.fetches_.erase(key); }) {}
   ~Fetch() {
     end_call();
+    release_outline();
     release_draft();
     release_last();
   }
@@ -56,10 +58,13 @@ class ServerLists::Fetch {
   std::shared_ptr<AwaitedList> get(Need need) {
     if (need == Need::kNew) {
       if (!next_) next_ = std::make_shared<AwaitedList>();
-      if (has_rested_for(0)) restart_.after(0);
+      if (has_rested_for(0))
+        restart_.at(std::max(owner_.clock_.now_ns(), ended_ns_ + kMinIntervalNs));
       forget_.stop();
       return next_;
     }
+    if (need == Need::kToCall && outline_ && !has_rested_for(fresh_ns_))
+      return std::make_shared<AwaitedList>(AwaitedList{true, outline_});
     const bool may_be_old = need == Need::kToWatch && !is_doubted;
     if (!whole_ || has_rested_for(may_be_old ? watched_ns_ : fresh_ns_)) begin();
     return need == Need::kAtAll || whole_->is_ready ? whole_ : soon_;
@@ -69,7 +74,10 @@ class ServerLists::Fetch {
   }
   bool is_awaited() const noexcept { return next_ != nullptr; }
   std::shared_ptr<const ServerList> last_of_app() const {
-    return last_ && last_->is_of_app ? last_ : nullptr;
+    return last_ && last_->is_of_app ? last_ : outline_;
+  }
+  void start_next_from(const Part& response) {
+    next_response_.emplace(response.from, response.data);
   }
 
   bool is_doubted = false;
@@ -77,6 +85,8 @@ class ServerLists::Fetch {
   std::uint64_t changes = 0;
 
  private:
+  using Response = std::pair<Id, std::string>;
+
   // The list that is on its way.
   struct Draft {
     ServerList list;
@@ -84,10 +94,12 @@ class ServerLists::Fetch {
     std::set<std::string> cursors;
     std::string cursor;  // as JSON
     std::optional<Id> member;
+    std::optional<Response> first_response;
     std::optional<std::size_t> fingerprint;  // Only a complete survey has one.
     std::size_t received_bytes = 0;
     std::size_t listed_bytes = 0;
     std::size_t memory_bytes = 0;
+    bool expects_app = false;
   };
 
   Failure timeout(std::string_view time) const {
@@ -104,16 +116,21 @@ class ServerLists::Fetch {
 
   void begin() {
     soon_ = std::make_shared<AwaitedList>();
+    // Only the replies of an App lead to Need::kNew. Its replicas of release 0.5.0 send no digest.
+    draft_.expects_app = next_ || last_of_app();
     whole_ = next_ ? std::exchange(next_, nullptr) : std::make_shared<AwaitedList>();
     restart_.stop();
     is_doubted = is_expected = false;
     forget_.stop();
     late_.after(kLateNs);
     give_up_.after(kGiveUpNs);
-    ask();
+    draft_.first_response = std::exchange(next_response_, std::nullopt);
+    draft_.first_response ? again_.after(0) : ask();
   }
 
   void ask() {
+    if (const auto given = std::exchange(draft_.first_response, std::nullopt))
+      return take({.data = given->second, .from = given->first, .is_last = true});
     if (!is_of_tools() && owner_.other_calls_ >= kMostOtherCalls)
       return again_.after(50 * kNsPerMs);
     auto params = JsonWriter::object();
@@ -153,7 +170,7 @@ class ServerLists::Fetch {
       return end(unsound(error["message"].text().value_or("its reply is not an MCP response")));
     const JsonObject result = members_of((*message)["result"]);
     if (is_of_tools() && !draft_.member && !result["nextCursor"] &&
-        (digest_in(result) || last_of_app()))
+        (digest_in(result) || draft_.expects_app))
       return survey(part.from, (*message)["result"]);
     if (const auto failure = add_page(result[form_of(kind_).member])) return end(failure);
     if (result["nextCursor"].text().value_or("").empty()) return end(std::nullopt);
@@ -268,6 +285,24 @@ class ServerLists::Fetch {
     last_.reset();
   }
 
+  // If the cache has no room for an App's list, the caller pays for the part that routes calls.
+  void keep_outline() {
+    ServerList outline = *last_;
+    outline.left_out.clear();
+    for (Entry& entry : outline.entries) {
+      std::string().swap(entry.json);
+      std::string().swap(entry.old_json);
+      outline_bytes_ += entry.memory_bytes();
+    }
+    outline_ = std::make_shared<const ServerList>(std::move(outline));
+    owner_.draft_bytes_ += outline_bytes_;
+    if (charge()) release_outline();
+  }
+  void release_outline() {
+    owner_.draft_bytes_ -= std::exchange(outline_bytes_, 0);
+    outline_.reset();
+  }
+
   // ---- the end
 
   void end(std::optional<Failure> failure) {
@@ -291,8 +326,10 @@ class ServerLists::Fetch {
     for (Timer* timer : {&late_, &give_up_, &again_})
       timer->stop();
     ended_ns_ = owner_.clock_.now_ns();
-    next_ ? restart_.after(0) : forget_.after(last_ ? kKeptNs : 2 * watched_ns_);
+    next_ ? restart_.after(kMinIntervalNs)
+          : forget_.after(last_ || outline_ ? kKeptNs : 2 * watched_ns_);
     if (is_evicted) {  // Only the requests that have waited for the list still hold it.
+      if (last_->is_of_app) keep_outline();
       release_last();
       soon_ = whole_ = nullptr;
     }
@@ -304,6 +341,7 @@ class ServerLists::Fetch {
   }
 
   void keep_draft() {
+    release_outline();
     std::ranges::sort(draft_.list.entries, {}, &Entry::listed_name);
     std::size_t digest = 0;
     for (const Entry& entry : draft_.list.entries)
@@ -351,6 +389,9 @@ class ServerLists::Fetch {
   std::shared_ptr<AwaitedList> next_;   // The next fetch will fill this list.
   Draft draft_;
   std::shared_ptr<const ServerList> last_;
+  std::shared_ptr<const ServerList> outline_;
+  std::optional<Response> next_response_;
+  std::size_t outline_bytes_ = 0;
   std::size_t last_bytes_ = 0;
   std::size_t last_digest_ = 0;
   std::optional<std::size_t> last_fingerprint_;
@@ -394,14 +435,11 @@ std::shared_ptr<const ServerList> ServerLists::last_of_app(const std::string& se
   return fetch == fetches_.end() ? nullptr : fetch->second->last_of_app();
 }
 
-void ServerLists::avoid_function(const std::string& server, const std::string& tool) {
-  if (avoided_until_ns_.size() >= kMostEntries) avoided_until_ns_.clear();
-  avoided_until_ns_[{server, tool}] = clock_.now_ns() + kFreshNs;
-}
-
-bool ServerLists::avoids_function(const std::string& server, const std::string& tool) const {
-  const auto until = avoided_until_ns_.find({server, tool});
-  return until != avoided_until_ns_.end() && clock_.now_ns() < until->second;
+std::shared_ptr<AwaitedList> ServerLists::complete_tools(const std::string& server,
+                                                         const Part& response) {
+  auto awaited = list(server, ListKind::kTools, Need::kNew);
+  fetches_.at({server, ListKind::kTools})->start_next_from(response);
+  return awaited;
 }
 
 std::vector<std::string> ServerLists::servers_in(const CapabilityList& list) {

@@ -16,7 +16,9 @@
 #include <vector>
 
 #include "dataplane/gateway/http/listings.hpp"
+#include "dataplane/gateway/mcp/bindings.hpp"
 #include "dataplane/gateway/mcp/entries.hpp"
+#include "dataplane/gateway/mcp/missing_functions.hpp"
 
 namespace sluice::gateway::mcp {
 
@@ -44,6 +46,7 @@ class ServerLists {
  public:
   enum class Need : std::uint8_t {
     kSoon,     // within 2 s, and not older than 10 s
+    kToCall,   // This is like kSoon, but the entries may lack their JSON.
     kAtAll,    // within 30 s
     kToWatch,  // within 2 s. Servers may have a quota, so it can be a minute old
     kNew,      // The list is fetched after this request for it, within 30 s.
@@ -52,15 +55,15 @@ class ServerLists {
   // Those of the exchange's agent. Only the agent may own them beyond a call.
   static std::shared_ptr<ServerLists> of(Exchange& exchange);
   ServerLists(Listings& listings, Caller& caller, Clock& clock)
-      : listings_(listings), caller_(caller), clock_(clock) {}
+      : bindings(caller, clock), listings_(listings), caller_(caller), clock_(clock) {}
 
   // The list of one member of mcp/`server`, or the tools of all replicas of an App.
   std::shared_ptr<AwaitedList> list(const std::string& server, ListKind kind, Need need);
-  // Returns the last tool list of an App, however old it is, or nullptr for other servers.
+  // Returns the last tool list of an App, however old it is, or nullptr for other servers. Its
+  // entries may lack their JSON.
   std::shared_ptr<const ServerList> last_of_app(const std::string& server) const;
-  // A tool that works, but not through its function, skips that route for some seconds.
-  void avoid_function(const std::string& server, const std::string& tool);
-  bool avoids_function(const std::string& server, const std::string& tool) const;
+  // Like list() with kNew, but starts from a response to tools/list that a replica has just sent.
+  std::shared_ptr<AwaitedList> complete_tools(const std::string& server, const Part& response);
   // The servers in a list for "mcp/*". While a router is silent, also those of the last list.
   std::vector<std::string> servers_in(const CapabilityList& list);
   // Counts how often clients were given other tools of this server than before.
@@ -73,6 +76,9 @@ class ServerLists {
 
   // How to cancel the open calls of old clients, which name them only by their id.
   std::multimap<std::string, std::function<void()>> old_calls;
+  // ToolRoutes keeps these between calls.
+  Bindings bindings;
+  MissingFunctions missing_functions;
 
  private:
   class Fetch;
@@ -87,7 +93,6 @@ class ServerLists {
   std::size_t other_calls_ = 0;                 // those that are open, and not for tools
   std::vector<std::string> servers_;
   std::map<Key, std::shared_ptr<Fetch>> fetches_;
-  std::map<std::pair<std::string, std::string>, std::uint64_t> avoided_until_ns_;
 };
 
 }  // namespace sluice::gateway::mcp

@@ -28,6 +28,8 @@ std::string with_allowed_tools(const JsonObject& page, const Caller& caller,
 }
 
 bool says_unknown_tool(Json error) {
+  if (members_of(members_of(error)["data"])["sluice/unknownTool"].is_true()) return true;
+  // Apps of release 0.5.0 send only these texts.
   const std::string text = members_of(error)["message"].text().value_or("");
   return text.starts_with("this replica has no tool ") ||
          text == "there is no tool of this name; see tools/list";

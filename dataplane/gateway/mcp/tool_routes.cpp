@@ -10,52 +10,72 @@ namespace sluice::gateway::mcp {
 namespace tool_call = agentlib::tool_call;
 
 // The routers know which replicas have a function, so a list of any age is worth trying.
-ToolRoutes::ToolRoutes(ServerLists& lists, std::string server, std::string tool)
-    : server_(std::move(server)), tool_(std::move(tool)) {
-  if (const auto list = lists.last_of_app(server_)) {
-    plan(lists, *list);
-  } else {
-    planned_.push_back({.type = tool_call::kRoutableType});
-  }
+ToolRoutes::ToolRoutes(const ServerLists& lists, const Clock& clock, std::string server,
+                       std::string tool, bool has_listed)
+    : clock_(clock),
+      begin_ns_(clock.now_ns()),
+      server_(std::move(server)),
+      tool_(std::move(tool)),
+      unplanned_(lists.last_of_app(server_)) {
+  if (!unplanned_) planned_.push_back({.invites_redirection = !has_listed});
 }
 
-void ToolRoutes::plan(const ServerLists& lists, const ServerList& list) {
-  const Entry* entry = list.find(tool_);
-  if (entry == nullptr) return;
-  if (!entry->function.empty() && !lists.avoids_function(server_, tool_))
-    planned_.push_back({.type = tool_call::kRoutedType, .function = entry->function});
+// Returns false while it waits for the router.
+bool ToolRoutes::plan(ServerLists& lists, const std::shared_ptr<Timer>& ready) {
+  constexpr std::size_t kBlindAttempts = 8;
+  const Entry* entry = unplanned_ ? unplanned_->find(tool_) : nullptr;
+  if (entry == nullptr) return true;
+  if (!bindings_) bindings_ = lists.bindings.of(server_);
+  if (bindings_->wakes(ready)) return false;
+  const agent::Binding binding = std::exchange(bindings_, nullptr)->list.at(server_);
+  const bool is_free = binding == agent::Binding::kFree;
+  if (is_free && !entry->function.empty() &&
+      !lists.missing_functions.is_skipped(entry->function, clock_.now_ns()))
+    planned_.push_back({.function = entry->function});
+  // A call gets past this route only if the rules have let it reach a replica without the tool.
   const std::vector<Id>& replicas = entry->replicas;
-  if (replicas.empty()) return planned_.push_back({});
-  const auto first = static_cast<std::size_t>(random_bytes<1>()[0]);
-  for (std::size_t i = 0; i < replicas.size(); ++i)
-    planned_.push_back({.replica = replicas[(first + i) % replicas.size()]});
+  if (!is_free || replicas.empty()) planned_.emplace_back();
+  if (binding != agent::Binding::kSteered) {
+    const auto first = static_cast<std::size_t>(random_bytes<1>()[0]);
+    for (std::size_t i = 0; i < replicas.size(); ++i)
+      planned_.push_back({.replica = replicas[(first + i) % replicas.size()]});
+  } else if (!replicas.empty()) {
+    planned_.resize(kBlindAttempts);
+  }
+  unplanned_.reset();
+  return true;
 }
 
-AwaitedList* ToolRoutes::advance(ServerLists& lists) {
+bool ToolRoutes::advance(ServerLists& lists, const std::shared_ptr<Timer>& ready) {
+  if (!refreshed_ && !plan(lists, ready)) return false;
   if (planned_.empty()) {
     if (!refreshed_) refreshed_ = lists.list(server_, ListKind::kTools, ServerLists::Need::kNew);
-    if (!refreshed_->is_ready) return refreshed_.get();
-    if (refreshed_->list) plan(lists, *refreshed_->list);
+    if (refreshed_->wakes(ready)) return false;
+    unplanned_ = refreshed_->list;
+    if (!plan(lists, ready)) return false;
     // In the end, any replica gives the client its answer.
     if (planned_.empty() || planned_.back().replica) planned_.emplace_back();
     has_replanned_ = true;
   }
   current_ = std::move(planned_.front());
   planned_.pop_front();
-  return nullptr;
+  return true;
 }
 
 bool ToolRoutes::retries_after(const Failure& failure) {
   if (failure.refusal) return false;
-  is_function_unreachable_ |= !current_.function.empty() && failure.reason == SLUICE_UNREACHABLE;
-  if (current_.replica)
-    return failure.reason == SLUICE_UNREACHABLE && failure.delivered == SLUICE_NOT_DELIVERED;
-  return tool_call::is_misdirected(current_.type, failure.reason, failure.delivered, failure.code,
-                                   failure.detail);
+  if (current_.invites_redirection) return tool_call::is_redirection(failure.code, failure.detail);
+  if (!current_.function.empty() && failure.reason == SLUICE_UNREACHABLE)
+    missing_function_ = current_.function;
+  return tool_call::is_misdirected(current_.has_fallback(), failure.reason, failure.delivered);
 }
 
 void ToolRoutes::note_result(ServerLists& lists) const {
-  if (is_function_unreachable_ && current_.function.empty()) lists.avoid_function(server_, tool_);
+  if (!current_.function.empty()) {
+    lists.missing_functions.note_reached(current_.function);
+  } else if (!missing_function_.empty()) {
+    lists.missing_functions.note_missing(missing_function_, begin_ns_, clock_.now_ns());
+  }
 }
 
 }  // namespace sluice::gateway::mcp

@@ -1,6 +1,6 @@
 // Chooses where to send one tool call, and where to send it next if it has not run there. The tool
-// of an App goes to its function. The other routes serve replicas of release 0.5.0, and tenants
-// that share only mcp/NAME. One thread.
+// of an App goes to its function, unless a rule or policy applies to mcp/NAME. The other routes
+// also serve replicas of release 0.5.0, and tenants that share only mcp/NAME. One thread.
 #pragma once
 
 #include <cstdint>
@@ -14,18 +14,21 @@
 namespace sluice::gateway::mcp {
 
 struct ToolRoute {
-  std::uint16_t type = 0;     // See sdk/core/engine/tool_call.hpp.
   std::string function = {};  // If this is empty, the call goes to mcp/NAME.
   std::optional<Id> replica = std::nullopt;
+  bool invites_redirection = false;  // See tool_call::kRoutableSuffix.
+
+  bool has_fallback() const noexcept { return !function.empty() || replica.has_value(); }
 };
 
 class ToolRoutes {
  public:
-  ToolRoutes(ServerLists& lists, std::string server, std::string tool);
+  // `has_listed` says that the server's list was requested for this call.
+  ToolRoutes(const ServerLists& lists, const Clock& clock, std::string server, std::string tool,
+             bool has_listed);
 
-  // Moves to the next route, or returns a list that must be ready before the next call of
-  // advance().
-  AwaitedList* advance(ServerLists& lists);
+  // Moves to the next route. If it returns false, call it again when `ready` runs.
+  bool advance(ServerLists& lists, const std::shared_ptr<Timer>& ready);
   const ToolRoute& current() const noexcept { return current_; }
   bool has_next() const noexcept { return !has_replanned_ || !planned_.empty(); }
   // Returns true if the tool has not run on the current route, and another route follows.
@@ -34,15 +37,19 @@ class ToolRoutes {
   void note_result(ServerLists& lists) const;
 
  private:
-  void plan(const ServerLists& lists, const ServerList& list);
+  bool plan(ServerLists& lists, const std::shared_ptr<Timer>& ready);
 
+  const Clock& clock_;
+  std::uint64_t begin_ns_;
   std::string server_;
   std::string tool_;
+  std::shared_ptr<const ServerList> unplanned_;  // The next routes come from this list.
   std::deque<ToolRoute> planned_;
   ToolRoute current_;
   std::shared_ptr<AwaitedList> refreshed_;
+  std::shared_ptr<AwaitedBindings> bindings_;
+  std::string missing_function_;
   bool has_replanned_ = false;
-  bool is_function_unreachable_ = false;
 };
 
 }  // namespace sluice::gateway::mcp

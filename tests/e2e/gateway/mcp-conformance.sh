@@ -7,6 +7,7 @@ new_node=${SLUICE_NODE:-node}
   { echo "Bail out! the conformance scenarios need Node.js 22 or later; set SLUICE_NODE"; exit 1; }
 modules=$("$here/../../../scripts/npm-modules" "$here/../../support/npm") || exit 1
 suite=$("$here/../../../scripts/npm-modules" "$here/conformance")/.bin/conformance || exit 1
+sdk=$("$here/../../../scripts/npm-modules" --sdk) || exit 1
 # shellcheck source=tests/e2e/gateway/bridges.sh
 . "$here/bridges.sh"
 start_dev 8080 plain 'url: http://127.0.0.1:7001' 'origins: ["http://127.0.0.1:7001"]'
@@ -32,4 +33,19 @@ run directly http://127.0.0.1:7000/mcp
 run through http://127.0.0.1:7001/mcp/test
 check "the server passes at least the 37 required scenarios" test "$(wc -l <"$work/directly.passed")" -ge 37
 is "all that pass directly pass through the gateway" "$(comm -23 "$work/directly.passed" "$work/through.passed")" ""
+
+# An App has only tools, so the scenarios for resources, prompts and requests for input do not apply to it.
+mkdir "$work/apps"
+cp "$here"/conformance/app.* "$work/apps"
+ln -s "$sdk" "$work/apps/node_modules"
+pass_file py --offer 'py/**' --offer mcp/py
+make_pass ts --offer 'ts/**' --offer mcp/ts --router ws://127.0.0.1:8080 --file "$work/ts.agent" >/dev/null
+start py env -C "$work/apps" /usr/bin/python3 -B -m sluice run app:app --file "$work/py.agent"
+start ts "$new_node" "$work/apps/app.mjs" "$work/ts.agent"
+for app in py ts; do
+  wait_for gets 1 '.members | length' agent resolve mcp/$app
+  run $app http://127.0.0.1:7001/mcp/$app
+  is "the App '$app' passes the tool scenarios" \
+    "$(grep ^tools- "$work/$app.passed" | xargs)" "$(grep ^tools- "$work/directly.passed" | xargs)"
+done
 finish

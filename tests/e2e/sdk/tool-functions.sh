@@ -73,13 +73,16 @@ for app in py ts; do
   is "and reports its progress" "$(progress_of chart)" '1/2:drawing 2/2:drawing end'
   is "a generator reports its items" "$(progress_of pages)" '1/0:a 2/0:b end'
   ported='{"content":[{"text":"no","type":"text"}],"isError":true}'
-  is "an MCP result is passed on" "$(echoed "$ported")" "$ported"
-  for data in '{"content":[]}' '{"content":[{"type":"text"}]}' '{"content":[{"text":"a","type":"text"}],"id":1}'; do
-    is "$data remains data" "$(echoed "$data" | jq -c .structuredContent)" "$data"
-  done
+  is "a ToolResult is passed on" "$(call ported | jq -cS '.result | del(.resultType)')" "$ported"
+  is "data that resembles one remains data" \
+    "$(echoed "$ported" | jq -c '[.structuredContent, .isError]')" "[$ported,null]"
+  check "and causes a warning" wait_for grep -q 'resembles an MCP result' ${app}a.log ${app}b.log
   is "a model reads a 404" "$(answers find)" 'not sold here'
   check "and a crash" grep 'a bug' <<<"$(answers crash)"
 done
+is "a Python generator can yield images" "$(app=py pass=$(make_pass web) call slides | jq -cS .result.content)" \
+  '[{"text":"title","type":"text"},{"data":"/w==","mimeType":"image/png","type":"image"}]'
+is "whose progress has no text" "$(app=py pass=$(make_pass web) progress_of slides)" '1/0:title 2/0:null end'
 
 start_console r
 start_browser
@@ -96,6 +99,8 @@ for app in py ts; do
   check "and the denial" shows '.entries li' '403 in private' denied
 done
 stop_browser
+check "a crash in Python remains a tool error" \
+  gets tool_error '[.service.total.failures[].reason] | join(" ")' service show py/crash
 
 # This agent would answer any message, and its pass would even allow it to offer the server.
 pass_file plain --offer '**'

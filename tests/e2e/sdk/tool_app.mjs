@@ -2,7 +2,7 @@
 import {existsSync, writeFileSync} from 'node:fs';
 import process from 'node:process';
 import {setTimeout as sleep} from 'node:timers/promises';
-import {App, HandlerError, connect, reportProgress} from 'sluice-agent';
+import {App, HandlerError, ToolResult, connect, reportProgress} from 'sluice-agent';
 import {z} from 'zod';
 
 const app = new App();
@@ -26,6 +26,7 @@ app.serve('ts/pages', {tool}, function* () {
   yield* 'ab';
 });
 app.serve('ts/echo', {tool, input: z.object({value: z.any()})}, ({value}) => value);
+app.serve('ts/ported', {tool}, () => new ToolResult({content: [{type: 'text', text: 'no'}], isError: true}));
 const agent = await connect(process.argv[2], {openTimeoutMs: 60_000});
 await app.attach(agent);
 console.log('serving');

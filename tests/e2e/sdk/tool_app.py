@@ -56,6 +56,17 @@ def pages():
     yield from "ab"
 
 
+@app.serve("py/slides", tool=True)
+def slides():
+    yield "title"
+    yield sluice.Media(b"\xff", "image/png")
+
+
+@app.serve("py/ported", tool=True)
+def ported() -> sluice.ToolResult:
+    return sluice.ToolResult(content=[{"type": "text", "text": "no"}], isError=True)
+
+
 @app.serve("py/echo", tool=True)
 def echo(*, value: dict):
     return value

@@ -101,6 +101,7 @@ const CODE_MEANINGS = new Map([[400, 'invalid input'], [401, 'denied'], [403, 'd
 // Encryption hides the text of an error, so its reason and code must explain it.
 function meaningOf({reason, code}) {
   if (code >= 400 && code < 500) return `${CODE_MEANINGS.get(code) ?? 'rejected'}, the caller's fault`;
+  if (reason === 'tool_error' && code === 500) return 'crashed, or failed with this code';
   return reason === 'handler_error' && !code && 'crashed, or failed without a code';
 }
 

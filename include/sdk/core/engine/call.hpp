@@ -55,6 +55,7 @@ struct CallOptions {
   // Default: the parent's. The flag SLUICE_TRACE asks for the routers' own records.
   std::optional<TraceContext> trace = std::nullopt;
   bool is_counted = true;          // not the gateway's own questions, which no caller has made
+  bool has_fallback = false;       // See tool_call::is_misdirected().
   Fifo<Event>* events = nullptr;   // If set, this queue gets the events. It must outlive the call.
   std::uint32_t records = 0;       // in the payload, which is a batch if there are several
   const JobOption* job = nullptr;  // marks an attempt of a job, and must outlive the call

@@ -22,7 +22,7 @@ void CallCounts::turn(bool is_on) {
 
 CallRow& CallCounts::another_row(const CallKey& key, std::uint64_t now_ns) {
   last_ = find_or_add({key.kind, key.target, at_most(key.name, kMaxRowNameBytes),
-                       at_most(key.tool, kMaxToolBytes)});
+                       at_most(key.tool, kMaxToolBytes), key.is_routed});
   first_ns_ = std::min(first_ns_, now_ns);
   return rows_[last_];
 }
@@ -33,13 +33,16 @@ std::size_t CallCounts::find_or_add(const CallKey& wanted) {
     const auto hash = static_cast<std::uint32_t>(kHash(key.name) + 31 * kHash(key.tool));
     for (std::size_t i = 0; i < hashes_.size(); ++i)
       if (hashes_[i] == hash && key.matches(rows_[i])) return i;
-    if (rows_.size() >= kMostRows && key.target != CallTarget::kOther) continue;
+    const bool is_full = key.is_routed ? routed_rows_ >= 2 * agent::kMaxCapabilities
+                                       : rows_.size() - routed_rows_ >= kMostRows;
+    if (is_full && key.target != CallTarget::kOther) continue;
     hashes_.reserve(std::bit_ceil(rows_.size() + 1));  // so that both grow, or neither
     rows_.push_back({.kind = key.kind,
                      .target = key.target,
                      .name = std::string(key.name),
                      .tool = std::string(key.tool)});
     hashes_.push_back(hash);
+    if (key.is_routed) ++routed_rows_;
     return rows_.size() - 1;
   }
 }
@@ -99,6 +102,7 @@ std::vector<CallRow> CallCounts::take(const CapabilityOf& capability_of) {
     rows_.push_back(std::move(handled));
   }
   hashes_ = std::vector<std::uint32_t>();
+  routed_rows_ = 0;
   first_ns_ = failed_ns_ = kNever;
   return std::exchange(rows_, {});
 }

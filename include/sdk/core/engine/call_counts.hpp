@@ -29,6 +29,7 @@ struct CallKey {
   CallTarget target = CallTarget::kId;
   std::string_view name = {};
   std::string_view tool = {};
+  bool is_routed = false;  // The two rows of a routed tool call have a limit of their own.
 
   bool matches(const CallRow& row) const noexcept {
     return kind == row.kind && target == row.target && name == row.name && tool == row.tool;
@@ -88,7 +89,8 @@ class CallCounts {
 
   std::vector<CallRow> rows_;
   std::vector<std::uint32_t> hashes_;  // of their keys
-  std::size_t last_ = 0;               // the last row in use
+  std::size_t routed_rows_ = 0;
+  std::size_t last_ = 0;  // the last row in use
   std::vector<std::pair<std::uint64_t, CallRow>> handled_;
   std::array<Winner, 8> winners_{};  // the latest long calls that have succeeded
   std::size_t next_winner_ = 0;

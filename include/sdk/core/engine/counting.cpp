@@ -38,9 +38,10 @@ template <class Visit>
 void for_each_key(CallKind kind, const CallOptions& options, const Visit& visit) {
   CallKey key = key_of(kind, options);
   if (options.type == tool_call::kRoutedType && options.tool) {
+    key.is_routed = true;
     visit(key);
     const std::string server = tool_call::server_of(key.name);
-    return visit(CallKey{kind, key.target, server, *options.tool});
+    return visit(CallKey{kind, key.target, server, *options.tool, true});
   }
   if (options.tool) key.tool = *options.tool;
   visit(key);
@@ -119,9 +120,9 @@ std::shared_ptr<const std::string> service_of(std::string_view agent) {
 // `failure` nullptr: it has succeeded.
 void Engine::count(const Call& call, const Failure* failure, std::uint64_t now_ns) {
   if (!call_counts_.is_on() || !is_counted(call)) return;
-  if (failure != nullptr &&
-      tool_call::is_misdirected(call.options.type, failure->reason, failure->delivered,
-                                failure->code, failure->text))
+  if (failure != nullptr && call.options.tool &&
+      (tool_call::is_redirection(failure->code, failure->text) ||
+       tool_call::is_misdirected(call.options.has_fallback, failure->reason, failure->delivered)))
     return;
   for_each_key(kind_of(call), call.options, [&](const CallKey& key) {
     for (std::uint32_t left = std::max(call.options.records, 1U); left != 0; --left)

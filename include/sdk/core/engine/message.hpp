@@ -62,11 +62,10 @@ struct Message : sluice_message {
   bool was_read = false;                  // a first part: the program has read the last one
   std::optional<TraceContext> trace;
   std::unique_ptr<const JobOption> job;  // is null unless this is an attempt of a job
-
-  std::uint64_t slot_address() const noexcept { return function != 0 ? function : sent_to; }
   std::atomic<std::uint32_t> lends = 0;  // further owners: see Payload::lend()
 
   std::byte* bytes() noexcept { return reinterpret_cast<std::byte*>(this + 1); }
+  std::uint64_t slot_address() const noexcept { return function != 0 ? function : sent_to; }
   Id sender() const noexcept { return load<Id>(from); }
 
   struct Free {

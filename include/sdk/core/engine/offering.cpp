@@ -170,7 +170,7 @@ bool Engine::follows(const Peer& peer, std::uint64_t offer) const noexcept {
 void Engine::choose(Call& call, Peer& peer, std::uint64_t now_ns) {
   if (lacks_tool_server(call, peer)) {
     return fail(call,
-                {.reason = SLUICE_UNREACHABLE,
+                {.reason = SLUICE_DENIED,
                  .delivered = SLUICE_NOT_DELIVERED,
                  .text = "the replica does not accept tool calls through this capability"},
                 now_ns);

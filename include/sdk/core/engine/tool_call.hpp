@@ -16,9 +16,6 @@ namespace sluice::agentlib::tool_call {
 // The message type of a routed call, which programs cannot send. A replica repeats it in its accept
 // frames, because earlier releases would give the request to the function's own handler.
 inline constexpr std::uint16_t kRoutedType = 0xffff;
-// The type of a tool call to mcp/NAME from a gateway that could route it. An App redirects such a
-// call without running it, and other servers ignore the type.
-inline constexpr std::uint16_t kRoutableType = 0xfffd;
 
 inline bool is_routed(const Frame& frame) noexcept {
   constexpr unsigned kKind = frame_flag::kAnswerWanted | frame_flag::kMore;
@@ -30,12 +27,19 @@ inline std::string server_of(std::string_view function) {
   return std::string("mcp/").append(function.substr(0, function.find('/')));
 }
 
+// A gateway that has not seen a server's list appends this whitespace to a tool call, which leaves
+// the JSON value unchanged. An App then redirects the call without running it.
+inline constexpr std::string_view kRoutableSuffix = "\t \t\t \t";
+
+constexpr bool is_redirection(std::uint16_t code, std::string_view text) noexcept {
+  return code == 421 && text == "route this call to the tool's function";
+}
+
 // Returns true if a failed call has not run, and the gateway will try another route. Only the last
 // attempt counts in the statistics.
-constexpr bool is_misdirected(std::uint16_t type, sluice_reason reason, sluice_delivered delivered,
-                              std::uint16_t code, std::string_view text) noexcept {
-  if (type == kRoutableType) return code == 421 && text == "route this call to the tool's function";
-  return type == kRoutedType && delivered == SLUICE_NOT_DELIVERED &&
+constexpr bool is_misdirected(bool has_fallback, sluice_reason reason,
+                              sluice_delivered delivered) noexcept {
+  return has_fallback && delivered == SLUICE_NOT_DELIVERED &&
          (reason == SLUICE_UNREACHABLE || reason == SLUICE_DENIED);
 }
 

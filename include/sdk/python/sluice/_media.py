@@ -1,4 +1,4 @@
-"""Binary results that have a MIME type."""
+"""Results that a tool sends as MCP content instead of data."""
 
 from __future__ import annotations
 
@@ -19,8 +19,13 @@ class Media(bytes):
         return media
 
 
+class ToolResult(dict[str, typing.Any]):
+    """A whole MCP result, such as ToolResult(content=[...], isError=True). A direct call receives it as JSON."""
+
+
 def is_media_type(annotation: object) -> bool:
-    """Returns true for Media, and for its unions with str and None. Such results need no validation."""
+    """Returns true for Media, ToolResult, and their unions with str and None. Such results need no validation."""
     is_union = typing.get_origin(annotation) in (typing.Union, getattr(types, "UnionType", typing.Union))
     choices = typing.get_args(annotation) if is_union else (annotation,)
-    return Media in choices and all(one in (Media, str, type(None)) for one in choices)
+    others = [one for one in choices if one not in (str, type(None))]
+    return bool(others) and all(one in (Media, ToolResult) for one in others)

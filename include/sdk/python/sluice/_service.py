@@ -12,7 +12,7 @@ from typing import Any
 from ._blocking import ThreadedCall
 from ._callers import Callers
 from ._handlers import Handlers
-from ._message import HandlerError, Message, has_parts, parts_of
+from ._message import HandlerError, Message, failure_of, has_parts, parts_of
 from ._models import Invalid
 from ._options import handling
 from ._signature import Arguments, Result, Warnings, innermost, signature_of
@@ -62,6 +62,10 @@ class Service:
 
     def allows(self, message: Message) -> bool:
         return self._handlers.allows(self._handlers.agent, message, self.declared.capability)
+
+    def failure_of(self, exception: Exception) -> tuple[str, int]:
+        """Returns the text and the code that the caller may see."""
+        return failure_of(exception, self._handlers.masks_errors)
 
     async def answer(self, message: Message) -> Any:
         """Handles a message to the function's capability."""

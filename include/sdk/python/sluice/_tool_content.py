@@ -38,8 +38,7 @@ def _is_block(block: Any) -> bool:
 
 
 def is_result(value: Any) -> bool:
-    """The test is strict, so that ordinary data with a member 'content' remains data."""
-    if not isinstance(value, dict) or "content" not in value or value == {"content": []}:
+    if not isinstance(value, dict) or "content" not in value:
         return False
     has_members = all(isinstance(member, _RESULT_MEMBERS.get(key, ())) for key, member in value.items())
     return has_members and all(map(_is_block, value["content"]))

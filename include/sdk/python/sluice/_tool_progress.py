@@ -53,10 +53,10 @@ class Progress:
         elif progress > self._latest:
             self._handlers._reply(self._message, self._notification(progress, total, text), PART | DONT_WAIT)
 
-    async def count_item(self, count: int, item: str | bytes) -> None:
+    async def count_item(self, count: int, item: str | bytes | None) -> None:
         """Reports an item of a generator, unless the function reports its own progress."""
         if self._token is not None and self._counts_items:
-            text = item if isinstance(item, str) else item.decode()
+            text = item.decode() if isinstance(item, bytes) else item
             await self._handlers._write(self._message, self._notification(count, None, text))
 
     def _notification(self, progress: float, total: float | None, text: str | None) -> dict[str, Any]:

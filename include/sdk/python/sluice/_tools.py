@@ -14,12 +14,12 @@ from typing import Any
 from ._handlers import Handlers
 from ._json import to_json
 from ._link import version
-from ._media import Media
-from ._message import HandlerError, Message, failure_of, note_failure
+from ._media import Media, ToolResult
+from ._message import HandlerError, Message, note_failure
 from ._models import Invalid, Schema, parse_json
 from ._options import handling
 from ._service import STREAMED, Service
-from ._signature import innermost
+from ._signature import Warnings, innermost
 from ._tool_content import Json, error_result, is_result, media_result, text_result
 from ._tool_progress import Progress
 from ._traces import UNTRACED
@@ -27,7 +27,7 @@ from ._traces import UNTRACED
 _REVISION = "2026-07-28"
 _PARSE_ERROR, _INVALID_REQUEST, _METHOD_NOT_FOUND, _INVALID_PARAMS = -32700, -32600, -32601, -32602
 _NOT_CACHED = {"ttlMs": 0, "cacheScope": "private"}
-_ROUTABLE_TYPE = 0xfffd  # The library's tool_call.hpp defines this message type and the redirection.
+_ROUTABLE_SUFFIX = b"\t \t\t \t"  # The library's tool_call.hpp defines this suffix and the redirection.
 _REDIRECTION = 421, "route this call to the tool's function"
 _MAX_STREAMED_BYTES = 4 << 20  # A result holds its items twice, and must fit into one message.
 
@@ -55,11 +55,20 @@ class _FinishedResult(bytes):
     """The JSON of a whole MCP result. Service.call() passes on only text and bytes from a thread."""
 
 
+def _joined(items: list[str | bytes]) -> Json:
+    """Concatenates the content of a generator's items. An item that is not a result becomes a text block."""
+    results = [json.loads(item) if isinstance(item, _FinishedResult)
+               else text_result(item if isinstance(item, str) else item.decode()) for item in items]
+    failure = {"isError": True} if any(result.get("isError") for result in results) else {}
+    return {"content": [block for result in results for block in result["content"]], **failure}
+
+
 class Tool:
     """MCP requires a structured result to be an object, so any other value becomes the member 'result' of one."""
 
     def __init__(self, name: str, service: Service) -> None:
         self._service = service
+        self._warnings = Warnings(service.declared.capability)
         self.definition: Json = {"name": name, "inputSchema": service.arguments.tool_schema(),
                                  "_meta": {"sluice/function": service.declared.capability}}
         if description := inspect.getdoc(innermost(service.declared.function)):
@@ -85,7 +94,7 @@ class Tool:
         except Exception as exception:
             step.note_error(exception)
             note_failure(message, exception)
-            return error_result(*failure_of(exception, self._service._handlers.masks_errors))
+            return error_result(*self._service.failure_of(exception))
 
     def _admit(self, message: Message, arguments: Any) -> list[Any]:
         if not self._service.allows(message):
@@ -100,18 +109,20 @@ class Tool:
         if isinstance(value, Media):
             return _FinishedResult(to_json(media_result(value, self._service.declared.capability)))
         converted = self._service.result.to_tool(value)
-        # The annotation has been applied by now, so it filters a ready-made result like any other.
-        if isinstance(converted, bytes) and is_result(value) and is_result(json.loads(converted)):
+        if isinstance(value, ToolResult):  # The annotation has filtered it like any other value.
+            if not isinstance(converted, bytes) or not is_result(json.loads(converted)):
+                raise TypeError("the ToolResult is not a valid MCP result")
             return _FinishedResult(converted)
+        if is_result(value) and value["content"]:
+            self._warnings.add("result", "returned data that resembles an MCP result; to send it as one, wrap it in "
+                                         "sluice.ToolResult")
         return converted
 
-    def _finished(self, result: Json) -> Json:
+    def _finished(self, result: Json, value: Any) -> Json:
         """Clients require structured content that fits the output schema, which describes the function's value."""
         if "outputSchema" not in self.definition:
             return result
-        if self._wraps:
-            return {**result, "structuredContent": {"result": result}}
-        return {"structuredContent": result, **result}
+        return {**result, "structuredContent": {"result": value} if self._wraps else value}
 
     async def _run(self, message: Message, values: list[Any], progress: Progress) -> Json:
         items: list[Any] = []
@@ -123,11 +134,14 @@ class Tool:
             if size > _MAX_STREAMED_BYTES:
                 raise ValueError(f"a tool can yield at most {_MAX_STREAMED_BYTES >> 20} MiB")
             items.append(item)
-            await progress.count_item(len(items), item)
+            await progress.count_item(len(items), None if isinstance(item, _FinishedResult) else item)
 
         result = await self._service.call(message, values, self._convert, collect)
         if isinstance(result, _FinishedResult):
-            return self._finished(json.loads(result))
+            finished = json.loads(result)
+            return self._finished(finished, finished)
+        if any(isinstance(item, _FinishedResult) for item in items):
+            return self._finished(_joined(items), [json.loads(item) for item in items] if self._wraps else None)
         if result is STREAMED and not self._wraps and all(isinstance(item, str) for item in items):
             result = "".join(items)
         elif result is STREAMED:
@@ -140,7 +154,7 @@ class Tool:
 
 
 class _ProtocolError(Exception):
-    """Its arguments are the JSON-RPC error code and the text."""
+    """Its arguments are the JSON-RPC error code, the text and optionally the data."""
 
 
 class ToolServer:
@@ -176,7 +190,7 @@ class ToolServer:
         except Invalid as error:
             response["error"] = {"code": _PARSE_ERROR, "message": str(error)}
         except _ProtocolError as error:
-            response["error"] = {"code": error.args[0], "message": error.args[1]}
+            response["error"] = dict(zip(("code", "message", "data"), error.args))
         text = json.dumps(response, separators=(",", ":"))
         return iter([text]) if has_streamed else text
 
@@ -195,9 +209,10 @@ class ToolServer:
         return {"tools": tools, "_meta": {"sluice/digest": self._digest}, **_NOT_CACHED}
 
     async def _call(self, message: Message, params: Json, progress: Progress) -> Json:
-        if message.type == _ROUTABLE_TYPE:
+        if bytes(message).endswith(_ROUTABLE_SUFFIX):
             raise HandlerError(*_REDIRECTION)
         tool = self._tools.get(str(params.get("name")))
-        if tool is None:  # Gateways recognise this text, and try other replicas.
-            raise _ProtocolError(_INVALID_PARAMS, f"this replica has no tool {params.get('name')!r}; see tools/list")
+        if tool is None:  # Gateways recognise the data, and try other replicas.
+            raise _ProtocolError(_INVALID_PARAMS, f"this replica has no tool {params.get('name')!r}; see tools/list",
+                                 {"sluice/unknownTool": True})
         return await tool.call(message, params.get("arguments") or {}, progress)

@@ -20,6 +20,7 @@ export type {Payload} from './payload.js';
 export type {Schema} from './schema.js';
 export type {Recipients, RecordOptions, SelectorOptions, WantOptions} from './selectors.js';
 export type {Handler, ServeOptions} from './service.js';
+export {ToolResult} from './tool-content.js';
 export {reportProgress} from './tool-progress.js';
 export type {ToolOptions} from './tool.js';
 export type {Telemetry} from './traces.js';

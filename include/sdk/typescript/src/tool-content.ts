@@ -12,6 +12,16 @@ const BLOCK_MEMBERS = new Map<unknown, Checks>([
   ['resource_link', {uri: isText, name: isText}],
 ]);
 
+/** A whole MCP result, which a tool without an `output` schema can return. A direct call receives it as JSON. */
+export class ToolResult {
+  declare readonly content: object[];
+
+  constructor(result: {content: object[]; isError?: boolean; structuredContent?: object; _meta?: object}) {
+    if (!isResult(result)) throw new TypeError('the ToolResult is not a valid MCP result');
+    Object.assign(this, result);
+  }
+}
+
 export const textBlock = (text: string): object => ({type: 'text', text});
 
 /** The code tells the gateway whose fault the failure is. */
@@ -31,10 +41,9 @@ function isBlock(block: unknown): boolean {
   return members !== undefined && Object.entries(members).every(([key, fits]) => fits(block[key]));
 }
 
-/** The test is strict, so that ordinary data with a member `content` remains data. */
-export function isResult(value: unknown): value is object {
+export function isResult(value: unknown): value is {content: object[]} {
   if (!isRecord(value) || !Array.isArray(value.content)) return false;
   const {content, isError = false, structuredContent = {}, _meta: meta = {}, ...others} = value;
-  return content.every(isBlock) && (content.length > 0 || Object.keys(value).length > 1) &&
+  return content.every(isBlock) &&
     typeof isError === 'boolean' && isRecord(structuredContent) && isRecord(meta) && Object.keys(others).length === 0;
 }

@@ -13,13 +13,16 @@ const INVALID_REQUEST = -32600;
 const METHOD_NOT_FOUND = -32601;
 const INVALID_PARAMS = -32602;
 const UNCACHED = {ttlMs: 0, cacheScope: 'private'};
-// The library's tool_call.hpp defines this message type and the redirection.
-const ROUTABLE_TYPE = 0xfffd;
+// The library's tool_call.hpp defines this suffix and the redirection.
+const ROUTABLE_SUFFIX = '\t \t\t \t';
+const isRoutable = ({data}: Message) =>
+  String.fromCharCode(...data.subarray(-ROUTABLE_SUFFIX.length)) === ROUTABLE_SUFFIX;
 const redirection = () => new HandlerError(421, "route this call to the tool's function");
 
 const recordOf = (value: unknown) => isRecord(value) ? value : {};
 const success = (id: unknown, result: object) => ({jsonrpc: '2.0', id, result: {resultType: 'complete', ...result}});
-const failure = (id: unknown, code: number, message: string) => ({jsonrpc: '2.0', id, error: {code, message}});
+const failure = (id: unknown, code: number, message: string, data?: object) =>
+  ({jsonrpc: '2.0', id, error: {code, message, data}});
 
 function requestIn(message: Message): Record<string, unknown> {
   try {
@@ -50,7 +53,7 @@ export class ToolServer {
 
   /** Recognizes a tool call, which runs under the concurrency limit and the access list of the tool's capability. */
   route(message: Message): Route | undefined {
-    if (message.type === ROUTABLE_TYPE) return undefined;
+    if (isRoutable(message)) return undefined;
     const {id = null, method, params} = requestIn(message);
     const {name, arguments: given, _meta: meta} = recordOf(params);
     const tool = this.#tools.get(name);
@@ -77,10 +80,13 @@ export class ToolServer {
       case 'tools/list':
         return success(id, this.#list(recordOf(recordOf(params)._meta)['sluice/digest']));
       case 'tools/call':
-        if (message.type === ROUTABLE_TYPE) throw redirection();
-        // Gateways recognize the second text, and try other replicas.
-        return failure(id, INVALID_PARAMS, this.#tools.has(recordOf(params).name) ? 'the arguments must be an object' :
-          'there is no tool of this name; see tools/list');
+        if (isRoutable(message)) throw redirection();
+        if (this.#tools.has(recordOf(params).name)) {
+          return failure(id, INVALID_PARAMS, 'the arguments must be an object');
+        }
+        // Gateways recognize the data, and try other replicas.
+        return failure(id, INVALID_PARAMS, 'there is no tool of this name; see tools/list',
+          {'sluice/unknownTool': true});
       case undefined:
         return failure(id, INVALID_REQUEST, 'the payload is not a JSON-RPC request');
       default:

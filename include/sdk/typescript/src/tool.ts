@@ -5,7 +5,7 @@ import {MOST_PAYLOAD} from './frames.js';
 import {asObjectSchema, objectSchemaOf, type ObjectSchema} from './json-schema.js';
 import {bytesOf, isBinary, jsonOf, partsOf} from './payload.js';
 import type {JsonSchema} from './schema.js';
-import {binaryBlock, isResult, textBlock} from './tool-content.js';
+import {ToolResult, binaryBlock, isResult, textBlock} from './tool-content.js';
 import type {Progress} from './tool-progress.js';
 import type {TypedFunction} from './typed.js';
 
@@ -44,6 +44,7 @@ export class Tool {
   readonly definition: object;
   readonly #input: ObjectSchema;
   readonly #output: ObjectSchema | undefined;
+  #hasWarned = false;
 
   constructor(readonly capability: string, readonly typed: TypedFunction, description: string | undefined,
               {title, annotations, inputSchema}: ToolOptions) {
@@ -66,8 +67,9 @@ export class Tool {
     if (result instanceof Blob && result.type && result.size <= MOST_PAYLOAD) {
       return {content: [binaryBlock(new Uint8Array(await result.arrayBuffer()), this.capability, result.type)]};
     }
+    if (result instanceof ToolResult && !this.#output) return result;
     const stream = partsOf(result);
-    if (!stream) return !this.typed.output && isResult(result) ? result : this.#resultOf(result);
+    if (!stream) return this.#resultOf(result);
     if (this.#output) throw new TypeError('a streaming tool with an output schema must be a generator function');
     const items: unknown[] = [];
     let size = 0;
@@ -89,6 +91,10 @@ export class Tool {
     if (isBinary(value)) return {content: [binaryBlock(bytesOf(value), this.capability)], structuredContent: wrapped};
     const result = value instanceof Message ? value.text : value;
     if (typeof result === 'string') return {content: [textBlock(result)], structuredContent: wrapped && {result}};
+    if (!this.#hasWarned && !this.typed.output && isResult(result) && result.content.length > 0) {
+      this.#hasWarned = true;
+      this.typed.warn('returned data that resembles an MCP result; to send it as one, wrap it in new ToolResult()');
+    }
     const text = jsonOf(result);
     return {content: [textBlock(text)], structuredContent: wrapped || !text.startsWith('{') ? {result} : result};
   }

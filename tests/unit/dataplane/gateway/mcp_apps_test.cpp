@@ -2,7 +2,9 @@
 #include <gtest/gtest.h>
 
 #include "dataplane/gateway/mcp/entries.hpp"
+#include "dataplane/gateway/mcp/server_lists.hpp"
 #include "sdk/core/engine/tool_call.hpp"
+#include "sluice/agent/binding.hpp"
 #include "tests/unit/dataplane/gateway/mcp_messages.hpp"
 
 namespace sluice::gateway::scripted::mcp_apps_test {
@@ -24,9 +26,39 @@ std::string version(std::string_view letters) {
 class GatewayApps : public ::testing::Test {
  protected:
   const Asked& latest() {
-    for (int turn = 0; turn < 3; ++turn)
+    for (int turn = 0; turn < 4; ++turn) {
       fleet_.clock.pass(0);
+      answer_bindings();
+    }
     return fleet_.calls.back();
+  }
+  void answer_bindings() {
+    const std::string tag = ProtobufWriter().bytes(23, "x").take().substr(0, 2);
+    for (; binding_ && seen_lookups_ < fleet_.lookups.size(); ++seen_lookups_) {
+      const Asked& lookup = fleet_.lookups[seen_lookups_];
+      if (!lookup.is_open || !lookup.payload.starts_with(tag)) continue;
+      const std::string value(1, static_cast<char>(*binding_));
+      lookup.on_answer(ProtobufWriter().bytes(24, value).take());
+    }
+  }
+  void wait_ms(std::uint64_t ms) {
+    latest();
+    fleet_.clock.pass(ms * kNsPerMs);
+  }
+  bool goes_to_server() {
+    const Asked& asked = latest();
+    return asked.is_open && !asked.tool.empty() && asked.function.empty() && !asked.member;
+  }
+  void lack_tool() {
+    latest().reply(R"({"error":{"code":-32602,"data":{"sluice/unknownTool":true}}})");
+  }
+  void fall_back(sluice_reason reason) {
+    const Client client = call("b");
+    EXPECT_EQ(latest().function, "shop/b");
+    fail(reason);
+    EXPECT_EQ(latest().member, second_);
+    latest().reply(result("{}"));
+    EXPECT_EQ(at(client.body, {"result"}), "{}");
   }
   void fail(sluice_reason reason, sluice_delivered delivered = SLUICE_NOT_DELIVERED) {
     latest().on_reply(
@@ -34,6 +66,7 @@ class GatewayApps : public ::testing::Test {
   }
   // Two replicas send their lists. If the second one is empty, its replica is silent.
   void send_lists(const std::string& first, const std::string& second) {
+    wait_ms(100);
     latest().reply(first);
     const Asked& all = latest();
     ASSERT_EQ(all.to, "*mcp/shop");
@@ -45,7 +78,6 @@ class GatewayApps : public ::testing::Test {
   }
   std::string listed(const std::string& first, const std::string& second) {
     const Client client(fleet_, serve_mcp, old_request("/mcp/shop", "tools/list"));
-    latest().reply(first);
     send_lists(first, second);
     return names_in(client);
   }
@@ -55,6 +87,8 @@ class GatewayApps : public ::testing::Test {
   }
 
   ScriptedCaller fleet_;
+  std::optional<agent::Binding> binding_ = agent::Binding::kFree;  // A silent router has none.
+  std::size_t seen_lookups_ = 0;
   const Id second_ = id_of_name("a/b/c/2");
 };
 
@@ -81,7 +115,8 @@ TEST_F(GatewayApps, ASilentReplicaKeepsItsToolsForAMinute) {
 
 TEST_F(GatewayApps, TheFirstCallIsRedirectedToItsFunction) {
   const Client first = call("b");
-  EXPECT_EQ(latest().type, agentlib::tool_call::kRoutableType);
+  EXPECT_EQ(latest().type, 0);
+  EXPECT_TRUE(latest().payload.ends_with(agentlib::tool_call::kRoutableSuffix));
   latest().on_reply(std::unexpected(Failure{
       .reason = SLUICE_REFUSED, .detail = "route this call to the tool's function", .code = 421}));
   send_lists(version("a"), version("b"));
@@ -92,11 +127,8 @@ TEST_F(GatewayApps, TheFirstCallIsRedirectedToItsFunction) {
 
 TEST_F(GatewayApps, AnUnreachableFunctionFallsBackToAReplicaWithTheTool) {
   listed(version("a"), version("ab"));
-  const Client first = call("b");
-  fail(SLUICE_UNREACHABLE);
-  EXPECT_EQ(latest().member, second_);
-  latest().reply(result("{}"));
-  EXPECT_EQ(at(first.body, {"result"}), "{}");
+  fall_back(SLUICE_UNREACHABLE);
+  fall_back(SLUICE_UNREACHABLE);
   const Client second = call("b");
   EXPECT_EQ(latest().member, second_);
   fleet_.clock.pass(10 * kNsPerSecond);
@@ -109,6 +141,13 @@ TEST_F(GatewayApps, AReplicaOfAnEarlierReleaseGetsItsOwnTools) {
   const Client client = call("old");
   EXPECT_EQ(latest().member, second_);
   EXPECT_EQ(latest().function, "");
+}
+
+TEST_F(GatewayApps, TheFirstNewReplicaIsFoundAmongThoseOfAnEarlierRelease) {
+  const Client client = call("b");
+  latest().reply(R"({"error":{"code":-32602,"message":"this replica has no tool 'b'"}})");
+  send_lists(tools(tool("old")), version("b"));
+  EXPECT_EQ(latest().function, "shop/b");
 }
 
 TEST_F(GatewayApps, ACallThatMayHaveRunIsNotRepeated) {
@@ -127,6 +166,81 @@ TEST_F(GatewayApps, AnUnknownToolRefreshesTheListOnce) {
   send_lists(version("a"), version("a"));
   latest().reply(R"({"error":{"code":-32602,"message":"this replica has no tool 'b'"}})");
   EXPECT_EQ(at(client.body, {"error", "code"}), "-32602");
+}
+
+TEST_F(GatewayApps, ARestartOrADecliningReplicaKeepsTheRouteToTheFunction) {
+  listed(version("a"), version("ab"));
+  for (int round = 0; round < 2; ++round) {
+    for (const sluice_reason reason : {SLUICE_DENIED, SLUICE_DENIED, SLUICE_UNREACHABLE})
+      fall_back(reason);
+    const Client client = call("b");
+    EXPECT_EQ(latest().function, "shop/b");
+    latest().reply(result("{}"));
+  }
+}
+
+TEST_F(GatewayApps, ANewRuleAppliesAfter100Milliseconds) {
+  listed(version("a"), version("ab"));
+  const Client before = call("b");
+  EXPECT_EQ(latest().function, "shop/b");
+  binding_ = agent::Binding::kBound;
+  wait_ms(100);
+  const Client dropped = call("b");
+  EXPECT_TRUE(goes_to_server());
+  fail(SLUICE_DENIED);
+  EXPECT_EQ(dropped.ends, 1);
+  const Client passed = call("b");
+  EXPECT_TRUE(goes_to_server());
+  lack_tool();
+  EXPECT_EQ(latest().member, second_);
+}
+
+TEST_F(GatewayApps, ASteeredCallNeverNamesAReplica) {
+  binding_ = agent::Binding::kSteered;
+  listed(version("a"), version("ab"));
+  const Client client = call("b");
+  for (int attempt = 0; attempt < 16; ++attempt) {
+    if (attempt == 8) send_lists(version("a"), version("ab"));
+    ASSERT_TRUE(goes_to_server());
+    lack_tool();
+  }
+  EXPECT_EQ(at(client.body, {"error", "code"}), "-32602");
+}
+
+TEST_F(GatewayApps, ASilentOrOldRouterMayHaveAnyRule) {
+  listed(version("a"), version("ab"));
+  binding_.reset();
+  const Client first = call("b");
+  wait_ms(500);
+  EXPECT_TRUE(goes_to_server());
+  fleet_.lookups.back().on_answer(
+      std::unexpected(Failure{.reason = SLUICE_INVALID, .detail = "unknown request"}));
+  const std::size_t lookups = fleet_.lookups.size();
+  wait_ms(5000);
+  const Client second = call("b");
+  lack_tool();
+  EXPECT_TRUE(goes_to_server());
+  EXPECT_EQ(fleet_.lookups.size(), lookups);
+}
+
+TEST_F(GatewayApps, UnknownToolsShareOneSurveyPer100Milliseconds) {
+  listed(version("a"), version("a"));
+  const std::size_t calls = fleet_.calls.size();
+  const Client first = call("x");
+  wait_ms(90);
+  const Client second = call("y");
+  wait_ms(0);
+  EXPECT_EQ(fleet_.calls.size(), calls);
+  wait_ms(10);
+  EXPECT_EQ(fleet_.calls.size(), calls + 1);
+}
+
+TEST_F(GatewayApps, AFullCacheKeepsTheRoutes) {
+  const auto huge = fleet_.list_cache().intern({}, 0, std::size_t{1} << 30);
+  ASSERT_TRUE(fleet_.list_cache().is_full());
+  listed(version("a"), version("a"));
+  const Client client = call("a");
+  EXPECT_EQ(latest().function, "shop/a");
 }
 
 }  // namespace

@@ -40,8 +40,8 @@ class ToolCalls : public ServiceFixture, public Access::Registry {
     run(kNsPerSecond);
     EXPECT_EQ(one.begun, 0U);
     ASSERT_EQ(failures_.size(), 1U);
-    EXPECT_TRUE(tool_call::is_misdirected(tool_call::kRoutedType, failures_[0].reason,
-                                          failures_[0].delivered, 0, {}));
+    EXPECT_TRUE(tool_call::is_misdirected(true, failures_[0].reason, failures_[0].delivered));
+    EXPECT_EQ(failures_[0].reason, SLUICE_DENIED) << "the function is not missing";
   }
 
   std::vector<std::string> offered_ = {"shop/price", "mcp/shop"};
@@ -93,6 +93,31 @@ TEST_F(ToolCalls, AReplicaOfAnEarlierReleaseGetsNothing) {
   }
   world_.flush(one.agent);
   expect_misdirected(one);
+}
+
+TEST_F(ToolCalls, AnAttemptWithAFallbackIsNotCounted) {
+  world_[asker_].call_counts().turn(true);
+  for (const bool has_fallback : {true, false}) {
+    offered_ = {"shop/price"};
+    replica();
+    CallOptions options = tool();
+    options.tool = std::make_shared<const std::string>("price");
+    options.has_fallback = has_fallback;
+    ask(std::move(options));
+    run(kNsPerSecond);
+    EXPECT_EQ(world_[asker_].call_counts().take().size(), has_fallback ? 0U : 2U);
+  }
+}
+
+TEST(ToolCallCounts, AThousandToolsLeaveRoomForOtherCalls) {
+  CallCounts counts;
+  for (int i = 0; i < 1000; ++i) {
+    const std::string name = std::to_string(i);
+    counts.row({.name = name, .is_routed = true}, 0);
+    ASSERT_EQ(counts.row({.name = "mcp/a", .tool = name, .is_routed = true}, 0).tool, name);
+  }
+  EXPECT_EQ(counts.row({.name = "echo"}, 0).name, "echo");
+  EXPECT_EQ(counts.row({.name = "more", .is_routed = true}, 0).target, CallTarget::kOther);
 }
 
 }  // namespace
