@@ -103,7 +103,7 @@ unset SSH_CONNECTION
 check "setup starts the router again" says 0 '^start the router' setup
 # shellcheck disable=SC2046  # two process IDs
 kill $(get '.control_plane.pid, .dataplane.pid' status)
-for lock in /run/sluice/*.lock; do wait_for flock -n "$lock" true; done
+for lock in /run/sluice/{dataplane.lock,controlplane.pid}; do wait_for flock -n "$lock" true; done
 ip link delete eth2
 check "also after one of its NICs has gone" says 0 'port more stays down' setup
 pid=$(get .dataplane.pid status)
