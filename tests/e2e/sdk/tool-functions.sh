@@ -71,6 +71,7 @@ for app in py ts; do
   is "a tool returns an image" "$(call chart | jq -cS .result.content)" \
     '[{"data":"/w==","mimeType":"image/png","type":"image"}]'
   is "and reports its progress" "$(progress_of chart)" '1/2:drawing 2/2:drawing end'
+  is "a list has texts and images" "$(call figure | jq -c '[.result.content[].type]')" '["text","image"]'
   is "a generator reports its items" "$(progress_of pages)" '1/0:a 2/0:b end'
   ported='{"content":[{"text":"no","type":"text"}],"isError":true}'
   is "a ToolResult is passed on" "$(call ported | jq -cS '.result | del(.resultType)')" "$ported"
@@ -79,6 +80,7 @@ for app in py ts; do
   check "and causes a warning" wait_for grep -q 'resembles an MCP result' ${app}a.log ${app}b.log
   is "a model reads a 404" "$(answers find)" 'not sold here'
   check "and a crash" grep 'a bug' <<<"$(answers crash)"
+  check "whose log names the function" wait_for grep -q "handler of '$app/crash'" ${app}a.log ${app}b.log
 done
 is "a Python generator can yield images" "$(app=py pass=$(make_pass web) call slides | jq -cS .result.content)" \
   '[{"text":"title","type":"text"},{"data":"/w==","mimeType":"image/png","type":"image"}]'

@@ -22,6 +22,7 @@ app.serve('ts/chart', {tool}, async (_, message) => {
   for (const step of [1, 1, 2]) await reportProgress(message, step, 2, 'drawing');
   return new Blob([Uint8Array.of(255)], {type: 'image/png'});
 });
+app.serve('ts/figure', {tool}, () => ['title', new Blob([Uint8Array.of(255)], {type: 'image/png'})]);
 app.serve('ts/pages', {tool}, function* () {
   yield* 'ab';
 });

@@ -51,6 +51,11 @@ def chart() -> sluice.Media:
     return sluice.Media(b"\xff", "image/png")
 
 
+@app.serve("py/figure", tool=True)
+def figure() -> list[str | sluice.Media]:
+    return ["title", sluice.Media(b"\xff", "image/png")]
+
+
 @app.serve("py/pages", tool=True)
 def pages():
     yield from "ab"

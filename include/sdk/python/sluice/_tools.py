@@ -14,7 +14,7 @@ from typing import Any
 from ._handlers import Handlers
 from ._json import to_json
 from ._link import version
-from ._media import Media, ToolResult
+from ._media import Media, ToolResult, is_media_list
 from ._message import HandlerError, Message, note_failure
 from ._models import Invalid, Schema, parse_json
 from ._options import handling
@@ -56,7 +56,7 @@ class _FinishedResult(bytes):
 
 
 def _joined(items: list[str | bytes]) -> Json:
-    """Concatenates the content of a generator's items. An item that is not a result becomes a text block."""
+    """Concatenates the content of several items. An item that is not a result becomes a text block."""
     results = [json.loads(item) if isinstance(item, _FinishedResult)
                else text_result(item if isinstance(item, str) else item.decode()) for item in items]
     failure = {"isError": True} if any(result.get("isError") for result in results) else {}
@@ -93,7 +93,7 @@ class Tool:
             return await self._run(message, self._admit(message, arguments), progress)
         except Exception as exception:
             step.note_error(exception)
-            note_failure(message, exception)
+            note_failure(message, exception, self._service.declared.capability)
             return error_result(*self._service.failure_of(exception))
 
     def _admit(self, message: Message, arguments: Any) -> list[Any]:
@@ -108,6 +108,9 @@ class Tool:
     def _convert(self, value: Any) -> str | bytes:
         if isinstance(value, Media):
             return _FinishedResult(to_json(media_result(value, self._service.declared.capability)))
+        if is_media_list(value):
+            items = [item if isinstance(item, str) else self._convert(item) for item in value]
+            return _FinishedResult(to_json(_joined(items)))
         converted = self._service.result.to_tool(value)
         if isinstance(value, ToolResult):  # The annotation has filtered it like any other value.
             if not isinstance(converted, bytes) or not is_result(json.loads(converted)):

@@ -69,7 +69,7 @@ export interface Reporter {
 const STUCK_MS = 1000;
 const busy = (text: string) => new SluiceError(text, 'busy', 'no', true);
 const closing = () => busy('the agent is closing');
-const addressed = ({fields}: Frame) => fields.capability ? `'${fields.capability}'` : 'messages to the agent itself';
+const addressed = (capability?: string) => capability ? `'${capability}'` : 'messages to the agent itself';
 
 /** @internal */
 export class Service {
@@ -183,7 +183,7 @@ export class Service {
       this.reporter.warn('messages are being rejected because the handlers cannot keep up');
       call.refuse(busy('the agent is busy: its message queue is full'));
     } else if (!served) {
-      this.reporter.warn(`this agent has no handler for ${addressed(frame)}`);
+      this.reporter.warn(`this agent has no handler for ${addressed(capability)}`);
       call.refuse(new SluiceError('this agent has no handler for this message', 'refused', 'yes'));
     } else {
       this.reporter.count(mode === 'post' ? 'received_unconfirmed' : 'received');
@@ -272,21 +272,21 @@ export class Service {
     try {
       const running = context ? context.run(call, run) : run();
       if (running) {
-        return void running.catch((error) => this.#failed(call, first, served, error))
+        return void running.catch((error) => this.#failed(call, capability, served, error))
           .then(() => this.#end(call, served));
       }
     } catch (error) {
-      this.#failed(call, first, served, error);
+      this.#failed(call, capability, served, error);
     }
     this.#end(call, served);
   }
 
-  #failed(call: Call, first: Frame, {masksErrors}: Served, error: unknown): void {
+  #failed(call: Call, capability: string | undefined, {masksErrors}: Served, error: unknown): void {
     if (call.failure) return;
     this.reporter.count('handler_failed');
     const isExpected = error instanceof HandlerError;
     const detail = masksErrors ? `: ${textOf(error)}` : ''; // not every log shows the cause
-    if (!isExpected) this.reporter.warn(`the handler of ${addressed(first)} has failed${detail}`, error);
+    if (!isExpected) this.reporter.warn(`the handler of ${addressed(capability)} has failed${detail}`, error);
     call.refuse(refusalOf(masksErrors && !isExpected ? 'internal error' : error));
   }
 

@@ -1,4 +1,5 @@
 // Builds and recognizes the results of MCP tools.
+import {MOST_PAYLOAD} from './frames.js';
 import {isRecord} from './schema.js';
 
 type Checks = Record<string, (value: unknown) => boolean>;
@@ -33,6 +34,14 @@ export function binaryBlock(bytes: Uint8Array, capability: string, mimeType = 'a
   const [type] = mimeType.split('/');
   return type === 'image' || type === 'audio' ? {type, data, mimeType} :
     {type: 'resource', resource: {uri: `sluice:${capability}`, mimeType, blob: data}};
+}
+
+/** Returns the items of a result that is a Blob with a type, or an array of such Blobs and texts. */
+export function mediaIn(value: unknown): (Blob | string)[] | undefined {
+  const isMedia = (item: unknown) => item instanceof Blob && item.type !== '' && item.size <= MOST_PAYLOAD;
+  const items: unknown[] = Array.isArray(value) ? value : [value];
+  const fits = items.every((item) => isMedia(item) || isText(item)) && items.some(isMedia);
+  return fits ? items as (Blob | string)[] : undefined;
 }
 
 function isBlock(block: unknown): boolean {

@@ -10,6 +10,7 @@ const reporters = new WeakMap<Input, Progress>();
  * asked for progress, or if `progress` has not grown.
  */
 export async function reportProgress(message: Input, progress: number, total?: number, text?: string): Promise<void> {
+  if (typeof message !== 'object') throw new SluiceError("reportProgress() needs the function's message first");
   if (!Number.isFinite(progress) || !Number.isFinite(total ?? 0)) {
     throw new SluiceError('`progress` and `total` must be finite numbers');
   }

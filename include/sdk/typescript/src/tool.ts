@@ -5,7 +5,7 @@ import {MOST_PAYLOAD} from './frames.js';
 import {asObjectSchema, objectSchemaOf, type ObjectSchema} from './json-schema.js';
 import {bytesOf, isBinary, jsonOf, partsOf} from './payload.js';
 import type {JsonSchema} from './schema.js';
-import {ToolResult, binaryBlock, isResult, textBlock} from './tool-content.js';
+import {ToolResult, binaryBlock, isResult, mediaIn, textBlock} from './tool-content.js';
 import type {Progress} from './tool-progress.js';
 import type {TypedFunction} from './typed.js';
 
@@ -64,8 +64,10 @@ export class Tool {
   /** Returns the MCP result. */
   async call(given: Record<string, unknown>, message: Input, progress: Progress): Promise<object> {
     const result = await this.typed.call(this.#input.isWrapped ? given.input : given, message);
-    if (result instanceof Blob && result.type && result.size <= MOST_PAYLOAD) {
-      return {content: [binaryBlock(new Uint8Array(await result.arrayBuffer()), this.capability, result.type)]};
+    const media = mediaIn(result);
+    if (media && !(this.#output && Array.isArray(result))) {
+      return {content: await Promise.all(media.map(async (item) => typeof item === 'string' ? textBlock(item) :
+        binaryBlock(new Uint8Array(await item.arrayBuffer()), this.capability, item.type)))};
     }
     if (result instanceof ToolResult && !this.#output) return result;
     const stream = partsOf(result);

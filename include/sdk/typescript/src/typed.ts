@@ -4,6 +4,7 @@ import {HandlerError, textOf} from './error.js';
 import {memberNamesOf} from './json-schema.js';
 import {partsOf, withoutCollections} from './payload.js';
 import {describe, isRecord, validate, validateJson, type Schema, type Validated} from './schema.js';
+import {mediaIn} from './tool-content.js';
 
 const BAD_REQUEST = 400;
 const decoder = new TextDecoder('utf-8', {fatal: true});
@@ -58,7 +59,7 @@ export class TypedFunction {
 
   /** Calls the function with a value that has been parsed from JSON. */
   call(value: unknown, message: Input): Promise<unknown> {
-    return this.#run(this.input && this.#parse(this.input, value), message);
+    return this.#run(this.input && this.#parse(this.input, value), message, mediaIn);
   }
 
   /** A payload of the wrong shape is valid if all fields are optional. A program may rely on that, so it only warns. */
@@ -75,12 +76,13 @@ export class TypedFunction {
     return result;
   }
 
-  async #run(validation: Promise<Validated> | undefined, message: Input): Promise<unknown> {
+  async #run(validation: Promise<Validated> | undefined, message: Input,
+             isFinal?: (result: unknown) => unknown): Promise<unknown> {
     const input = await validation;
     if (input?.issues) throw invalid(describe(input.issues));
     if (message.cancelled) return undefined;
     const result = await this.body(input?.value, message);
-    if (!this.output && (!message.wantsReply || result instanceof Blob)) return result;
+    if (!this.output && (!message.wantsReply || result instanceof Blob || isFinal?.(result))) return result;
     const items = partsOf(result);
     return items ? this.#checkedItems(items) : this.#checked(result);
   }
