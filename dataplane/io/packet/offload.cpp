@@ -38,6 +38,14 @@ bool copy_option(int from, int to, int level, int option) noexcept {
          (value == 0 || set_option(to, level, option, value));
 }
 
+// Returns the number of frames that have found the socket's ring full since the previous call.
+std::uint64_t take_overflows(int socket) noexcept {
+  tpacket_stats stats{};
+  socklen_t bytes = sizeof stats;
+  return ::getsockopt(socket, SOL_PACKET, PACKET_STATISTICS, &stats, &bytes) == 0 ? stats.tp_drops
+                                                                                  : 0;
+}
+
 std::unexpected<Error> socket_failed() {
   return fail(ErrorCode::kUnavailable,
               fmt::format("cannot set up a packet socket: {}", std::strerror(errno)));
@@ -52,11 +60,15 @@ bool set_extended(DriverCounters& counters, std::string_view name, std::uint64_t
   return found != all.end();
 }
 
-// The counter appears when it is no longer 0.
-void add_extended(DriverCounters& counters, std::string_view name, std::uint64_t value) {
-  if (value == 0 || set_extended(counters, name, value)) return;
+void put_extended(DriverCounters& counters, std::string_view name, std::uint64_t value) {
+  if (set_extended(counters, name, value)) return;
   counters.extended.push_back({.name = {}, .value = value});
   counters.extended.back().name.set(name);
+}
+
+// The counter appears when it is no longer 0.
+void add_extended(DriverCounters& counters, std::string_view name, std::uint64_t value) {
+  if (value != 0) put_extended(counters, name, value);
 }
 
 }  // namespace
@@ -105,6 +117,8 @@ Status PacketOffload::add_receiver(int socket, std::size_t slot_bytes) {
   for (const int option : {SO_RCVBUF, SO_RCVBUFFORCE})
     set_option(socket, SOL_SOCKET, option, kWholeFramesBytes);
   receivers_.emplace_back(socket, slot_bytes, *peers_);
+  receive_sockets_.push_back(socket);
+  take_overflows(socket);  // Frames from before the port's start are not its losses.
   return {};
 }
 
@@ -161,6 +175,11 @@ void PacketOffload::amend(DriverCounters& counters) const {
   counters.losses.unsent += total(&Sent::errors);
   for (const Receiver& receiver : receivers_)
     counters.losses.frames += receiver.splitter.lost();
+  for (const int socket : receive_sockets_)
+    overflows_ += take_overflows(socket);
+  counters.losses.frames += overflows_;
+  // The presence of this counter tells a load test that overflows are counted.
+  put_extended(counters, "rx_ring_overflows", overflows_);
   set_extended(counters, "tx_good_packets", total(&Sent::frames));
   set_extended(counters, "tx_good_bytes", total(&Sent::bytes));
   set_extended(counters, "tx_errors", total(&Sent::errors));

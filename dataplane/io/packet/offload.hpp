@@ -9,11 +9,13 @@
 
 #include <rte_ethdev.h>
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "dataplane/io/card/lost_frames.hpp"
 #include "dataplane/io/card/receive_hook.hpp"
@@ -70,6 +72,8 @@ class PacketOffload {
   std::deque<PacketSender> senders_;
   std::deque<Transmitter> transmitters_;
   TransmitTap::Slot tap_{nullptr};
+  std::vector<int> receive_sockets_;  // These belong to the driver.
+  mutable std::atomic<std::uint64_t> overflows_{0};
 };
 
 }  // namespace sluice::dataplane

@@ -36,7 +36,8 @@ is "a bond sums its members" "$(shown both "$losses")" '240 200 40 6'
 check "the driver's counters are shown" shows p1 'rx_phy_crc_errors +20$'
 check "so are the optical levels" wait_for shows p1 'lane 1 +receives -3.01 dBm'
 becomes "and each member's firmware" '22.36.1010 22.36.1010' shown both '[.nics[].firmware] | join(" ")'
-is "the counters are metrics" "$(metric_total nic_xstats)" '20 100 20 100 20 100 20 100'
+# The third counter of each device is rx_ring_overflows.
+is "the counters are metrics" "$(metric_total nic_xstats)" '20 100 0 20 100 0 20 100 0 20 100 0'
 
 is "a setting that the driver lacks at startup is a problem" "$(problem link_setting_refused)" 'port p1'
 check "but the port works" wait_handled h1 10.77.1.1
