@@ -50,6 +50,16 @@ std::optional<std::uint16_t> find_port(const std::string& name) {
   return std::nullopt;
 }
 
+// A virtual function fails to start while its physical function is still resetting it.
+bool start_port(std::uint16_t port) {
+  constexpr int kAttempts = 4;
+  for (int attempt = 1; rte_eth_dev_start(port) != 0; ++attempt) {
+    if (attempt == kAttempts) return false;
+    std::this_thread::sleep_for(std::chrono::seconds(1));
+  }
+  return true;
+}
+
 }  // namespace
 
 bool is_usable_core(int core) {
@@ -111,8 +121,7 @@ std::optional<GeneratorPort> open_port(const std::string& device, rte_mempool* p
   if (rte_eth_dev_configure(port, 1, 1, &conf) != 0 ||
       rte_eth_dev_adjust_nb_rx_tx_desc(port, &descriptors, &to_send) != 0 ||
       rte_eth_rx_queue_setup(port, 0, descriptors, SOCKET_ID_ANY, nullptr, pool) != 0 ||
-      rte_eth_tx_queue_setup(port, 0, to_send, SOCKET_ID_ANY, nullptr) != 0 ||
-      rte_eth_dev_start(port) != 0) {
+      rte_eth_tx_queue_setup(port, 0, to_send, SOCKET_ID_ANY, nullptr) != 0 || !start_port(port)) {
     return std::nullopt;
   }
   // Static neighbours can have any address, and solicitations are multicast. A virtual function may

@@ -69,6 +69,7 @@ struct Outcome {
   std::uint64_t replies = 0;  // that this program made
   bool includes_other_frames = false;  // in `received`, because the generator counts only totals
   std::optional<LossAccount> lost;     // absent without the router's counters
+  bool has_other_traffic = false;      // on the router's ports, so that `lost` is absent too
   // The results by kind and traffic class; null if there were no messages.
   std::array<std::array<std::unique_ptr<ClassResult>, kTrafficClasses>, kKinds> of_kind;
 

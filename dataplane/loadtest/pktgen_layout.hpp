@@ -34,6 +34,7 @@ struct PktgenOptions {
   int router = 0;                      // process id of the router if it is on this machine, or 0
   bool is_promiscuous = true;
   std::optional<MacAddress> source_mac;  // replaces those of the capture
+  bool reports_links = true;  // false once a link that was reported as down has carried messages
 };
 
 struct PktgenLayout {

@@ -196,6 +196,14 @@ Result<Ports> open_ports(const Options& options, int core, const std::vector<Tra
                           mtu == 0 ? "" : fmt::format(" with an MTU of {}", mtu)));
 }
 
+// Other virtual devices share their queues with the router.
+bool reaches_network(const std::string& device) {
+  constexpr std::array kOnInterfaces = {"net_af_packet", "net_af_xdp", "net_pcap", "net_tap"};
+  return !is_virtual_device(device) || std::ranges::any_of(kOnInterfaces, [&](const char* name) {
+    return device.starts_with(name);
+  });
+}
+
 ReadRouter router_of(const Options& options) {
   return [socket = options.counts_socket](CountsRequest request) {
     return request_router_counts(socket, request);
@@ -245,9 +253,10 @@ Status test_with_pktgen(const Options& options, PktgenOptions& placed, const Tri
       [&](double rate, double seconds) { return run_trial(pktgen, pktgen.setup(), rate, seconds); },
       log, method, series, router_of(options));
   // Pktgen 24.10 reports a link without a speed as down, so the first messages decide.
-  const Status has_links = pktgen.wait_for_links(placed);
+  const Status has_links = placed.reports_links ? pktgen.wait_for_links(placed) : Status();
   fmt::print(stderr, "{}: waiting for the first messages to come back\n", size_text(series));
   if (auto ok = trials.warm_up(); !ok) return has_links ? ok : has_links;
+  if (!has_links) placed.reports_links = false;
   method.watches_router = !pktgen.router_times().empty();
   if (!method.is_virtual) method.link_bits_per_s = pktgen.link_bits_per_s();
   return measure_with_shares(options, trials, series);
@@ -323,6 +332,7 @@ int test_rates(const Options& options, std::string_view version) {
   if (!options.title.empty()) report.title = options.title;
   report.method.is_pktgen = !options.pktgen.empty();
   report.method.is_virtual = is_virtual_device(options.in) || is_virtual_device(options.out);
+  report.method.crosses_network = reaches_network(options.in) || reaches_network(options.out);
   report.method.hides_overflows =
       options.out.starts_with("net_af_packet") || options.out.starts_with("net_tap");
   const Status done = test_all(options, *placement, std::move(captures), report);

@@ -25,7 +25,7 @@ struct Words {
 };
 constexpr std::array<Words, kKinds> kKindWords = {
     {{"agent", "to agents"}, {"capability", "to capabilities"}, {"reply", "and back"}}};
-constexpr std::array<Words, 9> kLimitWords = {
+constexpr std::array<Words, 11> kLimitWords = {
     {{"none", "nothing"},
      {"router", "the router"},
      {"generator", "the generator"},
@@ -34,7 +34,9 @@ constexpr std::array<Words, 9> kLimitWords = {
      {"ceiling", "the end of the search"},
      {"way_in", "the way in"},
      {"way_out", "the way out"},
-     {"way_in", "the way in or the router's receive queue"}}};
+     {"router", "the way in or the router's receive queue"},
+     {"way_out", "the way out or the generator's receive queue"},
+     {"router", "either the router or the network"}}};
 
 const Words& words_of(Limit limit) {
   return kLimitWords[std::to_underlying(limit)];
@@ -70,23 +72,32 @@ bool is_lost_in_pauses(const Outcome& trial, std::uint64_t lost) {
   return in_pauses >= std::max(kQueued, static_cast<double>(lost) / 2);
 }
 
+// Says which losses of the generator look like losses on the way out.
+std::string_view way_out_caveat(const Method& method) {
+  if (method.hides_overflows) return ", which includes the kernel's queue for the generator";
+  if (method.is_pktgen && !method.is_virtual)
+    return ", which includes drops that Pktgen's NIC reports only in its extended counters";
+  return {};
+}
+
 // Names the place that lost the most messages. A pause explains only the overflow of a queue.
 Verdict verdict_on_account(const Outcome& trial, const LossAccount& lost, const Method& method) {
   const std::uint64_t all = trial.sent - trial.received;
   const std::uint64_t hidden = method.hides_overflows ? lost.way_out : 0;
   const std::string why =
       fmt::format("{} of {} messages were lost: {}{}", all, trial.sent, places_text(lost),
-                  hidden != 0 ? ", which includes the kernel's queue for the generator" : "");
+                  lost.way_out != 0 ? way_out_caveat(method) : "");
   const std::uint64_t in_queues = lost.generator + lost.router - lost.rejected + hidden +
                                   (lost.way_in_includes_queue ? lost.way_in : 0);
   if (2 * in_queues >= all && is_lost_in_pauses(trial, all))
     return {Limit::kCore, fmt::format("{}, and {}", disturbed(trial).why, why)};
   const Limit way_in = lost.way_in_includes_queue ? Limit::kWayInOrQueue : Limit::kWayIn;
+  const Limit way_out = method.hides_overflows ? Limit::kWayOutOrQueue : Limit::kWayOut;
   using Place = std::pair<std::uint64_t, Limit>;
   const std::array<Place, 4> places = {{{lost.router, Limit::kRouter},
                                         {lost.generator, Limit::kGenerator},
                                         {lost.way_in, way_in},
-                                        {lost.way_out, Limit::kWayOut}}};
+                                        {lost.way_out, way_out}}};
   return {std::ranges::max(places, {}, &Place::first).second, why};
 }
 
@@ -102,9 +113,11 @@ Verdict verdict_on_loss(const Outcome& trial, const Method& method) {
     return {Limit::kGenerator,
             fmt::format("the generator's device failed to transmit {} frames", trial.unsent)};
   }
-  return {Limit::kRouter,
+  return {method.crosses_network ? Limit::kRouterOrNetwork : Limit::kRouter,
           fmt::format("{} of {} messages were lost{}", lost, trial.sent,
-                      method.is_virtual ? " by the router or its virtual ports" : "")};
+                      method.is_virtual && !method.crosses_network
+                          ? " by the router or its virtual ports"
+                          : "")};
 }
 
 Verdict verdict_on_rate(const Outcome& trial, const Series& series, const Method& method) {
@@ -120,6 +133,10 @@ Verdict verdict_on_rate(const Outcome& trial, const Series& series, const Method
   const std::string reached = rate_text(sent_rate(trial));
   if (!is_held_up)
     return {Limit::kGenerator, fmt::format("the generator could send only {}", reached)};
+  if (method.is_virtual && method.crosses_network) {
+    return {Limit::kRouterOrNetwork,
+            fmt::format("the generator's interface accepted only {}", reached)};
+  }
   if (method.is_virtual) {
     return {
         Limit::kRouter,
@@ -162,24 +179,25 @@ void add_findings(const Series& series, const Method& method, std::vector<Limit>
 
 // Returns an empty text if the router's counters have located every loss.
 std::string unlocated_losses(const Report& report) {
-  const auto is_unlocated = [](const Outcome& trial) {
-    return trial.received < trial.sent && !trial.lost;
-  };
   bool has_any = false;
-  std::uint64_t sent = 0;
-  std::uint64_t received = 0;
+  GeneratorCounts totals;
   for (const Series& series : report.series) {
-    has_any |= std::ranges::any_of(series.trials, is_unlocated) ||
-               std::ranges::any_of(series.latencies, is_unlocated);
-    sent += series.total_sent;
-    received += series.total_received;
+    totals += series.totals;
+    for (const auto* trials : {&series.trials, &series.latencies}) {
+      for (const Outcome& trial : *trials) {
+        if (trial.has_other_traffic)
+          return "Some losses could not be located, because the router's ports also carried other "
+                 "messages. Stop that traffic, and repeat the test.";
+        has_any |= trial.received < trial.sent && !trial.lost;
+      }
+    }
   }
   if (!has_any) return {};
   return fmt::format(
-      "The router's counters were not available, so its losses include those on the way in and "
-      "out. In total, the generator sent {} messages and received {}; compare these with the "
-      "router's counters.",
-      sent, received);
+      "The router's counters were not available. In total, the generator sent {} messages and "
+      "received {}. If 'sluice loadtest run --files' is waiting on the router, it can locate the "
+      "losses. Run this in its directory before you press Ctrl-C: echo {} > {}",
+      totals.sent, totals.received, totals_text(totals), kTotalsFile);
 }
 
 // Returns an empty text if no trial was disturbed.
@@ -329,7 +347,9 @@ void write_series(JsonWriter& json, const Series& series, const Method& method) 
     json.raw("rate", fmt::format("{:.0f}", rate.rate));
     json.member("limit_of_generator",
                 verdict.limit == Limit::kGenerator || verdict.limit == Limit::kCeiling);
-    json.member("limit", words_of(verdict.limit).json).member("why", verdict.why).end_object();
+    json.member("limit", words_of(verdict.limit).json).member("why", verdict.why);
+    if (is_uncertain(verdict.limit)) json.member("limit_is_uncertain", true);
+    json.end_object();
   }
   json.end_array();
   write_outcomes(json, "latencies", series.latencies);
@@ -385,6 +405,10 @@ std::string_view name_of(Limit limit) {
   return words_of(limit).json;
 }
 
+bool is_uncertain(Limit limit) {
+  return limit == Limit::kWayInOrQueue || limit == Limit::kRouterOrNetwork;
+}
+
 std::string trial_line(const Outcome& trial, const Series& series, const Method& method) {
   const Verdict verdict = verdict_of(trial, 0, series, method);
   return fmt::format("{}, {:>10} for {:g} s: {}", size_text(series), rate_text(trial.rate),
@@ -402,16 +426,14 @@ Summary summary_of(const Report& report) {
     if (limit != Limit::kNone && limit != Limit::kRouter) others.push_back(words_of(limit).people);
   const bool also_router = std::ranges::count(limits, Limit::kRouter) != 0;
   summary.is_of_router = others.empty();
-  const std::string unlocated = also_router ? unlocated_losses(report) : "";
-  if (!unlocated.empty()) summary.findings.push_back(unlocated);
+  if (auto text = unlocated_losses(report); !text.empty() && report.method.crosses_network)
+    summary.findings.push_back(std::move(text));
   const std::string_view subject = also_router ? "In part, the limit" : "The limit";
-  if (std::ranges::count(limits, Limit::kWayInOrQueue) != 0) {
+  if (std::ranges::any_of(limits, is_uncertain)) {
     summary.headline = fmt::format("{} was {}.", subject, fmt::join(others, " or "));
   } else if (!others.empty()) {
     summary.headline = fmt::format("{} was {}, not the router: it may carry more.", subject,
                                    fmt::join(others, " or "));
-  } else if (!unlocated.empty() && report.method.link_bits_per_s != 0) {
-    summary.headline = "The limit was either the router or the network that connects it.";
   } else if (also_router) {
     summary.headline = "The limit was the router.";
   } else {

@@ -25,7 +25,9 @@ enum class Limit : std::uint8_t {
   kCeiling,  // the highest rate of the search
   kWayIn,    // the network from the generator to the router
   kWayOut,
-  kWayInOrQueue,  // the router's port does not count the overflows of its receive queue
+  kWayInOrQueue,     // the router's port does not count the overflows of its receive queue
+  kWayOutOrQueue,    // the same for the generator's device
+  kRouterOrNetwork,  // no counters distinguish them
 };
 
 struct Verdict {
@@ -52,8 +54,7 @@ struct Series {
   std::vector<Outcome> latencies;  // at shares of the highest rate without loss, or the only trial
   WorkerShares workers;  // over all trials; empty if the router's counters were not available
   // These include the warm-up, repeated trials and replies, as the router's counters do.
-  std::uint64_t total_sent = 0;
-  std::uint64_t total_received = 0;
+  GeneratorCounts totals;
 };
 
 struct Method {
@@ -75,6 +76,8 @@ struct Method {
   std::string label = "router";  // of the rates in the log
   // The generator receives through a queue in the kernel, whose overflows it cannot count.
   bool hides_overflows = false;
+  // Cables or switches can lie between the generator and the router.
+  bool crosses_network = false;
 
   double short_trial() const {
     return short_seconds == 0 ? seconds * kShortShare : std::min(short_seconds, seconds);
@@ -99,6 +102,9 @@ Verdict verdict_of(const Outcome& trial, double tolerated, const Series& series,
 Verdict verdict_of(const Rate& rate, const Series& series, const Method& method);
 // As in JSON.
 std::string_view name_of(Limit limit);
+// Whether the router is only one of two possible causes. JSON names such a limit "router", and adds
+// "limit_is_uncertain".
+bool is_uncertain(Limit limit);
 // One line about a trial that has just ended.
 std::string trial_line(const Outcome& trial, const Series& series, const Method& method);
 

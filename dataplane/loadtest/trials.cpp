@@ -67,8 +67,8 @@ Status Trials::warm_up() {
   const double least_s = method_.is_pktgen ? 1.5 : 0;
   const auto enough = static_cast<double>(std::min<std::size_t>(series_.messages, 2000));
   std::uint64_t sent = 0;
-  // The router's link can come up after the generator's, and a switch can block a new link for 30
-  // s.
+  // The router's link can come up after the generator's, and a switch can block a new link for
+  // half a minute.
   const double silent_patience_s = method_.is_virtual ? kPatienceS : kLinkPatienceS;
   Outcome last;
   double same_s = 0;
@@ -123,8 +123,7 @@ Result<Outcome> Trials::logged(std::string_view name, double rate, double second
   auto outcome = run_(rate, seconds);
   if (!outcome) return outcome;
   if (before) account_for(*outcome, before, router_);
-  series_.total_sent += outcome->sent + outcome->replies;
-  series_.total_received += outcome->received + outcome->replies;
+  series_.totals += generator_counts(*outcome);
   if (!log_) return outcome;
   JsonWriter json(false);
   json.begin_object().member("trial", name).raw("mpps", fmt::format("{:.3f}", rate / 1e6));
@@ -209,6 +208,7 @@ void Trials::log_rate(const Rate& rate) const {
   json.member("frame", series_.frame_bytes).raw("mpps", fmt::format("{:.3f}", rate.rate / 1e6));
   json.raw("loss", fmt::format("{:.6f}", loss)).member("confirmed", rate.rate != 0);
   json.member("limit", name_of(verdict.limit)).member("why", verdict.why);
+  if (is_uncertain(verdict.limit)) json.member("limit_is_uncertain", true);
   log_(json.end_object().take());
 }
 

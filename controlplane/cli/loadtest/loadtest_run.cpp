@@ -32,6 +32,7 @@
 #include "sluice/base/names.hpp"
 #include "sluice/base/text_file.hpp"
 #include "sluice/base/unique_fd.hpp"
+#include "sluice/loadtest/loss_places.hpp"
 
 namespace sluice::cli {
 namespace load_run {
@@ -309,12 +310,44 @@ std::string for_shell(const std::string& word) {
   return text + "'";
 }
 
+// Compares the router's counters with the generator's totals, if the user has put those in `file`.
+std::string remote_losses(const fs::path& file, const loadtest::RouterCounts& router) {
+  constexpr std::size_t kMostBytes = 4096;
+  const auto text = read_text(file.string(), kMostBytes);
+  if (!text) return "compare these with the generator's totals";
+  const auto generator = loadtest::parse_totals(*text);
+  if (!generator)
+    return fmt::format("{} does not contain the four totals from the generator's report",
+                       printable(file.string()));
+  if (generator->lost() == 0) return "no message was lost";
+  auto lost = loadtest::locate_losses(*generator, router);
+  if (!lost)
+    return "the losses cannot be located, because the router also counted other traffic or another "
+           "run of the generator";
+  // The warm-up can cause more rejections than all trials lose, and they say nothing about
+  // capacity.
+  lost->router -= lost->rejected;
+  const std::string places = loadtest::places_text(*lost);
+  std::string result = fmt::format("over all trials and warm-ups, {} of {} messages were lost{}{}",
+                                   generator->lost() - lost->rejected, generator->sent,
+                                   places.empty() ? "" : ": ", places);
+  if (lost->rejected != 0) {
+    result += fmt::format(
+        "\nthe router rejected {} more, which is normal until the generator has answered ARP; "
+        "'sluice drops' shows the reasons",
+        lost->rejected);
+  }
+  return result;
+}
+
 // Writes the files for a generator on another machine, and waits for Ctrl-C.
 Status generate_elsewhere(const Context& c, const Tested& router,
                           const std::vector<Input>& inputs) {
   const fs::path folder = c.args.text("files");
   std::error_code ignored;  // writing the first file reports it
   fs::create_directories(folder, ignored);
+  const fs::path totals_file = folder / loadtest::kTotalsFile;
+  fs::remove(totals_file, ignored);  // It would describe an earlier test.
   Words words = {"sluice-loadtest"};
   for (const Input& input : inputs) {
     auto file = config::WholeFile::create(folder / input.name);
@@ -340,11 +373,10 @@ Status generate_elsewhere(const Context& c, const Tested& router,
     c.environment.sleep(kPause);
   wait_for_nic_counters(c, router);
   if (const auto totals = loadtest::counts_between(totals_before, router_counts(c, router))) {
-    c.environment.err(
-        fmt::format("{} messages reached the router, and {} left it; compare these with the "
-                    "generator's totals\n",
-                    totals->received + totals->overflows,
-                    totals->forwarded - std::min(totals->forwarded, totals->unsent)));
+    c.environment.err(fmt::format("{} messages reached the router, and {} left it; {}\n",
+                                  totals->received + totals->overflows,
+                                  totals->forwarded - std::min(totals->forwarded, totals->unsent),
+                                  remote_losses(totals_file, *totals)));
   }
   const auto shares = loadtest::shares_between(before, worker_counts(c, router.in));
   if (shares.size() > 1)

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string_view>
 
 #include "controlplane/cli/loadtest/worker_counts.hpp"
 #include "controlplane/cli/shell/client.hpp"
@@ -15,7 +16,36 @@ namespace {
 
 constexpr std::chrono::seconds kCountersTimeout{10};
 
-void add_ingress(const api::Port& port, const api::PortStats& stats, loadtest::RouterCounts& to) {
+// This includes the members of a bond.
+bool uses_driver(const api::Port& port, std::string_view driver) {
+  return port.driver() == driver || std::ranges::any_of(port.nics(), [&](const api::Nic& nic) {
+           return nic.driver() == driver;
+         });
+}
+
+// A dataplane of release 0.5.0 or earlier does not count the overflows of AF_PACKET rings.
+bool counts_ring_overflows(const Context& c, const api::Port& port) {
+  api::ListPortsRequest request;
+  request.set_port(port.name());
+  const auto reply = Client(c.client.socket(), kCountersTimeout).call(request);
+  if (!reply || reply->ports().empty()) return false;
+  for (const api::Nic& nic : reply->ports(0).nics())
+    for (const api::DriverCounter& counter : nic.counters())
+      if (counter.name() == "rx_ring_overflows") return true;
+  return false;
+}
+
+// The drivers that are named here have their receive queues in the kernel.
+loadtest::Overflows overflows_of(const Context& c, const api::Port& port) {
+  using loadtest::Overflows;
+  if (uses_driver(port, "net_tap"))
+    return c.args.has("files") || c.args.has("in") ? Overflows::kUnknown : Overflows::kImplied;
+  const bool is_unknown = uses_driver(port, "net_af_xdp") ||
+                          (uses_driver(port, "net_af_packet") && !counts_ring_overflows(c, port));
+  return is_unknown ? Overflows::kUnknown : Overflows::kCounted;
+}
+
+void add_ingress(const api::PortStats& stats, loadtest::RouterCounts& to) {
   const api::PortCounters& counters = stats.counters();
   // Heartbeats and other messages for the router itself do not belong to the test.
   to.received +=
@@ -26,9 +56,6 @@ void add_ingress(const api::Port& port, const api::PortStats& stats, loadtest::R
     if (!is_congestion) to.rejected += drop.count();
   }
   to.overflows += stats.has_losses() ? stats.losses().rx_overflows() : stats.missed();
-  // These drivers have their receive queues in the kernel.
-  if (port.driver() == "net_tap") to.counting = loadtest::Overflows::kImplied;
-  if (port.driver() == "net_af_packet") to.counting = loadtest::Overflows::kUnknown;
 }
 
 bool has_counted_within(const api::Port& port, std::uint64_t ns) {
@@ -49,7 +76,10 @@ std::optional<loadtest::RouterCounts> router_counts(const Context& c, const Test
     const bool is_in = port.port() == router.in.name();
     const bool is_out = port.port() == router.out.name();
     if (!is_in && !is_out) continue;
-    if (is_in || has_replies) add_ingress(is_in ? router.in : router.out, port, counts);
+    if (is_in || has_replies) {
+      add_ingress(port, counts);
+      counts.counting = std::max(counts.counting, overflows_of(c, is_in ? router.in : router.out));
+    }
     if (is_out || has_replies) counts.unsent += port.losses().tx_errors();
     if (!port.link_up()) ++counts.links_down;
   }

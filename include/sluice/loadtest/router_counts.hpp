@@ -17,7 +17,7 @@ enum class CountsRequest : char {
   kSettled = 's',  // The same, after the router has read the counters of its NICs again.
 };
 
-// What the router knows about the overflows of its receive queues.
+// What the router knows about the overflows of its receive queues, from most to least.
 enum class Overflows : std::uint32_t {
   kCounted,
   kImplied,  // The generator writes directly into the queue, so nothing else can lose a frame.

@@ -7,7 +7,7 @@ unset SLUICE_WORKERS # The preloaded library replaces that of the simulated serv
 . "$(dirname "$0")/../router.sh"
 
 mkdir /run/bench
-nics=$build/tests/e2e/libbench_nics.so
+nics=$build/tests/support/libbench_nics.so
 [ -f "$nics" ] || bail "$nics is missing"
 write_router r <<YAML
 ports:
@@ -31,6 +31,7 @@ places() {
 }
 
 touch /run/bench/down
+[ -n "${SLUICE_PKTGEN:-}" ] || touch /run/bench/fails-once
 run 2>"$work/slow.log" &
 pid_of[slow]=$!
 check "the generator waits for its link" wait_for logged slow 'waiting for the link of 0000:b1:00.0'
@@ -53,5 +54,23 @@ loses generator-nic generator
 loses router-cable way_in
 loses router-nic router
 loses generator-cable way_out
-[ -n "${SLUICE_PKTGEN:-}" ] || loses router-cable way_in --replies
+loses router-unsent router
+if [ -z "${SLUICE_PKTGEN:-}" ]; then
+  loses generator-unsent generator # Pktgen would reuse the frames that this fault spoils.
+  loses router-cable way_in --replies
+fi
+
+# ---- A generator that cannot read the router's counters, as on another machine.
+start waiting "$sluice" --socket /run/r/api.sock loadtest run --files "$work/kit" --agents 100 --hosts 20 --sizes 128
+wait_for logged waiting 'Then press Ctrl-C'
+# Keep 250 messages, so that the warm-up cannot fill a queue either.
+truncate -s $((24 + 250 * (16 + 128))) "$work/kit/1.pcap"
+touch /run/bench/generator-cable
+LD_PRELOAD=$nics "$(program sluice-loadtest)" "$work/kit/1.pcap" --in 0000:b1:00.0 --out 0000:b1:00.1 \
+  --huge-pages --rate 500 --seconds 0.5 >"$work/remote.log"
+check "a remote generator does not blame the router" logged remote '^The limit was either the router or the network'
+(cd "$work/kit" && sed -n 's/.*Ctrl-C: //p' "$work/remote.log" | sh)
+stop waiting INT
+note "$(grep -A1 'reached the router' "$work/waiting.log")"
+check "the router locates the losses with its totals" logged waiting 'messages were lost: [0-9]+ on the way out$'
 finish

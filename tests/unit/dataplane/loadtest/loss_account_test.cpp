@@ -87,7 +87,12 @@ TEST(LossAccount, ThePlacesAddUpWhateverTheCountersSay) {
                               .forwarded = 950 + random() % 100,
                               .overflows = random() % 30,
                               .unsent = random() % 30};
-    const LossAccount lost = accounted(std::move(trial), router).lost.value_or(LossAccount());
+    trial = accounted(std::move(trial), router);
+    if (trial.has_other_traffic) {
+      ASSERT_GT(router.received, trial.sent + trial.replies);
+      continue;
+    }
+    const LossAccount lost = trial.lost.value_or(LossAccount());
     ASSERT_EQ(lost.generator + lost.way_in + lost.router + lost.way_out, 20U);
     ASSERT_LE(std::max({lost.generator, lost.way_in, lost.router, lost.way_out}), 20U);
   }
@@ -112,12 +117,74 @@ TEST(LossAccount, OtherFramesDoNotHideTheRoutersLoss) {
 
 TEST(LossAccount, TheReportSaysWhatTheCountersCannotDecide) {
   Report restarted = report_of(accounted(lossy_trial(), {.instance = 2}));
-  restarted.method.link_bits_per_s = 25e9;
+  restarted.method.crosses_network = true;
   EXPECT_TRUE(summary_of(restarted).headline.contains("either the router or the network"));
   EXPECT_TRUE(to_text(restarted).contains("The router's counters were not available"));
   const RouterCounts kernel{.received = 980, .forwarded = 980, .counting = Overflows::kUnknown};
   EXPECT_EQ(summary_of(report_of(accounted(lossy_trial(), kernel))).headline,
             "The limit was the way in or the router's receive queue.");
+}
+
+TEST(LossAccount, OtherTrafficDoesNotAcquitTheRouter) {
+  Report report = report_of(accounted(lossy_trial(), {.received = 1020, .forwarded = 1000}));
+  report.method.crosses_network = true;
+  EXPECT_EQ(summary_of(report).headline, "The limit was either the router or the network.");
+  EXPECT_TRUE(to_text(report).contains("also carried other messages"));
+  for (const RouterCounts& router :
+       {RouterCounts{.received = 1000, .forwarded = 1000, .overflows = 20},
+        RouterCounts{.received = 1500, .forwarded = 1500, .overflows = 30},
+        RouterCounts{.received = 1005, .forwarded = 985}}) {
+    EXPECT_EQ(places_of(accounted(lossy_trial(), router)), "20 in the router") << router.received;
+  }
+}
+
+TEST(LossAccount, OtherTrafficIsNotMistakenForAStalledRouter) {
+  Outcome trial = lossy_trial();
+  std::uint64_t count = 970;
+  account_for(trial, RouterCounts(), [&](CountsRequest) {
+    count += 15;
+    return RouterCounts{.received = count, .forwarded = count};
+  });
+  EXPECT_EQ(places_of(trial), "unknown");
+}
+
+TEST(LossAccount, JsonKeepsItsValueForALimitThatMayBeTheRouter) {
+  const RouterCounts kernel{.received = 980, .forwarded = 980, .counting = Overflows::kUnknown};
+  for (const RouterCounts& router : {kernel, RouterCounts{.instance = 2}}) {
+    Report report;
+    report.method.crosses_network = true;
+    Series& series = report.series.emplace_back();
+    series.trials.push_back(accounted(lossy_trial(), router));
+    series.rates.push_back({"ndr", 0, 990, 1000});
+    EXPECT_TRUE(to_json(report).contains(R"("limit":"router")"));
+    EXPECT_TRUE(to_json(report).contains(R"("limit_is_uncertain":true)"));
+    EXPECT_FALSE(summary_of(report).is_of_router);
+    EXPECT_NE(rate_table(report).rows[0].back(), "the router");
+    EXPECT_FALSE(to_text(report).contains("limit was the router"));
+    EXPECT_FALSE(to_text(report).contains("not the router"));
+  }
+}
+
+TEST(LossAccount, AFullKernelInterfaceIsNoEvidenceAgainstTheRouter) {
+  Outcome trial = lossy_trial();
+  trial.sent = trial.received;
+  trial.held_up_share = 0.5;
+  EXPECT_EQ(verdict_of(trial, 0, {}, {.is_virtual = true, .crosses_network = true}).limit,
+            Limit::kRouterOrNetwork);
+}
+
+TEST(LossAccount, TheWayOutIncludesWhatTheGeneratorCannotCount) {
+  Report report = report_of(accounted(lossy_trial(), {.received = 1000, .forwarded = 1000}));
+  report.method.is_pktgen = true;
+  EXPECT_TRUE(to_text(report).contains("only in its extended counters"));
+  report.method.hides_overflows = true;
+  EXPECT_TRUE(summary_of(report).headline.contains("way out or the generator's receive queue"));
+}
+
+TEST(LossAccount, TotalsAreFourConsistentNumbers) {
+  EXPECT_EQ(totals_text(parse_totals("9 5 1 2\n").value_or(GeneratorCounts())), "9 5 1 2");
+  for (const char* text : {"", "9 5 1", "9 5 1 2 3", "5 9 0 0", "-1 5 0 0", "9 5 x 2"})
+    EXPECT_FALSE(parse_totals(text)) << text;
 }
 
 TEST(CountsSocket, TheAnswerOfAnEarlierReleaseIsNotMisread) {

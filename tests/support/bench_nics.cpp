@@ -1,10 +1,11 @@
 // Preloaded into a generator and a dataplane, this library turns their virtual links into a test
 // bench. The generator opens 0000:b1:00.N as a virtual function that is connected to the vhost
 // socket /run/bench/N.sock. It uses only its own MAC address, and has no link while /run/bench/down
-// exists.
+// exists. If /run/bench/fails-once exists, the next start fails and removes that file.
 //
 // A program loses every 50th message that it receives while /run/bench/SIDE-HOW exists. SIDE is
 // "router" or "generator". HOW is "cable" for a silent loss, or "nic" for one that the NIC counts.
+// With "unsent", its NIC instead fails to transmit every 50th message, and counts that.
 #include <dlfcn.h>
 #include <rte_ethdev.h>
 #include <unistd.h>
@@ -25,6 +26,8 @@ struct Device {
   rte_ether_addr mac{};
   std::uint64_t messages = 0;
   std::atomic<std::uint64_t> missed{0};
+  std::uint64_t transmitted = 0;
+  std::atomic<std::uint64_t> unsent{0};
 };
 std::array<Device, RTE_MAX_ETHPORTS> devices;
 bool is_generator = false;
@@ -61,6 +64,22 @@ std::uint16_t filter(std::uint16_t port, std::uint16_t /*queue*/, rte_mbuf** fra
   return kept;
 }
 
+// A callback cannot report a frame as sent, so this one makes the peer's filter discard it.
+std::uint16_t spoil(std::uint16_t port, std::uint16_t /*queue*/, rte_mbuf** frames, std::uint16_t n,
+                    void* /*context*/) {
+  Device& device = devices.at(port);
+  for (std::uint16_t i = 0; i < n; ++i) {
+    auto* header = rte_pktmbuf_mtod(frames[i], rte_ether_hdr*);
+    if (header->ether_type != RTE_BE16(RTE_ETHER_TYPE_IPV4) || ++device.transmitted % 50 != 0 ||
+        !is_set(is_generator ? "generator-unsent" : "router-unsent"))
+      continue;
+    header->src_addr = {};
+    header->dst_addr = {};
+    ++device.unsent;
+  }
+  return n;
+}
+
 }  // namespace
 
 int rte_eal_init(int count, char** given) {
@@ -93,10 +112,13 @@ int rte_eth_dev_get_port_by_name(const char* name, std::uint16_t* port) {
 
 int rte_eth_dev_start(std::uint16_t port) {
   rte_eth_dev_info info{};
-  REAL(rte_eth_dev_info_get)(port, &info);
+  if (REAL(rte_eth_dev_info_get)(port, &info) != 0) return -ENODEV;
+  if (is_generator && ::unlink("/run/bench/fails-once") == 0) return -EIO;
   REAL(rte_eth_macaddr_get)(port, &devices.at(port).mac);
-  if (is_generator || std::string_view(info.driver_name) == "net_vhost")
+  if (is_generator || std::string_view(info.driver_name) == "net_vhost") {
     REAL(rte_eth_add_rx_callback)(port, 0, filter, nullptr);
+    REAL(rte_eth_add_tx_callback)(port, 0, spoil, nullptr);
+  }
   return REAL(rte_eth_dev_start)(port);
 }
 
@@ -113,5 +135,6 @@ int rte_eth_link_get_nowait(std::uint16_t port, rte_eth_link* link) {
 int rte_eth_stats_get(std::uint16_t port, rte_eth_stats* stats) {
   const int code = REAL(rte_eth_stats_get)(port, stats);
   stats->imissed += devices.at(port).missed;
+  stats->oerrors += devices.at(port).unsent;
   return code;
 }
