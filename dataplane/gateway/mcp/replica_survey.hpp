@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "dataplane/gateway/agents/caller.hpp"
 #include "dataplane/gateway/common/json.hpp"
+#include "dataplane/gateway/http/exchange.hpp"
 
 namespace sluice::gateway::mcp {
 
