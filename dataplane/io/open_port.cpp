@@ -536,6 +536,7 @@ Status OpenPort::set_mtu(std::uint32_t mtu) {
   // The kernel's end of a TAP device can be in another namespace, where its host sets the MTU.
   const bool elsewhere = driver == "net_tap" && ::if_nametoindex(tap_interface.c_str()) == 0;
   if (!refused(code) || elsewhere) return {};
+  if (bond) tell_mtu(wanted.mtu);  // Some members may have accepted the new MTU.
   const bool later = code == -EBUSY;
   return fail(later ? ErrorCode::kUnsupported : ErrorCode::kInvalidArgument,
               fmt::format("{} cannot set the MTU {}{}: {}", driver, mtu,

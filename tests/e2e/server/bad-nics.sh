@@ -11,7 +11,9 @@ rejects() { refused "$1" commit "${@:2}" && ask config discard; }
 reports() { get '.problems[].message' status | grep -E "$1"; }
 pings() { in_host "h$1" ping -q -c 1 -W 1 "10.77.$1.1"; }
 nic_port() { echo "  - {name: p$1, device: '$(nic_address "$1")', addresses: [10.77.$1.1/24]}"; }
-for n in 1 2 4 5 7 8; do add_nic $n ixgbe && bind_nic $n; done
+for n in 1 2 5 7 8; do add_nic $n ixgbe && bind_nic $n; done
+add_nic 4 bnxt
+bind_nic 4
 add_nic 6 gve
 bind_nic 6
 write_router r <<YAML
@@ -84,6 +86,9 @@ for n in 2 3; do check "p$n opens without a restart" wait_for pings $n; done
 becomes "so does the interface" true shown named .link_up
 becomes "the member joins its bond" 2 shown both '.nics | length'
 check "no problem remains" wait_for not reports 'cannot be opened'
+
+commit set ports.both.mtu 1400 >"$work/out"
+is "if one member needs a restart for a new MTU, all keep the old one" "$(sort -u /run/nics/{4,5}/mtu)" 1500
 
 ask port disable both >"$work/out"
 becomes "a disabled bond turns its links off" off sort -u /run/nics/{4,5}/link
