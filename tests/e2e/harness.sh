@@ -78,6 +78,7 @@ check "it leaves no process" not pgrep -f 'sleep 987654'
 
 inner bad <<'TEXT'
 echo "some words" >"$work/router.log"
+cp /bin/true "$work/sluice-dataplane"
 check "wrong" false
 finish
 TEXT
@@ -85,6 +86,7 @@ is "a failed check fails the scenario" "$inner_status" 1
 check "the output names the check" grep -qx 'not ok 1 - wrong' "$work/bad.out"
 check "logs are shown" grep -q '^#   some words' "$work/bad.out"
 check "logs are kept" grep -qx 'some words' "$inner_build/meson-logs/e2e/bad/router.log"
+check "copies of programs are renamed" test -e "$inner_build/meson-logs/e2e/bad/sluice-dataplane.copy"
 
 inner other <<<'patience_s=1; becomes "value" new echo old; finish'
 is "a value that never comes fails the scenario" "$inner_status" 1

@@ -95,6 +95,8 @@ leave() {
   if [ "$failures" -gt 0 ] || [ "$finished" != yes ] || [ -n "${SLUICE_KEEP:-}" ]; then
     kept=${SLUICE_KEEP:-$build/meson-logs/e2e}/$scenario
     rm -rf "$kept" && mkdir -p "$kept" && cp -r "$work/." "$kept/" && note "kept in $kept"
+    # Tools that search the build directory must not mistake a scenario's copy for the built program.
+    find "$kept" -type f -executable -name 'sluice*' -exec mv {} {}.copy \;
   fi
   for name in "${!pid_of[@]}"; do kill -KILL "${pid_of[$name]}" 2>/dev/null; done
   if [ "$finished" = yes ] && [ "$failures" -eq 0 ]; then exit 0; fi
