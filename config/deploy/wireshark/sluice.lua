@@ -141,13 +141,15 @@ local messages = {
     {"sealed", "bool"}, {"users", "bool"}, {"tools", "string"}},
   Register = {{"name", "string"}, {"capabilities", "string"}, {"lease_s", "number"}, {"router", "address"},
     {"standby", "bool"}, {"incarnation", "wide"}, {"seals", "bool"}, {"reports", "bool"},
-    [11] = {"moving", "bool"}, [12] = {"arriving", "bool"},
+    [11] = {"moving", "bool"}, [12] = {"arriving", "bool"}, [13] = {"long_list", "LongList"},
     [20] = {"selectors", "SelectorChange"}},
+  LongList = {{"digest", "bytes"}, {"offset", "number"}, {"part", "bytes"}},
   Unregister = {},
   SelectorChange = {{"replace", "bool"}, {"add", "string"}, {"remove", "string"}, {"more", "bool"}},
   SelectorState = {{"status", "status"}, {"message", "string"}, {"count", "number"}, {"sum", "fixed"}},
   Resolve = {{"agent", "string"}, {"id", "ids"}, {"capability", "string"}, [20] = {"record", "RecordQuery"},
-    [21] = {"names", "NameQuery"}, [22] = {"trust", "number"}},
+    [21] = {"names", "NameQuery"}, [22] = {"trust", "number"}, [23] = {"bindings", "ids"},
+    [24] = {"member_of", "string"}},
   NameQuery = {{"pattern", "string"}, {"after", "string"}},
   RecordQuery = {{"selectors", "ids"}, {"after", "bytes"}, {"lease", "bool"}, {"released", "wide"}},
   RegisterReply = {{"status", "status"}, {"message", "string"}, {"lease_s", "number"}, {"heartbeat_s", "number"},
@@ -157,10 +159,11 @@ local messages = {
     [17] = {"knows_passes", "bool"}, [18] = {"previous_key", "bool"}, [19] = {"report_s", "number"},
     [20] = {"selectors", "SelectorState"}, [21] = {"error_texts", "bool"}, [22] = {"cluster_round_trip_ms", "number"},
     [23] = {"failback", "bool"}, [24] = {"alone", "bool"}, [25] = {"pinned", "bool"},
-    [26] = {"caches_subscribers", "bool"}, [27] = {"merges_stand_ins", "bool"}},
+    [26] = {"caches_subscribers", "bool"}, [27] = {"merges_stand_ins", "bool"}, [28] = {"wanted_list", "bytes"},
+    [29] = {"wanted_offset", "number"}, [30] = {"knows_long_lists", "bool"}},
   ResolveReply = {{"status", "status"}, {"message", "string"}, {"members", "Member"}, {"address", "ids"},
     {"lease_s", "number"}, [12] = {"accepted_ns", "wide"}, [20] = {"selected", "Selected"},
-    [21] = {"names", "Names"}, [22] = {"trust", "Trust"}, [23] = {"trust_mac", "bytes"}},
+    [21] = {"names", "Names"}, [22] = {"trust", "Trust"}, [23] = {"trust_mac", "bytes"}, [24] = {"bindings", "bytes"}},
   Trust = {{"tenant", "number"}, {"signers", "Signer"}, {"voucher", "bytes"}, {"seal", "seal"}, {"readable", "bool"},
     {"offers", "string"}, {"jobs", "bool"}},
   Signer = {{"key", "number"}, {"public_key", "bytes"}},
@@ -327,6 +330,10 @@ local function show_control(type, tvb, at, size, tree)
     local wire, number, first, bytes = next_field(tvb, at, stop)
     if wire == LENGTH and number == 1 then body, body_size = first, bytes end
     at = first + bytes
+  end
+  -- A zero byte precedes a registration that has a long list of capabilities.
+  if message == "Register" and body_size > 1 and tvb(body, 1):uint() == 0 then
+    body, body_size = body + 1, body_size - 1
   end
   return show_message(message, tvb, body, body_size, tree)
 end

@@ -192,6 +192,11 @@ class DissectorTest(unittest.TestCase):
             self.assertIn(f": {status} (", next(text for name, _, text in fields
                                                 if name == "sluice.register_reply.status"))
 
+    def test_registration_with_a_long_list(self):
+        shown, = map(values, dissect([datagram(1, b"\x0a\x05\x00\x6a\x02\x10\x07")]))
+        self.assertNotIn("_ws.expert", shown)
+        self.assertEqual(number(shown["sluice.long_list.offset"]), 7)
+
     def test_messages_between_routers_and_notices(self):
         load, probe, notice = map(values, dissect([
             datagram(10, message_type=200), datagram(9, message_type=0x0645),
