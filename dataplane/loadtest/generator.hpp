@@ -7,6 +7,7 @@
 #include <rte_mbuf.h>
 #include <rte_mempool.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <memory>
@@ -79,6 +80,10 @@ struct Outcome {
   }
   // Whether the generator reached the requested rate.
   bool kept_rate() const noexcept { return sent == wanted && !is_late; }
+  double sent_rate() const noexcept {
+    return seconds > 0 ? static_cast<double>(sent) / seconds : 0;
+  }
+  double worst_lost_core() const noexcept { return std::max(lost_core, router_lost_core); }
 };
 
 struct Traffic {

@@ -97,7 +97,8 @@ function follow.greet()
   pktgen.pcap(sender, "enable")
   pktgen.process("all", "enable")  -- answers ARP for every address
   pktgen.delay(100)
-  return io.open("/proc/self/stat"):read("n"), pktgen.pktStats and 0 or 1, pktgen.info.Pktgen_Version
+  return io.open("/proc/self/stat"):read("n"), pktgen.pktStats and 0 or 1,
+    pktgen.info.Pktgen_Version
 end
 
 local function failure(why) return "error " .. why end

@@ -16,8 +16,7 @@ namespace sluice::loadtest {
 namespace {
 
 constexpr std::array kPercentiles = {50.0, 90.0, 99.0, 99.9};
-constexpr double kDisturbed = 0.005;       // share of the time without a core that is worth a word
-constexpr double kRateWithoutLink = 20e6;  // the first of a search, if the line rate is unknown
+constexpr double kDisturbed = 0.005;  // share of the time without a core that is worth a word
 
 struct Words {
   std::string_view json;
@@ -40,112 +39,6 @@ constexpr std::array<Words, 11> kLimitWords = {
 
 const Words& words_of(Limit limit) {
   return kLimitWords[std::to_underlying(limit)];
-}
-
-double share(std::uint64_t part, std::uint64_t whole) {
-  return whole == 0 ? 0 : static_cast<double>(part) / static_cast<double>(whole);
-}
-double sent_rate(const Outcome& trial) {
-  return trial.seconds > 0 ? static_cast<double>(trial.sent) / trial.seconds : 0;
-}
-double lost_cores(const Outcome& trial) {
-  return std::max(trial.lost_core, trial.router_lost_core);
-}
-
-// Returns the messages per second that the link carries; 0: not known.
-double line_rate(const Series& series, const Method& method) {
-  constexpr double kAroundBytes = 24;  // preamble, frame check sequence and gap of Ethernet
-  return method.link_bits_per_s / ((series.mean_bytes + kAroundBytes) * 8);
-}
-
-Verdict disturbed(const Outcome& trial) {
-  return {Limit::kCore,
-          fmt::format("other programs used the core of {} for {:.1f} % of the time",
-                      trial.lost_core >= trial.router_lost_core ? "the generator" : "a worker",
-                      lost_cores(trial) * 100)};
-}
-
-// Whether the generator or a worker was without its core for long enough to explain the loss.
-bool is_lost_in_pauses(const Outcome& trial, std::uint64_t lost) {
-  constexpr double kQueued = 256;  // a pause in which fewer messages arrive fills no queue
-  const double in_pauses = lost_cores(trial) * static_cast<double>(trial.sent);
-  return in_pauses >= std::max(kQueued, static_cast<double>(lost) / 2);
-}
-
-// Says which losses of the generator look like losses on the way out.
-std::string_view way_out_caveat(const Method& method) {
-  if (method.hides_overflows) return ", which includes the kernel's queue for the generator";
-  if (method.is_pktgen && !method.is_virtual)
-    return ", which includes drops that Pktgen's NIC reports only in its extended counters";
-  return {};
-}
-
-// Names the place that lost the most messages. A pause explains only the overflow of a queue.
-Verdict verdict_on_account(const Outcome& trial, const LossAccount& lost, const Method& method) {
-  const std::uint64_t all = trial.sent - trial.received;
-  const std::uint64_t hidden = method.hides_overflows ? lost.way_out : 0;
-  const std::string why =
-      fmt::format("{} of {} messages were lost: {}{}", all, trial.sent, places_text(lost),
-                  lost.way_out != 0 ? way_out_caveat(method) : "");
-  const std::uint64_t in_queues = lost.generator + lost.router - lost.rejected + hidden +
-                                  (lost.way_in_includes_queue ? lost.way_in : 0);
-  if (2 * in_queues >= all && is_lost_in_pauses(trial, all))
-    return {Limit::kCore, fmt::format("{}, and {}", disturbed(trial).why, why)};
-  const Limit way_in = lost.way_in_includes_queue ? Limit::kWayInOrQueue : Limit::kWayIn;
-  const Limit way_out = method.hides_overflows ? Limit::kWayOutOrQueue : Limit::kWayOut;
-  using Place = std::pair<std::uint64_t, Limit>;
-  const std::array<Place, 4> places = {{{lost.router, Limit::kRouter},
-                                        {lost.generator, Limit::kGenerator},
-                                        {lost.way_in, way_in},
-                                        {lost.way_out, way_out}}};
-  return {std::ranges::max(places, {}, &Place::first).second, why};
-}
-
-Verdict verdict_on_loss(const Outcome& trial, const Method& method) {
-  if (trial.lost) return verdict_on_account(trial, *trial.lost, method);
-  const std::uint64_t lost = trial.sent - std::min(trial.sent, trial.received);
-  if (is_lost_in_pauses(trial, lost)) return disturbed(trial);
-  if (trial.missed != 0 && 2 * trial.missed >= lost) {
-    return {Limit::kGenerator,
-            fmt::format("the generator's device had no buffer space for {} frames", trial.missed)};
-  }
-  if (2 * trial.unsent >= lost) {
-    return {Limit::kGenerator,
-            fmt::format("the generator's device failed to transmit {} frames", trial.unsent)};
-  }
-  return {method.crosses_network ? Limit::kRouterOrNetwork : Limit::kRouter,
-          fmt::format("{} of {} messages were lost{}", lost, trial.sent,
-                      method.is_virtual && !method.crosses_network
-                          ? " by the router or its virtual ports"
-                          : "")};
-}
-
-Verdict verdict_on_rate(const Outcome& trial, const Series& series, const Method& method) {
-  const double line = line_rate(series, method);
-  if (line > 0 && sent_rate(trial) >= line * (1 - 2 * Method::kWidth))
-    return {Limit::kLink, fmt::format("the link carries at most {}", rate_text(line))};
-  const double done = share(trial.sent, trial.wanted);
-  const double lost = lost_cores(trial);
-  const bool is_held_up = trial.held_up_share >= Method::kWidth;
-  // A pause can cost twice its time. Far above its rate, the generator fails on a whole core too.
-  const double despite_pauses = is_held_up ? 1 - 2 * lost : (1 - lost) * (1 - lost);
-  if (lost >= Method::kWidth && done >= despite_pauses - Method::kWidth) return disturbed(trial);
-  const std::string reached = rate_text(sent_rate(trial));
-  if (!is_held_up)
-    return {Limit::kGenerator, fmt::format("the generator could send only {}", reached)};
-  if (method.is_virtual && method.crosses_network) {
-    return {Limit::kRouterOrNetwork,
-            fmt::format("the generator's interface accepted only {}", reached)};
-  }
-  if (method.is_virtual) {
-    return {
-        Limit::kRouter,
-        fmt::format("the router, which also does the work of its virtual ports, accepted only {}",
-                    reached)};
-  }
-  return {Limit::kLink,
-          fmt::format("the generator's NIC accepted only {}; check its slot and pause frames",
-                      reached)};
 }
 
 // Calls visit(kind, class, result) for each kind and class with messages.
@@ -209,8 +102,8 @@ std::string disturbances(const Report& report) {
     for (const auto* trials : {&series.trials, &series.latencies}) {
       for (const Outcome& trial : *trials) {
         ++all;
-        count += lost_cores(trial) > kDisturbed ? 1 : 0;
-        worst = std::max(worst, lost_cores(trial));
+        count += trial.worst_lost_core() > kDisturbed ? 1 : 0;
+        worst = std::max(worst, trial.worst_lost_core());
       }
     }
   }
@@ -374,33 +267,6 @@ void write_facts(JsonWriter& json, std::string_view name, const Facts& facts) {
 
 }  // namespace
 
-double first_rate(const Series& series, const Method& method) {
-  if (method.most != 0) return method.most;
-  return method.link_bits_per_s != 0 ? line_rate(series, method) : kRateWithoutLink;
-}
-
-Verdict verdict_of(const Outcome& trial, double tolerated, const Series& series,
-                   const Method& method) {
-  if (trial.sent != 0 && trial.loss() > tolerated) return verdict_on_loss(trial, method);
-  return trial.kept_rate() ? Verdict{} : verdict_on_rate(trial, series, method);
-}
-
-Verdict verdict_of(const Rate& rate, const Series& series, const Method& method) {
-  // Of trials at the same rate, the last one is the longest.
-  for (const Outcome& trial : series.trials | std::views::reverse) {
-    if (trial.rate != rate.above) continue;
-    Verdict verdict = verdict_of(trial, rate.tolerated, series, method);
-    if (verdict.limit == Limit::kNone) continue;
-    verdict.why = fmt::format("at {}, {}", rate_text(trial.rate), verdict.why);
-    return verdict;
-  }
-  const double first = first_rate(series, method);
-  if (method.most == 0 && method.link_bits_per_s != 0)
-    return {Limit::kLink, fmt::format("the router carried the line rate of {}", rate_text(first))};
-  return {Limit::kCeiling,
-          fmt::format("no rate above {} was tried; raise --most", rate_text(first))};
-}
-
 std::string_view name_of(Limit limit) {
   return words_of(limit).json;
 }
@@ -475,7 +341,7 @@ Table trial_table(const Series& series, const Method& method) {
     table.rows.push_back({std::to_string(table.rows.size() + 1), rate_text(trial.rate),
                           fmt::format("{:g}", trial.asked_seconds), std::to_string(trial.tries),
                           std::to_string(trial.sent), fmt::format("{:.4f} %", trial.loss() * 100),
-                          fmt::format("{:.1f} %", lost_cores(trial) * 100),
+                          fmt::format("{:.1f} %", trial.worst_lost_core() * 100),
                           verdict.limit == Limit::kNone ? "passed" : verdict.why});
   }
   return table;
@@ -497,7 +363,7 @@ Table latency_table(const Series& series) {
   };
   for (const Outcome& trial : series.latencies) {
     for_each_result(trial, [&](std::size_t kind, std::size_t i, const ClassResult& result) {
-      add(trial.kept_rate() ? rate_text(trial.rate) : "only " + rate_text(sent_rate(trial)),
+      add(trial.kept_rate() ? rate_text(trial.rate) : "only " + rate_text(trial.sent_rate()),
           fmt::format("class {} {}", i, kind_text(kind)), result.latency_ns);
       auto& row = table.rows.back();
       row.end()[-2] = std::to_string(result.sent - std::min(result.sent, result.order.received()));
