@@ -115,7 +115,8 @@ class SpansTest(Case):
         async def find():
             raise errors.pop()
         app._add_handlers(agent)
-        await peer.confirm_until(["mcp/shop"])
+        while set((await peer.confirm())["capabilities"]) != {"mcp/shop", "shop/find"}:
+            pass
         request = b'{"id":1,"method":"tools/call","params":{"name":"find"}}'
         await peer.ask(2, request, capability="mcp/shop")
         await self.has_failed("process shop/find", "refused", "UNSET", code=404)
