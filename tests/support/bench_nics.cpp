@@ -97,6 +97,7 @@ int rte_eal_init(int count, char** given) {
       words.emplace_back(word);
     }
   }
+  arguments.reserve(words.size());
   for (std::string& word : words)
     arguments.push_back(word.data());
   const int size = static_cast<int>(arguments.size());

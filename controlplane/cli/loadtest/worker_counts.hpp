@@ -1,4 +1,5 @@
-// Reads how many test messages each worker has processed. One thread.
+// Reads how many test messages each worker has processed, so that the load test can report how
+// evenly they share the traffic. One thread.
 #pragma once
 
 #include "controlplane/cli/shell/context.hpp"

@@ -129,7 +129,8 @@ END
 start lossy /usr/bin/python3 crm.py direct 500
 check "a replica registers despite packet loss" wait_for logged lossy serving
 becomes "its standby router gets the whole list" 500 \
-  get_of r2 '[.agents[] | select(.name == "e2e/test/direct/1") | .capabilities[] | select(startswith("crm/"))] | length' agent list
+  get_of r2 '[.agents[] | select(.name == "e2e/test/direct/1") | .capabilities[] |
+    select(startswith("crm/"))] | length' agent list
 nft delete table inet loss
 
 stop r1-cp KILL
