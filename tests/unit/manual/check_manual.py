@@ -100,6 +100,10 @@ def read_commands(program: str) -> tuple[dict[str, Options], Options]:
             current = commands.setdefault(name, Options())
         elif line.startswith(".B --") and section in ("COMMANDS", "OPTIONS OF ALL COMMANDS"):
             current.add(line[3:])
+    # 'sluice run' passes its options to the Python runner.
+    runner = read(ROOT / "include/sdk/python/sluice/_run.py")
+    for option, flag in re.findall(r'add_argument\("(--[a-z-]+)"(, action="store_true")?', runner):
+        commands["run"].values[option] = not flag
     return commands, everywhere
 
 
