@@ -174,6 +174,9 @@ void ControlPlane::Impl::connect_parts() {
   registry.sweep.on_start([this] { sweep_soon(); });
   inband->set_addresses(groups.get());
   inband->set_availability([this](std::uint32_t slot) { return forwarding->is_available(slot); });
+  inband->on_registered([this](const link::SlotHeader& request, bool is_new) {
+    host->agent_registered(request.remote, {request.port, request.mac}, is_new);
+  });
   inband->set_reply_path(
       {.when_durable =
            [this](auto callback) { persistence->journal().when_durable(std::move(callback)); },

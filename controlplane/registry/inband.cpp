@@ -320,6 +320,9 @@ InBand::Outcome InBand::do_register(const Request& request) {
   } else {
     ++counters_.accepted;
   }
+  const bool has_restarted = body.incarnation() != 0 && !granted->same_program;
+  const bool is_new = granted->fresh || granted->moved || granted->role || has_restarted;
+  outcome.accepted = is_new ? Accepted::kNewAgent : Accepted::kRenewal;
   describe(request, body.name(), standby, *granted, outcome);
   return outcome;
 }
@@ -573,6 +576,8 @@ void InBand::receive(const link::SlotHeader& header, std::span<const std::uint8_
 
 void InBand::answer(const link::SlotHeader& header, Outcome outcome) {
   log(outcome);
+  if (outcome.accepted != Accepted::kNoAgent && registered_)
+    registered_(header, outcome.accepted == Accepted::kNewAgent);
   if (outcome.reply.empty()) return;
   if (!outcome.pending) return replies_.send(header, std::move(outcome.reply));
   replies_.send_when_durable(header, std::move(outcome.reply), *outcome.pending);

@@ -80,6 +80,10 @@ class InBand {
   // Null: agents get no tickets for reports of their calls.
   void set_reports(CallReports* reports) { reports_ = reports; }
   void set_reply_path(ReplyPath path) { replies_.set_path(std::move(path)); }
+  // Sets the callback for accepted registrations, which is called before the reply is sent.
+  // `is_new` is false if the same program only renews its lease.
+  using OnRegistered = std::function<void(const link::SlotHeader& request, bool is_new)>;
+  void on_registered(OnRegistered callback) { registered_ = std::move(callback); }
 
   // Handles a request that was received by the dataplane: logs it, and answers it as soon as the
   // reply may be sent.
@@ -89,6 +93,7 @@ class InBand {
   struct Search;
   struct NameSearch;
   struct SelectorRequest;
+  enum class Accepted : std::uint8_t { kNoAgent, kRenewal, kNewAgent };
   struct Outcome {
     std::vector<std::uint8_t> reply;  // envelope and payload; empty: no reply
     std::string log;                  // key=value text, or empty if nothing needs to be logged
@@ -98,6 +103,7 @@ class InBand {
     std::shared_ptr<Search> search = nullptr;      // other routers must be asked: see complete()
     std::shared_ptr<SelectorRequest> selectors = nullptr;  // receive() completes the reply
     std::shared_ptr<NameSearch> names = nullptr;           // like `search`
+    Accepted accepted = Accepted::kNoAgent;
   };
   // Handles a request and returns the outcome. `message` begins with the envelope; `from` is the
   // sender, `to` the router's address that the message was sent to, `answer` the reply of another
@@ -164,6 +170,7 @@ class InBand {
   CredentialCheck credentials_;
   Vouchers vouchers_{tenants_};
   std::function<bool(std::uint32_t)> is_available_;
+  OnRegistered registered_;
   OtherRouters* others_ = nullptr;
   AgentFinder* finder_ = nullptr;
   AddressLeases* addresses_ = nullptr;

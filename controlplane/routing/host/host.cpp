@@ -17,9 +17,9 @@ constexpr std::uint64_t kUpkeepPeriodNs = kNsPerSecond;
 // Minimum time between two lookups of all destinations, so that a routing daemon that loads a table
 // causes little work.
 constexpr std::uint64_t kLookupPeriodNs = 200 * kNsPerMs;
-// How long neighbours are trusted after their port has got a link: the kernel asks a neighbour
-// three times, once a second, before it reports a failure.
-constexpr std::uint64_t kTrustAfterLinkNs = 3 * kNsPerSecond;
+// How long neighbours are trusted after their port has got a link or a new agent has registered:
+// the kernel asks a neighbour three times, once a second, before it reports a failure.
+constexpr std::uint64_t kTrustNs = 3 * kNsPerSecond;
 
 bool has(const std::set<InterfaceAddress>& addresses, const IpAddress& address) {
   return std::ranges::find(addresses, address, &InterfaceAddress::address) != addresses.end();
@@ -175,7 +175,11 @@ void Host::route_found(const IpAddress& destination, const RouteFact& route) {
     watch.source = source_for(interfaces_.at(port), *source, watch.chosen);
   }
   set_uses(destination, watch, std::move(uses));
-  evaluate(destination, watch);
+  if (const auto sender = std::exchange(watch.newcomer, std::nullopt))
+    agent_registered(destination, *sender, true);
+  // The listener may have called unwatch.
+  if (const auto still = watches_.find(destination); still != watches_.end())
+    evaluate(destination, still->second);
 }
 
 // Returns the next hops that are on ports, each once.
@@ -374,7 +378,7 @@ void Host::try_again(std::uint16_t port) {
   std::vector<NeighborKey> usable;
   for (auto& [key, neighbor] : neighbors_) {
     if (key.port != port) continue;
-    if (neighbor.has_mac) neighbor.trusted_until_ns = now_ns_ + kTrustAfterLinkNs;
+    if (neighbor.has_mac) neighbor.trusted_until_ns = now_ns_ + kTrustNs;
     if (!neighbor.failed) continue;
     neighbor.state = NeighborState::kNone;
     neighbor.attempts = 0;
@@ -385,6 +389,45 @@ void Host::try_again(std::uint16_t port) {
   }
   for (const auto& key : usable)
     evaluate_users(key);
+}
+
+void Host::agent_registered(const IpAddress& destination, const Sender& sender, bool is_new) {
+  const auto at = watches_.find(destination);
+  if (at == watches_.end()) return;
+  if (is_new && at->second.looking) at->second.newcomer = sender;
+  const auto key = find_sender(destination, at->second, sender);
+  if (!key) return;
+  Neighbor& neighbor = neighbors_.find(*key)->second;
+  if (neighbor.failed && neighbor.state != NeighborState::kIncomplete) {
+    neighbor.state = NeighborState::kIncomplete;  // one request serves all agents of the host
+    ask(*key, neighbor, kNsPerSecond);
+  }
+  if (is_new) trust(*key, sender.mac);
+}
+
+// Returns the next hop of the destination from which a frame came: the host itself or a gateway.
+std::optional<Host::NeighborKey> Host::find_sender(const IpAddress& destination, const Watch& watch,
+                                                   const Sender& sender) const {
+  for (const Use& use : watch.uses) {
+    const NeighborKey& key = use.neighbor;
+    if (key.port != sender.port) continue;
+    if (key.address == destination || neighbors_.find(key)->second.mac == sender.mac) return key;
+  }
+  return std::nullopt;
+}
+
+// Discards a neighbour's failure, including one that the kernel is about to report: an ARP request
+// from the neighbour does not end a round of probes. Link addresses are learned only from the
+// kernel, so messages wait if `mac` is not the known one.
+void Host::trust(const NeighborKey& key, const MacAddress& mac) {
+  Neighbor& neighbor = neighbors_.find(key)->second;
+  neighbor.trusted_until_ns = now_ns_ + kTrustNs;
+  if (!std::exchange(neighbor.failed, false)) return;
+  neighbor.ask_after_ns = 0;
+  neighbor.has_mac = neighbor.has_mac && neighbor.mac == mac;
+  if (neighbor.has_mac) log_neighbor(key, neighbor, true, mac);
+  evaluate_users(key);
+  look_up_behind(key);
 }
 
 void Host::for_each_neighbor(const std::function<void(const NeighborView&)>& visit) const {
@@ -414,9 +457,10 @@ void Host::ask(const NeighborKey& key, Neighbor& neighbor, std::uint64_t again_a
 
 void Host::keep_fresh(const NeighborKey& key, Neighbor& neighbor) {
   if (neighbor.users.empty() || neighbor.configured || now_ns_ < neighbor.ask_after_ns) return;
-  const bool asleep =
-      neighbor.state == NeighborState::kNone || neighbor.state == NeighborState::kStale;
-  if (neighbor.failed || !neighbor.has_mac || asleep) ask(key, neighbor, 2 * kNsPerSecond);
+  const bool unconfirmed =
+      neighbor.state == NeighborState::kNone || neighbor.state == NeighborState::kStale ||
+      neighbor.state == NeighborState::kIncomplete || neighbor.state == NeighborState::kFailed;
+  if (neighbor.failed || !neighbor.has_mac || unconfirmed) ask(key, neighbor, 2 * kNsPerSecond);
 }
 
 // ---- dumps and time ----------------------------------------------------------------------------

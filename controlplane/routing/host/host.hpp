@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -86,6 +87,16 @@ class Host final : public NextHops, public KernelListener {
   // address of the router.
   void address_claimed(const AddressClaim& claim);
 
+  // The port and the source MAC address of the frame that carried an accepted registration.
+  struct Sender {
+    std::uint16_t port = kNoPort;
+    MacAddress mac{};
+  };
+  // Call this when an agent at a watched destination has registered. A new agent overrules the
+  // probes that its neighbour has missed so far. A renewal only has a failed neighbour probed at
+  // once, because a host that can send but not receive renews forever.
+  void agent_registered(const IpAddress& destination, const Sender& sender, bool is_new);
+
   // These functions implement the interface NextHops, which describes them.
   void watch(const IpAddress& destination) override;
   void unwatch(const IpAddress& destination) override;
@@ -134,7 +145,8 @@ class Host final : public NextHops, public KernelListener {
     bool seen = false;           // found in the current dump
     std::uint32_t attempts = 0;  // since the neighbour failed
     std::uint64_t ask_after_ns = 0;
-    // Failures before this time are ignored, because they concern the time without a link.
+    // Failures before this time are ignored, because their probes may have been sent before the
+    // port had a link or before the host was there.
     std::uint64_t trusted_until_ns = 0;
     std::vector<IpAddress> users;
 
@@ -152,9 +164,10 @@ class Host final : public NextHops, public KernelListener {
     NextHop told;           // last state reported to the listener
     std::vector<Use> uses;  // empty: there is no path
     IpAddress source;
-    IpAddress chosen;      // source address to keep as long as the port has it
-    bool looking = false;  // a route lookup is in progress
-    bool again = false;    // something changed since the lookup began
+    IpAddress chosen;                // source address to keep as long as the port has it
+    bool looking = false;            // a route lookup is in progress
+    bool again = false;              // something changed since the lookup began
+    std::optional<Sender> newcomer;  // a new agent has registered since the lookup began
   };
 
   static IpAddress source_for(const HostInterfaces::Port& port, const IpAddress& preferred,
@@ -163,6 +176,9 @@ class Host final : public NextHops, public KernelListener {
   void configure_neighbors();
   void forget_states(std::uint16_t port);
   void try_again(std::uint16_t port);
+  std::optional<NeighborKey> find_sender(const IpAddress& destination, const Watch& watch,
+                                         const Sender& sender) const;
+  void trust(const NeighborKey& key, const MacAddress& mac);
   void look_up(const IpAddress& destination, Watch& watch);
   std::vector<Use> uses_of(const IpAddress& destination, std::span<const RouteWay> ways) const;
   void set_uses(const IpAddress& destination, Watch& watch, std::vector<Use> uses);

@@ -40,6 +40,16 @@ TEST_F(InBandChangesTest, TheReplySaysWhichAddressesTheRouterSaw) {
   EXPECT_EQ(load<IpAddress>(seen.seen_to().data()), *parse_ip("10.0.0.1"));
 }
 
+TEST_F(InBandChangesTest, DistinguishesNewAgentsFromRenewals) {
+  using enum InBand::Accepted;
+  EXPECT_EQ(start("a/b/c/1", {.sign = false}).accepted, kNoAgent);
+  EXPECT_EQ(start("a/b/c/1", {}).accepted, kNewAgent);
+  EXPECT_EQ(start("a/b/c/1", {}).accepted, kRenewal) << "without an incarnation";
+  EXPECT_EQ(start("a/b/c/1", {}, 7).accepted, kNewAgent) << "a restart at the same endpoint";
+  EXPECT_EQ(start("a/b/c/1", {}, 7).accepted, kRenewal);
+  EXPECT_EQ(start("a/b/c/1", {.from = "10.0.0.3:1"}, 7).accepted, kNewAgent) << "a move";
+}
+
 TEST_F(InBandChangesTest, OnlyTwoProgramsMakeAnAgentRestless) {
   const auto warnings = [&](std::uint64_t other_incarnation) {
     int count = 0;
