@@ -17,10 +17,13 @@ cable 1
 cable 2
 group br0 lag s1 s2
 attach 2 tag=7
+# One ring must hold all flows for the 3 s of the LACP timeout. Linux diverts frames to the other queue, out of order,
+# as soon as a ring is three quarters full.
+rings=qpairs=2,framecnt=4096
 write_router r <<YAML
 ports:
   - name: up
-    members: ["net_af_packet1,iface=m1,qpairs=2", "net_af_packet2,iface=m2,qpairs=2"]
+    members: ["net_af_packet1,iface=m1,$rings", "net_af_packet2,iface=m2,$rings"]
     rx-queues: 2
     vlan: 7
     addresses: [10.77.2.1/24, "fd77:2::1/64"]
@@ -74,10 +77,24 @@ end_flows() {
   done
 }
 
+# Also prints the counters of each place that can lose messages.
+flows_are_intact() {
+  local i
+  for i in "${flows[@]}"; do
+    echo "flow $i: sent $(report "alice$i" .sent), $(report "bob$i" '{received, lost, duplicates, reordered} | tojson')"
+  done
+  echo "switch's socket drops: $(in_host sw ss -0mH | grep -oP '\*:\K\w+|,d\K\d+' | xargs)"
+  echo "port's losses: $(get '.ports[0].losses | tojson' port show up)"
+  echo "router's drops: $(all_drops)"
+  echo "member failures: $(members up failures)"
+  in_host h2 nstat -asz UdpRcvbufErrors UdpSndbufErrors
+  grep -E '\|(bond|lacp|timeval)\|' "$work/vswitchd.log" | tail -n 6
+  prints 0 jq -s 'map(.lost + .duplicates + .reordered) | add' "$work"/bob?.json
+}
+
 start_flows
 end_flows
-is "no message is lost, repeated or out of order" \
-  "$(jq -s 'map(.lost + .duplicates + .reordered) | add' "$work"/bob?.json)" 0
+check "no message is lost, repeated or out of order" flows_are_intact
 check "both members send their share" \
   wait_for gets true "[.ports[0].bond.members[].sent_frames] | min >= $((2 * count))" port show up
 

@@ -18,14 +18,18 @@ start_switch() {
   ovsdb-tool create
   start_in sw ovsdb ovsdb-server --remote="punix:$work/db.sock"
   wait_for vsctl --no-wait init
-  # The switch stands for hardware. With a lower priority than the dataplane, it would drop frames on a busy machine.
-  start_in sw vswitchd "${with_priority[@]}" ovs-vswitchd --pidfile --disable-system
+  # The switch stands for hardware. On a busy machine, it needs the dataplane's priority and large buffers.
+  start_in sw vswitchd "${with_priority[@]}" env "LD_PRELOAD=$build/tests/support/libdeep_buffers.so" \
+    ovs-vswitchd --pidfile --disable-system
   add_switch br0
 }
 add_switch() { vsctl add-br "$1" -- set bridge "$1" datapath_type=netdev; }
 
-# group SWITCH NAME INTERFACE... [COLUMN=VALUE]...: a group of ports with LACP at the fast rate.
-group() { vsctl add-bond "$@" lacp=active bond_mode=balance-tcp other_config:lacp-time=fast; }
+# group SWITCH NAME INTERFACE... [COLUMN=VALUE]...: a group of ports with LACP at the fast rate. Rebalancing is off,
+# because it moves running flows to another cable, where their frames overtake those that are still queued.
+group() {
+  vsctl add-bond "$@" lacp=active bond_mode=balance-tcp other_config:{lacp-time=fast,bond-rebalance-interval=0}
+}
 # How many ports the switch uses by LACP.
 switch_uses() { [ "$(ovs-appctl bond/show | grep -c '^member .*: enabled')" = "$1" ]; }
 
