@@ -47,12 +47,17 @@ bool DeviceResets::begin(std::uint64_t now_ns) {
   for (std::uint16_t index = 0; index < places; ++index) {
     const OpenPort* port = index < parts_.ports.count() ? parts_.ports.at(index) : nullptr;
     const std::string_view name = port == nullptr ? std::string_view() : port->wanted.name;
-    if (attempts_[index].port != name) attempts_[index] = {.port = std::string(name), .error = {}};
+    if (attempts_[index].port != name) {
+      attempts_[index] = {.port = std::string(name), .error = {}};
+      misfits_[index] = {};
+    }
     if (port == nullptr) continue;
     if (port->was_switched_on()) {
       set_aside(index, now_ns);
     } else if (const char* why = why_dead(index)) {
       if (set_aside(index, now_ns)) report_reset(index, why);
+    } else if (port->bond && misfits_[index].reopens_bond) {
+      close_for_misfits(index, now_ns);
     } else if (port->bond) {
       take_out_dead_members(index);
     }
@@ -106,6 +111,16 @@ void DeviceResets::report_reset(std::uint16_t index, const char* why) {
       "event=device_reset port={} reason=\"{}\" effect=\"the port is down until it is open again\"",
       parts_.ports.at(index)->wanted.name, why);
   link::add(parts_.status.port_health[index].resets, 1);
+}
+
+void DeviceResets::close_for_misfits(std::uint16_t index, std::uint64_t now_ns) {
+  if (!set_aside(index, now_ns)) return;
+  attempts_[index].next_ns = now_ns;
+  attempts_[index].pause_ns = 0;
+  spdlog::warn(
+      "event=bond_reopening port={} reason=\"a new member does not support the bond's current "
+      "configuration\" effect=\"the port is down until it is open again\"",
+      attempts_[index].port);
 }
 
 // One member always stays; if it has just died, too, the next call finds the whole bond dead.
@@ -173,9 +188,38 @@ void DeviceResets::open_port(Attempt& attempt) {
     if (is_ready(wanted, device, attempt)) ready.push_back(device);
   if (ready.empty()) return;
   auto port = plug_port(wanted, ready, parts_.ports.options(), parts_.pools);
+  // Members that cannot work together must not take down a bond that has worked without them.
+  const auto is_misfit = [&](const std::string& device) {
+    return misfits_[attempt.index].devices.contains(device);
+  };
+  if (!port && std::erase_if(ready, is_misfit) != 0 && !ready.empty())
+    port = plug_port(wanted, ready, parts_.ports.options(), parts_.pools);
   attempt.has_tried = !port;
   if (!port) return attempt.note(port.error().message());
   attempt.port = std::move(*port);
+}
+
+// A bond's queues, rings and offloads are chosen for the members with which it opens. The bonding
+// driver also rejects a later member whose maximum frame size is below theirs, whatever the MTU.
+Result<std::unique_ptr<BondMember>> DeviceResets::open_member(std::uint16_t index,
+                                                              const std::string& device) {
+  const OpenPort& port = *parts_.ports.at(index);
+  Misfits& misfits = misfits_[index];
+  auto member = plug_member(port, device, parts_.tables.readers);
+  const auto is_rejected = [&] {
+    return !member && member.error().code() == ErrorCode::kUnsupported;
+  };
+  // Further attempts of the AF_XDP driver would lose buffers.
+  if (!is_rejected() || misfits.devices.contains(device) || is_af_xdp(device) ||
+      !opens_alone(port.wanted, device, parts_.ports.options(), parts_.pools)) {
+    return member;
+  }
+  member = plug_member(port, device, parts_.tables.readers);  // The NIC may have just recovered.
+  if (is_rejected()) {
+    misfits.devices.insert(device);
+    misfits.reopens_bond = true;
+  }
+  return member;
 }
 
 void DeviceResets::open_members(Attempt& attempt) {
@@ -184,8 +228,10 @@ void DeviceResets::open_members(Attempt& attempt) {
   attempt.members.resize(wanted.members.size());
   for (std::size_t position = 0; position < wanted.members.size(); ++position) {
     const std::string& device = wanted.members[position];
-    if (port.bond->members()[position] || !is_ready(wanted, device, attempt)) continue;
-    if (auto member = plug_member(port, device, parts_.tables.readers)) {
+    if (port.bond->members()[position]) continue;
+    if (!is_ready(wanted, device, attempt)) {
+      misfits_[attempt.index].devices.erase(device);  // Another NIC may take its slot.
+    } else if (auto member = open_member(attempt.index, device)) {
       attempt.members[position] = std::move(*member);
     } else {
       attempt.has_tried = true;
@@ -205,6 +251,8 @@ void DeviceResets::put_in_port(Attempt& attempt, std::uint64_t now_ns) {
                            !parts_.ports.at(index)->driver.empty() &&
                            attempt.port->mac != parts_.ports.at(index)->mac;
   unplug(exchange(index, std::move(attempt.port)));
+  // A bond that was reopened for another reason may have been configured for other members.
+  if (!std::exchange(misfits_[index].reopens_bond, false)) misfits_[index].devices.clear();
   // A device that is reset again at once gets a pause, too.
   attempts_[index] = {.port = attempts_[index].port,
                       .next_ns = now_ns + kFirstResetPauseNs,

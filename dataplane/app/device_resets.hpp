@@ -3,8 +3,8 @@
 // stand-in without a link at once, so that it keeps its place and the control plane uses other
 // ways. The device is closed and opened on a thread of its own, because that can take seconds, and
 // again and again until it opens. Between two attempts, the ports can be changed as usual. A bond
-// runs on while a dead member leaves and a missing one joins; only without any member is it opened
-// anew as a whole.
+// runs on while a dead member leaves and a missing one joins. It is reopened as a whole only if it
+// has no member left, or if a working member does not fit the configuration chosen for the others.
 //
 // Manager thread only. Destroy this object before the workers and the ports.
 #pragma once
@@ -15,6 +15,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -69,6 +70,11 @@ class DeviceResets {
     bool doubts_mac = false;                       // so the device is opened once more
     std::map<std::string, unsigned> interfaces{};  // the last index of each AF_XDP interface
   };
+  // Members that open alone, but cannot join their running bond. Each causes one reopening.
+  struct Misfits {
+    std::set<std::string> devices;
+    bool reopens_bond = false;  // until the bond is open again
+  };
   struct LeavingMember {
     const OpenPort* bond;
     std::unique_ptr<BondMember> member;
@@ -86,10 +92,12 @@ class DeviceResets {
   const char* why_dead(std::uint16_t index);
   bool set_aside(std::uint16_t index, std::uint64_t now_ns);
   void report_reset(std::uint16_t index, const char* why);
+  void close_for_misfits(std::uint16_t index, std::uint64_t now_ns);
   void take_out_dead_members(std::uint16_t index);
   const char* why_no_xdp_attempt(std::uint16_t index, const std::string& interface);
   bool is_ready(const config::Port& wanted, const std::string& device, Attempt& attempt);
   void open_port(Attempt& attempt);
+  Result<std::unique_ptr<BondMember>> open_member(std::uint16_t index, const std::string& device);
   void open_members(Attempt& attempt);
   void put_in_port(Attempt& attempt, std::uint64_t now_ns);
   void put_in_members(Attempt& attempt, std::uint64_t now_ns);
@@ -100,6 +108,7 @@ class DeviceResets {
   Parts parts_;
   // During an attempt, these belong to its thread.
   std::array<Attempts, kMaxPorts> attempts_;
+  std::array<Misfits, kMaxPorts> misfits_;
   std::vector<std::unique_ptr<OpenPort>> closing_;
   std::vector<LeavingMember> leaving_;
   std::optional<Attempt> attempt_;

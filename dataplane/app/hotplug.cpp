@@ -92,7 +92,8 @@ Result<std::unique_ptr<OpenPort>> plug_and_start(const config::Port& wanted,
   return port ? start_or_unplug(std::move(*port)) : std::move(port);
 }
 
-// Tries a member that is not plugged, and frees it again.
+}  // namespace
+
 bool opens_alone(const config::Port& bond, const std::string& member, const PortsOptions& options,
                  const Mempools& pools) {
   config::Port alone = bond;
@@ -103,8 +104,6 @@ bool opens_alone(const config::Port& bond, const std::string& member, const Port
   if (opens) unplug(std::move(*port));
   return opens;
 }
-
-}  // namespace
 
 void unplug(std::unique_ptr<OpenPort> port) {
   if (port->bond) {

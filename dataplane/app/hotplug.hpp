@@ -43,7 +43,11 @@ Result<std::unique_ptr<OpenPort>> plug_at_start(const config::Port& wanted, cons
 // Like OpenPort::check_restart(), for a NIC that no port uses. It does not start the NIC.
 Status check_unused_nic(const config::Port& next, const std::string& device,
                         const PortsOptions& options, const Mempools& pools);
+// Tries a member that is not plugged, and frees it again.
+bool opens_alone(const config::Port& bond, const std::string& member, const PortsOptions& options,
+                 const Mempools& pools);
 // Plugs a member, and starts it in the running bond (Bond::admit()). `workers`: to wait for them.
+// kUnsupported: the bonding driver has rejected the member, or plug() has returned this code.
 Result<std::unique_ptr<BondMember>> plug_member(const OpenPort& bond, const std::string& device,
                                                 Readers& workers);
 // Takes a member out of its running bond, closes it and frees its device.

@@ -129,8 +129,10 @@ void Bond::stop() noexcept {
 }
 
 Status Bond::admit(BondMember& member) const {
-  const auto ok = member.join(id(), node_bytes_);
-  return ok ? member.start(mac_) : ok;
+  auto ok = member.join(id(), node_bytes_);
+  if (ok) return member.start(mac_);
+  if (ok.error().code() == ErrorCode::kExhausted) return ok;
+  return fail(ErrorCode::kUnsupported, ok.error().message(), ErrorSource::kDataplane);
 }
 
 std::unique_ptr<BondMember> Bond::exchange(std::size_t position,

@@ -9,6 +9,7 @@ shown() { get ".ports[0] | $2" port show "$1"; }
 commit() { ask config "$@" >"$work/out" && ask config commit; }
 rejects() { refused "$1" commit "${@:2}" && ask config discard; }
 reports() { get '.problems[].message' status | grep -E "$1"; }
+# lint: allow limit: one try of a poll
 pings() { in_host "h$1" ping -q -c 1 -W 1 "10.77.$1.1"; }
 nic_port() { echo "  - {name: p$1, device: '$(nic_address "$1")', addresses: [10.77.$1.1/24]}"; }
 for n in 1 2 5 7 8; do add_nic $n ixgbe && bind_nic $n; done
@@ -19,7 +20,7 @@ bind_nic 6
 write_router r <<YAML
 ports:
 $(for n in 1 2 3; do nic_port $n; done)
-  - {name: both, bond: active-backup, members: ['$(nic_address 4)', '$(nic_address 5)'], addresses: [10.77.5.1/24]}
+  - {name: both, bond: active-backup, members: ['$(nic_address 5)', '$(nic_address 4)'], addresses: [10.77.5.1/24]}
   - {name: p7, device: '$(nic_address 7)', addresses: [10.77.7.1/24], rx-queues: 4}
   - {name: p8, device: '0000:b2:00.0', addresses: [10.77.8.1/24]}
   - {name: vhost, device: 'net_vhost0,iface=/run/in-the-way'}
@@ -87,6 +88,7 @@ becomes "so does the interface" true shown named .link_up
 becomes "the member joins its bond" 2 shown both '.nics | length'
 check "no problem remains" wait_for not reports 'cannot be opened'
 
+# The first member accepts the MTU before the second one rejects it.
 commit set ports.both.mtu 1400 >"$work/out"
 is "if one member needs a restart for a new MTU, all keep the old one" "$(sort -u /run/nics/{4,5}/mtu)" 1500
 
