@@ -219,13 +219,6 @@ send_as() {
   start_send "$@"
   collect "$2"
 }
-# collect NAME [SECONDS]: waits for the end of a process and sets $exit_status.
-collect() {
-  wait_for "${2:-$patience_s}" not alive "$1"
-  exit_status=0
-  wait "${pid_of[$1]}" 2>/dev/null || exit_status=$?
-  unset "pid_of[$1]"
-}
 # report NAME JQ-FILTER: applies the filter to the JSON output of the process.
 report() { query "$2" "$work/$1.json"; }
 

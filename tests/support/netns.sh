@@ -227,6 +227,15 @@ stop() {
   fi
 }
 
+# collect NAME [SECONDS]: waits for the end of a process and sets $exit_status.
+# shellcheck disable=SC2034  # for scenarios
+collect() {
+  wait_for "${2:-$patience_s}" not alive "$1"
+  exit_status=0
+  wait "${pid_of[$1]}" 2>/dev/null || exit_status=$?
+  unset "pid_of[$1]"
+}
+
 # As a crash or the out-of-memory killer would.
 kill9() { stop "$1" KILL; }
 
