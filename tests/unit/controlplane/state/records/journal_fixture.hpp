@@ -72,7 +72,7 @@ class JournalTest : public ::testing::Test {
     const Id id = id_of_name(name);
     return records_.contains(std::string(id.bytes.begin(), id.bytes.end()));
   }
-  void wait(std::string what) {
+  void wait(const std::string& what) {
     journal_.when_durable([this, what](const Status& status) {
       answers_.push_back(what + (status ? " ok" : " refused"));
     });
