@@ -21,7 +21,7 @@ jobs_parts = [agent_dep, config_dep, fmt_dep, job_parts_dep, libpq_dep, sqlite_d
 jobs_dep = declare_dependency(dependencies: jobs_parts, link_with: static_library('sluice_jobs',
   'store/database.cpp', 'store/postgres.cpp',
   'store/postgres_bulk.cpp', 'store/sqlite.cpp', 'store/tables.cpp', 'store/vault.cpp',
-  'broker/attempts.cpp', 'broker/broker.cpp', 'broker/journal.cpp', 'broker/lane.cpp', 'broker/ledger.cpp',
+  'broker/attempts.cpp', 'broker/broker.cpp', 'broker/database_queue.cpp', 'broker/lane.cpp', 'broker/ledger.cpp',
   'broker/request.cpp', 'broker/scheduler.cpp', 'broker/service.cpp', 'broker/sweeper.cpp', 'broker/usage.cpp',
   dependencies: jobs_parts, override_options: grouped))
 

@@ -81,7 +81,7 @@ Result<bool> check_token(const std::string& file) {
     return print_row("form", false, "this is a pass, not a token");
 
   const KeySet keys = fetched ? fetched->set : KeySet();
-  const Trust trust{sign_in, settings->url, pass->claims.service, keys, now_s};
+  const TokenRequirements trust{sign_in, settings->url, pass->claims.service, keys, now_s};
   TokenReader reader(text, trust);
   for (const Check check : kChecks) {
     const std::string_view name = name_of(check);
@@ -90,8 +90,8 @@ Result<bool> check_token(const std::string& file) {
       return print_row(name, false, std::string_view(refusal->detail).substr(name.size() + 2));
     print_row(name, true, reader.finding_of(check));
   }
-  for (const std::string& doubt : doubts_about_grants(sign_in, pass->claims))
-    fmt::print("{:<10} {:<5} {}\n", "grants", "doubt", harmless(doubt));
+  for (const std::string& warning : grant_warnings(sign_in, pass->claims))
+    fmt::print("{:<10} {:<5} {}\n", "grants", "doubt", harmless(warning));
   return print_grants(sign_in, reader) && has_pass;
 }
 

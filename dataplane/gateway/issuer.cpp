@@ -10,7 +10,7 @@ namespace sluice::gateway {
 constexpr std::size_t kMaxKeySetBytes = 1 << 20;
 
 Result<FetchedKeys> download_keys(const KeyRequest& request,
-                                  const std::function<bool()>& is_needless) {
+                                  const std::function<bool()>& is_cancelled) {
   return fetch_keys(request, [&](const std::string& url) -> Result<std::string> {
     if (!url.contains("://")) return config::read_file(url, kMaxKeySetBytes);
     const std::uint64_t until_ns = monotonic_ns() + 10 * kNsPerSecond;
@@ -18,7 +18,7 @@ Result<FetchedKeys> download_keys(const KeyRequest& request,
                             .ca_file = request.ca_file,
                             .until_ns = until_ns,
                             .most_kib = kMaxKeySetBytes >> 10},
-                           is_needless);
+                           is_cancelled);
   });
 }
 
@@ -46,7 +46,8 @@ Result<UsersPass> read_users_pass(const config::GatewaySignIn& settings) {
 
 void KeyFetcher::begin(const KeyRequest& request) {
   number_ = request.number;
-  thread_.begin([request](const auto& is_needless) { return download_keys(request, is_needless); });
+  thread_.begin(
+      [request](const auto& is_cancelled) { return download_keys(request, is_cancelled); });
 }
 
 void KeyFetcher::hand_over(SignIn& sign_in) {

@@ -10,9 +10,9 @@
 
 namespace sluice::gateway {
 
-// Waits for the issuer, but gives up within a second once `is_needless` says so. Any thread.
+// Waits for the issuer, but gives up within a second once `is_cancelled` says so. Any thread.
 Result<FetchedKeys> download_keys(const KeyRequest& request,
-                                  const std::function<bool()>& is_needless);
+                                  const std::function<bool()>& is_cancelled);
 
 // Empty without sign-in. Also fails if another file of sign-in cannot be read. Any thread.
 Result<UsersPass> read_users_pass(const config::GatewaySignIn& settings);

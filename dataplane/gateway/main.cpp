@@ -107,8 +107,8 @@ Result<CertificateVerdict> read_files(const std::string& file) {
   if (pass->text.empty()) return verdict;
   if (std::string warning = agent::pass_warning(pass->claims, now_s); !warning.empty())
     verdict.warnings.push_back(std::move(warning));
-  for (std::string& doubt : doubts_about_grants(settings->sign_in, pass->claims))
-    verdict.warnings.push_back(std::move(doubt));
+  for (std::string& warning : grant_warnings(settings->sign_in, pass->claims))
+    verdict.warnings.push_back(std::move(warning));
   return verdict;
 }
 

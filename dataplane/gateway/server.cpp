@@ -49,7 +49,7 @@ struct Client {
   std::unique_ptr<Connection> connection;
 };
 
-class Loop final : public Server, private RouterLink {
+class Loop final : public Server, private RouterConnection {
  public:
   Loop(config::Gateway settings, std::string file, const ProcessLog& log)
       : settings_(std::move(settings)), file_(std::move(file)) {
@@ -66,7 +66,7 @@ class Loop final : public Server, private RouterLink {
   void run() override;
 
  private:
-  // RouterLink
+  // RouterConnection
   bool is_lost() const override {
     return !state_.is_attached && clock_.now_ns() >= detached_ns_ + kRestartNs;
   }

@@ -20,7 +20,7 @@ namespace sluice::gateway {
 template <class Outcome>
 class SideThread {
  public:
-  using Job = std::function<Outcome(const std::function<bool()>& is_needless)>;
+  using Task = std::function<Outcome(const std::function<bool()>& is_cancelled)>;
 
   explicit SideThread(const char* name) : errands_(name) {}
   ~SideThread() { give_up(); }
@@ -28,13 +28,13 @@ class SideThread {
   SideThread& operator=(const SideThread&) = delete;
 
   // Gives up the job before.
-  void begin(Job job) {
-    errands_.post("job", [this, number = give_up(), job = std::move(job)] {
-      const auto is_needless = [&] { return wanted_ != number; };
-      if (is_needless()) return;
-      Outcome outcome = job(is_needless);
+  void begin(Task task) {
+    errands_.post("job", [this, number = give_up(), task = std::move(task)] {
+      const auto is_cancelled = [&] { return wanted_ != number; };
+      if (is_cancelled()) return;
+      Outcome outcome = task(is_cancelled);
       const std::scoped_lock lock(mutex_);
-      if (is_needless()) return;
+      if (is_cancelled()) return;
       outcome_ = std::move(outcome);
       ::eventfd_write(ready_.get(), 1);
     });

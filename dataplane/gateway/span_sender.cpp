@@ -52,7 +52,7 @@ Result<SpanReceiver> read_span_receiver(const config::GatewayTraces& settings) {
 SpanSender::SpanSender(Spans& spans) : spans_(spans) {
   spans_.post = [this](std::vector<Span> batch) {
     thread_.begin([&client = client_, receiver = receiver_, origin = origin_,
-                   batch = std::move(batch)](const auto& is_needless) mutable -> Outcome {
+                   batch = std::move(batch)](const auto& is_cancelled) mutable -> Outcome {
       const std::string body = export_request(origin, batch);
       WebFailure failure;
       const auto answer = client.ask({.url = receiver.url,
@@ -61,7 +61,7 @@ SpanSender::SpanSender(Spans& spans) : spans_(spans) {
                                       .body = body,
                                       .until_ns = monotonic_ns() + 10 * kNsPerSecond,
                                       .most_kib = 64},
-                                     is_needless, &failure);
+                                     is_cancelled, &failure);
       const std::string message =
           collector_message(answer.value_or(failure.body), receiver.headers);
       if (answer) return {spans_rejected_in(*answer), message};

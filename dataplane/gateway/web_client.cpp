@@ -13,7 +13,7 @@ namespace sluice::gateway {
 namespace {
 
 struct Transfer {
-  const std::function<bool()>& is_needless;
+  const std::function<bool()>& is_cancelled;
   std::size_t most_bytes = 0;
   std::string body = {};
   bool is_too_large = false;
@@ -28,13 +28,13 @@ std::size_t take_bytes(char* bytes, std::size_t /*one*/, std::size_t count, void
 }
 
 int gives_up(void* context, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
-  return static_cast<Transfer*>(context)->is_needless() ? 1 : 0;
+  return static_cast<Transfer*>(context)->is_cancelled() ? 1 : 0;
 }
 
 }  // namespace
 
 Result<std::string> WebClient::ask(const WebRequest& request,
-                                   const std::function<bool()>& is_needless, WebFailure* failure) {
+                                   const std::function<bool()>& is_cancelled, WebFailure* failure) {
   const auto wrong = [&](std::string_view why, ErrorCode code = ErrorCode::kUnavailable) {
     return fail(code, fmt::format("{}: {}", request.url, why));
   };
@@ -49,7 +49,7 @@ Result<std::string> WebClient::ask(const WebRequest& request,
     ::curl_easy_setopt(curl_.get(), option, value);
   };
   std::array<char, CURL_ERROR_SIZE> error{};
-  Transfer transfer{.is_needless = is_needless, .most_bytes = request.most_kib << 10};
+  Transfer transfer{.is_cancelled = is_cancelled, .most_bytes = request.most_kib << 10};
   const std::uint64_t left_ns = request.until_ns - std::min(request.until_ns, monotonic_ns());
   set(CURLOPT_URL, request.url.c_str());
   set(CURLOPT_PROTOCOLS_STR, "http,https");

@@ -36,9 +36,9 @@ struct WebFailure {
 class WebClient {
  public:
   // Returns the body of an answer with the status 200, or 2xx for a POST; another is kNotFound.
-  // Gives up within a second once `is_needless` says so. An error has the URL, but no header and
+  // Gives up within a second once `is_cancelled` says so. An error has the URL, but no header and
   // nothing of the answer, which might repeat one.
-  Result<std::string> ask(const WebRequest& request, const std::function<bool()>& is_needless,
+  Result<std::string> ask(const WebRequest& request, const std::function<bool()>& is_cancelled,
                           WebFailure* failure = nullptr);
 
  private:

@@ -12,8 +12,8 @@ namespace {
 
 void try_request(const std::string& text) {
   FUZZ_REQUIRE(percent_decoded(percent_encoded(text)) == text);
-  const Request request{.query = text + "&\x01=" + percent_encoded(text),
-                        .headers = {{"accept", text + ",a/b"}}};
+  const HttpRequest request{.query = text + "&\x01=" + percent_encoded(text),
+                            .headers = {{"accept", text + ",a/b"}}};
   FUZZ_REQUIRE(text.contains('\x01') || request.parameter("\x01") == text);
   FUZZ_REQUIRE(request.accepts("a/b"));
   const auto agent = address_of("/agent/" + text);
@@ -55,7 +55,7 @@ void try_frames(std::string_view input) {
     }
   }
   world.pass(21'000);
-  const Counters& counters = world.pool.counters();
+  const GatewayCounters& counters = world.pool.counters();
   FUZZ_REQUIRE(world.pool.agents() == 0 && world.pool.passes() == 0);
   FUZZ_REQUIRE(counters.memory == 0 && counters.open_calls == 0);
 }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): it does not see the array's destructor

@@ -39,7 +39,7 @@ void reply_to(const Asked& call, std::string_view& input, bool is_mcp, Clock& cl
 
 void run(std::string_view input) {
   std::string_view target = cut(input, '\n');
-  Request request{"POST", std::string(cut(target, '?')), std::string(target), {}, {}};
+  HttpRequest request{"POST", std::string(cut(target, '?')), std::string(target), {}, {}};
   for (std::string_view line; !(line = cut(input, '\n')).empty();) {
     const std::string_view name = cut(line, ':');
     request.headers.emplace_back(name, line);

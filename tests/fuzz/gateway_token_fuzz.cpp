@@ -22,7 +22,7 @@ bool is_accepted_with(const KeySet& keys, std::string_view text) {
       .blocked = {"eve"},
       .grants = {{.claim = "realm.roles", .has = "dev", .call = {"a"}},
                  {.claim = "scope", .has = "fleet", .tools = {"a/b"}}}};
-  const Trust trust{settings, "http://gw", "a/b/c", keys, kNowS};
+  const TokenRequirements trust{settings, "http://gw", "a/b/c", keys, kNowS};
   TokenReader reader(text, trust);
   for (const Check check : kChecks) {
     if (const auto refusal = reader.check(check)) {

@@ -37,7 +37,7 @@ struct ServiceSums {
     Figures total;
   };
   struct Step {
-    Rates sums;
+    CallRates sums;
     Histogram<std::uint64_t> taken;
   };
   // Only a question about one service gets these.
@@ -68,7 +68,7 @@ struct ServiceSums {
   std::vector<Incident> stored;   // by the routers
   Incident before;                // is the most severe of these
   bool incident_changed = false;  // within the last minute
-  Rates rates;
+  CallRates rates;
   Figures recent;
   Figures total;
   RecentOutcomes judged;

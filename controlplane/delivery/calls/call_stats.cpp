@@ -139,7 +139,7 @@ std::string CallStats::answer(const std::string& question, std::uint64_t now_ns)
     table_.review(now_ns);
     rank(asked.ranking(), now_s, reply);
   }
-  if (asked.coverage()) cover(asked.ranking(), *reply.mutable_coverage());
+  if (asked.coverage()) describe_coverage(asked.ranking(), *reply.mutable_coverage());
   const std::size_t most = asked.deep() ? 1 : kMostServicesAsked;
   for (const stats::Key& told : asked.services()) {
     if (static_cast<std::size_t>(reply.services_size()) == most) break;
@@ -296,7 +296,8 @@ void CallStats::name_agents(const stats::Question& question, stats::Reply& to) c
 }
 
 // In a large fleet, the services that do not report are those of its first agents.
-void CallStats::cover(const stats::Question::Ranking& wanted, stats::Coverage& to) const {
+void CallStats::describe_coverage(const stats::Question::Ranking& wanted,
+                                  stats::Coverage& to) const {
   to.set_reports_refused(parts_.reports.counters().malformed);
   std::uint64_t quiet_agents = 0;
   for (const auto& [tenant, info] : parts_.tenants) {

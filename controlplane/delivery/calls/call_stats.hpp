@@ -80,7 +80,7 @@ class CallStats final : private controlplane::RegistryObserver {
                         stats::Reply& to) const;
   void add_agent(std::uint32_t slot, stats::Reply& to) const;
   void name_agents(const stats::Question& question, stats::Reply& to) const;
-  void cover(const stats::Question_Ranking& wanted, stats::Coverage& to) const;
+  void describe_coverage(const stats::Question_Ranking& wanted, stats::Coverage& to) const;
 
   Parts parts_;
   const controlplane::RouterMembers* routers_ = nullptr;

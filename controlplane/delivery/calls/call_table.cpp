@@ -42,8 +42,8 @@ CallTable::CallTable(Parts parts, controlplane::Time start)
 void CallTable::calls_reported(const controlplane::Reporter& reporter,
                                std::span<const CallRow> rows, controlplane::Time now) {
   const std::uint16_t tenant = reporter.tenant;
-  const Arrival at{reporter.id, reporter.service.empty() ? kUnnamed : reporter.service,
-                   seconds(now.monotonic_ns), parts_.interval_s(tenant)};
+  const ReportArrival at{reporter.id, reporter.service.empty() ? kUnnamed : reporter.service,
+                         seconds(now.monotonic_ns), parts_.interval_s(tenant)};
   OfTenant& own = tenants_[tenant];
   for (const CallRow& row : rows) {
     if (row.kind != CallKind::kHandled || row.target == CallTarget::kCapability) {
@@ -58,7 +58,8 @@ void CallTable::calls_reported(const controlplane::Reporter& reporter,
   }
 }
 
-void CallTable::add(std::uint16_t tenant, OfTenant& own, const CallRow& row, const Arrival& at) {
+void CallTable::add(std::uint16_t tenant, OfTenant& own, const CallRow& row,
+                    const ReportArrival& at) {
   ServiceCalls& calls = row_for(tenant, own, row, at.now_s);
   const bool may_be_absent = row.kind == CallKind::kPost || absences_in(row) != 0 ||
                              row.failed_as(CallFailure::kCancelled) != 0;

@@ -83,7 +83,7 @@ class CallTable final : public controlplane::CallObserver {
     bool lacks_labels = false;    // since the last review
   };
 
-  void add(std::uint16_t tenant, OfTenant& own, const CallRow& row, const Arrival& at);
+  void add(std::uint16_t tenant, OfTenant& own, const CallRow& row, const ReportArrival& at);
   void give_labels(std::uint16_t tenant, OfTenant& own, ServiceCalls& calls, const CallRow& row);
   void free_labels(std::uint16_t tenant, ServiceCalls& calls);
   ServiceCalls& row_for(std::uint16_t tenant, OfTenant& own, const CallRow& row,

@@ -77,7 +77,7 @@ using Figures = BasicFigures<std::uint64_t>;
 // A value for each of the last steps. It is cleared when its place is used again, so time that
 // passes costs nothing.
 template <class Value, std::uint32_t Steps>
-class Ring {
+class StepRing {
  public:
   Value& at(std::uint32_t step) {
     Slot& slot = slots_[step % Steps];
@@ -106,7 +106,7 @@ class Ring {
 // The calls to a service or a tool.
 struct WindowedCounts {
   Figures total;
-  Ring<BasicFigures<std::uint32_t>, kRecentSteps> steps;
+  StepRing<BasicFigures<std::uint32_t>, kRecentSteps> steps;
 
   void add(const CallRow& row, std::uint32_t now_s) {
     total.add(row);
@@ -154,7 +154,7 @@ class OutcomeWindow {
   std::uint32_t failed_s_ = 0;
   std::uint32_t gap_s_ = 0;  // is about the longest time between the errors of the streak
   std::uint32_t streak_ = 0;
-  Ring<Outcomes<std::uint32_t>, kRecentSteps> steps_;
+  StepRing<Outcomes<std::uint32_t>, kRecentSteps> steps_;
 };
 
 }  // namespace sluice::calls

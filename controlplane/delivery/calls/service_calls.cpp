@@ -44,7 +44,7 @@ std::uint64_t absences_in(const CallRow& row) {
          (row.target == CallTarget::kService ? row.failed_as(CallFailure::kUnreachable) : 0);
 }
 
-void ServiceCalls::add(const CallRow& row, const Arrival& at) {
+void ServiceCalls::add(const CallRow& row, const ReportArrival& at) {
   used_s_ = at.now_s;
   interval_s_ = at.interval_s;
   const auto outcomes = outcomes_of(row);
@@ -89,7 +89,7 @@ void ServiceCalls::add_members(const CallRow& row, const Outcomes<std::uint64_t>
 // A step gets one report of a steady caller, or two, or three. So for rates, the calls of a report
 // count as if they were made evenly until the next one. That is late by an interval, but level. A
 // report that was held up, or that covers a longer time, reaches back accordingly.
-void ServiceCalls::spread(const CallRow& row, std::uint64_t faults, const Arrival& at) {
+void ServiceCalls::spread(const CallRow& row, std::uint64_t faults, const ReportArrival& at) {
   constexpr std::uint32_t kOldestS = (kHistorySteps - 1) * kStepS;
   history_.at(at.now_s / kStepS).taken.add(row.taken);
   const std::uint32_t usual_s = std::clamp(at.interval_s, 1U, kLongestSpreadS);
@@ -103,14 +103,15 @@ void ServiceCalls::spread(const CallRow& row, std::uint64_t faults, const Arriva
   while (from_s < end_s) {
     const std::uint32_t to_s = std::min(end_s, (from_s / kStepS + 1) * kStepS);
     const double part = static_cast<double>(to_s - from_s) / span_s;
-    Rates& sums = history_.at(from_s / kStepS).sums;
+    CallRates& sums = history_.at(from_s / kStepS).sums;
     sums.calls += part * row.calls;
     sums.failed += part * static_cast<double>(faults);
     from_s = to_s;
   }
 }
 
-void ServiceCalls::judge(const CallRow& row, Outcomes<std::uint64_t> outcomes, const Arrival& at) {
+void ServiceCalls::judge(const CallRow& row, Outcomes<std::uint64_t> outcomes,
+                         const ReportArrival& at) {
   std::uint64_t absences = absences_in(row);
   if (row.kind == CallKind::kPost) {
     // Nobody confirms a post. These have failed if there was no member in all of their interval.
@@ -123,7 +124,7 @@ void ServiceCalls::judge(const CallRow& row, Outcomes<std::uint64_t> outcomes, c
     outcomes.cancelled -= in_vain;
     outcomes.failed += in_vain;
     absences += in_vain;
-  } else if (at.now_s <= excused_s_) {
+  } else if (at.now_s <= ignores_absences_until_s_) {
     outcomes.calls -= std::min(outcomes.calls, absences);
     outcomes.failed -= std::exchange(absences, 0);
     outcomes.abandoned = 0;
@@ -134,7 +135,7 @@ void ServiceCalls::judge(const CallRow& row, Outcomes<std::uint64_t> outcomes, c
 }
 
 // An error that keeps coming has one entry, so that it does not push out the rare ones.
-void ServiceCalls::add_error(const CallRow& row, const Arrival& at) {
+void ServiceCalls::add_error(const CallRow& row, const ReportArrival& at) {
   if (!row.last_error) return;
   const bool is_own = row.kind == CallKind::kHandled;
   Failure error{*row.last_error, at.now_s, std::string(is_own ? "" : at.service), row.tool};
@@ -160,19 +161,19 @@ void ServiceCalls::set_has_members(bool has_members, std::uint32_t now_s) {
     if (absent_s_ == 0) absent_s_ = now_s;
   } else if (absent_s_ != 0) {
     absent_s_ = 0;
-    excused_s_ = now_s + interval_s_ + kCallsWaitS;
+    ignores_absences_until_s_ = now_s + interval_s_ + kCallsWaitS;
     judged_ = absences_ = {};
   }
 }
 
 // From the complete steps of the window, or from all reports while the service is new.
-Rates ServiceCalls::rates(std::uint32_t now_s) const {
+CallRates ServiceCalls::rates(std::uint32_t now_s) const {
   const std::uint32_t now = now_s / kStepS;
   const std::uint32_t from_s = std::max(active_s_, (now - kRecentSteps) * kStepS);
   std::uint32_t to_s = now * kStepS;
   if (to_s < from_s + kStepS)
     to_s = std::max(now_s, called_s_ + std::clamp(interval_s_, 1U, kLongestSpreadS));
-  Rates sum;
+  CallRates sum;
   for (std::uint32_t number = from_s / kStepS; number * kStepS < to_s; ++number) {
     const Step* step = history_.find(number);
     if (step == nullptr) continue;

@@ -28,14 +28,14 @@ enum class ServiceKind : std::uint8_t { kCapability, kName, kId, kOther };
 inline constexpr std::size_t kServiceKinds = 4;
 
 // Who has sent a report, when it has come, and how long its sender takes for the next one.
-struct Arrival {
+struct ReportArrival {
   Id agent;
   std::string_view service;
   std::uint32_t now_s = 0;
   std::uint32_t interval_s = 0;
 };
 
-struct Rates {
+struct CallRates {
   double calls = 0;
   double failed = 0;
 };
@@ -63,13 +63,13 @@ class ServiceCalls {
     std::string tool;
   };
   struct Step {
-    Rates sums;  // calls, not yet divided by the time
+    CallRates sums;  // calls, not yet divided by the time
     Histogram<std::uint32_t> taken;
   };
 
   explicit ServiceCalls(ServiceKind kind) : kind_(kind) {}
 
-  void add(const CallRow& row, const Arrival& at);
+  void add(const CallRow& row, const ReportArrival& at);
   // Call this before a report, and every second while watches_members(). When the first member is
   // back, the failures of its absence are no longer held against the service.
   void set_has_members(bool has_members, std::uint32_t now_s);
@@ -81,7 +81,7 @@ class ServiceCalls {
   ServiceKind kind() const { return kind_; }
   std::uint32_t used_s() const { return used_s_; }
   const WindowedCounts& counts() const { return counts_; }
-  Rates rates(std::uint32_t now_s) const;
+  CallRates rates(std::uint32_t now_s) const;
   const Step* step(std::uint32_t number) const { return history_.find(number); }
   RecentOutcomes recent(const OutcomeWindow& window, std::uint32_t now_s) const {
     return window.recent(now_s, (2 * interval_s_) + 10);
@@ -114,10 +114,10 @@ class ServiceCalls {
  private:
   static constexpr std::uint32_t kLongestSpreadS = 30;
 
-  void spread(const CallRow& row, std::uint64_t faults, const Arrival& at);
-  void judge(const CallRow& row, Outcomes<std::uint64_t> outcomes, const Arrival& at);
+  void spread(const CallRow& row, std::uint64_t faults, const ReportArrival& at);
+  void judge(const CallRow& row, Outcomes<std::uint64_t> outcomes, const ReportArrival& at);
   void add_members(const CallRow& row, const Outcomes<std::uint64_t>& all, std::uint32_t now_s);
-  void add_error(const CallRow& row, const Arrival& at);
+  void add_error(const CallRow& row, const ReportArrival& at);
   bool has_suspect_member(std::uint32_t now_s) const;
 
   ServiceKind kind_;
@@ -125,8 +125,9 @@ class ServiceCalls {
   std::uint32_t called_s_ = 0;
   std::uint32_t active_s_ = 0;  // of the first report after a pause of a whole window
   std::uint32_t interval_s_ = 0;
-  std::uint32_t absent_s_ = 0;   // since when it has no member; 0: it has, or nobody has looked
-  std::uint32_t excused_s_ = 0;  // until then, reports can tell of an absence that is over
+  std::uint32_t absent_s_ = 0;  // since when it has no member; 0: it has, or nobody has looked
+  std::uint32_t ignores_absences_until_s_ =
+      0;  // until then, reports can tell of an absence that is over
   WindowedCounts counts_;
   OutcomeWindow judged_;
   OutcomeWindow absences_;
@@ -134,7 +135,7 @@ class ServiceCalls {
   std::vector<Caller> callers_;
   std::vector<Member> members_;
   std::vector<Failure> errors_;
-  Ring<Step, kHistorySteps + kLongestSpreadS / kStepS + 1> history_;
+  StepRing<Step, kHistorySteps + kLongestSpreadS / kStepS + 1> history_;
 };
 
 // The failures of a row that have reached nobody.

@@ -162,7 +162,7 @@ Incident read(const stats::Incident& incident) {
 }
 
 void write(const ServiceCalls& calls, std::uint32_t now_s, bool deep, stats::Service& to) {
-  const Rates rates = calls.rates(now_s);
+  const CallRates rates = calls.rates(now_s);
   to.set_calls_per_second(rates.calls);
   to.set_failed_per_second(rates.failed);
   write_figures(calls.counts().recent(now_s), *to.mutable_recent());

@@ -14,7 +14,7 @@ bool is_final(const Failure& failure) noexcept {
 }
 
 // A job that meets one shutdown after another may be their cause.
-bool excuse(OpenJob& job, const Failure& failure) noexcept {
+bool grant_free_retry(OpenJob& job, const Failure& failure) noexcept {
   constexpr std::uint8_t kMaxShutdowns = 5;
   if (!failure.is_released) return false;
   if (failure.delivered == SLUICE_NOT_DELIVERED) return true;
@@ -37,8 +37,8 @@ void Scheduler::begin_attempt(OpenJob& job) {
     cache_bytes_ -= memory_of(job);
     return send(job);
   }
-  ledger_.journal().find(
-      {job.header.id, Kind::kPayload}, [this, token = job.token, &job](const Row* row) {
+  ledger_.database_queue().find(
+      {job.header.id, Kind::kPayload}, [this, token = job.token, &job](const JobRow* row) {
         if (!attempts_.contains(token)) return;
         auto terms = row != nullptr ? ledger_.terms_of(*row) : std::nullopt;
         auto payload = row != nullptr ? ledger_.data_of(*row) : std::nullopt;
@@ -103,7 +103,7 @@ void Scheduler::busy(std::uint64_t token) {
   const auto attempt = attempts_.find(token);
   if (attempt == attempts_.end() || attempt->second.is_accepted) return;
   OpenJob& job = *attempt->second.job;
-  Lane& lane = *job.lane;
+  JobLane& lane = *job.lane;
   const Replica replica = transport_.replica_of(token);
   const auto before = std::exchange(attempt->second.busy_at, replica);
   if (before == replica) return;
@@ -123,7 +123,7 @@ void Scheduler::finished(std::uint64_t token, std::expected<StoredResult, Failur
   const auto attempt = attempts_.find(token);
   if (attempt == attempts_.end()) return;
   OpenJob& job = *attempt->second.job;
-  Lane& lane = *job.lane;
+  JobLane& lane = *job.lane;
   if (outcome && outcome->data().size() > kMaxPayloadBytes) {
     outcome = std::unexpected(Failure{.reason = SLUICE_TOO_LARGE,
                                       .delivered = SLUICE_DELIVERED,
@@ -142,8 +142,8 @@ void Scheduler::finished(std::uint64_t token, std::expected<StoredResult, Failur
                           {.kind = Kind::kResult, .data = outcome->SerializeAsString()});
   }
   const Failure& failure = outcome.error();
-  if (now_ms() >= job.ends_ms) return expire(job);
-  if (now_ms() >= attempt->second.ends_ms || excuse(job, failure)) {
+  if (now_ms() >= job.ends_ms) return on_timer(job);
+  if (now_ms() >= attempt->second.ends_ms || grant_free_retry(job, failure)) {
     lane.paused_until_ms = now_ms() + 50;  // A worker may return every job at once.
     review_ms_ = std::min(review_ms_, lane.paused_until_ms);
     return requeue(job);
@@ -184,7 +184,7 @@ OpenJob* Scheduler::find_running(const Id& id, std::uint64_t token,
 }
 
 void Scheduler::save(OpenJob& job, std::string_view checkpoint, std::uint64_t number,
-                     Journal::OnCommit on_commit) {
+                     DatabaseQueue::OnCommit on_commit) {
   std::uint64_t& last = attempts_.at(job.token).last_save;
   Header next = job.header;
   Ledger::Content content;

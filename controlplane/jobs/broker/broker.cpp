@@ -10,8 +10,8 @@ Broker::Leadership::Leadership(Broker& broker, bool is_restored)
       scheduler(ledger, broker.transport_, ++broker.seed_),
       sweeper(ledger, scheduler, is_restored) {}
 
-Broker::Broker(Database::Options database, const agentlib::Key& key, const Limits& limits,
-               Transport& transport, std::uint64_t seed)
+Broker::Broker(Database::Options database, const agentlib::Key& key, const StorageLimits& limits,
+               WorkerTransport& transport, std::uint64_t seed)
     : vault_(key),
       database_(std::move(database), vault_.key_id()),
       limits_(limits),
@@ -62,7 +62,7 @@ std::optional<Broker::Task> Broker::advance() {
 std::int64_t Broker::next_task_ms() const noexcept {
   if (has_task_) return kNeverMs;
   if (!leadership_ || error_) return task_ms_ + 500;
-  return commit_ms_ + (leadership_->ledger.journal().has_marks() ? 20 : 2000);
+  return commit_ms_ + (leadership_->ledger.database_queue().has_marks() ? 20 : 2000);
 }
 
 std::int64_t Broker::wait_ms() const {
@@ -104,22 +104,24 @@ std::optional<Broker::Task> Broker::next_task(bool resigns) {
           leadership_ = std::make_unique<Leadership>(*this, head->is_restored);
         });
   }
-  Journal& journal = leadership_->ledger.journal();
-  const bool wants_commit = is_due || (is_connected_ && (journal.has_changes() || resigns));
+  DatabaseQueue& database_queue = leadership_->ledger.database_queue();
+  const bool wants_commit = is_due || (is_connected_ && (database_queue.has_changes() || resigns));
   // Reads are what leads to new submissions, so a daemon that resigns does no more of them.
-  if (is_connected_ && !resigns && journal.has_reads() && !(wants_commit && has_read_last_)) {
+  if (is_connected_ && !resigns && database_queue.has_reads() &&
+      !(wants_commit && has_read_last_)) {
     has_read_last_ = true;
-    return task_for([this, reader = journal.begin_reads()] { return database_.read(reader); },
-                    [&journal](const Status&) { journal.end_reads(); });
+    return task_for(
+        [this, reader = database_queue.begin_reads()] { return database_.read(reader); },
+        [&database_queue](const Status&) { database_queue.end_reads(); });
   }
   if (!wants_commit) return std::nullopt;
   has_read_last_ = false;
   commit_ms_ = now_ms;
-  const bool is_last = resigns && !journal.has_changes();
-  return task_for([this, changes = journal.begin_commit(), clock = clock_.stored(),
+  const bool is_last = resigns && !database_queue.has_changes();
+  return task_for([this, changes = database_queue.begin_commit(), clock = clock_.stored(),
                    is_last] { return database_.commit(changes, clock, is_last); },
-                  [this, &journal, is_last](const Result<bool>& still_leads) {
-                    *still_leads && !is_last ? journal.end_commit() : leadership_.reset();
+                  [this, &database_queue, is_last](const Result<bool>& still_leads) {
+                    *still_leads && !is_last ? database_queue.end_commit() : leadership_.reset();
                   });
 }
 

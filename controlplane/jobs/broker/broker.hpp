@@ -27,13 +27,13 @@ class Broker {
 
     Ledger ledger;
     Scheduler scheduler;
-    Service service{ledger, scheduler};
+    JobService service{ledger, scheduler};
     Sweeper sweeper;
   };
 
   // `limits` may change, and must outlive the broker, like `transport`.
-  Broker(Database::Options database, const agentlib::Key& key, const Limits& limits,
-         Transport& transport, std::uint64_t seed);
+  Broker(Database::Options database, const agentlib::Key& key, const StorageLimits& limits,
+         WorkerTransport& transport, std::uint64_t seed);
 
   void set_time(std::int64_t steady_ms, std::int64_t unix_ms) noexcept {
     clock_.set(steady_ms, unix_ms);
@@ -74,10 +74,10 @@ class Broker {
 
   Vault vault_;
   Database database_;
-  const Limits& limits_;
-  Transport& transport_;
+  const StorageLimits& limits_;
+  WorkerTransport& transport_;
   std::uint64_t seed_;
-  Clock clock_;
+  JobClock clock_;
   std::unique_ptr<Leadership> leadership_;
   std::string database_id_;
   std::optional<Error> error_;

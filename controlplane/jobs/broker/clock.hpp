@@ -11,7 +11,7 @@ namespace sluice::jobs {
 
 inline constexpr std::int64_t kNeverMs = INT64_MAX;
 
-class Clock {
+class JobClock {
  public:
   void set(std::int64_t steady_ms, std::int64_t unix_ms) noexcept {
     steady_ms_ = steady_ms;

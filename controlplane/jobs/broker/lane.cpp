@@ -2,13 +2,13 @@
 
 namespace sluice::jobs {
 
-void Lane::remove_due(OpenJob& job) {
+void JobLane::remove_due(OpenJob& job) {
   const auto queue = due_.find(queue_of(job));
   if (queue != due_.end() && queue->second.erase(&job) != 0 && queue->second.empty())
     due_.erase(queue);
 }
 
-OpenJob* Lane::next() const {
+OpenJob* JobLane::next() const {
   // An agent of an earlier release that is called by name accepts more jobs than it has slots.
   constexpr std::size_t kMaxByName = 8;
   if (offers_.size() - waiting_.size() >= window_ ||
@@ -28,7 +28,7 @@ OpenJob* Lane::next() const {
   return best;
 }
 
-std::int64_t Lane::oldest_due_ms() const {
+std::int64_t JobLane::oldest_due_ms() const {
   std::int64_t oldest_ms = kNeverMs;
   for (const auto& [queue_key, queue] : due_)
     oldest_ms = std::min(oldest_ms, (*queue.begin())->header.due_ms);
@@ -37,14 +37,14 @@ std::int64_t Lane::oldest_due_ms() const {
   return oldest_ms;
 }
 
-void Lane::offered(OpenJob& job) {
+void JobLane::offered(OpenJob& job) {
   remove_due(job);
   job.replica = kUnknownReplica;
   offers_.push_back(&job);
   if (job.is_suspect()) suspect_ = &job;
 }
 
-void Lane::accepted(OpenJob& job, Replica worker) {
+void JobLane::accepted(OpenJob& job, Replica worker) {
   constexpr std::size_t kMaxWindow = 64;
   stop_waiting(job);
   std::erase(offers_, &job);
@@ -55,7 +55,7 @@ void Lane::accepted(OpenJob& job, Replica worker) {
   window_ = std::min(window_ + 1, std::max(kMaxWindow, workers_.size()));
 }
 
-void Lane::ended(OpenJob& job) {
+void JobLane::ended(OpenJob& job) {
   stop_waiting(job);
   if (suspect_ == &job) suspect_ = nullptr;
   if (std::erase(offers_, &job) != 0) return;
@@ -64,13 +64,13 @@ void Lane::ended(OpenJob& job) {
   job.replica = kUnknownReplica;
 }
 
-void Lane::stop_waiting(const OpenJob& job) {
+void JobLane::stop_waiting(const OpenJob& job) {
   if (const auto found = waiting_.find(job.replica);
       found != waiting_.end() && found->second == &job)
     waiting_.erase(found);
 }
 
-OpenJob* Lane::wait_for(OpenJob& job, Replica replica) {
+OpenJob* JobLane::wait_for(OpenJob& job, Replica replica) {
   stop_waiting(job);
   job.replica = replica;
   window_ = narrow_window();
@@ -83,11 +83,11 @@ OpenJob* Lane::wait_for(OpenJob& job, Replica replica) {
 
 // More offers than slots would make a live call wait for three jobs. Fewer offers than workers
 // would take long to find the one that has become free.
-std::size_t Lane::narrow_window() const noexcept {
+std::size_t JobLane::narrow_window() const noexcept {
   return std::max(std::clamp<std::size_t>(running_, 1, 2), workers_.size());
 }
 
-std::vector<OpenJob*> Lane::narrow() {
+std::vector<OpenJob*> JobLane::narrow() {
   window_ = narrow_window();
   return {offers_.begin() + static_cast<std::ptrdiff_t>(std::min(window_, offers_.size())),
           offers_.end()};

@@ -15,7 +15,7 @@
 
 namespace sluice::jobs {
 
-class Lane;
+class JobLane;
 
 struct PassUse {
   std::uint16_t tenant = 0;
@@ -28,7 +28,7 @@ using Passes = std::map<std::string, PassUse>;  // by their claims
 
 struct OpenJob {
   Header header;
-  Lane* lane = nullptr;
+  JobLane* lane = nullptr;
   Passes::iterator pass;
   std::int64_t ends_ms = 0;
   std::int64_t timer_ms = 0;
@@ -43,9 +43,9 @@ struct OpenJob {
   bool is_suspect() const noexcept { return header.losses >= 2; }
 };
 
-class Lane {
+class JobLane {
  public:
-  explicit Lane(LaneKey its_key) : key(std::move(its_key)) {}
+  explicit JobLane(LaneKey its_key) : key(std::move(its_key)) {}
 
   // A job's header and replica must not change between these two calls.
   void add_due(OpenJob& job) { due_[queue_of(job)].insert(&job); }

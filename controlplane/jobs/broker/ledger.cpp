@@ -24,30 +24,30 @@ Parts Ledger::encrypt(const LaneKey& lane, const Id& id, const Content& content)
   return parts;
 }
 
-void Ledger::recall(const Page& page) {
+void Ledger::count_stored(const Page& page) {
   last_seq_ = std::max(last_seq_, page.next);
-  for (const Row& row : page.rows)
+  for (const JobRow& row : page.rows)
     usage_.count(row.lane, row.header, 1);
   for (const auto& [lane, total] : page.finished)
     usage_.count(lane, total);
 }
 
 void Ledger::insert(const LaneKey& lane, const Header& job, const Content& content,
-                    Journal::OnCommit on_commit) {
+                    DatabaseQueue::OnCommit on_commit) {
   usage_.count(lane, job, 1);
-  journal_.write({Change::kInsert, {job, lane, encrypt(lane, job.id, content)}},
-                 std::move(on_commit));
+  database_queue_.write({RowChange::kInsert, {job, lane, encrypt(lane, job.id, content)}},
+                        std::move(on_commit));
 }
 
 void Ledger::update(const LaneKey& lane, Header& job, Header next, const Content& content,
-                    Journal::OnCommit on_commit) {
+                    DatabaseQueue::OnCommit on_commit) {
   const std::int64_t keep_s =
       next.state == State::kFailed ? limits_.keep_failed_s : limits_.keep_done_s;
   next.delete_ms = next.is_open() ? 0 : clock_.now_ms() + keep_s * 1000;
   usage_.count(lane, next, 1);
   usage_.count(lane, std::exchange(job, next), -1);
-  journal_.write({Change::kUpdate, {job, {}, encrypt(lane, job.id, content)}},
-                 std::move(on_commit));
+  database_queue_.write({RowChange::kUpdate, {job, {}, encrypt(lane, job.id, content)}},
+                        std::move(on_commit));
   if (!job.is_open()) on_end_(job.id);
 }
 
@@ -62,12 +62,12 @@ void Ledger::mark_running(const LaneKey& lane, Header& job) {
   job.state = State::kRunning;
   usage_.count(lane, job, 1);
   usage_.count(lane, before, -1);
-  journal_.mark(job);
+  database_queue_.mark(job);
 }
 
-void Ledger::erase(const LaneKey& lane, const Header& job, Journal::OnCommit on_commit) {
+void Ledger::erase(const LaneKey& lane, const Header& job, DatabaseQueue::OnCommit on_commit) {
   usage_.count(lane, job, -1);
-  journal_.write({Change::kErase, {.header = job}}, std::move(on_commit));
+  database_queue_.write({RowChange::kErase, {.header = job}}, std::move(on_commit));
   if (job.is_open()) on_end_(job.id);
 }
 

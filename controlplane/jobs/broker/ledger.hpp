@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 #include "controlplane/jobs/broker/clock.hpp"
-#include "controlplane/jobs/broker/journal.hpp"
+#include "controlplane/jobs/broker/database_queue.hpp"
 #include "controlplane/jobs/broker/usage.hpp"
 #include "controlplane/jobs/store/vault.hpp"
 #include "sdk/core/engine/failure.hpp"
@@ -33,45 +33,45 @@ class Ledger {
     std::string_view data;
   };
 
-  Ledger(Vault& vault, const Clock& clock, const Limits& limits)
+  Ledger(Vault& vault, const JobClock& clock, const StorageLimits& limits)
       : vault_(vault), clock_(clock), limits_(limits) {}
 
   // Call this for every page of load_rows() before the first insert().
-  void recall(const Page& page);
+  void count_stored(const Page& page);
   Header new_job(const Id& id) noexcept { return {.seq = ++last_seq_, .id = id}; }
   void insert(const LaneKey& lane, const Header& job, const Content& content,
-              Journal::OnCommit on_commit);
+              DatabaseQueue::OnCommit on_commit);
   // Replaces `job` with `next`.
   void update(const LaneKey& lane, Header& job, Header next, const Content& content,
-              Journal::OnCommit on_commit = {});
+              DatabaseQueue::OnCommit on_commit = {});
   void fail(const LaneKey& lane, Header& job, const Failure& failure);
   void mark_running(const LaneKey& lane, Header& job);
-  void erase(const LaneKey& lane, const Header& job, Journal::OnCommit on_commit = {});
+  void erase(const LaneKey& lane, const Header& job, DatabaseQueue::OnCommit on_commit = {});
   // The observer is called when an open job ends, before that is committed.
   void observe_ends(std::function<void(const Id&)> observer) { on_end_ = std::move(observer); }
 
   // These return nullopt if the part is absent or damaged.
-  std::optional<Terms> terms_of(const Row& row) {
+  std::optional<Terms> terms_of(const JobRow& row) {
     return parse<Terms>(row, Kind::kTerms, row.parts.terms);
   }
-  std::optional<StoredError> error_of(const Row& row) {
+  std::optional<StoredError> error_of(const JobRow& row) {
     return parse<StoredError>(row, Kind::kError, row.parts.error);
   }
-  std::optional<StoredResult> result_of(const Row& row) {
+  std::optional<StoredResult> result_of(const JobRow& row) {
     return parse<StoredResult>(row, Kind::kResult, row.parts.data);
   }
-  std::optional<std::string> data_of(const Row& row) {
+  std::optional<std::string> data_of(const JobRow& row) {
     return vault_.decrypt(row.header.id, row.lane, row.parts.kind, row.parts.data);
   }
 
-  Journal& journal() noexcept { return journal_; }
-  const Usage& usage() const noexcept { return usage_; }
-  const Clock& clock() const noexcept { return clock_; }
+  DatabaseQueue& database_queue() noexcept { return database_queue_; }
+  const StorageUsage& usage() const noexcept { return usage_; }
+  const JobClock& clock() const noexcept { return clock_; }
   const Vault& vault() const noexcept { return vault_; }
 
  private:
   template <class Message>
-  std::optional<Message> parse(const Row& row, Kind kind, std::string_view stored) {
+  std::optional<Message> parse(const JobRow& row, Kind kind, std::string_view stored) {
     const auto bytes = vault_.decrypt(row.header.id, row.lane, kind, stored);
     Message message;
     if (!bytes || !message.ParseFromString(*bytes)) return std::nullopt;
@@ -80,10 +80,10 @@ class Ledger {
   Parts encrypt(const LaneKey& lane, const Id& id, const Content& content);
 
   Vault& vault_;
-  const Clock& clock_;
-  const Limits& limits_;
-  Usage usage_{limits_};
-  Journal journal_;
+  const JobClock& clock_;
+  const StorageLimits& limits_;
+  StorageUsage usage_{limits_};
+  DatabaseQueue database_queue_;
   std::int64_t last_seq_ = 0;
   std::function<void(const Id&)> on_end_ = [](const Id&) {};
 };

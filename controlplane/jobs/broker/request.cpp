@@ -81,7 +81,7 @@ std::string read_destination(FieldReader& fields) {
   return to;
 }
 
-void read_submission(FieldReader& fields, Request& request) {
+void read_submission(FieldReader& fields, JobRequest& request) {
   request.to = read_destination(fields);
   request.key = fields.text("key");
   if (request.key.empty() || request.key.size() > 255)
@@ -97,12 +97,12 @@ void read_submission(FieldReader& fields, Request& request) {
   terms.set_conversation(fields.number<std::uint64_t>("conversation", 0, UINT64_MAX, 0));
 }
 
-void read_fields(FieldReader& fields, Request& request) {
-  const Request::Operation operation = request.operation;
-  if (operation == Request::kSubmit) return read_submission(fields, request);
-  if (operation != Request::kSave && !request.bytes.empty())
+void read_fields(FieldReader& fields, JobRequest& request) {
+  const JobRequest::Operation operation = request.operation;
+  if (operation == JobRequest::kSubmit) return read_submission(fields, request);
+  if (operation != JobRequest::kSave && !request.bytes.empty())
     fields.reject("this operation takes no data");
-  if (operation == Request::kList) {
+  if (operation == JobRequest::kList) {
     if (fields.has("to")) request.to = read_destination(fields);
     if (fields.has("state"))
       request.state = static_cast<State>(fields.choice("state", kStateNames));
@@ -112,17 +112,17 @@ void read_fields(FieldReader& fields, Request& request) {
   const auto id = parse_id(fields.text("id"));
   if (!id) fields.reject("the id of a job must be a UUID, as 'submit' returns it");
   request.id = id.value_or(Id());
-  if (operation == Request::kResult)
+  if (operation == JobRequest::kResult)
     request.wait_ms = std::min<std::int64_t>(fields.duration_ms("wait"), kLongestPollMs);
-  if (operation == Request::kLoad || operation == Request::kSave)
+  if (operation == JobRequest::kLoad || operation == JobRequest::kSave)
     request.token = fields.number<std::uint64_t>("token", 0, UINT64_MAX, 0);
-  if (operation == Request::kSave)
+  if (operation == JobRequest::kSave)
     request.number = fields.number<std::uint64_t>("number", 0, UINT64_MAX, 0);
 }
 
 }  // namespace
 
-std::expected<Request, Rejection> parse_request(std::string_view message) {
+std::expected<JobRequest, Rejection> parse_request(std::string_view message) {
   constexpr std::array<std::string_view, 9> kOperations = {
       "submit", "status", "result", "cancel", "retry", "delete", "list", "load", "save"};
   const auto reject = [](Code code, std::string text) {
@@ -134,12 +134,13 @@ std::expected<Request, Rejection> parse_request(std::string_view message) {
   if (!line)
     return reject(Code::kInvalid, "each field must have the form NAME=VALUE, and occur only once");
   FieldReader fields(std::move(*line));
-  Request request{.operation = static_cast<Request::Operation>(fields.choice("op", kOperations)),
-                  .bytes = message};
+  JobRequest request{
+      .operation = static_cast<JobRequest::Operation>(fields.choice("op", kOperations)),
+      .bytes = message};
   read_fields(fields, request);
   if (const std::string& error = fields.finish(); !error.empty())
     return reject(Code::kInvalid, error);
-  if (request.operation == Request::kSave && message.size() > kMaxCheckpointBytes)
+  if (request.operation == JobRequest::kSave && message.size() > kMaxCheckpointBytes)
     return reject(Code::kTooLarge, "a checkpoint can have at most 1 MiB");
   if (message.size() > kMaxPayloadBytes)
     return reject(Code::kTooLarge, "the payload of a job can have at most 15 MiB");

@@ -18,7 +18,7 @@ struct Rejection {
   std::string text;
 };
 
-struct Request {
+struct JobRequest {
   enum Operation : std::uint8_t {
     kSubmit,
     kStatus,
@@ -45,6 +45,6 @@ struct Request {
   std::string_view bytes;  // points into the message
 };
 
-std::expected<Request, Rejection> parse_request(std::string_view message);
+std::expected<JobRequest, Rejection> parse_request(std::string_view message);
 
 }  // namespace sluice::jobs

@@ -74,7 +74,7 @@ void Scheduler::enqueue(OpenJob& job) {
   enqueue(*job.lane);
 }
 
-void Scheduler::enqueue(Lane& lane) {
+void Scheduler::enqueue(JobLane& lane) {
   if (!std::exchange(lane.is_queued, true)) tenants_[lane.key.tenant].lanes.push_back(&lane);
 }
 
@@ -97,7 +97,7 @@ void Scheduler::fail(OpenJob& job, Failure failure) {
   forget(job);
 }
 
-void Scheduler::erase(const Row& row, Journal::OnCommit on_commit) {
+void Scheduler::erase(const JobRow& row, DatabaseQueue::OnCommit on_commit) {
   OpenJob* job = find(row.header.id);
   ledger_.erase(row.lane, job != nullptr ? job->header : row.header, std::move(on_commit));
   if (job != nullptr) forget(*job);
@@ -108,7 +108,7 @@ void Scheduler::deny(const std::string& claims, const std::string& why) {
   if (pass != passes_.end() && std::exchange(pass->second.denial, why).empty()) has_denials_ = true;
 }
 
-void Scheduler::expire(OpenJob& job) {
+void Scheduler::on_timer(OpenJob& job) {
   const PassUse& pass = job.pass->second;
   if (!pass.denial.empty()) return fail(job, {.reason = SLUICE_DENIED, .text = pass.denial});
   if (now_ms() < job.ends_ms) {
@@ -136,15 +136,15 @@ void Scheduler::advance(bool starts_attempts) {
     return !timers_.empty() && timers_.begin()->first <= now_ms();
   };
   // A million timers can expire together, and must not hold up the network.
-  for (int budget = 2000; budget != 0 && has_due_timer() && !ledger_.journal().is_congested();
-       --budget)
-    expire(*timers_.begin()->second);
+  for (int budget = 2000;
+       budget != 0 && has_due_timer() && !ledger_.database_queue().is_congested(); --budget)
+    on_timer(*timers_.begin()->second);
   if (now_ms() >= review_ms_) review();
-  if (starts_attempts && !ledger_.journal().is_congested()) start_attempts();
+  if (starts_attempts && !ledger_.database_queue().is_congested()) start_attempts();
 }
 
 std::int64_t Scheduler::next_ms() const {
-  if (timers_.empty() || ledger_.journal().is_congested()) return review_ms_;
+  if (timers_.empty() || ledger_.database_queue().is_congested()) return review_ms_;
   return std::min(review_ms_, timers_.begin()->first);
 }
 
@@ -182,7 +182,7 @@ void Scheduler::start_attempts() {
         tenant = &other;
     }
     if (tenant == nullptr) return;
-    Lane& lane = *tenant->lanes.front();
+    JobLane& lane = *tenant->lanes.front();
     tenant->lanes.pop_front();
     lane.is_queued = false;
     OpenJob* job = now_ms() >= lane.paused_until_ms ? lane.next() : nullptr;

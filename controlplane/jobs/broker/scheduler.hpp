@@ -19,7 +19,7 @@ namespace sluice::jobs {
 
 class Scheduler {
  public:
-  Scheduler(Ledger& ledger, Transport& transport, std::uint64_t seed)
+  Scheduler(Ledger& ledger, WorkerTransport& transport, std::uint64_t seed)
       : ledger_(ledger), transport_(transport), random_(seed) {}
   ~Scheduler();
   Scheduler(const Scheduler&) = delete;
@@ -34,7 +34,7 @@ class Scheduler {
   // Ends the job with this failure, or as cancelled.
   void fail(OpenJob& job, Failure failure);
   // Deletes a job in any state.
-  void erase(const Row& row, Journal::OnCommit on_commit = {});
+  void erase(const JobRow& row, DatabaseQueue::OnCommit on_commit = {});
   // Fails the jobs that were submitted with these claims.
   void deny(const std::string& claims, const std::string& why);
   void advance(bool starts_attempts);
@@ -42,7 +42,7 @@ class Scheduler {
   void wake() noexcept { review_ms_ = 0; }
   std::int64_t next_ms() const;
   const Passes& passes() const noexcept { return passes_; }
-  const std::map<LaneKey, Lane>& lanes() const noexcept { return lanes_; }
+  const std::map<LaneKey, JobLane>& lanes() const noexcept { return lanes_; }
 
   // attempts.cpp. The transport reports with the first three functions.
   void accepted(std::uint64_t token);
@@ -52,7 +52,7 @@ class Scheduler {
   OpenJob* find_running(const Id& id, std::uint64_t token, const agentlib::Message& request);
   // Ignores a checkpoint whose number, if it has one, is not higher than the attempt's last one.
   void save(OpenJob& job, std::string_view checkpoint, std::uint64_t number,
-            Journal::OnCommit on_commit);
+            DatabaseQueue::OnCommit on_commit);
   // Ends the offers, or all attempts, without counting them. Returns whether none is left.
   bool interrupt(bool also_running);
 
@@ -68,7 +68,7 @@ class Scheduler {
     std::optional<Replica> busy_at;  // where the offer was last turned away
   };
   struct Tenant {
-    std::deque<Lane*> lanes;  // that may be able to start an attempt
+    std::deque<JobLane*> lanes;  // that may be able to start an attempt
     std::int64_t attempt_bytes = 0;
   };
 
@@ -79,9 +79,9 @@ class Scheduler {
   void use_pass(OpenJob& job, const Terms& terms);
   void set_timer(OpenJob& job, std::int64_t ms);
   std::int64_t recheck_ms(const OpenJob& job);
-  void expire(OpenJob& job);
+  void on_timer(OpenJob& job);
   void enqueue(OpenJob& job);
-  void enqueue(Lane& lane);
+  void enqueue(JobLane& lane);
   void forget(OpenJob& job);
   void review();
   void start_attempts();
@@ -94,11 +94,11 @@ class Scheduler {
   void count_failure(OpenJob& job, const Failure& failure);
 
   Ledger& ledger_;
-  Transport& transport_;
+  WorkerTransport& transport_;
   std::mt19937_64 random_;
   std::unordered_map<Id, OpenJob, IdHash> jobs_;
   std::set<std::pair<std::int64_t, OpenJob*>> timers_;
-  std::map<LaneKey, Lane> lanes_;
+  std::map<LaneKey, JobLane> lanes_;
   std::map<std::uint16_t, Tenant> tenants_;
   Passes passes_;
   std::unordered_map<std::uint64_t, Attempt> attempts_;  // by token

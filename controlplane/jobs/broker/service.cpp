@@ -45,14 +45,15 @@ const char* denial_of(const agentlib::Caller* caller) {
 
 }  // namespace
 
-Service::Service(Ledger& ledger, Scheduler& scheduler) : ledger_(ledger), scheduler_(scheduler) {
+JobService::JobService(Ledger& ledger, Scheduler& scheduler)
+    : ledger_(ledger), scheduler_(scheduler) {
   ledger.observe_ends([this](const Id& id) {
     for (auto next = waiters_.lower_bound({id, 0}); next != waiters_.end() && next->first == id;)
       end_wait((next++)->second);
   });
 }
 
-void Service::handle(agentlib::MessagePtr message, OnReply on_reply) {
+void JobService::handle(agentlib::MessagePtr message, OnReply on_reply) {
   constexpr std::size_t kMaxTenantBytes = 64 << 20;
   auto request = parse_request({static_cast<const char*>(message->data), message->size});
   if ((message->flags & SLUICE_PART) != 0)
@@ -63,7 +64,7 @@ void Service::handle(agentlib::MessagePtr message, OnReply on_reply) {
   LaneKey lane;
   if (message->caller)
     lane = {message->caller->claims().tenant, message->caller->claims().service, request->to};
-  if (held_bytes_[lane.tenant] > kMaxTenantBytes || !ledger_.journal().accepts_requests())
+  if (held_bytes_[lane.tenant] > kMaxTenantBytes || !ledger_.database_queue().accepts_requests())
     return on_reply(
         std::unexpected(Rejection{Code::kResend, "the database of jobs is overloaded"}));
   held_bytes_[lane.tenant] += kExchangeBytes + message->size;
@@ -72,45 +73,45 @@ void Service::handle(agentlib::MessagePtr message, OnReply on_reply) {
                               std::move(lane)});
 }
 
-void Service::begin(Exchange& exchange) {
-  Request& request = exchange.request;
-  if (request.operation == Request::kLoad || request.operation == Request::kSave) {
+void JobService::begin(Exchange& exchange) {
+  JobRequest& request = exchange.request;
+  if (request.operation == JobRequest::kLoad || request.operation == JobRequest::kSave) {
     OpenJob* job = scheduler_.find_running(request.id, request.token, *exchange.message);
     if (job == nullptr)
       return reject(exchange, Code::kConflict,
                     "this attempt of the job has ended, or belongs to another worker");
-    if (request.operation == Request::kLoad)
-      return look_up(exchange, &Service::load_checkpoint, Kind::kCheckpoint);
+    if (request.operation == JobRequest::kLoad)
+      return look_up(exchange, &JobService::load_checkpoint, Kind::kCheckpoint);
     return scheduler_.save(*job, request.bytes, request.number,
                            [this, number = exchange.number] { reply(number, "\n"); });
   }
   if (const char* denial = denial_of(exchange.message->caller.get()))
     return reject(exchange, Code::kDenied, denial);
   switch (request.operation) {
-    case Request::kSubmit:
+    case JobRequest::kSubmit:
       if (is_reserved(exchange.lane.service))
         return reject(
             exchange, Code::kDenied,
             "a job runs with the rights of a service, so submit it with that service's pass");
       request.id = ledger_.vault().job_id(exchange.lane, request.key);
-      if (authorize(exchange, exchange.lane)) look_up(exchange, &Service::submit);
+      if (authorize(exchange, exchange.lane)) look_up(exchange, &JobService::submit);
       return;
-    case Request::kResult:
+    case JobRequest::kResult:
       return await_end(exchange);
-    case Request::kCancel:
-      return look_up(exchange, &Service::cancel);
-    case Request::kRetry:
-      return look_up(exchange, &Service::retry);
-    case Request::kDelete:
-      return look_up(exchange, &Service::erase);
-    case Request::kList:
+    case JobRequest::kCancel:
+      return look_up(exchange, &JobService::cancel);
+    case JobRequest::kRetry:
+      return look_up(exchange, &JobService::retry);
+    case JobRequest::kDelete:
+      return look_up(exchange, &JobService::erase);
+    case JobRequest::kList:
       return list(exchange);
     default:
-      return look_up(exchange, &Service::show);
+      return look_up(exchange, &JobService::show);
   }
 }
 
-void Service::reply(std::uint64_t number, const Reply& answer) {
+void JobService::reply(std::uint64_t number, const Reply& answer) {
   const auto entry = exchanges_.extract(number);
   if (entry.empty()) return;
   const Exchange& exchange = entry.mapped();
@@ -118,11 +119,11 @@ void Service::reply(std::uint64_t number, const Reply& answer) {
   exchange.on_reply(answer);
 }
 
-void Service::reject(const Exchange& exchange, Code code, std::string text) {
+void JobService::reject(const Exchange& exchange, Code code, std::string text) {
   reply(exchange.number, std::unexpected(Rejection{code, std::move(text)}));
 }
 
-void Service::reject_all(const Rejection& rejection) {
+void JobService::reject_all(const Rejection& rejection) {
   waiters_.clear();
   timeouts_.clear();
   waiting_calls_.clear();
@@ -131,15 +132,15 @@ void Service::reject_all(const Rejection& rejection) {
     reply(exchanges_.begin()->first, std::unexpected(rejection));
 }
 
-void Service::look_up(const Exchange& exchange, Step step, std::optional<Kind> data) {
-  ledger_.journal().find({exchange.request.id, data},
-                         [this, step, number = exchange.number](Row* row) {
-                           if (const auto open = exchanges_.find(number); open != exchanges_.end())
-                             (this->*step)(open->second, row);
-                         });
+void JobService::look_up(const Exchange& exchange, Step step, std::optional<Kind> data) {
+  ledger_.database_queue().find(
+      {exchange.request.id, data}, [this, step, number = exchange.number](JobRow* row) {
+        if (const auto open = exchanges_.find(number); open != exchanges_.end())
+          (this->*step)(open->second, row);
+      });
 }
 
-void Service::reject_unknown(const Exchange& exchange) {
+void JobService::reject_unknown(const Exchange& exchange) {
   const LaneKey& caller = exchange.lane;
   reject(exchange, Code::kNotFound,
          fmt::format("{} has no job {}", is_operator(caller) ? "the tenant" : caller.service,
@@ -147,7 +148,7 @@ void Service::reject_unknown(const Exchange& exchange) {
 }
 
 // Unless the caller has the rights to the job, this ends the exchange and returns false.
-bool Service::authorize(const Exchange& exchange, const LaneKey& job) {
+bool JobService::authorize(const Exchange& exchange, const LaneKey& job) {
   const LaneKey& caller = exchange.lane;
   if (job.tenant != caller.tenant || (job.service != caller.service && !is_operator(caller))) {
     reject_unknown(exchange);
@@ -159,7 +160,7 @@ bool Service::authorize(const Exchange& exchange, const LaneKey& job) {
   return false;
 }
 
-LineWriter Service::status_of(const Row& row) {
+LineWriter JobService::status_of(const JobRow& row) {
   const OpenJob* open = row.header.is_open() ? scheduler_.find(row.header.id) : nullptr;
   const Header& job = open != nullptr ? open->header : row.header;
   LineWriter line;
@@ -182,19 +183,19 @@ LineWriter Service::status_of(const Row& row) {
   return line;
 }
 
-Journal::OnCommit Service::schedule_on_commit(const Exchange& exchange, const Row& row,
-                                              const Terms& terms) {
+DatabaseQueue::OnCommit JobService::schedule_on_commit(const Exchange& exchange, const JobRow& row,
+                                                       const Terms& terms) {
   return [this, number = exchange.number, row, terms] {
     const auto open = exchanges_.find(number);
     const bool has_payload =
-        open != exchanges_.end() && open->second.request.operation == Request::kSubmit;
+        open != exchanges_.end() && open->second.request.operation == JobRequest::kSubmit;
     scheduler_.add(row.lane, row.header, terms,
                    has_payload ? std::optional(open->second.request.bytes) : std::nullopt);
     reply(number, confirmation_of(row, terms));
   };
 }
 
-std::string Service::confirmation_of(const Row& row, const Terms& terms) {
+std::string JobService::confirmation_of(const JobRow& row, const Terms& terms) {
   LineWriter line = status_of(row);
   if (const OpenJob* job = scheduler_.find(row.header.id);
       job != nullptr && job->ends_ms < terms.ends_ms()) {
@@ -206,8 +207,8 @@ std::string Service::confirmation_of(const Row& row, const Terms& terms) {
   return line.finish();
 }
 
-void Service::submit(Exchange& exchange, Row* row) {
-  Request& request = exchange.request;
+void JobService::submit(Exchange& exchange, JobRow* row) {
+  JobRequest& request = exchange.request;
   Terms& terms = request.terms;
   const Sha256Digest hash = Sha256State().add(request.bytes).finish();
   terms.set_payload_hash(hash.data(), hash.size());
@@ -239,28 +240,28 @@ void Service::submit(Exchange& exchange, Row* row) {
                  schedule_on_commit(exchange, {job, exchange.lane, {}}, terms));
 }
 
-void Service::show(Exchange& exchange, Row* row) {
+void JobService::show(Exchange& exchange, JobRow* row) {
   if (row == nullptr) return reject_unknown(exchange);
   if (!authorize(exchange, row->lane)) return;
-  if (exchange.request.operation == Request::kResult && row->header.state == State::kDone) {
+  if (exchange.request.operation == JobRequest::kResult && row->header.state == State::kDone) {
     if (const auto result = ledger_.result_of(*row))
       return reply(exchange.number, status_of(*row)
                                         .add("type", result->type())
                                         .add("from", result->from())
                                         .finish(result->data()));
     ledger_.fail(row->lane, row->header, damage_failure());
-    return look_up(exchange, &Service::show, Kind::kResult);
+    return look_up(exchange, &JobService::show, Kind::kResult);
   }
-  if (exchange.request.operation == Request::kRetry)
+  if (exchange.request.operation == JobRequest::kRetry)
     return reply(exchange.number, confirmation_of(*row, ledger_.terms_of(*row).value_or(Terms())));
   reply(exchange.number, status_of(*row).finish());
 }
 
-void Service::await_end(Exchange& exchange) {
+void JobService::await_end(Exchange& exchange) {
   constexpr std::size_t kMaxWaiters = 1000;
   const OpenJob* job =
       exchange.request.wait_ms != 0 ? scheduler_.find(exchange.request.id) : nullptr;
-  if (job == nullptr) return look_up(exchange, &Service::show, Kind::kResult);
+  if (job == nullptr) return look_up(exchange, &JobService::show, Kind::kResult);
   if (!authorize(exchange, job->lane->key)) return;
   if (waiters_of_[exchange.lane] >= kMaxWaiters)
     return reject(exchange, Code::kLimit, "a service can wait for at most 1000 results at a time");
@@ -271,35 +272,35 @@ void Service::await_end(Exchange& exchange) {
   waiting_calls_[{exchange.lane.tenant, exchange.message->id}] = exchange.number;
 }
 
-void Service::abandon(std::uint16_t tenant, std::uint64_t request) {
+void JobService::abandon(std::uint16_t tenant, std::uint64_t request) {
   if (const auto call = waiting_calls_.find({tenant, request}); call != waiting_calls_.end())
     end_wait(call->second);
 }
 
-void Service::end_wait(std::uint64_t number) {
+void JobService::end_wait(std::uint64_t number) {
   const Exchange& exchange = exchanges_.at(number);
   waiters_.erase({exchange.request.id, number});
   timeouts_.erase({exchange.until_ms, number});
   waiting_calls_.erase({exchange.lane.tenant, exchange.message->id});
   if (--waiters_of_[exchange.lane] == 0) waiters_of_.erase(exchange.lane);
-  look_up(exchange, &Service::show, Kind::kResult);
+  look_up(exchange, &JobService::show, Kind::kResult);
 }
 
-void Service::advance() {
+void JobService::advance() {
   while (next_ms() <= ledger_.clock().now_ms())
     end_wait(timeouts_.begin()->second);
 }
 
-void Service::cancel(Exchange& exchange, Row* row) {
+void JobService::cancel(Exchange& exchange, JobRow* row) {
   OpenJob* job = scheduler_.find(exchange.request.id);
   if (job == nullptr) return show(exchange, row);
   if (!authorize(exchange, job->lane->key)) return;
   scheduler_.fail(*job, {.reason = SLUICE_CANCELLED, .text = "the job was cancelled"});
-  look_up(exchange, &Service::show);
+  look_up(exchange, &JobService::show);
 }
 
 // An open job takes its submitter's current pass, unless that would end the job sooner.
-void Service::renew(const Exchange& exchange, OpenJob& job, const Row& row) {
+void JobService::renew(const Exchange& exchange, OpenJob& job, const JobRow& row) {
   if (!authorize(exchange, row.lane)) return;
   const agent::PassClaims& claims = exchange.message->caller->claims();
   const PassUse& old = job.pass->second;
@@ -310,10 +311,10 @@ void Service::renew(const Exchange& exchange, OpenJob& job, const Row& row) {
     terms->set_claims(stored_claims(claims));
     if (terms->claims() != job.pass->first) scheduler_.renew(job, *terms);
   }
-  look_up(exchange, &Service::show);
+  look_up(exchange, &JobService::show);
 }
 
-void Service::retry(Exchange& exchange, Row* row) {
+void JobService::retry(Exchange& exchange, JobRow* row) {
   if (OpenJob* job = scheduler_.find(exchange.request.id); job != nullptr && row != nullptr)
     return renew(exchange, *job, *row);
   if (row == nullptr || row->header.state < State::kFailed) return show(exchange, row);
@@ -334,13 +335,13 @@ void Service::retry(Exchange& exchange, Row* row) {
                  schedule_on_commit(exchange, {next, row->lane, row->parts}, *terms));
 }
 
-void Service::erase(Exchange& exchange, Row* row) {
+void JobService::erase(Exchange& exchange, JobRow* row) {
   if (row == nullptr) return reject_unknown(exchange);
   if (authorize(exchange, row->lane))
     scheduler_.erase(*row, [this, number = exchange.number] { reply(number, "\n"); });
 }
 
-void Service::load_checkpoint(Exchange& exchange, Row* row) {
+void JobService::load_checkpoint(Exchange& exchange, JobRow* row) {
   if (row != nullptr) {
     if (const auto checkpoint = ledger_.data_of(*row))
       return reply(exchange.number, LineWriter().add("found", "1").finish(*checkpoint));
@@ -350,7 +351,7 @@ void Service::load_checkpoint(Exchange& exchange, Row* row) {
   reject(exchange, Code::kConflict, "the job's checkpoint is damaged or has been deleted");
 }
 
-void Service::list(const Exchange& exchange) {
+void JobService::list(const Exchange& exchange) {
   // Scans take turns, also with those that delete expired jobs.
   constexpr std::size_t kMaxScans = 8;
   if (scans_[exchange.lane.tenant] >= kMaxScans)
@@ -362,12 +363,12 @@ void Service::list(const Exchange& exchange) {
                         sees_all = is_operator(exchange.lane)](const Page& page) {
     --scans_[caller->claims().tenant];
     std::string lines = page.next == 0 ? "\n" : fmt::format("next={}\n", page.next);
-    for (const Row& row : page.rows)
+    for (const JobRow& row : page.rows)
       if (sees_all || may_address(caller->claims(), row.lane.destination))
         lines += status_of(row).finish();
     reply(number, lines);
   };
-  ledger_.journal().query({[scan](Sql& sql) { return scan_rows(sql, scan); }, on_page});
+  ledger_.database_queue().query({[scan](Sql& sql) { return scan_rows(sql, scan); }, on_page});
 }
 
 }  // namespace sluice::jobs

@@ -18,12 +18,12 @@ namespace sluice::jobs {
 using Reply = std::expected<std::string, Rejection>;
 using OnReply = std::function<void(const Reply&)>;
 
-class Service {
+class JobService {
  public:
-  Service(Ledger& ledger, Scheduler& scheduler);
-  ~Service() { reject_all({Code::kResend, "this jobs daemon is no longer the active one"}); }
-  Service(const Service&) = delete;
-  Service& operator=(const Service&) = delete;
+  JobService(Ledger& ledger, Scheduler& scheduler);
+  ~JobService() { reject_all({Code::kResend, "this jobs daemon is no longer the active one"}); }
+  JobService(const JobService&) = delete;
+  JobService& operator=(const JobService&) = delete;
 
   // Calls `on_reply` exactly once, now or later.
   void handle(agentlib::MessagePtr message, OnReply on_reply);
@@ -40,12 +40,12 @@ class Service {
   struct Exchange {
     std::uint64_t number = 0;
     agentlib::MessagePtr message;
-    Request request;
+    JobRequest request;
     OnReply on_reply;
     LaneKey lane;               // the caller, and the request's destination
     std::int64_t until_ms = 0;  // of the wait for a result
   };
-  using Step = void (Service::*)(Exchange&, Row*);
+  using Step = void (JobService::*)(Exchange&, JobRow*);
 
   void begin(Exchange& exchange);
   void reply(std::uint64_t number, const Reply& answer);
@@ -53,20 +53,20 @@ class Service {
   void look_up(const Exchange& exchange, Step step, std::optional<Kind> data = {});
   void reject_unknown(const Exchange& exchange);
   bool authorize(const Exchange& exchange, const LaneKey& job);
-  LineWriter status_of(const Row& row);
-  std::string confirmation_of(const Row& row, const Terms& terms);
-  Journal::OnCommit schedule_on_commit(const Exchange& exchange, const Row& row,
-                                       const Terms& terms);
+  LineWriter status_of(const JobRow& row);
+  std::string confirmation_of(const JobRow& row, const Terms& terms);
+  DatabaseQueue::OnCommit schedule_on_commit(const Exchange& exchange, const JobRow& row,
+                                             const Terms& terms);
   void await_end(Exchange& exchange);
   void end_wait(std::uint64_t number);
-  void renew(const Exchange& exchange, OpenJob& job, const Row& row);
+  void renew(const Exchange& exchange, OpenJob& job, const JobRow& row);
 
-  void submit(Exchange& exchange, Row* row);
-  void show(Exchange& exchange, Row* row);
-  void cancel(Exchange& exchange, Row* row);
-  void retry(Exchange& exchange, Row* row);
-  void erase(Exchange& exchange, Row* row);
-  void load_checkpoint(Exchange& exchange, Row* row);
+  void submit(Exchange& exchange, JobRow* row);
+  void show(Exchange& exchange, JobRow* row);
+  void cancel(Exchange& exchange, JobRow* row);
+  void retry(Exchange& exchange, JobRow* row);
+  void erase(Exchange& exchange, JobRow* row);
+  void load_checkpoint(Exchange& exchange, JobRow* row);
   void list(const Exchange& exchange);
 
   Ledger& ledger_;

@@ -6,17 +6,17 @@ namespace sluice::jobs {
 
 void Sweeper::load_after(std::int64_t seq) {
   const auto on_page = [this](Page& page) {
-    ledger_.recall(page);
-    for (Row& row : page.rows)
+    ledger_.count_stored(page);
+    for (JobRow& row : page.rows)
       load_row(row);
     if (page.next != 0) return load_after(page.next);
-    if (is_restored_) ledger_.journal().write({.action = Change::kEndRestore});
+    if (is_restored_) ledger_.database_queue().write({.action = RowChange::kEndRestore});
     has_loaded_ = true;
   };
-  ledger_.journal().query({[seq](Sql& sql) { return load_rows(sql, seq); }, on_page});
+  ledger_.database_queue().query({[seq](Sql& sql) { return load_rows(sql, seq); }, on_page});
 }
 
-void Sweeper::load_row(Row& row) {
+void Sweeper::load_row(JobRow& row) {
   // A worker cancels its handler at most this long after the previous daemon fell silent.
   constexpr std::int64_t kOrphanMs = 25'000;
   const auto terms = ledger_.terms_of(row);
@@ -40,7 +40,7 @@ void Sweeper::load_row(Row& row) {
 
 void Sweeper::advance() {
   const std::int64_t now_ms = ledger_.clock().now_ms();
-  if (now_ms < sweep_ms_ || ledger_.journal().is_congested()) return;
+  if (now_ms < sweep_ms_ || ledger_.database_queue().is_congested()) return;
   sweep_ms_ = kNeverMs;
   // A very late commit can add rows before the starting point.
   if (now_ms >= full_sweep_ms_) {
@@ -48,12 +48,12 @@ void Sweeper::advance() {
     swept_until_ms_ = 0;
   }
   const auto on_page = [this, now_ms](const Page& page) {
-    for (const Row& row : page.rows)
-      if (!ledger_.journal().is_changing(row.header.id)) scheduler_.erase(row);
+    for (const JobRow& row : page.rows)
+      if (!ledger_.database_queue().is_changing(row.header.id)) scheduler_.erase(row);
     if (!page.rows.empty()) swept_until_ms_ = page.rows.back().header.delete_ms;
     sweep_ms_ = page.next != 0 ? now_ms : now_ms + 1000;
   };
-  ledger_.journal().query(
+  ledger_.database_queue().query(
       {[now_ms, from_ms = swept_until_ms_](Sql& sql) { return expired_rows(sql, from_ms, now_ms); },
        on_page});
 }
@@ -62,8 +62,9 @@ void Sweeper::delete_tenant(std::uint16_t tenant, const std::function<void(std::
                             std::int64_t after, std::uint64_t deleted) {
   const auto on_page = [=, this](const Page& page) mutable {
     if (page.next == 0) return on_done(deleted);
-    for (const Row& row : page.rows) {
-      if (ledger_.journal().is_changing(row.header.id) && scheduler_.find(row.header.id) == nullptr)
+    for (const JobRow& row : page.rows) {
+      if (ledger_.database_queue().is_changing(row.header.id) &&
+          scheduler_.find(row.header.id) == nullptr)
         continue;
       scheduler_.erase(row);
       ++deleted;
@@ -72,11 +73,11 @@ void Sweeper::delete_tenant(std::uint16_t tenant, const std::function<void(std::
     delete_tenant(tenant, on_done, page.rows.empty() ? page.next : page.rows.front().header.seq - 1,
                   deleted);
   };
-  ledger_.journal().query({[=](Sql& sql) {
-                             return scan_rows(
-                                 sql, {.after = after, .limit = 1000, .lane = {.tenant = tenant}});
-                           },
-                           on_page});
+  ledger_.database_queue().query(
+      {[=](Sql& sql) {
+         return scan_rows(sql, {.after = after, .limit = 1000, .lane = {.tenant = tenant}});
+       },
+       on_page});
 }
 
 }  // namespace sluice::jobs

@@ -24,7 +24,7 @@ class Sweeper {
 
  private:
   void load_after(std::int64_t seq);
-  void load_row(Row& row);
+  void load_row(JobRow& row);
 
   Ledger& ledger_;
   Scheduler& scheduler_;

@@ -20,7 +20,7 @@ struct Body {
 using Replica = std::uint64_t;
 inline constexpr Replica kUnknownReplica = 0;
 
-class Transport {
+class WorkerTransport {
  public:
   // While this returns false, the transport keeps looking, and then calls Scheduler::wake().
   virtual bool has_replica(const LaneKey& lane) = 0;
@@ -38,7 +38,7 @@ class Transport {
   virtual void cancel(std::uint64_t token) = 0;
 
  protected:
-  ~Transport() = default;
+  ~WorkerTransport() = default;
 };
 
 }  // namespace sluice::jobs

@@ -4,7 +4,7 @@
 
 namespace sluice::jobs {
 
-void Usage::count(const LaneKey& lane, const Total& jobs) {
+void StorageUsage::count(const LaneKey& lane, const Total& jobs) {
   const bool is_open = jobs.state <= State::kRunning;
   const auto add = [&](Counts& counts) {
     counts.jobs[std::to_underlying(jobs.state)] += jobs.count;
@@ -25,7 +25,7 @@ void Usage::count(const LaneKey& lane, const Total& jobs) {
   if (service->second.bytes == 0) services_.erase(service);
 }
 
-bool Usage::has_room_for_results(const LaneKey& lane) const {
+bool StorageUsage::has_room_for_results(const LaneKey& lane) const {
   const auto fits = [](const auto& map, const auto& key, std::int64_t limit_mb) {
     const auto found = map.find(key);
     return found == map.end() || found->second.finished_bytes < limit_mb << 20;
@@ -35,7 +35,8 @@ bool Usage::has_room_for_results(const LaneKey& lane) const {
          fits(services_, std::pair(lane.tenant, lane.service), limits_.service_mb);
 }
 
-std::string Usage::above(std::int64_t percent, const LaneKey& lane, std::int64_t bytes) const {
+std::string StorageUsage::limit_above(std::int64_t percent, const LaneKey& lane,
+                                      std::int64_t bytes) const {
   constexpr std::int64_t kMaxOpenJobs = 1'000'000;
   constexpr std::int64_t kMaxLanes = 1000;
   const auto counts_in = [](const auto& map, const auto& key) {
@@ -68,12 +69,12 @@ std::string Usage::above(std::int64_t percent, const LaneKey& lane, std::int64_t
   return {};
 }
 
-std::string Usage::nearly_full() const {
+std::string StorageUsage::nearly_full() const {
   constexpr std::int64_t kPercent = 80;
   for (const auto& [key, counts] : services_)
-    if (std::string text = above(kPercent, {key.first, key.second, {}}, 0); !text.empty())
+    if (std::string text = limit_above(kPercent, {key.first, key.second, {}}, 0); !text.empty())
       return text;
-  return above(kPercent, {}, 0);
+  return limit_above(kPercent, {}, 0);
 }
 
 }  // namespace sluice::jobs

@@ -12,11 +12,11 @@
 
 namespace sluice::jobs {
 
-struct Limits : config::Jobs {
+struct StorageLimits : config::Jobs {
   std::int64_t free_mb = INT32_MAX;  // on the disk of the SQLite database
 };
 
-class Usage {
+class StorageUsage {
  public:
   struct Counts {
     std::array<std::int64_t, kStateNames.size()> jobs{};
@@ -30,7 +30,7 @@ class Usage {
     }
   };
 
-  explicit Usage(const Limits& limits) noexcept : limits_(limits) {}
+  explicit StorageUsage(const StorageLimits& limits) noexcept : limits_(limits) {}
 
   // `sign` is 1 to add the job, and -1 to remove it.
   void count(const LaneKey& lane, const Header& job, int sign) {
@@ -41,7 +41,7 @@ class Usage {
   bool has_room_for_results(const LaneKey& lane) const;
   // Describes the limit that one more open job would exceed; empty if there is none.
   std::string exceeded(const LaneKey& lane, std::int64_t bytes) const {
-    return above(100, lane, bytes);
+    return limit_above(100, lane, bytes);
   }
   // Describes a limit of which 80 % is used; empty if there is none.
   std::string nearly_full() const;
@@ -51,9 +51,9 @@ class Usage {
   const std::map<LaneKey, Counts>& lanes() const noexcept { return lanes_; }
 
  private:
-  std::string above(std::int64_t percent, const LaneKey& lane, std::int64_t bytes) const;
+  std::string limit_above(std::int64_t percent, const LaneKey& lane, std::int64_t bytes) const;
 
-  const Limits& limits_;
+  const StorageLimits& limits_;
   Counts total_;
   std::map<std::uint16_t, Counts> tenants_;
   std::map<std::pair<std::uint16_t, std::string>, Counts> services_;

@@ -9,7 +9,8 @@
 namespace sluice::jobs {
 namespace {
 
-agentlib::Driver driver_for(Port& port, const agent::Pass& pass, const std::string& instance) {
+agentlib::Driver driver_for(SharedPort& port, const agent::Pass& pass,
+                            const std::string& instance) {
   agentlib::Identity identity;
   identity.name = pass.claims.service + '/' + instance;
   identity.id = id_of_name(identity.name);
@@ -29,7 +30,7 @@ agentlib::Driver driver_for(Port& port, const agent::Pass& pass, const std::stri
 
 }  // namespace
 
-Agent::Agent(Port& port, const agent::Pass& pass, const std::string& instance)
+DaemonAgent::DaemonAgent(SharedPort& port, const agent::Pass& pass, const std::string& instance)
     : port_(port), driver_(driver_for(port, pass, instance)) {
   driver_.session().share_endpoint();
   driver_.set_unix_time(port.unix_ns_, port.now_ns_);
@@ -37,24 +38,24 @@ Agent::Agent(Port& port, const agent::Pass& pass, const std::string& instance)
   if (pass.claims.service == kDaemonService) port.servers_[pass.claims.tenant] = this;
 }
 
-Agent::~Agent() {
+DaemonAgent::~DaemonAgent() {
   driver_.send(port_.now_ns_);
   driver_.unregister(port_.now_ns_);
   port_.agents_.erase(session().identity().id);
   std::erase_if(port_.servers_, [this](const auto& entry) { return entry.second == this; });
 }
 
-Status Port::send(std::size_t /*router*/, std::span<const agentlib::Datagram> datagrams) {
+Status SharedPort::send(std::size_t /*router*/, std::span<const agentlib::Datagram> datagrams) {
   if (attachment_->is_up()) attachment_->send(datagrams);
   return {};
 }
 
-std::uint32_t Port::datagram_bytes(std::size_t /*router*/) const {
+std::uint32_t SharedPort::datagram_bytes(std::size_t /*router*/) const {
   return attachment_->datagram_bytes() != 0 ? attachment_->datagram_bytes()
                                             : agentlib::EngineOptions().datagram_bytes;
 }
 
-Agent* Port::receiver_of(agentlib::Bytes datagram) const {
+DaemonAgent* SharedPort::receiver_of(agentlib::Bytes datagram) const {
   if (datagram.size() < kEnvelopeBytes) return nullptr;
   const auto envelope = load<Envelope>(datagram.data());
   if (const auto named = agents_.find(envelope.destination); named != agents_.end())
@@ -65,7 +66,7 @@ Agent* Port::receiver_of(agentlib::Bytes datagram) const {
              : nullptr;
 }
 
-void Port::receive(std::uint64_t now_ns, std::uint64_t unix_ns) {
+void SharedPort::receive(std::uint64_t now_ns, std::uint64_t unix_ns) {
   now_ns_ = now_ns;
   unix_ns_ = unix_ns;
   bool has_more = true;
@@ -73,7 +74,7 @@ void Port::receive(std::uint64_t now_ns, std::uint64_t unix_ns) {
     datagrams_.clear();
     has_more = attachment_->receive(datagrams_);
     for (const agentlib::Bytes datagram : datagrams_)
-      if (Agent* agent = receiver_of(datagram)) agent->driver().take(0, datagram, now_ns);
+      if (DaemonAgent* agent = receiver_of(datagram)) agent->driver().take(0, datagram, now_ns);
   }
   attachment_->go_on(now_ns);
   const bool has_attached = attachment_->has_come_up();
@@ -85,7 +86,7 @@ void Port::receive(std::uint64_t now_ns, std::uint64_t unix_ns) {
   }
 }
 
-std::uint64_t Port::flush() {
+std::uint64_t SharedPort::flush() {
   std::uint64_t next_ns = attachment_->next_ns();
   for (const auto& [id, agent] : agents_) {
     if (std::exchange(agent->is_touched_, false)) {

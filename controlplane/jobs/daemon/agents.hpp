@@ -13,11 +13,11 @@
 
 namespace sluice::jobs {
 
-class Agent;
+class DaemonAgent;
 
-class Port final : public agentlib::Network {
+class SharedPort final : public agentlib::Network {
  public:
-  explicit Port(std::unique_ptr<agentlib::Attachment> attachment)
+  explicit SharedPort(std::unique_ptr<agentlib::Attachment> attachment)
       : attachment_(std::move(attachment)) {}
 
   // Passes the waiting datagrams to their agents, and runs the agents' timers.
@@ -32,24 +32,24 @@ class Port final : public agentlib::Network {
   std::uint32_t datagram_bytes(std::size_t router) const override;
 
  private:
-  friend class Agent;
-  Agent* receiver_of(agentlib::Bytes datagram) const;
+  friend class DaemonAgent;
+  DaemonAgent* receiver_of(agentlib::Bytes datagram) const;
 
   std::unique_ptr<agentlib::Attachment> attachment_;
-  std::unordered_map<Id, Agent*, IdHash> agents_;
-  std::map<std::uint16_t, Agent*> servers_;  // by tenant
+  std::unordered_map<Id, DaemonAgent*, IdHash> agents_;
+  std::map<std::uint16_t, DaemonAgent*> servers_;  // by tenant
   std::vector<agentlib::Bytes> datagrams_;
   std::uint64_t now_ns_ = 0;
   std::uint64_t unix_ns_ = 0;
 };
 
 // It is registered for as long as it exists.
-class Agent {
+class DaemonAgent {
  public:
-  Agent(Port& port, const agent::Pass& pass, const std::string& instance);
-  ~Agent();
-  Agent(const Agent&) = delete;
-  Agent& operator=(const Agent&) = delete;
+  DaemonAgent(SharedPort& port, const agent::Pass& pass, const std::string& instance);
+  ~DaemonAgent();
+  DaemonAgent(const DaemonAgent&) = delete;
+  DaemonAgent& operator=(const DaemonAgent&) = delete;
 
   // Use this for anything that changes the agent, so that the port sends the consequences.
   agentlib::Driver& driver() noexcept {
@@ -62,9 +62,9 @@ class Agent {
   bool is_touched() const noexcept { return is_touched_; }
 
  private:
-  friend class Port;
+  friend class SharedPort;
 
-  Port& port_;
+  SharedPort& port_;
   agentlib::Driver driver_;
   std::uint64_t next_ns_ = 0;
   bool is_touched_ = true;

@@ -9,7 +9,7 @@
 namespace sluice::jobs {
 namespace {
 
-void add_counts(link::Backlog& row, std::uint16_t tenant, const Usage::Counts& counts) {
+void add_counts(link::Backlog& row, std::uint16_t tenant, const StorageUsage::Counts& counts) {
   const auto count = [&](State state) {
     return static_cast<std::uint64_t>(std::max<std::int64_t>(counts[state], 0));
   };
@@ -21,7 +21,7 @@ void add_counts(link::Backlog& row, std::uint16_t tenant, const Usage::Counts& c
   row.set_cancelled(row.cancelled() + count(State::kCancelled));
 }
 
-void add_delays(link::Backlog& row, const Lane& lane, std::int64_t now_ms) {
+void add_delays(link::Backlog& row, const JobLane& lane, std::int64_t now_ms) {
   constexpr std::int64_t kStalledMs = 300'000;
   const std::int64_t due_ms = std::min({lane.oldest_due_ms(), lane.missing_since_ms, now_ms});
   row.set_oldest_s(std::max(row.oldest_s(), static_cast<std::uint64_t>(now_ms - due_ms) / 1000));
@@ -33,7 +33,7 @@ void add_delays(link::Backlog& row, const Lane& lane, std::int64_t now_ms) {
 void add_backlog(const Broker::Leadership& leadership, link::Report& report) {
   constexpr int kMaxDestinations = 200;
   constexpr std::size_t kMaxDestinationBytes = 400;
-  const Usage& usage = leadership.ledger.usage();
+  const StorageUsage& usage = leadership.ledger.usage();
   report.set_nearly_full(usage.nearly_full());
   std::map<std::uint16_t, link::Backlog*> tenants;
   for (const auto& [tenant, counts] : usage.tenants())

@@ -28,7 +28,7 @@ config::Jobs settings_of(const link::Settings& given) {
 
 class Daemon {
  public:
-  Daemon(ControlLink& control, const link::Settings& settings, Directory directory,
+  Daemon(ControlLink& control, const link::Settings& settings, DataDirectory directory,
          std::unique_ptr<agentlib::Attachment> attachment)
       : control_(control),
         directory_(std::move(directory)),
@@ -54,10 +54,10 @@ class Daemon {
   link::Report::Role role() const noexcept;
 
   ControlLink& control_;
-  const Directory directory_;
+  const DataDirectory directory_;
   const std::string sqlite_directory_;  // is empty with PostgreSQL
-  Limits limits_;
-  Port port_;
+  StorageLimits limits_;
+  SharedPort port_;
   TenantServers servers_;
   Dispatcher dispatcher_{port_, control_, servers_};
   Broker broker_;
@@ -126,7 +126,7 @@ void Daemon::turn() {
     std::exchange(finish_task_, nullptr)();
   }
   if (Broker::Leadership* leadership = broker_.active())
-    dispatcher_.advance(leadership->scheduler, leadership->ledger.journal());
+    dispatcher_.advance(leadership->scheduler, leadership->ledger.database_queue());
   for (auto& [tenant, server] : servers_)
     server.advance();
   follow_cluster();

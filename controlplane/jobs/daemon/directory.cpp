@@ -51,7 +51,7 @@ Result<agentlib::Key> read_key(const std::string& path, bool may_create) {
 
 }  // namespace
 
-Result<Directory> open_directory(const config::Jobs& settings, const std::string& router) {
+Result<DataDirectory> open_directory(const config::Jobs& settings, const std::string& router) {
   const std::string& path = settings.directory;
   std::error_code error;
   if (std::filesystem::create_directories(path, error)) {
@@ -71,7 +71,7 @@ Result<Directory> open_directory(const config::Jobs& settings, const std::string
     const auto url = read_value(file);
     return url ? open_postgres(*url) : fail(ErrorCode::kUnavailable, url.error().message());
   };
-  return Directory{std::move(*lock), *key, {connect, router, expected}};
+  return DataDirectory{std::move(*lock), *key, {connect, router, expected}};
 }
 
 std::int64_t free_mb(const std::string& directory) {

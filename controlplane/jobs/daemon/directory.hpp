@@ -11,14 +11,14 @@
 
 namespace sluice::jobs {
 
-struct Directory {
+struct DataDirectory {
   UniqueFd lock;
   agentlib::Key key{};
   Database::Options database;
 };
 
 // Creates what is missing, except for the key of an existing database.
-Result<Directory> open_directory(const config::Jobs& settings, const std::string& router);
+Result<DataDirectory> open_directory(const config::Jobs& settings, const std::string& router);
 std::int64_t free_mb(const std::string& directory);
 // Becomes the directory's owner, and writes jobs.snapshot there.
 Status snapshot_directory(const std::string& directory);

@@ -113,17 +113,17 @@ void Dispatcher::cancel(std::uint64_t token) {
 void Dispatcher::take_pass(const std::string& claims, const agent::Pass& pass) {
   if (const auto found = submitters_.find(claims);
       found != submitters_.end() && !found->second.agent)
-    found->second.agent = std::make_unique<Agent>(
+    found->second.agent = std::make_unique<DaemonAgent>(
         port_, pass, std::string(kInstancePrefix) + hex_of(random_bytes<8>()));
 }
 
-void Dispatcher::advance(Scheduler& scheduler, const Journal& journal) {
+void Dispatcher::advance(Scheduler& scheduler, const DatabaseQueue& database_queue) {
   for (auto& [tenant, server] : servers_)
-    if (server.replicas() != nullptr && server.replicas()->take_news()) scheduler.wake();
+    if (server.replicas() != nullptr && server.replicas()->take_replica_found()) scheduler.wake();
   for (auto& [claims, submitter] : submitters_) {
-    Agent* agent = submitter.agent.get();
+    DaemonAgent* agent = submitter.agent.get();
     if (agent != nullptr && agent->is_ready() && !agent->is_touched()) continue;
-    while (agent != nullptr && journal.accepts_outcomes()) {
+    while (agent != nullptr && database_queue.accepts_outcomes()) {
       auto event = agent->driver().engine().take_event();
       if (!event) break;
       take_event(submitter, *event, scheduler);
@@ -141,7 +141,7 @@ void Dispatcher::follow_offer(std::uint64_t token, Scheduler& scheduler) {
   if (attempt.call == 0) {
     // Jobs with other passes may be waiting behind this one.
     if (port_.now_ns() < attempt.started_ns + 5 * kNsPerSecond) return submit(attempt);
-    Agent* agent = attempt.submitter.agent.get();
+    DaemonAgent* agent = attempt.submitter.agent.get();
     const auto refusal = agent != nullptr ? agent->session().error() : std::nullopt;
     return scheduler.finished(
         token, std::unexpected(Failure{
@@ -182,7 +182,7 @@ void Dispatcher::take_event(Submitter& submitter, agentlib::Event& event, Schedu
   const LaneKey& lane = attempts_.at(call->second).lane;
   if (ReplicaFinder* replicas = replicas_of(lane.tenant);
       replicas != nullptr && event.failure.reason == SLUICE_UNREACHABLE)
-    replicas->doubt(lane.destination);
+    replicas->invalidate(lane.destination);
   scheduler.finished(call->second, std::unexpected(std::move(event.failure)));
 }
 

@@ -14,9 +14,9 @@
 
 namespace sluice::jobs {
 
-class Dispatcher final : public Transport {
+class Dispatcher final : public WorkerTransport {
  public:
-  Dispatcher(Port& port, const ControlLink& control, TenantServers& servers)
+  Dispatcher(SharedPort& port, const ControlLink& control, TenantServers& servers)
       : port_(port), control_(control), servers_(servers) {}
 
   bool has_replica(const LaneKey& lane) override;
@@ -31,14 +31,14 @@ class Dispatcher final : public Transport {
   void take_settings(const link::Settings& settings);
   void take_pass(const std::string& claims, const agent::Pass& pass);
   // Reports the progress of the attempts. Outcomes wait while the journal has a large backlog.
-  void advance(Scheduler& scheduler, const Journal& journal);
+  void advance(Scheduler& scheduler, const DatabaseQueue& database_queue);
   void end_idle_agents();
   // Call this only when no attempt is left.
   void end_all_agents() noexcept { submitters_.clear(); }
 
  private:
   struct Submitter {
-    std::unique_ptr<Agent> agent;
+    std::unique_ptr<DaemonAgent> agent;
     std::set<std::uint64_t> unaccepted;                       // tokens
     std::unordered_map<std::uint64_t, std::uint64_t> tokens;  // by call
     std::uint64_t used_ns = 0;
@@ -61,7 +61,7 @@ class Dispatcher final : public Transport {
   void follow_offer(std::uint64_t token, Scheduler& scheduler);
   ReplicaFinder* replicas_of(std::uint16_t tenant);
 
-  Port& port_;
+  SharedPort& port_;
   const ControlLink& control_;
   TenantServers& servers_;
   std::map<std::uint64_t, bool> affinities_;  // as in the settings

@@ -47,7 +47,7 @@ void ReplicaFinder::ask(Destination& destination) {
     destination.has_replica = !bytes || !reply.ParseFromString(std::string(*bytes)) ||
                               !reply.members().empty() || !reply.names().names().empty() ||
                               !reply.names().next().empty();
-    has_news_ |= destination.has_replica;
+    has_found_replica_ |= destination.has_replica;
     if (!destination.has_replica) ask(destination);
   };
   agent_.driver().cancel_lookup(destination.lookup);
@@ -58,7 +58,7 @@ void ReplicaFinder::ask(Destination& destination) {
   destination.queries.pop_back();
 }
 
-void ReplicaFinder::doubt(const std::string& destination) {
+void ReplicaFinder::invalidate(const std::string& destination) {
   if (const auto known = destinations_.find(destination); known != destinations_.end())
     known->second.has_replica = false;
 }

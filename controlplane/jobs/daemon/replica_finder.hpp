@@ -14,13 +14,13 @@ namespace sluice::jobs {
 
 class ReplicaFinder {
  public:
-  explicit ReplicaFinder(Agent& agent) noexcept : agent_(agent) {}
+  explicit ReplicaFinder(DaemonAgent& agent) noexcept : agent_(agent) {}
 
   // Returns what is known, and asks again at most once per second while the answer is no.
   bool has_replica(const std::string& destination, std::uint64_t now_ns);
-  void doubt(const std::string& destination);
+  void invalidate(const std::string& destination);
   // Returns whether a replica has been found since the last call.
-  bool take_news() noexcept { return std::exchange(has_news_, false); }
+  bool take_replica_found() noexcept { return std::exchange(has_found_replica_, false); }
   void forget_unused(std::uint64_t now_ns);
 
  private:
@@ -34,9 +34,9 @@ class ReplicaFinder {
 
   void ask(Destination& destination);
 
-  Agent& agent_;
+  DaemonAgent& agent_;
   std::map<std::string, Destination> destinations_;
-  bool has_news_ = false;
+  bool has_found_replica_ = false;
 };
 
 }  // namespace sluice::jobs

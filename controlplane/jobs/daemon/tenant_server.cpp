@@ -14,7 +14,7 @@ std::string name_query(std::string_view pattern) {
   return query.SerializeAsString();
 }
 
-void send_reply(Agent& agent, std::uint64_t request, const Reply& reply) {
+void send_reply(DaemonAgent& agent, std::uint64_t request, const Reply& reply) {
   agentlib::Engine& engine = agent.driver().engine();
   // Callers that do not read their results must not exhaust the memory.
   const bool has_room = !reply || reply->size() < 4096 ||
@@ -30,13 +30,13 @@ void send_reply(Agent& agent, std::uint64_t request, const Reply& reply) {
 }  // namespace
 
 // The name is the same after a restart, so that the new registration replaces the old one.
-TenantServer::TenantServer(Port& port, Broker& broker, const agent::Pass& pass,
+TenantServer::TenantServer(SharedPort& port, Broker& broker, const agent::Pass& pass,
                            const std::string& router)
     : port_(port),
       broker_(broker),
       pass_(pass),
-      agent_(
-          std::make_shared<Agent>(port, pass, fmt::format("{}-{}", router, pass.claims.tenant))) {}
+      agent_(std::make_shared<DaemonAgent>(port, pass,
+                                           fmt::format("{}-{}", router, pass.claims.tenant))) {}
 
 void TenantServer::renew(const agent::Pass& pass) {
   if (std::exchange(pass_, pass) != pass)
@@ -51,7 +51,7 @@ std::string TenantServer::refusal() const {
 void TenantServer::advance() {
   const bool knows_enough = !broker_.database_id().empty() || broker_.is_failing();
   if (port_.now_ns() >= survey_ns_ && agent_->is_ready() && knows_enough) survey();
-  follow_role();
+  update_offer();
   if (!agent_->is_touched()) return;
   while (auto event = agent_->driver().engine().take_event()) {
     if (event->kind == SLUICE_EVENT_MESSAGE) take_request(*event);
@@ -105,7 +105,7 @@ void TenantServer::take_databases(const std::string& bytes) {
 }
 
 // If no daemon can use the database, one still answers, so that callers learn the cause at once.
-void TenantServer::follow_role() {
+void TenantServer::update_offer() {
   const bool serves = broker_.is_failing() ? !another_serves_ : has_joined_ && broker_.is_leader();
   if (std::exchange(serves_, serves) == serves) return;
   spdlog::info("event={} tenant={}", serves ? "serving" : "not_serving", pass_.claims.tenant);

@@ -15,7 +15,8 @@ namespace sluice::jobs {
 
 class TenantServer {
  public:
-  TenantServer(Port& port, Broker& broker, const agent::Pass& pass, const std::string& router);
+  TenantServer(SharedPort& port, Broker& broker, const agent::Pass& pass,
+               const std::string& router);
 
   void renew(const agent::Pass& pass);
   void advance();
@@ -30,13 +31,13 @@ class TenantServer {
  private:
   void survey();
   void take_databases(const std::string& bytes);
-  void follow_role();
+  void update_offer();
   void take_request(agentlib::Event& event);
 
-  Port& port_;
+  SharedPort& port_;
   Broker& broker_;
   agent::Pass pass_;
-  std::shared_ptr<Agent> agent_;  // A reply can come after this object has been destroyed.
+  std::shared_ptr<DaemonAgent> agent_;  // A reply can come after this object has been destroyed.
   ReplicaFinder replicas_{*agent_};
   std::uint64_t survey_ns_ = 0;
   std::uint32_t databases_lookup_ = 0;

@@ -113,7 +113,7 @@ Result<Database::Head> Database::acquire(std::int64_t steady_ms, bool may_lead) 
   return head;
 }
 
-Result<bool> Database::commit(std::span<const Change> changes, const StoredClock& clock,
+Result<bool> Database::commit(std::span<const RowChange> changes, const StoredClock& clock,
                               bool resigns) {
   if (!sql_) {
     const auto head = read_head();

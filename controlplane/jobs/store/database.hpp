@@ -40,7 +40,7 @@ class Database {
   Result<Head> acquire(std::int64_t steady_ms, bool may_lead);
   // Returns false if another daemon has taken over, or if the database has lost transactions. After
   // an error, the next call must have the same changes. `resigns` lets a standby take over at once.
-  Result<bool> commit(std::span<const Change> changes, const StoredClock& clock,
+  Result<bool> commit(std::span<const RowChange> changes, const StoredClock& clock,
                       bool resigns = false);
   // After an error, this fails until commit() has succeeded again.
   Status read(const std::function<Status(Sql&)>& reader);

@@ -58,7 +58,7 @@ class Postgres final : public Sql {
   }
 
   bool send(Bulk bulk) {
-    const std::vector<Parameter> parameters = parameters_of(bulk);
+    const std::vector<PostgresParameter> parameters = parameters_of(bulk);
     std::vector<Oid> types;
     std::vector<const char*> values;
     std::vector<int> lengths;

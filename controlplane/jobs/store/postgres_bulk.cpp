@@ -39,9 +39,9 @@ std::vector<Bulk> bulks_of(std::span<const Sql::Statement> statements) {
   return bulks;
 }
 
-std::vector<Parameter> parameters_of(Bulk bulk) {
+std::vector<PostgresParameter> parameters_of(Bulk bulk) {
   const auto count = static_cast<std::uint32_t>(bulk.size());
-  std::vector<Parameter> parameters(bulk[0].values.size());
+  std::vector<PostgresParameter> parameters(bulk[0].values.size());
   for (std::size_t i = 0; i < parameters.size(); ++i) {
     auto& [type, bytes] = parameters[i];
     if (std::holds_alternative<std::string_view>(bulk[0].values[i])) type = kBytea;

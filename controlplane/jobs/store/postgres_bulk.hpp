@@ -20,14 +20,14 @@ enum PostgresType : std::uint16_t {
   kBigintArray = 1016
 };
 
-struct Parameter {
+struct PostgresParameter {
   PostgresType type = kBigint;
   std::string bytes;  // in the binary format; empty for NULL
 };
 
 std::vector<Bulk> bulks_of(std::span<const Sql::Statement> statements);
 // The parameters are arrays if the bulk has several statements.
-std::vector<Parameter> parameters_of(Bulk bulk);
+std::vector<PostgresParameter> parameters_of(Bulk bulk);
 // Takes one result per bulk, and returns one table per statement.
 std::vector<Sql::Table> tables_of(std::span<const Bulk> bulks, std::span<Sql::Table> results);
 

@@ -52,19 +52,19 @@ struct Parts {
   std::string data;
 };
 
-struct Row {
+struct JobRow {
   Header header;
   LaneKey lane;
   Parts parts;
 };
 
-struct Change {
+struct RowChange {
   enum Action : std::uint8_t { kInsert, kUpdate, kErase, kEndRestore };
   Action action = kUpdate;
-  Row row;  // An update that stores a result also deletes the payload and the checkpoint.
+  JobRow row;  // An update that stores a result also deletes the payload and the checkpoint.
 };
 
-struct Lookup {
+struct RowLookup {
   Id id;
   std::optional<Kind> data;
 };
@@ -84,7 +84,7 @@ struct Total {
 };
 
 struct Page {
-  std::vector<Row> rows;
+  std::vector<JobRow> rows;
   std::int64_t next = 0;                                 // the next scan's `after`, or 0 at the end
   std::vector<std::pair<LaneKey, Total>> finished = {};  // only from load_rows()
 };

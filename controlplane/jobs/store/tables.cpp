@@ -15,14 +15,14 @@ Sql::Value value_of(const Id& id) {
 }
 
 // Reads the columns in the order of the schema. Any of them may be damaged.
-Row row_of(std::vector<Sql::Cell>& cells) {
+JobRow row_of(std::vector<Sql::Cell>& cells) {
   constexpr std::size_t kColumns = 14;
   cells.resize(kColumns);
   const auto number = [&](std::size_t column, std::int64_t most) {
     return std::clamp<std::int64_t>(cells[column].number, 0, most);
   };
   const bool has_state = number(1, kStateNames.size() - 1) == cells[1].number;
-  Row row{
+  JobRow row{
       {.seq = cells[0].number,
        .state = has_state ? static_cast<State>(cells[1].number) : State::kWaiting,
        .attempts = static_cast<std::uint16_t>(number(2, INT16_MAX)),
@@ -66,10 +66,10 @@ Result<Page> read_window(Sql& sql, std::int64_t after, std::int64_t limit, Sql::
   return page;
 }
 
-Status read_data(Sql& sql, std::span<Row* const> rows) {
+Status read_data(Sql& sql, std::span<JobRow* const> rows) {
   std::vector<Sql::Statement> statements;
   statements.reserve(rows.size());
-  for (const Row* row : rows) {
+  for (const JobRow* row : rows) {
     statements.push_back(
         {"SELECT bytes FROM sluice_data WHERE seq = $1 AND kind = $2",
          {row->header.seq, std::to_underlying(row->parts.kind)},
@@ -88,15 +88,15 @@ enum Group : std::uint8_t { kDeleteData, kDelete, kUpdate, kInsert, kWriteData, 
 using Groups = std::array<std::vector<Sql::Statement>, kGroupCount>;
 
 // In a join, "= ANY" keeps PostgreSQL from reading a table that its statistics show as small.
-void add_change(const Change& change, Groups& groups) {
+void add_change(const RowChange& change, Groups& groups) {
   const auto& [job, lane, parts] = change.row;
-  if (change.action == Change::kEndRestore)
+  if (change.action == RowChange::kEndRestore)
     return groups[kUpdate].push_back({"UPDATE sluice_head SET restored = 0"});
-  if (change.action == Change::kErase || parts.kind == Kind::kResult)
+  if (change.action == RowChange::kErase || parts.kind == Kind::kResult)
     groups[kDeleteData].push_back({"DELETE FROM sluice_data WHERE seq = $1",
                                    {job.seq},
                                    "DELETE FROM sluice_data WHERE seq = ANY ($1)"});
-  if (change.action == Change::kErase)
+  if (change.action == RowChange::kErase)
     return groups[kDelete].push_back({"DELETE FROM sluice_jobs WHERE seq = $1",
                                       {job.seq},
                                       "DELETE FROM sluice_jobs WHERE seq = ANY ($1)"});
@@ -105,7 +105,7 @@ void add_change(const Change& change, Groups& groups) {
                                  job.due_ms,     job.delete_ms,
                                  job.data_bytes, job.checkpoint_bytes,
                                  parts.terms,    parts.error};
-  if (change.action == Change::kInsert) {
+  if (change.action == RowChange::kInsert) {
     values.insert(values.end(), {value_of(job.id), lane.tenant, lane.service, lane.destination});
     groups[kInsert].push_back(
         {"INSERT INTO sluice_jobs VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, "
@@ -147,7 +147,7 @@ std::vector<Sql::Statement> schema_statements() {
       {"CREATE TABLE sluice_data (seq BIGINT, kind BIGINT, bytes BYTEA, PRIMARY KEY (seq, kind))"}};
 }
 
-void add_statements(std::span<const Change> changes, std::vector<Sql::Statement>& statements) {
+void add_statements(std::span<const RowChange> changes, std::vector<Sql::Statement>& statements) {
   while (!changes.empty()) {
     // Changes of different jobs are independent, so their statements can be grouped.
     std::unordered_set<std::int64_t> jobs;
@@ -160,22 +160,22 @@ void add_statements(std::span<const Change> changes, std::vector<Sql::Statement>
   }
 }
 
-Result<std::vector<std::optional<Row>>> find_rows(Sql& sql, std::span<const Lookup> lookups) {
+Result<std::vector<std::optional<JobRow>>> find_rows(Sql& sql, std::span<const RowLookup> lookups) {
   std::vector<Sql::Statement> statements;
   statements.reserve(lookups.size());
-  for (const Lookup& lookup : lookups)
+  for (const RowLookup& lookup : lookups)
     statements.push_back({"SELECT * FROM sluice_jobs WHERE id = $1",
                           {value_of(lookup.id)},
                           "SELECT job.*, n FROM unnest($1) WITH ORDINALITY AS v (v1, n), LATERAL "
                           "(SELECT * FROM sluice_jobs WHERE id = v1 LIMIT 1) AS job"});
   auto tables = sql.run(statements, Sql::kRead);
   if (!tables) return std::unexpected(tables.error());
-  std::vector<std::optional<Row>> rows(lookups.size());
-  std::vector<Row*> with_data;
+  std::vector<std::optional<JobRow>> rows(lookups.size());
+  std::vector<JobRow*> with_data;
   std::size_t count = 0;
   for (std::int64_t room = 32 << 20; count < rows.size() && room > 0; ++count) {
     if ((*tables)[count].empty()) continue;
-    Row& row = rows[count].emplace(row_of((*tables)[count][0]));
+    JobRow& row = rows[count].emplace(row_of((*tables)[count][0]));
     if (const auto kind = lookups[count].data) {
       row.parts.kind = *kind;
       room -= row.header.bytes();

@@ -13,10 +13,10 @@ inline constexpr std::int64_t kSchemaVersion = 1;
 
 std::vector<Sql::Statement> schema_statements();
 // The statements refer to the bytes of the changes.
-void add_statements(std::span<const Change> changes, std::vector<Sql::Statement>& statements);
+void add_statements(std::span<const RowChange> changes, std::vector<Sql::Statement>& statements);
 
 // Returns one entry per lookup. It stops early after 32 MiB, and omits data that is unreadable.
-Result<std::vector<std::optional<Row>>> find_rows(Sql& sql, std::span<const Lookup> lookups);
+Result<std::vector<std::optional<JobRow>>> find_rows(Sql& sql, std::span<const RowLookup> lookups);
 // Examines a bounded number of rows, so a page before the end can be empty.
 Result<Page> scan_rows(Sql& sql, const Scan& scan);
 // Like scan_rows(), but returns only totals for the finished jobs, which can be millions.

@@ -22,7 +22,7 @@ constexpr std::string_view kTaskNotFound = "-32001";
 
 class CallHandler final : public Handler {
  public:
-  CallHandler(Exchange& exchange, Rpc rpc, Address address)
+  CallHandler(Exchange& exchange, Rpc rpc, CallAddress address)
       : exchange_(exchange),
         rpc_(std::move(rpc)),
         address_(std::move(address)),
@@ -33,7 +33,7 @@ class CallHandler final : public Handler {
     if (!ask) return exchange_.fail(ask.error());
     ask_ = *ask;
     if (ask_.timeout_ms != 0) deadline_ns_ = now_ns() + ask_.timeout_ms * kNsPerMs;
-    if (rpc_.form == Form::kStream) quiet_.after(kEventsAfterSilenceNs);
+    if (rpc_.form == ReplyForm::kStream) quiet_.after(kEventsAfterSilenceNs);
     send(address_.member);
   }
   void on_room() override {
@@ -73,7 +73,7 @@ class CallHandler final : public Handler {
     hello.type = kHelloType;
     hello.joined = true;
     hello.context.reset();
-    hello.wants_records = hello.is_reported = false;
+    hello.traces_route = hello.is_reported = false;
     call(hello, &CallHandler::take_greeting);
   }
 
@@ -81,7 +81,7 @@ class CallHandler final : public Handler {
     if (!part && part.error().reason != SLUICE_REFUSED) {
       Failure failure = part.error();
       failure.delivered = SLUICE_NOT_DELIVERED;  // the client's call
-      if (!member_) exchange_.caller().count_unmade({.to = ask_.to}, failure);
+      if (!member_) exchange_.caller().count_unsent_call({.to = ask_.to}, failure);
       return go_on(failure);
     }
     if (!part || !part->data.starts_with(kGreeting)) return call(ask_, &CallHandler::take);
@@ -121,8 +121,8 @@ class CallHandler final : public Handler {
     // The router may not know yet the member that the last search has found.
     const std::uint64_t from_ns = now_ns() + (has_searched_ ? kMissingMs * kNsPerMs : 0);
     has_searched_ = true;
-    search_ = std::make_unique<Search>(exchange_, std::string_view(address_.to).substr(1), rpc_,
-                                       from_ns, until_ns, std::move(on_end));
+    search_ = std::make_unique<TaskSearch>(exchange_, std::string_view(address_.to).substr(1), rpc_,
+                                           from_ns, until_ns, std::move(on_end));
   }
 
   // ---- The reply.
@@ -145,11 +145,11 @@ class CallHandler final : public Handler {
           code == kTaskNotFound && !rpc_.task.empty() && is_to_capability() && !has_searched_;
       return may_be_elsewhere ? search(0, data) : finish(data);
     }
-    if (rpc_.form == Form::kOpen && !body_.empty() && !data.empty()) {
+    if (rpc_.form == ReplyForm::kOpen && !body_.empty() && !data.empty()) {
       begin_events();
       exchange_.event({}, std::exchange(body_, {}), {});
     }
-    if (rpc_.form == Form::kStream || in_events_) return take_event(*part);
+    if (rpc_.form == ReplyForm::kStream || in_events_) return take_event(*part);
     if (part->is_last && body_.empty()) return finish(data);
     if (const auto refusal = exchange_.charge(body_.size() + data.size())) {
       Failure failure = *refusal;
@@ -189,7 +189,7 @@ class CallHandler final : public Handler {
   // Servers of A2A 1.0 refuse a stream with one body. Some clients of 0.3 read only an event.
   void finish(std::string_view response) {
     quiet_.stop();
-    if (in_events_ || (rpc_.form == Form::kStream && ask_.type < kA2aVersion1)) {
+    if (in_events_ || (rpc_.form == ReplyForm::kStream && ask_.type < kA2aVersion1)) {
       take_event({.data = response, .from = {}, .is_last = true});
     } else {
       note_error(response);
@@ -213,7 +213,7 @@ class CallHandler final : public Handler {
 
   Exchange& exchange_;
   const Rpc rpc_;
-  const Address address_;
+  const CallAddress address_;
   Ask ask_;                   // as the client has made it
   std::optional<Id> member_;  // that is being asked
   std::uint64_t deadline_ns_ = kNever;
@@ -227,15 +227,15 @@ class CallHandler final : public Handler {
   std::string from_;
   std::string body_;
   Timer quiet_;
-  std::unique_ptr<Search> search_;
-  std::unique_ptr<Call> call_;
+  std::unique_ptr<TaskSearch> search_;
+  std::unique_ptr<CallHandle> call_;
 };
 
 }  // namespace
 }  // namespace a2a
 
 std::unique_ptr<Handler> serve_if_a2a(Exchange& exchange) {
-  const Request& request = exchange.request();
+  const HttpRequest& request = exchange.request();
   auto rpc = a2a::read_rpc(request);
   if (!rpc || request.parameter("mode").value_or("request") != "request") return nullptr;
   auto address = address_of(request.path);

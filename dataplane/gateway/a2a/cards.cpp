@@ -54,7 +54,7 @@ std::string card_at(const JsonObject& card, const std::string& address) {
 
 class CardHandler final : public Handler {
  public:
-  CardHandler(Exchange& exchange, const Address& address)
+  CardHandler(Exchange& exchange, const CallAddress& address)
       : exchange_(exchange), to_(address.to), is_call_(exchange.request().method == "POST") {
     ask(address.member, 0);
   }
@@ -62,7 +62,7 @@ class CardHandler final : public Handler {
  private:
   // The member of an earlier card may have gone, and its successor may be starting.
   void ask(std::optional<Id> member, std::uint32_t wait_ms) {
-    const Request& request = exchange_.request();
+    const HttpRequest& request = exchange_.request();
     auto call = exchange_.caller().ask(
         {.to = to_,
          .payload = is_call_ ? std::string_view(request.body) : std::string_view(),
@@ -125,12 +125,12 @@ class CardHandler final : public Handler {
   Exchange& exchange_;
   std::string to_;
   bool is_call_;  // for the extended card
-  std::unique_ptr<Call> call_;
+  std::unique_ptr<CallHandle> call_;
 };
 
 }  // namespace
 
-bool is_card_call(const Request& request) {
+bool is_card_call(const HttpRequest& request) {
   const std::string_view body = request.body;
   if (request.method != "POST" || body.size() > kMostCardCallBytes || !body.contains("Extended") ||
       request.path.starts_with("/all/")) {
@@ -141,7 +141,7 @@ bool is_card_call(const Request& request) {
 }
 
 std::unique_ptr<Handler> serve_card(Exchange& exchange) {
-  const Request& request = exchange.request();
+  const HttpRequest& request = exchange.request();
   const std::size_t card = request.path.rfind("/.well-known/");
   const bool has_card = card != std::string::npos;
   auto address = address_of(request.path, has_card ? request.path.substr(card) : "");

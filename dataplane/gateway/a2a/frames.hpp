@@ -23,11 +23,11 @@ inline constexpr std::string_view kGreeting = "sluice-a2a takes framed messages"
 inline constexpr std::array<std::string_view, 2> kPassedHeaders{"a2a-extensions",
                                                                 "x-a2a-extensions"};
 
-inline bool needs_frame(const Request& request) noexcept {
+inline bool needs_frame(const HttpRequest& request) noexcept {
   return request.header(kPassedHeaders[0]) || request.header(kPassedHeaders[1]);
 }
 
-inline std::string frame_of(const Request& request, std::uint16_t version) {
+inline std::string frame_of(const HttpRequest& request, std::uint16_t version) {
   auto headers = JsonWriter::object();
   for (const std::string_view name : kPassedHeaders) {
     std::string joined;

@@ -16,25 +16,25 @@ enum class Subject : std::uint8_t { kMessage, kId, kFields };
 struct Method {
   std::string_view name;
   Subject subject;
-  Form form = Form::kBody;
+  ReplyForm form = ReplyForm::kBody;
 };
 
 constexpr std::array kMethods{
     Method{"SendMessage", Subject::kMessage},
-    Method{"SendStreamingMessage", Subject::kMessage, Form::kStream},
+    Method{"SendStreamingMessage", Subject::kMessage, ReplyForm::kStream},
     Method{"GetTask", Subject::kId},
     Method{"CancelTask", Subject::kId},
-    Method{"SubscribeToTask", Subject::kId, Form::kStream},
+    Method{"SubscribeToTask", Subject::kId, ReplyForm::kStream},
     Method{"ListTasks", Subject::kFields},
     Method{"CreateTaskPushNotificationConfig", Subject::kFields},
     Method{"GetTaskPushNotificationConfig", Subject::kFields},
     Method{"ListTaskPushNotificationConfigs", Subject::kFields},
     Method{"DeleteTaskPushNotificationConfig", Subject::kFields},
     Method{"message/send", Subject::kMessage},
-    Method{"message/stream", Subject::kMessage, Form::kStream},
+    Method{"message/stream", Subject::kMessage, ReplyForm::kStream},
     Method{"tasks/get", Subject::kId},
     Method{"tasks/cancel", Subject::kId},
-    Method{"tasks/resubscribe", Subject::kId, Form::kStream},
+    Method{"tasks/resubscribe", Subject::kId, ReplyForm::kStream},
     Method{"tasks/list", Subject::kFields},
     Method{"tasks/pushNotificationConfig/set", Subject::kFields},
     Method{"tasks/pushNotificationConfig/get", Subject::kId},
@@ -42,9 +42,9 @@ constexpr std::array kMethods{
     Method{"tasks/pushNotificationConfig/delete", Subject::kId},
 };
 
-bool may_name_a_method(const Request& request) {
+bool may_name_a_method(const HttpRequest& request) {
   constexpr std::array<std::string_view, 4> kWords{"Message\"", "\"message", "Task", "\"tasks"};
-  return std::ranges::any_of(kWords, [&](auto word) { return request.has_near_an_end(word); });
+  return std::ranges::any_of(kWords, [&](auto word) { return request.body_edges_contain(word); });
 }
 
 // ProtoJSON allows both spellings.
@@ -54,7 +54,7 @@ std::string text_in(const JsonObject& holder, std::string_view name, std::string
 
 }  // namespace
 
-std::optional<Rpc> read_rpc(const Request& request) {
+std::optional<Rpc> read_rpc(const HttpRequest& request) {
   if (!request.may_be_json_rpc()) return std::nullopt;
   const bool has_version = a2a_version_of(request) != 0;
   if (!has_version && !may_name_a_method(request)) return std::nullopt;
@@ -66,7 +66,7 @@ std::optional<Rpc> read_rpc(const Request& request) {
   if (method == kMethods.end()) {
     if (!has_version) return std::nullopt;
     if (request.accepts("text/event-stream"))
-      rpc.form = request.accepts("application/json") ? Form::kOpen : Form::kStream;
+      rpc.form = request.accepts("application/json") ? ReplyForm::kOpen : ReplyForm::kStream;
     return rpc;
   }
   rpc.form = method->form;
@@ -91,7 +91,7 @@ std::string_view error_code_in(std::string_view response) {
 
 }  // namespace a2a
 
-std::uint16_t a2a_version_of(const Request& request) {
+std::uint16_t a2a_version_of(const HttpRequest& request) {
   const std::string named(request.header("a2a-version").value_or(""));
   const std::string text = named.empty() ? request.parameter("A2A-Version").value_or("") : named;
   const char* const end = text.data() + text.size();

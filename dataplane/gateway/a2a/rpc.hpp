@@ -12,21 +12,21 @@
 
 namespace sluice::gateway::a2a {
 
-enum class Form : std::uint8_t {
+enum class ReplyForm : std::uint8_t {
   kBody,
   kStream,
   kOpen,  // the method is an extension's, and the client takes both: a second part makes a stream
 };
 
 struct Rpc {
-  Form form = Form::kBody;
+  ReplyForm form = ReplyForm::kBody;
   std::string task;  // these may be empty
   std::string context;
   Json tenant;  // in the request's body
 };
 
 // Returns nothing for a request of another protocol, and mostly without parsing it.
-std::optional<Rpc> read_rpc(const Request& request);
+std::optional<Rpc> read_rpc(const HttpRequest& request);
 // The code of a response that is an error, as it is written; otherwise empty.
 std::string_view error_code_in(std::string_view response);
 

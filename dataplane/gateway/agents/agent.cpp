@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "dataplane/gateway/agents/selector_jobs.hpp"
+#include "dataplane/gateway/agents/pubsub_calls.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/random.hpp"
 #include "sluice/base/stand_in.hpp"
@@ -64,7 +64,8 @@ Failure failure_from(agentlib::Failure failure) {
           .members = std::move(failure.members)};
 }
 
-Agent::Agent(std::shared_ptr<Account> account, std::uint16_t port, const BindOptions& options)
+ClientAgent::ClientAgent(std::shared_ptr<Account> account, std::uint16_t port,
+                         const BindOptions& options)
     : account_(std::move(account)),
       pool_(account_->pool),
       port_(port),
@@ -81,55 +82,55 @@ Agent::Agent(std::shared_ptr<Account> account, std::uint16_t port, const BindOpt
   engine().options().broadcasts_from_ns = now_ns();
 }
 
-Agent::~Agent() {
+ClientAgent::~ClientAgent() {
   listings_.reset();
   if (is_touched_) std::erase(pool_.touched_, this);
 }
 
-Status Agent::send(std::size_t /*router*/, std::span<const agentlib::Datagram> datagrams) {
+Status ClientAgent::send(std::size_t /*router*/, std::span<const agentlib::Datagram> datagrams) {
   if (!is_superseded_) pool_.link().send(port_, datagrams);
   return {};
 }
 
-std::uint32_t Agent::datagram_bytes(std::size_t /*router*/) const {
+std::uint32_t ClientAgent::datagram_bytes(std::size_t /*router*/) const {
   return pool_.link().datagram_bytes();
 }
 
-void Agent::touch() {
+void ClientAgent::touch() {
   if (!std::exchange(is_touched_, true)) pool_.touched_.push_back(this);
 }
 
-AgentOwner* Agent::sole_owner() const noexcept {
+AgentOwner* ClientAgent::sole_owner() const noexcept {
   return is_own_ && is_open() && !bindings_.empty() ? bindings_.front()->options_.own_agent
                                                     : nullptr;
 }
 
 // ---- Opening and closing.
 
-void Agent::add(Binding& binding) {
+void ClientAgent::add(AgentBinding& binding) {
   binding.agent_ = this;
   bindings_.push_back(&binding);
 }
 
-void Agent::remove(Binding& binding) {
+void ClientAgent::remove(AgentBinding& binding) {
   std::erase(bindings_, &binding);
   if (!bindings_.empty()) return;
   if (is_open()) until_ns_ = now_ns() + kUnusedNs;
   touch();
 }
 
-void Agent::take(agentlib::Bytes datagram) {
+void ClientAgent::take(agentlib::Bytes datagram) {
   touch();
   driver_.take(0, datagram, now_ns());
   if (renewal_) watch_renewal();  // before the client can offer yet another pass
 }
 
-void Agent::attached() {
+void ClientAgent::attached() {
   driver_.attached(0, pool_.link().router(), now_ns());
   touch();
 }
 
-void Agent::supersede(Agent& successor) {
+void ClientAgent::supersede(ClientAgent& successor) {
   is_superseded_ = true;
   // This one sends no more, and that one has made no call yet.
   agentlib::CallCounts& theirs = successor.engine().call_counts();
@@ -145,28 +146,28 @@ void Agent::supersede(Agent& successor) {
   touch();
 }
 
-void Agent::set_parallel(std::uint32_t count) {
+void ClientAgent::set_parallel(std::uint32_t count) {
   constexpr std::uint32_t kMost = 100'000;
   engine().limit(agentlib::Places::kOthers, count);
   most_waiting_ = std::min(count, kMost);
 }
 
-void Agent::drain(std::uint64_t ns) {
+void ClientAgent::drain(std::uint64_t ns) {
   if (!engine().is_draining()) engine().options().close_timeout_ns = ns;
   driver_.drain(now_ns());
   touch();
 }
 
-void Agent::await_successor() {
+void ClientAgent::await_successor() {
   session().forgo_registration();
   stays_until_ns_ = now_ns() + kNsPerSecond + 2 * session().cluster_round_trip_ns();
 }
 
-void Agent::unregister() {
+void ClientAgent::unregister() {
   if (!was_refused_) driver_.unregister(now_ns());
 }
 
-std::optional<Failure> Agent::offer_pass(std::shared_ptr<Account> account) {
+std::optional<Failure> ClientAgent::offer_pass(std::shared_ptr<Account> account) {
   const Status ok = session().offer_pass(account->pass, now_ns());
   if (!ok) return account->refusal(Refusal::kBadPass, ok.error().message());
   renewal_ = std::move(account);
@@ -175,7 +176,7 @@ std::optional<Failure> Agent::offer_pass(std::shared_ptr<Account> account) {
 }
 
 // Open calls go on counting for the pass with which they began.
-void Agent::watch_renewal() {
+void ClientAgent::watch_renewal() {
   const std::optional<Status> outcome = session().take_pass_outcome();
   if (!outcome) return;
   const std::shared_ptr<Account> account = std::exchange(renewal_, nullptr);
@@ -191,29 +192,29 @@ void Agent::watch_renewal() {
                                                    : Refusal::kBadPass,
                                error.message());
   }
-  for (Binding* binding : bindings_)
+  for (AgentBinding* binding : bindings_)
     binding->owner_.on_renewed(refusal);
 }
 
-void Agent::move_to(const std::shared_ptr<Account>& account) {
+void ClientAgent::move_to(const std::shared_ptr<Account>& account) {
   --account_->registered;
   account_->usage->bindings -= bindings_.size();
   if (account_->shared == this) account_->shared = nullptr;
   account_ = account;
   rights_ = account->rights;
-  pool_.note_good(*account);
+  pool_.note_pass_accepted(*account);
   account->usage->bindings += bindings_.size();
   if (!is_own_ && account->shared == nullptr) account->shared = this;
-  for (Binding* binding : bindings_)
+  for (AgentBinding* binding : bindings_)
     binding->account_ = account;
   memory_.move_to(account);
-  kept_memory_.move_to(account);
-  if (selectors_) selectors_->move_to(account);
+  listings_memory_.move_to(account);
+  if (pubsub_) pubsub_->move_to(account);
 }
 
-void Agent::watch_session() {
+void ClientAgent::watch_session() {
   if (renewal_) watch_renewal();
-  if (const auto ended = account_->end_of_pass()) return end(ended);
+  if (const auto ended = account_->expiry_refusal()) return end(ended);
   // What a pass may offer has been checked here, so a denial is never about that.
   const auto& error = session().error();
   const bool is_denied = error && error->code() == ErrorCode::kPermissionDenied;
@@ -233,7 +234,7 @@ void Agent::watch_session() {
     state_ = State::kOpen;
     was_open_ = true;
     until_ns_ = now_ns() + kUnusedNs;
-    for (Binding* binding : bindings_)
+    for (AgentBinding* binding : bindings_)
       binding->owner_.on_ready();
     pool_.registered(*this);
   }
@@ -244,16 +245,16 @@ void Agent::watch_session() {
     end(std::nullopt);
 }
 
-void Agent::end(const std::optional<Failure>& failure) {
+void ClientAgent::end(const std::optional<Failure>& failure) {
   const bool was_open = std::exchange(state_, State::kEnded) == State::kOpen;
   pool_.ended(*this, was_open, failure);
   if (!failure) return;
-  for (Binding* binding : bindings_)
+  for (AgentBinding* binding : bindings_)
     binding->owner_.on_end(*failure);
 }
 
 // Returns false when nothing is left to send.
-bool Agent::finish() {
+bool ClientAgent::keep_closing() {
   if (state_ == State::kEnded) {
     state_ = State::kClosing;
     until_ns_ = now_ns() + kClosingNs;
@@ -271,7 +272,7 @@ bool Agent::finish() {
   return goes_on;
 }
 
-bool Agent::turn() {
+bool ClientAgent::turn() {
   is_touched_ = false;
   const std::uint64_t now = now_ns();
   driver_.set_unix_time(pool_.clock().epoch_ns(), now);
@@ -282,23 +283,23 @@ bool Agent::turn() {
     if (owner != nullptr && event->kind == SLUICE_EVENT_WARNING) owner->on_event(*event);
     event.reset();
   }
-  hand_out();
+  deliver_events();
   end_concluded();
   if (AgentOwner* owner = sole_owner()) owner->on_turn();
-  const bool stays = state_ <= State::kOpen || !bindings_.empty() || finish();
+  const bool stays = state_ <= State::kOpen || !bindings_.empty() || keep_closing();
   if (stays || session().is_registered()) driver_.send(now);
   if (!stays) {
     unregister();
     return false;
   }
   // Sending can end a call.
-  if (hand_out()) touch();
+  if (deliver_events()) touch();
   count_memory();
   set_timer();
   return true;
 }
 
-void Agent::set_timer() {
+void ClientAgent::set_timer() {
   constexpr std::uint64_t kLookNs = 10 * kNsPerMs;
   constexpr std::uint64_t kStepNs = 1 << 26;  // so that quiet agents wake the gateway together
   const std::uint64_t now = now_ns();
@@ -309,7 +310,7 @@ void Agent::set_timer() {
         next, account_->pass.claims.expires_s * kNsPerSecond - pool_.clock().epoch_ns() + now);
   }
   if (state_ == State::kClosing || !due_.empty()) next = std::min(next, now + kLookNs);
-  if (selectors_) next = std::min(next, selectors_->next_ns());
+  if (pubsub_) next = std::min(next, pubsub_->next_ns());
   if (!concluded_.empty()) next = std::min(next, concluded_.front().second);
   if (next > now + 8 * kStepNs) next = (next / kStepNs + 1) * kStepNs;
   const std::uint64_t of_driver = driver_.next_ns();
@@ -318,7 +319,7 @@ void Agent::set_timer() {
 
 // Messages from the fleet come unasked. Beyond the agent's share they are turned away as busy;
 // an agent that gets far beyond that by replies must go.
-void Agent::count_memory() {
+void ClientAgent::count_memory() {
   constexpr std::size_t kMuch = 64 << 10;
   const std::size_t before = memory_.bytes();
   // The caches of many publishers must leave room for the messages of their pass.
@@ -340,8 +341,8 @@ void Agent::count_memory() {
 // ---- Messages.
 
 // Returns whether there was anything.
-bool Agent::hand_out() {
-  bool has_any = hand_out_replies();
+bool ClientAgent::deliver_events() {
+  bool has_any = deliver_replies();
   // The route exists before the router confirms the registration. Early calls wait for the client.
   if (is_own_ && state_ == State::kOpening) return has_any;
   for (const AgentOwner* owner = sole_owner(); owner == nullptr || owner->has_room();
@@ -354,10 +355,10 @@ bool Agent::hand_out() {
   return has_any;
 }
 
-void Agent::take_event(agentlib::Event& event) {
-  if (event.kind == SLUICE_EVENT_WRITABLE) return tell_room(event.id);
+void ClientAgent::take_event(agentlib::Event& event) {
+  if (event.kind == SLUICE_EVENT_WRITABLE) return notify_writable(event.id);
   const bool frees = event.kind == SLUICE_EVENT_ROOM || event.kind == SLUICE_EVENT_CANCELLED;
-  if (frees && !send_kept(event.id)) return;
+  if (frees && !send_queued_reply(event.id)) return;
   if (AgentOwner* owner = sole_owner()) return owner->on_event(event);
   if (event.kind != SLUICE_EVENT_MESSAGE) return;
   if (event.id == 0) return engine().done(*event.message, true);
@@ -367,13 +368,13 @@ void Agent::take_event(agentlib::Event& event) {
   reply(event.id, "the other agent is an HTTP client and cannot receive requests", SLUICE_REFUSE);
 }
 
-void Agent::reply(std::uint64_t request, std::string_view part, std::uint32_t flags,
-                  std::uint16_t code) {
+void ClientAgent::reply(std::uint64_t request, std::string_view part, std::uint32_t flags,
+                        std::uint16_t code) {
   touch();
   engine().set_time(now_ns());
   agentlib::Payload payload = agentlib::Payload::copy(bytes_in(part));
   flags |= SLUICE_DONT_WAIT;
-  if (!keeps_reply(request) &&
+  if (!has_queued_reply(request) &&
       engine().reply(request, payload, flags, code) != agentlib::ReplyOutcome::kFull) {
     return;
   }
@@ -381,15 +382,15 @@ void Agent::reply(std::uint64_t request, std::string_view part, std::uint32_t fl
   unsent_[request].push_back({std::move(payload), flags, code});
 }
 
-void Agent::give_up(std::uint64_t request, std::string_view why) {
+void ClientAgent::give_up(std::uint64_t request, std::string_view why) {
   touch();
   engine().set_time(now_ns());
-  if (!keeps_reply(request)) return engine().give_up(request, why);
+  if (!has_queued_reply(request)) return engine().give_up(request, why);
   unsent_[request].push_back({.part = {}, .flags = 0, .why_lost = std::string(why)});
 }
 
 // Returns whether no part is left.
-bool Agent::send_kept(std::uint64_t request) {
+bool ClientAgent::send_queued_reply(std::uint64_t request) {
   const auto kept = unsent_.find(request);
   if (kept == unsent_.end()) return true;
   for (auto& parts = kept->second; !parts.empty(); parts.pop_front()) {

@@ -19,7 +19,7 @@
 
 namespace sluice::gateway {
 
-class SelectorJobs;
+class PubSubCalls;
 
 Failure no_router();
 Failure failure_from(agentlib::Failure failure);
@@ -31,12 +31,12 @@ inline std::string_view text_in(const agentlib::Message& message) noexcept {
   return {static_cast<const char*>(message.data), message.size};
 }
 
-class Agent final : public Caller, private agentlib::Network {
+class ClientAgent final : public FleetCaller, private agentlib::Network {
  public:
-  Agent(std::shared_ptr<Account> account, std::uint16_t port, const BindOptions& options);
-  virtual ~Agent();
-  Agent(const Agent&) = delete;
-  Agent& operator=(const Agent&) = delete;
+  ClientAgent(std::shared_ptr<Account> account, std::uint16_t port, const BindOptions& options);
+  virtual ~ClientAgent();
+  ClientAgent(const ClientAgent&) = delete;
+  ClientAgent& operator=(const ClientAgent&) = delete;
 
   // Caller (options.cpp, calls.cpp, counting.cpp, lookups.cpp)
   std::uint64_t default_conversation() const override { return account_->conversation; }
@@ -49,13 +49,14 @@ class Agent final : public Caller, private agentlib::Network {
   bool is_user() const override { return rights_->is_user(); }
   bool has_only_tools() const override { return rights_->has_only_tools(); }
   bool may_log(const std::string& subject) override { return pool_.may_log(subject); }
-  std::expected<std::unique_ptr<Call>, Failure> ask(const Ask& ask, OnReply on_reply) override;
-  void count_unmade(const Ask& ask, const Failure& failure) override;
-  std::unique_ptr<Lookup> resolve(std::string resolve, OnAnswer on_answer) override;
+  std::expected<std::unique_ptr<CallHandle>, Failure> ask(const Ask& ask,
+                                                          OnReply on_reply) override;
+  void count_unsent_call(const Ask& ask, const Failure& failure) override;
+  std::unique_ptr<LookupHandle> resolve(std::string resolve, OnAnswer on_answer) override;
   std::shared_ptr<Listings>& listings() override { return listings_; }
   SharedCache<mcp::ServerList>& list_cache() override { return pool_.list_cache_; }
-  std::optional<Failure> charge_kept(std::size_t bytes) override {
-    return kept_memory_.try_set(bytes);
+  std::optional<Failure> charge_listings(std::size_t bytes) override {
+    return listings_memory_.try_set(bytes);
   }
 
   // For the owner of an own agent.
@@ -81,7 +82,7 @@ class Agent final : public Caller, private agentlib::Network {
              std::uint16_t code = 0);
   // Like Engine::give_up(), behind the kept parts.
   void give_up(std::uint64_t request, std::string_view why);
-  bool keeps_reply(std::uint64_t request) const { return unsent_.contains(request); }
+  bool has_queued_reply(std::uint64_t request) const { return unsent_.contains(request); }
   // Whether the other agents have all that this one has sent.
   bool has_sent_all() noexcept { return unsent_.empty() && engine().status().memory == 0; }
   // Refusals of the router may then be about the capabilities.
@@ -99,13 +100,13 @@ class Agent final : public Caller, private agentlib::Network {
   bool is_renewing() const noexcept { return renewal_ != nullptr; }
   bool has_chosen_name() const noexcept { return has_chosen_name_; }
   bool was_open() const noexcept { return was_open_; }
-  void add(Binding& binding);
-  void remove(Binding& binding);
+  void add(AgentBinding& binding);
+  void remove(AgentBinding& binding);
   void take(agentlib::Bytes datagram);
   void attached();
   std::optional<Failure> offer_pass(std::shared_ptr<Account> account);
   // Another agent has its name now.
-  void supersede(Agent& successor);
+  void supersede(ClientAgent& successor);
   // Returns false when the agent has gone.
   bool turn();
   void unregister();
@@ -142,11 +143,11 @@ class Agent final : public Caller, private agentlib::Network {
   void watch_renewal();
   void move_to(const std::shared_ptr<Account>& account);
   void end(const std::optional<Failure>& failure);
-  bool hand_out();
+  bool deliver_events();
   void take_event(agentlib::Event& event);
-  bool send_kept(std::uint64_t request);
+  bool send_queued_reply(std::uint64_t request);
   void count_memory();
-  bool finish();
+  bool keep_closing();
   void set_timer();
 
   // options.cpp
@@ -154,8 +155,8 @@ class Agent final : public Caller, private agentlib::Network {
   std::expected<agentlib::CallOptions, Failure> options_of(const Ask& ask) const;
 
   // calls.cpp
-  bool hand_out_replies();
-  void tell_room(std::uint64_t call);
+  bool deliver_replies();
+  void notify_writable(std::uint64_t call);
 
   // counting.cpp
   static std::shared_ptr<const std::string> tool_of(const Ask& ask);
@@ -180,8 +181,8 @@ class Agent final : public Caller, private agentlib::Network {
   std::uint64_t stays_until_ns_ = 0;
   Timer timer_;
   MemoryCharge memory_{account_};
-  MemoryCharge kept_memory_{account_};
-  std::vector<Binding*> bindings_;
+  MemoryCharge listings_memory_{account_};
+  std::vector<AgentBinding*> bindings_;
   std::uint32_t most_waiting_ = agentlib::EngineOptions().max_waiting;
   std::uint32_t client_backlog_ = 0;
   bool is_touched_ = false;
@@ -196,7 +197,7 @@ class Agent final : public Caller, private agentlib::Network {
   std::vector<std::pair<std::uint64_t, std::uint64_t>> concluded_;  // calls, and until when
   OpenCall* called_ = nullptr;  // null once its callback has destroyed it
   std::map<std::pair<Id, std::string>, Membership> members_;  // by agent and capability
-  std::unique_ptr<SelectorJobs> selectors_;                   // from their first use
+  std::unique_ptr<PubSubCalls> pubsub_;                       // from their first use
   std::shared_ptr<Listings> listings_;                        // may have calls
 };
 

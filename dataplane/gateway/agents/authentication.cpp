@@ -119,7 +119,7 @@ void Authentication::reject(const Credential& credential, const Failure& failure
 
 void Authentication::admit() {
   state_ = State::kAdmitted;
-  lapse_.reset();
+  access_error_.reset();
   principal_.reset();
   first_rights_ = rights_ = account()->rights;
   generation_ = is_user() ? token()->generation : 0;
@@ -185,12 +185,12 @@ void Authentication::apply_settings() {
 
 void Authentication::enter(State state, Failure why) {
   state_ = state;
-  lapse_ = std::make_unique<Failure>(std::move(why));
+  access_error_ = std::make_unique<Failure>(std::move(why));
   listener_.on_access_changed();
 }
 
-std::optional<Failure> Authentication::denial_of(const std::optional<CallTarget>& target) const {
-  if (is_revoked()) return *lapse_;
+std::optional<Failure> Authentication::denial_of(const std::optional<AccessTarget>& target) const {
+  if (is_revoked()) return *access_error_;
   if (target) return rights_->denial_of(*target);
   if (rights_->includes(*first_rights_)) return std::nullopt;
   return rights_have_changed();

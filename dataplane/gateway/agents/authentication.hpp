@@ -26,7 +26,7 @@ class Authentication final : private BindingOwner {
     virtual void on_rejected(const Failure& failure) = 0;
     // The router has rejected the credential, or the agent has ended.
     virtual void on_end(const Failure& failure) = 0;
-    // The result of lapse() or denial_of() may have changed.
+    // The result of access_error() or denial_of() may have changed.
     virtual void on_access_changed() = 0;
     virtual void on_renewed(const std::optional<Failure>& /*refusal*/) {}
     // Describes what the client is attempting, for the audit line of a rejected user.
@@ -57,12 +57,12 @@ class Authentication final : private BindingOwner {
   // Returns true if presenting this credential would change nothing.
   bool covers(std::string_view credential, std::string_view path) const;
   // Returns why no new call may start, or null.
-  const Failure* lapse() const noexcept { return lapse_.get(); }
-  // Returns true if open calls must also end, for the reason in lapse().
+  const Failure* access_error() const noexcept { return access_error_.get(); }
+  // Returns true if open calls must also end, for the reason in access_error().
   bool is_revoked() const noexcept { return state_ == State::kRevoked; }
   // Returns why an open request must end. If it has no single target, as with a listing, it ends
   // whenever the user has lost a permission.
-  std::optional<Failure> denial_of(const std::optional<CallTarget>& target) const;
+  std::optional<Failure> denial_of(const std::optional<AccessTarget>& target) const;
   bool has_changed_rights() const { return rights_ != first_rights_ && *rights_ != *first_rights_; }
 
   bool is_bound() const noexcept { return binding_ != nullptr; }
@@ -71,7 +71,7 @@ class Authentication final : private BindingOwner {
   // The token is also available if its user has been rejected.
   const Token* token() const noexcept { return current_.token.get(); }
   // These require that the connection has been admitted.
-  Agent& agent() const noexcept { return binding_->agent(); }
+  ClientAgent& agent() const noexcept { return binding_->agent(); }
   const std::shared_ptr<Account>& account() const noexcept { return binding_->account(); }
   const Principal& principal();
 
@@ -117,12 +117,12 @@ class Authentication final : private BindingOwner {
   std::unique_ptr<Candidate> candidate_;
   Credential current_;
   std::unique_ptr<Credential> renewal_;  // awaits the router's answer
-  std::unique_ptr<Binding> binding_;
+  std::unique_ptr<AgentBinding> binding_;
   std::shared_ptr<const Rights> first_rights_;  // at the time of admission
   std::shared_ptr<const Rights> rights_;
-  std::uint64_t generation_ = 0;    // SignIn::generation() at the last review; 0 forces a review
-  std::unique_ptr<Failure> lapse_;  // is set in kExpired and kRevoked
-  std::unique_ptr<Principal> principal_;  // is created on first use
+  std::uint64_t generation_ = 0;  // SignIn::generation() at the last review; 0 forces a review
+  std::unique_ptr<Failure> access_error_;  // is set in kExpired and kRevoked
+  std::unique_ptr<Principal> principal_;   // is created on first use
   Timer expiry_timer_;
 };
 

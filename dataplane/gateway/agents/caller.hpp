@@ -39,7 +39,7 @@ enum class Mode : std::uint8_t {
   kFlush,     // ends with one part, the number of unconfirmed deliveries
 };
 
-constexpr bool is_about_selectors(Mode mode) noexcept {
+constexpr bool is_pubsub(Mode mode) noexcept {
   return mode >= Mode::kWant;
 }
 
@@ -68,7 +68,7 @@ struct Ask {
   std::uint16_t type = 0;
   bool repeatable = false;
   bool joined = false;   // the reply comes as one part, however it was sent
-  bool more = false;     // the payload is the first part; Call::write() adds the others
+  bool more = false;     // the payload is the first part; CallHandle::write() adds the others
   bool borrows = false;  // the payload outlives the Call, and is not copied
   std::uint8_t priority = SLUICE_NORMAL_PRIORITY;
   std::uint32_t wait_ms = 0;  // these three: 0 is the default
@@ -78,10 +78,10 @@ struct Ask {
   // With kPublish: the record is only the payload's beginning, and the message the rest.
   std::optional<std::size_t> record_bytes = std::nullopt;
   // The route has read the payload: it greets an MCP server, lists its tools, or calls one that
-  // Caller::may_use(). Only such a call goes to a server of which single tools are allowed.
-  bool is_of_tools = false;
+  // FleetCaller::may_use(). Only such a call goes to a server of which single tools are allowed.
+  bool is_tool_access = false;
   std::optional<TraceContext> context = std::nullopt;
-  bool wants_records = false;  // of the routers on its way: the flag trace
+  bool traces_route = false;   // of the routers on its way: the flag trace
   std::string_view tool = {};  // of MCP, as its server names it: the call counts for it
   // For the reports to the router. The gateway's own questions are no calls of a service, and a
   // `member` that has gone is no failure if the route then asks another.
@@ -105,9 +105,9 @@ struct Part {
 using OnReply = std::function<void(const std::expected<Part, Failure>& part)>;
 
 // Destroying it cancels the call, also at the other agent.
-class Call {
+class CallHandle {
  public:
-  virtual ~Call() = default;
+  virtual ~CallHandle() = default;
   // While it is paused, nothing is called back, and the other agent soon has to wait.
   virtual void pause() = 0;
   virtual void resume() = 0;
@@ -121,15 +121,15 @@ class Call {
 };
 
 // Destroying it gives up the lookup.
-class Lookup {
+class LookupHandle {
  public:
-  virtual ~Lookup() = default;
+  virtual ~LookupHandle() = default;
 };
 
 // Is called once, with the serialized ResolveReply of agent.proto, whose status is OK or NOT_FOUND.
 using OnAnswer = std::function<void(const std::expected<std::string_view, Failure>& reply)>;
 
-class Caller {
+class FleetCaller {
  public:
   // Of HTTP calls that name none. Each pass has its own, and so has each user.
   virtual std::uint64_t default_conversation() const = 0;
@@ -149,24 +149,25 @@ class Caller {
   virtual bool may_log(const std::string& subject) = 0;
 
   // Checks the rights and limits of the pass, and begins a call.
-  virtual std::expected<std::unique_ptr<Call>, Failure> ask(const Ask& ask, OnReply on_reply) = 0;
+  virtual std::expected<std::unique_ptr<CallHandle>, Failure> ask(const Ask& ask,
+                                                                  OnReply on_reply) = 0;
   // Counts a call as failed that is not made, because a question before it has failed so, unless
   // the gateway itself has refused that.
-  virtual void count_unmade(const Ask& /*ask*/, const Failure& /*failure*/) {}
+  virtual void count_unsent_call(const Ask& /*ask*/, const Failure& /*failure*/) {}
   // Sends the router a serialized Resolve, again every 200 ms and after NOT_READY, for 3 s at most.
   // Rights are not checked.
-  virtual std::unique_ptr<Lookup> resolve(std::string resolve, OnAnswer on_answer) = 0;
+  virtual std::unique_ptr<LookupHandle> resolve(std::string resolve, OnAnswer on_answer) = 0;
 
   // A place for what the routes remember for this agent. It ends with the agent, before its calls.
   virtual std::shared_ptr<Listings>& listings() = 0;
   // Counts so many bytes for it, in place of the number before. Returns the refusal if more would
   // pass a limit of the pass.
-  virtual std::optional<Failure> charge_kept(std::size_t bytes) = 0;
+  virtual std::optional<Failure> charge_listings(std::size_t bytes) = 0;
   // The complete lists of MCP servers, which all agents share.
   virtual SharedCache<mcp::ServerList>& list_cache() = 0;
 
  protected:
-  ~Caller() = default;
+  ~FleetCaller() = default;
 };
 
 }  // namespace sluice::gateway

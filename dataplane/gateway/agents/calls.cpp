@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "dataplane/gateway/agents/agent.hpp"
-#include "dataplane/gateway/agents/selector_jobs.hpp"
+#include "dataplane/gateway/agents/pubsub_calls.hpp"
 #include "sdk/core/engine/tool_call.hpp"
 #include "sluice/base/expression.hpp"
 #include "sluice/base/names.hpp"
@@ -46,9 +46,9 @@ bool is_member_in(std::string_view reply, const Id& member, const Expression& ad
 
 }  // namespace
 
-class Agent::OpenCall final : public Call {
+class ClientAgent::OpenCall final : public CallHandle {
  public:
-  OpenCall(Agent& agent, OnReply on_reply) : agent_(agent), on_reply_(std::move(on_reply)) {}
+  OpenCall(ClientAgent& agent, OnReply on_reply) : agent_(agent), on_reply_(std::move(on_reply)) {}
   ~OpenCall() override {
     set_counted(false);
     if (agent_.called_ == this) agent_.called_ = nullptr;
@@ -117,7 +117,7 @@ class Agent::OpenCall final : public Call {
     if (failure && is_reported_)
       agent_.count_failure(to_, tool_, *failure, from_, why, trace_, code, function_);
   }
-  void tell_room() {
+  void notify_writable() {
     if (on_room_) std::exchange(on_room_, nullptr)();
   }
 
@@ -244,7 +244,7 @@ class Agent::OpenCall final : public Call {
   }
 
   bool tell(agentlib::Event event) {
-    Agent& agent = agent_;
+    ClientAgent& agent = agent_;
     if (id_ != 0) agent.engine().fetched(event);
     // The part is about to be counted by whoever takes it.
     agent.memory_.set(agent.engine().status().memory + agent.unsent_bytes_);
@@ -278,10 +278,10 @@ class Agent::OpenCall final : public Call {
     return true;
   }
 
-  Agent& agent_;
+  ClientAgent& agent_;
   OnReply on_reply_;
   std::string to_;                                    // as in the Ask
-  std::optional<std::pair<Id, std::string>> member_;  // the key in Agent::members_
+  std::optional<std::pair<Id, std::string>> member_;  // the key in ClientAgent::members_
   std::string function_;
   std::optional<TraceContext> trace_;
   std::shared_ptr<const std::string> tool_;
@@ -292,7 +292,7 @@ class Agent::OpenCall final : public Call {
   std::uint32_t lifetime_ms_ = 0;
   // Until the router has said where the call goes.
   std::unique_ptr<agentlib::CallOptions> waiting_;
-  std::unique_ptr<Lookup> lookup_;
+  std::unique_ptr<LookupHandle> lookup_;
   std::optional<Refusal> refusal_;        // of the lookup
   agentlib::Fifo<agentlib::Event> held_;  // the engine still counts them, and holds back the sender
   bool is_counted_ = false;
@@ -303,7 +303,7 @@ class Agent::OpenCall final : public Call {
   bool is_due_ = false;
 };
 
-std::optional<Failure> Agent::refusal_of_call() const {
+std::optional<Failure> ClientAgent::refusal_of_call() const {
   if (!is_open() || pool_.link().is_lost()) return no_router();
   const std::uint32_t most = pool_.limits().pass_calls;
   if (account_->usage->calls < most) return std::nullopt;
@@ -311,10 +311,11 @@ std::optional<Failure> Agent::refusal_of_call() const {
                                                   account_->kind(), most));
 }
 
-std::expected<std::unique_ptr<Call>, Failure> Agent::ask(const Ask& ask, OnReply on_reply) {
-  if (is_about_selectors(ask.mode)) {
-    if (!selectors_) selectors_ = std::make_unique<SelectorJobs>(*this, account_);
-    return selectors_->begin(ask, std::move(on_reply));
+std::expected<std::unique_ptr<CallHandle>, Failure> ClientAgent::ask(const Ask& ask,
+                                                                     OnReply on_reply) {
+  if (is_pubsub(ask.mode)) {
+    if (!pubsub_) pubsub_ = std::make_unique<PubSubCalls>(*this, account_);
+    return pubsub_->begin(ask, std::move(on_reply));
   }
   auto options = options_of(ask);
   if (!options) return std::unexpected(std::move(options.error()));
@@ -327,8 +328,8 @@ std::expected<std::unique_ptr<Call>, Failure> Agent::ask(const Ask& ask, OnReply
 }
 
 // Returns whether there was anything.
-bool Agent::hand_out_replies() {
-  if (selectors_) selectors_->hand_out();
+bool ClientAgent::deliver_replies() {
+  if (pubsub_) pubsub_->deliver_events();
   // Posts that still wait for the router add themselves again.
   const auto count = static_cast<std::ptrdiff_t>(due_.size());
   for (std::ptrdiff_t i = 0; i < count; ++i)
@@ -349,8 +350,8 @@ bool Agent::hand_out_replies() {
   return has_any;
 }
 
-void Agent::tell_room(std::uint64_t id) {
-  if (const auto call = calls_.find(id); call != calls_.end()) call->second->tell_room();
+void ClientAgent::notify_writable(std::uint64_t id) {
+  if (const auto call = calls_.find(id); call != calls_.end()) call->second->notify_writable();
 }
 
 }  // namespace sluice::gateway

@@ -7,16 +7,16 @@
 
 namespace sluice::gateway {
 
-std::shared_ptr<const std::string> Agent::tool_of(const Ask& ask) {
+std::shared_ptr<const std::string> ClientAgent::tool_of(const Ask& ask) {
   if (ask.tool.empty()) return nullptr;
   return std::make_shared<const std::string>(
       without_credentials(ask.tool.substr(0, 2 * kMaxToolBytes)));
 }
 
-void Agent::count_failure(std::string_view to, std::shared_ptr<const std::string> tool,
-                          CallFailure failure, const std::optional<Id>& member,
-                          std::string_view why, const std::optional<TraceContext>& trace,
-                          std::uint16_t code, std::string_view function) {
+void ClientAgent::count_failure(std::string_view to, std::shared_ptr<const std::string> tool,
+                                CallFailure failure, const std::optional<Id>& member,
+                                std::string_view why, const std::optional<TraceContext>& trace,
+                                std::uint16_t code, std::string_view function) {
   auto options = target_of(to, function);
   if (!options) return;
   options->tool = std::move(tool);
@@ -25,7 +25,7 @@ void Agent::count_failure(std::string_view to, std::shared_ptr<const std::string
   touch();
 }
 
-void Agent::count_unmade(const Ask& ask, const Failure& failure) {
+void ClientAgent::count_unsent_call(const Ask& ask, const Failure& failure) {
   if (failure.refusal) return;
   const bool is_missing = ask.to.starts_with('@') && !ask.member;
   count_failure(ask.to, tool_of(ask), agentlib::counted_as(failure.reason, is_missing),
@@ -33,7 +33,7 @@ void Agent::count_unmade(const Ask& ask, const Failure& failure) {
 }
 
 // The end of a reply follows its answer at once, but perhaps in a datagram of its own.
-void Agent::end_concluded() {
+void ClientAgent::end_concluded() {
   std::erase_if(concluded_, [this](const auto& one) {
     const auto [call, until_ns] = one;
     if (!engine().is_open(call)) return true;

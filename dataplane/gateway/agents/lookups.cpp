@@ -3,9 +3,9 @@
 
 namespace sluice::gateway {
 
-class Agent::OpenLookup final : public Lookup {
+class ClientAgent::OpenLookup final : public LookupHandle {
  public:
-  OpenLookup(Agent& agent, std::string resolve, OnAnswer on_answer)
+  OpenLookup(ClientAgent& agent, std::string resolve, OnAnswer on_answer)
       : agent_(agent), on_answer_(std::move(on_answer)), timer_(agent.pool_.clock(), [this] {
           end(std::unexpected(refusal_.value_or(no_router())));
         }) {
@@ -32,14 +32,14 @@ class Agent::OpenLookup final : public Lookup {
     std::exchange(on_answer_, nullptr)(outcome);  // may destroy this
   }
 
-  Agent& agent_;
+  ClientAgent& agent_;
   std::uint32_t number_ = 0;
   OnAnswer on_answer_;
   std::optional<Failure> refusal_;  // of the last attempt
   Timer timer_;
 };
 
-std::unique_ptr<Lookup> Agent::resolve(std::string resolve, OnAnswer on_answer) {
+std::unique_ptr<LookupHandle> ClientAgent::resolve(std::string resolve, OnAnswer on_answer) {
   return std::make_unique<OpenLookup>(*this, std::move(resolve), std::move(on_answer));
 }
 

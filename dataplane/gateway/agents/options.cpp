@@ -4,14 +4,15 @@
 
 namespace sluice::gateway {
 
-Result<agentlib::CallOptions> Agent::target_of(std::string_view to, std::string_view function) {
+Result<agentlib::CallOptions> ClientAgent::target_of(std::string_view to,
+                                                     std::string_view function) {
   if (function.empty()) return agentlib::options_for(to);
   auto options = agentlib::options_for(std::string("@").append(function));
   if (options) options->type = agentlib::tool_call::kRoutedType;
   return options;
 }
 
-std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) const {
+std::expected<agentlib::CallOptions, Failure> ClientAgent::options_of(const Ask& ask) const {
   constexpr std::size_t kOnePiece = 1000;  // as in the library
   const auto wrong = [](std::string text, Refusal refusal = Refusal::kInvalid) {
     return std::unexpected(refused(refusal, std::move(text)));
@@ -20,7 +21,7 @@ std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) 
   if (!target) return wrong(target.error().message());
   agentlib::CallOptions options = *std::move(target);
   const agentlib::Target& to = options.to;
-  if (auto denial = rights_->denial_of(ask.to, ask.is_of_tools))
+  if (auto denial = rights_->denial_of(ask.to, ask.is_tool_access))
     return std::unexpected(*std::move(denial));
   if (ask.member && (to.all || !to.capability || ask.mode == Mode::kPost || ask.more))
     return wrong(
@@ -46,7 +47,7 @@ std::expected<agentlib::CallOptions, Failure> Agent::options_of(const Ask& ask) 
   if (ask.more) options.flags |= SLUICE_MORE;
   if (ask.repeatable) options.flags |= SLUICE_REPEATABLE;
   // The routers keep few records, which are for operators.
-  if (ask.wants_records && !limits_calls()) options.flags |= SLUICE_TRACE;
+  if (ask.traces_route && !limits_calls()) options.flags |= SLUICE_TRACE;
   if (ask.timeout_ms != 0) options.deadline_ns = now_ns() + ask.timeout_ms * kNsPerMs;
   if (ask.function.empty()) options.type = ask.type;
   options.conversation = ask.conversation;

@@ -29,7 +29,7 @@ Account::Account(AgentPool& its_pool, const Id& its_key, agent::Pass its_pass, c
       pass(std::move(its_pass)),
       rights(
           std::make_shared<const Rights>(pass.claims, token != nullptr ? &token->rights : nullptr)),
-      usage(std::make_shared<Usage>()) {
+      usage(std::make_shared<AccountUsage>()) {
   if (token == nullptr) return;
   user = token->user;
   conversation = agent::conversation_key(pass.claims.service + '/' + user);
@@ -48,7 +48,7 @@ Failure Account::refusal(Refusal why, std::string detail) const {
   return refused(Refusal::kUsersPass, "the gateway's pass for users was rejected: " + detail);
 }
 
-std::optional<Failure> Account::end_of_pass() const {
+std::optional<Failure> Account::expiry_refusal() const {
   if (pool.clock().epoch_ns() < pass.claims.expires_s * kNsPerSecond) return std::nullopt;
   return refusal(Refusal::kPassEnded, "the pass has expired: its validity ended at " +
                                           agent::pass_date_text(pass.claims.expires_s) +
@@ -86,12 +86,13 @@ std::optional<Failure> MemoryCharge::excess(std::size_t more, std::size_t percen
   return refused(Refusal::kMemory, "the gateway has no memory for more messages at present");
 }
 
-Binding::Binding(std::shared_ptr<Account> account, BindOptions options, BindingOwner& owner)
+AgentBinding::AgentBinding(std::shared_ptr<Account> account, BindOptions options,
+                           BindingOwner& owner)
     : account_(std::move(account)), options_(std::move(options)), owner_(owner) {
   ++account_->usage->bindings;
 }
 
-Binding::~Binding() {
+AgentBinding::~AgentBinding() {
   --account_->usage->bindings;
   if (agent_ != nullptr) {
     agent_->remove(*this);
@@ -100,11 +101,11 @@ Binding::~Binding() {
   }
 }
 
-bool Binding::is_ready() const noexcept {
+bool AgentBinding::is_ready() const noexcept {
   return agent_ != nullptr && agent_->is_open();
 }
 
-AgentPool::AgentPool(const config::GatewayLimits& limits, Clock& clock, RouterLink& link,
+AgentPool::AgentPool(const config::GatewayLimits& limits, Clock& clock, RouterConnection& link,
                      CheckLimits& checks, PortRange ports)
     : limits_(limits),
       clock_(clock),
@@ -148,7 +149,7 @@ std::expected<std::shared_ptr<Account>, Failure> AgentPool::account_of(std::stri
     account = std::make_shared<Account>(*this, key, std::move(*pass), token);
     accounts_[key] = account;
   }
-  if (auto ended = account->end_of_pass()) return std::unexpected(*std::move(ended));
+  if (auto ended = account->expiry_refusal()) return std::unexpected(*std::move(ended));
   return account;
 }
 
@@ -158,9 +159,9 @@ std::optional<Failure> AgentPool::refusal_of_binding(const Account& account) con
                                                         account.kind(), limits_.pass_connections));
 }
 
-std::expected<std::unique_ptr<Binding>, Failure> AgentPool::bind(std::string_view text,
-                                                                 BindOptions options,
-                                                                 BindingOwner& owner) {
+std::expected<std::unique_ptr<AgentBinding>, Failure> AgentPool::bind(std::string_view text,
+                                                                      BindOptions options,
+                                                                      BindingOwner& owner) {
   if (is_draining_ && options.own_agent)
     return std::unexpected(refused(Refusal::kClosing, "this gateway is stopping"));
   auto account = account_of(text, options.token.get());
@@ -172,12 +173,12 @@ std::expected<std::unique_ptr<Binding>, Failure> AgentPool::bind(std::string_vie
     if (!ok) return std::unexpected(refused(Refusal::kInvalid, ok.error().message()));
   }
   if (auto refusal = refusal_of_binding(**account)) return std::unexpected(std::move(*refusal));
-  auto binding = std::make_unique<Binding>(std::move(*account), std::move(options), owner);
-  if (auto refusal = place(*binding)) return std::unexpected(std::move(*refusal));
+  auto binding = std::make_unique<AgentBinding>(std::move(*account), std::move(options), owner);
+  if (auto refusal = assign_agent(*binding)) return std::unexpected(std::move(*refusal));
   return binding;
 }
 
-std::optional<Failure> AgentPool::renew(Binding& binding, std::string_view text,
+std::optional<Failure> AgentPool::renew(AgentBinding& binding, std::string_view text,
                                         const Token* token) {
   auto found = account_of(text, token);
   if (!found) return std::move(found.error());
@@ -197,7 +198,7 @@ std::optional<Failure> AgentPool::renew(Binding& binding, std::string_view text,
   return binding.agent().offer_pass(std::move(*found));
 }
 
-std::optional<Failure> AgentPool::move_to_pass(Binding& binding, std::string_view text,
+std::optional<Failure> AgentPool::move_to_pass(AgentBinding& binding, std::string_view text,
                                                const Token& token) {
   if (binding.agent().is_renewing()) return std::nullopt;
   auto account = account_of(text, &token);
@@ -219,13 +220,13 @@ const AgentPool::Verdict* AgentPool::verdict_of(const Id& key) const {
 }
 
 // Gives the binding its agent, or lets it wait until the pass has been checked.
-std::optional<Failure> AgentPool::place(Binding& binding) {
+std::optional<Failure> AgentPool::assign_agent(AgentBinding& binding) {
   Account& account = *binding.account_;
   if (!binding.options_.own_agent && account.shared != nullptr) {
     account.shared->add(binding);
     return std::nullopt;
   }
-  if (account.checker != nullptr) {
+  if (account.verifier != nullptr) {
     account.waiting.push_back(&binding);
     return std::nullopt;
   }
@@ -246,10 +247,10 @@ std::optional<Failure> AgentPool::place(Binding& binding) {
   const std::uint16_t port = free_ports_.front().port;
   free_ports_.pop_front();
   auto& made = by_port_[port - first_port_];
-  made = std::make_unique<Agent>(binding.account_, port, binding.options_);
+  made = std::make_unique<ClientAgent>(binding.account_, port, binding.options_);
   ++agent_count_;
   if (!binding.options_.own_agent) account.shared = made.get();
-  if (!is_known) account.checker = made.get();
+  if (!is_known) account.verifier = made.get();
   made->add(binding);
   made->touch();
   return std::nullopt;
@@ -275,23 +276,24 @@ std::optional<Failure> AgentPool::count_check(const Account& account, const IpAd
 }
 
 // The router has registered one more agent with this pass.
-void AgentPool::note_good(Account& account) {
+void AgentPool::note_pass_accepted(Account& account) {
   ++account.registered;
   Verdict& verdict = verdicts_[account.key];
   verdict.until_ns = clock_.now_ns() + kGoodPassNs;
   verdict.refusal.reset();
 }
 
-void AgentPool::registered(Agent& agent) {
+void AgentPool::registered(ClientAgent& agent) {
   Account& account = agent.account();
-  note_good(account);
+  note_pass_accepted(account);
   if (account.is_user()) on_user_verdict(agent, nullptr);
   // A client that comes back may be quicker than the end of its old connection.
-  if (Agent* older = std::exchange(by_id_[agent.id()], &agent)) older->supersede(agent);
-  if (account.checker == &agent) release_waiting(account, std::nullopt);
+  if (ClientAgent* older = std::exchange(by_id_[agent.id()], &agent)) older->supersede(agent);
+  if (account.verifier == &agent) release_waiting(account, std::nullopt);
 }
 
-void AgentPool::ended(Agent& agent, bool was_registered, const std::optional<Failure>& failure) {
+void AgentPool::ended(ClientAgent& agent, bool was_registered,
+                      const std::optional<Failure>& failure) {
   Account& account = agent.account();
   if (account.shared == &agent) account.shared = nullptr;
   if (was_registered) --account.registered;
@@ -308,16 +310,16 @@ void AgentPool::ended(Agent& agent, bool was_registered, const std::optional<Fai
   } else if (was_registered && verdicts_.contains(account.key)) {
     verdicts_[account.key].until_ns = clock_.now_ns() + kGoodPassNs;
   }
-  if (account.checker != &agent) return;
+  if (account.verifier != &agent) return;
   release_waiting(account, refusal == Refusal::kNoRouter ? failure : std::nullopt);
 }
 
 void AgentPool::release_waiting(Account& account, const std::optional<Failure>& failure) {
-  account.checker = nullptr;
-  while (account.checker == nullptr && !account.waiting.empty()) {
-    Binding& binding = *account.waiting.front();
+  account.verifier = nullptr;
+  while (account.verifier == nullptr && !account.waiting.empty()) {
+    AgentBinding& binding = *account.waiting.front();
     account.waiting.pop_front();
-    if (const auto refusal = failure ? failure : place(binding)) {
+    if (const auto refusal = failure ? failure : assign_agent(binding)) {
       binding.owner_.on_end(*refusal);
     } else if (binding.is_ready()) {
       binding.owner_.on_ready();
@@ -325,7 +327,7 @@ void AgentPool::release_waiting(Account& account, const std::optional<Failure>& 
   }
 }
 
-void AgentPool::remove(Agent& agent) {
+void AgentPool::remove(ClientAgent& agent) {
   const std::uint16_t port = agent.port();
   if (const auto at = by_id_.find(agent.id()); at != by_id_.end() && at->second == &agent)
     by_id_.erase(at);
@@ -351,7 +353,7 @@ void AgentPool::attached() {
 
 void AgentPool::work() {
   while (!touched_.empty()) {
-    Agent& agent = *touched_.front();
+    ClientAgent& agent = *touched_.front();
     touched_.pop_front();
     if (!agent.turn()) remove(agent);
   }

@@ -36,12 +36,12 @@ struct Event;
 
 namespace sluice::gateway {
 
-class Agent;
+class ClientAgent;
 class AgentPool;
-class Binding;
+class AgentBinding;
 
 // The way to the router.
-class RouterLink {
+class RouterConnection {
  public:
   // Whether it has been away for longer than a restart takes.
   virtual bool is_lost() const = 0;
@@ -51,11 +51,11 @@ class RouterLink {
   virtual void send(std::uint16_t port, std::span<const agentlib::Datagram> datagrams) = 0;
 
  protected:
-  ~RouterLink() = default;
+  ~RouterConnection() = default;
 };
 
 // What counts against the limits of one pass, or of one user.
-struct Usage {
+struct AccountUsage {
   std::size_t bindings = 0;
   std::size_t calls = 0;
   std::size_t memory = 0;
@@ -75,7 +75,7 @@ struct Account {
   std::string_view kind() const noexcept { return is_user() ? "user" : "pass"; }
   // Like refused(), but a user is told that a bad pass is the gateway's fault.
   Failure refusal(Refusal why, std::string detail) const;
-  std::optional<Failure> end_of_pass() const;
+  std::optional<Failure> expiry_refusal() const;
 
   AgentPool& pool;
   Id key;  // the hash of the whole text, with user and grants
@@ -83,11 +83,11 @@ struct Account {
   std::string user;
   std::shared_ptr<const Rights> rights;
   std::uint64_t conversation = pass.claims.id;
-  std::shared_ptr<Usage> usage;
-  Agent* shared = nullptr;       // of its HTTP requests
-  Agent* checker = nullptr;      // registers while the pass is unknown
-  std::deque<Binding*> waiting;  // for the checker
-  std::size_t registered = 0;    // agents
+  std::shared_ptr<AccountUsage> usage;
+  ClientAgent* shared = nullptr;      // of its HTTP requests
+  ClientAgent* verifier = nullptr;    // registers while the pass is unknown
+  std::deque<AgentBinding*> waiting;  // for the checker
+  std::size_t registered = 0;         // agents
 };
 
 // Counts bytes against the memory of a pass, and of all, for as long as it exists.
@@ -151,30 +151,30 @@ struct BindOptions {
 };
 
 // A connection's use of a pass, which binds it to an agent.
-class Binding {
+class AgentBinding {
  public:
-  Binding(std::shared_ptr<Account> account, BindOptions options, BindingOwner& owner);
-  ~Binding();
-  Binding(const Binding&) = delete;
-  Binding& operator=(const Binding&) = delete;
+  AgentBinding(std::shared_ptr<Account> account, BindOptions options, BindingOwner& owner);
+  ~AgentBinding();
+  AgentBinding(const AgentBinding&) = delete;
+  AgentBinding& operator=(const AgentBinding&) = delete;
 
   const std::shared_ptr<Account>& account() const noexcept { return account_; }
   // False until BindingOwner::on_ready(), which a binding that is ready from its start does not
   // get.
   bool is_ready() const noexcept;
-  Agent& agent() const noexcept { return *agent_; }  // once it has been ready
+  ClientAgent& agent() const noexcept { return *agent_; }  // once it has been ready
 
  private:
-  friend class Agent;
+  friend class ClientAgent;
   friend class AgentPool;
 
   std::shared_ptr<Account> account_;
   BindOptions options_;
   BindingOwner& owner_;
-  Agent* agent_ = nullptr;
+  ClientAgent* agent_ = nullptr;
 };
 
-struct Counters {
+struct GatewayCounters {
   std::array<std::uint64_t, kRefusals.size()> refused{};
   std::uint64_t requests = 0;  // of HTTP
   std::uint64_t calls = 0;     // of clients
@@ -198,27 +198,29 @@ struct PortRange {
 class AgentPool {
  public:
   // All four must outlive it, and it all bindings. The limits may change.
-  AgentPool(const config::GatewayLimits& limits, Clock& clock, RouterLink& link,
+  AgentPool(const config::GatewayLimits& limits, Clock& clock, RouterConnection& link,
             CheckLimits& checks, PortRange ports);
   ~AgentPool();
   AgentPool(const AgentPool&) = delete;
   AgentPool& operator=(const AgentPool&) = delete;
 
-  std::expected<std::unique_ptr<Binding>, Failure> bind(std::string_view pass, BindOptions options,
-                                                        BindingOwner& owner);
+  std::expected<std::unique_ptr<AgentBinding>, Failure> bind(std::string_view pass,
+                                                             BindOptions options,
+                                                             BindingOwner& owner);
 
-  // See Caller::may_log().
+  // See FleetCaller::may_log().
   bool may_log(const std::string& subject);
 
   // Gives an own agent, which is ready, another pass of its service. Unless that is refused at
   // once, the owner gets on_renewed() when the router has answered; the old pass holds until then.
   // A user can only show another token.
-  std::optional<Failure> renew(Binding& binding, std::string_view pass, const Token* token);
+  std::optional<Failure> renew(AgentBinding& binding, std::string_view pass, const Token* token);
   // Moves a user's agent, own or shared, to a new users' pass with its open calls. Unless that is
   // refused at once, all its owners get on_renewed(). A pending renewal takes precedence.
-  std::optional<Failure> move_to_pass(Binding& binding, std::string_view pass, const Token& token);
+  std::optional<Failure> move_to_pass(AgentBinding& binding, std::string_view pass,
+                                      const Token& token);
   // This is called when the router has accepted a user's agent, or has rejected its credential.
-  std::function<void(const Agent& agent, const Failure* refusal)> on_user_verdict;
+  std::function<void(const ClientAgent& agent, const Failure* refusal)> on_user_verdict;
 
   // Counts a new agent, offer or lookup of a pass, or refuses it: all passes share what the
   // router takes from one address, and the UDP ports.
@@ -250,13 +252,13 @@ class AgentPool {
 
   const config::GatewayLimits& limits() const noexcept { return limits_; }
   Clock& clock() const noexcept { return clock_; }
-  RouterLink& link() const noexcept { return link_; }
-  Counters& counters() noexcept { return counters_; }
+  RouterConnection& link() const noexcept { return link_; }
+  GatewayCounters& counters() noexcept { return counters_; }
   std::size_t agents() const noexcept { return agent_count_; }
   std::size_t passes() const noexcept { return accounts_.size(); }
 
  private:
-  friend class Agent;
+  friend class ClientAgent;
   friend struct Account;
 
   // What the router has said about a pass.
@@ -274,36 +276,36 @@ class AgentPool {
                                                               const Token* token);
   std::optional<Failure> refusal_of_binding(const Account& account) const;
   const Verdict* verdict_of(const Id& key) const;
-  std::optional<Failure> place(Binding& binding);
+  std::optional<Failure> assign_agent(AgentBinding& binding);
   std::optional<Failure> count_check(const Account& account, const IpAddress& from);
-  void note_good(Account& account);
-  void registered(Agent& agent);
+  void note_pass_accepted(Account& account);
+  void registered(ClientAgent& agent);
   // The agent has ended, or has left before the router's answer.
-  void ended(Agent& agent, bool was_registered, const std::optional<Failure>& failure);
+  void ended(ClientAgent& agent, bool was_registered, const std::optional<Failure>& failure);
   void release_waiting(Account& account, const std::optional<Failure>& failure);
-  void remove(Agent& agent);
+  void remove(ClientAgent& agent);
   void sweep();
 
   const config::GatewayLimits& limits_;
   Clock& clock_;
-  RouterLink& link_;
+  RouterConnection& link_;
   CheckLimits& checks_;
   const std::size_t first_port_;
-  Counters counters_;
+  GatewayCounters counters_;
   std::unordered_map<Id, std::weak_ptr<Account>, IdHash> accounts_;
-  std::unordered_map<std::string, std::weak_ptr<Usage>> users_;
+  std::unordered_map<std::string, std::weak_ptr<AccountUsage>> users_;
   std::unordered_map<Id, Verdict, IdHash> verdicts_;
-  std::unordered_map<Id, Agent*, IdHash> by_id_;              // those that have been registered
+  std::unordered_map<Id, ClientAgent*, IdHash> by_id_;        // those that have been registered
   std::unordered_map<std::string, std::uint64_t> logged_ns_;  // until when, by subject
   std::deque<FreePort> free_ports_;
-  std::deque<Agent*> touched_;
+  std::deque<ClientAgent*> touched_;
   SharedCache<mcp::ServerList> list_cache_{counters_.memory, limits_.memory_mb};
   Timer sweeper_;
   std::size_t agent_count_ = 0;
   bool may_be_restarting_ = false;
   bool is_draining_ = false;
   std::optional<std::uint64_t> in_service_since_ns_ = clock_.now_ns();
-  std::vector<std::unique_ptr<Agent>> by_port_;  // they use all of the above
+  std::vector<std::unique_ptr<ClientAgent>> by_port_;  // they use all of the above
 };
 
 }  // namespace sluice::gateway

@@ -12,7 +12,7 @@ namespace sluice::gateway {
 
 struct Services {
   // The first three arguments must outlive the services. The limits may change.
-  Services(const config::GatewayLimits& limits, Clock& clock, RouterLink& link,
+  Services(const config::GatewayLimits& limits, Clock& clock, RouterConnection& link,
            PortRange ports = {})
       : checks(limits, clock),
         sign_in(clock, checks),

@@ -11,12 +11,12 @@ UsersPassMonitor::UsersPassMonitor(AgentPool& pool, SignIn& sign_in)
       sign_in_(sign_in),
       start_timer_(pool.clock(), [this] { start_probe(); }),
       end_timer_(pool.clock(), [this] { probe_.reset(); }) {
-  pool.on_user_verdict = [this](const Agent& agent, const Failure* refusal) {
+  pool.on_user_verdict = [this](const ClientAgent& agent, const Failure* refusal) {
     take_verdict(agent, refusal);
   };
 }
 
-void UsersPassMonitor::take_verdict(const Agent& agent, const Failure* refusal) {
+void UsersPassMonitor::take_verdict(const ClientAgent& agent, const Failure* refusal) {
   const std::uint64_t pass_id = agent.account().pass.claims.id;
   // A client can repeat the name that it has chosen at any rate, so that starts no probe.
   if (refusal == nullptr || (!agent.was_open() && !agent.has_chosen_name())) {

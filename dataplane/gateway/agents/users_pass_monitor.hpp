@@ -20,14 +20,14 @@ class UsersPassMonitor final : private BindingOwner, private AgentOwner {
   UsersPassMonitor& operator=(const UsersPassMonitor&) = delete;
 
  private:
-  void take_verdict(const Agent& agent, const Failure* refusal);
+  void take_verdict(const ClientAgent& agent, const Failure* refusal);
   void start_probe();
   void on_ready() override { end_timer_.after(0); }
   void on_end(const Failure& failure) override;
 
   AgentPool& pool_;
   SignIn& sign_in_;
-  std::unique_ptr<Binding> probe_;
+  std::unique_ptr<AgentBinding> probe_;
   // The pool's callbacks must not create or destroy a binding, so timers do that.
   Timer start_timer_;
   Timer end_timer_;

@@ -114,7 +114,7 @@ std::string caller_fields(std::string_view user, std::string_view client, std::s
   return fields + " pass=" + agent::pass_id_text(pass_id);
 }
 
-void Audit::add(std::string_view caller, const CallRecord& call) {
+void AuditLog::add(std::string_view caller, const CallRecord& call) {
   if (!call.is_call && call.result != "denied") return;
   if (batch_.empty()) timer_.after(kBatchNs);
   batch_.append("event=call").append(caller).append(" from=").append(to_string(call.from));
@@ -134,7 +134,7 @@ void Audit::add(std::string_view caller, const CallRecord& call) {
   if (batch_.size() >= kBatchBytes) flush();
 }
 
-void Audit::flush() {
+void AuditLog::flush() {
   if (write && !batch_.empty()) write(batch_);
   batch_.clear();
 }

@@ -76,12 +76,12 @@ struct CallRecord {
 std::string caller_fields(std::string_view user, std::string_view client, std::string_view service,
                           std::uint64_t pass_id);
 
-class Audit {
+class AuditLog {
  public:
-  explicit Audit(Clock& clock) : clock_(clock), timer_(clock, [this] { flush(); }) {}
-  ~Audit() { flush(); }
-  Audit(const Audit&) = delete;
-  Audit& operator=(const Audit&) = delete;
+  explicit AuditLog(Clock& clock) : clock_(clock), timer_(clock, [this] { flush(); }) {}
+  ~AuditLog() { flush(); }
+  AuditLog(const AuditLog&) = delete;
+  AuditLog& operator=(const AuditLog&) = delete;
 
   // `whose`: the setting gateway.audit.
   void cover(std::string_view whose) noexcept {

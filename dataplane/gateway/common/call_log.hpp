@@ -39,7 +39,7 @@ struct CallLog {
     spans.add({.call = std::move(call), .service = who.service, .user = has_line ? who.user : ""});
   }
 
-  Audit audit;
+  AuditLog audit;
   Spans spans;
 };
 

@@ -34,7 +34,7 @@ class Json {
   }
   bool is_null() const noexcept { return raw_ == "null"; }
   bool is_true() const noexcept { return raw_ == "true"; }
-  bool is_truth() const noexcept { return is_true() || raw_ == "false"; }
+  bool is_boolean() const noexcept { return is_true() || raw_ == "false"; }
   std::size_t levels() const noexcept;  // of arrays and objects within each other
 
   // Nothing also for a text with half of a surrogate pair, which UTF-8 cannot hold.

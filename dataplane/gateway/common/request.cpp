@@ -23,18 +23,18 @@ bool is_of_type(std::string_view value, std::string_view type) noexcept {
   return equal_ignoring_case(trimmed(cut(value, ';')), type);
 }
 
-std::optional<std::string_view> Request::header(std::string_view name) const noexcept {
+std::optional<std::string_view> HttpRequest::header(std::string_view name) const noexcept {
   for (const auto& [its_name, value] : headers)
     if (its_name == name) return value;
   return std::nullopt;
 }
 
-std::size_t Request::count(std::string_view name) const noexcept {
+std::size_t HttpRequest::count(std::string_view name) const noexcept {
   return static_cast<std::size_t>(
       std::ranges::count_if(headers, [&](const auto& one) { return one.first == name; }));
 }
 
-bool Request::lists(std::string_view name, std::string_view item) const noexcept {
+bool HttpRequest::lists(std::string_view name, std::string_view item) const noexcept {
   for (const auto& [its_name, value] : headers) {
     for (std::string_view rest = its_name == name ? value : std::string_view(); !rest.empty();)
       if (is_of_type(cut(rest, ','), item)) return true;
@@ -42,7 +42,7 @@ bool Request::lists(std::string_view name, std::string_view item) const noexcept
   return false;
 }
 
-std::optional<std::string> Request::parameter(std::string_view name) const {
+std::optional<std::string> HttpRequest::parameter(std::string_view name) const {
   for (std::string_view rest = query; !rest.empty();) {
     std::string_view value = cut(rest, '&');
     if (cut(value, '=') != name) continue;
@@ -53,15 +53,15 @@ std::optional<std::string> Request::parameter(std::string_view name) const {
   return std::nullopt;
 }
 
-bool Request::has_near_an_end(std::string_view text) const noexcept {
+bool HttpRequest::body_edges_contain(std::string_view text) const noexcept {
   constexpr std::size_t kNearBytes = 512;
   const std::string_view all = body;
   return all.substr(0, kNearBytes).contains(text) ||
          (all.size() > kNearBytes && all.substr(all.size() - kNearBytes).contains(text));
 }
 
-bool Request::may_be_json_rpc() const noexcept {
-  return trimmed(body).starts_with('{') && has_near_an_end("jsonrpc\"");
+bool HttpRequest::may_be_json_rpc() const noexcept {
+  return trimmed(body).starts_with('{') && body_edges_contain("jsonrpc\"");
 }
 
 }  // namespace sluice::gateway

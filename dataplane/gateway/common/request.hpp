@@ -13,7 +13,7 @@
 
 namespace sluice::gateway {
 
-struct Request {
+struct HttpRequest {
   std::string method;
   std::string path;   // as it was sent, with its percent signs; without the prefix in gateway.url
   std::string query;  // behind the question mark
@@ -31,7 +31,7 @@ struct Request {
   std::optional<std::string> parameter(std::string_view name) const;
   // Quick looks at a body of any size. In JSON-RPC only `params` is long, so the other members are
   // near an end.
-  bool has_near_an_end(std::string_view text) const noexcept;
+  bool body_edges_contain(std::string_view text) const noexcept;
   bool may_be_json_rpc() const noexcept;
 };
 

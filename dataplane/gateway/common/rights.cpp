@@ -61,16 +61,16 @@ std::string Rights::explain_denial(std::string_view name) const {
                      fmt::join(pass_.call, ", "));
 }
 
-std::optional<Failure> Rights::denial_of(std::string_view to, bool is_of_tools) const {
+std::optional<Failure> Rights::denial_of(std::string_view to, bool is_tool_access) const {
   if (!limits_calls()) return std::nullopt;
   const bool is_capability = to.starts_with('@') || to.starts_with('*');
   const std::string_view name = to.substr(is_capability ? 1 : 0);
-  if (is_capability && (is_of_tools ? may_reach(name) : may_call(name))) return std::nullopt;
+  if (is_capability && (is_tool_access ? may_reach(name) : may_call(name))) return std::nullopt;
   return refused(Refusal::kDenied, explain_denial(name));
 }
 
-std::optional<Failure> Rights::denial_of(const CallTarget& target) const {
-  if (auto denial = denial_of(target.to, target.is_of_tools)) return denial;
+std::optional<Failure> Rights::denial_of(const AccessTarget& target) const {
+  if (auto denial = denial_of(target.to, target.is_tool_access)) return denial;
   const std::string_view server = std::string_view(target.to).substr(target.to.find('/') + 1);
   if (target.tool.empty() || may_use(server, target.tool)) return std::nullopt;
   return refused(Refusal::kDenied, "the tool " + cited_text(target.tool) + " is not allowed");

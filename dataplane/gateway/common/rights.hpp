@@ -12,9 +12,9 @@
 namespace sluice::gateway {
 
 // The part of a call that needs permission. The fields have the same meaning as in Ask.
-struct CallTarget {
+struct AccessTarget {
   std::string to;
-  bool is_of_tools = false;
+  bool is_tool_access = false;
   std::string tool = {};
 };
 
@@ -33,8 +33,8 @@ class Rights {
   bool has_only_tools() const noexcept;
 
   // These return the refusal of a call that is not allowed.
-  std::optional<Failure> denial_of(std::string_view to, bool is_of_tools) const;
-  std::optional<Failure> denial_of(const CallTarget& target) const;
+  std::optional<Failure> denial_of(std::string_view to, bool is_tool_access) const;
+  std::optional<Failure> denial_of(const AccessTarget& target) const;
   // Returns true if every pattern of `other` is also a pattern here.
   bool includes(const Rights& other) const;
 

@@ -48,32 +48,32 @@ class Spans {
 
   bool is_on() const noexcept { return is_on_; }
   bool receiver_is_away() const noexcept { return is_away_; }
-  bool is_posting() const noexcept { return on_way_.has_value(); }
-  std::size_t waiting() const noexcept { return queued_ + on_way_.value_or(0); }
+  bool is_posting() const noexcept { return in_flight_.has_value(); }
+  std::size_t waiting() const noexcept { return queued_ + in_flight_.value_or(0); }
   std::uint64_t exported() const noexcept { return exported_; }
   std::uint64_t dropped() const noexcept { return dropped_; }
 
  private:
-  std::uint64_t draw() noexcept;
+  std::uint64_t next_random() noexcept;
   void drop(std::size_t count, std::string_view why);
-  void go_on();
+  void post_if_due();
   void pause(const Error& error, std::uint64_t delay_ns, std::string_view effect);
 
   Clock& clock_;
   Timer batch_timer_;
   Timer pause_timer_;
   const SipKey key_;
-  std::uint64_t drawn_ = 0;
+  std::uint64_t random_counter_ = 0;
   bool is_on_ = false;
   double sample_ = 0;
   std::deque<std::vector<Span>> batches_;  // Only the last or a retried one can be partial.
   std::size_t queued_ = 0;                 // their spans
   bool is_due_ = false;                    // the last one goes as it is
-  std::optional<std::size_t> on_way_;
+  std::optional<std::size_t> in_flight_;
   unsigned attempts_ = 0;  // failed attempts to post the oldest batch
   bool is_paused_ = false;
   bool is_away_ = false;
-  bool has_told_away_ = false;
+  bool has_logged_outage_ = false;
   std::uint64_t exported_ = 0;
   std::uint64_t dropped_ = 0;
   RateLimit away_lines_{5, 60 * kNsPerSecond};

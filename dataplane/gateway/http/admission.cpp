@@ -26,25 +26,25 @@ void Connection::check_pass() {
             ? "sign in, and send the token, or a pass, in the header 'Authorization: Bearer'"
             : "send a pass in the header 'Authorization: Bearer PASS'");
   }
-  if (!has_room_for_member()) return;
+  if (!check_connection_limit()) return;
   state_ = State::kPass;
   const std::string_view bearer = bearer_in(given);
   if (!authentication_.covers(bearer, request_.path))
     authentication_.present(bearer, request_.path, {.from = client_address()});
-  if (state_ == State::kPass) authentication_.is_ready() ? begin_body() : set_stranger(true);
+  if (state_ == State::kPass) authentication_.is_ready() ? begin_body() : set_unauthenticated(true);
 }
 
 void Connection::on_rejected(const Failure& failure) {
   if (state_ != State::kPass) return;
-  set_stranger(true);
+  set_unauthenticated(true);
   fail(failure);
 }
 
 // A body can take hours to arrive. This rejects the request if its access has ended meanwhile.
 bool Connection::may_start() {
   authentication_.review();
-  if (const Failure* lapse = authentication_.lapse()) {
-    fail(*lapse);
+  if (const Failure* access_error = authentication_.access_error()) {
+    fail(*access_error);
   } else if (authentication_.has_changed_rights() && authentication_.denial_of(target())) {
     fail(rights_have_changed());
   }
@@ -58,9 +58,10 @@ void Connection::review() {
 
 void Connection::on_access_changed() {
   if (state_ != State::kAnswer || !handler_) return;
-  const std::optional<CallTarget> called = target();
+  const std::optional<AccessTarget> called = target();
   // A subscription never finishes by itself, and the one at /mcp watches lists for the old rights.
-  if (authentication_.lapse() != nullptr || (!called && authentication_.has_changed_rights()))
+  if (authentication_.access_error() != nullptr ||
+      (!called && authentication_.has_changed_rights()))
     handler_->on_drain();
   auto denial = authentication_.denial_of(called);
   if (!denial) return;
@@ -72,9 +73,9 @@ void Connection::on_access_changed() {
   fail(*denial);
 }
 
-std::optional<CallTarget> Connection::target() const {
+std::optional<AccessTarget> Connection::target() const {
   if (auto address = address_of(request_.path); address && request_.method == "POST")
-    return CallTarget{std::move(address->to)};
+    return AccessTarget{std::move(address->to)};
   return handler_ ? handler_->target() : std::nullopt;
 }
 
@@ -89,7 +90,7 @@ std::string Connection::challenge_after(const Failure& failure) const {
     return {};
   const std::string_view path = without_last_slash(request_.path);
   const auto wanted = path.starts_with("/mcp/")
-                          ? CallTarget{std::string("@").append(path.substr(1)), true}
+                          ? AccessTarget{std::string("@").append(path.substr(1)), true}
                           : target();
   const auto scopes = server_.services.sign_in.scopes_for(*token, wanted);
   return scopes.empty() ? "" : challenge_for(settings, request_, failure, scopes);
@@ -122,7 +123,7 @@ CallRecord Connection::new_record(const CallTrace& trace) {
   call.is_call = request_.method == "POST";
   const std::string_view path = request_.path;
   const bool has_address = is_to_one_agent(path) || path.starts_with("/all/");
-  auto address = has_address ? address_of(path) : Address{std::string(path.substr(1))};
+  auto address = has_address ? address_of(path) : CallAddress{std::string(path.substr(1))};
   call.to = for_record(address ? address->to : request_.path);
   return call;
 }

@@ -27,33 +27,33 @@ Connection::Connection(ServerState& server, const IpAddress& from, bool is_for_m
       from_(from),
       is_for_metrics_(is_for_metrics),
       wake_(std::move(wake)),
-      timer_(server.pool.clock(), [this] { time_is_over(); }),
+      timer_(server.pool.clock(), [this] { on_timeout(); }),
       reader_timer_(server.pool.clock(), [this] { drop(Refusal::kSlowReader); }),
       long_call_timer_(server.pool.clock(), [this] { log_running_call(); }),
       active_ns_(server.pool.clock().now_ns()),
       reader_(server.codec.http(*this, kMostHeadBytes)) {
   if (++server_.connections > limits().connections && !server_.strangers.empty())
     server_.strangers.front()->drop(Refusal::kConnections);
-  set_stranger(true);
+  set_unauthenticated(true);
   timer_.after(limits().start_s * kNsPerSecond);
 }
 
 Connection::~Connection() {
   if (state_ != State::kOver) --server_.connections;
   state_ = State::kOver;
-  set_stranger(false);
+  set_unauthenticated(false);
   release();
 }
 
-void Connection::set_stranger(bool is_stranger) {
-  if (is_stranger == stranger_.has_value()) return;
-  if (stranger_) {
-    server_.strangers.erase(*stranger_);
-    return stranger_.reset();
+void Connection::set_unauthenticated(bool is_unauthenticated) {
+  if (is_unauthenticated == unauthenticated_entry_.has_value()) return;
+  if (unauthenticated_entry_) {
+    server_.strangers.erase(*unauthenticated_entry_);
+    return unauthenticated_entry_.reset();
   }
   while (server_.strangers.size() >= limits().strangers)
     server_.strangers.front()->drop(Refusal::kStrangers);
-  stranger_ = server_.strangers.insert(server_.strangers.end(), this);
+  unauthenticated_entry_ = server_.strangers.insert(server_.strangers.end(), this);
 }
 
 // ---- The end.
@@ -65,7 +65,7 @@ void Connection::drop(std::optional<Refusal> why) {
   if (why && (state_ != State::kClosing || why == Refusal::kSlowReader)) count(*why);
   state_ = State::kOver;
   --server_.connections;
-  set_stranger(false);
+  set_unauthenticated(false);
   wake_();
 }
 
@@ -86,7 +86,7 @@ void Connection::release() {
   authentication_.reset();
 }
 
-void Connection::time_is_over() {
+void Connection::on_timeout() {
   if (state_ == State::kClosing) return drop(std::nullopt);
   if (state_ == State::kAnswer) return write(":\n\n");
   if (state_ == State::kBody)
@@ -253,13 +253,13 @@ bool Connection::read_head(std::string_view& input) {
   } else if (step == HttpReader::Step::kBad) {
     refuse(Refusal::kBadHttp, "this is not a valid HTTP/1.1 request");
   } else if (step == HttpReader::Step::kDone) {
-    judge_head();
+    handle_head();
   }
   return state_ != State::kHead;
 }
 
 // Refuses the request if it does not.
-bool Connection::takes_body(std::uint64_t bytes) {
+bool Connection::check_body_size(std::uint64_t bytes) {
   if (bytes <= std::uint64_t{limits().message_mb} << 20) return true;
   refuse(Refusal::kTooLarge,
          "a request body may have at most " + std::to_string(limits().message_mb) + " MiB");
@@ -267,8 +267,9 @@ bool Connection::takes_body(std::uint64_t bytes) {
 }
 
 // Refuses the request if there is none.
-bool Connection::has_room_for_member() {
-  if (stranger_ && server_.connections - server_.strangers.size() >= limits().connections) {
+bool Connection::check_connection_limit() {
+  if (unauthenticated_entry_ &&
+      server_.connections - server_.strangers.size() >= limits().connections) {
     keeps_alive_ = false;
     refuse(Refusal::kConnections, "the gateway has reached its connection limit");
   }
@@ -276,7 +277,7 @@ bool Connection::has_room_for_member() {
 }
 
 void Connection::begin_body() {
-  set_stranger(false);
+  set_unauthenticated(false);
   state_ = State::kBody;
   const std::shared_ptr<Account>& account = authentication_.account();
   if (!request_memory_ || &request_memory_->account() != account.get()) {
@@ -296,7 +297,7 @@ void Connection::begin_body() {
 void Connection::on_body(std::string_view bytes) {
   if (state_ != State::kBody) return;
   const std::size_t size = request_.body.size() + bytes.size();
-  if (!takes_body(size) || !request_memory_) return;
+  if (!check_body_size(size) || !request_memory_) return;
   if (const auto refusal = request_memory_->try_set(size)) return fail(*refusal);
   request_.body += bytes;
   timer_.after(limits().body_pause_s * kNsPerSecond);
@@ -325,21 +326,21 @@ void Connection::upgrade() {
   if (const auto wrong = FrameSocket::check(request_, is_http11_ && reader_->is_complete()))
     return fail(*wrong);
   if (server_.pool.is_draining()) return refuse(Refusal::kClosing, "this gateway is stopping");
-  if (!has_room_for_member()) return;
-  auto websocket = std::make_unique<FrameSocket>(server_.services, static_cast<Transport&>(*this),
-                                                 client_address());
+  if (!check_connection_limit()) return;
+  auto websocket = std::make_unique<FrameSocket>(
+      server_.services, static_cast<WebSocketTransport&>(*this), client_address());
   if (!websocket->accept(server_.codec, request_, output_)) return close();
   release();
   output_memory_.reset();
   reader_.reset();
-  set_stranger(true);
+  set_unauthenticated(true);
   websocket_ = std::move(websocket);
   state_ = State::kUpgraded;
   wrote();
 }
 
 void Connection::admit(const std::shared_ptr<Account>& account) {
-  set_stranger(false);
+  set_unauthenticated(false);
   timer_.stop();
   output_memory_.emplace(account);
 }

@@ -27,7 +27,7 @@ bool is_host_of(std::string_view url, std::string_view host) noexcept;
 class Connection final : private Exchange,
                          private Authentication::Listener,
                          private HttpReader::Sink,
-                         private Transport {
+                         private WebSocketTransport {
  public:
   // `wake` must not call anything here.
   Connection(ServerState& server, const IpAddress& from, bool is_for_metrics,
@@ -82,8 +82,8 @@ class Connection final : private Exchange,
   enum class Stream : std::uint8_t { kNone, kChunks, kEvents };
 
   // Exchange (response.cpp)
-  const Request& request() const override { return request_; }
-  Caller& caller() override;
+  const HttpRequest& request() const override { return request_; }
+  FleetCaller& caller() override;
   Clock& clock() override { return server_.pool.clock(); }
   IpAddress client_address() const override;
   std::string_view url() const override { return server_.settings.url; }
@@ -122,20 +122,20 @@ class Connection final : private Exchange,
   void read(std::string_view& input);
   bool read_head(std::string_view& input);
   bool read_body(std::string_view& input);
-  bool takes_body(std::uint64_t bytes);
+  bool check_body_size(std::uint64_t bytes);
   void begin_body();
   void upgrade();
-  bool has_room_for_member();
-  void set_stranger(bool is_stranger);
+  bool check_connection_limit();
+  void set_unauthenticated(bool is_unauthenticated);
   void next_request();
-  void time_is_over();
+  void on_timeout();
   std::uint64_t idle_ns() const noexcept;
   void release();
 
   // admission.cpp
   void check_pass();
   bool may_start();
-  std::optional<CallTarget> target() const;
+  std::optional<AccessTarget> target() const;
   std::string challenge_after(const Failure& failure) const;
   std::optional<TraceContext> context_in_head() const;
   CallRecord new_record(const CallTrace& trace);
@@ -143,8 +143,8 @@ class Connection final : private Exchange,
   void end_record();
 
   // head.cpp
-  void judge_head();
-  bool answers_by_itself();
+  void handle_head();
+  bool answer_without_route();
   void answer_other_path();
 
   // response.cpp
@@ -164,7 +164,7 @@ class Connection final : private Exchange,
   Timer timer_;  // for what the state waits for
   Timer reader_timer_;
   Timer long_call_timer_;
-  std::optional<std::list<Connection*>::iterator> stranger_;
+  std::optional<std::list<Connection*>::iterator> unauthenticated_entry_;
   std::string input_;  // that could not be read yet
   std::string output_;
   std::size_t sent_ = 0;
@@ -181,7 +181,7 @@ class Connection final : private Exchange,
 
   std::unique_ptr<HttpReader> reader_;
   std::size_t head_bytes_ = 0;
-  Request request_;
+  HttpRequest request_;
   std::optional<std::string> target_host_;  // if the target is a whole URL
   bool is_http11_ = true;
   bool keeps_alive_ = false;

@@ -27,8 +27,8 @@ using Headers = std::span<const std::pair<std::string_view, std::string_view>>;
 // Once the response has ended, or the client has gone, all that writes does nothing.
 class Exchange {
  public:
-  virtual const Request& request() const = 0;
-  virtual Caller& caller() = 0;
+  virtual const HttpRequest& request() const = 0;
+  virtual FleetCaller& caller() = 0;
   virtual Clock& clock() = 0;
   virtual IpAddress client_address() const = 0;
   // gateway.url, without a slash at its end.
@@ -78,7 +78,7 @@ class Handler {
   // The gateway is stopping: a response that would never end should end now.
   virtual void on_drain() {}
   // Returns the target of the call that has started, if the request's path does not name it.
-  virtual std::optional<CallTarget> target() const { return std::nullopt; }
+  virtual std::optional<AccessTarget> target() const { return std::nullopt; }
 };
 
 // Begins to work on an exchange. Returns nullptr if the response has ended already.
@@ -90,20 +90,20 @@ Route route_of(std::string_view path) noexcept;
 std::string_view method_for(std::string_view path) noexcept;
 
 // Whom a path below /any/, /all/ or /agent/ addresses; it ends before `suffix`, if it has that.
-struct Address {
+struct CallAddress {
   std::string to;  // as in Ask
   std::optional<Id> member = std::nullopt;
 };
-std::expected<Address, Failure> address_of(std::string_view path, std::string_view suffix = {});
+std::expected<CallAddress, Failure> address_of(std::string_view path, std::string_view suffix = {});
 inline bool is_to_one_agent(std::string_view path) noexcept {
   return path.starts_with("/any/") || path.starts_with("/agent/");
 }
 // The call that a POST asks for, with the options of its query. It views request and address.
-std::expected<Ask, Failure> ask_of(Exchange& exchange, const Address& address);
+std::expected<Ask, Failure> ask_of(Exchange& exchange, const CallAddress& address);
 // Returns false for an invalid duration. Leaves `ms` as it is if the query has none.
-bool read_seconds(const Request& request, std::string_view name, std::uint32_t& ms);
+bool read_seconds(const HttpRequest& request, std::string_view name, std::uint32_t& ms);
 // Reads only the options that are for routers, too: `priority` and `trace`.
-void read_route_options(const Request& request, Ask& ask);
+void read_route_options(const HttpRequest& request, Ask& ask);
 
 // An event stream waits so long for its first part, so that a quick failure gets its status.
 inline constexpr std::uint64_t kEventsAfterSilenceNs = 15 * kNsPerSecond;

@@ -29,7 +29,7 @@ std::string details_of(const Failure& failure) {
 }
 
 // Returns nothing unless the request is one of JSON-RPC.
-std::optional<std::string> rpc_error_for(const Request& request, const Failure& failure) {
+std::optional<std::string> rpc_error_for(const HttpRequest& request, const Failure& failure) {
   const JsonObject call = JsonObject::parse(request.body).value_or(JsonObject());
   const Json id = call["id"];
   if (!call["jsonrpc"] || (!id.is_text() && !id.is_number())) return std::nullopt;
@@ -47,13 +47,13 @@ std::string merged(std::string first, std::string_view second) {
 
 }  // namespace
 
-std::string problem_for(const Request& request, const Failure& failure) {
+std::string problem_for(const HttpRequest& request, const Failure& failure) {
   const bool may_be_rpc = is_to_one_agent(request.path) && request.may_be_json_rpc();
   const auto error = may_be_rpc ? rpc_error_for(request, failure) : std::nullopt;
   return (error ? merged(to_json(failure), *error) : to_json(failure)) + '\n';
 }
 
-LastEvent last_event_for(const Request& request, const Failure& failure) {
+LastEvent last_event_for(const HttpRequest& request, const Failure& failure) {
   const bool is_mcp = route_of(request.path) == serve_mcp;
   auto error =
       is_mcp || is_to_one_agent(request.path) ? rpc_error_for(request, failure) : std::nullopt;
@@ -63,7 +63,7 @@ LastEvent last_event_for(const Request& request, const Failure& failure) {
   return {"error", merged(*std::move(error), to_json(failure))};
 }
 
-std::string challenge_for(const config::Gateway& settings, const Request& request,
+std::string challenge_for(const config::Gateway& settings, const HttpRequest& request,
                           const Failure& failure, const std::vector<std::string>& scopes) {
   constexpr std::size_t kMostBytes = 200;
   if (!failure.refusal) return "Bearer";  // a handler's own status

@@ -13,16 +13,16 @@
 namespace sluice::gateway {
 
 // The body of a response of the type application/problem+json.
-std::string problem_for(const Request& request, const Failure& failure);
+std::string problem_for(const HttpRequest& request, const Failure& failure);
 
 struct LastEvent {
   std::string_view name;
   std::string data;
 };
-LastEvent last_event_for(const Request& request, const Failure& failure);
+LastEvent last_event_for(const HttpRequest& request, const Failure& failure);
 
 // The value of WWW-Authenticate (RFC 6750, 3). `scopes` are those that the client should request.
-std::string challenge_for(const config::Gateway& settings, const Request& request,
+std::string challenge_for(const config::Gateway& settings, const HttpRequest& request,
                           const Failure& failure, const std::vector<std::string>& scopes);
 
 }  // namespace sluice::gateway

@@ -73,7 +73,7 @@ void Connection::on_request(std::string_view method, std::string_view target, bo
   is_http11_ = is_http11;
 }
 
-void Connection::judge_head() {
+void Connection::handle_head() {
   if (!is_for_metrics_ || request_.header("user-agent") != "sluice-controlplane")  // its probe
     ++server_.pool.counters().requests;
   // A proxy in front must see the same end of the body.
@@ -85,11 +85,11 @@ void Connection::judge_head() {
                   "'Transfer-Encoding: chunked'");
   }
   keeps_alive_ = reader_->keeps_alive();
-  if (answers_by_itself()) return;
+  if (answer_without_route()) return;
   if (request_.path == "/connect") return upgrade();
   route_ = route_of(request_.path);
   if (route_ == nullptr) return answer_other_path();
-  if (takes_body(reader_->length().value_or(0))) check_pass();
+  if (check_body_size(reader_->length().value_or(0))) check_pass();
 }
 
 void Connection::answer_other_path() {
@@ -121,7 +121,7 @@ void Connection::answer_other_path() {
 }
 
 // Answers what needs no pass, and what is not for this gateway. Returns whether it has.
-bool Connection::answers_by_itself() {
+bool Connection::answer_without_route() {
   using Header = std::pair<std::string_view, std::string_view>;
   const auto origin = request_.header("origin");
   has_origin_ = origin && std::ranges::any_of(

@@ -117,7 +117,7 @@ class JobCall final : public Handler {
   bool has_resent_ = false;
   job_client::Operation operation_;
   Timer pause_;
-  std::unique_ptr<Call> call_;  // borrows the operation's payload
+  std::unique_ptr<CallHandle> call_;  // borrows the operation's payload
 };
 
 constexpr std::array kDaemonOptions{"key",      "delay",    "attempts", "attempt_timeout",
@@ -138,7 +138,7 @@ std::optional<std::string> wrong_parameter(std::string_view query) {
 }
 
 // The daemon checks the values.
-Parsed read_submission(const Request& request) {
+Parsed read_submission(const HttpRequest& request) {
   auto address = address_of(request.path);
   if (!address) return std::unexpected(std::move(address.error()));
   if (address->member) return rejection("a job cannot name a replica of a capability; use /agent/");
@@ -162,7 +162,7 @@ Parsed read_submission(const Request& request) {
   return job_client::Request{.op = "submit", .fields = std::move(fields), .bytes = request.body};
 }
 
-Parsed read_operation(const Request& request) {
+Parsed read_operation(const HttpRequest& request) {
   std::string_view op = without_last_slash(std::string_view(request.path).substr(kJobsPath.size()));
   const auto id = parse_id(cut(op, '/'));
   if (!id || !(op.empty() || op == "result" || op == "cancel" || op == "retry")) {
@@ -178,7 +178,7 @@ Parsed read_operation(const Request& request) {
 }
 
 Parsed read_request(Exchange& exchange) {
-  const Request& request = exchange.request();
+  const HttpRequest& request = exchange.request();
   if (exchange.caller().is_user())
     return rejection(
         "signed-in users cannot use jobs; let a service submit the job with its own pass",

@@ -114,13 +114,13 @@ class Listings::CapabilityFetch {
   Listings& owner_;
   std::string pattern_;
   std::size_t lookups_ = 0;
-  std::unique_ptr<Lookup> lookup_;
+  std::unique_ptr<LookupHandle> lookup_;
   Timer again_;
   Timer forget_;
 };
 
-std::unique_ptr<Lookup> count_replicas(Caller& caller, const std::string& capability,
-                                       std::function<void(std::uint64_t)> on_count) {
+std::unique_ptr<LookupHandle> count_replicas(FleetCaller& caller, const std::string& capability,
+                                             std::function<void(std::uint64_t)> on_count) {
   const std::string query = ProtobufWriter().bytes(1, capability).take();
   auto on_answer = [on_count = std::move(on_count)](const auto& reply) {
     const std::string_view page = field_in(reply.value_or(""), kNames).bytes;
@@ -130,7 +130,7 @@ std::unique_ptr<Lookup> count_replicas(Caller& caller, const std::string& capabi
   return caller.resolve(ProtobufWriter().bytes(kNames, query).take(), std::move(on_answer));
 }
 
-std::string CapabilityList::to_json(const Caller& caller) const {
+std::string CapabilityList::to_json(const FleetCaller& caller) const {
   std::vector<std::string> entries;
   for (const auto& [name, members] : names) {
     if (caller.may_call(name))
@@ -182,7 +182,7 @@ void Listings::log_left_out(const std::string& address, const Failure& why) {
 }
 
 std::unique_ptr<Handler> serve_capabilities(Exchange& exchange) {
-  const Request& request = exchange.request();
+  const HttpRequest& request = exchange.request();
   if (request.method != "GET") {
     exchange.fail(refused(Refusal::kMethod, "use GET /capabilities"));
     return nullptr;

@@ -57,19 +57,19 @@ struct CapabilityList {
   std::vector<std::string> silent;                           // routers
 
   // Has those that the caller may call.
-  std::string to_json(const Caller& caller) const;
+  std::string to_json(const FleetCaller& caller) const;
 };
 
 // Asks how many replicas a capability has in the whole cluster. `on_count` is called only if there
 // are some, and all routers have answered.
-std::unique_ptr<Lookup> count_replicas(Caller& caller, const std::string& capability,
-                                       std::function<void(std::uint64_t)> on_count);
+std::unique_ptr<LookupHandle> count_replicas(FleetCaller& caller, const std::string& capability,
+                                             std::function<void(std::uint64_t)> on_count);
 
 class Listings {
  public:
   // Those of the exchange's agent. Only the agent may own them beyond a call.
   static std::shared_ptr<Listings> of(Exchange& exchange);
-  Listings(Caller& caller, Clock& clock) : caller_(caller), clock_(clock) {}
+  Listings(FleetCaller& caller, Clock& clock) : caller_(caller), clock_(clock) {}
 
   std::shared_ptr<Awaited<CapabilityList>> capabilities(const std::string& pattern,
                                                         const std::string& after);
@@ -81,7 +81,7 @@ class Listings {
  private:
   class CapabilityFetch;
 
-  Caller& caller_;
+  FleetCaller& caller_;
   Clock& clock_;
   // The router limits the requests of the whole gateway, and heartbeats must get through.
   RateLimit lookups_{64, 10 * kNsPerMs};

@@ -155,7 +155,7 @@ class JsonStreamBody final : public RawBody {
 };
 
 std::unique_ptr<ReplyBody> choose(Exchange& exchange, const Part& first) {
-  const Request& request = exchange.request();
+  const HttpRequest& request = exchange.request();
   if (request.accepts(kNdjson) && !(first.is_last && request.accepts(kJson)) &&
       find_bad_utf8(first.data) == first.data.size())
     return std::make_unique<NdjsonBody>(exchange, first);

@@ -90,7 +90,7 @@ const std::string& date_at(ServerState& server, std::uint64_t epoch_ns) {
 
 }  // namespace
 
-Caller& Connection::caller() {
+FleetCaller& Connection::caller() {
   return authentication_.agent();
 }
 

@@ -26,11 +26,11 @@ std::unexpected<Failure> invalid(std::string text) {
   return std::unexpected(refused(Refusal::kInvalid, std::move(text)));
 }
 
-std::expected<void, Failure> read_query(const Request& request, Ask& ask) {
+std::expected<void, Failure> read_query(const HttpRequest& request, Ask& ask) {
   const auto mode = mode_of(request.parameter("mode").value_or("request"));
   if (!mode)
     return invalid("'mode' must be 'request', 'send' or 'post', or 'job' at /any/ and /agent/");
-  if (!is_about_selectors(ask.mode)) ask.mode = *mode;
+  if (!is_pubsub(ask.mode)) ask.mode = *mode;
   if (!read_seconds(request, "timeout", ask.timeout_ms))
     return invalid("timeout must be a number of seconds, such as 30 or 0.5");
   // Release 0.3.0 ignored these names, and senders of webhooks use them for their own purposes. A
@@ -55,9 +55,9 @@ class PlainCall final : public Handler {
       : exchange_(exchange), quiet_(exchange.clock(), [this] { exchange_.begin_events({}); }) {}
 
   std::expected<void, Failure> start() {
-    const Request& request = exchange_.request();
+    const HttpRequest& request = exchange_.request();
     const bool has_address = request.path != "/publish" && request.path != "/affected";
-    const auto address = has_address ? address_of(request.path) : Address{};
+    const auto address = has_address ? address_of(request.path) : CallAddress{};
     if (!address) return std::unexpected(address.error());
     is_to_all_ = address->to.starts_with('*');
     const auto ask = ask_of(exchange_, *address);
@@ -76,7 +76,7 @@ class PlainCall final : public Handler {
   void take(const std::expected<Part, Failure>& part) {
     if (!part && body_) body_->flush();
     if (!part) return exchange_.fail(part.error());
-    if (is_about_selectors(mode_)) return exchange_.respond(200, kJsonType, part->data, {});
+    if (is_pubsub(mode_)) return exchange_.respond(200, kJsonType, part->data, {});
     if (mode_ != Mode::kRequest)
       return exchange_.respond(mode_ == Mode::kSend ? 204 : 202, {}, {}, {});
     if (has_events_) {
@@ -99,14 +99,14 @@ class PlainCall final : public Handler {
   Exchange& exchange_;
   Timer quiet_;
   std::unique_ptr<ReplyBody> body_;
-  std::unique_ptr<Call> call_;
+  std::unique_ptr<CallHandle> call_;
   Mode mode_ = Mode::kRequest;
   bool is_to_all_ = false;
   bool has_events_ = false;
 };
 
 std::unique_ptr<Handler> serve(Exchange& exchange) {
-  const Request& request = exchange.request();
+  const HttpRequest& request = exchange.request();
   if (request.method != "POST") {
     exchange.fail(refused(Refusal::kMethod, "use POST for a call, with the payload as the body"));
     return nullptr;
@@ -127,7 +127,7 @@ std::unique_ptr<Handler> serve(Exchange& exchange) {
 }  // namespace
 }  // namespace plain
 
-std::expected<Address, Failure> address_of(std::string_view path, std::string_view suffix) {
+std::expected<CallAddress, Failure> address_of(std::string_view path, std::string_view suffix) {
   if (path.ends_with(suffix)) path.remove_suffix(suffix.size());
   if (path.ends_with('/')) path.remove_suffix(1);
   if (path.starts_with('/')) path.remove_prefix(1);
@@ -135,21 +135,21 @@ std::expected<Address, Failure> address_of(std::string_view path, std::string_vi
   std::string name = percent_decoded(path);
   if (name.empty())
     return plain::invalid("the path has no destination; use a path such as /any/CAPABILITY");
-  if (kind == "all") return Address{.to = '*' + name};
+  if (kind == "all") return CallAddress{.to = '*' + name};
   if (kind == "agent") {
-    if (!name.starts_with('@') && !name.starts_with('*')) return Address{.to = std::move(name)};
+    if (!name.starts_with('@') && !name.starts_with('*')) return CallAddress{.to = std::move(name)};
     return plain::invalid("/agent/ needs the name or id of an agent");
   }
   if (kind != "any")
     return plain::invalid("the path of a call must begin with /any/, /all/ or /agent/");
   const std::size_t sign = name.rfind("/@");
-  if (sign == std::string::npos) return Address{.to = '@' + name};
+  if (sign == std::string::npos) return CallAddress{.to = '@' + name};
   const auto member = parse_id(std::string_view(name).substr(sign + 2));
   if (!member) return plain::invalid("the '@' in the path must be followed by the id of a replica");
-  return Address{.to = '@' + name.substr(0, sign), .member = member};
+  return CallAddress{.to = '@' + name.substr(0, sign), .member = member};
 }
 
-bool read_seconds(const Request& request, std::string_view name, std::uint32_t& ms) {
+bool read_seconds(const HttpRequest& request, std::string_view name, std::uint32_t& ms) {
   constexpr double kLongestS = UINT32_MAX / 1000;  // NOLINT(bugprone-integer-division)
   const auto text = request.parameter(name);
   if (!text) return true;
@@ -159,16 +159,16 @@ bool read_seconds(const Request& request, std::string_view name, std::uint32_t& 
   return true;
 }
 
-void read_route_options(const Request& request, Ask& ask) {
-  ask.wants_records = request.parameter("trace") == "1";
+void read_route_options(const HttpRequest& request, Ask& ask) {
+  ask.traces_route = request.parameter("trace") == "1";
   const auto text = request.parameter("priority");
   std::uint8_t priority = 0;
   if (text && plain::read_number(*text, priority) && priority <= SLUICE_HIGHEST_PRIORITY)
     ask.priority = priority;
 }
 
-std::expected<Ask, Failure> ask_of(Exchange& exchange, const Address& address) {
-  const Request& request = exchange.request();
+std::expected<Ask, Failure> ask_of(Exchange& exchange, const CallAddress& address) {
+  const HttpRequest& request = exchange.request();
   Ask ask{
       .to = address.to,
       .payload = request.body,

@@ -19,11 +19,11 @@ std::unique_ptr<Handler> serve_capabilities(Exchange& exchange);
 // The card below an address of /any/ or /agent/, or a call to that address for the extended card.
 std::unique_ptr<Handler> serve_card(Exchange& exchange);
 // Whether the request is such a call.
-bool is_card_call(const Request& request);
+bool is_card_call(const HttpRequest& request);
 // Any other call of A2A to /any/ or /agent/. Returns nullptr, and does nothing, if it is none.
 std::unique_ptr<Handler> serve_if_a2a(Exchange& exchange);
 // The version of A2A that a request names, as the type of its message; 0: none.
-std::uint16_t a2a_version_of(const Request& request);
+std::uint16_t a2a_version_of(const HttpRequest& request);
 inline constexpr std::uint16_t kA2aVersion1 = 0x100;
 
 }  // namespace sluice::gateway

@@ -56,7 +56,7 @@ class Bindings::Query {
   std::uint64_t valid_until_ns_;
   bool has_ended_ = false;
   Timer late_;
-  std::unique_ptr<Lookup> lookup_;
+  std::unique_ptr<LookupHandle> lookup_;
 };
 
 std::shared_ptr<AwaitedBindings> Bindings::of(const std::string& server) {

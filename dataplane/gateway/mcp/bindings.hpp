@@ -18,7 +18,7 @@ using AwaitedBindings = Awaited<std::map<std::string, agent::Binding>>;
 
 class Bindings {
  public:
-  Bindings(Caller& caller, Clock& clock) : caller_(caller), clock_(clock) {}
+  Bindings(FleetCaller& caller, Clock& clock) : caller_(caller), clock_(clock) {}
 
   // The result contains the server and never fails. If the router is silent or too old, no rule can
   // be excluded, so every server counts as steered.
@@ -27,7 +27,7 @@ class Bindings {
  private:
   class Query;
 
-  Caller& caller_;
+  FleetCaller& caller_;
   Clock& clock_;
   std::vector<std::string> recent_;  // The most recently used server is the last.
   std::vector<std::shared_ptr<Query>> queries_;

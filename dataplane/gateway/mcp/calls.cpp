@@ -42,9 +42,9 @@ class CallHandler final : public RequestHandler {
     answer(end_of_subscription(message_));
   }
   // A greeting or a list is filtered by all of the caller's rights, so it has no single target.
-  std::optional<CallTarget> target() const override {
+  std::optional<AccessTarget> target() const override {
     if ((!call_ && !routes_) || is_about_server()) return std::nullopt;
-    return CallTarget{address_, !tool_.empty(), tool_};
+    return AccessTarget{address_, !tool_.empty(), tool_};
   }
 
  private:
@@ -53,17 +53,17 @@ class CallHandler final : public RequestHandler {
     if (!first_list_.empty()) return list_all_tools();
     const std::string& method = message_.method;
     if (method == "tools/call") return call_tool();
-    if (message_.is_old && method == "ping") return answer("{}");
-    if (place_.is_joined()) {
+    if (message_.is_legacy && method == "ping") return answer("{}");
+    if (selection_.is_joined()) {
       if (method == "resources/read") return read_resource();
       if (method == "prompts/get") return get_prompt();
       if (method == "completion/complete") return complete();
     } else if (message_.is_greeting()) {
-      return pass_on(place_.server, request_with("server/discover", JsonWriter::object()));
+      return pass_on(selection_.server, request_with("server/discover", JsonWriter::object()));
     }
     const bool is_only_new = method == "server/discover" || method == "subscriptions/listen";
-    if (place_.is_joined() || std::ranges::count(kOldMethods, method) != 0 ||
-        (message_.is_old && is_only_new)) {
+    if (selection_.is_joined() || std::ranges::count(kOldMethods, method) != 0 ||
+        (message_.is_legacy && is_only_new)) {
       return refuse(kMethodNotFound, "this method is not supported");
     }
     pass_on_to_named_server();
@@ -72,14 +72,14 @@ class CallHandler final : public RequestHandler {
   // ---- whom a request at /mcp means
 
   bool is_chosen(const std::string& server) const {
-    return place_.chosen.empty() || std::ranges::binary_search(place_.chosen, server);
+    return selection_.chosen.empty() || std::ranges::binary_search(selection_.chosen, server);
   }
 
   // Splits NAME__OWN.
-  std::optional<Target> parts_of(const std::string& name) const {
+  std::optional<ServerItem> parts_of(const std::string& name) const {
     const std::size_t split = name.find("__");
     if (split == std::string::npos) return std::nullopt;
-    Target parts{name.substr(0, split), name.substr(split + 2)};
+    ServerItem parts{name.substr(0, split), name.substr(split + 2)};
     if (!is_server_name(parts.server) || !is_chosen(parts.server)) return std::nullopt;
     return parts;
   }
@@ -112,13 +112,13 @@ class CallHandler final : public RequestHandler {
 
   // Returns nothing if the request has to wait, or has been refused. A URI without a mark may come
   // from a text; it goes to no server that may not be meant.
-  std::optional<Target> find_link(const std::string& uri) {
+  std::optional<ServerItem> find_link(const std::string& uri) {
     if (auto link = link_in(uri)) {
       if (is_chosen(link->server)) return link;
       refuse(kInvalidParams, "this resource belongs to a server that was not selected");
       return std::nullopt;
     }
-    if (place_.chosen.size() == 1) return Target{place_.chosen.front(), uri};
+    if (selection_.chosen.size() == 1) return ServerItem{selection_.chosen.front(), uri};
     if (!gather({ListKind::kResources, ListKind::kTemplates})) return std::nullopt;
     if (const auto failure = failure_to_gather()) {
       fail(*failure);
@@ -126,7 +126,7 @@ class CallHandler final : public RequestHandler {
     }
     std::vector<std::string> servers = servers_with(uri, ListKind::kResources);
     if (servers.empty()) servers = servers_with(uri, ListKind::kTemplates);
-    if (servers.size() == 1) return Target{servers.front(), uri};
+    if (servers.size() == 1) return ServerItem{servers.front(), uri};
     refuse(kInvalidParams, servers.empty()
                                ? "no server lists this resource; read it at /mcp/NAME"
                                : "several servers list this resource; see resources/list");
@@ -134,7 +134,7 @@ class CallHandler final : public RequestHandler {
   }
 
   std::vector<std::string> servers_with(std::string_view uri, ListKind kind) const {
-    const auto matches = [&](const Entry& entry) {
+    const auto matches = [&](const ListEntry& entry) {
       const std::string_view fixed = std::string_view(entry.name).substr(0, entry.name.find('{'));
       return kind == ListKind::kResources ? entry.name == uri
                                           : fixed.contains(':') && uri.starts_with(fixed);
@@ -152,21 +152,22 @@ class CallHandler final : public RequestHandler {
 
   void call_tool() {
     const std::string name = message_.params["name"].text().value_or("");
-    const bool has_own_tools = place_.is_joined() && place_.chosen.empty();
+    const bool has_own_tools = selection_.is_joined() && selection_.chosen.empty();
     if (has_own_tools && name == "ask") return ask_agent();
     if (has_own_tools && name == "find_capabilities") return find_capabilities();
-    auto parts = place_.is_joined() ? parts_of(name) : Target{place_.server, name};
+    auto parts = selection_.is_joined() ? parts_of(name) : ServerItem{selection_.server, name};
     if (!parts) {
       return refuse(kInvalidParams,
                     "there is no tool of this name; tools/list has the names, as NAME__TOOL");
     }
-    const bool is_fitted = place_.is_joined() && may_be_fitted(name);
-    if ((is_fitted || !message_.is_old) && exchange_.caller().may_reach("mcp/" + parts->server)) {
+    const bool is_fitted = selection_.is_joined() && may_be_fitted(name);
+    if ((is_fitted || !message_.is_legacy) &&
+        exchange_.caller().may_reach("mcp/" + parts->server)) {
       if (!has_tools_of(*parts, is_fitted)) return;
       // A tool that is not in the list may be new, so its server decides.
-      if (const Entry* tool = find_tool(*parts, name, is_fitted)) {
+      if (const ListEntry* tool = find_tool(*parts, name, is_fitted)) {
         parts->name = tool->name;
-        const auto wrong = message_.is_old
+        const auto wrong = message_.is_legacy
                                ? std::nullopt
                                : check_arguments(exchange_.request(), message_, tool->mirrored);
         if (wrong) {
@@ -189,12 +190,12 @@ class CallHandler final : public RequestHandler {
   }
 
   void pass_on_tool_call(const std::string& server) {
-    if (!place_.is_joined()) return pass_on_to_named_server();
+    if (!selection_.is_joined()) return pass_on_to_named_server();
     pass_on_with(server, "name", json_text(tool_));
   }
 
   // Returns false if the request has to wait, or has failed. Only the list knows a fitted name.
-  bool has_tools_of(const Target& parts, bool is_fitted) {
+  bool has_tools_of(const ServerItem& parts, bool is_fitted) {
     using Need = ServerLists::Need;
     const std::string& server = parts.server;
     if (!tools_) tools_ = ServerLists::of(exchange_)->list(server, ListKind::kTools, Need::kToCall);
@@ -210,19 +211,20 @@ class CallHandler final : public RequestHandler {
     }
     const std::optional<Failure>& failure = tools_->failure;
     if (!is_fitted || !failure) return true;
-    exchange_.caller().count_unmade({.to = "@mcp/" + server, .tool = parts.name}, *failure);
+    exchange_.caller().count_unsent_call({.to = "@mcp/" + server, .tool = parts.name}, *failure);
     fail({.reason = failure->reason, .detail = failure->detail, .refusal = failure->refusal});
     return false;
   }
 
-  const Entry* find_tool(const Target& parts, const std::string& name, bool is_fitted) const {
+  const ListEntry* find_tool(const ServerItem& parts, const std::string& name,
+                             bool is_fitted) const {
     if (!tools_->list) return nullptr;
-    const std::vector<Entry>& tools = tools_->list->entries;
-    auto tool = is_fitted ? std::ranges::find(tools, name, &Entry::listed_name) : tools.end();
-    if (tool == tools.end()) tool = std::ranges::find(tools, parts.name, &Entry::name);
+    const std::vector<ListEntry>& tools = tools_->list->entries;
+    auto tool = is_fitted ? std::ranges::find(tools, name, &ListEntry::listed_name) : tools.end();
+    if (tool == tools.end()) tool = std::ranges::find(tools, parts.name, &ListEntry::name);
     if (tool == tools.end() && is_fitted) {
-      tool = std::ranges::find_if(tools, [&](const Entry& one) {
-        return listed_name_of(parts.server, one.name, kMostEarlierName) == name;
+      tool = std::ranges::find_if(tools, [&](const ListEntry& one) {
+        return listed_name_of(parts.server, one.name, kMostLegacyListedName) == name;
       });
     }
     return tool == tools.end() ? nullptr : &*tool;
@@ -261,12 +263,12 @@ class CallHandler final : public RequestHandler {
     return request_for(message_, method, std::move(params), exchange_.context());
   }
   std::string as_sent() const {
-    return in_fleets_form(message_, exchange_.request().body, exchange_.context());
+    return in_current_revision(message_, exchange_.request().body, exchange_.context());
   }
 
   // A client may use a link at /mcp/NAME that it has received at /mcp, with the server's mark.
   void pass_on_to_named_server() {
-    const std::string& server = place_.server;
+    const std::string& server = selection_.server;
     for (const std::string_view key : {"uri", "ref", "arguments"}) {
       const auto plain = without_marks(server, message_.params[key]);
       if (!plain) continue;
@@ -303,7 +305,7 @@ class CallHandler final : public RequestHandler {
     call({.to = address_,
           .payload = request,
           .member = member,
-          .is_of_tools = message_.method == "tools/call" || is_about_server(),
+          .is_tool_access = message_.method == "tools/call" || is_about_server(),
           .tool = tool_,
           .is_reported = message_.method != "subscriptions/listen"},  // it lasts for hours
          [this](const Part& part) { take_part(part); });
@@ -312,8 +314,8 @@ class CallHandler final : public RequestHandler {
   void try_next_route(std::string request) {
     const auto lists = ServerLists::of(exchange_);
     if (!routes_) {
-      routes_ =
-          std::make_unique<ToolRoutes>(*lists, exchange_.clock(), server_, tool_, !message_.is_old);
+      routes_ = std::make_unique<ToolRoutes>(*lists, exchange_.clock(), server_, tool_,
+                                             !message_.is_legacy);
     }
     if (!routes_->advance(*lists, work_timer())) return keep_alive();
     const ToolRoute& route = routes_->current();
@@ -322,7 +324,7 @@ class CallHandler final : public RequestHandler {
           .payload = request,
           .member = route.replica,
           .wait_ms = route.has_fallback() ? kFunctionWaitMs : 0,
-          .is_of_tools = true,
+          .is_tool_access = true,
           .tool = tool_,
           .may_move = route.has_fallback(),
           .function = route.function},
@@ -400,7 +402,7 @@ class CallHandler final : public RequestHandler {
 
   void conclude(Json result) {
     if (const auto lists = lists_.lock(); lists && message_.method == "tools/call") {
-      lists->doubt(server_);  // Some tools switch others on.
+      lists->mark_stale(server_);  // Some tools switch others on.
       if (routes_) routes_->note_result(*lists);
     }
     if (!result.raw().contains("isError") || !members_of(result)["isError"].is_true())
@@ -441,14 +443,14 @@ class CallHandler final : public RequestHandler {
   void take_result(Json result) {
     const auto marked = marks_links_ ? result_with_marks(server_, result) : std::nullopt;
     const std::string_view text = marked ? std::string_view(*marked) : result.raw();
-    if (!message_.is_old && !message_.is_greeting()) return answer(text);
+    if (!message_.is_legacy && !message_.is_greeting()) return answer(text);
     const JsonObject members =
         marked ? JsonObject::parse(text).value_or(JsonObject()) : members_of(result);
     if (members["resultType"].text().value_or("complete") != "complete")
       return reject_reply("the server asks for input, which needs a client of MCP 2026-07-28");
     const auto changed = message_.is_greeting()            ? greeting_for(message_, members, false)
-                         : message_.method == "tools/list" ? tools_for_old_client(members)
-                                                           : for_old_client(members);
+                         : message_.method == "tools/list" ? tools_for_legacy_client(members)
+                                                           : for_legacy_client(members);
     answer(changed ? std::string_view(*changed) : text);
   }
 
@@ -459,13 +461,14 @@ class CallHandler final : public RequestHandler {
   std::unique_ptr<ToolRoutes> routes_;
   std::string first_list_;  // One replica of an App has sent this result of tools/list.
   bool is_patient_ = false;
-  bool marks_links_ = place_.is_joined();
+  bool marks_links_ = selection_.is_joined();
 };
 
 }  // namespace
 
-std::unique_ptr<RequestHandler> call_handler(Exchange& exchange, Place place, Message message) {
-  return std::make_unique<CallHandler>(exchange, std::move(place), std::move(message));
+std::unique_ptr<RequestHandler> call_handler(Exchange& exchange, ServerSelection selection,
+                                             ClientMessage message) {
+  return std::make_unique<CallHandler>(exchange, std::move(selection), std::move(message));
 }
 
 }  // namespace sluice::gateway::mcp

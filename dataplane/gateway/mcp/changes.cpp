@@ -32,7 +32,7 @@ class ChangesHandler final : public RequestHandler {
     }
     if (!gather({ListKind::kTools}, ServerLists::Need::kToWatch)) return;
     if (!failure_to_gather() && exchange_.has_room()) tell_changes();
-    gather_anew();
+    reset_gathered();
     is_looking_ = false;
     work_after(kLookEveryNs);
   }
@@ -47,11 +47,11 @@ class ChangesHandler final : public RequestHandler {
     auto honoured = JsonWriter::object();
     for (const std::string_view list : kChanging) {
       const std::string name = fmt::format("{}ListChanged", list);
-      if (!message_.is_old && !wanted[name].is_true()) continue;
+      if (!message_.is_legacy && !wanted[name].is_true()) continue;
       honoured.member(name, true);
       wanted_.push_back(list);
     }
-    if (!message_.is_old) notify("subscriptions/acknowledged", honoured.take());
+    if (!message_.is_legacy) notify("subscriptions/acknowledged", honoured.take());
     if (wanted_.empty()) finish();
     return !has_ended();
   }
@@ -62,15 +62,15 @@ class ChangesHandler final : public RequestHandler {
     const auto lists = ServerLists::of(exchange_);
     for (const auto& [name, count] : names_->list.names)
       members.emplace(name.substr(name.find('/') + 1), count);
-    const auto doubt_others = [&](const auto& these, const auto& those) {
+    const auto mark_differences = [&](const auto& these, const auto& those) {
       for (const auto& [server, count] : these) {
         const auto other = those.find(server);
-        if (other == those.end() || other->second != count) lists->doubt(server);
+        if (other == those.end() || other->second != count) lists->mark_stale(server);
       }
     };
     if (members_) {
-      doubt_others(members, *members_);
-      doubt_others(*members_, members);
+      mark_differences(members, *members_);
+      mark_differences(*members_, members);
     }
     members_ = std::move(members);
   }
@@ -102,7 +102,7 @@ class ChangesHandler final : public RequestHandler {
 
   void finish() {
     if (has_ended()) return;
-    if (!message_.is_old) return answer(end_of_subscription(message_));
+    if (!message_.is_legacy) return answer(end_of_subscription(message_));
     end();
     exchange_.end();
   }
@@ -116,8 +116,9 @@ class ChangesHandler final : public RequestHandler {
 
 }  // namespace
 
-std::unique_ptr<RequestHandler> changes_handler(Exchange& exchange, Place place, Message message) {
-  return std::make_unique<ChangesHandler>(exchange, std::move(place), std::move(message));
+std::unique_ptr<RequestHandler> changes_handler(Exchange& exchange, ServerSelection selection,
+                                                ClientMessage message) {
+  return std::make_unique<ChangesHandler>(exchange, std::move(selection), std::move(message));
 }
 
 }  // namespace sluice::gateway::mcp

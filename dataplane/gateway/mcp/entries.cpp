@@ -83,7 +83,7 @@ bool has_right_form(std::string_view name, Json value) {
   if (is({"title", "description", "mimeType"})) return value.is_text();
   if (is({"_meta", "annotations", "outputSchema"})) return value.object().has_value();
   if (is({"readOnlyHint", "destructiveHint", "idempotentHint", "openWorldHint", "required"}))
-    return value.is_truth();
+    return value.is_boolean();
   if (name == "icons") return all([](Json one) { return has_right_members(one, "src"); });
   if (name == "arguments") return all([](Json one) { return members_of(one)["name"].is_text(); });
   if (name == "audience")
@@ -247,9 +247,9 @@ const ListForm& form_of(ListKind kind) noexcept {
   return kForms[static_cast<std::size_t>(kind)];
 }
 
-std::size_t Entry::memory_bytes() const noexcept {
+std::size_t ListEntry::memory_bytes() const noexcept {
   std::size_t bytes = sizeof *this + name.size() + listed_name.size() + json.size() +
-                      old_json.size() + mended.size() + function.size() +
+                      legacy_json.size() + mended.size() + function.size() +
                       (replicas.size() * sizeof(Id));
   for (const MirroredArgument& argument : mirrored) {
     bytes += sizeof argument + argument.header.size();
@@ -259,7 +259,8 @@ std::size_t Entry::memory_bytes() const noexcept {
   return bytes;
 }
 
-std::expected<Entry, std::string> read_entry(std::string_view server, ListKind kind, Json json) {
+std::expected<ListEntry, std::string> read_entry(std::string_view server, ListKind kind,
+                                                 Json json) {
   const auto members = mendable(kind, json);
   if (!members) return std::unexpected(members.error());
   const std::string name = (*members)[form_of(kind).key].text().value_or("");
@@ -268,14 +269,14 @@ std::expected<Entry, std::string> read_entry(std::string_view server, ListKind k
                              : kind == ListKind::kPrompts ? joined
                                                           : marked(server, name);
   Mender mender(server, kind, false);
-  Entry entry{name, listed, mender.write(*members, listed)};
+  ListEntry entry{name, listed, mender.write(*members, listed)};
   entry.mended = mender.notes;
   if (kind != ListKind::kTools) return entry;
 
   Mender for_old(server, kind, true);
   if (listed != joined) for_old.notes = "it is listed as " + listed;
   if (std::string old = for_old.write(*members, listed); old != entry.json)
-    entry.old_json = std::move(old);
+    entry.legacy_json = std::move(old);
   entry.mended = for_old.notes;
   entry.function = function_of(server, name, (*members)["_meta"]);
   std::vector<std::string> path;
@@ -283,7 +284,7 @@ std::expected<Entry, std::string> read_entry(std::string_view server, ListKind k
   return entry;
 }
 
-std::optional<std::string> tools_for_old_client(const JsonObject& result) {
+std::optional<std::string> tools_for_legacy_client(const JsonObject& result) {
   std::vector<std::string> tools;
   std::size_t bytes = 0;
   for (const Json tool : elements_of(result["tools"])) {

@@ -19,7 +19,7 @@ namespace sluice::gateway::mcp {
 enum class ListKind : std::uint8_t { kTools, kPrompts, kResources, kTemplates, kInstructions };
 
 // Whether a caller gets this list who may use only some tools of its server.
-constexpr bool is_of_tools(ListKind kind) noexcept {
+constexpr bool is_tool_access(ListKind kind) noexcept {
   return kind == ListKind::kTools || kind == ListKind::kInstructions;
 }
 
@@ -30,11 +30,11 @@ struct ListForm {
 };
 const ListForm& form_of(ListKind kind) noexcept;
 
-struct Entry {
-  std::string name;           // at its server; that of a resource is its URI
-  std::string listed_name;    // at /mcp
-  std::string json;           // with that name; instructions are plain text
-  std::string old_json = {};  // for old clients; empty: the same
+struct ListEntry {
+  std::string name;              // at its server; that of a resource is its URI
+  std::string listed_name;       // at /mcp
+  std::string json;              // with that name; instructions are plain text
+  std::string legacy_json = {};  // for old clients; empty: the same
   std::vector<MirroredArgument> mirrored = {};
   std::string mended = {};  // what was changed, for the operator
   // An App names the capability of the tool's function.
@@ -43,17 +43,17 @@ struct Entry {
   std::vector<Id> replicas = {};
 
   std::size_t memory_bytes() const noexcept;
-  friend bool operator==(const Entry&, const Entry&) = default;
+  friend bool operator==(const ListEntry&, const ListEntry&) = default;
 };
 
 // The error says why the entry is left out.
-std::expected<Entry, std::string> read_entry(std::string_view server, ListKind kind, Json json);
+std::expected<ListEntry, std::string> read_entry(std::string_view server, ListKind kind, Json json);
 // Mends the tools in one server's own list for an old client. Returns nothing if it has none.
-std::optional<std::string> tools_for_old_client(const JsonObject& result);
+std::optional<std::string> tools_for_legacy_client(const JsonObject& result);
 
 // Models take 64 characters, and hosts put their own name of the gateway in front.
 inline constexpr std::size_t kMostListedName = 48;
-inline constexpr std::size_t kMostEarlierName = 64;  // up to release 0.3.0
+inline constexpr std::size_t kMostLegacyListedName = 64;  // up to release 0.3.0
 // Returns NAME__TOOL, or if hosts of models would refuse that, a name that ends in a hash of it.
 std::string listed_name_of(std::string_view server, std::string_view tool,
                            std::size_t most = kMostListedName);

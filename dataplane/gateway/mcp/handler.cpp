@@ -7,8 +7,8 @@
 
 namespace sluice::gateway::mcp {
 
-std::string old_call_key(const Exchange& exchange, Json id) {
-  const Request& request = exchange.request();
+std::string legacy_call_key(const Exchange& exchange, Json id) {
+  const HttpRequest& request = exchange.request();
   std::string key = std::string(id.raw()) + '\n';
   if (const auto session = request.header(kSessionHeader)) return std::move(key.append(*session));
   // It was greeted by an earlier release, or not at all.
@@ -17,23 +17,23 @@ std::string old_call_key(const Exchange& exchange, Json id) {
          to_string(exchange.client_address());
 }
 
-RequestHandler::RequestHandler(Exchange& exchange, Place place, Message message)
+RequestHandler::RequestHandler(Exchange& exchange, ServerSelection selection, ClientMessage message)
     : exchange_(exchange),
-      place_(std::move(place)),
+      selection_(std::move(selection)),
       message_(std::move(message)),
       lists_(ServerLists::of(exchange)),
-      quiet_(exchange.clock(), [this] { begin_events(); }),
+      keep_alive_timer_(exchange.clock(), [this] { begin_events(); }),
       ready_(std::make_shared<Timer>(exchange.clock(), [this] {
         if (!lists_.expired()) work();  // else the agent has ended, and so does the exchange
       })) {}
 
 void RequestHandler::begin() {
-  if (message_.is_old && message_.is_greeting()) {
+  if (message_.is_legacy && message_.is_greeting()) {
     session_ = hex_of(random_bytes<16>());  // nothing is stored for it
     session_header_ = {"Mcp-Session-Id", session_};
-  } else if (message_.is_old && message_.id) {
-    old_call_ = ServerLists::of(exchange_)->old_calls.emplace(old_call_key(exchange_, message_.id),
-                                                              [this] { cancel(); });
+  } else if (message_.is_legacy && message_.id) {
+    legacy_call_ = ServerLists::of(exchange_)->legacy_calls.emplace(
+        legacy_call_key(exchange_, message_.id), [this] { cancel(); });
   }
   work();
 }
@@ -42,21 +42,21 @@ void RequestHandler::begin() {
 
 bool RequestHandler::gather(std::initializer_list<ListKind> kinds, ServerLists::Need need) {
   if (!has_asked_all_) {
-    if (place_.chosen.empty()) {
+    if (selection_.chosen.empty()) {
       if (!names_) names_ = Listings::of(exchange_)->capabilities("mcp/*", "");
       if (waits_for(*names_)) return false;
       if (names_->failure) return true;
     }
     const auto lists = ServerLists::of(exchange_);
     for (const auto& server :
-         place_.chosen.empty() ? lists->servers_in(names_->list) : place_.chosen) {
+         selection_.chosen.empty() ? lists->servers_in(names_->list) : selection_.chosen) {
       if (!exchange_.caller().may_reach("mcp/" + server)) continue;
       for (const ListKind kind : kinds) {
-        if (is_of_tools(kind) || exchange_.caller().may_call("mcp/" + server))
+        if (is_tool_access(kind) || exchange_.caller().may_call("mcp/" + server))
           gathered_.push_back({server, kind, lists->list(server, kind, need)});
       }
       // A client that asks for explanations is only inspecting the servers.
-      if (!place_.chosen.empty() && !message_.meta["sluice/explain"].is_true())
+      if (!selection_.chosen.empty() && !message_.meta["sluice/explain"].is_true())
         lists->expect(server);
     }
     has_asked_all_ = true;
@@ -74,7 +74,7 @@ std::optional<Failure> RequestHandler::failure_to_gather() const {
   return std::nullopt;
 }
 
-void RequestHandler::gather_anew() {
+void RequestHandler::reset_gathered() {
   names_.reset();
   gathered_.clear();
   has_asked_all_ = false;
@@ -91,12 +91,12 @@ bool RequestHandler::begin_events() {
 }
 
 void RequestHandler::keep_alive() {
-  quiet_.after(kEventsAfterSilenceNs);
+  keep_alive_timer_.after(kEventsAfterSilenceNs);
 }
 
 unsigned RequestHandler::status_for(std::string_view code) const {
   const auto is = [&](Code other) { return code == std::to_string(other); };
-  if (message_.is_old) return 200;  // for them, 404 is the end of a session
+  if (message_.is_legacy) return 200;  // for them, 404 is the end of a session
   if (is(kMethodNotFound)) return 404;
   return is(kHeaderMismatch) || is(kMissingCapability) || is(kUnsupportedVersion) ? 400 : 200;
 }
@@ -143,15 +143,15 @@ void RequestHandler::cancel() {
 }
 
 void RequestHandler::end() {
-  quiet_.stop();
+  keep_alive_timer_.stop();
   ready_.reset();
-  forget_old_call();
+  forget_legacy_call();
 }
 
-void RequestHandler::forget_old_call() {
+void RequestHandler::forget_legacy_call() {
   const auto lists = lists_.lock();
-  if (lists && old_call_) lists->old_calls.erase(*old_call_);
-  old_call_.reset();
+  if (lists && legacy_call_) lists->legacy_calls.erase(*legacy_call_);
+  legacy_call_.reset();
 }
 
 }  // namespace sluice::gateway::mcp

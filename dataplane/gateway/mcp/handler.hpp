@@ -17,7 +17,7 @@
 namespace sluice::gateway::mcp {
 
 // Whom a path and its query name.
-struct Place {
+struct ServerSelection {
   std::string server;               // empty: /mcp
   std::vector<std::string> chosen;  // by ?servers=, in order; empty: all
 
@@ -25,12 +25,12 @@ struct Place {
 };
 
 // What tells the call of an old client from those of all others.
-std::string old_call_key(const Exchange& exchange, Json id);
+std::string legacy_call_key(const Exchange& exchange, Json id);
 
 class RequestHandler : public Handler {
  public:
-  RequestHandler(Exchange& exchange, Place place, Message message);
-  ~RequestHandler() override { forget_old_call(); }
+  RequestHandler(Exchange& exchange, ServerSelection selection, ClientMessage message);
+  ~RequestHandler() override { forget_legacy_call(); }
   RequestHandler(const RequestHandler&) = delete;
   RequestHandler& operator=(const RequestHandler&) = delete;
 
@@ -60,7 +60,7 @@ class RequestHandler : public Handler {
               ServerLists::Need need = ServerLists::Need::kSoon);
   // Why the gateway itself could not gather all.
   std::optional<Failure> failure_to_gather() const;
-  void gather_anew();
+  void reset_gathered();
 
   // Returns false if the client takes no events.
   bool begin_events();
@@ -76,34 +76,36 @@ class RequestHandler : public Handler {
   bool has_ended() const noexcept { return !ready_; }
 
   Exchange& exchange_;
-  const Place place_;
-  const Message message_;
+  const ServerSelection selection_;
+  const ClientMessage message_;
   const std::weak_ptr<ServerLists> lists_;  // they end with the agent
   std::shared_ptr<Awaited<CapabilityList>> names_;
   std::vector<Gathered> gathered_;
-  std::unique_ptr<Call> call_;
+  std::unique_ptr<CallHandle> call_;
 
  private:
   void cancel();
-  void forget_old_call();
+  void forget_legacy_call();
   Headers headers() const noexcept { return {&session_header_, session_.empty() ? 0U : 1U}; }
 
-  std::optional<decltype(ServerLists::old_calls)::iterator> old_call_;
+  std::optional<decltype(ServerLists::legacy_calls)::iterator> legacy_call_;
   std::string session_;  // a new one, in the response to `initialize`
   std::pair<std::string_view, std::string_view> session_header_;
   bool has_asked_all_ = false;
   bool in_events_ = false;
-  Timer quiet_;
+  Timer keep_alive_timer_;
   std::shared_ptr<Timer> ready_;  // null after the end
 };
 
 // calls.cpp: all that goes to one server or agent.
-std::unique_ptr<RequestHandler> call_handler(Exchange& exchange, Place place, Message message);
+std::unique_ptr<RequestHandler> call_handler(Exchange& exchange, ServerSelection selection,
+                                             ClientMessage message);
 // joined.cpp: the greeting and the lists of /mcp. Returns nothing for other requests.
-std::optional<ListKind> joined_list_for(const Message& message);
-std::unique_ptr<RequestHandler> joined_handler(Exchange& exchange, Place place, Message message,
-                                               ListKind kind);
+std::optional<ListKind> joined_list_for(const ClientMessage& message);
+std::unique_ptr<RequestHandler> joined_handler(Exchange& exchange, ServerSelection selection,
+                                               ClientMessage message, ListKind kind);
 // changes.cpp: subscriptions/listen at /mcp, and the GET of an old client, whose message is empty.
-std::unique_ptr<RequestHandler> changes_handler(Exchange& exchange, Place place, Message message);
+std::unique_ptr<RequestHandler> changes_handler(Exchange& exchange, ServerSelection selection,
+                                                ClientMessage message);
 
 }  // namespace sluice::gateway::mcp

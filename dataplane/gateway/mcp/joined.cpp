@@ -43,15 +43,15 @@ std::size_t fair_share(std::vector<std::size_t> sizes, std::size_t room) {
 
 class JoinedHandler final : public RequestHandler {
  public:
-  JoinedHandler(Exchange& exchange, Place place, Message message, ListKind kind)
-      : RequestHandler(exchange, std::move(place), std::move(message)), kind_(kind) {}
+  JoinedHandler(Exchange& exchange, ServerSelection selection, ClientMessage message, ListKind kind)
+      : RequestHandler(exchange, std::move(selection), std::move(message)), kind_(kind) {}
 
  private:
   void work() override {
     if (!gather({kind_})) return;
     if (kind_ == ListKind::kInstructions) return greet();  // also if it has none of them
     if (const auto failure = failure_to_gather()) return fail(*failure);
-    if (kind_ == ListKind::kTools && !place_.chosen.empty()) log_missing();
+    if (kind_ == ListKind::kTools && !selection_.chosen.empty()) log_missing();
     const std::string entries = joined_entries();
     if (const auto failure = exchange_.charge(entries.size())) return fail(*failure);
     const bool explains = message_.meta["sluice/explain"].is_true();
@@ -106,14 +106,15 @@ class JoinedHandler final : public RequestHandler {
 
   std::string joined_entries() const {
     std::vector<std::pair<std::string_view, std::string_view>> entries;
-    if (kind_ == ListKind::kTools && place_.chosen.empty() && !exchange_.caller().has_only_tools())
+    if (kind_ == ListKind::kTools && selection_.chosen.empty() &&
+        !exchange_.caller().has_only_tools())
       entries = {{"ask", kAskTool}, {"find_capabilities", kFindTool}};
     for (const Gathered& one : gathered_) {
       if (!one.awaited->list) continue;
-      for (const Entry& entry : one.awaited->list->entries) {
+      for (const ListEntry& entry : one.awaited->list->entries) {
         if (!shows(one, entry.name)) continue;
-        const bool is_other = message_.is_old && !entry.old_json.empty();
-        entries.emplace_back(entry.listed_name, is_other ? entry.old_json : entry.json);
+        const bool is_other = message_.is_legacy && !entry.legacy_json.empty();
+        entries.emplace_back(entry.listed_name, is_other ? entry.legacy_json : entry.json);
       }
     }
     std::ranges::sort(entries);
@@ -139,10 +140,10 @@ class JoinedHandler final : public RequestHandler {
         left_out.push_back(remark({}, first_bytes(detail_of(*failure), kMostRemarkBytes)));
         continue;
       }
-      for (const LeftOut& entry : one.awaited->list->left_out)
+      for (const OmittedEntry& entry : one.awaited->list->left_out)
         if (shows(one, entry.name)) left_out.push_back(remark(entry.name, entry.why));
       const std::size_t most = mended.size() + kMostRemarks;
-      for (const Entry& entry : one.awaited->list->entries)
+      for (const ListEntry& entry : one.awaited->list->entries)
         if (!entry.mended.empty() && mended.size() < most && shows(one, entry.name))
           mended.push_back(remark(entry.name, entry.mended));
     }
@@ -157,7 +158,7 @@ class JoinedHandler final : public RequestHandler {
 
 }  // namespace
 
-std::optional<ListKind> joined_list_for(const Message& message) {
+std::optional<ListKind> joined_list_for(const ClientMessage& message) {
   if (message.is_greeting()) return ListKind::kInstructions;
   for (const ListKind kind :
        {ListKind::kTools, ListKind::kPrompts, ListKind::kResources, ListKind::kTemplates}) {
@@ -166,9 +167,9 @@ std::optional<ListKind> joined_list_for(const Message& message) {
   return std::nullopt;
 }
 
-std::unique_ptr<RequestHandler> joined_handler(Exchange& exchange, Place place, Message message,
-                                               ListKind kind) {
-  return std::make_unique<JoinedHandler>(exchange, std::move(place), std::move(message), kind);
+std::unique_ptr<RequestHandler> joined_handler(Exchange& exchange, ServerSelection selection,
+                                               ClientMessage message, ListKind kind) {
+  return std::make_unique<JoinedHandler>(exchange, std::move(selection), std::move(message), kind);
 }
 
 }  // namespace sluice::gateway::mcp

@@ -62,14 +62,15 @@ std::string marked(std::string_view server, std::string_view uri) {
   return fmt::format("{}{}{}.{}", uri.substr(0, at), kMark, server, uri.substr(at));
 }
 
-std::optional<Target> link_in(std::string_view uri) {
+std::optional<ServerItem> link_in(std::string_view uri) {
   const std::string_view scheme = uri.starts_with(kPageScheme) ? kPageScheme : "";
   uri.remove_prefix(scheme.size());
   if (!uri.starts_with(kMark)) return std::nullopt;
   uri.remove_prefix(kMark.size());
   const std::size_t end = uri.find('.');
   if (end == std::string_view::npos || !is_server_name(uri.substr(0, end))) return std::nullopt;
-  return Target{std::string(uri.substr(0, end)), std::string(scheme).append(uri.substr(end + 1))};
+  return ServerItem{std::string(uri.substr(0, end)),
+                    std::string(scheme).append(uri.substr(end + 1))};
 }
 
 std::optional<std::string> result_with_marks(std::string_view server, Json result) {

@@ -13,14 +13,14 @@
 namespace sluice::gateway::mcp {
 
 // What a name or a link at /mcp stands for.
-struct Target {
+struct ServerItem {
   std::string server;
   std::string name;  // as the server knows it; that of a resource is its URI
 };
 
 // These two take a template, too.
 std::string marked(std::string_view server, std::string_view uri);
-std::optional<Target> link_in(std::string_view uri);
+std::optional<ServerItem> link_in(std::string_view uri);
 
 // Marks the links in a result of a tool, a prompt or a resource. Returns nothing if it has none.
 std::optional<std::string> result_with_marks(std::string_view server, Json result);

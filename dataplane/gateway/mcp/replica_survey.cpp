@@ -34,7 +34,7 @@ std::optional<Failure> ReplicaSurvey::begin(const std::string& server, const Id&
   auto call = caller_.ask({.to = "*mcp/" + server,
                            .payload = request,
                            .timeout_ms = kSurveyMs,
-                           .is_of_tools = true,
+                           .is_tool_access = true,
                            .is_reported = false},
                           [this](const auto& part) { take_reply(part); });
   if (!call) return call.error();

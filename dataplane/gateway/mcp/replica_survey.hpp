@@ -25,11 +25,11 @@ class ReplicaSurvey {
  public:
   struct Tool {
     Json definition;           // This is a view of the survey's memory.
-    std::vector<Id> replicas;  // See Entry::replicas.
+    std::vector<Id> replicas;  // See ListEntry::replicas.
   };
 
   // `on_end` is called once, and may destroy the survey.
-  ReplicaSurvey(Caller& caller, std::function<void()> on_end)
+  ReplicaSurvey(FleetCaller& caller, std::function<void()> on_end)
       : caller_(caller), on_end_(std::move(on_end)) {}
 
   // Asks all replicas, after `first` has sent `result`. If this fails, `on_end` is not called.
@@ -54,15 +54,15 @@ class ReplicaSurvey {
   void take_reply(const std::expected<Part, Failure>& part);
   void end();
 
-  Caller& caller_;
+  FleetCaller& caller_;
   std::function<void()> on_end_;
   std::map<std::string, Version> versions_;
   std::set<Id> answered_;
   std::uint64_t expected_ = UINT64_MAX;
   std::size_t bytes_ = 0;
   bool has_app_ = false;
-  std::unique_ptr<Call> call_;
-  std::unique_ptr<Lookup> lookup_;
+  std::unique_ptr<CallHandle> call_;
+  std::unique_ptr<LookupHandle> lookup_;
 };
 
 }  // namespace sluice::gateway::mcp

@@ -30,14 +30,14 @@ std::unexpected<Rejection> reject(Refusal refusal, Json id, Code code, std::stri
   return std::unexpected(Rejection{refusal, error_response(id, code, text, data)});
 }
 
-Rejection mismatch(const Message& message, std::string_view header) {
+Rejection mismatch(const ClientMessage& message, std::string_view header) {
   return {Refusal::kMcpHeader,
           error_response(message.id, kHeaderMismatch,
                          "the header " + std::string(header) + " does not agree with the body")};
 }
 
 // Returns the value of a header that may be encoded; nothing if it is missing, twice or not valid.
-std::optional<std::string> decoded_header(const Request& request, std::string_view name) {
+std::optional<std::string> decoded_header(const HttpRequest& request, std::string_view name) {
   constexpr std::string_view kBegin = "=?base64?";
   const std::string_view value = request.header(name).value_or("");
   const auto is_plain = [](char c) { return c == '\t' || (c >= ' ' && c <= '~'); };
@@ -53,7 +53,7 @@ std::optional<double> number_in(std::string_view text) {
   return error == std::errc() && end == text.end() ? std::optional(value) : std::nullopt;
 }
 
-bool header_agrees(const Request& request, std::string_view name, Json value) {
+bool header_agrees(const HttpRequest& request, std::string_view name, Json value) {
   if (!value || value.is_null() || value.is_object() || value.is_array())
     return request.count(name) == 0;
   const auto header = decoded_header(request, name);
@@ -93,11 +93,12 @@ std::string_view key_of_name(std::string_view method) {
 }
 
 // Finds out which form the client speaks, and checks what the new one demands.
-std::expected<Message, Rejection> with_form(const Request& request, Message message) {
+std::expected<ClientMessage, Rejection> with_form(const HttpRequest& request,
+                                                  ClientMessage message) {
   const std::optional<std::string_view> header = request.header(kVersionHeader);
   const std::optional<std::string> named = message.meta[kVersionKey].text();
-  message.is_old = !message.meta[kVersionKey] && (!header || is_old_version(*header));
-  if (message.is_old || !message.id) return message;
+  message.is_legacy = !message.meta[kVersionKey] && (!header || is_old_version(*header));
+  if (message.is_legacy || !message.id) return message;
 
   const auto is_only = [&](std::string_view name, std::string_view value) {
     return request.count(name) == 1 && request.header(name) == value;
@@ -138,7 +139,7 @@ std::string without_extensions(Json capabilities) {
 }
 
 // Empty if the client's _meta has this context already.
-std::string meta_with(const Message& message, const std::optional<TraceContext>& context) {
+std::string meta_with(const ClientMessage& message, const std::optional<TraceContext>& context) {
   if (!context) return {};
   const auto given = message.context();
   if (context == given) return {};
@@ -153,7 +154,7 @@ std::string meta_with(const Message& message, const std::optional<TraceContext>&
 
 }  // namespace
 
-std::expected<Message, Rejection> read_message(const Request& request) {
+std::expected<ClientMessage, Rejection> read_message(const HttpRequest& request) {
   if (trimmed(request.body).starts_with('['))
     return reject(Refusal::kInvalid, {}, kInvalidRequest, "batches are not supported");
   const auto body = without_twins(JsonObject::parse(request.body));
@@ -174,7 +175,7 @@ std::expected<Message, Rejection> read_message(const Request& request) {
   return with_form(request, {id, *std::move(method), *std::move(params), *std::move(meta)});
 }
 
-std::optional<Rejection> check_arguments(const Request& request, const Message& message,
+std::optional<Rejection> check_arguments(const HttpRequest& request, const ClientMessage& message,
                                          const std::vector<MirroredArgument>& mirrored) {
   // By path, so that long arguments are not read again for each header.
   std::map<std::vector<std::string>, JsonObject> objects;
@@ -215,7 +216,7 @@ std::string request_of(std::string_view id, std::string_view method, JsonWriter 
       .take();
 }
 
-std::string request_for(const Message& message, std::string_view method, JsonWriter params,
+std::string request_for(const ClientMessage& message, std::string_view method, JsonWriter params,
                         const std::optional<TraceContext>& context) {
   const std::string meta = meta_with(message, context);
   if (meta.empty()) return request_of(message.id.raw(), method, std::move(params), message.meta);
@@ -224,9 +225,9 @@ std::string request_for(const Message& message, std::string_view method, JsonWri
                     JsonObject::parse(meta).value_or(message.meta));
 }
 
-std::string in_fleets_form(const Message& message, std::string_view body,
-                           const std::optional<TraceContext>& context) {
-  if (message.is_old) {
+std::string in_current_revision(const ClientMessage& message, std::string_view body,
+                                const std::optional<TraceContext>& context) {
+  if (message.is_legacy) {
     auto params = JsonWriter::object();
     params.fields(AllBut{message.params, {"_meta"}});
     return request_for(message, message.method, std::move(params), context);
@@ -239,12 +240,12 @@ std::string in_fleets_form(const Message& message, std::string_view body,
   return request;
 }
 
-std::string subscription_meta(const Message& listen) {
-  if (listen.is_old) return {};
+std::string subscription_meta(const ClientMessage& listen) {
+  if (listen.is_legacy) return {};
   return JsonWriter::object().raw("io.modelcontextprotocol/subscriptionId", listen.id.raw()).take();
 }
 
-std::string end_of_subscription(const Message& listen) {
+std::string end_of_subscription(const ClientMessage& listen) {
   return JsonWriter::object()
       .member("resultType", "complete")
       .raw("_meta", subscription_meta(listen))
@@ -260,7 +261,8 @@ std::string text_result(std::string_view text, bool is_error) {
       .take();
 }
 
-std::string greeting_for(const Message& message, const JsonObject& discovered, bool tells_changes) {
+std::string greeting_for(const ClientMessage& message, const JsonObject& discovered,
+                         bool tells_changes) {
   if (message.method != "initialize") {
     return JsonWriter::object()
         .fields(AllBut{discovered, {"capabilities", "supportedVersions"}})
@@ -284,7 +286,7 @@ std::string greeting_for(const Message& message, const JsonObject& discovered, b
       .take();
 }
 
-std::optional<std::string> for_old_client(const JsonObject& result) {
+std::optional<std::string> for_legacy_client(const JsonObject& result) {
   // They take only objects as structured output. A tool also gives it as text.
   const Json content = result["structuredContent"];
   if (!content || content.is_object()) return std::nullopt;

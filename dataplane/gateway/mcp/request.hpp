@@ -33,15 +33,15 @@ enum Code : std::int16_t {
 };
 
 // A request or notification of a client. Its values are views of the body.
-struct Message {
+struct ClientMessage {
   Json id = {};  // missing in a notification
   std::string method = {};
   JsonObject params = {};
   JsonObject meta = {};
-  bool is_old = false;  // from a client that begins with `initialize`
+  bool is_legacy = false;  // from a client that begins with `initialize`
 
   bool is_greeting() const noexcept {
-    return method == (is_old ? "initialize" : "server/discover");
+    return method == (is_legacy ? "initialize" : "server/discover");
   }
   std::optional<TraceContext> context() const {
     return parse_traceparent(meta["traceparent"].text().value_or(""),
@@ -64,9 +64,9 @@ struct Rejection {
 };
 
 // Checks the body, the version, and the headers that repeat the body, except those of arguments.
-std::expected<Message, Rejection> read_message(const Request& request);
+std::expected<ClientMessage, Rejection> read_message(const HttpRequest& request);
 // Checks the headers that repeat the arguments of a tool.
-std::optional<Rejection> check_arguments(const Request& request, const Message& message,
+std::optional<Rejection> check_arguments(const HttpRequest& request, const ClientMessage& message,
                                          const std::vector<MirroredArgument>& mirrored);
 
 // Whether mcp/`name` is a server: 1 to 24 small letters, digits and hyphens.
@@ -77,23 +77,24 @@ bool is_server_name(std::string_view name);
 std::string request_of(std::string_view id, std::string_view method, JsonWriter params,
                        const JsonObject& meta);
 // The same on behalf of a client's request, with this trace context in its _meta.
-std::string request_for(const Message& message, std::string_view method, JsonWriter params,
+std::string request_for(const ClientMessage& message, std::string_view method, JsonWriter params,
                         const std::optional<TraceContext>& context);
 // That request itself, which was read from `body`.
-std::string in_fleets_form(const Message& message, std::string_view body,
-                           const std::optional<TraceContext>& context);
+std::string in_current_revision(const ClientMessage& message, std::string_view body,
+                                const std::optional<TraceContext>& context);
 // The _meta of what belongs to a subscription, which is empty for an old client; and its result.
-std::string subscription_meta(const Message& listen);
-std::string end_of_subscription(const Message& listen);
+std::string subscription_meta(const ClientMessage& listen);
+std::string end_of_subscription(const ClientMessage& listen);
 // The result of a tool that consists of this text.
 std::string text_result(std::string_view text, bool is_error);
 
 // The result of server/discover as a client gets it: for an old one, that of its `initialize`.
 // Extensions are not announced, because their later requests may reach another replica; but that
 // for the pages of tools has none. `tells_changes`: old clients get a stream, too.
-std::string greeting_for(const Message& message, const JsonObject& discovered, bool tells_changes);
+std::string greeting_for(const ClientMessage& message, const JsonObject& discovered,
+                         bool tells_changes);
 // Takes out of the result of a tool what an old client would refuse. Returns nothing if it can
 // stay.
-std::optional<std::string> for_old_client(const JsonObject& result);
+std::optional<std::string> for_legacy_client(const JsonObject& result);
 
 }  // namespace sluice::gateway::mcp

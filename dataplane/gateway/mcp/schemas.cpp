@@ -62,7 +62,7 @@ class SchemaFilter {
   // `is_nested` says that the schema describes a property or an item. References are kept only
   // there, because they then cannot form an endless loop.
   std::string filter(Json schema, bool is_nested) {
-    if (schema.is_truth()) return std::string(schema.raw());
+    if (schema.is_boolean()) return std::string(schema.raw());
     const auto members = schema.object();
     if (!members) {
       is_changed_ = true;

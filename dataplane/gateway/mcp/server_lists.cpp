@@ -65,7 +65,7 @@ class ServerLists::Fetch {
     }
     if (need == Need::kToCall && outline_ && !has_rested_for(fresh_ns_))
       return std::make_shared<AwaitedList>(AwaitedList{true, outline_});
-    const bool may_be_old = need == Need::kToWatch && !is_doubted;
+    const bool may_be_old = need == Need::kToWatch && !is_stale;
     if (!whole_ || has_rested_for(may_be_old ? watched_ns_ : fresh_ns_)) begin();
     return need == Need::kAtAll || whole_->is_ready ? whole_ : soon_;
   }
@@ -80,7 +80,7 @@ class ServerLists::Fetch {
     next_response_.emplace(response.from, response.data);
   }
 
-  bool is_doubted = false;
+  bool is_stale = false;
   bool is_expected = false;
   std::uint64_t changes = 0;
 
@@ -109,7 +109,7 @@ class ServerLists::Fetch {
   static Failure unsound(std::string why) {
     return {.reason = SLUICE_REFUSED, .detail = std::move(why)};
   }
-  bool is_of_tools() const noexcept { return kind_ == ListKind::kTools; }
+  bool is_tool_access() const noexcept { return kind_ == ListKind::kTools; }
   std::size_t& all_bytes() noexcept { return owner_.bytes_[static_cast<std::size_t>(kind_)]; }
 
   // ---- asking
@@ -120,7 +120,7 @@ class ServerLists::Fetch {
     draft_.expects_app = next_ || last_of_app();
     whole_ = next_ ? std::exchange(next_, nullptr) : std::make_shared<AwaitedList>();
     restart_.stop();
-    is_doubted = is_expected = false;
+    is_stale = is_expected = false;
     forget_.stop();
     late_.after(kLateNs);
     give_up_.after(kGiveUpNs);
@@ -131,7 +131,7 @@ class ServerLists::Fetch {
   void ask() {
     if (const auto given = std::exchange(draft_.first_response, std::nullopt))
       return take({.data = given->second, .from = given->first, .is_last = true});
-    if (!is_of_tools() && owner_.other_calls_ >= kMostOtherCalls)
+    if (!is_tool_access() && owner_.other_calls_ >= kMostOtherCalls)
       return again_.after(50 * kNsPerMs);
     auto params = JsonWriter::object();
     params.raw("cursor", draft_.cursor);
@@ -140,18 +140,18 @@ class ServerLists::Fetch {
                                     .payload = request,
                                     .member = draft_.member,
                                     .repeatable = true,
-                                    .is_of_tools = mcp::is_of_tools(kind_),
+                                    .is_tool_access = mcp::is_tool_access(kind_),
                                     .is_reported = false},
                                    [this](const std::expected<Part, Failure>& part) {
                                      part ? take(*part) : end(part.error());
                                    });
     if (!call) return end(call.error());
     call_ = *std::move(call);
-    if (!is_of_tools()) ++owner_.other_calls_;
+    if (!is_tool_access()) ++owner_.other_calls_;
   }
 
   void end_call() {
-    if (call_ && !is_of_tools()) --owner_.other_calls_;
+    if (call_ && !is_tool_access()) --owner_.other_calls_;
     call_.reset();
     survey_.reset();
   }
@@ -169,7 +169,7 @@ class ServerLists::Fetch {
     if (!(*message)["result"].is_object())
       return end(unsound(error["message"].text().value_or("its reply is not an MCP response")));
     const JsonObject result = members_of((*message)["result"]);
-    if (is_of_tools() && !draft_.member && !result["nextCursor"] &&
+    if (is_tool_access() && !draft_.member && !result["nextCursor"] &&
         (digest_in(result) || draft_.expects_app))
       return survey(part.from, (*message)["result"]);
     if (const auto failure = add_page(result[form_of(kind_).member])) return end(failure);
@@ -214,7 +214,7 @@ class ServerLists::Fetch {
     }
     if (last_ && now_ns < keeps_unheard_until_ns_) {  // A slow replica still has its tools.
       draft_.list.is_of_app = true;
-      for (const Entry& entry : last_->entries)
+      for (const ListEntry& entry : last_->entries)
         if (!draft_.names.contains(entry.listed_name) && draft_.names.size() < kMostEntries)
           add(entry);
     }
@@ -250,8 +250,8 @@ class ServerLists::Fetch {
     }
   }
 
-  void add(Entry entry) {
-    const std::size_t most = is_of_tools() ? kMostToolBytes : kMostOtherBytes;
+  void add(ListEntry entry) {
+    const std::size_t most = is_tool_access() ? kMostToolBytes : kMostOtherBytes;
     if (!draft_.names.insert(entry.listed_name).second)
       return leave_out(entry.name, "an entry before it has the same name");
     if (all_bytes() - last_bytes_ + entry.memory_bytes() > most)
@@ -263,8 +263,8 @@ class ServerLists::Fetch {
 
   void leave_out(std::string_view name, std::string_view why) {
     if (draft_.list.left_out.size() == kMostLeftOut) return;
-    const LeftOut& one = draft_.list.left_out.emplace_back(
-        LeftOut{std::string(first_bytes(name, kMostQuotedBytes)), std::string(why)});
+    const OmittedEntry& one = draft_.list.left_out.emplace_back(
+        OmittedEntry{std::string(first_bytes(name, kMostQuotedBytes)), std::string(why)});
     count(sizeof one + one.name.size() + one.why.size());
   }
 
@@ -273,7 +273,7 @@ class ServerLists::Fetch {
     owner_.draft_bytes_ += bytes;
     all_bytes() += bytes;
   }
-  std::optional<Failure> charge() { return owner_.caller_.charge_kept(owner_.draft_bytes_); }
+  std::optional<Failure> charge() { return owner_.caller_.charge_listings(owner_.draft_bytes_); }
   void release_draft() {
     owner_.draft_bytes_ -= draft_.memory_bytes;
     all_bytes() -= draft_.memory_bytes;
@@ -289,9 +289,9 @@ class ServerLists::Fetch {
   void keep_outline() {
     ServerList outline = *last_;
     outline.left_out.clear();
-    for (Entry& entry : outline.entries) {
+    for (ListEntry& entry : outline.entries) {
       std::string().swap(entry.json);
-      std::string().swap(entry.old_json);
+      std::string().swap(entry.legacy_json);
       outline_bytes_ += entry.memory_bytes();
     }
     outline_ = std::make_shared<const ServerList>(std::move(outline));
@@ -319,7 +319,7 @@ class ServerLists::Fetch {
     const bool is_evicted =
         !failure && last_.use_count() == 1 && owner_.caller_.list_cache().is_full();
     if (failure && is_expected && failure->reason == SLUICE_UNREACHABLE)
-      owner_.caller_.count_unmade({.to = address_}, *failure);
+      owner_.caller_.count_unsent_call({.to = address_}, *failure);
     release_draft();
     if (!soon_->is_ready) hand_out(*soon_, failure);
     hand_out(*whole_, failure);
@@ -342,11 +342,11 @@ class ServerLists::Fetch {
 
   void keep_draft() {
     release_outline();
-    std::ranges::sort(draft_.list.entries, {}, &Entry::listed_name);
+    std::ranges::sort(draft_.list.entries, {}, &ListEntry::listed_name);
     std::size_t digest = 0;
-    for (const Entry& entry : draft_.list.entries)
+    for (const ListEntry& entry : draft_.list.entries)
       digest += std::hash<std::string>()(entry.json);
-    if (is_of_tools() && (!last_ || digest != last_digest_)) log_entries();
+    if (is_tool_access() && (!last_ || digest != last_digest_)) log_entries();
     last_ = owner_.caller_.list_cache().intern(std::move(draft_.list), digest, draft_.memory_bytes);
     last_digest_ = digest;
     last_fingerprint_ = draft_.fingerprint;
@@ -359,7 +359,7 @@ class ServerLists::Fetch {
     awaited.list = is_gone ? nullptr : last_;
     const std::size_t digest = awaited.list ? last_digest_ : 0;
     if (std::exchange(given_digest_, digest) != digest) ++changes;
-    if (failure && !awaited.list && is_of_tools() && !is_turned_away(*failure))
+    if (failure && !awaited.list && is_tool_access() && !is_turned_away(*failure))
       owner_.listings_.log_left_out(address_, *failure);
     awaited.finish(awaited.list ? std::nullopt : failure);
   }
@@ -374,9 +374,9 @@ class ServerLists::Fetch {
                   "event={} address={} tool={} reason={}", event, json_text(address_),
                   json_text(tool), json_text(why));
     };
-    for (const LeftOut& one : draft_.list.left_out)
+    for (const OmittedEntry& one : draft_.list.left_out)
       log("left_out", one.name, one.why);
-    for (const Entry& entry : draft_.list.entries)
+    for (const ListEntry& entry : draft_.list.entries)
       if (!entry.mended.empty()) log("mended", entry.name, entry.mended);
   }
 
@@ -400,7 +400,7 @@ class ServerLists::Fetch {
   std::uint64_t fresh_ns_ = 0;    // for so long after the end, whole_ is good
   std::uint64_t watched_ns_ = 0;  // and for so long to a watcher
   std::uint64_t keeps_unheard_until_ns_ = 0;
-  std::unique_ptr<Call> call_;
+  std::unique_ptr<CallHandle> call_;
   std::unique_ptr<ReplicaSurvey> survey_;
   Timer late_;
   Timer give_up_;
@@ -409,8 +409,8 @@ class ServerLists::Fetch {
   Timer forget_;
 };
 
-const Entry* ServerList::find(std::string_view name) const {
-  const auto entry = std::ranges::find(entries, name, &Entry::name);
+const ListEntry* ServerList::find(std::string_view name) const {
+  const auto entry = std::ranges::find(entries, name, &ListEntry::name);
   return entry == entries.end() ? nullptr : &*entry;
 }
 
@@ -468,9 +468,9 @@ void ServerLists::expect(const std::string& server) {
   if (fetch != fetches_.end()) fetch->second->is_expected = true;
 }
 
-void ServerLists::doubt(const std::string& server) {
+void ServerLists::mark_stale(const std::string& server) {
   const auto fetch = fetches_.find({server, ListKind::kTools});
-  if (fetch != fetches_.end()) fetch->second->is_doubted = true;
+  if (fetch != fetches_.end()) fetch->second->is_stale = true;
 }
 
 }  // namespace sluice::gateway::mcp

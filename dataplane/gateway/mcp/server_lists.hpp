@@ -22,20 +22,20 @@
 
 namespace sluice::gateway::mcp {
 
-struct LeftOut {
+struct OmittedEntry {
   std::string name;  // empty: not one entry, or it has none
   std::string why;
 
-  friend bool operator==(const LeftOut&, const LeftOut&) = default;
+  friend bool operator==(const OmittedEntry&, const OmittedEntry&) = default;
 };
 
 struct ServerList {
-  std::vector<Entry> entries;
-  std::vector<LeftOut> left_out;  // the first 100
-  bool is_of_app = false;         // The list has the tools of all replicas of an App.
+  std::vector<ListEntry> entries;
+  std::vector<OmittedEntry> left_out;  // the first 100
+  bool is_of_app = false;              // The list has the tools of all replicas of an App.
 
   // Returns the entry that its server lists under this name, or nullptr.
-  const Entry* find(std::string_view name) const;
+  const ListEntry* find(std::string_view name) const;
   friend bool operator==(const ServerList&, const ServerList&) = default;
 };
 using AwaitedList = Awaited<std::shared_ptr<const ServerList>>;  // null only with a failure
@@ -54,7 +54,7 @@ class ServerLists {
 
   // Those of the exchange's agent. Only the agent may own them beyond a call.
   static std::shared_ptr<ServerLists> of(Exchange& exchange);
-  ServerLists(Listings& listings, Caller& caller, Clock& clock)
+  ServerLists(Listings& listings, FleetCaller& caller, Clock& clock)
       : bindings(caller, clock), listings_(listings), caller_(caller), clock_(clock) {}
 
   // The list of one member of mcp/`server`, or the tools of all replicas of an App.
@@ -72,10 +72,10 @@ class ServerLists {
   // counts as a call: nobody calls tools that are not listed, so nothing else would name it.
   void expect(const std::string& server);
   // The server's tools may have changed, so watchers should look sooner.
-  void doubt(const std::string& server);
+  void mark_stale(const std::string& server);
 
   // How to cancel the open calls of old clients, which name them only by their id.
-  std::multimap<std::string, std::function<void()>> old_calls;
+  std::multimap<std::string, std::function<void()>> legacy_calls;
   // ToolRoutes keeps these between calls.
   Bindings bindings;
   MissingFunctions missing_functions;
@@ -86,7 +86,7 @@ class ServerLists {
   static constexpr std::size_t kKinds = static_cast<std::size_t>(ListKind::kInstructions) + 1;
 
   Listings& listings_;
-  Caller& caller_;
+  FleetCaller& caller_;
   Clock& clock_;
   std::array<std::size_t, kKinds> bytes_ = {};  // of memory
   std::size_t draft_bytes_ = 0;                 // the part that is not in the shared cache

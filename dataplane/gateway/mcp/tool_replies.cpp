@@ -13,7 +13,7 @@ std::string with_only_tools(const JsonObject& discovered) {
       .take();
 }
 
-std::string with_allowed_tools(const JsonObject& page, const Caller& caller,
+std::string with_allowed_tools(const JsonObject& page, const FleetCaller& caller,
                                std::string_view server) {
   std::vector<std::string> tools;
   for (const Json tool : elements_of(page["tools"])) {
@@ -42,7 +42,7 @@ std::string with_all_tools(const JsonObject& page, const ServerList& all) {
     tools.emplace_back(tool.raw());
     names.insert(members_of(tool)["name"].text().value_or(""));
   }
-  for (const Entry& entry : all.entries) {
+  for (const ListEntry& entry : all.entries) {
     if (names.contains(entry.name)) continue;
     const JsonObject tool = JsonObject::parse(entry.json).value_or(JsonObject());
     tools.push_back(

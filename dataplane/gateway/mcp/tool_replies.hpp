@@ -12,7 +12,7 @@ namespace sluice::gateway::mcp {
 // A server's greeting for a caller who may use only tools, and hears of no changes.
 std::string with_only_tools(const JsonObject& discovered);
 
-std::string with_allowed_tools(const JsonObject& page, const Caller& caller,
+std::string with_allowed_tools(const JsonObject& page, const FleetCaller& caller,
                                std::string_view server);
 
 // Recognises how Apps since release 0.5.0 reject a tool that they lack. Other errors of this code

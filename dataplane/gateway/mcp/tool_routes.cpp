@@ -23,7 +23,7 @@ ToolRoutes::ToolRoutes(const ServerLists& lists, const Clock& clock, std::string
 // Returns false while it waits for the router.
 bool ToolRoutes::plan(ServerLists& lists, const std::shared_ptr<Timer>& ready) {
   constexpr std::size_t kBlindAttempts = 8;
-  const Entry* entry = unplanned_ ? unplanned_->find(tool_) : nullptr;
+  const ListEntry* entry = unplanned_ ? unplanned_->find(tool_) : nullptr;
   if (entry == nullptr) return true;
   if (!bindings_) bindings_ = lists.bindings.of(server_);
   if (bindings_->wakes(ready)) return false;

@@ -91,7 +91,7 @@ Result<FetchedKeys> fetch_keys(const KeyRequest& request, const Download& downlo
 }
 
 std::optional<std::string> resource_metadata(const config::Gateway& settings,
-                                             const Request& request) {
+                                             const HttpRequest& request) {
   std::string_view path = request.path;
   if (settings.sign_in.issuer.empty() || !path.starts_with(kResourcePath)) return std::nullopt;
   path.remove_prefix(kResourcePath.size());
@@ -108,7 +108,7 @@ std::optional<std::string> resource_metadata(const config::Gateway& settings,
   return json.raw("bearer_methods_supported", R"(["header"])").take();
 }
 
-std::string resource_metadata_url(const config::Gateway& settings, const Request& request) {
+std::string resource_metadata_url(const config::Gateway& settings, const HttpRequest& request) {
   return fmt::format("{}{}{}", settings.url, kResourcePath,
                      resource_suffix(request.path, request.query));
 }

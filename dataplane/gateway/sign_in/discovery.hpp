@@ -33,8 +33,8 @@ Result<FetchedKeys> fetch_keys(const KeyRequest& request, const Download& downlo
 
 // The document for a request's path; nothing if that is not the path of one.
 std::optional<std::string> resource_metadata(const config::Gateway& settings,
-                                             const Request& request);
+                                             const HttpRequest& request);
 // Returns the URL of the document that leads the client of this request to the issuer.
-std::string resource_metadata_url(const config::Gateway& settings, const Request& request);
+std::string resource_metadata_url(const config::Gateway& settings, const HttpRequest& request);
 
 }  // namespace sluice::gateway

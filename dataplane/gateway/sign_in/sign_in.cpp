@@ -76,13 +76,13 @@ void SignIn::note_verdict(std::uint64_t pass_id, const Failure* refusal) {
   refused_pass_ = refusal != nullptr ? pass_id : 0;
 }
 
-std::vector<std::string> doubts_about_grants(const config::GatewaySignIn& settings,
-                                             const agent::PassClaims& pass) {
-  std::vector<std::string> doubts;
+std::vector<std::string> grant_warnings(const config::GatewaySignIn& settings,
+                                        const agent::PassClaims& pass) {
+  std::vector<std::string> warnings;
   if (settings.grants.empty())
-    doubts.emplace_back("gateway.sign-in has no grants, so all users are rejected");
-  const auto doubt = [&](const std::string& entry, std::string_view why) {
-    doubts.push_back(
+    warnings.emplace_back("gateway.sign-in has no grants, so all users are rejected");
+  const auto warn = [&](const std::string& entry, std::string_view why) {
+    warnings.push_back(
         fmt::format("the grant of {} seems to have no effect: {}", cited_text(entry), why));
   };
   for (const config::Grant& grant : settings.grants) {
@@ -95,20 +95,20 @@ std::vector<std::string> doubts_about_grants(const config::GatewaySignIn& settin
       };
       if (!agent::may_call(pass, call) && std::ranges::none_of(pass.call, is_within) &&
           std::ranges::none_of(pass.tools, has_server)) {
-        doubt(call, "the users' pass does not allow it. A whole MCP server is mcp/SERVER");
+        warn(call, "the users' pass does not allow it. A whole MCP server is mcp/SERVER");
       }
     }
     for (const std::string& tool : grant.tools) {
       std::string_view name = tool;
       const std::string server(cut(name, '/'));
       if ((server == "mcp" && name.contains('/')) || name.starts_with(server + "__")) {
-        doubt(tool, "the tool that clients see as demo__echo is demo/echo here");
+        warn(tool, "the tool that clients see as demo__echo is demo/echo here");
       } else if (!agent::may_reach(pass, "mcp/" + server)) {
-        doubt(tool, "the users' pass does not allow its server");
+        warn(tool, "the users' pass does not allow its server");
       }
     }
   }
-  return doubts;
+  return warnings;
 }
 
 // ---- Tokens.
@@ -138,7 +138,7 @@ void SignIn::log_refusal(const Failure& refusal) {
 
 std::expected<std::shared_ptr<const Token>, Failure> SignIn::read(
     std::string_view text, const IpAddress& from, const std::shared_ptr<Timer>& again) {
-  const Trust held = trust();
+  const TokenRequirements held = trust();
   TokenReader reader(text, held);
   for (const Check check : kChecks) {
     if (auto busy = check == Check::kSignature ? limits_.count_signature(from) : std::nullopt)
@@ -166,7 +166,7 @@ std::expected<std::shared_ptr<const Token>, Failure> SignIn::read(
 // would stop the gateway for seconds.
 std::expected<agent::PassClaims, Failure> SignIn::current_grants(std::string_view text,
                                                                  const Token& token) const {
-  const Trust held = trust();
+  const TokenRequirements held = trust();
   TokenReader reader(text, held);
   for (const Check check :
        {Check::kForm, Check::kIssuer, Check::kAudience, Check::kKey, Check::kUser})
@@ -182,7 +182,7 @@ std::expected<agent::PassClaims, Failure> SignIn::current_grants(std::string_vie
 }
 
 std::vector<std::string> SignIn::scopes_for(const Token& token,
-                                            const std::optional<CallTarget>& target) const {
+                                            const std::optional<AccessTarget>& target) const {
   std::vector<std::string> missing;
   for (const config::Grant& grant : settings_.grants) {
     if (!tests_scope(grant) || std::ranges::count(token.scopes, grant.has) != 0) continue;

@@ -33,8 +33,8 @@ struct UsersPass {
 };
 
 // Returns a warning for each entry of a grant that is probably a mistake.
-std::vector<std::string> doubts_about_grants(const config::GatewaySignIn& settings,
-                                             const agent::PassClaims& pass);
+std::vector<std::string> grant_warnings(const config::GatewaySignIn& settings,
+                                        const agent::PassClaims& pass);
 
 class SignIn {
  public:
@@ -80,7 +80,7 @@ class SignIn {
                                                            const Token& token) const;
   // Returns the scopes that a denied user should request, or none if no scope would help.
   std::vector<std::string> scopes_for(const Token& token,
-                                      const std::optional<CallTarget>& target) const;
+                                      const std::optional<AccessTarget>& target) const;
 
   std::uint32_t pass_end_s() const noexcept { return pass_.claims.expires_s; }
   std::uint32_t pass_lifetime_s() const noexcept {
@@ -95,7 +95,9 @@ class SignIn {
 
  private:
   std::uint64_t now_s() const noexcept { return clock_.epoch_ns() / kNsPerSecond; }
-  Trust trust() const noexcept { return {settings_, url_, pass_.claims.service, keys_, now_s()}; }
+  TokenRequirements trust() const noexcept {
+    return {settings_, url_, pass_.claims.service, keys_, now_s()};
+  }
   std::expected<std::shared_ptr<const Token>, Failure> read(std::string_view text,
                                                             const IpAddress& from,
                                                             const std::shared_ptr<Timer>& again);

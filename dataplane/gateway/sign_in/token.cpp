@@ -336,7 +336,7 @@ bool TokenReader::fits(const config::Grant& grant) const {
   if (grant.claim.empty()) return true;
   if (is_unverified_address(grant.claim)) return false;
   const auto is_wanted = [&](Json one) {
-    return one.is_truth() || one.is_number() ? one.raw() == grant.has : one.text() == grant.has;
+    return one.is_boolean() || one.is_number() ? one.raw() == grant.has : one.text() == grant.has;
   };
   for (const Json value : values_at(claims_, grant.claim))
     if (is_wanted(value) || std::ranges::any_of(elements_of(value), is_wanted)) return true;

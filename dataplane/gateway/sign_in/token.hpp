@@ -58,7 +58,7 @@ inline constexpr std::array kChecks{Check::kForm,     Check::kTime, Check::kIssu
 std::string_view name_of(Check check) noexcept;
 
 // What tokens are held against.
-struct Trust {
+struct TokenRequirements {
   const config::GatewaySignIn& settings;
   std::string_view url;      // of the gateway
   std::string_view service;  // of the users' pass
@@ -69,7 +69,7 @@ struct Trust {
 class TokenReader {
  public:
   // Both must outlive it.
-  TokenReader(std::string_view text, const Trust& trust) : text_(text), trust_(trust) {}
+  TokenReader(std::string_view text, const TokenRequirements& trust) : text_(text), trust_(trust) {}
   TokenReader(const TokenReader&) = delete;
   TokenReader& operator=(const TokenReader&) = delete;
 
@@ -101,7 +101,7 @@ class TokenReader {
   bool fits(const config::Grant& grant) const;
 
   std::string_view text_;
-  const Trust& trust_;
+  const TokenRequirements& trust_;
   std::string header_text_;
   std::string claims_text_;
   JsonObject header_;  // these two view those

@@ -4,7 +4,7 @@
 
 namespace sluice::gateway {
 
-std::optional<Failure> FrameSocket::check(const Request& request, bool is_plain) {
+std::optional<Failure> FrameSocket::check(const HttpRequest& request, bool is_plain) {
   if (request.method != "GET") return refused(Refusal::kMethod, "/connect requires GET");
   if (!request.lists("upgrade", "websocket") || !request.lists("connection", "upgrade") ||
       !is_plain) {
@@ -16,10 +16,10 @@ std::optional<Failure> FrameSocket::check(const Request& request, bool is_plain)
   return refused(Refusal::kInvalid, "/connect is a WebSocket with the subprotocol sluice.1");
 }
 
-FrameSocket::FrameSocket(Services& services, Transport& transport, const IpAddress& from)
+FrameSocket::FrameSocket(Services& services, WebSocketTransport& transport, const IpAddress& from)
     : counters_(services.pool.counters()), transport_(transport), client_(services, *this, from) {}
 
-bool FrameSocket::accept(Codec& codec, const Request& request, std::string& output) {
+bool FrameSocket::accept(Codec& codec, const HttpRequest& request, std::string& output) {
   const auto value = [&](std::string_view name) { return request.header(name).value_or(""); };
   // A list can be spread over several headers.
   const auto listed = [&](std::string_view name, std::string_view item) {

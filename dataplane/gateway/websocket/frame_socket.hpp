@@ -16,7 +16,7 @@
 namespace sluice::gateway {
 
 // The connection, as its WebSocket sees it. No function calls back or destroys the WebSocket.
-class Transport {
+class WebSocketTransport {
  public:
   // False once it is closing or was dropped, which can happen at any time.
   virtual bool is_upgraded() const = 0;
@@ -29,22 +29,22 @@ class Transport {
   virtual void close() = 0;
 
  protected:
-  ~Transport() = default;
+  ~WebSocketTransport() = default;
 };
 
 class FrameSocket final : private WebSocket::Sink, private FrameSink {
  public:
   // Why a request for /connect is no handshake. `is_plain`: it is of HTTP/1.1 and has no body.
-  static std::optional<Failure> check(const Request& request, bool is_plain);
+  static std::optional<Failure> check(const HttpRequest& request, bool is_plain);
 
-  FrameSocket(Services& services, Transport& transport, const IpAddress& from);
+  FrameSocket(Services& services, WebSocketTransport& transport, const IpAddress& from);
   virtual ~FrameSocket() = default;
   FrameSocket(const FrameSocket&) = delete;
   FrameSocket& operator=(const FrameSocket&) = delete;
 
   // Appends the response to `output`, and later all that is to be sent. If it returns false, the
   // response is a refusal, and nothing else may be called.
-  bool accept(Codec& codec, const Request& request, std::string& output);
+  bool accept(Codec& codec, const HttpRequest& request, std::string& output);
   void take(std::string_view input) { socket_->read(input); }
   FrameClient& client() noexcept { return client_; }
 
@@ -58,8 +58,8 @@ class FrameSocket final : private WebSocket::Sink, private FrameSink {
   bool has_room() const override { return transport_.has_room(); }
   void admit(const std::shared_ptr<Account>& account, std::size_t most_bytes) override;
 
-  Counters& counters_;
-  Transport& transport_;
+  GatewayCounters& counters_;
+  WebSocketTransport& transport_;
   std::unique_ptr<WebSocket> socket_;
   FrameClient client_;
 };

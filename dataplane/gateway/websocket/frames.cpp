@@ -74,12 +74,12 @@ void FrameClient::send_ready(std::uint32_t call) {
   const agentlib::Identity& identity = authentication_.agent().session().identity();
   auto json = JsonWriter::object();
   json.member("name", identity.name).member("id", to_string(identity.id));
-  if (is_revised_)
+  if (supports_revision_)
     json.member("revision", kRevision).member("tenant", std::uint32_t{identity.tenant});
-  if (is_revised_ && pool_.is_out_of_service()) json.member("out_of_service", true);
-  if (is_revised_ && authentication_.agent().session().invites_return())
+  if (supports_revision_ && pool_.is_out_of_service()) json.member("out_of_service", true);
+  if (supports_revision_ && authentication_.agent().session().invites_return())
     json.member("failback", true);
-  if (is_revised_) json.member("hands_over", true);
+  if (supports_revision_) json.member("hands_over", true);
   if (authentication_.agent().engine().options().replica_tag != 0 &&
       authentication_.agent().session().selectors().merges_stand_ins())
     json.member("holds_subscriptions", true);
@@ -93,12 +93,12 @@ void FrameClient::refuse(std::uint32_t call, const Failure& failure) {
 
 void FrameClient::close(const Failure& failure, CloseCode code) {
   if (is_closed()) return;
-  refuse(is_open() ? 0 : last_odd_, failure);
+  refuse(is_open() ? 0 : last_client_call_, failure);
   on_closed();
   sink_.close(code);
 }
 
-void FrameClient::violate(std::string_view what) {
+void FrameClient::close_for_violation(std::string_view what) {
   close(refused(Refusal::kBadFrame, std::string(what)), CloseCode::kProtocol);
 }
 
@@ -121,7 +121,7 @@ void FrameClient::skip(std::string_view header_bytes, const Failure& refusal) {
   if (header.kind != std::to_underlying(Kind::kCall) &&
       header.kind != std::to_underlying(Kind::kOffer))
     return abandon(call, refusal);
-  if (takes_number(call)) refuse(call, refusal);
+  if (check_call_id(call)) refuse(call, refusal);
 }
 
 void FrameClient::abandon(std::uint32_t call, Failure refusal) {
@@ -144,16 +144,16 @@ void FrameClient::abandon(std::uint32_t call, Failure refusal) {
   served_.erase(served);
 }
 
-bool FrameClient::takes_number(std::uint32_t call) {
-  if (call % 2 == 1 && call > std::exchange(last_odd_, call)) return true;
-  violate("a client's call ids must be odd and increasing");
+bool FrameClient::check_call_id(std::uint32_t call) {
+  if (call % 2 == 1 && call > std::exchange(last_client_call_, call)) return true;
+  close_for_violation("a client's call ids must be odd and increasing");
   return false;
 }
 
 void FrameClient::take(std::string_view piece, bool is_text, bool ends_message) {
   if (is_closed()) return;
   heard_ns_ = pool_.clock().now_ns();
-  if (is_text) return violate("frames must be binary messages");
+  if (is_text) return close_for_violation("frames must be binary messages");
   std::string whole;
   if (!ends_message || !message_.empty()) {
     collect(piece);
@@ -164,7 +164,7 @@ void FrameClient::take(std::string_view piece, bool is_text, bool ends_message) 
     if (const auto refusal = std::exchange(no_memory_, std::nullopt)) return skip(whole, *refusal);
   }
   const auto frame = read_frame(piece);
-  if (!frame) return violate("this message is not a sluice.1 frame");
+  if (!frame) return close_for_violation("this message is not a sluice.1 frame");
   if (frame->payload.size() > std::size_t{pool_.limits().message_mb} << 20)
     return close(refused(Refusal::kTooLarge, "the payload is too long"), CloseCode::kTooLarge);
   take_frame(*frame);
@@ -174,24 +174,25 @@ void FrameClient::take_frame(const ClientFrame& frame) {
   const Kind kind = frame.kind;
   const bool is_odd = frame.call % 2 == 1;
   if (kind == Kind::kAlive) return take_signal(frame);
-  const bool is_renewal = kind == Kind::kHello && is_open() && is_revised_;
+  const bool is_renewal = kind == Kind::kHello && is_open() && supports_revision_;
   if (kind == Kind::kHello ? state_ != State::kAwaitingHello && !is_renewal : !is_open())
-    return violate("a client must begin with one hello frame and wait for the answer");
+    return close_for_violation("a client must begin with one hello frame and wait for the answer");
   if (kind == Kind::kHello || kind == Kind::kOffer || kind == Kind::kCall) {
-    if (!takes_number(frame.call)) return;
+    if (!check_call_id(frame.call)) return;
     if (is_renewal) return take_renewal(frame);
     return kind == Kind::kHello   ? take_hello(frame)
            : kind == Kind::kOffer ? offers_.take(frame.call, frame.json, frame.payload, parallel_)
                                   : take_call(frame);
   }
-  if (kind == Kind::kReady || frame.call == 0 || frame.call > (is_odd ? last_odd_ : last_even_))
-    return violate("this frame belongs to no call");
+  if (kind == Kind::kReady || frame.call == 0 ||
+      frame.call > (is_odd ? last_client_call_ : last_gateway_call_))
+    return close_for_violation("this frame belongs to no call");
   if (kind == Kind::kCredit) return take_credit(frame);
   if (const auto asked = asked_.find(frame.call); asked != asked_.end()) {
     return kind == Kind::kPart ? take_upload(asked->second, frame) : forget(frame.call);
   }
   if (const auto served = served_.find(frame.call); served != served_.end()) {
-    if (kind == Kind::kCancel) return violate("only its caller can cancel a call");
+    if (kind == Kind::kCancel) return close_for_violation("only its caller can cancel a call");
     take_answer(served->second, frame);
   } else if (kind == Kind::kFail || frame.is_last) {
     if (const auto cancelled = cancelled_.extract(frame.call)) release_slot(cancelled.mapped());
@@ -203,11 +204,11 @@ void FrameClient::take_frame(const ClientFrame& frame) {
 void FrameClient::take_credit(const ClientFrame& frame) {
   constexpr std::int64_t kMost = std::int64_t{1} << 50;
   const auto bytes = frame.json["bytes"].number();
-  if (!bytes) return violate("credit needs a number of bytes");
+  if (!bytes) return close_for_violation("credit needs a number of bytes");
   const auto add = [&](Flow& flow) {
     const auto more = static_cast<std::int64_t>(std::min<std::uint64_t>(*bytes, kMost));
-    flow.ours = std::min(flow.ours + more, kMost);
-    return flow.ours > 0;
+    flow.send_credit = std::min(flow.send_credit + more, kMost);
+    return flow.send_credit > 0;
   };
   if (const auto asked = asked_.find(frame.call); asked != asked_.end() && add(asked->second))
     asked->second.call->resume();
@@ -218,20 +219,20 @@ void FrameClient::take_credit(const ClientFrame& frame) {
 // Returns false if the client had no credit for the part.
 bool FrameClient::charge(Flow& flow, const ClientFrame& frame) {
   const std::int64_t cost = cost_of(frame.payload, frame.is_last);
-  if (cost != 0 && flow.theirs <= 0) {
-    violate("a chunk was sent without flow-control credit");
+  if (cost != 0 && flow.receive_credit <= 0) {
+    close_for_violation("a chunk was sent without flow-control credit");
     return false;
   }
-  flow.theirs -= cost;
+  flow.receive_credit -= cost;
   flow.owed += cost;
   return true;
 }
 
 // Call this when no part of the client is waiting.
-void FrameClient::settle(Flow& flow, std::uint32_t call) {
+void FrameClient::return_credit(Flow& flow, std::uint32_t call) {
   constexpr std::int64_t kStep = 256 << 10;
   if (flow.owed < kStep) return;
-  flow.theirs += flow.owed;
+  flow.receive_credit += flow.owed;
   const auto bytes = static_cast<std::uint64_t>(std::exchange(flow.owed, 0));
   send(Kind::kCredit, call, JsonWriter::object().member("bytes", bytes).take());
 }

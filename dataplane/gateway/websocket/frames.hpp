@@ -114,12 +114,12 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
 
   // The credit of one call, in both directions.
   struct Flow {
-    std::int64_t ours = kFirstCredit;
-    std::int64_t theirs = kFirstCredit;
+    std::int64_t send_credit = kFirstCredit;
+    std::int64_t receive_credit = kFirstCredit;
     std::int64_t owed = 0;  // for parts that have gone on
   };
-  struct Asked : Flow {
-    std::unique_ptr<Call> call;
+  struct OutgoingCall : Flow {
+    std::unique_ptr<CallHandle> call;
     std::string to;  // as in Ask
     Mode mode = Mode::kRequest;
     bool is_logged = false;  // as a running call
@@ -128,7 +128,7 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
     std::list<std::string> unsent;  // parts for which the engine has no room
     std::unique_ptr<CallRecord> record;
   };
-  struct Served : Flow {
+  struct IncomingCall : Flow {
     std::uint64_t request = 0;  // 0: a whole message without reply, which has only these:
     std::uint32_t place = 0;
     std::size_t size = 0;
@@ -166,15 +166,15 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
             std::string_view payload = {});
   void send_ready(std::uint32_t call);
   void refuse(std::uint32_t call, const Failure& failure);
-  void violate(std::string_view what);
+  void close_for_violation(std::string_view what);
   void collect(std::string_view piece);
   void skip(std::string_view header_bytes, const Failure& refusal);
   void abandon(std::uint32_t call, Failure refusal);
-  bool takes_number(std::uint32_t call);
+  bool check_call_id(std::uint32_t call);
   void take_frame(const ClientFrame& frame);
   void take_credit(const ClientFrame& frame);
   bool charge(Flow& flow, const ClientFrame& frame);
-  void settle(Flow& flow, std::uint32_t call);
+  void return_credit(Flow& flow, std::uint32_t call);
 
   // frames_life.cpp
   void take_hello(const ClientFrame& frame);
@@ -192,9 +192,9 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   // frames_asking.cpp
   void take_call(const ClientFrame& frame);
   std::optional<Failure> follow_parent(const ClientFrame& frame, Ask& ask) const;
-  void take_upload(Asked& asked, const ClientFrame& frame);
+  void take_upload(OutgoingCall& asked, const ClientFrame& frame);
   void upload(std::uint32_t call);
-  void pass_on(std::uint32_t call, const std::expected<Part, Failure>& part);
+  void forward_reply(std::uint32_t call, const std::expected<Part, Failure>& part);
   void forget(std::uint32_t call);
   void log_running_calls();
   std::unique_ptr<CallRecord> record_of(const ClientFrame& frame, const Ask& ask,
@@ -202,7 +202,7 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
 
   // frames_serving.cpp
   void release_slot(std::uint64_t request);
-  static Served served_of(const agentlib::Message& message) noexcept;
+  static IncomingCall served_of(const agentlib::Message& message) noexcept;
   JsonWriter fields_of(const agentlib::Message& message);
   bool may_send() const noexcept;
   void hold(agentlib::MessagePtr message);
@@ -210,10 +210,10 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   void stall();
   void deliver(agentlib::Message& message);
   void download(std::uint32_t call);
-  void take_answer(Served& served, const ClientFrame& frame);
-  void take_failure(const Served& served, const ClientFrame& frame);
-  void done(const Served& served, bool has_failed, std::uint16_t code = 0);
-  void give_up(const Served& served, bool has_begun, std::string_view why);
+  void take_answer(IncomingCall& served, const ClientFrame& frame);
+  void take_failure(const IncomingCall& served, const ClientFrame& frame);
+  void done(const IncomingCall& served, bool has_failed, std::uint16_t code = 0);
+  void give_up(const IncomingCall& served, bool has_begun, std::string_view why);
 
   // frames_backlog.cpp
   void set_backlog(std::uint64_t count);
@@ -223,7 +223,7 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   void send_starts();
   void release_backlog();
   void release(agentlib::Message& message);
-  void leave_to_client(const Served& served);
+  void leave_to_client(const IncomingCall& served);
 
   AgentPool& pool_;
   CallLog& call_log_;
@@ -231,13 +231,13 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   const IpAddress from_;
   Authentication authentication_;
   OfferSet offers_;
-  Handover handover_;
+  ClientHandover handover_;
   std::optional<MemoryCharge> memory_;  // of message_ and the unsent parts
   std::size_t unsent_bytes_ = 0;
   std::string message_;               // while it is incomplete
   std::optional<Failure> no_memory_;  // for that message, of which only the header is kept
   State state_ = State::kAwaitingHello;
-  bool is_revised_ = false;  // the client knows kRevision
+  bool supports_revision_ = false;  // the client knows kRevision
   bool confirms_cancel_ = false;
   bool is_stand_in_ = false;
   bool has_moved_ = false;
@@ -248,19 +248,19 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   Starts starts_;
   std::uint64_t calls_until_ns_ = kNever;  // set while the gateway drains
   std::uint32_t parallel_ = 0;
-  std::uint32_t last_odd_ = 0;
-  std::uint32_t last_even_ = 0;
+  std::uint32_t last_client_call_ = 0;
+  std::uint32_t last_gateway_call_ = 0;
   std::uint64_t heard_ns_ = 0;
   std::uint64_t sent_ns_ = 0;
   Timer alive_timer_;
-  std::unordered_map<std::uint32_t, Asked> asked_;
-  std::unordered_map<std::uint32_t, Served> served_;
+  std::unordered_map<std::uint32_t, OutgoingCall> asked_;
+  std::unordered_map<std::uint32_t, IncomingCall> served_;
   std::unordered_map<std::uint64_t, std::uint32_t> served_by_request_;
   // Maps each cancelled call whose handler is still running to its request.
   std::unordered_map<std::uint32_t, std::uint64_t> cancelled_;
   std::vector<std::uint32_t> awaiting_room_;  // served calls whose parts wait for room in the sink
   Timer long_call_timer_;
-  Pacer pacer_;
+  CallPacer pacer_;
   std::list<agentlib::MessagePtr> held_;  // until the pacer lets them go
   std::optional<MemoryCharge> held_memory_;
   Timer stall_timer_;

@@ -39,7 +39,7 @@ std::optional<Ask> ask_in(const ClientFrame& frame, std::string& to) {
     } else if (name == "repeatable") {
       ask.repeatable = value.is_true();
     } else if (name == "trace") {
-      ask.wants_records = value.is_true();
+      ask.traces_route = value.is_true();
     } else if (name == "traceparent") {
       ask.context = parse_traceparent(value.text().value_or(""),
                                       frame.json["tracestate"].text().value_or(""));
@@ -56,7 +56,7 @@ std::optional<Ask> ask_in(const ClientFrame& frame, std::string& to) {
     }
     if (!is_valid) return std::nullopt;
   }
-  if (!has_address && !is_about_selectors(ask.mode)) return std::nullopt;
+  if (!has_address && !is_pubsub(ask.mode)) return std::nullopt;
   ask.to = to;
   return ask;
 }
@@ -73,7 +73,7 @@ void note(CallRecord& record, Mode mode, const std::expected<Part, Failure>& par
 }  // namespace
 
 std::optional<Failure> FrameClient::follow_parent(const ClientFrame& frame, Ask& ask) const {
-  const auto number = number_up_to(frame.json["parent"], last_even_);
+  const auto number = number_up_to(frame.json["parent"], last_gateway_call_);
   if (!number || *number % 2 != 0)
     return refused(Refusal::kInvalid, "'parent' must be the id of a call to this client");
   if (*number == 0) return std::nullopt;
@@ -93,13 +93,12 @@ std::optional<Failure> FrameClient::follow_parent(const ClientFrame& frame, Ask&
 std::unique_ptr<CallRecord> FrameClient::record_of(const ClientFrame& frame, const Ask& ask,
                                                    const CallTrace& trace) const {
   if (!call_log_.needs_record(authentication_.is_user(), trace)) return nullptr;
-  return std::make_unique<CallRecord>(CallRecord{.began_ns = pool_.clock().now_ns(),
-                                                 .from = from_,
-                                                 .to = is_about_selectors(ask.mode)
-                                                           ? frame.json["mode"].text().value_or("")
-                                                           : for_record(ask.to),
-                                                 .trace = trace,
-                                                 .in_bytes = frame.payload.size()});
+  return std::make_unique<CallRecord>(CallRecord{
+      .began_ns = pool_.clock().now_ns(),
+      .from = from_,
+      .to = is_pubsub(ask.mode) ? frame.json["mode"].text().value_or("") : for_record(ask.to),
+      .trace = trace,
+      .in_bytes = frame.payload.size()});
 }
 
 void FrameClient::take_call(const ClientFrame& frame) {
@@ -120,28 +119,28 @@ void FrameClient::take_call(const ClientFrame& frame) {
   ask->context = trace.onward;
   auto record = record_of(frame, *ask, trace);
   if (record) record->read_payload(frame.payload);
-  const Failure* lapse = authentication_.lapse();
-  auto call = lapse != nullptr
-                  ? std::unexpected(*lapse)
+  const Failure* access_error = authentication_.access_error();
+  auto call = access_error != nullptr
+                  ? std::unexpected(*access_error)
                   : authentication_.agent().ask(
-                        *ask, [this, number](const auto& part) { pass_on(number, part); });
+                        *ask, [this, number](const auto& part) { forward_reply(number, part); });
   if (!call && record) {
     record->end(call.error());
     call_log_.add_finished(authentication_.principal(), std::move(*record));
   }
   if (!call) return refuse(number, call.error());
   if (record && long_call_timer_.due_ns == kNever) long_call_timer_.after(CallLog::kLongCallNs);
-  Asked& asked = asked_[number];
+  OutgoingCall& asked = asked_[number];
   asked.record = std::move(record);
   asked.call = std::move(*call);
   asked.mode = ask->mode;
   asked.to = std::move(to);
   asked.is_whole = frame.is_last;
-  if (!asked.is_whole && charge(asked, frame)) settle(asked, number);
+  if (!asked.is_whole && charge(asked, frame)) return_credit(asked, number);
 }
 
-void FrameClient::take_upload(Asked& asked, const ClientFrame& frame) {
-  if (asked.is_whole) return violate("a chunk was sent after the final chunk");
+void FrameClient::take_upload(OutgoingCall& asked, const ClientFrame& frame) {
+  if (asked.is_whole) return close_for_violation("a chunk was sent after the final chunk");
   if (!charge(asked, frame)) return;
   asked.is_whole = frame.is_last;
   const std::size_t held = unsent_bytes_ + frame.payload.size();
@@ -154,7 +153,7 @@ void FrameClient::take_upload(Asked& asked, const ClientFrame& frame) {
 }
 
 void FrameClient::upload(std::uint32_t call) {
-  Asked& asked = asked_.at(call);
+  OutgoingCall& asked = asked_.at(call);
   for (; !asked.unsent.empty(); asked.unsent.pop_front()) {
     const std::string& part = asked.unsent.front();
     const bool is_last = asked.is_whole && asked.unsent.size() == 1;
@@ -162,11 +161,11 @@ void FrameClient::upload(std::uint32_t call) {
     unsent_bytes_ -= part.size();
     if (memory_) memory_->set(unsent_bytes_ + message_.size());
   }
-  if (!asked.is_whole) settle(asked, call);
+  if (!asked.is_whole) return_credit(asked, call);
 }
 
-void FrameClient::pass_on(std::uint32_t call, const std::expected<Part, Failure>& part) {
-  Asked& asked = asked_.at(call);
+void FrameClient::forward_reply(std::uint32_t call, const std::expected<Part, Failure>& part) {
+  OutgoingCall& asked = asked_.at(call);
   if (asked.record) note(*asked.record, asked.mode, part);
   if (!part) {
     refuse(call, part.error());
@@ -177,8 +176,8 @@ void FrameClient::pass_on(std::uint32_t call, const std::expected<Part, Failure>
     if (part->type != 0) json.member("type", part->type);
     send(Kind::kPart, call, names || part->type != 0 ? json.take() : "", part->is_last, part->data);
     asked.has_answer = true;
-    asked.ours -= cost_of(part->data, part->is_last);
-    if (asked.ours <= 0) asked.call->pause();
+    asked.send_credit -= cost_of(part->data, part->is_last);
+    if (asked.send_credit <= 0) asked.call->pause();
   }
   if (!part || part->is_last) forget(call);
 }
@@ -207,7 +206,8 @@ void FrameClient::forget(std::uint32_t call) {
   if (const auto& record = asked_.at(call).record)
     call_log_.add_finished(authentication_.principal(), std::move(*record));
   asked_.erase(call);
-  if (authentication_.lapse() != nullptr || handover_.has_begun()) authentication_.agent().touch();
+  if (authentication_.access_error() != nullptr || handover_.has_begun())
+    authentication_.agent().touch();
 }
 
 }  // namespace sluice::gateway

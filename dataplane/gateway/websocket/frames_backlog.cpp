@@ -10,7 +10,8 @@
 namespace sluice::gateway {
 namespace {
 
-// Message::mark is the number of the client's copy, or this value for a message that gets none.
+// ClientMessage::mark is the number of the client's copy, or this value for a message that gets
+// none.
 constexpr std::uint64_t kNoCopy = UINT64_MAX;
 
 bool has_copy(const agentlib::Message& message) noexcept {
@@ -77,7 +78,7 @@ void FrameClient::release(agentlib::Message& message) {
   leave_to_client(served_of(message));
 }
 
-void FrameClient::leave_to_client(const Served& served) {
+void FrameClient::leave_to_client(const IncomingCall& served) {
   set_backlog(std::uint64_t{authentication_.agent().client_backlog()} + 1);
   done(served, false);
 }

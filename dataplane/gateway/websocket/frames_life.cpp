@@ -72,7 +72,7 @@ void FrameClient::take_hello(const ClientFrame& frame) {
     return on_end(refused(Refusal::kClosing, "this gateway is out of service, or was so recently"));
   }
   parallel_ = *parallel == 0 ? kUsualParallel : static_cast<std::uint32_t>(*parallel);
-  is_revised_ = frame.json["revision"].number().value_or(0) >= kRevision;
+  supports_revision_ = frame.json["revision"].number().value_or(0) >= kRevision;
   confirms_cancel_ = frame.json["confirms_cancel"].is_true();
   is_stand_in_ = frame.json["stands_in_for"].is_text();
   first_backlog_ = frame.json["backlog"].number().value_or(0);
@@ -97,13 +97,13 @@ std::uint32_t FrameClient::expires_s() const noexcept {
 void FrameClient::on_access_changed() {
   if (authentication_.is_revoked()) {
     Failure failure =
-        refused(Refusal::kClosing, authentication_.lapse()->detail + "; connect again");
+        refused(Refusal::kClosing, authentication_.access_error()->detail + "; connect again");
     failure.delivered = SLUICE_MAYBE_DELIVERED;
     return close(failure, CloseCode::kGoingAway);
   }
   for (auto next = asked_.begin(); next != asked_.end();) {
     const auto& [number, asked] = *next++;
-    if (auto denial = authentication_.denial_of(CallTarget{asked.to}))
+    if (auto denial = authentication_.denial_of(AccessTarget{asked.to}))
       abandon(number, *std::move(denial));
   }
   authentication_.agent().touch();  // on_turn() closes the connection after an expiry
@@ -115,11 +115,11 @@ void FrameClient::on_admitted() {
   held_memory_.emplace(authentication_.account());
   authentication_.agent().set_parallel(parallel_);
   set_backlog(first_backlog_);
-  authentication_.agent().engine().options().warns = is_revised_;
+  authentication_.agent().engine().options().warns = supports_revision_;
   authentication_.agent().engine().options().holds_cancelled_slots = confirms_cancel_;
   admit();
   heard_ns_ = pool_.clock().now_ns();
-  send_ready(last_odd_);
+  send_ready(last_client_call_);
   keep_alive();
 }
 
@@ -129,7 +129,7 @@ void FrameClient::admit() {
               kFrameHeaderBytes + UINT16_MAX + (std::size_t{pool_.limits().message_mb} << 20));
   const std::uint64_t epoch_ns = pool_.clock().epoch_ns();
   const Token* token = authentication_.token();
-  if (!is_revised_) return;
+  if (!supports_revision_) return;
   // The warnings of a pass that lasts only seconds begin too late to get another.
   constexpr std::uint32_t kLeastS = 5;
   const std::uint32_t issued_s = token != nullptr
@@ -145,7 +145,8 @@ void FrameClient::admit() {
 
 void FrameClient::take_renewal(const ClientFrame& frame) {
   if (renewal_ != 0)
-    return violate("wait for the answer to the previous hello before renewing the pass again");
+    return close_for_violation(
+        "wait for the answer to the previous hello before renewing the pass again");
   const auto pass = frame.json["pass"].text();
   if (!pass)
     return refuse(frame.call,
@@ -203,7 +204,7 @@ void FrameClient::take_warning(const agentlib::Event& event) {
 // ---- Signs of life, and the end.
 
 void FrameClient::take_signal(const ClientFrame& frame) {
-  if (!is_open() || !is_revised_) return;
+  if (!is_open() || !supports_revision_) return;
   if (frame.json["pong"].is_true() && pacer_.take_pong(pool_.clock().now_ns(), !held_.empty())) {
     stall_timer_.stop();
     authentication_.agent().engine().set_stalled(false);
@@ -245,7 +246,7 @@ void FrameClient::drain() {
   const std::uint64_t ns = pool_.limits().drain_s * kNsPerSecond;
   // A client that always has a call open would otherwise be cut off in the middle of some.
   calls_until_ns_ = pool_.clock().now_ns() + ns / 2;
-  if (!is_revised_) return authentication_.agent().drain(ns);
+  if (!supports_revision_) return authentication_.agent().drain(ns);
   send(Kind::kAlive, 0, R"({"stopping":true})");
   stop_timer_.after(std::min(kMovingNs, ns / 2));
   handover_.limit(ns);
@@ -255,7 +256,7 @@ void FrameClient::drain() {
 // A client of release 0.4.0 knows only `stopping`. It would leave even its only gateway, so it is
 // not told of a router that may just be restarting.
 void FrameClient::service_changed() {
-  if (!is_open() || !is_revised_ || calls_until_ns_ != kNever) return;
+  if (!is_open() || !supports_revision_ || calls_until_ns_ != kNever) return;
   send(Kind::kAlive, 0,
        pool_.may_be_restarting()   ? R"({"out_of_service":true})"
        : pool_.is_out_of_service() ? R"({"stopping":true,"out_of_service":true})"
@@ -283,8 +284,9 @@ void FrameClient::warn_of_gap() {
 void FrameClient::advance_handover() {
   const bool has_calls = !asked_.empty() || !served_by_request_.empty() || offers_.is_pending();
   if (!handover_.advance(authentication_.agent(), has_calls)) return;
-  if (handover_.state() == Handover::State::kReleasing) release_backlog();
-  if (handover_.state() == Handover::State::kDone) send(Kind::kAlive, 0, R"({"handed_over":true})");
+  if (handover_.state() == ClientHandover::State::kReleasing) release_backlog();
+  if (handover_.state() == ClientHandover::State::kDone)
+    send(Kind::kAlive, 0, R"({"handed_over":true})");
   authentication_.agent().touch();
 }
 
@@ -304,9 +306,9 @@ void FrameClient::on_turn() {
       download(call);
   }
   if (keeps_backlog_) copy_backlog();
-  if (const Failure* lapse = authentication_.lapse();
-      lapse != nullptr && asked_.empty() && renewal_ == 0)
-    return close(*lapse, CloseCode::kGoingAway);
+  if (const Failure* access_error = authentication_.access_error();
+      access_error != nullptr && asked_.empty() && renewal_ == 0)
+    return close(*access_error, CloseCode::kGoingAway);
   if (handover_.has_begun()) return advance_handover();
   if (calls_until_ns_ == kNever || (has_moved_ && pool_.clock().now_ns() < calls_until_ns_)) return;
   // A client that has drained its own agent may still have records to flush.

@@ -11,7 +11,7 @@ namespace sluice::gateway {
 void FrameClient::on_event(agentlib::Event& event) {
   if (event.kind == SLUICE_EVENT_WARNING) return take_warning(event);
   if (event.kind == SLUICE_EVENT_MESSAGE) {
-    const bool goes = !is_revised_ || (held_.empty() && may_send());
+    const bool goes = !supports_revision_ || (held_.empty() && may_send());
     return goes || is_closed() ? deliver(*event.message) : hold(std::move(event.message));
   }
   const auto known = served_by_request_.find(event.id);
@@ -21,7 +21,7 @@ void FrameClient::on_event(agentlib::Event& event) {
   }
   const std::uint32_t call = known->second;
   if (event.kind == SLUICE_EVENT_READABLE) download(call);
-  if (event.kind == SLUICE_EVENT_ROOM) settle(served_.at(call), call);
+  if (event.kind == SLUICE_EVENT_ROOM) return_credit(served_.at(call), call);
   if (event.kind != SLUICE_EVENT_CANCELLED) return;
   send(Kind::kCancel, call);
   served_.erase(call);
@@ -30,14 +30,14 @@ void FrameClient::on_event(agentlib::Event& event) {
 }
 
 void FrameClient::release_slot(std::uint64_t request) {
-  Agent& agent = authentication_.agent();
+  ClientAgent& agent = authentication_.agent();
   agent.engine().set_time(pool_.clock().now_ns());
   agent.engine().release_slot(request);
   agent.touch();
 }
 
-FrameClient::Served FrameClient::served_of(const agentlib::Message& message) noexcept {
-  Served served;
+FrameClient::IncomingCall FrameClient::served_of(const agentlib::Message& message) noexcept {
+  IncomingCall served;
   served.request = message.id;
   served.place = message.place;
   served.size = message.size;
@@ -79,7 +79,7 @@ void FrameClient::release_held() {
 // The client begins nothing. Until its pong, it gets nothing, and other members get what they can.
 void FrameClient::stall() {
   if (handover_.has_released()) return;
-  Agent& agent = authentication_.agent();
+  ClientAgent& agent = authentication_.agent();
   const std::uint64_t now = pool_.clock().now_ns();
   if (pacer_.begin_ping(now)) send(Kind::kAlive, 0, R"({"ping":true})");
   pacer_.stall();
@@ -96,7 +96,7 @@ void FrameClient::stall() {
 // ---- Messages that the client has.
 
 JsonWriter FrameClient::fields_of(const agentlib::Message& message) {
-  Agent& agent = authentication_.agent();
+  ClientAgent& agent = authentication_.agent();
   const std::uint64_t now = pool_.clock().now_ns();
   const bool wants_reply = (message.flags & SLUICE_ANSWER_WANTED) != 0;
   const bool is_post = (message.flags & SLUICE_UNCONFIRMED) != 0;
@@ -109,7 +109,7 @@ JsonWriter FrameClient::fields_of(const agentlib::Message& message) {
     json.member("timeout_ms", (message.deadline_ns - now - 1) / kNsPerMs + 1);
   if (message.type != 0) json.member("type", message.type);
   if (message.priority != SLUICE_NORMAL_PRIORITY) json.member("priority", message.priority);
-  if (is_revised_ && agent.engine().may_turn_back(message.id)) json.member("movable", true);
+  if (supports_revision_ && agent.engine().may_turn_back(message.id)) json.member("movable", true);
   if (message.trace)
     json.member("traceparent", std::string(traceparent_chars(*message.trace).data()));
   if (message.trace && !message.trace->state.text().empty())
@@ -126,11 +126,11 @@ JsonWriter FrameClient::fields_of(const agentlib::Message& message) {
 }
 
 void FrameClient::deliver(agentlib::Message& message) {
-  Agent& agent = authentication_.agent();
+  ClientAgent& agent = authentication_.agent();
   const std::uint64_t now = pool_.clock().now_ns();
   if (agent.engine().drop_if_late(message, now)) return;
-  Served served = served_of(message);
-  if (last_even_ == UINT32_MAX - 1)
+  IncomingCall served = served_of(message);
+  if (last_gateway_call_ == UINT32_MAX - 1)
     close(refused(Refusal::kClosing, "the connection has run out of call ids"),
           CloseCode::kGoingAway);
   if (is_closed()) {
@@ -140,12 +140,12 @@ void FrameClient::deliver(agentlib::Message& message) {
   const bool is_post = (message.flags & SLUICE_UNCONFIRMED) != 0;
   ++pool_.counters().served;
   if (message.id == 0 && handover_.has_released()) return release(message);
-  const std::uint32_t call = last_even_ += 2;
+  const std::uint32_t call = last_gateway_call_ += 2;
   pacer_.sent(call);
   if (!start_copy(message, call))
     send(Kind::kCall, call, fields_of(message).take(), served.is_whole, text_in(message));
-  if (is_post && !is_revised_) return agent.engine().done(message, false);
-  served.ours -= cost_of(text_in(message), served.is_whole);
+  if (is_post && !supports_revision_) return agent.engine().done(message, false);
+  served.send_credit -= cost_of(text_in(message), served.is_whole);
   served_.emplace(call, served);
   if (served.request != 0) served_by_request_.emplace(served.request, call);
   if (!served.is_whole) download(call);
@@ -155,9 +155,9 @@ void FrameClient::deliver(agentlib::Message& message) {
 void FrameClient::download(std::uint32_t call) {
   const auto known = served_.find(call);
   if (known == served_.end()) return;
-  Served& served = known->second;
-  Agent& agent = authentication_.agent();
-  while (!served.is_whole && served.ours > 0) {
+  IncomingCall& served = known->second;
+  ClientAgent& agent = authentication_.agent();
+  while (!served.is_whole && served.send_credit > 0) {
     if (!sink_.has_room()) {
       if (std::ranges::find(awaiting_room_, call) == awaiting_room_.end())
         awaiting_room_.push_back(call);
@@ -167,14 +167,14 @@ void FrameClient::download(std::uint32_t call) {
     if (agent.engine().read(served.request, part, true) != agentlib::ReadOutcome::kPart) return;
     agent.touch();
     served.is_whole = (part->flags & SLUICE_LAST) != 0;
-    served.ours -= cost_of(text_in(*part), served.is_whole);
+    served.send_credit -= cost_of(text_in(*part), served.is_whole);
     send(Kind::kPart, call, {}, served.is_whole, text_in(*part));
   }
 }
 
 // Takes a part of the reply, or the failure.
-void FrameClient::take_answer(Served& served, const ClientFrame& frame) {
-  Agent& agent = authentication_.agent();
+void FrameClient::take_answer(IncomingCall& served, const ClientFrame& frame) {
+  ClientAgent& agent = authentication_.agent();
   const bool has_failed = frame.kind == Kind::kFail;
   if (!has_failed && !charge(served, frame)) return;
   const bool is_last = has_failed || frame.is_last;
@@ -185,13 +185,13 @@ void FrameClient::take_answer(Served& served, const ClientFrame& frame) {
   if (!frame.json["stalled"].is_true()) {
     pacer_.begun(frame.call, pool_.clock().now_ns(), !held_.empty());
     stall_timer_.at(held_.empty() ? kNever : pacer_.stall_ns());
-  } else if (is_revised_) {
+  } else if (supports_revision_) {
     stall();
   }
   if (has_failed) {
     take_failure(served, frame);
   } else if (served.request == 0 || !served.wants_reply) {
-    if (!is_last) return violate("only a request gets a reply");
+    if (!is_last) return close_for_violation("only a request gets a reply");
     served.request == 0 ? done(served, false) : agent.reply(served.request, {}, 0);
   } else {
     const bool is_whole = is_last && !served.has_answer;
@@ -200,18 +200,18 @@ void FrameClient::take_answer(Served& served, const ClientFrame& frame) {
                 is_whole  ? 0
                 : is_last ? SLUICE_PART | SLUICE_LAST
                           : SLUICE_PART);
-    if (!is_last && !agent.keeps_reply(served.request)) settle(served, frame.call);
+    if (!is_last && !agent.has_queued_reply(served.request)) return_credit(served, frame.call);
   }
   if (!is_last) return;
   served_by_request_.erase(served.request);
   served_.erase(frame.call);
 }
 
-void FrameClient::take_failure(const Served& served, const ClientFrame& frame) {
+void FrameClient::take_failure(const IncomingCall& served, const ClientFrame& frame) {
   const auto code =
       static_cast<std::uint16_t>(number_up_to(frame.json["code"], SLUICE_MAX_CODE).value_or(0));
   if (served.request == 0) return done(served, !frame.json["duplicate"].is_true(), code);
-  Agent& agent = authentication_.agent();
+  ClientAgent& agent = authentication_.agent();
   agent.touch();
   // The copy of a broadcast ends like an empty stream, which callers of all releases ignore.
   if (frame.json["duplicate"].is_true())
@@ -225,22 +225,22 @@ void FrameClient::take_failure(const Served& served, const ClientFrame& frame) {
 }
 
 // Frees the place of a message without reply.
-void FrameClient::done(const Served& served, bool has_failed, std::uint16_t code) {
+void FrameClient::done(const IncomingCall& served, bool has_failed, std::uint16_t code) {
   agentlib::Message message{};
   message.place = served.place;
   message.size = served.size;
   message.sent_to = served.sent_to;
   message.trace = served.context;
-  Agent& agent = authentication_.agent();
+  ClientAgent& agent = authentication_.agent();
   agent.engine().set_time(pool_.clock().now_ns());
   agent.engine().done(message, has_failed, code);
   agent.touch();
 }
 
 // The client has gone without an answer.
-void FrameClient::give_up(const Served& served, bool has_begun, std::string_view why) {
+void FrameClient::give_up(const IncomingCall& served, bool has_begun, std::string_view why) {
   if (served.request == 0) return done(served, true);
-  Agent& agent = authentication_.agent();
+  ClientAgent& agent = authentication_.agent();
   agent.touch();
   if (has_begun || !agent.engine().turn_back(served.request)) agent.give_up(served.request, why);
 }

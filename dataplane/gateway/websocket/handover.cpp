@@ -7,23 +7,23 @@
 
 namespace sluice::gateway {
 
-void Handover::begin(bool is_stand_in) noexcept {
+void ClientHandover::begin(bool is_stand_in) noexcept {
   state_ = std::max(state_, State::kFinishing);
   is_stand_in_ = is_stand_in;
 }
 
-void Handover::hurry(std::uint64_t ns) noexcept {
+void ClientHandover::hurry(std::uint64_t ns) noexcept {
   if (calls_until_ns_ != kNever) return;
   defers_from_ns_ = clock_.now_ns() + (ns / 2);
   defers_until_ns_ = clock_.now_ns() + ns;
 }
 
-void Handover::limit(std::uint64_t ns) noexcept {
+void ClientHandover::limit(std::uint64_t ns) noexcept {
   hurry(ns);
   calls_until_ns_ = clock_.now_ns() + ns - std::min(2 * kNsPerSecond, ns / 4);
 }
 
-bool Handover::advance(Agent& agent, bool has_calls) {
+bool ClientHandover::advance(ClientAgent& agent, bool has_calls) {
   const std::uint64_t now_ns = clock_.now_ns();
   if (state_ < State::kRefusing && !is_stand_in_)
     agent.engine().defer_requests(now_ns >= defers_from_ns_ && now_ns < defers_until_ns_);
@@ -34,7 +34,7 @@ bool Handover::advance(Agent& agent, bool has_calls) {
   return std::exchange(state_, next) != next;
 }
 
-Handover::State Handover::next_state(Agent& agent, bool has_calls) {
+ClientHandover::State ClientHandover::next_state(ClientAgent& agent, bool has_calls) {
   agentlib::Engine& engine = agent.engine();
   const bool may_wait = clock_.now_ns() < calls_until_ns_;
   switch (state_) {

@@ -11,9 +11,9 @@
 
 namespace sluice::gateway {
 
-class Agent;
+class ClientAgent;
 
-class Handover {
+class ClientHandover {
  public:
   enum class State : std::uint8_t {
     kNone,
@@ -24,7 +24,7 @@ class Handover {
   };
 
   // `wake` must lead to a call of advance().
-  Handover(Clock& clock, std::function<void()> wake)
+  ClientHandover(Clock& clock, std::function<void()> wake)
       : clock_(clock), timer_(clock, std::move(wake)) {}
 
   // A stand-in's name has no successor.
@@ -36,7 +36,7 @@ class Handover {
   void limit(std::uint64_t ns) noexcept;
   // Takes at most one step, and returns whether it has. `has_calls`: the client works on a request,
   // or waits for an answer.
-  bool advance(Agent& agent, bool has_calls);
+  bool advance(ClientAgent& agent, bool has_calls);
 
   State state() const noexcept { return state_; }
   bool has_begun() const noexcept { return state_ != State::kNone; }
@@ -44,7 +44,7 @@ class Handover {
   bool has_released() const noexcept { return state_ >= State::kReleasing; }
 
  private:
-  State next_state(Agent& agent, bool has_calls);
+  State next_state(ClientAgent& agent, bool has_calls);
 
   Clock& clock_;
   Timer timer_;

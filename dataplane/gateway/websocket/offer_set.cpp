@@ -173,7 +173,7 @@ std::optional<Failure> OfferSet::offer(const std::vector<std::string>& capabilit
 }
 
 void OfferSet::begin_next() {
-  Agent& agent = authentication_.agent();
+  ClientAgent& agent = authentication_.agent();
   agent.touch();
   for (; !offers_.empty(); offers_.pop_front()) {
     const Offer& wanted = offers_.front();

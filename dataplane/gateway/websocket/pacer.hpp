@@ -13,7 +13,7 @@
 namespace sluice::gateway {
 
 // Calls are known by their numbers, which are even and rise.
-class Pacer {
+class CallPacer {
  public:
   bool may_send(std::uint64_t now_ns) const noexcept {
     return !is_stalled_ && is_fresh(now_ns) && unbegun() < window_;

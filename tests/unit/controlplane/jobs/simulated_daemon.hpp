@@ -30,7 +30,7 @@ inline agent::PassClaims pass_of(std::string service = "acme/prod/web", std::uin
 struct World {
   std::int64_t steady_ms = 1000;
   std::int64_t jump_ms = 0;  // of the system clock
-  Limits limits;
+  StorageLimits limits;
   Database::Options database;
 };
 
@@ -42,7 +42,7 @@ struct Answer {
 
 enum class Fault : std::uint8_t { kNone, kBeforeCommit, kAfterCommit };
 
-class Daemon final : public Transport {
+class Daemon final : public WorkerTransport {
  public:
   struct Offer {
     JobOption option;

@@ -16,8 +16,8 @@ constexpr std::string_view kNotFound = R"({"jsonrpc":"2.0","id":1,"error":{"code
 
 class GatewayA2a : public testing::Test {
  protected:
-  Request request_of(std::string_view method, std::string_view params = {},
-                     HeaderList headers = {}) const {
+  HttpRequest request_of(std::string_view method, std::string_view params = {},
+                         HeaderList headers = {}) const {
     return {
         "POST",
         path,
@@ -118,7 +118,7 @@ TEST_F(GatewayA2a, ATaskOrContextIsFoundAtAnotherMember) {
         Row{"message/stream", R"("message":{"contextId":"c"})", R"("ListTasks")",
             R"({"result":{"tasks":[{"contextId":"c"}]}})"}}) {
     SCOPED_TRACE(row.method);
-    const Request request = request_of(row.method, row.params);
+    const HttpRequest request = request_of(row.method, row.params);
     const Client client(fleet, route, request);
     fail_last();
     EXPECT_EQ(last().to, "*poet");
@@ -162,8 +162,9 @@ TEST_F(GatewayA2a, ATaskThatTheMemberLacksIsSoughtOnce) {
 }
 
 TEST_F(GatewayA2a, ACardIsThatOfAnyMemberOnceItsOwnHasGone) {
-  for (const Request& request : {Request{"GET", path + ".well-known/agent.json", {}, {}, {}},
-                                 request_of("GetExtendedAgentCard")}) {
+  for (const HttpRequest& request :
+       {HttpRequest{"GET", path + ".well-known/agent.json", {}, {}, {}},
+        request_of("GetExtendedAgentCard")}) {
     const Client client(fleet, route_of(request.path), request);
     fail_last();
     EXPECT_FALSE(last().member);
@@ -173,7 +174,7 @@ TEST_F(GatewayA2a, ACardIsThatOfAnyMemberOnceItsOwnHasGone) {
 }
 
 TEST_F(GatewayA2a, ExtensionsGoInAFrameOnlyToABridge) {
-  const Request request =
+  const HttpRequest request =
       request_of("SendMessage", {}, {{"a2a-extensions", "a"}, {"a2a-extensions", "b"}});
   for (const unsigned status : {200U, 401U}) {
     const Client client(fleet, route, request);

@@ -486,7 +486,7 @@ TEST(GatewayRequests, PathsBecomeAddresses) {
   for (const char* path : {"/any/", "/any/a/@7", "/agent/%40bank", "/agent/*bank", "/some/a"})
     EXPECT_EQ(to(path), "?") << path;
   EXPECT_EQ(percent_decoded("%41%4%%zz%4"), "A%4%%zz%4");
-  const Request request{.query = "a=1+2%2B&b&aa=3", .headers = {{"accept", "*/*, Text/X;q=1"}}};
+  const HttpRequest request{.query = "a=1+2%2B&b&aa=3", .headers = {{"accept", "*/*, Text/X;q=1"}}};
   EXPECT_EQ(request.parameter("a"), "1 2+");
   EXPECT_EQ(request.parameter("b"), "");
   EXPECT_EQ(request.parameter("c"), std::nullopt);

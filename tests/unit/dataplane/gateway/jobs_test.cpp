@@ -15,7 +15,7 @@ const std::string kId = "0f8fad5b-d9cb-469f-a165-70867728950e";
 const std::string kPath = "/jobs/" + kId;
 
 struct JobRoutes : testing::Test {
-  scripted::Client& send(const Request& request) {
+  scripted::Client& send(const HttpRequest& request) {
     return clients.emplace_back(fleet, route_of(request.path), request);
   }
   void answer(const std::string& rest, const char* service = "sluice/jobs/daemon") {
@@ -63,7 +63,8 @@ TEST_F(JobRoutes, AResendKeepsItsRandomKeyAndARejectionItsStatus) {
 }
 
 TEST_F(JobRoutes, AResultIsTheReplyItsFailureOrTheStatus) {
-  const Request request{"GET", kPath + "/result", "timeout=30", {{"accept", "application/json"}}};
+  const HttpRequest request{
+      "GET", kPath + "/result", "timeout=30", {{"accept", "application/json"}}};
   const auto& done = send(request);
   answer("state=running\n");
   EXPECT_EQ(done.ends, 0);

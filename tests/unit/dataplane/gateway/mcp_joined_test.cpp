@@ -14,7 +14,7 @@
 namespace sluice::gateway::scripted::mcp_joined_test {
 namespace {
 
-Request with_servers(Request request, std::string_view servers) {
+HttpRequest with_servers(HttpRequest request, std::string_view servers) {
   request.query = fmt::format("servers={}", servers);
   return request;
 }
@@ -51,13 +51,13 @@ class GatewayJoined : public ::testing::Test {
       fleet_.clock.pass(kNsPerSecond);
   }
   // Returns the response, for which it waits up to 2 s.
-  std::string ask(const Request& request) {
+  std::string ask(const HttpRequest& request) {
     const Client client(fleet_, serve_mcp, request);
     settle();
     if (client.ends == 0) pass(2);
     return client.body;
   }
-  std::string listed(const Request& request = old_request("/mcp", "tools/list")) {
+  std::string listed(const HttpRequest& request = old_request("/mcp", "tools/list")) {
     return at(ask(request), {"result", "tools"});
   }
   std::string last_call(std::initializer_list<std::string_view> path) const {
@@ -179,7 +179,7 @@ TEST_F(GatewayJoined, TheNamesOfEarlierReleasesStillWork) {
        {std::string(50, 'x'), std::string(70, 'x'), std::string(50, '.')}) {
     servers_["a"]["tools/list"] = tools(tool(name));
     pass(10);
-    for (const std::size_t most : {mcp::kMostListedName, mcp::kMostEarlierName}) {
+    for (const std::size_t most : {mcp::kMostListedName, mcp::kMostLegacyListedName}) {
       ask(old_request("/mcp", "tools/call",
                       fmt::format(R"({{"name":"{}"}})", mcp::listed_name_of("a", name, most))));
       EXPECT_EQ(last_call({"params", "name"}), "@mcp/a " + json_text(name));
@@ -198,14 +198,15 @@ TEST_F(GatewayJoined, ALinkLeadsBackToItsServer) {
   servers_["b"] = {{"tools/call", result(links(""))},
                    {"resources/read", result(R"({"contents":[{"uri":"ui://p"}]})")}};
   EXPECT_EQ(at(ask(old_request("/mcp/b", "tools/call", R"({"name":"t"})")), {"result"}), links(""));
-  const Request call = old_request(
+  const HttpRequest call = old_request(
       "/mcp", "tools/call",
       R"({"name":"b__t","arguments":["sluice-mcp.b.n:1","sluice-mcp.b.txt","sluice-mcp.c.n:1"]})");
   EXPECT_EQ(at(ask(call), {"result"}), links("sluice-mcp.b."));
   EXPECT_EQ(last_call({"params", "arguments"}),
             R"(@mcp/b ["n:1","sluice-mcp.b.txt","sluice-mcp.c.n:1"])");
 
-  const Request read = old_request("/mcp", "resources/read", R"({"uri":"ui://sluice-mcp.b.p"})");
+  const HttpRequest read =
+      old_request("/mcp", "resources/read", R"({"uri":"ui://sluice-mcp.b.p"})");
   EXPECT_EQ(at(ask(read), {"result", "contents"}), R"([{"uri":"ui://sluice-mcp.b.p"}])");
   EXPECT_EQ(last_call({"params", "uri"}), R"(@mcp/b "ui://p")");
   const std::size_t before = fleet_.calls.size();
@@ -260,7 +261,8 @@ TEST_F(GatewayJoined, InstructionsShareTheirRoom) {
 }
 
 TEST_F(GatewayJoined, AServerSeesNoExtensionThatNeedsLaterRequests) {
-  Request request = new_request("/mcp", "tools/call", R"("name":"a__t",)", {{"mcp-name", "a__t"}});
+  HttpRequest request =
+      new_request("/mcp", "tools/call", R"("name":"a__t",)", {{"mcp-name", "a__t"}});
   request.body.insert(request.body.rfind('{') + 1,
                       R"("roots":{},"extensions":{"io.modelcontextprotocol/tasks":{},)"
                       R"("io.modelcontextprotocol/ui":{}})");

@@ -40,17 +40,18 @@ inline std::string names_in(const Client& client) {
   return names;
 }
 
-inline Request old_request(std::string path, std::string_view method,
-                           std::string_view params = "{}") {
+inline HttpRequest old_request(std::string path, std::string_view method,
+                               std::string_view params = "{}") {
   return {"POST",
           std::move(path),
           {},
           {{"accept", "application/json, text/event-stream"}},
           fmt::format(R"({{"jsonrpc":"2.0","id":7,"method":"{}","params":{}}})", method, params)};
 }
-inline Request new_request(std::string path, const std::string& method,
-                           std::string_view params = {}, const HeaderList& more = {}) {
-  Request request = old_request(std::move(path), method, fmt::format("{{{}{}}}", params, kMeta));
+inline HttpRequest new_request(std::string path, const std::string& method,
+                               std::string_view params = {}, const HeaderList& more = {}) {
+  HttpRequest request =
+      old_request(std::move(path), method, fmt::format("{{{}{}}}", params, kMeta));
   request.headers.emplace_back("mcp-protocol-version", "2026-07-28");
   request.headers.emplace_back("mcp-method", method);
   request.headers.insert(request.headers.end(), more.begin(), more.end());

@@ -33,11 +33,11 @@ std::vector<Row> read_table() {
   return rows;
 }
 
-Request request_in(const Row& row) {
+HttpRequest request_in(const Row& row) {
   const auto listed = [&](Column column) {
     return row.at(column).empty() ? "" : row[column] + ",";
   };
-  Request request{"POST", "/mcp/a", {}, {}, {}};
+  HttpRequest request{"POST", "/mcp/a", {}, {}, {}};
   request.body = fmt::format(R"({{"jsonrpc":"2.0","id":7,"method":"{}",{}"params":{{{}"_meta":{{)"
                              R"("io.modelcontextprotocol/protocolVersion":"2026-07-28",)"
                              R"("io.modelcontextprotocol/clientCapabilities":{{}}}}}}}})",
@@ -52,7 +52,7 @@ Request request_in(const Row& row) {
 class GatewayMcpRules : public ::testing::Test {
  protected:
   // Returns "forwards" if the server gets the request, or else the code of the error.
-  std::string verdict_on(const Request& request) const {
+  std::string verdict_on(const HttpRequest& request) const {
     ScriptedCaller fleet;
     const Client client(fleet, serve_mcp, request);
     if (!fleet.calls.empty() && fleet.calls[0].payload != request.body) {
@@ -64,16 +64,16 @@ class GatewayMcpRules : public ::testing::Test {
     return std::string(response["error"].object().value_or(JsonObject())["code"].raw());
   }
 
-  void expect_that_headers_are_checked(const Request& request) const {
+  void expect_that_headers_are_checked(const HttpRequest& request) const {
     for (std::size_t i = kFixedHeaders; i < request.headers.size(); ++i) {
-      Request wrong = request;
+      HttpRequest wrong = request;
       wrong.headers[i].second = "other";
       EXPECT_EQ(verdict_on(wrong), kHeaderMismatch) << "another " << request.headers[i].first;
       wrong.headers[i].first = "x-other";
       EXPECT_EQ(verdict_on(wrong), kHeaderMismatch) << "without " << request.headers[i].first;
     }
     if (request.header("mcp-method") != "tools/call") return;
-    Request wrong = request;
+    HttpRequest wrong = request;
     wrong.headers.emplace_back("mcp-param-town", "Bonn");
     EXPECT_EQ(verdict_on(wrong), kHeaderMismatch) << "one too many";
   }
@@ -85,7 +85,7 @@ TEST_F(GatewayMcpRules, AreThoseOfTheTable) {
   ASSERT_GT(rows_.size(), 30U);
   for (std::size_t i = 1; i < rows_.size(); ++i) {
     SCOPED_TRACE(rows_[i].at(kName));
-    const Request request = request_in(rows_[i]);
+    const HttpRequest request = request_in(rows_[i]);
     const std::string& wanted = rows_[i].at(kGateway);
     EXPECT_EQ(verdict_on(request), wanted);
     if (wanted == "forwards") expect_that_headers_are_checked(request);

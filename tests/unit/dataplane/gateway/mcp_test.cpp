@@ -50,14 +50,14 @@ TEST(GatewayJson, AllThatIsNotJsonIsRefused) {
 
 TEST(GatewayMcp, BadRequestsAreRefusedOnceAndReachNoServer) {
   const auto with_body = [](std::string body) {
-    return Request{"POST", "/mcp/a", {}, {}, std::move(body)};
+    return HttpRequest{"POST", "/mcp/a", {}, {}, std::move(body)};
   };
-  const auto with_version = [](Request request, std::string version) {
+  const auto with_version = [](HttpRequest request, std::string version) {
     request.headers.emplace_back("mcp-protocol-version", std::move(version));
     return request;
   };
   struct Row {
-    Request request;
+    HttpRequest request;
     std::string code;
     Refusal refusal;
   };
@@ -142,7 +142,7 @@ TEST(GatewayMcp, NotificationsOrSilenceMakeEvents) {
 
 TEST(GatewayMcp, AFailedToolSaysWhetherItMayHaveRun) {
   ScriptedCaller fleet;
-  const Request request =
+  const HttpRequest request =
       old_request("/mcp", "tools/call", R"({"name":"a__t","arguments":[1.10]})");
   for (const auto delivered : {SLUICE_NOT_DELIVERED, SLUICE_MAYBE_DELIVERED}) {
     const Client client(fleet, serve_mcp, request);
@@ -164,7 +164,7 @@ TEST(GatewayMcp, AFailedToolSaysWhetherItMayHaveRun) {
 
 TEST(GatewayMcp, AnOldClientCancelsOnlyACallThatIsCertainlyMeant) {
   ScriptedCaller fleet;
-  const Request cancel{
+  const HttpRequest cancel{
       "POST",
       "/mcp/a",
       {},
@@ -191,16 +191,16 @@ TEST(GatewayMcp, OldClientsAreToldApartByASessionThatNobodyStores) {
   };
   const std::string mine = greet();
   const std::string others = greet();
-  const auto of = [](const std::string& session, Request request) {
+  const auto of = [](const std::string& session, HttpRequest request) {
     request.headers.emplace_back("mcp-session-id", session);
     return request;
   };
-  Request cancel = old_request("/mcp/a", "m");
+  HttpRequest cancel = old_request("/mcp/a", "m");
   cancel.body = R"({"jsonrpc":"2.0","method":"notifications/cancelled","params":{"requestId":7}})";
 
   ScriptedCaller elsewhere;  // another gateway
   const Client other(elsewhere, serve_mcp, of(others, old_request("/mcp/a", "m")));
-  for (const Request& request : {of(mine, cancel), cancel, of("", cancel)})
+  for (const HttpRequest& request : {of(mine, cancel), cancel, of("", cancel)})
     EXPECT_EQ(Client(elsewhere, serve_mcp, request).status, 202u);
   const Client own(elsewhere, serve_mcp, of(mine, old_request("/mcp/a", "m")));
   EXPECT_EQ(Client(elsewhere, serve_mcp, of(mine, cancel)).status, 202u);
@@ -299,7 +299,7 @@ TEST(GatewayMcp, NamesFitAndHeadersAgreeWithArguments) {
   fleet.clock.pass(0);
   EXPECT_EQ(at(fleet.calls.at(1).payload, {"params", "name"}), "\"x.y\"");
   EXPECT_EQ(Client(fleet, serve_mcp, call("null", {})).status, 0u);
-  for (const Request& wrong :
+  for (const HttpRequest& wrong :
        {call("1", {}), call("1", {{"mcp-param-count", "2"}}),
         call("null", {{"mcp-param-count", "2"}}), call("1,\"n\":2", {{"mcp-param-count", "1"}})}) {
     EXPECT_EQ(Client(fleet, serve_mcp, wrong).status, 400u) << wrong.body;
@@ -308,8 +308,8 @@ TEST(GatewayMcp, NamesFitAndHeadersAgreeWithArguments) {
 
 TEST(GatewayMcp, AFittedNameOutlastsAServerThatIsBusy) {
   ScriptedCaller fleet;
-  const Request call = old_request("/mcp", "tools/call",
-                                   fmt::format(R"({{"name":"{}"}})", listed_name_of("a", "x.y")));
+  const HttpRequest call = old_request(
+      "/mcp", "tools/call", fmt::format(R"({{"name":"{}"}})", listed_name_of("a", "x.y")));
   const Client unknown(fleet, serve_mcp, call);
   fleet.clock.pass(2 * kNsPerSecond);
   EXPECT_EQ(unknown.ends, 0);
@@ -331,7 +331,7 @@ TEST(GatewayMcp, AFittedNameOutlastsAServerThatIsBusy) {
 TEST(GatewayMcp, AListFailsIfTheGatewayItselfRefuses) {
   ScriptedCaller fleet;
   fleet.most_kept_bytes = 10;
-  Request request = old_request("/mcp", "tools/list");
+  HttpRequest request = old_request("/mcp", "tools/list");
   request.query = "servers=a";
   const Client client(fleet, serve_mcp, request);
   fleet.calls.at(0).reply(tools(tool("t")));
@@ -352,7 +352,7 @@ TEST(GatewayMcp, OldClientsGetOnlyObjectsAsStructuredOutput) {
 
 TEST(GatewayCapabilities, PagesAreJoinedAndKeptForFiveSeconds) {
   ScriptedCaller fleet;
-  const Request request{"GET", "/capabilities", "match=a/*", {}, {}};
+  const HttpRequest request{"GET", "/capabilities", "match=a/*", {}, {}};
   const Client client(fleet, serve_capabilities, request);
   fleet.lookups.at(0).list({"a/1", "a/secret"}, "a/secret", "far");
   fleet.clock.pass(0);
@@ -392,11 +392,11 @@ TEST(GatewayCapabilities, OnePassCannotFloodTheRouter) {
 
 TEST(GatewayCards, ACardNamesTheMemberAtTheGatewaysAddress) {
   ScriptedCaller fleet;
-  const Request request{"GET",
-                        "/any/poet/.well-known/agent-card.json",
-                        {},
-                        {{"a2a-version", "1.0"}, {"host", "other.example"}},
-                        {}};
+  const HttpRequest request{"GET",
+                            "/any/poet/.well-known/agent-card.json",
+                            {},
+                            {{"a2a-version", "1.0"}, {"host", "other.example"}},
+                            {}};
   const std::string address =
       "https://gateway.example/in/any/poet/@" + to_string(id_of_name("a/b/c/1")) + "/";
   const Client client(fleet, serve_card, request);

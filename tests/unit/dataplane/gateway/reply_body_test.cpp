@@ -9,8 +9,8 @@
 namespace sluice::gateway::scripted::reply_body_test {
 namespace {
 
-Request json_request(const char* accept) {
-  Request request;
+HttpRequest json_request(const char* accept) {
+  HttpRequest request;
   request.method = "POST";
   request.path = "/any/a";
   request.headers = {{"content-type", "application/json"}, {"accept", accept}};

@@ -41,7 +41,7 @@ struct Asked {
   }
 };
 
-class ScriptedCaller final : public Caller {
+class ScriptedCaller final : public FleetCaller {
  public:
   ScriptedCaller() = default;
   ~ScriptedCaller() { kept_.reset(); }
@@ -59,7 +59,8 @@ class ScriptedCaller final : public Caller {
   }
   bool has_only_tools() const override { return false; }
   bool may_log(const std::string& /*subject*/) override { return true; }
-  std::expected<std::unique_ptr<Call>, Failure> ask(const Ask& ask, OnReply on_reply) override {
+  std::expected<std::unique_ptr<CallHandle>, Failure> ask(const Ask& ask,
+                                                          OnReply on_reply) override {
     if (!may_call(ask.to)) return std::unexpected(refused(Refusal::kDenied, "not allowed"));
     return std::make_unique<Handle>(calls.emplace_back(Asked{std::string(ask.to),
                                                              std::string(ask.payload),
@@ -70,13 +71,13 @@ class ScriptedCaller final : public Caller {
                                                              std::string(ask.tool),
                                                              std::string(ask.function)}));
   }
-  std::unique_ptr<Lookup> resolve(std::string resolve, OnAnswer on_answer) override {
+  std::unique_ptr<LookupHandle> resolve(std::string resolve, OnAnswer on_answer) override {
     return std::make_unique<Handle>(lookups.emplace_back(
         Asked{.to = {}, .payload = std::move(resolve), .on_answer = std::move(on_answer)}));
   }
   SharedCache<mcp::ServerList>& list_cache() override { return cache_; }
   std::shared_ptr<Listings>& listings() override { return kept_; }
-  std::optional<Failure> charge_kept(std::size_t bytes) override {
+  std::optional<Failure> charge_listings(std::size_t bytes) override {
     if (bytes > most_kept_bytes) return refused(Refusal::kPassMemory, "too much");
     kept_bytes += bytes - std::exchange(charged_bytes_, bytes);
     return std::nullopt;
@@ -89,7 +90,7 @@ class ScriptedCaller final : public Caller {
   std::deque<Asked> lookups;
 
  private:
-  class Handle final : public Call, public Lookup {
+  class Handle final : public CallHandle, public LookupHandle {
    public:
     explicit Handle(Asked& asked) : asked_(asked) {}
     ~Handle() override { asked_.is_open = false; }
@@ -110,7 +111,7 @@ class ScriptedCaller final : public Caller {
 // One request. The fleet must outlive it.
 class Client final : public Exchange {
  public:
-  Client(ScriptedCaller& fleet, Route route, Request request)
+  Client(ScriptedCaller& fleet, Route route, HttpRequest request)
       : fleet_(fleet), request_(std::move(request)) {
     follow(parse_traceparent(request_.header("traceparent").value_or("")));
     handler = route(*this);
@@ -119,8 +120,8 @@ class Client final : public Exchange {
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
 
-  const Request& request() const override { return request_; }
-  Caller& caller() override { return fleet_; }
+  const HttpRequest& request() const override { return request_; }
+  FleetCaller& caller() override { return fleet_; }
   Clock& clock() override { return fleet_.clock; }
   IpAddress client_address() const override { return {}; }
   std::string_view url() const override { return "https://gateway.example/in"; }
@@ -165,7 +166,7 @@ class Client final : public Exchange {
 
  private:
   ScriptedCaller& fleet_;
-  Request request_;
+  HttpRequest request_;
   std::optional<TraceContext> context_;
 };
 

@@ -277,7 +277,7 @@ TEST(SignInSettings, GrantsThatGiveNothingAreNamed) {
   const auto doubts = [&](const config::Grant& grant) {
     config::GatewaySignIn settings;
     settings.grants = {grant};
-    return doubts_about_grants(settings, pass).size();
+    return grant_warnings(settings, pass).size();
   };
   EXPECT_EQ(doubts({.call = {"mcp/demo", "mcp/*", "web/*", "**"}, .tools = {"demo/echo", "mcp/a"}}),
             0U);

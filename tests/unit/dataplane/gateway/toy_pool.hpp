@@ -35,7 +35,7 @@ inline std::string pass_of(std::uint64_t id, std::vector<std::string> call = {},
       .value_or("");
 }
 
-class World final : public RouterLink {
+class World final : public RouterConnection {
  public:
   explicit World(PortRange range = {}) : services(limits, clock, *this, range) {}
   virtual ~World() = default;

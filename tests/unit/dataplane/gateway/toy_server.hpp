@@ -160,7 +160,7 @@ class Server {
     settle();
     for (int seconds = 0; seconds < 25 && world.pool.agents() != 0; ++seconds)
       pass(1000, 1000);
-    const Counters& counters = world.pool.counters();
+    const GatewayCounters& counters = world.pool.counters();
     std::string left;
     using Count = std::pair<std::string_view, std::size_t>;
     for (const auto& [what, count] :

@@ -19,17 +19,17 @@
 
 namespace sluice::gateway {
 
-class SelectorJobs {
+class PubSubCalls {
  public:
   // The agent must outlive this, and this its calls.
-  SelectorJobs(Agent& agent, std::shared_ptr<Account> account)
+  PubSubCalls(ClientAgent& agent, std::shared_ptr<Account> account)
       : agent_(agent), account_(account), wanted_memory_(std::move(account)) {}
 
-  // Like Caller::ask().
-  std::expected<std::unique_ptr<Call>, Failure> begin(const Ask& ask, OnReply on_reply);
+  // Like FleetCaller::ask().
+  std::expected<std::unique_ptr<CallHandle>, Failure> begin(const Ask& ask, OnReply on_reply);
   // Call this in each turn of the agent.
-  void hand_out();
-  // When hand_out() must be called, even if nothing happens.
+  void deliver_events();
+  // When deliver_events() must be called, even if nothing happens.
   std::uint64_t next_ns() const noexcept;
   // The agent has another pass.
   void move_to(const std::shared_ptr<Account>& account) noexcept {
@@ -37,17 +37,17 @@ class SelectorJobs {
   }
 
  private:
-  static constexpr std::size_t kJobBytes = 1024;  // with the state of its call
+  static constexpr std::size_t kOperationBytes = 1024;  // with the state of its call
 
-  class JobCall;
+  class OperationHandle;
   // The session goes on with a job whose call was cancelled.
-  struct Job {
-    explicit Job(std::shared_ptr<Account> account) : memory(std::move(account)) {}
+  struct Operation {
+    explicit Operation(std::shared_ptr<Account> account) : memory(std::move(account)) {}
     std::uint64_t id = 0;  // in the session, or the mark of a flush
     Mode mode = Mode::kWant;
     std::vector<std::pair<Id, std::size_t>> selectors;  // that it changes, with their memory
     MemoryCharge memory;
-    JobCall* call = nullptr;
+    OperationHandle* call = nullptr;
     std::uint64_t deadline_ns = kNever;
     std::shared_ptr<agentlib::Publication> publication;
     std::string problem;  // why a queued record is invalid
@@ -56,17 +56,17 @@ class SelectorJobs {
   using Reply = std::expected<std::string, Failure>;
 
   std::optional<Failure> refusal_of(const Ask& ask) const;
-  std::optional<Failure> begin_job(Job& job, const Ask& ask);
-  std::optional<Failure> begin_change(Job& job, const Ask& ask);
-  std::optional<Failure> begin_search(Job& job, const Ask& ask);
-  std::optional<Failure> publish(Job& job, const Ask& ask);
-  std::optional<Failure> enqueue(Job& job, const Ask& ask);
-  std::optional<Reply> take_reply(const Job& job);
-  void note_change(const Job& job);
+  std::optional<Failure> begin_operation(Operation& operation, const Ask& ask);
+  std::optional<Failure> begin_change(Operation& operation, const Ask& ask);
+  std::optional<Failure> begin_search(Operation& operation, const Ask& ask);
+  std::optional<Failure> publish(Operation& operation, const Ask& ask);
+  std::optional<Failure> enqueue(Operation& operation, const Ask& ask);
+  std::optional<Reply> take_reply(const Operation& operation);
+  void note_change(const Operation& operation);
 
-  Agent& agent_;
+  ClientAgent& agent_;
   std::shared_ptr<Account> account_;
-  std::list<Job> jobs_;
+  std::list<Operation> operations_;
   std::size_t owed_queries_ = 0;  // that do not count against the pass's rate yet
   std::unordered_set<Id, IdHash> wanted_;
   MemoryCharge wanted_memory_;

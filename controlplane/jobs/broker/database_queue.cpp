@@ -1,4 +1,4 @@
-#include "controlplane/jobs/broker/journal.hpp"
+#include "controlplane/jobs/broker/database_queue.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -7,21 +7,22 @@
 namespace sluice::jobs {
 namespace {
 
-std::size_t memory_of(const Change& change) noexcept {
+std::size_t memory_of(const RowChange& change) noexcept {
   const Parts& parts = change.row.parts;
   return 2 * sizeof change + parts.terms.size() + parts.error.size() + parts.data.size();
 }
 
 }  // namespace
 
-void Journal::write(Change change, OnCommit on_commit) {
+void DatabaseQueue::write(RowChange change, OnCommit on_commit) {
   marks_.erase(change.row.header.id);
-  ++(change.row.parts.kind == Kind::kCheckpoint ? saving_ : changing_)[change.row.header.id];
+  ++(change.row.parts.kind == Kind::kCheckpoint ? pending_checkpoints_
+                                                : pending_changes_)[change.row.header.id];
   backlog_bytes_ += memory_of(change);
   writes_.push_back({std::move(change), std::move(on_commit)});
 }
 
-std::span<const Change> Journal::begin_commit() {
+std::span<const RowChange> DatabaseQueue::begin_commit() {
   if (std::exchange(is_committing_, true)) return batch_;
   for (std::size_t bytes = 0; !writes_.empty() && bytes < kBatchBytes && batch_.size() < kBatchSize;
        writes_.pop_front()) {
@@ -31,14 +32,15 @@ std::span<const Change> Journal::begin_commit() {
   // A mark must not overtake an earlier change of its job.
   if (!writes_.empty()) return batch_;
   for (const auto& [id, header] : std::exchange(marks_, {}))
-    batch_.push_back({Change::kUpdate, {.header = header}});
+    batch_.push_back({RowChange::kUpdate, {.header = header}});
   return batch_;
 }
 
-void Journal::end_commit() {
-  for (const Change& change : std::span(batch_).first(batch_callbacks_.size())) {
+void DatabaseQueue::end_commit() {
+  for (const RowChange& change : std::span(batch_).first(batch_callbacks_.size())) {
     backlog_bytes_ -= memory_of(change);
-    auto& counts = change.row.parts.kind == Kind::kCheckpoint ? saving_ : changing_;
+    auto& counts =
+        change.row.parts.kind == Kind::kCheckpoint ? pending_checkpoints_ : pending_changes_;
     if (--counts[change.row.header.id] == 0) counts.erase(change.row.header.id);
   }
   batch_.clear();
@@ -47,8 +49,8 @@ void Journal::end_commit() {
     if (on_commit) on_commit();
 }
 
-std::function<Status(Sql&)> Journal::begin_reads() {
-  std::vector<Lookup> lookups(std::min(lookups_.size(), kBatchSize));
+std::function<Status(Sql&)> DatabaseQueue::begin_reads() {
+  std::vector<RowLookup> lookups(std::min(lookups_.size(), kBatchSize));
   for (std::size_t i = 0; i < lookups.size(); ++i)
     lookups[i] = lookups_[i].lookup;
   return [this, lookups = std::move(lookups),
@@ -66,12 +68,12 @@ std::function<Status(Sql&)> Journal::begin_reads() {
   };
 }
 
-void Journal::end_reads() {
-  for (std::optional<Row>& row : std::exchange(found_, {})) {
+void DatabaseQueue::end_reads() {
+  for (std::optional<JobRow>& row : std::exchange(found_, {})) {
     Find first = std::move(lookups_.front());
     lookups_.pop_front();
-    if (is_changing(first.lookup.id) ||
-        (first.lookup.data == Kind::kCheckpoint && saving_.contains(first.lookup.id))) {
+    if (is_changing(first.lookup.id) || (first.lookup.data == Kind::kCheckpoint &&
+                                         pending_checkpoints_.contains(first.lookup.id))) {
       lookups_.push_back(std::move(first));
     } else {
       first.on_row(row ? &*row : nullptr);
