@@ -1,5 +1,6 @@
-// Judges the gateway's certificate as its clients will, and says in an operator's words what is
-// wrong with its files. Each text has its remedy behind the last semicolon. Any thread; no state.
+// Checks the gateway's certificate as its clients will, and explains to an operator what is wrong
+// with its files. Each text ends with a remedy, after its last semicolon. Any thread may use this
+// file.
 #pragma once
 
 #include <openssl/ssl.h>
@@ -12,16 +13,19 @@
 
 namespace sluice::gateway {
 
-// Call this when OpenSSL has refused the files. Empty if the cause is none of the usual ones.
+// Explains why OpenSSL has rejected the certificate or key. Returns "" for an unusual cause.
 std::string why_unusable(const config::Gateway& settings);
 
-// All zero or empty without a certificate.
+// All fields are zero or empty if there is no certificate.
 struct CertificateVerdict {
-  std::uint64_t ends_s = 0;  // since 1970
-  std::uint64_t lasts_s = 0;
-  std::string wrong_dates;            // no client accepts it now
-  std::string wrong_name;             // no client that uses gateway.url does
-  std::vector<std::string> warnings;  // these two, and what may soon go wrong
+  // The certificate expires at this Unix time, or its issuer's does if that is earlier.
+  std::uint64_t ends_s = 0;
+  std::uint64_t lasts_s = 0;  // This is the whole validity period of that certificate.
+  std::string wrong_dates;  // This text is set if the certificate has expired or is not valid yet.
+  // This text is set if the certificate does not match the host in gateway.url.
+  std::string wrong_name;
+  // The warnings include both texts above, an approaching expiry, and an expired CA certificate.
+  std::vector<std::string> warnings;
 };
 CertificateVerdict judge_certificate(SSL_CTX* tls, const config::Gateway& settings,
                                      std::uint64_t now_s);

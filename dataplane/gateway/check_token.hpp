@@ -1,5 +1,6 @@
-// sluice-gateway --check-token: holds the token on standard input against the settings and the
-// issuer's keys as a gateway would, and prints each check, the user and the grants.
+// Implements `sluice-gateway --check-token`, which checks the token on standard input against the
+// settings and the issuer's keys as a gateway would, and prints each check, the user and the
+// grants.
 #pragma once
 
 #include <string>
@@ -8,7 +9,8 @@
 
 namespace sluice::gateway {
 
-// Returns whether the token is accepted and has a grant. `file`: the configuration.
+// Returns whether the token is accepted and has a grant, and the users' pass has not expired.
+// `file` is the gateway's configuration file.
 Result<bool> check_token(const std::string& file);
 
 }  // namespace sluice::gateway

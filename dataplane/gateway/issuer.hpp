@@ -1,5 +1,5 @@
-// The way to the issuer, and the file with the users' pass. A request follows no redirection, and
-// takes 10 s and 1 MiB at most.
+// Downloads the OAuth issuer's keys, and reads the file with the users' pass. A download follows no
+// redirect, and is limited to 10 s and 1 MiB.
 #pragma once
 
 #include <cstdint>
@@ -10,24 +10,28 @@
 
 namespace sluice::gateway {
 
-// Waits for the issuer, but gives up within a second once `is_cancelled` says so. Any thread.
+// Blocks until the issuer has answered, or for at most a second after `is_cancelled` returns true.
+// Any thread may call it.
 Result<FetchedKeys> download_keys(const KeyRequest& request,
                                   const std::function<bool()>& is_cancelled);
 
-// Empty without sign-in. Also fails if another file of sign-in cannot be read. Any thread.
+// Returns an empty pass if sign-in is off. It also fails if the CA file or the keys file of sign-in
+// is unusable. Any thread may call it.
 Result<UsersPass> read_users_pass(const config::GatewaySignIn& settings);
 
-// Fetches keys on the thread `issuer`, which starts with the first request. Call from one thread.
+// Fetches keys on the thread `issuer`, which starts with the first request. Use it from one thread
+// only.
 class KeyFetcher {
  public:
-  // Gives up earlier requests.
+  // Starts a download, and cancels the previous one.
   void begin(const KeyRequest& request);
-  // Is readable while there is something to hand over.
+  // This descriptor becomes readable when hand_over() should be called.
   int fd() const noexcept { return thread_.fd(); }
+  // Passes the result of a finished download to SignIn::take_keys().
   void hand_over(SignIn& sign_in);
 
  private:
-  std::uint64_t number_ = 0;  // of the request
+  std::uint64_t number_ = 0;  // This is the KeyRequest::number of the latest download.
   SideThread<Result<FetchedKeys>> thread_{"issuer"};
 };
 

@@ -1,6 +1,6 @@
-// The gateway's main thread: its sockets with TLS, the memory that it shares with the router, the
-// clock and the signals. It reads the router's ring before any socket, so that clients cannot keep
-// its agents from their heartbeats.
+// Runs the gateway's main thread, which owns the TLS sockets, the memory shared with the router,
+// the clock and the signals. It reads the router's ring before any socket, so that clients cannot
+// delay the agents' heartbeats.
 #pragma once
 
 #include <memory>
@@ -14,12 +14,13 @@ namespace sluice::gateway {
 
 class Server {
  public:
-  // Listens, and blocks the signals that run() takes. `file` is read again after SIGHUP.
+  // Opens the listening sockets, and blocks the signals that run() handles. The configuration
+  // `file` is read again after SIGHUP.
   static Result<std::unique_ptr<Server>> create(config::Gateway settings, std::string file,
                                                 const ProcessLog& log);
   virtual ~Server() = default;
 
-  // Returns after SIGTERM or SIGINT, when the open calls have ended or had their time.
+  // Returns after SIGTERM or SIGINT, once the open calls have ended or the drain time has passed.
   virtual void run() = 0;
 };
 

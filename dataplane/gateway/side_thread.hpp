@@ -1,6 +1,6 @@
-// A thread for one job at a time that waits for the network, and the way of its outcome back to
-// the loop. It starts with the first job. Each kind of job has its own, so that none waits for
-// another. Call from one thread.
+// Runs one blocking task at a time in a background thread, and returns its outcome to the main
+// loop. The thread starts with the first task. Each kind of task has its own SideThread, so that
+// none waits for another. Use it from one thread only.
 #pragma once
 
 #include <sys/eventfd.h>
@@ -20,6 +20,7 @@ namespace sluice::gateway {
 template <class Outcome>
 class SideThread {
  public:
+  // A task should return early once `is_cancelled` returns true.
   using Task = std::function<Outcome(const std::function<bool()>& is_cancelled)>;
 
   explicit SideThread(const char* name) : errands_(name) {}
@@ -27,7 +28,7 @@ class SideThread {
   SideThread(const SideThread&) = delete;
   SideThread& operator=(const SideThread&) = delete;
 
-  // Gives up the job before.
+  // Starts a task, and cancels the previous one.
   void begin(Task task) {
     errands_.post("job", [this, number = give_up(), task = std::move(task)] {
       const auto is_cancelled = [&] { return wanted_ != number; };
@@ -39,13 +40,13 @@ class SideThread {
       ::eventfd_write(ready_.get(), 1);
     });
   }
-  // The job at hand gets no outcome. Returns the number of the next.
+  // Cancels the current task and discards its outcome. Returns the number for the next task.
   std::uint64_t give_up() {
     const std::scoped_lock lock(mutex_);
     outcome_.reset();
     return ++wanted_;
   }
-  // Is readable while take() may have something.
+  // This descriptor is readable while take() may have an outcome.
   int fd() const noexcept { return ready_.get(); }
   std::optional<Outcome> take() {
     const std::scoped_lock lock(mutex_);
@@ -56,10 +57,11 @@ class SideThread {
 
  private:
   UniqueFd ready_{::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)};
-  std::atomic<std::uint64_t> wanted_ = 0;  // written by give_up(); the job reads it
-  std::mutex mutex_;                       // of outcome_
+  // This is the current task's number. give_up() writes it, and the task reads it.
+  std::atomic<std::uint64_t> wanted_ = 0;
+  std::mutex mutex_;  // The mutex guards `outcome_`.
   std::optional<Outcome> outcome_;
-  Errands errands_;  // uses all of the above
+  Errands errands_;  // The thread uses the members above, so it must be destroyed first.
 };
 
 }  // namespace sluice::gateway

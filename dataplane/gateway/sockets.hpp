@@ -1,5 +1,5 @@
-// What the gateway needs from the system: the settings of TLS, listening sockets, their options,
-// and descriptors. Errors name the key of the configuration. Any thread.
+// Sets up the gateway's TLS context, listening sockets, socket options and descriptor limit. Errors
+// name the configuration key. Any thread may use this file.
 #pragma once
 
 #include <openssl/ssl.h>
@@ -17,22 +17,23 @@ namespace sluice::gateway {
 
 using Tls = std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)>;
 
-// Empty if the gateway has no certificate.
+// Loads the certificate and key. Returns a null pointer if no certificate is configured.
 Result<Tls> tls_for(const config::Gateway& settings);
 
+// `key` names the setting in an error.
 Result<UniqueFd> listen_at(const Endpoint& endpoint, std::string_view key);
-// The listener ignores new clients, but completes the handshakes that have begun. Those clients try
-// again after a second, and by then find the port closed.
+// Makes the listener ignore new clients, but complete the TCP handshakes that have begun. The
+// ignored clients try again after a second, and by then find the port closed.
 void ignore_new_clients(int listener) noexcept;
-// Whether closing the socket, also by the end of the process, resets the connection.
+// Sets whether closing the socket, also by exiting, resets the TCP connection.
 void set_reset_at_close(int socket, bool resets) noexcept;
-// After an error of OpenSSL: if the client has spoken plain HTTP, tells it so in that.
+// Call this after an OpenSSL error. If the client has sent plaintext HTTP to the TLS port, it gets
+// a plaintext 400 response.
 void answer_plain_http(int socket) noexcept;
-// The address of an accepted connection.
 IpAddress ip_of(const sockaddr_storage& peer) noexcept;
-// Takes all descriptors that it may, and lowers the limit of connections if they are too few.
+// Raises the descriptor limit to its maximum, and lowers the connection limit if that is too low.
 void fit_descriptors(config::GatewayLimits& limits);
-// Adds the text of errno.
+// Returns an error that consists of `what` and the text of errno.
 std::unexpected<Error> system_error(const std::string& what);
 
 }  // namespace sluice::gateway

@@ -1,5 +1,6 @@
-// The way to the receiver of spans. The thread `spans` encodes and posts one batch at a time; a
-// post takes 10 s and an answer of 64 KiB at most. Call from one thread.
+// Exports spans to their receiver, an OTLP collector. The thread `spans` encodes and posts one
+// batch at a time. A post is limited to 10 s, and its response to 64 KiB. Use it from one thread
+// only.
 #pragma once
 
 #include <cstdint>
@@ -15,36 +16,38 @@
 namespace sluice::gateway {
 
 struct SpanReceiver {
-  std::string url;  // empty: there is none
+  std::string url;  // The URL is empty if tracing is off.
   std::string ca_file;
-  std::vector<std::string> headers;  // they may be secret
+  std::vector<std::string> headers;  // These header lines may contain secrets.
 
   friend bool operator==(const SpanReceiver&, const SpanReceiver&) = default;
 };
 
-// Reads the files that the settings name. Any thread.
+// Reads the files that the settings name. Any thread may call it.
 Result<SpanReceiver> read_span_receiver(const config::GatewayTraces& settings);
 
 class SpanSender {
  public:
-  // `spans` must outlive it.
+  // Installs itself as Spans::post. `spans` must outlive the sender.
   explicit SpanSender(Spans& spans);
   ~SpanSender() { spans_.post = nullptr; }
   SpanSender(const SpanSender&) = delete;
   SpanSender& operator=(const SpanSender&) = delete;
 
-  // Gives up a post to another receiver.
+  // If the receiver has changed, this cancels the post in progress.
   void configure(const config::Gateway& settings, SpanReceiver receiver);
-  // Is readable while there is something to hand over.
+  // This descriptor becomes readable when hand_over() should be called.
   int fd() const noexcept { return thread_.fd(); }
+  // Reports the outcome of a finished post to Spans.
   void hand_over();
   // Posts what is left, and waits for that, but no longer than 2 s.
   void finish();
 
  private:
   struct Outcome {
-    Result<std::uint64_t> rejected;
-    std::string message = {};
+    Result<std::uint64_t> rejected;  // This is the number of rejected spans, or the post's error.
+    std::string message = {};        // This is the collector's explanation.
+    // The batch is returned here after a transient failure.
     std::optional<std::vector<Span>> to_retry = std::nullopt;
     std::uint64_t retry_after_ns = 0;
   };
@@ -52,7 +55,7 @@ class SpanSender {
   Spans& spans_;
   SpanReceiver receiver_;
   SpanOrigin origin_;
-  WebClient client_;  // of the thread
+  WebClient client_;  // Only the background thread uses the client.
   SideThread<Outcome> thread_{"spans"};
 };
 

@@ -16,8 +16,9 @@ namespace sluice::gateway {
 class StateReporter {
  public:
   struct FileCheck {
-    std::string stamp;  // The files are read again only when this has changed.
-    std::string error;
+    // The files are read again only after an error, or when this fingerprint of them has changed.
+    std::string stamp;
+    std::string error;  // If a restart would fail, this text says why.
   };
 
   // Construct this before the process changes its user.
@@ -27,10 +28,12 @@ class StateReporter {
   void report();
 
  private:
+  // Takes the result of a finished check of the files, and starts the next one.
   void poll_file_check();
 
   const ServerState& server_;
-  std::string file_;
+  std::string file_;  // This is the absolute path of the configuration file.
+  // The control plane's address derives from this path of the router's port.
   std::string port_socket_;
   const uid_t starting_user_ = ::geteuid();
   UniqueFd socket_;

@@ -1,6 +1,6 @@
-// The gateway's own requests, to the issuer and to the receiver of spans, by libcurl, which brings
-// DNS, authorities and HTTPS_PROXY. No redirection is followed. A request waits, so it is not for
-// the thread that serves. One thread for each client.
+// Makes the gateway's own HTTP requests, to the OAuth issuer and the span collector. libcurl
+// provides DNS, CA certificates and HTTPS_PROXY. Redirects are not followed. A request blocks, so
+// the main thread must not make one. Use each client from one thread only.
 #pragma once
 
 #include <cstddef>
@@ -18,14 +18,13 @@ namespace sluice::gateway {
 
 struct WebRequest {
   std::string url;
-  std::string ca_file;                                  // empty: the system's authorities
-  std::span<const std::string> headers = {};            // whole lines
-  std::optional<std::string_view> body = std::nullopt;  // makes it a POST
-  std::uint64_t until_ns = 0;
-  std::size_t most_kib = 0;  // of the answer
+  std::string ca_file;  // If this is empty, the system's CA certificates are used.
+  std::span<const std::string> headers = {};            // Each element has the form "Name: value".
+  std::optional<std::string_view> body = std::nullopt;  // A body makes the request a POST.
+  std::uint64_t until_ns = 0;                           // This deadline is on the monotonic clock.
+  std::size_t most_kib = 0;                             // A larger response fails the request.
 };
 
-// The details of a failed request.
 struct WebFailure {
   bool is_transient = false;  // There was no response, or the status was 429, 502, 503 or 504.
   std::uint64_t retry_after_s = 0;
@@ -35,9 +34,9 @@ struct WebFailure {
 // Keeps its connection for the next request.
 class WebClient {
  public:
-  // Returns the body of an answer with the status 200, or 2xx for a POST; another is kNotFound.
-  // Gives up within a second once `is_cancelled` says so. An error has the URL, but no header and
-  // nothing of the answer, which might repeat one.
+  // Returns the body of a response with the status 200, or any 2xx for a POST. Other statuses yield
+  // kNotFound. It gives up within a second after `is_cancelled` returns true. An error contains the
+  // URL, but no header, and nothing from the response, which might quote a header.
   Result<std::string> ask(const WebRequest& request, const std::function<bool()>& is_cancelled,
                           WebFailure* failure = nullptr);
 

@@ -1,4 +1,4 @@
-// The part of the C++17 interface that asks: the calls of an Agent, their options and their
+// This part of the C++17 interface has the calls that an Agent makes, with their options and their
 // results. Programs include sluice/agent.hpp. Any thread may make calls.
 #pragma once
 
@@ -29,10 +29,10 @@ namespace agent_detail {
 
 class Calls;
 
-// What a thread in Agent::run() works on.
+// Describes what a thread in Agent::run() is working on.
 struct Work {
   sluice_agent* agent = nullptr;
-  const sluice_message* message = nullptr;  // while a handler runs
+  const sluice_message* message = nullptr;  // This is set while a handler runs.
 };
 inline Work& work_of_this_thread() noexcept {
   static thread_local Work work;
@@ -41,7 +41,7 @@ inline Work& work_of_this_thread() noexcept {
 
 }  // namespace agent_detail
 
-// A request that may not be answered yet. Must not outlive its agent.
+// Represents a call in progress, and cancels it when destroyed. It must not outlive its agent.
 class Pending {
  public:
   Pending(sluice_agent* agent, std::uint64_t id) : agent_(agent), id_(id) {}
@@ -58,7 +58,7 @@ class Pending {
       sluice_free(event.message);
   }
 
-  // Waits for the reply. May be called once.
+  // Waits for the reply, or throws the call's Error. Call it only once.
   Message get() {
     sluice_event event;
     if (!next(event)) {
@@ -80,6 +80,7 @@ class Pending {
   // the result or the error. If the handler answers each part, it cannot take more parts until its
   // answers are read, so read() in one thread while another one writes.
   bool write(std::string_view part) { return add(part, 0); }
+  // Works like write(), and also completes the message.
   bool end(std::string_view last = {}) { return add(last, SLUICE_LAST); }
   void cancel() noexcept { sluice_cancel(agent_, id_); }
 
@@ -100,56 +101,62 @@ class Pending {
   }
 
   sluice_agent* agent_;
-  std::atomic<std::uint64_t> id_;  // 0: the call has ended
+  std::atomic<std::uint64_t> id_;  // The id is 0 once the call has ended.
 };
 
-// With policy hash or range, the messages of one conversation go to one member of a capability.
+// With the policy `hash` or `range`, the messages of one conversation go to the same replica.
 struct Conversation {
   Conversation() = default;
   explicit Conversation(std::uint64_t number) : key(number) {}
   explicit Conversation(std::string_view name)
       : key(sluice_conversation(name.data(), name.size())) {}
 
-  std::uint64_t key = 0;  // 0: none
+  std::uint64_t key = 0;  // 0 means no conversation.
 };
 
 // Each kind of call takes these in place of its timeout:
 //
 //   agent.request("@store/get", key, {.timeout = 5s, .priority = 6});  // C++20
 struct CallOptions {
-  // The deadline of the whole call; 0: none while the other agent lives.
+  // This limits the whole call. With 0, there is no limit while the other agent is alive.
   std::chrono::milliseconds timeout = {};
-  // 0 to 7, the most urgent. Default: that of the message that is being handled, or 3.
+  // Priorities range from 0 to 7, the most urgent. The default is the parent's priority, or 3.
   std::optional<unsigned> priority = {};
-  bool repeatable = false;  // the request may be handled twice
+  bool repeatable = false;  // The request is idempotent, so it may be handled twice.
   Conversation conversation = {};
-  unsigned type = 0;                    // up to 65534, for the receiver
-  std::chrono::milliseconds wait = {};  // for an agent or a first member that is not there; 0: 2 s
-  std::chrono::milliseconds silence = {};  // for which either side may be silent; 0: 5 s
+  unsigned type = 0;  // The receiver gets this number, which can be up to 65534.
+  // The call waits this long for a missing agent or a first replica. 0 means 2 s.
+  std::chrono::milliseconds wait = {};
+  // Either side may be silent for this long before the call fails. 0 means 5 s.
+  std::chrono::milliseconds silence = {};
   // A handler's request has the deadline of the one that it handles, and is cancelled with it,
   // unless it is detached. A thread that works for a handler names that request as `parent`.
   bool detached = false;
   Message parent = {};
-  std::chrono::milliseconds lifetime = {};  // of a post; 0: no limit
-  // As W3C's header. Empty or not valid: that of the parent, if the call is not detached.
+  std::chrono::milliseconds lifetime = {};  // A post is dropped after this time. 0 means no limit.
+  // This is a W3C header. If it is empty or invalid, a call that is not detached uses its parent's.
   std::string traceparent = {};
-  bool trace = false;           // routers record its first datagrams, for `sluice trace`
+  bool trace = false;           // Routers record the call's first datagrams for `sluice trace`.
   std::string tracestate = {};  // It is ignored without `traceparent`.
 };
 
-// The agents that a record concerns, by their ids.
+// Lists the subscribers of a record by their ids.
 struct Recipients {
-  std::vector<std::string> agents;          // that can get the message, or have got it
-  std::map<std::string, Error> failed;      // the others
-  std::vector<std::string> silent_routers;  // may have more, but do not answer
+  // These agents have got the message, or for affected(), could get it.
+  std::vector<std::string> agents;
+  std::map<std::string, Error> failed;
+  // These routers did not answer, and may have more subscribers.
+  std::vector<std::string> silent_routers;
 };
 
 namespace agent_detail {
 
-// The base of Agent. The overloads for CallOptions are templates, so that `{}` means the timeout.
+// This is the base class of Agent. The overloads for CallOptions are templates, so that `{}` means
+// the timeout.
 class Calls {
  public:
-  using Timeout = std::chrono::milliseconds;  // 0: no limit while the other agent lives
+  // With 0, there is no limit while the other agent is alive.
+  using Timeout = std::chrono::milliseconds;
 
   // Sends a request and waits for the reply.
   Message request(const std::string& to, std::string_view data, Timeout timeout = {}) {
@@ -163,7 +170,7 @@ class Calls {
   }
   template <class = void>
   Message request(const std::string& to, std::string_view data, const CallOptions& options) {
-    if (to[0] == '*') return request(to, data);  // fails, and says why
+    if (to[0] == '*') return request(to, data);  // This throws an explanation.
     return async_request(to, data, options).get();
   }
   // Sends a message, and returns when the other agent has it.
@@ -185,8 +192,8 @@ class Calls {
     sluice_error error;
     if (sluice_post_call(agent_, &call, &error) != 0) throw Error(error);
   }
-  // Sends a request and calls `on_part` with each part of the reply as it arrives. To all members
-  // ("*capability"): with the reply of each, until the timeout.
+  // Sends a request, and calls `on_part` with each part of the reply as it arrives. For
+  // "*capability", it gets the reply of each replica, until the timeout.
   template <class OnPart>
   void stream(const std::string& to, std::string_view data, OnPart on_part,
               const CallOptions& options = {}) {
@@ -222,8 +229,8 @@ class Calls {
   Pending async_send(const std::string& to, std::string_view data, const CallOptions& options) {
     return submit(to, data, options, 0);
   }
-  // Like async_request() and async_send(), but the call may wait a moment, to be sent together with
-  // the next ones: see SLUICE_BATCH.
+  // These work like async_request() and async_send(), but the call may wait briefly to be sent
+  // together with the next ones (see SLUICE_BATCH).
   Pending batch_request(const std::string& to, std::string_view data, Timeout timeout = {}) {
     return batch_request(to, data, CallOptions{timeout});
   }
@@ -246,7 +253,7 @@ class Calls {
   Pending begin_request(const std::string& to, std::string_view first, const CallOptions& options) {
     return submit(to, first, options, SLUICE_ANSWER_WANTED | SLUICE_MORE);
   }
-  // The reply comes in parts, too: see Pending::read().
+  // Works like begin_request(), but Pending::read() returns the reply in parts.
   Pending begin_stream(const std::string& to, std::string_view first, Timeout timeout = {}) {
     return begin_stream(to, first, CallOptions{timeout});
   }
@@ -254,7 +261,7 @@ class Calls {
   Pending begin_stream(const std::string& to, std::string_view first, const CallOptions& options) {
     return submit(to, first, options, SLUICE_ANSWER_WANTED | SLUICE_MORE | SLUICE_PART);
   }
-  // Without a reply: Pending::get() returns when the other agent has read all of it.
+  // Streams a one-way message. Pending::get() returns when the other agent has read all of it.
   Pending begin_send(const std::string& to, std::string_view first, Timeout timeout = {}) {
     return begin_send(to, first, CallOptions{timeout});
   }
@@ -263,7 +270,6 @@ class Calls {
     return submit(to, first, options, SLUICE_MORE);
   }
 
-  // Calls in a conversation.
   Pending async_request(const std::string& to, std::string_view data, Timeout timeout,
                         Conversation conversation) {
     return async_request(to, data, CallOptions{timeout, {}, false, conversation});
@@ -277,8 +283,9 @@ class Calls {
     return async_request(to, data, timeout, conversation).get();
   }
 
-  // Selectors, such as "order.customer=4711": the agent wants the records in which the field has
-  // this value. Both return when the router has stored the change.
+  // These subscribe to and unsubscribe from selectors. A selector such as "order.customer=4711"
+  // matches the records in which the field has this value. Both return when the router has stored
+  // the change.
   void want(const std::vector<std::string>& selectors, Timeout timeout = {}) {
     change_selectors(sluice_want, selectors, timeout);
   }
@@ -294,7 +301,7 @@ class Calls {
                        Timeout timeout = {}) {
     unwant(in_group(group, std::move(selectors)), timeout);
   }
-  // Finds the agents that want a value of the record, a JSON object.
+  // Finds the subscribers of a record, which is a JSON object, without sending them anything.
   Recipients affected(std::string_view record, Timeout timeout = {}) {
     sluice_error error;
     sluice_recipients* found = nullptr;
@@ -303,8 +310,8 @@ class Calls {
     }
     return take(found);
   }
-  // Sends `data`, or the record itself, to each of these agents, and returns when all have it or
-  // have failed.
+  // Sends `data`, or the record itself, to each subscriber of the record, and returns when all have
+  // it or have failed.
   Recipients publish(std::string_view record, std::string_view data, Timeout timeout = {}) {
     sluice_error error;
     sluice_recipients* found = nullptr;
@@ -348,7 +355,7 @@ class Calls {
  private:
   friend class agent_5::Job;
 
-  // The message whose handler runs in this thread, or nullptr.
+  // Returns the message whose handler runs in this thread, or nullptr.
   static const sluice_message* handled() noexcept { return work_of_this_thread().message; }
 
   static sluice_call call_of(const std::string& to, std::string_view data,
@@ -367,7 +374,7 @@ class Calls {
     if (!options.detached) call.parent = options.parent ? options.parent.get() : handled();
     if (call.parent != nullptr) call.flags |= SLUICE_NESTED;
     if (options.priority) call.flags |= SLUICE_PRIORITY;
-    if (!options.traceparent.empty()) {  // otherwise an earlier library takes the call, too
+    if (!options.traceparent.empty()) {  // Older libraries reject the flag.
       call.traceparent = options.traceparent.c_str();
       call.flags |= SLUICE_TRACEPARENT;
     }

@@ -1,6 +1,7 @@
-// The part of the C++17 interface that decides which handler gets a message, and who may call it.
-// One function is one handler: its caller lists also protect its capabilities that have no list.
-// Programs include sluice/agent.hpp, and name nothing of this file. One thread at a time.
+// This part of the C++17 interface decides which handler gets a message, and who may call it. One
+// function is one handler: its caller lists also protect its capabilities that have no list.
+// Programs include sluice/agent.hpp, and use nothing in this file directly. Only one thread may use
+// it at a time.
 #pragma once
 
 #include <sluice/agent.h>
@@ -42,9 +43,11 @@ class FunctionId {
     return id;
   }
 
+  // Returns false only if the two functions certainly differ.
   bool may_be(const FunctionId& other) const {
     return type_ == other.type_ && bytes_ == other.bytes_;
   }
+  // Returns true only if the two functions are certainly the same.
   bool is(const FunctionId& other) const {
     return this == &other || (!bytes_.empty() && may_be(other));
   }
@@ -60,7 +63,7 @@ class HandlerTable {
   using Callers = std::vector<std::string>;
   struct Found {
     std::shared_ptr<AnyHandler> handler;
-    bool admits = true;
+    bool admits = true;  // The message's sender is on all caller lists that apply.
   };
 
   void add(sluice_agent* agent, const std::string& capability, std::shared_ptr<AnyHandler> handler,
@@ -147,6 +150,7 @@ class HandlerTable {
     return &*first;
   }
 
+  // Computes the handler and the caller lists of every capability again.
   void update(sluice_agent* agent) {
     routes_.clear();
     bool has_public = false;
@@ -164,7 +168,8 @@ class HandlerTable {
     if (!callers_.empty()) announce_inherited(agent, has_public);
   }
 
-  // This can fail only for an invalid name, which serve() reports.
+  // Gives the library one inherited list for each capability without its own. That can fail only
+  // for an invalid name, which serve() reports.
   void announce_inherited(sluice_agent* agent, bool has_public) {
     for (const auto& [name, route] : routes_) {
       if (callers_.count(name) != 0) continue;

@@ -1,4 +1,4 @@
-// The part of the C++17 interface for submitters of durable jobs. Programs include
+// This part of the C++17 interface is for submitters of durable jobs. Programs include
 // sluice/agent.hpp. Any thread may use a Job.
 //
 //   const sluice::Job job = agent.submit("@report/build", order, {.key = "order-7"});  // C++20
@@ -21,11 +21,12 @@ namespace sluice {
 inline namespace agent_5 {
 
 struct JobOptions {
-  std::optional<std::string> key = {};  // Within a service, one key is one job. Default: random.
+  // Submissions of one service with the same idempotency key are one job. The default is random.
+  std::optional<std::string> key = {};
   std::chrono::milliseconds delay = {};
-  unsigned attempts = 0;                           // 0: 15
-  std::chrono::milliseconds attempt_timeout = {};  // 0: no limit
-  std::chrono::milliseconds lifetime = {};         // after the delay; 0: 7 days
+  unsigned attempts = 0;                           // 0 means 15.
+  std::chrono::milliseconds attempt_timeout = {};  // 0 means no limit.
+  std::chrono::milliseconds lifetime = {};  // The lifetime starts after the delay. 0 means 7 days.
   // These five have the same meaning as in CallOptions, and apply to each attempt.
   std::optional<unsigned> priority = {};
   Conversation conversation = {};
@@ -34,7 +35,7 @@ struct JobOptions {
   std::string tracestate = {};
   // These two concern only the submission.
   std::chrono::milliseconds timeout = {};
-  std::chrono::milliseconds wait = {};  // for sluice-jobs; 0: 20 s
+  std::chrono::milliseconds wait = {};  // This limits the wait for sluice-jobs. 0 means 20 s.
 };
 
 struct JobStatus {
@@ -43,13 +44,13 @@ struct JobStatus {
   std::string id;
   sluice_job_state state = SLUICE_JOB_WAITING;
   std::string to;
-  unsigned attempt = 0;
-  Time due;                    // when a waiting job may run
-  Time ends;                   // when an open job fails, because its lifetime or its pass expires
-  std::optional<Error> error;  // the last failure
+  unsigned attempt = 0;  // Counts the attempts so far, including a running one.
+  Time due;              // A waiting job may run from this time.
+  Time ends;             // An open job fails at this time, when its lifetime or its pass expires.
+  std::optional<Error> error;  // This is the latest failure.
 };
 
-// Refers to a stored job, which continues without this object. Must not outlive its agent.
+// Refers to a stored job, which continues without this object. It must not outlive its agent.
 class Job {
  public:
   Job(sluice_agent* agent, std::string id) : agent_(agent), id_(std::move(id)) {}

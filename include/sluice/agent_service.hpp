@@ -1,7 +1,7 @@
-// The part of the C++17 interface that gives an agent's events to its handlers. Programs include
-// sluice/agent.hpp, and name nothing of this file. An Agent shares its Service with the threads in
-// run(), and the last of them closes the agent: std::exit() in a handler destroys a static Agent
-// while other threads still use it.
+// This part of the C++17 interface gives an agent's events to its handlers. Programs include
+// sluice/agent.hpp, and use nothing in this file directly. An Agent shares its Service with the
+// threads in run(), and the last of them closes the agent: std::exit() in a handler destroys a
+// static Agent while other threads still use it.
 #pragma once
 
 #include <sluice/agent.h>
@@ -27,6 +27,7 @@ namespace agent_detail {
 
 class Service {
  public:
+  // The callback gets a router's refusal, or null when the agent is registered again.
   using OnRouter = std::function<void(const Error*)>;
   using OnWarning = std::function<void(std::string_view)>;
 
@@ -59,9 +60,10 @@ class Service {
     on_warning_ = std::make_shared<OnWarning>(std::move(handler));
   }
 
-  // Handles events until the agent has drained. `may_fail`: throws after a final refusal.
+  // Handles events until the agent has drained. With `may_fail`, it throws if the routers reject
+  // the agent permanently.
   void run(bool may_fail) {
-    constexpr int kLookAgainMs = 500;  // another thread may have got the refusal
+    constexpr int kLookAgainMs = 500;  // Another thread may have got the refusal.
     const Visit visit(*this);
     sluice_event event;
     for (int got = 0; got >= 0;) {
@@ -73,8 +75,8 @@ class Service {
   }
 
   bool runs_in_this_thread() const noexcept { return work_of_this_thread().agent == agent_; }
-  // For an Agent that is destroyed by one of its handlers, which means that the program exits. The
-  // other handlers may wait for this one, so they get only a moment.
+  // Call this when a handler destroys its own Agent, which means that the program is exiting. It
+  // fails that handler's request, and waits only briefly for the others, which may depend on it.
   void end_from_within() {
     constexpr std::chrono::seconds kMoment(1);
     constexpr std::string_view kText =
@@ -90,7 +92,7 @@ class Service {
   }
 
  private:
-  // The stay of a thread in run().
+  // Registers the calling thread for as long as it is in run().
   class Visit {
    public:
     explicit Visit(Service& service)
@@ -101,7 +103,7 @@ class Service {
     // While a handler exits, no other thread leaves: main() would return with another status.
     ~Visit() {
       work_of_this_thread() = outer_;
-      if (sluice_check(service_.agent_, nullptr) != 0) return;  // a handler has forked
+      if (sluice_check(service_.agent_, nullptr) != 0) return;  // A handler has forked.
       std::unique_lock<std::mutex> lock(service_.mutex_);
       --service_.threads_;
       if (service_.ended_by_.load() == std::this_thread::get_id())
@@ -183,9 +185,10 @@ class Service {
   std::shared_ptr<OnRouter> on_router_;
   std::shared_ptr<OnWarning> on_warning_;
   std::atomic<bool> stopped_{false};
-  std::atomic<bool> is_refused_{false};  // by the latest event of a router
-  std::condition_variable changed_;      // one of the next two
-  unsigned threads_ = 0;                 // in run()
+  std::atomic<bool> is_refused_{false};  // The latest router event was a refusal.
+  std::condition_variable changed_;      // This signals a change of `threads_` or `ended_by_`.
+  unsigned threads_ = 0;                 // This many threads are in run().
+  // This thread has called end_from_within().
   std::atomic<std::thread::id> ended_by_{std::thread::id()};
 };
 

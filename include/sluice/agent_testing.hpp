@@ -1,5 +1,5 @@
-// Tests of a C++17 handler, without an agent or a router. The handler runs in the calling thread,
-// by the same code as in an Agent.
+// Tests a C++17 handler without an agent or a router. The handler runs in the calling thread,
+// through the same code as in an Agent.
 //
 //   const sluice::TestReply reply = sluice::test_handle(translate, sluice::test_message("Hello"));
 //   assert(reply.text == "Bonjour" && !reply.error);
@@ -21,15 +21,15 @@
 namespace sluice {
 inline namespace agent_5 {
 
-// What the requester would have got.
+// Holds what the requester would have received.
 struct TestReply {
-  std::string text;  // all parts, joined
+  std::string text;  // This is the concatenation of all parts.
   std::vector<std::string> parts;
-  std::optional<std::string> error;  // the text of the requester's error
-  int code = 0;                      // that of a HandlerError
+  std::optional<std::string> error;  // This is the text of the requester's error.
+  int code = 0;                      // This is the code of a HandlerError, or 0.
 };
 
-// A request that is made by hand.
+// Builds a request for test_handle(), and collects the reply to it.
 class TestMessage : public Message {
  public:
   explicit TestMessage(std::string_view data) {
@@ -40,12 +40,12 @@ class TestMessage : public Message {
     Message::operator=(Message(fields_));
   }
 
-  // For a handler that takes a Reader.
+  // Makes it a streamed request, which needs a handler that takes a Reader.
   void add_part(std::string_view data) {
     sluice_error error;
     if (sluice_test_add_part(fields_, data.data(), data.size(), &error) != 0) throw Error(error);
   }
-  // Makes it a sealed request of the agent with this whole name.
+  // Makes it an encrypted request from the agent with this full name.
   void set_caller(const std::string& name, unsigned tenant = 1, const std::string& user = {}) {
     sluice_error error;
     const char* who = user.empty() ? nullptr : user.c_str();
@@ -69,7 +69,7 @@ class TestMessage : public Message {
     sluice_job_of(fields_, &made);
     return JobAttempt({std::make_shared<TestMessage>(*this), fields_}, made);
   }
-  // To set `capability`, `from`, `type`, `priority` and `deadline_ns`.
+  // Use this to set `capability`, `from`, `type`, `priority` and `deadline_ns`.
   sluice_message& fields() noexcept { return *fields_; }
 
   TestReply reply() const {
@@ -91,7 +91,7 @@ inline TestMessage test_message(std::string_view data) {
   return TestMessage(data);
 }
 
-// A message in parts, for a handler that takes a Reader.
+// Builds a streamed request, for a handler that takes a Reader.
 inline TestMessage test_message(std::initializer_list<std::string_view> parts) {
   TestMessage message(parts.size() == 0 ? std::string_view() : *parts.begin());
   for (std::size_t i = 1; i < parts.size(); ++i)

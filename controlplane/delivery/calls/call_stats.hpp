@@ -1,6 +1,7 @@
-// The public face of this folder: takes the reports of this router's agents, and answers questions
-// (stats.proto) about their calls and about the members of services. The work for an answer has a
-// bound that does not grow with the number of agents or capabilities. Control thread only.
+// This is the entry point of the call statistics. It takes the reports of this router's agents, and
+// answers queries (stats.proto) about their calls and about the replicas (members) of services. The
+// work for an answer is bounded, whatever the number of agents or capabilities. Only the control
+// thread uses it.
 #pragma once
 
 #include <cstdint>
@@ -37,10 +38,13 @@ struct ServiceKey;
 class CallStats final : private controlplane::RegistryObserver {
  public:
   struct Parts {
-    controlplane::Registry& registry;  // must not change after this object is destroyed
+    // The registry must not change after this object is destroyed.
+    controlplane::Registry& registry;
     const controlplane::Tenants& tenants;
     controlplane::CallReports& reports;
-    const controlplane::AddressLeases* expressions = nullptr;  // null: their members are unknown
+    // Without these leases, the replicas that match an expression are unknown.
+    const controlplane::AddressLeases* expressions = nullptr;
+    // These settings can override a capability's health thresholds.
     const std::vector<config::Capability>* configured = nullptr;
   };
   CallStats(const Parts& parts, controlplane::Time start);
@@ -52,7 +56,8 @@ class CallStats final : private controlplane::RegistryObserver {
   void set_jobs(const JobBacklogs* jobs) { jobs_ = jobs; }
   // Call this every second or more often.
   void tick(std::uint64_t now_ns);
-  // Both are serialized. A question that cannot be parsed gets an empty reply.
+  // Takes a serialized stats::Question, and returns a serialized stats::Reply, which is empty if
+  // the question cannot be parsed.
   std::string answer(const std::string& question, std::uint64_t now_ns);
 
   // Counts the replicas of a capability on all routers.
@@ -73,13 +78,18 @@ class CallStats final : private controlplane::RegistryObserver {
   void member_removed(std::uint32_t capability, std::uint32_t slot) override;
   Thresholds thresholds_of(std::uint16_t tenant, std::string_view capability) const;
   void store_incidents(const stats::Question& question, std::uint32_t now_s);
+  // Lists the services that match the query, preferring suspect and busy ones.
   void rank(const stats::Question_Ranking& wanted, std::uint32_t now_s, stats::Reply& to) const;
+  // Adds the capabilities that have local replicas but no calls. Returns whether it left some out.
   bool add_uncalled(const stats::Question_Ranking& wanted, std::vector<Rank>& ranks) const;
   void add_job_destinations(const stats::Question_Ranking& wanted, std::vector<Rank>& ranks) const;
+  // Adds a capability's replica count and the services that offer it, and with `deep` its agents.
   void describe_members(const ServiceKey& key, bool deep, stats::Service& service,
                         stats::Reply& to) const;
   void add_agent(std::uint32_t slot, stats::Reply& to) const;
+  // Adds the names of the agents whose ids the question lists, including departed ones.
   void name_agents(const stats::Question& question, stats::Reply& to) const;
+  // Reports the gaps in the statistics, such as agents that do not report and calls without a row.
   void describe_coverage(const stats::Question_Ranking& wanted, stats::Coverage& to) const;
 
   Parts parts_;
@@ -87,10 +97,10 @@ class CallStats final : private controlplane::RegistryObserver {
   const JobBacklogs* jobs_ = nullptr;
   CallTable table_;
   std::uint64_t next_review_ns_ = 0;
-  // Members that have left, because callers know only their ids. A ring.
+  // This ring keeps the names of replicas that have left, because callers report only their ids.
   std::vector<Departed> departed_;
   std::size_t last_departed_ = 0;
-  // A bit for the hash of each capability and service that has had an agent here. After a
+  // A bit is set for the hash of each capability and service that has had an agent here. After a
   // collision, a mistyped name is reported as an outage, which is the safer mistake.
   std::vector<bool> served_;
 };

@@ -1,6 +1,6 @@
-// Counts of calls, and the ways in which they are kept over time. All can be added, so those of
-// several routers make those of a cluster. Times are whole seconds of a monotonic clock. Plain
-// values.
+// Defines the call counts and their sliding windows, which advance in steps of kStepS. Counts can
+// be added, so those of several routers make those of a cluster. Times are whole seconds of a
+// monotonic clock.
 #pragma once
 
 #include <algorithm>
@@ -14,11 +14,11 @@
 namespace sluice::calls {
 
 inline constexpr std::uint32_t kStepS = 10;
-inline constexpr std::uint32_t kRecentSteps = 6;  // with the one that has begun
+inline constexpr std::uint32_t kRecentSteps = 6;  // This includes the current, incomplete step.
 inline constexpr std::uint32_t kWindowS = kRecentSteps * kStepS;
 inline constexpr std::uint32_t kHistorySteps = 60;
 
-// A call that its caller has cancelled is no failure.
+// Sums all failures except cancellations.
 template <class Count>
 std::uint64_t faults_in(const std::array<Count, kCallFailures>& failed) {
   return std::accumulate(failed.begin(), failed.end(), std::uint64_t{0}) -
@@ -34,6 +34,7 @@ struct BasicFigures {
   std::array<std::uint64_t, kCallFailures> failed{};
   std::uint64_t caller_faults = 0;  // See Outcomes for these two.
   std::uint64_t handler_failures = 0;
+  // These measure the time until a replica accepted a call, and the call's whole duration.
   Histogram<Count> waited;
   Histogram<Count> taken;
 
@@ -74,8 +75,8 @@ struct BasicFigures {
 };
 using Figures = BasicFigures<std::uint64_t>;
 
-// A value for each of the last steps. It is cleared when its place is used again, so time that
-// passes costs nothing.
+// Holds a value for each of the last steps. A slot is cleared when it is reused, so the passing of
+// time costs nothing.
 template <class Value, std::uint32_t Steps>
 class StepRing {
  public:
@@ -103,7 +104,7 @@ class StepRing {
   std::array<Slot, Steps> slots_{};
 };
 
-// The calls to a service or a tool.
+// Counts the calls to a service or a tool, in total and in the last minute.
 struct WindowedCounts {
   Figures total;
   StepRing<BasicFigures<std::uint32_t>, kRecentSteps> steps;
@@ -124,12 +125,15 @@ struct WindowedCounts {
   }
 };
 
-// The outcomes from which health is judged.
+// Holds the outcomes from which health is judged.
 struct RecentOutcomes {
   Outcomes<std::uint64_t> minute;
-  Outcomes<std::uint64_t> latest;  // covers the last 10 to 20 s, and shows a change sooner
-  std::uint64_t streak = 0;  // is the lead of fresh errors over answers, also beyond the minute
-  bool is_fresh = false;     // The next error may simply not have been reported yet.
+  Outcomes<std::uint64_t> latest;  // This covers the last 10 to 20 s, and shows a change sooner.
+  // Errors raise this count and answers lower it. It outlasts the minute, but is 0 unless
+  // `is_fresh`.
+  std::uint64_t streak = 0;
+  // The last problem is so recent that the next one may simply not have been reported yet.
+  bool is_fresh = false;
 
   bool is_active() const {
     return (minute.calls | minute.failed | minute.open | minute.overdue | minute.handled |
@@ -140,19 +144,21 @@ struct RecentOutcomes {
 class OutcomeWindow {
  public:
   void add(const Outcomes<std::uint64_t>& outcomes, std::uint32_t now_s);
-  // Whether a call was counted, or has gone wrong, within this time.
+  // Returns whether add() was called within this time.
   bool was_used(std::uint32_t now_s, std::uint32_t within_s) const {
     return added_s_ != 0 && now_s - added_s_ <= within_s;
   }
+  // Returns whether a call has failed, was abandoned or was overdue within this time. The time is
+  // extended for a service whose errors are regular but far apart.
   bool has_failed(std::uint32_t now_s, std::uint32_t within_s) const {
     return failed_s_ != 0 && now_s - failed_s_ <= std::max(within_s, gap_s_ * 3 / 2);
   }
   RecentOutcomes recent(std::uint32_t now_s, std::uint32_t fresh_s) const;
 
  private:
-  std::uint32_t added_s_ = 0;  // 0: never
+  std::uint32_t added_s_ = 0;  // Both times are 0 until the first such event.
   std::uint32_t failed_s_ = 0;
-  std::uint32_t gap_s_ = 0;  // is about the longest time between the errors of the streak
+  std::uint32_t gap_s_ = 0;  // This is about the longest time between the errors of the streak.
   std::uint32_t streak_ = 0;
   StepRing<Outcomes<std::uint32_t>, kRecentSteps> steps_;
 };

@@ -1,6 +1,7 @@
-// The rules that decide from recent outcomes whether a service or a replica is unhealthy. Each rule
-// has hysteresis: `was_active` says that it applied last time, and then half of its threshold is
-// enough. The page reference/call-statistics.md has the same rules. Pure functions; any thread.
+// Decides from recent outcomes whether a service or a replica is unhealthy. Each rule has
+// hysteresis: `was_active` says that it applied last time, and then half of its threshold is
+// enough. The page reference/call-statistics.md has the same rules. Any thread may call these
+// functions.
 #pragma once
 
 #include <cstdint>
@@ -27,12 +28,12 @@ struct Thresholds {
 enum class Health : std::uint8_t { kIdle, kGood, kDegraded, kFailing, kMissing };
 enum class ReplicaFault : std::uint8_t { kNone, kSlow, kHangs, kFails };
 
-// A service's current problem. Every router with callers of the service stores it, so that all
-// routers apply the same hysteresis.
+// Describes a service's current problem. Every router with callers of the service stores it, so
+// that all routers apply the same hysteresis.
 struct Incident {
-  Health health = Health::kIdle;  // kIdle: there is no problem
+  Health health = Health::kIdle;  // kIdle means that there is no problem.
   std::map<Id, ReplicaFault> replicas = {};
-  std::string cause = {};  // names a deeper service whose problem explains this one
+  std::string cause = {};  // This names a deeper service whose problem explains this one.
   // This counts the recoveries from `worst` while the incident changes at least every minute.
   std::uint32_t episodes = 0;
   Health worst = Health::kIdle;
@@ -51,17 +52,20 @@ struct Ratio {
 };
 Ratio error_ratio(const Outcomes<std::uint64_t>& outcomes);
 Ratio abandoned_ratio(const Outcomes<std::uint64_t>& outcomes);
-std::uint64_t typical_time_ns(const Outcomes<std::uint64_t>& outcomes);  // 0 if none was timed
+// Returns the geometric mean of the durations, or 0 if no call was timed.
+std::uint64_t typical_time_ns(const Outcomes<std::uint64_t>& outcomes);
 RecentOutcomes without(RecentOutcomes whole, const RecentOutcomes& part);
 
-// What the rules need to know about the whole service.
+// Applies the rules with the thresholds and the usual call durations of one service.
 class HealthRules {
  public:
   // `times` has the durations of all of the service's calls so far.
   HealthRules(Thresholds thresholds, const Histogram<std::uint64_t>& times);
 
+  // Returns whether too many of these calls fail through the service's fault.
   bool fails(const RecentOutcomes& calls, bool was_active) const;
-  // Whether many of these calls are abandoned, or all are overdue.
+  // Returns whether many of these calls are abandoned, or callers wait unusually long and none is
+  // answered.
   bool hangs(const RecentOutcomes& calls, bool was_active) const;
   // Returns how a replica is clearly worse than the others. `open` counts its running handlers.
   ReplicaFault fault_of(const RecentOutcomes& replica, std::uint64_t open,
@@ -77,8 +81,9 @@ class HealthRules {
   bool is_quick_;             // An overdue call is unusual.
 };
 
-// These loose tests apply at some router if a rule applies to the sum of all routers.
+// This loose test is true at some router whenever a rule applies to the sum of all routers.
 bool may_be_unhealthy(const RecentOutcomes& calls, Thresholds thresholds);
+// Returns whether `time_ns` exceeds `others_ns` by this factor, and also by a fixed minimum.
 bool is_much_slower(std::uint64_t time_ns, std::uint64_t others_ns, double factor);
 
 }  // namespace sluice::calls

@@ -1,5 +1,5 @@
-// The durable jobs of each destination service.
-// Plain values; any thread.
+// Holds the counts of durable jobs for each destination service, for the call statistics. Any
+// thread may use this file.
 #pragma once
 
 #include <algorithm>

@@ -1,5 +1,6 @@
-// All that one router keeps of one tenant's calls to one service. Its lists are bounded; what finds
-// no room in them is the difference to the whole. Control thread only; time is injected.
+// Holds one router's statistics of one tenant's calls to one service. A member is a replica. The
+// lists are bounded, and calls that find no entry count only in the totals. Only the control thread
+// uses it, and supplies the time.
 #pragma once
 
 #include <cstddef>
@@ -27,7 +28,7 @@ inline constexpr std::string_view kUnnamed = "(unnamed)";
 enum class ServiceKind : std::uint8_t { kCapability, kName, kId, kOther };
 inline constexpr std::size_t kServiceKinds = 4;
 
-// Who has sent a report, when it has come, and how long its sender takes for the next one.
+// Describes a report's sender, its arrival time, and the time until the sender's next report.
 struct ReportArrival {
   Id agent;
   std::string_view service;
@@ -49,7 +50,7 @@ class ServiceCalls {
   struct Member {
     Id id;
     OutcomeWindow outcomes;
-    std::uint32_t open = 0;  // as the member itself has reported at `open_s`
+    std::uint32_t open = 0;  // The member has reported this many running handlers at `open_s`.
     std::uint32_t open_s = 0;
   };
   struct Tool {
@@ -63,7 +64,8 @@ class ServiceCalls {
     std::string tool;
   };
   struct Step {
-    CallRates sums;  // calls, not yet divided by the time
+    // These are counts of calls, not yet divided by the time.
+    CallRates sums;
     Histogram<std::uint32_t> taken;
   };
 
@@ -73,6 +75,7 @@ class ServiceCalls {
   // Call this before a report, and every second while watches_members(). When the first member is
   // back, the failures of its absence are no longer held against the service.
   void set_has_members(bool has_members, std::uint32_t now_s);
+  // Returns whether the service is known to have no member.
   bool is_absent() const { return absent_s_ != 0; }
   bool watches_members(std::uint32_t now_s) const {
     return judged_.has_failed(now_s, kWindowS) || (is_absent() && now_s - used_s_ <= kWindowS);
@@ -81,21 +84,28 @@ class ServiceCalls {
   ServiceKind kind() const { return kind_; }
   std::uint32_t used_s() const { return used_s_; }
   const WindowedCounts& counts() const { return counts_; }
+  // Returns the recent calls and failures per second.
   CallRates rates(std::uint32_t now_s) const;
   const Step* step(std::uint32_t number) const { return history_.find(number); }
   RecentOutcomes recent(const OutcomeWindow& window, std::uint32_t now_s) const {
     return window.recent(now_s, (2 * interval_s_) + 10);
   }
+  // These outcomes decide the service's health.
   const OutcomeWindow& judged() const { return judged_; }
-  const OutcomeWindow& absences() const { return absences_; }  // Its failures have reached nobody.
-  const OutcomeWindow& reached() const { return reached_; }    // calls that ended at any member
+  // In this window, only calls that found no member count as failed.
+  const OutcomeWindow& absences() const { return absences_; }
+  // These calls have ended at some member.
+  const OutcomeWindow& reached() const { return reached_; }
+  // Returns the member's running handlers, or 0 if its report is too old.
   std::uint32_t open_at(const Member& member, std::uint32_t now_s) const {
     return now_s - member.open_s <= (interval_s_ * 3 / 2) + 1 ? member.open : 0;
   }
   const std::vector<Caller>& callers() const { return callers_; }
   const std::vector<Member>& members() const { return members_; }
-  const std::vector<Failure>& errors() const { return errors_; }  // latest first
-  // If the calls of all routers show a problem, this holds at one of them at least.
+  // The latest error comes first.
+  const std::vector<Failure>& errors() const { return errors_; }
+  // Returns whether the service may be unhealthy. If the sum of all routers shows a problem, this
+  // is true at one of them at least.
   bool is_suspect(std::uint32_t now_s) const;
 
   Thresholds thresholds;
@@ -103,31 +113,37 @@ class ServiceCalls {
   // The incident last changed at this time. For a while, it can still explain those of callers.
   std::uint32_t incident_s = 0;
 
-  // These belong to the table, which knows the tenant's shares.
+  // CallTable maintains the following fields, because it knows the tenant's shares.
   std::map<std::string, Tool, std::less<>> tools;
-  Id capability;                      // nil: the service is no single capability
-  std::uint32_t looked_s = 0;         // when a report last made it look for members
-  std::unique_ptr<Figures> exported;  // has the calls since it got its metric labels, if it has any
-  bool is_spare = false;
-  bool was_served = false;  // it has had a replica, possibly at a router that has failed since
+  Id capability;               // The id is nil unless the service is a single capability.
+  std::uint32_t looked_s = 0;  // A report last caused a check for members at this time.
+  // If the service has its own metric labels, this counts the calls since it got them.
+  std::unique_ptr<Figures> exported;
+  bool is_spare = false;  // The row is beyond the tenant's share, and may be evicted.
+  // The service has had a member, possibly at a router that has failed since.
+  bool was_served = false;
 
  private:
   static constexpr std::uint32_t kLongestSpreadS = 30;
 
+  // Distributes a report's calls evenly over the steps of the history, so that rates are smooth.
   void spread(const CallRow& row, std::uint64_t faults, const ReportArrival& at);
+  // Adds a row to judged() and absences(), taking into account whether the service had members.
   void judge(const CallRow& row, Outcomes<std::uint64_t> outcomes, const ReportArrival& at);
   void add_members(const CallRow& row, const Outcomes<std::uint64_t>& all, std::uint32_t now_s);
   void add_error(const CallRow& row, const ReportArrival& at);
   bool has_suspect_member(std::uint32_t now_s) const;
 
   ServiceKind kind_;
+  // These are the times of the latest report, and of the latest report from a caller.
   std::uint32_t used_s_ = 0;
   std::uint32_t called_s_ = 0;
-  std::uint32_t active_s_ = 0;  // of the first report after a pause of a whole window
+  std::uint32_t active_s_ = 0;  // Calls resumed at this time, after a pause of a whole window.
   std::uint32_t interval_s_ = 0;
-  std::uint32_t absent_s_ = 0;  // since when it has no member; 0: it has, or nobody has looked
-  std::uint32_t ignores_absences_until_s_ =
-      0;  // until then, reports can tell of an absence that is over
+  // The service has had no member since this time. It is 0 if it has one, or if that is unknown.
+  std::uint32_t absent_s_ = 0;
+  // Until this time, reported failures from an absence that has ended are ignored.
+  std::uint32_t ignores_absences_until_s_ = 0;
   WindowedCounts counts_;
   OutcomeWindow judged_;
   OutcomeWindow absences_;
@@ -138,7 +154,7 @@ class ServiceCalls {
   StepRing<Step, kHistorySteps + kLongestSpreadS / kStepS + 1> history_;
 };
 
-// The failures of a row that have reached nobody.
+// Counts the calls of a row that failed because there was no member to receive them.
 std::uint64_t absences_in(const CallRow& row);
 
 }  // namespace sluice::calls

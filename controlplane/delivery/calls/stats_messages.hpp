@@ -1,5 +1,6 @@
-// The limits of a reply (stats.proto), the order of its services, and the way of figures into it
-// and out of it. A reply may come from another router, so reading one trusts nothing. Any thread.
+// Converts call statistics to and from the messages of stats.proto, and defines a reply's limits
+// and the order of its services. A reply may come from another router, so it is untrusted. Any
+// thread may use this file.
 #pragma once
 
 #include <algorithm>
@@ -15,12 +16,14 @@
 
 namespace sluice::calls {
 
-// With these, the longest answer has less than a megabyte, which is a frame between routers.
+// These limits keep a reply below one megabyte, the size of a frame between routers.
 inline constexpr std::size_t kMostRanks = 1000;
 inline constexpr std::size_t kMostServicesAsked = 32;
 inline constexpr std::size_t kMostAgentsAsked = 256;
 inline constexpr std::size_t kMostNamedReplicas = kMostAgentsAsked / kMostServicesAsked;
+// A reply names this many services that offer a capability.
 inline constexpr std::size_t kMostServedBy = 8;
+// It names this many services whose agents do not report.
 inline constexpr std::size_t kMostQuiet = 10;
 
 struct ServiceKey {
@@ -34,6 +37,7 @@ struct ServiceKey {
 struct Rank {
   ServiceKey key;
   bool is_suspect = false;
+  // This is the recent call count, or for a suspect, the weight of its problem.
   std::uint64_t calls = 0;
 };
 // Keeps the first `most`, and returns whether there were more. Tenants take turns, each with its
@@ -44,13 +48,13 @@ inline std::string bytes_of(const Id& id) {
   return {id.bytes.begin(), id.bytes.end()};
 }
 void write(const ServiceKey& key, stats::Key& to);
-std::optional<ServiceKey> read(const stats::Key& key);  // nullopt: it is invalid
+std::optional<ServiceKey> read(const stats::Key& key);  // Returns nullopt for an invalid key.
 void write(const Incident& incident, stats::Incident& to);
 Incident read(const stats::Incident& incident);
-// `deep`: also tools, errors and history.
+// With `deep`, it also writes the tools, errors and history.
 void write(const ServiceCalls& calls, std::uint32_t now_s, bool deep, stats::Service& to);
 
-// Each adds what is valid.
+// These functions add received values to a sum, and ignore invalid ones.
 void add(const stats::Histogram& from, Histogram<std::uint64_t>& to);
 void add(const stats::Figures& from, Figures& to);
 void add(const stats::Outcomes& from, RecentOutcomes& to);

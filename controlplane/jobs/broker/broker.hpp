@@ -1,6 +1,7 @@
-// The daemon without its I/O. It stands by until it acquires the database, and then runs the
-// journal's batches, reads and commits in turn. When it loses the database to another daemon, it
-// discards everything in memory. One thread, apart from Task::work.
+// The broker is the jobs daemon without its I/O. It stands by until it acquires the database, which
+// makes this daemon the leader, and then alternates between batches of reads and commits. When it
+// loses the database to another daemon, it discards everything in memory. One thread uses it, apart
+// from Task::work.
 #pragma once
 
 #include <cstdint>
@@ -16,13 +17,15 @@ namespace sluice::jobs {
 
 class Broker {
  public:
-  // Run `work` in any thread, and then `finish` in the broker's thread.
+  // A task is one blocking database operation. Run `work` in any thread, and then `finish` in the
+  // broker's thread.
   struct Task {
     std::function<void()> work;
     std::function<void()> finish;
   };
-  // The state that exists while this daemon is the active one.
+  // This state exists only while the daemon is the leader.
   struct Leadership {
+    // `is_restored` means that the database was restored from a backup.
     Leadership(Broker& broker, bool is_restored);
 
     Ledger ledger;
@@ -31,24 +34,31 @@ class Broker {
     Sweeper sweeper;
   };
 
-  // `limits` may change, and must outlive the broker, like `transport`.
+  // `key` encrypts the stored jobs. `limits` and `transport` must outlive the broker, and the
+  // limits may change at any time. `seed` seeds the attempts' tokens and the retry jitter.
   Broker(Database::Options database, const agentlib::Key& key, const StorageLimits& limits,
          WorkerTransport& transport, std::uint64_t seed);
 
   void set_time(std::int64_t steady_ms, std::int64_t unix_ms) noexcept {
     clock_.set(steady_ms, unix_ms);
   }
+  // Carries out a client's request, or rejects it if this daemon is not active or the database has
+  // an error. Calls `on_reply` exactly once, now or later.
   void handle(agentlib::MessagePtr message, OnReply on_reply);
-  // Does what is due. It returns no further task until the previous one has finished.
+  // Runs expired timers, starts attempts, and returns the next database task if one is needed. It
+  // returns no further task until the previous one has finished.
   std::optional<Task> advance();
+  // Returns how long the caller may sleep before the next advance(), at most 500 ms.
   std::int64_t wait_ms() const;
 
   // While this is false, the daemon leaves the database to a standby.
   void set_eligible(bool is_eligible) noexcept { is_eligible_ = is_eligible; }
-  // Starts no more attempts, interrupts those that outlast the grace period, and resigns.
+  // Starts no more attempts, interrupts those that outlast the grace period, and then releases the
+  // database.
   void stop(std::int64_t grace_ms) noexcept {
     stop_ms_ = std::min(stop_ms_, clock_.steady_ms() + grace_ms);
   }
+  // Returns true once stop() has released the database, or kOutageMs after the grace period.
   bool has_stopped() const noexcept;
 
   bool is_leader() const noexcept { return leadership_ != nullptr; }
@@ -56,8 +66,11 @@ class Broker {
   Leadership* active() const noexcept {
     return leadership_ && leadership_->sweeper.has_loaded() ? leadership_.get() : nullptr;
   }
-  const std::string& database_id() const noexcept { return database_id_; }  // empty until known
-  const std::optional<Error>& error() const noexcept { return error_; }     // of the database
+  // The id is empty until the database has been read for the first time.
+  const std::string& database_id() const noexcept { return database_id_; }
+  // Returns the database's latest error, until the database works again.
+  const std::optional<Error>& error() const noexcept { return error_; }
+  // Returns whether the database has had an error for at least kOutageMs.
   bool is_failing() const noexcept {
     return error_ && clock_.steady_ms() >= error_since_ms_ + kOutageMs;
   }
@@ -65,11 +78,17 @@ class Broker {
  private:
   static constexpr std::int64_t kOutageMs = 5000;
 
+  // Makes a task that runs `work`, and then records its error or passes its result to `on_success`.
   template <class Work, class OnSuccess>
   Task task_for(Work work, OnSuccess on_success);
+  // Chooses between acquiring the database, reading and committing. With `resigns`, it commits the
+  // remaining changes and then releases the database.
   std::optional<Task> next_task(bool resigns);
+  // Returns when a task is due even without new reads and changes.
   std::int64_t next_task_ms() const noexcept;
+  // Records a database error that began at `since_ms`, and rejects all pending requests.
   void note_error(Error error, std::int64_t since_ms);
+  // Returns the rejection for a request that arrives while the broker cannot use the database.
   Rejection unavailable() const;
 
   Vault vault_;
@@ -83,13 +102,13 @@ class Broker {
   std::optional<Error> error_;
   // These times are on the monotonic clock.
   std::int64_t error_since_ms_ = 0;
-  std::int64_t task_ms_ = 0;    // when the latest task began
-  std::int64_t commit_ms_ = 0;  // when the latest commit began
-  std::int64_t stop_ms_ = kNeverMs;
-  bool has_task_ = false;
-  bool is_connected_ = false;  // The latest task has succeeded.
-  bool has_read_last_ = false;
-  bool has_failed_read_ = false;
+  std::int64_t task_ms_ = 0;         // The latest task began at this time.
+  std::int64_t commit_ms_ = 0;       // The latest commit began at this time.
+  std::int64_t stop_ms_ = kNeverMs;  // The grace period of stop() ends at this time.
+  bool has_task_ = false;            // A task has been handed out and has not finished.
+  bool is_connected_ = false;        // The latest task has succeeded.
+  bool has_read_last_ = false;       // The latest batch was a read, so a commit has priority.
+  bool has_failed_read_ = false;     // The latest read failed, so a commit does not clear `error_`.
   bool is_eligible_ = true;
 };
 

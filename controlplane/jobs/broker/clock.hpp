@@ -1,6 +1,6 @@
 // The job clock measures delays, lifetimes and retention. It starts as the system clock, but then
 // advances with the monotonic clock. Its distance from the system clock is stored, so a jump of the
-// system clock has no effect after a restart either. One thread.
+// system clock has no effect after a restart either. Use it from one thread only.
 #pragma once
 
 #include <algorithm>
@@ -13,10 +13,12 @@ inline constexpr std::int64_t kNeverMs = INT64_MAX;
 
 class JobClock {
  public:
+  // Supplies the current readings of the monotonic clock and the system clock.
   void set(std::int64_t steady_ms, std::int64_t unix_ms) noexcept {
     steady_ms_ = steady_ms;
     unix_ms_ = unix_ms;
   }
+  // Continues from the stored clock. The downtime counts, but the clock never goes backwards.
   void resume(const StoredClock& stored) noexcept {
     offset_ms_ = std::max(stored.now_ms, unix_ms_ + stored.skew_ms) - steady_ms_;
   }
@@ -34,7 +36,7 @@ class JobClock {
  private:
   std::int64_t steady_ms_ = 0;
   std::int64_t unix_ms_ = 0;
-  std::int64_t offset_ms_ = 0;
+  std::int64_t offset_ms_ = 0;  // This is the job clock minus the monotonic clock.
 };
 
 }  // namespace sluice::jobs

@@ -1,6 +1,7 @@
 // Collects reads and changes while the database is busy, and hands them out in batches. Changes are
 // committed in order. A lookup waits until all changes of its job are committed, so its callback
-// sees a row that is both durable and current. Only one batch may be in progress. One thread.
+// sees a row that is both durable and current. Only one batch may be in progress. Use it from one
+// thread only.
 #pragma once
 
 #include <deque>
@@ -17,22 +18,26 @@ namespace sluice::jobs {
 class DatabaseQueue {
  public:
   using OnCommit = std::function<void()>;
-  using OnRow = std::function<void(JobRow*)>;  // gets null if the job does not exist
+  using OnRow = std::function<void(JobRow*)>;  // The row is null if the job does not exist.
   struct Query {
-    std::function<Result<Page>(Sql&)> run;  // in the database's thread
-    std::function<void(Page&)> on_page;     // may get rows for which is_changing() holds
+    std::function<Result<Page>(Sql&)> run;  // This function runs in the database's thread.
+    // Unlike a lookup, this callback may get outdated rows, for which is_changing() is true.
+    std::function<void(Page&)> on_page;
   };
 
   void write(RowChange change, OnCommit on_commit = {});
-  // Records that a job is running. Nothing waits for this, and the job's next change replaces it.
+  // Queues a "mark", which records that a job is running. Nothing waits for its commit, and the
+  // job's next change replaces it.
   void mark(const Header& header) { marks_[header.id] = header; }
   void find(const RowLookup& lookup, OnRow on_row) {
     lookups_.push_back({lookup, std::move(on_row)});
   }
   void query(Query query) { queries_.push_back(std::move(query)); }
 
+  // Returns whether the job has an uncommitted change other than a checkpoint.
   bool is_changing(const Id& job) const { return pending_changes_.contains(job); }
-  // A growing backlog first pauses the work that can wait, then requests, and finally outcomes.
+  // As uncommitted changes pile up, the daemon first pauses timers, sweeps and new attempts, then
+  // rejects client requests, and finally stops taking the outcomes of attempts.
   bool is_congested() const noexcept { return backlog_bytes_ > kBatchBytes; }
   bool accepts_requests() const noexcept { return backlog_bytes_ < (128U << 20); }
   bool accepts_outcomes() const noexcept { return backlog_bytes_ < (256U << 20); }
@@ -40,11 +45,14 @@ class DatabaseQueue {
   bool has_marks() const noexcept { return !marks_.empty(); }
   bool has_reads() const noexcept { return !lookups_.empty() || !queries_.empty(); }
 
-  // Returns the same changes until end_commit() is called.
+  // Returns the changes for the next transaction, and returns the same ones again until
+  // end_commit() is called.
   std::span<const RowChange> begin_commit();
+  // Reports that the transaction has been committed, and runs the callbacks of its changes.
   void end_commit();
   // Returns the work for the database's thread. Call end_reads() if it has succeeded.
   std::function<Status(Sql&)> begin_reads();
+  // Passes the results of the reads to their callbacks, and queues outdated lookups again.
   void end_reads();
 
  private:
@@ -63,15 +71,17 @@ class DatabaseQueue {
 
   std::deque<Write> writes_;
   std::unordered_map<Id, Header, IdHash> marks_;
-  // These count uncommitted changes. A steady stream of checkpoints must not hold up other lookups.
+  // These maps count each job's uncommitted changes. Checkpoints are counted separately, because a
+  // steady stream of them must not hold up lookups that do not read the checkpoint.
   std::unordered_map<Id, std::uint32_t, IdHash> pending_changes_;
   std::unordered_map<Id, std::uint32_t, IdHash> pending_checkpoints_;
-  std::size_t backlog_bytes_ = 0;
+  std::size_t backlog_bytes_ = 0;  // The uncommitted changes occupy this much memory.
   std::deque<Find> lookups_;
   std::deque<Query> queries_;
 
   bool is_committing_ = false;
-  std::vector<OnCommit> batch_callbacks_;  // The marks follow these changes in the batch.
+  // These callbacks belong to the first changes in `batch_`. The remaining changes are marks.
+  std::vector<OnCommit> batch_callbacks_;
   // The database's thread uses these members while a batch is in progress.
   std::vector<RowChange> batch_;
   std::vector<std::optional<JobRow>> found_;

@@ -1,5 +1,7 @@
-// The open jobs of one service for one destination, and the rules for which of them is offered
-// next. Few offers wait at a busy replica, so that a backlog does not delay live calls. One thread.
+// A lane holds the open (waiting or running) jobs of one service for one destination, and decides
+// which of them is offered next. An offer is an attempt that no worker has accepted yet. A window
+// limits the offers, so that a backlog does not delay live calls at a busy replica. Use it from one
+// thread only.
 #pragma once
 
 #include <algorithm>
@@ -17,29 +19,32 @@ namespace sluice::jobs {
 
 class JobLane;
 
+// Describes a submitter's pass on which open jobs depend.
 struct PassUse {
   std::uint16_t tenant = 0;
   std::uint32_t expires_s = 0;
-  std::uint32_t key = 0;  // the id of the tenant key that has signed the pass
-  std::size_t jobs = 0;
-  std::string denial;
+  std::uint32_t key = 0;  // The tenant key with this id has signed the pass.
+  std::size_t jobs = 0;   // This many open jobs use the pass.
+  std::string denial;     // If the control plane has denied the pass, this text says why.
 };
-using Passes = std::map<std::string, PassUse>;  // by their claims
+using Passes = std::map<std::string, PassUse>;  // The key is the text of the pass's claims.
 
 struct OpenJob {
   Header header;
   JobLane* lane = nullptr;
   Passes::iterator pass;
-  std::int64_t ends_ms = 0;
-  std::int64_t timer_ms = 0;
-  std::uint64_t token = 0;  // of its attempt, or 0
-  // The replica that runs the job, or the busy one to which the job has affinity.
+  std::int64_t ends_ms = 0;   // The job fails at this time, when its lifetime or its pass expires.
+  std::int64_t timer_ms = 0;  // The job's timer in the scheduler expires at this time.
+  std::uint64_t token = 0;    // The token identifies the current attempt, and is 0 without one.
+  // This is the replica that runs the job, or the busy one to which the job has affinity.
   Replica replica = kUnknownReplica;
   std::uint8_t priority = 0;
-  std::uint8_t shutdowns = 0;  // of its workers that have not counted, since the last checkpoint
-  std::unique_ptr<Body> body;  // exists during an attempt, and before one if the cache has room
+  // Counts the worker shutdowns since the last checkpoint that did not cost the job an attempt.
+  std::uint8_t shutdowns = 0;
+  // The body is in memory during an attempt, and before one if the scheduler's cache has room.
+  std::unique_ptr<Body> body;
 
-  // Such a job may be what crashes its workers.
+  // Returns whether the job has lost so many workers that it may be what crashes them.
   bool is_suspect() const noexcept { return header.losses >= 2; }
 };
 
@@ -47,29 +52,34 @@ class JobLane {
  public:
   explicit JobLane(LaneKey its_key) : key(std::move(its_key)) {}
 
-  // A job's header and replica must not change between these two calls.
+  // A job is due when its delay has passed and it has no attempt. A job's header and replica must
+  // not change between these two calls.
   void add_due(OpenJob& job) { due_[queue_of(job)].insert(&job); }
   void remove_due(OpenJob& job);
   // Returns the job to offer now, if there is one.
   OpenJob* next() const;
+  // Returns the earliest due time among the due jobs and the offers, or kNeverMs.
   std::int64_t oldest_due_ms() const;
 
+  // The scheduler reports the stages of an attempt with these three functions. Each acceptance
+  // widens the window by one, up to a limit.
   void offered(OpenJob& job);
   void accepted(OpenJob& job, Replica worker);
   void ended(OpenJob& job);
   // Narrows the window because the replicas are busy, and returns the offers beyond it.
   std::vector<OpenJob*> narrow();
-  // Notes that only this busy replica can take the offer, which then leaves the window. One offer
-  // waits for each replica, so this returns the later one if there are two.
+  // Records that only this busy replica can take the offer, which then no longer counts against the
+  // window. Only one offer may wait for each replica. If there are now two, this returns the later
+  // one for the caller to withdraw, and otherwise null.
   OpenJob* wait_for(OpenJob& job, Replica replica);
   const std::vector<OpenJob*>& offers() const noexcept { return offers_; }
 
   const LaneKey key;
-  std::size_t jobs = 0;
-  std::string obstacle;  // explains why the latest job could not start
+  std::size_t jobs = 0;  // The lane has this many open jobs.
+  std::string obstacle;  // This text explains why the latest job could not start.
   std::int64_t paused_until_ms = 0;
   std::int64_t missing_since_ms = kNeverMs;  // Jobs have been due without a replica since then.
-  bool is_queued = false;                    // for its tenant's turn
+  bool is_queued = false;  // The lane is in its tenant's round-robin queue in the scheduler.
 
  private:
   struct Older {
@@ -77,20 +87,25 @@ class JobLane {
       return std::tie(a->header.due_ms, a->header.seq) < std::tie(b->header.due_ms, b->header.seq);
     }
   };
+  // Due jobs share a queue if they have the same replica, priority and is_suspect().
   using QueueKey = std::pair<Replica, int>;
   static QueueKey queue_of(const OpenJob& job) noexcept {
     return {job.replica, 2 * job.priority + (job.is_suspect() ? 1 : 0)};
   }
+  // Returns the window's size while the replicas are busy.
   std::size_t narrow_window() const noexcept;
+  // Undoes wait_for().
   void stop_waiting(const OpenJob& job);
 
   std::map<QueueKey, std::set<OpenJob*, Older>> due_;  // No set is empty.
-  std::vector<OpenJob*> offers_;                       // that no worker has accepted, oldest first
-  std::map<Replica, OpenJob*> waiting_;                // the offers of wait_for()
-  std::map<Replica, std::size_t> workers_;             // with their numbers of running attempts
-  const OpenJob* suspect_ = nullptr;                   // Suspects run one at a time.
+  std::vector<OpenJob*> offers_;                       // The oldest offer comes first.
+  std::map<Replica, OpenJob*> waiting_;                // These offers were passed to wait_for().
+  std::map<Replica, std::size_t> workers_;  // The value counts the worker's running attempts.
+  // This suspect job has an attempt. Suspects run one at a time.
+  const OpenJob* suspect_ = nullptr;
   std::size_t window_ = 2;
   std::size_t running_ = 0;
+  // Counts all attempts accepted so far, so that every eighth one can ignore the priority.
   std::size_t accepted_ = 0;
 };
 

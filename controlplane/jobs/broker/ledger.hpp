@@ -1,5 +1,6 @@
-// Every change of a stored job goes through the ledger, which encrypts it, counts it, sets its
-// retention, and passes it to the journal. One thread.
+// Every change of a stored job goes through the ledger, which encrypts it, updates the storage
+// usage, sets the job's retention, and queues the change for the database. Use it from one thread
+// only.
 #pragma once
 
 #include <job_parts.pb.h>
@@ -25,32 +26,34 @@ inline Failure damage_failure() {
 
 class Ledger {
  public:
-  // The parts that a change replaces, in plaintext.
+  // Holds the parts that a change replaces, in plaintext. Absent parts stay as they are.
   struct Content {
     const Terms* terms = nullptr;
     const Failure* error = nullptr;
-    std::optional<Kind> kind;  // of `data`
+    std::optional<Kind> kind;  // This says what `data` is. Without it, `data` is not stored.
     std::string_view data;
   };
 
   Ledger(Vault& vault, const JobClock& clock, const StorageLimits& limits)
       : vault_(vault), clock_(clock), limits_(limits) {}
 
-  // Call this for every page of load_rows() before the first insert().
+  // Adds stored jobs to the usage, and notes their highest sequence number. Call this for every
+  // page of load_rows() before the first insert().
   void count_stored(const Page& page);
   Header new_job(const Id& id) noexcept { return {.seq = ++last_seq_, .id = id}; }
   void insert(const LaneKey& lane, const Header& job, const Content& content,
               DatabaseQueue::OnCommit on_commit);
-  // Replaces `job` with `next`.
+  // Replaces `job` with `next`, both in memory and in the database.
   void update(const LaneKey& lane, Header& job, Header next, const Content& content,
               DatabaseQueue::OnCommit on_commit = {});
+  // Ends the job with this failure. The reason SLUICE_CANCELLED makes it a cancelled job.
   void fail(const LaneKey& lane, Header& job, const Failure& failure);
   void mark_running(const LaneKey& lane, Header& job);
   void erase(const LaneKey& lane, const Header& job, DatabaseQueue::OnCommit on_commit = {});
   // The observer is called when an open job ends, before that is committed.
   void observe_ends(std::function<void(const Id&)> observer) { on_end_ = std::move(observer); }
 
-  // These return nullopt if the part is absent or damaged.
+  // These functions decrypt a part of the row. They return nullopt if it is absent or damaged.
   std::optional<Terms> terms_of(const JobRow& row) {
     return parse<Terms>(row, Kind::kTerms, row.parts.terms);
   }

@@ -1,5 +1,5 @@
 // Reads and checks a client's request (config/manual/protocols/pubsub-and-jobs.md). The input is
-// untrusted. Plain values; any thread.
+// untrusted. Any thread may use this file.
 #pragma once
 
 #include <job_parts.pb.h>
@@ -27,22 +27,23 @@ struct JobRequest {
     kRetry,
     kDelete,
     kList,
-    kLoad,
+    kLoad,  // A worker reads its job's checkpoint.
+    // A worker stores a checkpoint.
     kSave
   };
 
   Operation operation = kStatus;
-  Id id;
-  std::string to;  // in its canonical form
-  std::string key;
-  Terms terms;  // has only the options
-  std::int64_t delay_ms = 0;
-  std::int64_t wait_ms = 0;
-  std::int64_t after = 0;
-  std::optional<State> state;
-  std::uint64_t token = 0;
-  std::uint64_t number = 0;
-  std::string_view bytes;  // points into the message
+  Id id;            // This is the job's id. kSubmit and kList do not send one.
+  std::string to;   // This is the canonical destination of kSubmit, or the filter of kList.
+  std::string key;  // This is the idempotency key of kSubmit.
+  Terms terms;      // The parser sets only the submitter's options, such as attempts and priority.
+  std::int64_t delay_ms = 0;   // kSubmit delays the first attempt by this time.
+  std::int64_t wait_ms = 0;    // kResult waits this long for the job to end.
+  std::int64_t after = 0;      // kList continues after this sequence number.
+  std::optional<State> state;  // kList returns only the jobs in this state.
+  std::uint64_t token = 0;     // The token identifies the attempt in kLoad and kSave.
+  std::uint64_t number = 0;    // This number orders an attempt's checkpoints, unless it is 0.
+  std::string_view bytes;      // The payload or checkpoint points into the parsed message.
 };
 
 std::expected<JobRequest, Rejection> parse_request(std::string_view message);

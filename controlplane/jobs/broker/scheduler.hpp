@@ -1,5 +1,7 @@
-// Keeps all open jobs in memory, starts their attempts, and records the outcomes. Each job has one
-// timer, for its delay, its attempt's timeout or its end. There is no I/O here. One thread.
+// Keeps all open jobs in memory, starts their attempts, and records the outcomes. A random token
+// identifies an attempt, which is called an offer until a worker accepts it. Each job has one
+// timer, for its delay, its attempt's timeout or its expiry. The functions for attempts are defined
+// in attempts.cpp. There is no I/O here. Use it from one thread only.
 #pragma once
 
 #include <cstdint>
@@ -25,35 +27,43 @@ class Scheduler {
   Scheduler(const Scheduler&) = delete;
   Scheduler& operator=(const Scheduler&) = delete;
 
-  // scheduler.cpp: the open jobs. add() takes a committed job; its payload saves a read.
+  // Schedules a job that has been committed. Passing its payload can save a database read.
   void add(const LaneKey& lane, Header header, const Terms& terms,
            std::optional<std::string_view> payload = {});
   OpenJob* find(const Id& id);
   // Gives an open job the claims of another pass. A running attempt continues with the old pass.
   void renew(OpenJob& job, const Terms& terms);
-  // Ends the job with this failure, or as cancelled.
+  // Ends the job with this failure, and destroys `job`. The reason SLUICE_CANCELLED makes it a
+  // cancelled job.
   void fail(OpenJob& job, Failure failure);
   // Deletes a job in any state.
   void erase(const JobRow& row, DatabaseQueue::OnCommit on_commit = {});
   // Fails the jobs that were submitted with these claims.
   void deny(const std::string& claims, const std::string& why);
+  // Runs the expired timers and the periodic review. With `starts_attempts`, it also offers due
+  // jobs to workers.
   void advance(bool starts_attempts);
   // Makes the next advance() look at every lane.
   void wake() noexcept { review_ms_ = 0; }
+  // Returns the time on the job clock at which advance() must be called again.
   std::int64_t next_ms() const;
   const Passes& passes() const noexcept { return passes_; }
   const std::map<LaneKey, JobLane>& lanes() const noexcept { return lanes_; }
 
-  // attempts.cpp. The transport reports with the first three functions.
+  // With these three functions, the transport reports that a worker has accepted an offer, that a
+  // replica had no free slot for it, and that an attempt has ended. Unknown tokens are ignored.
   void accepted(std::uint64_t token);
   void busy(std::uint64_t token);
   void finished(std::uint64_t token, std::expected<StoredResult, Failure> outcome);
-  // Returns the job if the request comes from the worker of its current attempt.
+  // Returns the job if the request comes from the worker of its current attempt. The attempt then
+  // counts as accepted. Otherwise, it returns null.
   OpenJob* find_running(const Id& id, std::uint64_t token, const agentlib::Message& request);
-  // Ignores a checkpoint whose number, if it has one, is not higher than the attempt's last one.
+  // Stores a running job's checkpoint. The checkpoint is ignored if `number` is neither 0 nor
+  // higher than the attempt's last number.
   void save(OpenJob& job, std::string_view checkpoint, std::uint64_t number,
             DatabaseQueue::OnCommit on_commit);
-  // Ends the offers, or all attempts, without counting them. Returns whether none is left.
+  // Withdraws the offers, and with `also_running` all attempts, without counting them against their
+  // jobs. Returns whether no attempt is left.
   bool interrupt(bool also_running);
 
  private:
@@ -62,13 +72,14 @@ class Scheduler {
 
   struct Attempt {
     OpenJob* job = nullptr;
-    std::int64_t ends_ms = 0;  // precedes the job's end if the job has been renewed since
-    std::uint64_t last_save = 0;
+    // This was the job's expiry when the attempt began. renew() does not extend it.
+    std::int64_t ends_ms = 0;
+    std::uint64_t last_save = 0;  // This is the highest checkpoint number so far.
     bool is_accepted = false;
-    std::optional<Replica> busy_at;  // where the offer was last turned away
+    std::optional<Replica> busy_at;  // This replica was the last to report that it is busy.
   };
   struct Tenant {
-    std::deque<JobLane*> lanes;  // that may be able to start an attempt
+    std::deque<JobLane*> lanes;  // These lanes may be able to start an attempt, and take turns.
     std::int64_t attempt_bytes = 0;
   };
 
@@ -76,21 +87,38 @@ class Scheduler {
     return job.header.data_bytes + std::int64_t{4096};
   }
   std::int64_t now_ms() const noexcept { return ledger_.clock().now_ms(); }
+  // Links the job to the pass in `terms`, and lets the job expire no later than that pass.
   void use_pass(OpenJob& job, const Terms& terms);
+  // Sets the timer to `ms` or the job's expiry, whichever is first. If the job's pass is denied,
+  // the timer expires at once.
   void set_timer(OpenJob& job, std::int64_t ms);
+  // Returns when a job that waits for a busy replica is offered again, in case a new replica has
+  // taken over its conversation.
   std::int64_t recheck_ms(const OpenJob& job);
+  // Fails the job if it has expired or its pass is denied. Otherwise, it times out the job's
+  // attempt, or makes a waiting job due.
   void on_timer(OpenJob& job);
+  // Adds the job to its lane's due jobs, or sets its timer if it is not due yet.
   void enqueue(OpenJob& job);
+  // Gives the lane a turn in start_attempts().
   void enqueue(JobLane& lane);
+  // Removes the job from memory and cancels its attempt, without changing the database.
   void forget(OpenJob& job);
+  // Applies denials, removes empty lanes, and queues the lanes with due jobs. It runs at least
+  // every 500 ms.
   void review();
   void start_attempts();
 
+  // Assigns a token, reads the job's body unless it is cached, and calls send().
   void begin_attempt(OpenJob& job);
+  // Hands the job's attempt to the transport.
   void send(OpenJob& job);
   void end_attempt(OpenJob& job);
+  // Requeues an offer, unless a worker has already been chosen for it.
   void withdraw(OpenJob& job);
+  // Ends the job's attempt without counting it, and lets the job wait again.
   void requeue(OpenJob& job);
+  // Ends and counts a failed attempt. The job is retried after a backoff, or fails permanently.
   void count_failure(OpenJob& job, const Failure& failure);
 
   Ledger& ledger_;
@@ -101,12 +129,12 @@ class Scheduler {
   std::map<LaneKey, JobLane> lanes_;
   std::map<std::uint16_t, Tenant> tenants_;
   Passes passes_;
-  std::unordered_map<std::uint64_t, Attempt> attempts_;  // by token
-  std::int64_t attempt_bytes_ = 0;
-  std::int64_t cache_bytes_ = 0;  // of the bodies of jobs without an attempt
-  std::int64_t review_ms_ = 0;
-  bool lacks_memory_ = false;
-  bool has_denials_ = false;
+  std::unordered_map<std::uint64_t, Attempt> attempts_;  // The key is the token.
+  std::int64_t attempt_bytes_ = 0;  // The jobs with an attempt occupy this much memory.
+  std::int64_t cache_bytes_ = 0;  // The bodies of jobs without an attempt occupy this much memory.
+  std::int64_t review_ms_ = 0;    // The next review() is due at this time.
+  bool lacks_memory_ = false;     // kMaxAttemptBytes has blocked an attempt since the last review.
+  bool has_denials_ = false;      // A pass has been denied since the last review.
 };
 
 }  // namespace sluice::jobs

@@ -1,5 +1,5 @@
 // Carries out the requests of clients, and checks their rights. A reply reports only what the
-// database has committed. One thread.
+// database has committed. Use it from one thread only.
 #pragma once
 
 #include <cstdint>
@@ -30,40 +30,59 @@ class JobService {
   // Ends the wait for a result, if its caller has cancelled the request with this id.
   void abandon(std::uint16_t tenant, std::uint64_t request);
   void reject_all(const Rejection& rejection);
+  // Ends the waits for results that have timed out. Their callers get the job's status.
   void advance();
+  // Returns the time on the job clock at which the next wait times out.
   std::int64_t next_ms() const noexcept {
     return timeouts_.empty() ? kNeverMs : timeouts_.begin()->first;
   }
 
  private:
-  // Callbacks refer to an exchange by its number, because reject_all() can end it at any time.
+  // An exchange is a request that has not been answered yet. Callbacks refer to an exchange by its
+  // number, because reject_all() can end it at any time.
   struct Exchange {
     std::uint64_t number = 0;
     agentlib::MessagePtr message;
     JobRequest request;
     OnReply on_reply;
-    LaneKey lane;               // the caller, and the request's destination
-    std::int64_t until_ms = 0;  // of the wait for a result
+    LaneKey lane;  // The key holds the caller's tenant and service, and the request's destination.
+    std::int64_t until_ms = 0;  // A wait for a result times out at this time.
   };
+  // A step continues an exchange with its job's row, which is null if the job does not exist.
   using Step = void (JobService::*)(Exchange&, JobRow*);
 
+  // Checks the caller, and starts the requested operation.
   void begin(Exchange& exchange);
+  // Answers and destroys the exchange, if it still exists.
   void reply(std::uint64_t number, const Reply& answer);
   void reject(const Exchange& exchange, Code code, std::string text);
+  // Reads the request's job, with the part `data` if one is given, and then calls `step`.
   void look_up(const Exchange& exchange, Step step, std::optional<Kind> data = {});
+  // Replies that the job does not exist.
   void reject_unknown(const Exchange& exchange);
+  // Unless the caller has the rights to the job, this rejects the request and returns false.
   bool authorize(const Exchange& exchange, const LaneKey& job);
   LineWriter status_of(const JobRow& row);
+  // Returns the reply to a submission or retry: the job's status, with a warning if the pass
+  // expires before the job's lifetime.
   std::string confirmation_of(const JobRow& row, const Terms& terms);
+  // Returns a callback that adds the job to the scheduler, and confirms it to the client.
   DatabaseQueue::OnCommit schedule_on_commit(const Exchange& exchange, const JobRow& row,
                                              const Terms& terms);
+  // Holds a request for a result until its job ends or its wait times out.
   void await_end(Exchange& exchange);
+  // Stops holding that request, and answers it with the job's result or status.
   void end_wait(std::uint64_t number);
+  // Gives an open job its submitter's current pass, unless that would end the job sooner.
   void renew(const Exchange& exchange, OpenJob& job, const JobRow& row);
 
+  // Stores a new job. If the idempotency key has a job with the same destination and payload, it
+  // confirms that job instead.
   void submit(Exchange& exchange, JobRow* row);
+  // Replies with the job's status, and with its result if that was requested.
   void show(Exchange& exchange, JobRow* row);
   void cancel(Exchange& exchange, JobRow* row);
+  // Restarts a failed or cancelled job, or renews the pass of an open one.
   void retry(Exchange& exchange, JobRow* row);
   void erase(Exchange& exchange, JobRow* row);
   void load_checkpoint(Exchange& exchange, JobRow* row);
@@ -73,13 +92,16 @@ class JobService {
   Scheduler& scheduler_;
   std::unordered_map<std::uint64_t, Exchange> exchanges_;
   std::uint64_t last_number_ = 0;
-  std::map<std::uint16_t, std::size_t> held_bytes_;  // of the exchanges, by tenant
-  std::map<std::uint16_t, std::size_t> scans_;       // in the journal, by tenant
-  // These members index the exchanges that wait for a job's end.
+  // These maps hold, for each tenant, the memory of its exchanges and the number of its list
+  // queries that wait for the database.
+  std::map<std::uint16_t, std::size_t> held_bytes_;
+  std::map<std::uint16_t, std::size_t> scans_;
+  // The numbers of the exchanges that wait for a job's end are indexed by job, by timeout, and by
+  // tenant and request id.
   std::set<std::pair<Id, std::uint64_t>> waiters_;
   std::set<std::pair<std::int64_t, std::uint64_t>> timeouts_;
   std::map<std::pair<std::uint16_t, std::uint64_t>, std::uint64_t> waiting_calls_;
-  std::map<LaneKey, std::size_t> waiters_of_;
+  std::map<LaneKey, std::size_t> waiters_of_;  // The value counts a service's waiting exchanges.
 };
 
 }  // namespace sluice::jobs

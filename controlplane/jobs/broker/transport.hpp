@@ -1,5 +1,6 @@
-// How the scheduler reaches workers: through agents in the daemon, and through a model in tests. A
-// token identifies an attempt. No function calls back into the scheduler. One thread.
+// The scheduler reaches workers through this interface, which the daemon implements with agents,
+// and tests with a model. A token identifies an attempt. No function calls back into the scheduler.
+// Use it from one thread only.
 #pragma once
 
 #include <job_parts.pb.h>
@@ -10,7 +11,7 @@
 
 namespace sluice::jobs {
 
-// What an attempt needs besides the job's header.
+// Holds the decrypted parts of a job that an attempt needs.
 struct Body {
   Terms terms;
   std::string payload;
@@ -24,17 +25,20 @@ class WorkerTransport {
  public:
   // While this returns false, the transport keeps looking, and then calls Scheduler::wake().
   virtual bool has_replica(const LaneKey& lane) = 0;
-  // Whether a job's conversation determines its replica, as with the policies hash and range.
+  // Returns whether a job's conversation determines its replica, as with the policies `hash` and
+  // `range`.
   virtual bool has_affinity(const LaneKey& lane) = 0;
-  // `body` stays valid until the attempt has finished or is cancelled.
+  // Offers a job to the lane's destination. `option` contains the attempt's token. `body` stays
+  // valid until the attempt has finished or is cancelled.
   virtual void start(const LaneKey& lane, const Body& body, const JobOption& option,
                      std::int64_t timeout_ms) = 0;
-  // Whether a worker has been chosen, so that cancelling the attempt may interrupt a handler.
+  // Returns whether a worker has been chosen, so that cancelling may interrupt a handler.
   virtual bool has_worker(std::uint64_t token) = 0;
   // Returns the attempt's worker, or the replica that has last reported that it is busy.
   virtual Replica replica_of(std::uint64_t token) = 0;
+  // Returns whether the request comes from the attempt's worker, or from that worker's service.
   virtual bool is_from_worker(std::uint64_t token, const agentlib::Message& request) = 0;
-  // The scheduler hears no more of the attempt. An unknown token is ignored.
+  // Ends the attempt without reporting an outcome. An unknown token is ignored.
   virtual void cancel(std::uint64_t token) = 0;
 
  protected:

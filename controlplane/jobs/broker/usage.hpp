@@ -1,5 +1,6 @@
 // Counts the stored jobs and their bytes, and enforces the limits on new jobs. A job that has been
-// accepted is never evicted, even if its checkpoint or result exceeds a limit. One thread.
+// accepted is never evicted, even if its checkpoint or result exceeds a limit. Use it from one
+// thread only.
 #pragma once
 
 #include <array>
@@ -13,16 +14,19 @@
 namespace sluice::jobs {
 
 struct StorageLimits : config::Jobs {
-  std::int64_t free_mb = INT32_MAX;  // on the disk of the SQLite database
+  std::int64_t free_mb = INT32_MAX;  // The disk of the SQLite database has this much free space.
 };
 
 class StorageUsage {
  public:
   struct Counts {
+    // The index is the State.
     std::array<std::int64_t, kStateNames.size()> jobs{};
     std::int64_t bytes = 0;
+    // This part of `bytes` belongs to jobs that are no longer open.
     std::int64_t finished_bytes = 0;
-    std::int64_t lanes = 0;  // of a service, with open jobs
+    // A service has open jobs for this many destinations. Other counts leave it at 0.
+    std::int64_t lanes = 0;
 
     std::int64_t operator[](State state) const noexcept { return jobs[std::to_underlying(state)]; }
     std::int64_t open() const noexcept {
@@ -39,11 +43,11 @@ class StorageUsage {
   void count(const LaneKey& lane, const Total& jobs);
   // Results are stored whatever their size, so attempts must pause before they fill the disk.
   bool has_room_for_results(const LaneKey& lane) const;
-  // Describes the limit that one more open job would exceed; empty if there is none.
+  // Describes the limit that one more open job of this size would exceed, or returns "".
   std::string exceeded(const LaneKey& lane, std::int64_t bytes) const {
     return limit_above(100, lane, bytes);
   }
-  // Describes a limit of which 80 % is used; empty if there is none.
+  // Describes a limit of which more than 80 % is used, or returns "".
   std::string nearly_full() const;
 
   const std::map<std::uint16_t, Counts>& tenants() const noexcept { return tenants_; }
@@ -51,6 +55,7 @@ class StorageUsage {
   const std::map<LaneKey, Counts>& lanes() const noexcept { return lanes_; }
 
  private:
+  // Works like exceeded(), with each limit reduced to this percentage.
   std::string limit_above(std::int64_t percent, const LaneKey& lane, std::int64_t bytes) const;
 
   const StorageLimits& limits_;

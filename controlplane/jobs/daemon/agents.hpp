@@ -1,5 +1,6 @@
-// The daemon's agents, which all share one place at a local port of the router. A datagram goes to
-// the agent that it names, and an offer goes to the agent that serves its tenant. One thread.
+// All agents of the daemon share one attachment to a local port of the router. A datagram goes to
+// the agent that it names, and a datagram for a capability goes to the agent that serves the jobs
+// API in its tenant. Use it from one thread only.
 #pragma once
 
 #include <cstdint>
@@ -37,13 +38,15 @@ class SharedPort final : public agentlib::Network {
 
   std::unique_ptr<agentlib::Attachment> attachment_;
   std::unordered_map<Id, DaemonAgent*, IdHash> agents_;
-  std::map<std::uint16_t, DaemonAgent*> servers_;  // by tenant
+  std::map<std::uint16_t, DaemonAgent*>
+      servers_;  // These agents serve the jobs API, one per tenant.
   std::vector<agentlib::Bytes> datagrams_;
   std::uint64_t now_ns_ = 0;
   std::uint64_t unix_ns_ = 0;
 };
 
-// It is registered for as long as it exists.
+// An agent registers with the router as SERVICE/INSTANCE, where the service comes from its pass,
+// and unregisters when it is destroyed.
 class DaemonAgent {
  public:
   DaemonAgent(SharedPort& port, const agent::Pass& pass, const std::string& instance);
@@ -58,7 +61,8 @@ class DaemonAgent {
   }
   const agentlib::Session& session() noexcept { return driver_.session(); }
   bool is_ready() noexcept { return session().is_ready(port_.now_ns()); }
-  // Whether anything may have happened since the port's last flush().
+  // Returns whether driver() has been used since the port's last flush(), so that the agent may
+  // have new events or datagrams.
   bool is_touched() const noexcept { return is_touched_; }
 
  private:
@@ -66,7 +70,7 @@ class DaemonAgent {
 
   SharedPort& port_;
   agentlib::Driver driver_;
-  std::uint64_t next_ns_ = 0;
+  std::uint64_t next_ns_ = 0;  // The driver's next timer expires at this time.
   bool is_touched_ = true;
 };
 

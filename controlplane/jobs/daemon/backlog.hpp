@@ -1,5 +1,5 @@
-// Summarises the stored jobs for the control plane's metrics and problems.
-// One thread.
+// Summarises the stored jobs for the control plane's metrics and problems. Use it from one thread
+// only.
 #pragma once
 
 #include <jobs_link.pb.h>

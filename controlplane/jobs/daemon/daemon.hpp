@@ -7,7 +7,8 @@
 
 namespace sluice::jobs {
 
-// Returns after a signal, or if the database can never be used. `signals` is a signalfd.
+// Returns after a signal, or if the database can never be used. `signals` is a signalfd. `socket`
+// is the path of the control plane's socket.
 Status run_daemon(const std::string& socket, int signals);
 
 }  // namespace sluice::jobs

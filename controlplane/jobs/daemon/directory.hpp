@@ -1,5 +1,5 @@
-// The files of the daemon: its lock, its key, and the SQLite database or the URL of PostgreSQL.
-// Calls block, so they are for the start and for the database's thread.
+// Opens the daemon's files: its lock, its key, and the SQLite database or the URL of PostgreSQL.
+// Calls block, so make them only at start-up or in the database's thread.
 #pragma once
 
 #include <cstdint>
@@ -12,15 +12,17 @@
 namespace sluice::jobs {
 
 struct DataDirectory {
-  UniqueFd lock;
-  agentlib::Key key{};
+  UniqueFd lock;        // The lock keeps a second daemon out of the directory.
+  agentlib::Key key{};  // This key from jobs.key encrypts the stored jobs.
   Database::Options database;
 };
 
-// Creates what is missing, except for the key of an existing database.
+// Creates what is missing, except for the key of an existing database. `router` becomes the
+// daemon's name in the database.
 Result<DataDirectory> open_directory(const config::Jobs& settings, const std::string& router);
+// Returns the available space on the directory's file system, or 0 after an error.
 std::int64_t free_mb(const std::string& directory);
-// Becomes the directory's owner, and writes jobs.snapshot there.
+// Switches the process to the user who owns the directory, and copies jobs.db to jobs.snapshot.
 Status snapshot_directory(const std::string& directory);
 
 }  // namespace sluice::jobs

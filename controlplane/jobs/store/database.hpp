@@ -1,8 +1,8 @@
 // Decides which daemon may write to a database, and commits that daemon's changes exactly once.
 // Every transaction raises the `beat` in sluice_head, and aborts unless `term` and `beat` are what
 // its daemon expects. A standby raises `term` when `beat` has not changed for 10 s. The error
-// kInvalidArgument is permanent; after any other one, repeat the call. Calls block; one thread at a
-// time.
+// kInvalidArgument is permanent; after any other one, repeat the call. Calls block, and only one
+// thread may make them at a time.
 #pragma once
 
 #include <functional>
@@ -21,42 +21,52 @@ class Database {
 
   struct Options {
     std::function<Result<std::unique_ptr<Sql>>()> connect;
-    std::string daemon;         // A restarted daemon with the same name takes over at once.
-    std::string expected_file;  // remembers the database's id, to notice when it vanishes
+    // This is the daemon's name. A restarted daemon with the same name takes over at once.
+    std::string daemon;
+    // This file stores the database's id, so that a lost or replaced database is noticed.
+    std::string expected_file;
   };
+  // Describes the only row of the table sluice_head.
   struct Head {
     std::string id;  // An older database has a lower id.
     std::int64_t term = 0;
     std::int64_t beat = 0;
-    std::string leader;
+    std::string leader;  // This names the active daemon, and is empty after it has resigned.
     StoredClock clock;
-    bool is_restored = false;  // from a backup
-    bool is_acquired = false;
+    bool is_restored = false;  // The database was restored from a backup.
+    bool is_acquired = false;  // This call of acquire() has made the daemon the active one.
   };
 
+  // `key_id` identifies the encryption key. A database that was created with another is rejected.
   Database(Options options, std::int64_t key_id) : options_(std::move(options)), key_id_(key_id) {}
 
-  // Creates the tables if necessary, and makes this daemon the active one if no other is.
+  // Creates the tables if necessary, and reads the head. With `may_lead`, it makes this daemon the
+  // active one if no other is.
   Result<Head> acquire(std::int64_t steady_ms, bool may_lead);
   // Returns false if another daemon has taken over, or if the database has lost transactions. After
   // an error, the next call must have the same changes. `resigns` lets a standby take over at once.
   Result<bool> commit(std::span<const RowChange> changes, const StoredClock& clock,
                       bool resigns = false);
-  // After an error, this fails until commit() has succeeded again.
+  // Runs `reader` on the connection. After an error, this fails until commit() has reconnected.
   Status read(const std::function<Status(Sql&)>& reader);
 
  private:
+  // Connects if necessary, and checks the schema version, the key and the database's id.
   Result<Head> read_head();
+  // Creates the tables, and runs `select` in the same transaction.
   Result<std::vector<Sql::Table>> create(const Sql::Statement& select);
+  // Compares the id with `expected_file`, or writes that file if it is missing. An empty id stands
+  // for a database without tables.
   Status check_id(const std::string& id);
+  // Closes the connection, and returns the error for the caller to pass on.
   std::unexpected<Error> disconnect(Error error);
 
   Options options_;
   std::int64_t key_id_;
   std::unique_ptr<Sql> sql_;
-  std::int64_t term_ = 0;  // the last one that this process has tried to begin
+  std::int64_t term_ = 0;  // This is the last term that this process has tried to begin.
   std::int64_t beat_ = 0;
-  std::optional<std::int64_t> unchanged_since_ms_;  // of the beat, as a standby
+  std::optional<std::int64_t> unchanged_since_ms_;  // A standby has seen the same beat since then.
   bool has_landed_ = false;  // The changes were committed although commit() has failed.
 };
 

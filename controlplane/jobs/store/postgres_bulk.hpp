@@ -1,5 +1,6 @@
 // Combines statements of the same form into one statement with array parameters, because PostgreSQL
-// needs longer to parse and plan a statement than to change a row. Pure functions; any thread.
+// needs longer to parse and plan a statement than to change a row. Any thread may call these
+// functions.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +11,7 @@
 
 namespace sluice::jobs {
 
+// A bulk is a run of consecutive statements that are sent as one.
 using Bulk = std::span<const Sql::Statement>;
 
 // These are PostgreSQL's object identifiers of the types.
@@ -22,7 +24,7 @@ enum PostgresType : std::uint16_t {
 
 struct PostgresParameter {
   PostgresType type = kBigint;
-  std::string bytes;  // in the binary format; empty for NULL
+  std::string bytes;  // The value is in PostgreSQL's binary format, and is empty for NULL.
 };
 
 std::vector<Bulk> bulks_of(std::span<const Sql::Statement> statements);

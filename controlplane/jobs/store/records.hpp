@@ -1,5 +1,5 @@
-// What the database holds of a job, and the reads and changes that the daemon asks for. Times are
-// milliseconds of the job clock (broker/clock.hpp). Plain values; any thread.
+// Defines what the database stores for a job, and the reads and changes that the daemon asks for.
+// Times are milliseconds of the job clock (broker/clock.hpp). Any thread may use this file.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@ namespace sluice::jobs {
 enum class State : std::uint8_t { kWaiting, kRunning, kDone, kFailed, kCancelled };
 enum class Kind : std::uint8_t { kPayload, kCheckpoint, kResult, kTerms, kError };
 
-// The submitter and the destination of a job.
+// Identifies the submitting service and the destination of a job.
 struct LaneKey {
   std::uint16_t tenant = 0;
   std::string service;
@@ -26,29 +26,33 @@ struct LaneKey {
   friend auto operator<=>(const LaneKey&, const LaneKey&) = default;
 };
 
+// Holds the unencrypted, fixed-size columns of a job.
 struct Header {
   // This is about the size of a job's row with its index entries.
   static constexpr std::int64_t kOverheadBytes = 512;
 
-  std::int64_t seq = 0;
+  std::int64_t seq = 0;  // This primary key numbers the jobs in the order of submission.
   Id id;
   State state = State::kWaiting;
-  std::uint16_t attempts = 0;  // that have ended and count
-  std::uint16_t losses = 0;    // of a worker, since the last checkpoint
-  std::int64_t due_ms = 0;
-  std::int64_t delete_ms = 0;    // is 0 while the job is open
-  std::uint32_t data_bytes = 0;  // of the payload, or of the result that replaces it
+  std::uint16_t attempts = 0;  // This many attempts have ended and count towards the limit.
+  // Counts the attempts since the last checkpoint whose worker restarted or lost contact.
+  std::uint16_t losses = 0;
+  std::int64_t due_ms = 0;     // The next attempt may start at this time.
+  std::int64_t delete_ms = 0;  // The retention ends at this time, which is 0 while the job is open.
+  // This is the size of the payload, or of the result that replaces it.
+  std::uint32_t data_bytes = 0;
   std::uint32_t checkpoint_bytes = 0;
 
   bool is_open() const noexcept { return state <= State::kRunning; }
+  // Returns the size that counts towards the storage limits.
   std::int64_t bytes() const noexcept { return kOverheadBytes + data_bytes + checkpoint_bytes; }
 };
 
-// The encrypted parts of a job. An empty part is absent in a row, and unchanged in an update.
+// Holds the encrypted parts of a job. An empty part is absent in a row, and unchanged in an update.
 struct Parts {
-  std::string terms;
+  std::string terms;  // The terms are the job's options and the claims of its submitter's pass.
   std::string error;
-  Kind kind = Kind::kPayload;  // of `data`
+  Kind kind = Kind::kPayload;  // This says whether `data` is the payload, checkpoint or result.
   std::string data;
 };
 
@@ -59,6 +63,7 @@ struct JobRow {
 };
 
 struct RowChange {
+  // kEndRestore ignores the row, and clears the flag that marks the database as restored.
   enum Action : std::uint8_t { kInsert, kUpdate, kErase, kEndRestore };
   Action action = kUpdate;
   JobRow row;  // An update that stores a result also deletes the payload and the checkpoint.
@@ -66,17 +71,18 @@ struct RowChange {
 
 struct RowLookup {
   Id id;
-  std::optional<Kind> data;
+  std::optional<Kind> data;  // If this is set, that part is read into Parts::data.
 };
 
 // Selects rows in the order of submission. Filters that are 0 or empty match all rows.
 struct Scan {
-  std::int64_t after = 0;
+  std::int64_t after = 0;  // Only rows with a higher sequence number match.
   std::int64_t limit = 0;
   LaneKey lane;
   std::optional<State> state;
 };
 
+// Sums up the jobs in one state.
 struct Total {
   State state = State::kDone;
   std::int64_t count = 0;
@@ -85,13 +91,14 @@ struct Total {
 
 struct Page {
   std::vector<JobRow> rows;
-  std::int64_t next = 0;                                 // the next scan's `after`, or 0 at the end
-  std::vector<std::pair<LaneKey, Total>> finished = {};  // only from load_rows()
+  std::int64_t next = 0;  // This is the next scan's `after`, or 0 at the end.
+  // Only load_rows() fills in these totals of the finished jobs.
+  std::vector<std::pair<LaneKey, Total>> finished = {};
 };
 
 struct StoredClock {
   std::int64_t now_ms = 0;
-  std::int64_t skew_ms = 0;  // the job clock minus the system clock
+  std::int64_t skew_ms = 0;  // This is the job clock minus the system clock.
 };
 
 }  // namespace sluice::jobs

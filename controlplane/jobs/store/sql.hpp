@@ -1,5 +1,6 @@
-// One connection to SQLite or PostgreSQL. Both accept the same statements, with the types BIGINT
-// and BYTEA and the parameters $1, $2 and so on. Calls block; one thread at a time.
+// Represents one connection to SQLite or PostgreSQL. Both accept the same statements, with the
+// types BIGINT and BYTEA and the parameters $1, $2 and so on. Calls block, and only one thread may
+// make them at a time.
 #pragma once
 
 #include <cstdint>
@@ -17,13 +18,14 @@ class Sql {
  public:
   using Value = std::variant<std::int64_t, std::string_view>;  // Empty bytes are NULL.
   struct Statement {
-    const char* text;  // must have static storage, because its address identifies it
+    const char* text;  // The text must have static storage, because its address identifies it.
     std::vector<Value> values = {};
     // PostgreSQL runs consecutive statements with the same `bulk_text` as this one statement, in
     // which each parameter is an array. They must not change the same row twice. In a result, an
     // additional last column numbers each row's statement from 1.
     const char* bulk_text = nullptr;
   };
+  // A BIGINT sets `number`, a BYTEA sets `bytes`, and NULL sets neither.
   struct Cell {
     std::int64_t number = 0;
     std::string bytes;
@@ -43,7 +45,7 @@ class Sql {
 Result<std::unique_ptr<Sql>> open_sqlite(const std::string& path);
 // Writes a consistent copy of a database, which may be in use.
 Status copy_sqlite(const std::string& from, const std::string& to);
-// kInvalidArgument: the URL is malformed. No error contains a password.
+// Fails with kInvalidArgument if the URL is malformed. No error contains a password.
 Result<std::unique_ptr<Sql>> open_postgres(const std::string& url);
 
 }  // namespace sluice::jobs

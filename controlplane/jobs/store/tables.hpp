@@ -1,5 +1,5 @@
-// The schema of the jobs' tables, and the statements that read and change jobs.
-// Calls block; one thread per connection.
+// Defines the schema of the jobs' tables, and the statements that read and change jobs. Calls
+// block, and only one thread may use a connection.
 #pragma once
 
 #include <span>
@@ -12,14 +12,15 @@ namespace sluice::jobs {
 inline constexpr std::int64_t kSchemaVersion = 1;
 
 std::vector<Sql::Statement> schema_statements();
-// The statements refer to the bytes of the changes.
+// Appends the statements that apply the changes. They point into `changes`, which must stay valid.
 void add_statements(std::span<const RowChange> changes, std::vector<Sql::Statement>& statements);
 
 // Returns one entry per lookup. It stops early after 32 MiB, and omits data that is unreadable.
 Result<std::vector<std::optional<JobRow>>> find_rows(Sql& sql, std::span<const RowLookup> lookups);
 // Examines a bounded number of rows, so a page before the end can be empty.
 Result<Page> scan_rows(Sql& sql, const Scan& scan);
-// Like scan_rows(), but returns only totals for the finished jobs, which can be millions.
+// Returns the next page of open jobs after this sequence number. For the finished jobs, which can
+// be millions, it returns only totals.
 Result<Page> load_rows(Sql& sql, std::int64_t after);
 // Returns the first rows whose `delete_ms` lies in this closed range, and where to continue.
 Result<Page> expired_rows(Sql& sql, std::int64_t from_ms, std::int64_t until_ms);

@@ -1,7 +1,8 @@
-// How headers travel between the gateway and a bridge for A2A. A bridge answers an empty message of
-// the type kHelloType with kGreeting; other agents take it for a request for their card. A bridge
-// also takes kFramedType: a line of JSON, and then the body. The first part of its reply then has
-// the server's status and headers (bridges/a2a/sluice_a2a/framing.py). Plain values; any thread.
+// Carries HTTP headers between the gateway and an A2A bridge. A bridge answers an empty message of
+// the type kHelloType with kGreeting; other agents treat it as a request for their card. A bridge
+// also accepts kFramedType, which is a line of JSON followed by the body. The first part of its
+// reply then has the server's status and headers (bridges/a2a/sluice_a2a/framing.py). Any thread
+// may use this file.
 #pragma once
 
 #include <array>
@@ -19,7 +20,7 @@ namespace sluice::gateway::a2a {
 inline constexpr std::uint16_t kHelloType = 0xfffe;
 inline constexpr std::uint16_t kFramedType = 0xfffd;
 inline constexpr std::string_view kGreeting = "sluice-a2a takes framed messages";
-// They pass in both directions. The second is that of A2A 0.3.
+// These headers are forwarded in both directions. A2A 0.3 uses the second name.
 inline constexpr std::array<std::string_view, 2> kPassedHeaders{"a2a-extensions",
                                                                 "x-a2a-extensions"};
 
@@ -27,6 +28,7 @@ inline bool needs_frame(const HttpRequest& request) noexcept {
   return request.header(kPassedHeaders[0]) || request.header(kPassedHeaders[1]);
 }
 
+// Returns the payload of a kFramedType message. `version` comes from a2a_version_of().
 inline std::string frame_of(const HttpRequest& request, std::uint16_t version) {
   auto headers = JsonWriter::object();
   for (const std::string_view name : kPassedHeaders) {
@@ -40,8 +42,9 @@ inline std::string frame_of(const HttpRequest& request, std::uint16_t version) {
   return head.take().append("\n").append(request.body);
 }
 
+// Holds the HTTP status and the forwarded headers of the A2A server's response.
 struct Head {
-  std::uint64_t status = 0;  // 0: the part is no head
+  std::uint64_t status = 0;  // The status is 0 if the part was not a valid head.
   std::vector<std::pair<std::string_view, std::string>> headers;
 };
 

@@ -1,5 +1,5 @@
-// What the gateway must know of a JSON-RPC request of A2A 0.3 or 1.0 to pass it on: the form of its
-// reply, and the task or context that ties it to one server. Plain values; any thread.
+// Reads what the gateway needs to forward a JSON-RPC request of A2A 0.3 or 1.0: the form of its
+// reply, and the task or context that ties it to one server. Any thread may use this file.
 #pragma once
 
 #include <cstdint>
@@ -13,21 +13,24 @@
 namespace sluice::gateway::a2a {
 
 enum class ReplyForm : std::uint8_t {
-  kBody,
-  kStream,
-  kOpen,  // the method is an extension's, and the client takes both: a second part makes a stream
+  kBody,    // The reply is one JSON document.
+  kStream,  // The reply is a stream of server-sent events.
+  // The method is unknown and the client accepts both forms. A second part makes the reply a
+  // stream.
+  kOpen,
 };
 
 struct Rpc {
   ReplyForm form = ReplyForm::kBody;
-  std::string task;  // these may be empty
+  // These ids are empty if the request does not name a task or a context.
+  std::string task;
   std::string context;
-  Json tenant;  // in the request's body
+  Json tenant;  // This is A2A's `params.tenant`, and points into the request's body.
 };
 
-// Returns nothing for a request of another protocol, and mostly without parsing it.
+// Returns nullopt for a request of another protocol, usually without parsing it.
 std::optional<Rpc> read_rpc(const HttpRequest& request);
-// The code of a response that is an error, as it is written; otherwise empty.
+// Returns the text of `error.code` in a JSON-RPC response, or "" if there is none.
 std::string_view error_code_in(std::string_view response);
 
 }  // namespace sluice::gateway::a2a

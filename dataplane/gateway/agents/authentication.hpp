@@ -1,7 +1,7 @@
-// The credential of one connection, for both HTTP and WebSocket: a pass, or a user's OAuth token.
-// This class verifies it, binds the connection to an agent, records refusals, and tracks expiry,
-// renewal and changes of the settings. After a change, an open call ends if the current settings
-// would deny it, and otherwise continues. One thread.
+// Manages the credential of one HTTP or WebSocket connection, which is a pass or a user's OAuth
+// token. This class verifies it, binds the connection to an agent, records refusals, and tracks
+// expiry, renewal and changes of the settings. After a change, an open call ends if the current
+// settings would deny it, and otherwise continues. Use it from one thread only.
 #pragma once
 
 #include <cstdint>
@@ -17,10 +17,11 @@ namespace sluice::gateway {
 
 class Authentication final : private BindingOwner {
  public:
-  // The connection. These functions may be called before present(), renew() or review() returns,
-  // and must not call present(), renew() or reset().
+  // The connection implements this interface. Its functions may be called before present(), renew()
+  // or review() returns, and must not call present(), renew() or reset().
   class Listener {
    public:
+    // The credential is valid, and the agent is ready.
     virtual void on_admitted() = 0;
     // The gateway has rejected the credential without asking the router.
     virtual void on_rejected(const Failure& failure) = 0;
@@ -66,6 +67,7 @@ class Authentication final : private BindingOwner {
   bool has_changed_rights() const { return rights_ != first_rights_ && *rights_ != *first_rights_; }
 
   bool is_bound() const noexcept { return binding_ != nullptr; }
+  // Returns whether the bound agent is registered with the router.
   bool is_ready() const noexcept { return binding_ && binding_->is_ready(); }
   bool is_user() const noexcept { return token() != nullptr; }
   // The token is also available if its user has been rejected.
@@ -85,17 +87,18 @@ class Authentication final : private BindingOwner {
   };
   struct Credential {
     std::string text;
-    std::shared_ptr<const Token> token;  // is null for a pass
+    std::shared_ptr<const Token> token;  // The token is null for a pass.
   };
-  // A credential that the gateway itself has not finished checking.
+  // Holds a credential that the gateway itself has not finished checking.
   struct Candidate {
     std::string text;
     std::string path;
     BindOptions options;
+    // This timer repeats verify() after the wait for the issuer's keys.
     std::shared_ptr<Timer> key_timer = nullptr;
   };
 
-  // BindingOwner
+  // These functions implement BindingOwner.
   void on_ready() override;
   void on_end(const Failure& failure) override;
   void on_renewed(const std::optional<Failure>& refusal) override;
@@ -103,12 +106,17 @@ class Authentication final : private BindingOwner {
   bool has_access() const noexcept {
     return state_ == State::kAdmitted || state_ == State::kExpired;
   }
+  // Checks the candidate, and submits or rejects it. It runs again if the token's key is unknown.
   void verify();
+  // Hands the credential to the pool, which asks the router if necessary.
   std::optional<Failure> submit(const Credential& credential, BindOptions options);
   void reject(const Credential& credential, const Failure& failure);
   void admit();
+  // Applies changed settings, and enters kExpired when the token expires.
   void review_token();
+  // Computes the user's rights again, and moves the agent to a new users' pass if there is one.
   void apply_settings();
+  // Enters kExpired or kRevoked, and notifies the listener.
   void enter(State state, Failure why);
 
   Services& services_;
@@ -116,13 +124,14 @@ class Authentication final : private BindingOwner {
   State state_ = State::kIdle;
   std::unique_ptr<Candidate> candidate_;
   Credential current_;
-  std::unique_ptr<Credential> renewal_;  // awaits the router's answer
+  std::unique_ptr<Credential> renewal_;  // This credential awaits the router's answer.
   std::unique_ptr<AgentBinding> binding_;
-  std::shared_ptr<const Rights> first_rights_;  // at the time of admission
+  std::shared_ptr<const Rights> first_rights_;  // These were the rights at the time of admission.
   std::shared_ptr<const Rights> rights_;
-  std::uint64_t generation_ = 0;  // SignIn::generation() at the last review; 0 forces a review
-  std::unique_ptr<Failure> access_error_;  // is set in kExpired and kRevoked
-  std::unique_ptr<Principal> principal_;   // is created on first use
+  // This was SignIn::generation() at the last review. The value 0 forces a review.
+  std::uint64_t generation_ = 0;
+  std::unique_ptr<Failure> access_error_;  // The failure is set in kExpired and kRevoked.
+  std::unique_ptr<Principal> principal_;   // The principal is created on first use.
   Timer expiry_timer_;
 };
 

@@ -1,7 +1,7 @@
-// The fleet as the holder of one pass may use it. No function here calls back before it returns.
-// Each thing that goes on is owned by a handle; destroying the handle ends it, which a callback may
-// do with its own. A handle must not outlive the Handler or the state that was made for its caller.
-// One thread.
+// Defines how routes call the fleet's agents with the rights of one client. No function here calls
+// back before it returns. A handle owns each call or lookup, and destroying the handle ends it,
+// which its own callback may do. A handle must not outlive the route's Handler or the Listings that
+// it was created for. Use it from one thread only.
 #pragma once
 
 #include <cstddef>
@@ -28,15 +28,16 @@ struct ServerList;
 
 enum class Mode : std::uint8_t {
   kRequest,
-  kSend,  // ends with one empty last part when the message is delivered
-  kPost,  // the same, as soon as the datagram has left
-  // These have no destination. The payload is selectors with line feeds between them, or a record.
+  kSend,  // The call ends with one empty last part when the message is delivered.
+  kPost,  // The call ends with one empty last part as soon as the datagram is sent.
+  // The remaining modes are for publish/subscribe, and have no destination. kWant subscribes to the
+  // selectors in the payload, one per line, and kUnwant unsubscribes from them.
   kWant,
   kUnwant,
-  kAffected,  // ends with one part, the JSON of the recipients
-  kPublish,   // the same
-  kEnqueue,   // The payload has several records. It ends when they are queued.
-  kFlush,     // ends with one part, the number of unconfirmed deliveries
+  kAffected,  // Looks up a record's subscribers. The reply lists them as JSON.
+  kPublish,   // Sends a record to its subscribers. The reply lists them as JSON.
+  kEnqueue,   // Queues several records for publishing, and ends when they are queued.
+  kFlush,     // Waits for the queued records. The reply is the number of unconfirmed deliveries.
 };
 
 constexpr bool is_pubsub(Mode mode) noexcept {
@@ -58,53 +59,64 @@ constexpr std::optional<Mode> selector_mode_of(std::string_view name) noexcept {
   return name == "publish" ? std::optional(Mode::kPublish) : std::nullopt;
 }
 
+// Describes a call that is to be made.
 struct Ask {
-  std::string_view to;                      // "@CAPABILITY", "*CAPABILITY", an agent's name or id
-  std::string_view payload = {};            // is copied
-  std::optional<Id> member = std::nullopt;  // with "@": this member, if it offers the capability
+  // The address is "@CAPABILITY" for any replica, "*CAPABILITY" for all, or an agent's name or id.
+  std::string_view to;
+  std::string_view payload = {};  // The payload is copied unless `borrows` is set.
+  // With "@CAPABILITY", the call goes to this replica, provided that it offers the capability.
+  std::optional<Id> member = std::nullopt;
   Mode mode = Mode::kRequest;
-  std::uint32_t timeout_ms = 0;    // 0: no limit while the other agent is alive
-  std::uint64_t conversation = 0;  // 0: none
-  std::uint16_t type = 0;
+  std::uint32_t timeout_ms = 0;  // With 0, there is no limit while the other agent is alive.
+  // This routing key keeps related calls at one replica. 0 means none.
+  std::uint64_t conversation = 0;
+  std::uint16_t type = 0;  // The application defines the message type.
+  // The call is idempotent, so it may be sent again even if it may have run.
   bool repeatable = false;
-  bool joined = false;   // the reply comes as one part, however it was sent
-  bool more = false;     // the payload is the first part; CallHandle::write() adds the others
-  bool borrows = false;  // the payload outlives the Call, and is not copied
+  bool joined = false;   // The reply arrives as one part, even if it was streamed.
+  bool more = false;     // The payload is the first part, and CallHandle::write() adds the others.
+  bool borrows = false;  // The payload outlives the CallHandle, and is not copied.
   std::uint8_t priority = SLUICE_NORMAL_PRIORITY;
-  std::uint32_t wait_ms = 0;  // these three: 0 is the default
+  // These limit the wait for a missing destination, the time that the other agent may be silent,
+  // and the lifetime of a post. For each, 0 selects the default.
+  std::uint32_t wait_ms = 0;
   std::uint32_t silence_ms = 0;
   std::uint32_t lifetime_ms = 0;
-  std::uint64_t parent = 0;  // the engine's id of the request whose handler asks
-  // With kPublish: the record is only the payload's beginning, and the message the rest.
+  std::uint64_t parent = 0;  // This is the engine's id of the request whose handler makes the call.
+  // With kPublish, the first `record_bytes` of the payload are the record, and the rest is the
+  // message. Otherwise, the whole payload is both.
   std::optional<std::size_t> record_bytes = std::nullopt;
-  // The route has read the payload: it greets an MCP server, lists its tools, or calls one that
-  // FleetCaller::may_use(). Only such a call goes to a server of which single tools are allowed.
+  // The route has verified that the payload greets an MCP server, lists its tools, or calls a tool
+  // that may_use() allows. Only such a call may reach a server of which only some tools are
+  // allowed.
   bool is_tool_access = false;
   std::optional<TraceContext> context = std::nullopt;
-  bool traces_route = false;   // of the routers on its way: the flag trace
-  std::string_view tool = {};  // of MCP, as its server names it: the call counts for it
-  // For the reports to the router. The gateway's own questions are no calls of a service, and a
-  // `member` that has gone is no failure if the route then asks another.
+  bool traces_route = false;  // Sets SLUICE_TRACE, so that the routers record the message's path.
+  // The statistics count the call for this MCP tool, named as at its server.
+  std::string_view tool = {};
+  // The call counts in the statistics. This is false for the gateway's own queries.
   bool is_reported = true;
+  // The route will try another destination if this one is missing, so that is not a failure.
   bool may_move = false;
   // Routes a tool call for "@mcp/NAME" through this capability; see sdk/core/engine/tool_call.hpp.
   std::string_view function = {};
 };
 
-// A part of a reply. The last one ends the call, and may be empty. With "*" it is always empty, and
-// from nobody.
+// Holds one part of a reply. The last part ends the call, and may be empty. In a call to all
+// replicas, it is always empty and has no sender.
 struct Part {
-  std::string_view data;  // valid during the callback
+  std::string_view data;  // The data is valid only during the callback.
   Id from;
   std::uint16_t type = 0;
   bool is_last = false;
-  const sluice_caller* caller = nullptr;  // if it was sealed; valid during the callback
+  // An encrypted reply has its sender's verified identity, which is valid during the callback.
+  const sluice_caller* caller = nullptr;
 };
 
-// Is called for each part, or with the failure that ends the call.
+// This callback gets each part, or the failure that ends the call.
 using OnReply = std::function<void(const std::expected<Part, Failure>& part)>;
 
-// Destroying it cancels the call, also at the other agent.
+// Destroying the handle cancels the call, also at the other agent.
 class CallHandle {
  public:
   virtual ~CallHandle() = default;
@@ -114,56 +126,60 @@ class CallHandle {
   // Adds a part to a message with Ask::more. Returns false if there is no room; `on_room` is then
   // called when there is.
   virtual bool write(std::string_view part, bool is_last, std::function<void()> on_room) = 0;
-  // Call this once, when a part is the answer. The call then counts as answered, or as failed in
-  // this way, also if it is destroyed before its last part. Routers get `why`: no word of a reply.
+  // Call this once, when a part contains the answer. The statistics then count the call as
+  // answered, or with this failure, even if the handle is destroyed before the last part. `why` is
+  // sent to routers, so it must not quote the reply.
   virtual void conclude(std::optional<CallFailure> /*failure*/, std::string_view /*why*/,
                         std::uint16_t /*code*/) {}
 };
 
-// Destroying it gives up the lookup.
+// Destroying the handle cancels the query to the router.
 class LookupHandle {
  public:
   virtual ~LookupHandle() = default;
 };
 
-// Is called once, with the serialized ResolveReply of agent.proto, whose status is OK or NOT_FOUND.
+// This callback runs once, with a failure or with a serialized ResolveReply (agent.proto) whose
+// status is OK or NOT_FOUND.
 using OnAnswer = std::function<void(const std::expected<std::string_view, Failure>& reply)>;
 
 class FleetCaller {
  public:
-  // Of HTTP calls that name none. Each pass has its own, and so has each user.
+  // Returns the conversation key for HTTP calls that name none. Each pass and each user has its
+  // own.
   virtual std::uint64_t default_conversation() const = 0;
-  // Whether the pass or a user's grants limit calls, and whether both allow any call to this plain
-  // capability.
+  // Returns whether the pass or a user's grants restrict which capabilities may be called.
   virtual bool limits_calls() const = 0;
+  // Returns whether the pass and the grants both allow every call to this capability.
   virtual bool may_call(std::string_view capability) const = 0;
-  // Like may_call(), but also true for an MCP server of which some tools are allowed.
+  // Works like may_call(), but is also true for an MCP server of which some tools are allowed.
   virtual bool may_reach(std::string_view capability) const = 0;
-  // `tool`: as the server names it.
+  // Returns whether a tool of mcp/`server` is allowed. `tool` is its name at that server.
   virtual bool may_use(std::string_view server, std::string_view tool) const = 0;
-  // Whether the pass, or a user's grants, name tools and no capability. If not, may_call() can
-  // still be false for all: the two may have no capability in common.
+  // Returns whether the pass, or a user's grants, name tools and no capability. Even if not,
+  // may_call() can always be false, because the two may have no capability in common.
   virtual bool has_only_tools() const = 0;
+  // Returns whether the client has signed in with an OAuth token instead of a pass.
   virtual bool is_user() const { return false; }
-  // Whether a line about this subject may be logged now: once a minute, for all callers together.
+  // Allows one log line per minute about this subject, for all callers together.
   virtual bool may_log(const std::string& subject) = 0;
 
   // Checks the rights and limits of the pass, and begins a call.
   virtual std::expected<std::unique_ptr<CallHandle>, Failure> ask(const Ask& ask,
                                                                   OnReply on_reply) = 0;
-  // Counts a call as failed that is not made, because a question before it has failed so, unless
-  // the gateway itself has refused that.
+  // Counts a call as failed although it was never made, because a preparatory query had this
+  // failure. The gateway's own refusals are not counted.
   virtual void count_unsent_call(const Ask& /*ask*/, const Failure& /*failure*/) {}
-  // Sends the router a serialized Resolve, again every 200 ms and after NOT_READY, for 3 s at most.
-  // Rights are not checked.
+  // Sends the router a serialized Resolve, and repeats it every 200 ms and after NOT_READY, for at
+  // most 3 s. Rights are not checked.
   virtual std::unique_ptr<LookupHandle> resolve(std::string resolve, OnAnswer on_answer) = 0;
 
-  // A place for what the routes remember for this agent. It ends with the agent, before its calls.
+  // Returns the slot for this agent's cached lists, which is null until a route fills it. The lists
+  // are destroyed when the agent ends.
   virtual std::shared_ptr<Listings>& listings() = 0;
-  // Counts so many bytes for it, in place of the number before. Returns the refusal if more would
-  // pass a limit of the pass.
+  // Sets the memory that the listings use. Returns a refusal if an increase would exceed a limit.
   virtual std::optional<Failure> charge_listings(std::size_t bytes) = 0;
-  // The complete lists of MCP servers, which all agents share.
+  // Returns the cache of the MCP servers' complete lists, which all agents share.
   virtual SharedCache<mcp::ServerList>& list_cache() = 0;
 
  protected:

@@ -1,6 +1,6 @@
 // Logs the expired passes that the gateway rejects, and remembers their services for the metric
 // that `sluice status` reads. The router never sees these passes, so their claims are unverified
-// and both the log and the memory are bounded. One thread.
+// and both the log and the memory are bounded. Use it from one thread only.
 #pragma once
 
 #include <cstddef>
@@ -29,12 +29,13 @@ class ExpiredPasses {
  private:
   struct Rejection {
     std::uint64_t forget_ns = 0;
-    std::uint64_t next_line_ns = 0;
+    std::uint64_t next_line_ns = 0;  // The service is not logged again before this time.
   };
 
   const Clock& clock_;
   RateLimit lines_{10, 10 * kNsPerSecond};
-  std::map<std::pair<std::uint32_t, std::string>, Rejection> services_;  // by tenant and name
+  // The key is the tenant and the service's name.
+  std::map<std::pair<std::uint32_t, std::string>, Rejection> services_;
 };
 
 }  // namespace sluice::gateway

@@ -1,5 +1,5 @@
-// The publish/subscribe calls of one agent. The router checks which selectors the pass may name.
-// One thread.
+// Runs the publish/subscribe calls of one agent. The router checks which selectors the pass may
+// name. Use it from one thread only.
 #pragma once
 
 #include <cstddef>
@@ -21,53 +21,63 @@ namespace sluice::gateway {
 
 class PubSubCalls {
  public:
-  // The agent must outlive this, and this its calls.
+  // The agent must outlive this object, which must outlive its calls.
   PubSubCalls(ClientAgent& agent, std::shared_ptr<Account> account)
       : agent_(agent), account_(account), wanted_memory_(std::move(account)) {}
 
-  // Like FleetCaller::ask().
+  // Implements FleetCaller::ask() for the publish/subscribe modes.
   std::expected<std::unique_ptr<CallHandle>, Failure> begin(const Ask& ask, OnReply on_reply);
-  // Call this in each turn of the agent.
+  // Runs the callbacks of the operations that have ended. Call this in each turn of the agent.
   void deliver_events();
-  // When deliver_events() must be called, even if nothing happens.
+  // Returns when deliver_events() must be called, even if nothing happens.
   std::uint64_t next_ns() const noexcept;
-  // The agent has another pass.
+  // Call this when the agent has switched to another pass.
   void move_to(const std::shared_ptr<Account>& account) noexcept {
     wanted_memory_.move_to(account_ = account);
   }
 
  private:
-  static constexpr std::size_t kOperationBytes = 1024;  // with the state of its call
+  // A publish, enqueue or flush is charged this much memory for its state.
+  static constexpr std::size_t kOperationBytes = 1024;
 
   class OperationHandle;
-  // The session goes on with a job whose call was cancelled.
+  // An operation stays until it has ended, even if its call is cancelled.
   struct Operation {
     explicit Operation(std::shared_ptr<Account> account) : memory(std::move(account)) {}
-    std::uint64_t id = 0;  // in the session, or the mark of a flush
+    // This is the session's id of the operation, or the publisher's flush mark.
+    std::uint64_t id = 0;
     Mode mode = Mode::kWant;
-    std::vector<std::pair<Id, std::size_t>> selectors;  // that it changes, with their memory
+    // Each pair has the id and the memory size of a selector that is added or removed.
+    std::vector<std::pair<Id, std::size_t>> selectors;
     MemoryCharge memory;
-    OperationHandle* call = nullptr;
+    OperationHandle* call = nullptr;  // The pointer is null once the call has been cancelled.
     std::uint64_t deadline_ns = kNever;
     std::shared_ptr<agentlib::Publication> publication;
-    std::string problem;  // why a queued record is invalid
+    std::string problem;  // This text says why a record of kEnqueue was invalid.
   };
 
   using Reply = std::expected<std::string, Failure>;
 
   std::optional<Failure> refusal_of(const Ask& ask) const;
   std::optional<Failure> begin_operation(Operation& operation, const Ask& ask);
+  // Starts to subscribe or unsubscribe.
   std::optional<Failure> begin_change(Operation& operation, const Ask& ask);
+  // Starts to look up a record's subscribers.
   std::optional<Failure> begin_search(Operation& operation, const Ask& ask);
   std::optional<Failure> publish(Operation& operation, const Ask& ask);
   std::optional<Failure> enqueue(Operation& operation, const Ask& ask);
+  // Returns nullopt until the operation has ended.
   std::optional<Reply> take_reply(const Operation& operation);
+  // Applies a confirmed change to `wanted_` and its memory charge.
   void note_change(const Operation& operation);
 
   ClientAgent& agent_;
   std::shared_ptr<Account> account_;
   std::list<Operation> operations_;
-  std::size_t owed_queries_ = 0;  // that do not count against the pass's rate yet
+  // Counts the lookups for queued records that have not been charged to the pass's rate limit yet.
+  // The replies to kEnqueue and kFlush wait until it is 0.
+  std::size_t owed_queries_ = 0;
+  // The agent has subscribed to the selectors with these ids.
   std::unordered_set<Id, IdHash> wanted_;
   MemoryCharge wanted_memory_;
 };

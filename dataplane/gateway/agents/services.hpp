@@ -1,5 +1,5 @@
-// The parts of the gateway that all HTTP and WebSocket clients share. They have no sockets, and
-// must outlive the connections. One thread.
+// Groups the parts of the gateway that all HTTP and WebSocket clients share. They have no sockets,
+// and must outlive the connections. Use it from one thread only.
 #pragma once
 
 #include "dataplane/gateway/agents/expired_passes.hpp"
@@ -26,7 +26,8 @@ struct Services {
   ExpiredPasses expired_passes;
   AgentPool pool;
   UsersPassMonitor users_pass_monitor{pool, sign_in};
-  // This is set while the server reads frames that may have arrived at any time since then.
+  // After the main loop has stalled, this holds the start of the stall while the server reads the
+  // frames that arrived during it.
   std::optional<std::uint64_t> stalled_since_ns;
 };
 

@@ -1,6 +1,6 @@
 // Finds out whether the router accepts the pass that all users share. When the router rejects one
 // user's agent, it may have revoked only that agent's name. The monitor then registers an agent
-// with a new name, whose outcome depends on the pass alone. One thread.
+// with a new name, whose outcome depends on the pass alone. Use it from one thread only.
 #pragma once
 
 #include <cstdint>
@@ -20,6 +20,7 @@ class UsersPassMonitor final : private BindingOwner, private AgentOwner {
   UsersPassMonitor& operator=(const UsersPassMonitor&) = delete;
 
  private:
+  // Passes the router's verdict on a user's agent to SignIn, or starts a probe if it is ambiguous.
   void take_verdict(const ClientAgent& agent, const Failure* refusal);
   void start_probe();
   void on_ready() override { end_timer_.after(0); }

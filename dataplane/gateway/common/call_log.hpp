@@ -1,5 +1,5 @@
 // Turns the record of a call into its lines in the audit log and its tracing span. Neither of them
-// delays the call. One thread.
+// delays the call. Use it from one thread only.
 #pragma once
 
 #include <cstdint>
@@ -11,11 +11,11 @@
 
 namespace sluice::gateway {
 
-// The client on whose behalf a call is made.
+// Identifies the client on whose behalf a call is made.
 struct Principal {
   std::string service;
-  std::string user;          // is empty for the holder of a pass
-  std::string audit_fields;  // the result of caller_fields()
+  std::string user;          // The user is empty for the holder of a pass.
+  std::string audit_fields;  // This is the result of caller_fields().
 };
 
 struct CallLog {

@@ -1,5 +1,6 @@
-// How many credentials of strangers may be checked a second: passes that the router is asked about,
-// and the signatures of tokens. One thread.
+// Limits how many unknown credentials are verified per second, in total and per client address. It
+// covers passes, which the router must verify, and the signatures of tokens. Use it from one thread
+// only.
 #pragma once
 
 #include <cstddef>
@@ -19,18 +20,19 @@ namespace sluice::gateway {
 
 class CheckLimits {
  public:
-  // Both must outlive it. The limits may change.
+  // Both arguments must outlive this object. The limits may change.
   CheckLimits(const config::GatewayLimits& limits, const Clock& clock)
       : limits_(limits), clock_(clock) {}
 
-  // These two count a check, or refuse it.
+  // Counts the verification of a pass, or refuses it.
   std::optional<Failure> count_pass(const IpAddress& from) {
     if (address_allows(bucket_of(from)) && allows(all_, limits_.unknown_passes))
       return std::nullopt;
     return refused(Refusal::kUnknownPasses,
                    "too many new passes (credentials) to verify at once; try again in a second");
   }
-  // The users of a hosted client share a few addresses, for which only wrong signatures count.
+  // Counts the verification of a signature, or refuses it. The users of a hosted client share a few
+  // addresses, so only wrong signatures use up an address's limit.
   std::optional<Failure> count_signature(const IpAddress& from) {
     RateLimit copy = bucket_of(from);
     if (address_allows(copy) && allows(all_, limits_.unknown_passes)) return std::nullopt;
@@ -58,7 +60,8 @@ class CheckLimits {
   const Clock& clock_;
   SipKey secret_ = SipKey::of(random_bytes<16>());
   RateLimit all_{0, 1};
-  std::vector<RateLimit> by_address_{kBuckets, RateLimit(0, 1)};  // a hash bounds the memory
+  // Addresses are hashed into buckets to bound the memory.
+  std::vector<RateLimit> by_address_{kBuckets, RateLimit(0, 1)};
 };
 
 }  // namespace sluice::gateway

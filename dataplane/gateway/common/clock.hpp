@@ -1,5 +1,5 @@
-// The gateway's time, and timers on it. Nothing here reads a clock: the loop, or a test, says what
-// time it is. One thread.
+// Provides the gateway's time and its timers. Nothing here reads a system clock: the main loop or a
+// test sets the time. Use it from one thread only.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@ class Timer;
 
 class Clock {
  public:
-  // `epoch_ns`: the time since 1970 at `now_ns`.
+  // `now_ns` is the monotonic time, and `epoch_ns` is the Unix time at the same moment.
   Clock(std::uint64_t now_ns, std::uint64_t epoch_ns) noexcept { set(now_ns, epoch_ns); }
   Clock(const Clock&) = delete;
   Clock& operator=(const Clock&) = delete;
@@ -28,11 +28,11 @@ class Clock {
     now_ns_ = now_ns;
     epoch_ns_ = epoch_ns;
   }
-  // Not later than the first timer.
+  // Returns when run() must be called next, which may be before the first timer expires.
   std::uint64_t next_ns() const noexcept { return timers_.next_ns(); }
   // Runs the timers that are due.
   void run();
-  // Lets time pass, and runs them.
+  // Advances the time by `ns`, and runs the timers that are then due.
   void pass(std::uint64_t ns) {
     set(now_ns_ + ns, epoch_ns_ + ns);
     run();
@@ -45,8 +45,8 @@ class Clock {
   std::uint64_t epoch_ns_ = 0;
 };
 
-// Runs its action once after each at() or after(), unless it was stopped or destroyed. The action
-// may do both. Postponing costs next to nothing.
+// Runs its action once, at the time of the latest at() or after(). The action may set, stop or
+// destroy the timer. Postponing a timer is cheap.
 class Timer : public agentlib::Timed {
  public:
   Timer(Clock& clock, std::function<void()> action) : clock_(clock), action_(std::move(action)) {}

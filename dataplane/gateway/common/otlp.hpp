@@ -1,6 +1,7 @@
-// Spans in OpenTelemetry's protocol, OTLP/HTTP with protobuf. A span is made from the record of a
-// call, so it never has a payload. Whatever a client has sent, each text is short and valid UTF-8:
-// a receiver refuses a whole batch for one that is not. Plain values; any thread.
+// Encodes spans for OpenTelemetry's protocol, OTLP/HTTP with protobuf. A span is made from the
+// record of a call, so it never has a payload. Whatever a client has sent, each text is short and
+// valid UTF-8, because a collector would otherwise reject the whole batch. Any thread may use this
+// file.
 #pragma once
 
 #include <cstdint>
@@ -16,16 +17,16 @@
 namespace sluice::gateway {
 
 struct Span {
-  CallRecord call;  // with CallTrace::has_span
-  std::string service;
+  CallRecord call;      // Its CallTrace::has_span must be set.
+  std::string service;  // The service and the user identify the caller.
   std::string user = {};
-  std::uint64_t began_ns = 0;  // both since 1970
+  std::uint64_t began_ns = 0;  // Both times are Unix times.
   std::uint64_t ended_ns = 0;
 };
 
 using Attributes = std::map<std::string, std::string>;
 
-// The gateway that exports.
+// Describes the gateway that exports the spans.
 struct SpanOrigin {
   std::string version;
   std::string host;
@@ -37,13 +38,13 @@ struct SpanOrigin {
 Result<Attributes> resource_attributes(std::string_view list);
 // Returns an ExportTraceServiceRequest.
 std::string export_request(const SpanOrigin& origin, std::span<const Span> spans);
-// Of an ExportTraceServiceResponse; 0 for any other answer.
+// Returns the number of rejected spans in an ExportTraceServiceResponse, or 0 for any other body.
 std::uint64_t spans_rejected_in(std::string_view response);
 // Returns the collector's explanation from that response, or from the Status message of a failed
 // export. The values of the request's `headers` are masked, because the collector may quote them.
 std::string collector_message(std::string_view response, std::span<const std::string> headers);
-// Returns the header lines of a post, with those of this text of gateway.traces.headers-file. An
-// error has nothing of the text but the number of a line.
+// Returns the header lines of an export request. `file` is the content of
+// gateway.traces.headers-file. An error gives a line number, but never quotes the file.
 Result<std::vector<std::string>> export_headers(std::string_view file);
 
 }  // namespace sluice::gateway

@@ -1,5 +1,6 @@
-// Why the gateway refuses a request or closes a connection, and how a call fails. Each refusal has
-// one reason, and is counted once, in sluice_gateway_refused_total. Plain values; any thread.
+// Defines why the gateway refuses a request or closes a connection, and how a call fails. Each
+// refusal has one reason, and is counted once, in sluice_gateway_refused_total. Any thread may use
+// this file.
 #pragma once
 
 #include <array>
@@ -15,7 +16,8 @@
 
 namespace sluice::gateway {
 
-// Name, label of the metric, HTTP status, reason for the client. The manual explains each label.
+// Each row has the enumerator, the metric's label, the HTTP status and the reason for the client.
+// The manual explains each label.
 #define SLUICE_GATEWAY_REFUSALS(ROW)                          \
   ROW(kTls, "tls", 400, SLUICE_INVALID)                       \
   ROW(kSlowStart, "slow_start", 408, SLUICE_TIMEOUT)          \
@@ -82,10 +84,11 @@ struct Failure {
   sluice_reason reason = SLUICE_OK;
   sluice_delivered delivered = SLUICE_NOT_DELIVERED;
   bool retryable = false;
-  std::string detail;  // may be an agent's text: any bytes
-  // Set if it is the gateway that refuses. Whoever tells the client counts it.
+  std::string detail;  // The text may come from an agent, and can contain any bytes.
+  // This is set if the gateway itself refuses. The code that tells the client also counts it.
   std::optional<Refusal> refusal = std::nullopt;
-  std::uint16_t code = 0;  // the handler's own
+  std::uint16_t code = 0;  // This is the handler's error code, or 0.
+  // A call to all replicas lists the failure of each one here.
   agentlib::MemberFailures members = nullptr;
 
   // The gateway's own refusals do not know whether a call that may have run is idempotent.
@@ -102,20 +105,20 @@ inline Failure refused(Refusal refusal, std::string detail) {
           .refusal = refusal};
 }
 
-// The HTTP status for a failure.
+// Returns the HTTP status for a failure.
 unsigned status_of(const Failure& failure) noexcept;
-// The name that clients know, such as "lost contact".
+// Returns the name that clients see, such as "lost contact".
 std::string_view name_of(sluice_reason reason) noexcept;
 std::string_view name_of(sluice_delivered delivered) noexcept;
-// Returns the text with stars in place of passes and tokens, which people give by mistake as names.
-// That takes quadratic time, so all behind the first 4 KiB is left out.
+// Masks passes and tokens, which people sometimes enter as names by mistake. That takes quadratic
+// time, so the text is first truncated to 4 KiB.
 std::string without_credentials(std::string_view whole);
-// A stranger's text for an error: short, in quotes, and without credentials.
+// Prepares untrusted text for an error message: masks credentials, shortens it and quotes it.
 std::string cited_text(std::string_view text);
-// The detail as a client or the log may get it: short, and without passes.
+// Returns the detail for a client or the log, shortened and with passes masked.
 std::string detail_of(const Failure& failure);
-// {"reason": ..., "detail": ..., "delivered": "yes" | "no" | "unknown", "retryable": ...}, and
-// "code" if there is one.
+// Returns a JSON object with `reason`, `detail`, `delivered` ("yes", "no" or "unknown") and
+// `retryable`, and with `code` and `members` if they are set.
 std::string to_json(const Failure& failure);
 
 }  // namespace sluice::gateway

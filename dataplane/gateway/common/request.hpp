@@ -1,5 +1,5 @@
-// An HTTP request, with which each of the gateway's protocols begins, and how its headers and its
-// query are read. All of it is untrusted. Plain values; any thread.
+// Holds an HTTP request, with which each of the gateway's protocols begins, and reads its headers
+// and its query. All of it is untrusted. Any thread may use this file.
 #pragma once
 
 #include <cstddef>
@@ -15,29 +15,32 @@ namespace sluice::gateway {
 
 struct HttpRequest {
   std::string method;
-  std::string path;   // as it was sent, with its percent signs; without the prefix in gateway.url
-  std::string query;  // behind the question mark
-  std::vector<std::pair<std::string, std::string>> headers;  // names in lower case
+  std::string path;  // The path is still percent-encoded, and lacks the path prefix of gateway.url.
+  std::string query;  // The query excludes the question mark.
+  std::vector<std::pair<std::string, std::string>> headers;  // The names are in lower case.
   std::string body;
 
-  // The first header of this name, which is in lower case; and how many there are.
+  // Returns the first header with this name, which must be in lower case.
   std::optional<std::string_view> header(std::string_view name) const noexcept;
+  // Counts the headers with this name.
   std::size_t count(std::string_view name) const noexcept;
-  // Whether a header of this name has the item in its list, in any letters and with any parameters.
+  // Returns whether a header with this name has the item in its comma-separated list. The item's
+  // case and parameters are ignored.
   bool lists(std::string_view name, std::string_view item) const noexcept;
-  // Whether the header Accept names this type itself, not by a star.
+  // Returns whether the Accept header names this media type explicitly. Wildcards do not count.
   bool accepts(std::string_view type) const noexcept { return lists("accept", type); }
-  // A parameter of the query, decoded. Percent signs that are no escapes stay as they are.
+  // Returns a decoded query parameter. Invalid percent escapes stay as they are.
   std::optional<std::string> parameter(std::string_view name) const;
-  // Quick looks at a body of any size. In JSON-RPC only `params` is long, so the other members are
-  // near an end.
+  // Searches only the first and last 512 bytes of the body. In JSON-RPC, only `params` is long, so
+  // this finds the other members without parsing.
   bool body_edges_contain(std::string_view text) const noexcept;
+  // Guesses from the two ends of the body, without parsing it.
   bool may_be_json_rpc() const noexcept;
 };
 
-// Whether a value such as "Application/JSON; charset=utf-8" is of this type.
+// Returns whether a header value such as "Application/JSON; charset=utf-8" has this media type.
 bool is_of_type(std::string_view value, std::string_view type) noexcept;
-// The host with its port, and the path of a URL that has "//".
+// Returns a URL's host with its port, and its path. The URL must contain "//".
 std::pair<std::string_view, std::string_view> parts_of_url(std::string_view url) noexcept;
 std::string_view without_last_slash(std::string_view text) noexcept;
 

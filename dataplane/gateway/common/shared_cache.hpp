@@ -1,5 +1,6 @@
 // Stores equal immutable values once, however many clients hold them. A value counts towards the
-// gateway's memory until its last holder releases it. The cache must outlive them all. One thread.
+// gateway's memory until its last holder releases it. The cache must outlive them all. Use it from
+// one thread only.
 #pragma once
 
 #include <cstddef>
@@ -19,7 +20,8 @@ class SharedCache {
   SharedCache(const SharedCache&) = delete;
   SharedCache& operator=(const SharedCache&) = delete;
 
-  // Returns the stored value that equals `value`, which is stored first if there is none.
+  // Returns the stored value that equals `value`, which is stored first if there is none. `bytes`
+  // is the memory that it then counts for.
   std::shared_ptr<const Value> intern(Value value, std::size_t hash, std::size_t bytes) {
     for (auto [at, end] = values_.equal_range(hash); at != end; ++at) {
       if (auto known = at->second.lock(); *known == value) return known;
@@ -45,7 +47,7 @@ class SharedCache {
  private:
   std::size_t& used_bytes_;
   const std::uint32_t& limit_mb_;
-  std::size_t own_bytes_ = 0;
+  std::size_t own_bytes_ = 0;  // This is the cache's part of `used_bytes_`.
   std::multimap<std::size_t, std::weak_ptr<const Value>> values_;
 };
 

@@ -1,5 +1,5 @@
-// How a failure is written for a client of HTTP. A request of JSON-RPC gets an error of JSON-RPC
-// with its id, because the clients of MCP and A2A read nothing else. Plain values; any thread.
+// Formats failures for HTTP clients. A JSON-RPC request gets a JSON-RPC error with its id, because
+// MCP and A2A clients read nothing else. Any thread may use this file.
 #pragma once
 
 #include <string>
@@ -12,16 +12,17 @@
 
 namespace sluice::gateway {
 
-// The body of a response of the type application/problem+json.
+// Returns the body of an application/problem+json response.
 std::string problem_for(const HttpRequest& request, const Failure& failure);
 
 struct LastEvent {
   std::string_view name;
   std::string data;
 };
+// Returns the server-sent event that ends a stream with this failure.
 LastEvent last_event_for(const HttpRequest& request, const Failure& failure);
 
-// The value of WWW-Authenticate (RFC 6750, 3). `scopes` are those that the client should request.
+// Returns the value of WWW-Authenticate (RFC 6750, 3). The client should request these `scopes`.
 std::string challenge_for(const config::Gateway& settings, const HttpRequest& request,
                           const Failure& failure, const std::vector<std::string>& scopes);
 

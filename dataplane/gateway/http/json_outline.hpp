@@ -1,5 +1,6 @@
 // Follows the brackets and strings of one streamed JSON object or array, in constant memory. This
-// detects other text, a second document and truncation, but not every syntax error. One thread.
+// detects other text, a second document and truncation, but not every syntax error. Use it from one
+// thread only.
 #pragma once
 
 #include <cstddef>
@@ -21,6 +22,7 @@ class JsonOutline {
       }
     }
   }
+  // Returns whether a document has begun, and has neither ended nor proved invalid.
   bool is_open() const noexcept { return !is_broken_ && depth_ != 0; }
   bool is_complete() const noexcept { return !is_broken_ && has_ended_; }
 
@@ -41,7 +43,7 @@ class JsonOutline {
   bool is_in_string_ = false;
   bool is_escaped_ = false;
   bool has_ended_ = false;
-  bool is_broken_ = false;
+  bool is_broken_ = false;  // The text cannot be a single JSON object or array.
 };
 
 }  // namespace sluice::gateway

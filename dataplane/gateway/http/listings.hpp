@@ -1,6 +1,6 @@
-// What the routes remember for one agent: lists of capabilities, and those of MCP servers. A list
-// of capabilities is fetched once for all requests that want it, and is forgotten after a few
-// seconds. One thread.
+// Caches one agent's lists of capabilities, and owns its lists from MCP servers. A list of
+// capabilities is fetched once for all requests that want it, and expires after a few seconds. Use
+// it from one thread only.
 #pragma once
 
 #include <cstddef>
@@ -30,10 +30,11 @@ class ServerLists;
 
 // A list that may still be on its way.
 template <class List>
+// Holds a list that is being fetched, and wakes the requests that wait for it.
 struct Awaited {
   bool is_ready = false;
   List list = {};
-  std::optional<Failure> failure = std::nullopt;  // the list is then empty
+  std::optional<Failure> failure = std::nullopt;  // After a failure, the list is empty.
   std::vector<std::weak_ptr<Timer>> waiting = {};
 
   // Returns false if the list is ready; otherwise `timer` runs as soon as it is.
@@ -50,13 +51,14 @@ struct Awaited {
   }
 };
 
-// The first capabilities that a pass may reach, behind a given name.
+// Holds one page of the capabilities that a client may reach.
 struct CapabilityList {
-  std::vector<std::pair<std::string, std::uint64_t>> names;  // with the number of members
-  std::string next;                                          // not empty: there may be more
-  std::vector<std::string> silent;                           // routers
+  // Each name comes with its number of replicas.
+  std::vector<std::pair<std::string, std::uint64_t>> names;
+  std::string next;                 // If this is set, there may be another page after this name.
+  std::vector<std::string> silent;  // These routers did not answer, so the list may be incomplete.
 
-  // Has those that the caller may call.
+  // The JSON omits the capabilities for which may_call() is false.
   std::string to_json(const FleetCaller& caller) const;
 };
 
@@ -67,16 +69,19 @@ std::unique_ptr<LookupHandle> count_replicas(FleetCaller& caller, const std::str
 
 class Listings {
  public:
-  // Those of the exchange's agent. Only the agent may own them beyond a call.
+  // Returns the listings of the exchange's agent, and creates them on first use. Do not store the
+  // pointer, because they must be destroyed with the agent.
   static std::shared_ptr<Listings> of(Exchange& exchange);
   Listings(FleetCaller& caller, Clock& clock) : caller_(caller), clock_(clock) {}
 
+  // Returns the page of names that match `pattern` and follow `after`, from the cache or the
+  // router.
   std::shared_ptr<Awaited<CapabilityList>> capabilities(const std::string& pattern,
                                                         const std::string& after);
-  // Logs that the tools or the card of this address are not used, once a minute.
+  // Logs, at most once a minute, that the tools or the agent card of this address are omitted.
   void log_left_out(const std::string& address, const Failure& why);
 
-  std::shared_ptr<mcp::ServerLists> of_mcp;
+  std::shared_ptr<mcp::ServerLists> of_mcp;  // ServerLists::of() creates this object on first use.
 
  private:
   class CapabilityFetch;

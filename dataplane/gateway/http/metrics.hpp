@@ -1,5 +1,5 @@
-// The gateway's metrics. One table gives the response at /metrics and the list in the manual's page
-// generated/metrics.md, which a test writes. One thread.
+// Defines the gateway's metrics. One table produces both the response at /metrics and the list in
+// the manual's page generated/metrics.md, which a test writes. Use it from one thread only.
 #pragma once
 
 #include <cstdint>
@@ -15,14 +15,15 @@ namespace sluice::gateway {
 struct Metric {
   std::string_view name;
   std::string_view help;
-  // Returns nothing while the metric is left out. Null: it has a value for each reason of refusals.
+  // The function returns nullopt to omit the metric. The pointer is null for the counter of
+  // refusals, which has one value per reason.
   std::optional<std::uint64_t> (*value)(const ServerState& server);
 
   std::string_view type() const noexcept { return name.ends_with("_total") ? "counter" : "gauge"; }
 };
 
 std::span<const Metric> all_metrics() noexcept;
-// In the text format of Prometheus.
+// Returns all metrics in Prometheus's text format.
 std::string metrics_of(const ServerState& server);
 
 }  // namespace sluice::gateway

@@ -1,5 +1,6 @@
 // Writes the reply to a plain call as an HTTP body, and chooses its content type. Replies carry no
-// type of their own, so a body is labelled as JSON or NDJSON by its content. One thread.
+// type of their own, so a body is labelled as JSON or NDJSON by its content. Use it from one thread
+// only.
 #pragma once
 
 #include <memory>

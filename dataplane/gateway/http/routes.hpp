@@ -1,5 +1,6 @@
-// The routes that read what they pass on: MCP, A2A, jobs, and the list of capabilities. Each
-// is a Route of exchange.hpp. One thread.
+// Declares the routes that interpret their requests: MCP, A2A, jobs, and the list of capabilities.
+// A route returns the handler of its exchange, or nullptr if it has already responded. Use it from
+// one thread only.
 #pragma once
 
 #include <cstdint>
@@ -9,20 +10,22 @@
 
 namespace sluice::gateway {
 
-// /mcp and /mcp/NAME
+// Serves /mcp and /mcp/NAME.
 std::unique_ptr<Handler> serve_mcp(Exchange& exchange);
-// The paths below kJobsPath, and a POST to /any/ or /agent/ with mode=job.
+// Serves the paths below kJobsPath, and a POST to /any/ or /agent/ with mode=job.
 std::unique_ptr<Handler> serve_job(Exchange& exchange);
 inline constexpr std::string_view kJobsPath = "/jobs/";
-// /capabilities
+// Serves GET /capabilities, which lists what the client may call.
 std::unique_ptr<Handler> serve_capabilities(Exchange& exchange);
-// The card below an address of /any/ or /agent/, or a call to that address for the extended card.
+// Serves an A2A agent card below /any/ or /agent/, or the JSON-RPC call for the extended card.
 std::unique_ptr<Handler> serve_card(Exchange& exchange);
-// Whether the request is such a call.
+// Returns whether the request is the JSON-RPC call for the extended card.
 bool is_card_call(const HttpRequest& request);
-// Any other call of A2A to /any/ or /agent/. Returns nullptr, and does nothing, if it is none.
+// Serves any other A2A call to /any/ or /agent/. For a request of another protocol, it does nothing
+// and returns nullptr.
 std::unique_ptr<Handler> serve_if_a2a(Exchange& exchange);
-// The version of A2A that a request names, as the type of its message; 0: none.
+// Returns the request's A2A version as `major << 8 | minor`, or 0 if it names none. The value is
+// sent as the message type.
 std::uint16_t a2a_version_of(const HttpRequest& request);
 inline constexpr std::uint16_t kA2aVersion1 = 0x100;
 

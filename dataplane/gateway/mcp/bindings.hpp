@@ -1,6 +1,6 @@
 // Asks one agent's router whether rules or policies apply to mcp/NAME. An answer is valid for only
 // 100 ms, so that a new rule takes effect promptly, and covers all recently used servers, so that a
-// busy caller needs ten queries per second. One thread.
+// busy caller needs ten queries per second. Use it from one thread only.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +14,7 @@
 
 namespace sluice::gateway::mcp {
 
+// The map says, for each server name, how far rules and policies restrict its calls.
 using AwaitedBindings = Awaited<std::map<std::string, agent::Binding>>;
 
 class Bindings {

@@ -1,6 +1,7 @@
-// One tool, prompt or resource of a server, as /mcp lists it. A client refuses a whole list for one
-// entry that it does not like, so each is mended if that can be done, or else left out. Plain
-// functions; any thread.
+// Converts a server's tools, prompts and resources into entries for the combined lists at /mcp. A
+// client rejects a whole list for one malformed entry, so each entry is repaired if possible, and
+// otherwise omitted. Legacy clients use an MCP revision that begins with `initialize`. Any thread
+// may call these functions.
 #pragma once
 
 #include <cstddef>
@@ -18,26 +19,28 @@ namespace sluice::gateway::mcp {
 
 enum class ListKind : std::uint8_t { kTools, kPrompts, kResources, kTemplates, kInstructions };
 
-// Whether a caller gets this list who may use only some tools of its server.
+// Returns whether a caller who may use only some tools of a server gets this kind of list.
 constexpr bool is_tool_access(ListKind kind) noexcept {
   return kind == ListKind::kTools || kind == ListKind::kInstructions;
 }
 
+// Describes how one kind of list is requested and returned in JSON-RPC.
 struct ListForm {
   std::string_view method;
-  std::string_view member;  // of the result
-  std::string_view key;     // the member that names an entry
+  std::string_view member;  // This member of the result contains the list.
+  std::string_view key;     // This member of an entry contains its name.
 };
 const ListForm& form_of(ListKind kind) noexcept;
 
 struct ListEntry {
-  std::string name;              // at its server; that of a resource is its URI
-  std::string listed_name;       // at /mcp
-  std::string json;              // with that name; instructions are plain text
-  std::string legacy_json = {};  // for old clients; empty: the same
+  std::string name;         // The server uses this name. For a resource, it is the URI.
+  std::string listed_name;  // Clients see this name at /mcp.
+  std::string json;  // The definition has the listed name. Instructions are plain text instead.
+  std::string legacy_json = {};  // Legacy clients get this definition instead, unless it is empty.
+  // Clients must repeat these arguments of the tool in HTTP headers.
   std::vector<MirroredArgument> mirrored = {};
-  std::string mended = {};  // what was changed, for the operator
-  // An App names the capability of the tool's function.
+  std::string mended = {};  // This text tells the operator what the gateway has changed.
+  // For a tool of an SDK's App, this capability leads directly to the tool's function.
   std::string function = {};
   // If not all replicas of an App have the tool, these are some that do.
   std::vector<Id> replicas = {};
@@ -48,16 +51,19 @@ struct ListEntry {
 
 // The error says why the entry is left out.
 std::expected<ListEntry, std::string> read_entry(std::string_view server, ListKind kind, Json json);
-// Mends the tools in one server's own list for an old client. Returns nothing if it has none.
+// Repairs one server's result of tools/list for a legacy client. Returns nullopt if it has no
+// tools.
 std::optional<std::string> tools_for_legacy_client(const JsonObject& result);
 
-// Models take 64 characters, and hosts put their own name of the gateway in front.
+// Models accept tool names of 64 characters, and hosts prepend their own name for the gateway.
 inline constexpr std::size_t kMostListedName = 48;
-inline constexpr std::size_t kMostLegacyListedName = 64;  // up to release 0.3.0
-// Returns NAME__TOOL, or if hosts of models would refuse that, a name that ends in a hash of it.
+// Names that release 0.3.0 shortened to this length can still be called.
+inline constexpr std::size_t kMostLegacyListedName = 64;
+// Returns SERVER__TOOL. If that is longer than `most` or has characters that hosts reject, it
+// returns a shortened form that ends in a hash.
 std::string listed_name_of(std::string_view server, std::string_view tool,
                            std::size_t most = kMostListedName);
-// Whether this may be a name of the second kind.
+// Returns whether the name ends like such a shortened form.
 bool may_be_fitted(std::string_view listed_name);
 
 }  // namespace sluice::gateway::mcp

@@ -1,6 +1,6 @@
-// What all handlers of MCP have in common: one request, waiting for the lists of servers, and a
-// response in the client's form, as JSON or as events. routes.cpp chooses among the handlers that
-// are declared at the end. One thread.
+// Provides the base class of the MCP handlers. It holds one request, waits for the servers' lists,
+// and responds with JSON or server-sent events. routes.cpp chooses among the handlers that are
+// declared at the end. Use it from one thread only.
 #pragma once
 
 #include <initializer_list>
@@ -16,15 +16,18 @@
 
 namespace sluice::gateway::mcp {
 
-// Whom a path and its query name.
+// Describes which servers a request's path and query select.
 struct ServerSelection {
-  std::string server;               // empty: /mcp
-  std::vector<std::string> chosen;  // by ?servers=, in order; empty: all
+  std::string server;  // This is the NAME in /mcp/NAME, or empty at /mcp.
+  // These are the sorted names in `?servers=`. An empty list selects all servers.
+  std::vector<std::string> chosen;
 
+  // Returns whether the request is for /mcp, which combines several servers.
   bool is_joined() const noexcept { return server.empty(); }
 };
 
-// What tells the call of an old client from those of all others.
+// Returns the key under which a legacy client's call can be cancelled. It combines the JSON-RPC id
+// with the session id, or without one, with the client's URL, user agent and address.
 std::string legacy_call_key(const Exchange& exchange, Json id);
 
 class RequestHandler : public Handler {
@@ -34,6 +37,7 @@ class RequestHandler : public Handler {
   RequestHandler(const RequestHandler&) = delete;
   RequestHandler& operator=(const RequestHandler&) = delete;
 
+  // Call this once after construction. It runs work() for the first time.
   void begin();
 
  protected:
@@ -43,7 +47,7 @@ class RequestHandler : public Handler {
     std::shared_ptr<AwaitedList> awaited;
   };
 
-  // Runs at the beginning, and again when what it waits for is ready.
+  // Handles the request. It runs from begin(), and again whenever something it waits for is ready.
   virtual void work() = 0;
   // Returns true if the list is not ready; work() then runs when it is.
   template <class List>
@@ -54,57 +58,70 @@ class RequestHandler : public Handler {
   void work_after(std::uint64_t ns) {
     if (ready_) ready_->after(ns);
   }
-  // Fills gathered_ with the lists of all servers of the place, unless names_ fails. Returns false
-  // while something is on its way.
+  // Fills `gathered_` with these lists of all selected servers that the client may reach. Returns
+  // false while it waits, and work() then runs again. Afterwards, check failure_to_gather().
   bool gather(std::initializer_list<ListKind> kinds,
               ServerLists::Need need = ServerLists::Need::kSoon);
-  // Why the gateway itself could not gather all.
+  // Returns a failure if the servers could not be listed, or if the gateway itself refused a query.
+  // The failure of a single server does not count.
   std::optional<Failure> failure_to_gather() const;
+  // Discards the gathered lists, so that the next gather() starts again.
   void reset_gathered();
 
-  // Returns false if the client takes no events.
+  // Turns the response into an event stream. Returns false if the client does not accept one.
   bool begin_events();
-  // Begins them if the response takes long.
+  // Schedules begin_events(), so that a slow response gets keep-alive comments.
   void keep_alive();
   void answer(std::string_view result) { respond(200, response_with(message_.id, result)); }
+  // Responds with a JSON-RPC error, and counts the refusal `not_found`.
   void refuse(Code code, std::string_view text);
+  // Reports a failure as a tool result with `isError`, or for other methods as a JSON-RPC error.
+  // Most of the gateway's own refusals become HTTP errors instead.
   void fail(const Failure& failure);
+  // Returns the HTTP status for a JSON-RPC error code.
   unsigned status_for(std::string_view code) const;
+  // Sends the final JSON-RPC response, as the body or as the last event.
   void respond(unsigned status, std::string_view response);
-  // The response has ended, or is about to.
+  // Stops the timers, so that work() does not run again. It sends nothing.
   void end();
   bool has_ended() const noexcept { return !ready_; }
 
   Exchange& exchange_;
   const ServerSelection selection_;
   const ClientMessage message_;
-  const std::weak_ptr<ServerLists> lists_;  // they end with the agent
+  const std::weak_ptr<ServerLists> lists_;  // The lists are destroyed with the agent.
+  // This list of capabilities usually names the servers, as mcp/*.
   std::shared_ptr<Awaited<CapabilityList>> names_;
   std::vector<Gathered> gathered_;
   std::unique_ptr<CallHandle> call_;
 
  private:
+  // Ends the call after a legacy client has sent notifications/cancelled.
   void cancel();
   void forget_legacy_call();
   Headers headers() const noexcept { return {&session_header_, session_.empty() ? 0U : 1U}; }
 
+  // This entry lets a legacy client cancel the request.
   std::optional<decltype(ServerLists::legacy_calls)::iterator> legacy_call_;
-  std::string session_;  // a new one, in the response to `initialize`
+  std::string session_;  // The response to `initialize` carries this new session id.
   std::pair<std::string_view, std::string_view> session_header_;
-  bool has_asked_all_ = false;
-  bool in_events_ = false;
-  Timer keep_alive_timer_;
-  std::shared_ptr<Timer> ready_;  // null after the end
+  bool has_asked_all_ = false;    // gather() has requested all of its lists.
+  bool in_events_ = false;        // The response is an event stream.
+  Timer keep_alive_timer_;        // This is the timer of keep_alive().
+  std::shared_ptr<Timer> ready_;  // This timer runs work(), and is null after end().
 };
 
-// calls.cpp: all that goes to one server or agent.
+// Handles every request that goes to a single server or agent (calls.cpp).
 std::unique_ptr<RequestHandler> call_handler(Exchange& exchange, ServerSelection selection,
                                              ClientMessage message);
-// joined.cpp: the greeting and the lists of /mcp. Returns nothing for other requests.
+// Returns which combined list a request at /mcp asks for, or nullopt. A greeting needs
+// kInstructions.
 std::optional<ListKind> joined_list_for(const ClientMessage& message);
+// Answers such a request from the lists of all selected servers (joined.cpp).
 std::unique_ptr<RequestHandler> joined_handler(Exchange& exchange, ServerSelection selection,
                                                ClientMessage message, ListKind kind);
-// changes.cpp: subscriptions/listen at /mcp, and the GET of an old client, whose message is empty.
+// Streams notifications when the lists at /mcp change (changes.cpp). It serves
+// subscriptions/listen, and a legacy client's GET, for which `message` is empty.
 std::unique_ptr<RequestHandler> changes_handler(Exchange& exchange, ServerSelection selection,
                                                 ClientMessage message);
 

@@ -1,7 +1,8 @@
-// Links to resources at /mcp. Two servers may use one URI, and any gateway may get the request to
-// read it, so a link carries a mark with its server's name: file:///a becomes
-// sluice-mcp.NAME.file:///a. Hosts know the pages of tools by their scheme, so ui://a becomes
-// ui://sluice-mcp.NAME.a. Links to the web stay as they are. Plain functions; any thread.
+// Rewrites resource URIs for /mcp. Two servers may use the same URI, and any gateway may get the
+// request to read it, so a URI is marked with its server's name: file:///a becomes
+// sluice-mcp.NAME.file:///a. Hosts recognise a tool's UI pages by their scheme, so ui://a becomes
+// ui://sluice-mcp.NAME.a. HTTP and HTTPS links stay as they are. Any thread may call these
+// functions.
 #pragma once
 
 #include <optional>
@@ -12,21 +13,23 @@
 
 namespace sluice::gateway::mcp {
 
-// What a name or a link at /mcp stands for.
+// Identifies the tool, prompt or resource that a name or URI at /mcp stands for.
 struct ServerItem {
   std::string server;
-  std::string name;  // as the server knows it; that of a resource is its URI
+  std::string name;  // The server uses this name. For a resource, it is the URI.
 };
 
-// These two take a template, too.
+// Adds the server's mark to a URI or URI template.
 std::string marked(std::string_view server, std::string_view uri);
+// Reverses marked(). Returns nullopt if the URI has no valid mark.
 std::optional<ServerItem> link_in(std::string_view uri);
 
 // Marks the links in a result of a tool, a prompt or a resource. Returns nothing if it has none.
 std::optional<std::string> result_with_marks(std::string_view server, Json result);
-// Marks the page that the _meta of a tool names.
+// Returns a tool's `_meta` with the URI of its UI page marked.
 std::string meta_with_marks(std::string_view server, Json meta);
-// Takes this server's mark off all links in the arguments. Returns nothing if none has it.
+// Removes this server's mark from all URIs in the arguments. Returns nullopt if they contain no
+// mark of any server.
 std::optional<std::string> without_marks(std::string_view server, Json arguments);
 
 }  // namespace sluice::gateway::mcp

@@ -1,5 +1,6 @@
 // Remembers the functions that one caller cannot reach although their tools work, as when a tenant
-// shares only mcp/NAME. Calls then skip the wait for the function. Has no clock; one thread.
+// shares only mcp/NAME. A function is the capability behind one tool of an App. Calls then skip the
+// wait for the function. Use it from one thread only.
 #pragma once
 
 #include <cstddef>

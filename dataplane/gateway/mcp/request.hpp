@@ -1,6 +1,6 @@
-// The messages of MCP at the gateway. In the fleet there is only the stateless form of 2026-07-28;
-// requests of older clients are made to fit, and so are the results for them. Plain functions; any
-// thread.
+// Reads and converts MCP messages. The fleet uses only the stateless revision 2026-07-28. The
+// requests of legacy clients, which begin with `initialize`, are converted to it, and their results
+// are converted back. Any thread may call these functions.
 #pragma once
 
 #include <cstddef>
@@ -19,8 +19,10 @@ namespace sluice::gateway::mcp {
 inline constexpr std::string_view kVersion = "2026-07-28";
 inline constexpr std::string_view kServerInfo = "io.modelcontextprotocol/serverInfo";
 inline constexpr std::string_view kSessionHeader = "mcp-session-id";
-inline constexpr std::size_t kMostServers = 500;  // at /mcp; each needs one of the pass's calls
+// /mcp combines at most this many servers, because each needs one of the pass's concurrent calls.
+inline constexpr std::size_t kMostServers = 500;
 
+// These are the error codes of JSON-RPC and MCP.
 enum Code : std::int16_t {
   kParseError = -32700,
   kInvalidRequest = -32600,
@@ -32,13 +34,13 @@ enum Code : std::int16_t {
   kUnsupportedVersion = -32022,
 };
 
-// A request or notification of a client. Its values are views of the body.
+// Holds a client's request or notification. Its JSON values point into the HTTP body.
 struct ClientMessage {
-  Json id = {};  // missing in a notification
+  Json id = {};  // A notification has no id.
   std::string method = {};
   JsonObject params = {};
-  JsonObject meta = {};
-  bool is_legacy = false;  // from a client that begins with `initialize`
+  JsonObject meta = {};  // This is `params._meta`.
+  bool is_legacy = false;
 
   bool is_greeting() const noexcept {
     return method == (is_legacy ? "initialize" : "server/discover");
@@ -49,18 +51,18 @@ struct ClientMessage {
   }
 };
 
-// An argument that new clients repeat in a header.
+// Describes a tool argument that clients of kVersion must repeat in an HTTP header.
 struct MirroredArgument {
-  std::string header;             // in lower case
-  std::vector<std::string> path;  // within the arguments
+  std::string header;             // The header's name is in lower case.
+  std::vector<std::string> path;  // These keys lead from `arguments` to the value.
 
   friend bool operator==(const MirroredArgument&, const MirroredArgument&) = default;
 };
 
-// Why a message is refused with status 400.
+// Describes why a message is refused with status 400.
 struct Rejection {
   Refusal refusal = Refusal::kInvalid;
-  std::string response;
+  std::string response;  // This is the JSON-RPC error for the client.
 };
 
 // Checks the body, the version, and the headers that repeat the body, except those of arguments.
@@ -69,32 +71,34 @@ std::expected<ClientMessage, Rejection> read_message(const HttpRequest& request)
 std::optional<Rejection> check_arguments(const HttpRequest& request, const ClientMessage& message,
                                          const std::vector<MirroredArgument>& mirrored);
 
-// Whether mcp/`name` is a server: 1 to 24 small letters, digits and hyphens.
+// Returns whether `name` is valid in mcp/NAME: 1 to 24 lower-case letters, digits and hyphens.
 bool is_server_name(std::string_view name);
 
-// Returns a request in the fleet's form. `id`: as JSON; `params`: without _meta, which is that of
-// the client with what an old one lacks, and without the extensions that are not announced.
+// Builds a request of kVersion. `id` is JSON, and `params` must not contain `_meta`. That member is
+// made from `meta`, by adding the version and capabilities and removing unsupported extensions.
 std::string request_of(std::string_view id, std::string_view method, JsonWriter params,
                        const JsonObject& meta);
-// The same on behalf of a client's request, with this trace context in its _meta.
+// Works like request_of(), with the id and `_meta` of a client's request and this trace context.
 std::string request_for(const ClientMessage& message, std::string_view method, JsonWriter params,
                         const std::optional<TraceContext>& context);
-// That request itself, which was read from `body`.
+// Returns the client's own request in the form of kVersion, with this trace context. `message` must
+// have been read from `body`.
 std::string in_current_revision(const ClientMessage& message, std::string_view body,
                                 const std::optional<TraceContext>& context);
-// The _meta of what belongs to a subscription, which is empty for an old client; and its result.
+// Returns the `_meta` that ties a notification to its subscription, or "" for a legacy client.
 std::string subscription_meta(const ClientMessage& listen);
+// Returns the result that ends a subscriptions/listen request.
 std::string end_of_subscription(const ClientMessage& listen);
-// The result of a tool that consists of this text.
+// Returns a tool result that consists of this text.
 std::string text_result(std::string_view text, bool is_error);
 
-// The result of server/discover as a client gets it: for an old one, that of its `initialize`.
-// Extensions are not announced, because their later requests may reach another replica; but that
-// for the pages of tools has none. `tells_changes`: old clients get a stream, too.
+// Converts a result of server/discover for the client, or into a result of `initialize` for a
+// legacy client. Only the UI extension is announced, because the follow-up requests of others may
+// reach another replica. With `tells_changes`, legacy clients are offered change notifications.
 std::string greeting_for(const ClientMessage& message, const JsonObject& discovered,
                          bool tells_changes);
-// Takes out of the result of a tool what an old client would refuse. Returns nothing if it can
-// stay.
+// Removes `structuredContent` from a tool result if it is not an object, which a legacy client
+// would reject. Returns nullopt if no change is needed.
 std::optional<std::string> for_legacy_client(const JsonObject& result);
 
 }  // namespace sluice::gateway::mcp

@@ -1,6 +1,6 @@
 // Older MCP clients compile the outputSchema of each tool as soon as they receive a list, and
 // reject the whole list if one schema fails. They therefore get only the keywords that all drafts
-// of JSON Schema and all validators agree on. Plain functions; any thread.
+// of JSON Schema and all validators agree on. Any thread may call these functions.
 #pragma once
 
 #include <string>

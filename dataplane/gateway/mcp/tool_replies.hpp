@@ -1,5 +1,5 @@
-// Reads and rewrites what a server says about its tools, for the client that has asked. Plain
-// functions; any thread.
+// Reads and rewrites what a server says about its tools, for the client that has asked. Any thread
+// may call these functions.
 #pragma once
 
 #include <string>
@@ -9,14 +9,16 @@
 
 namespace sluice::gateway::mcp {
 
-// A server's greeting for a caller who may use only tools, and hears of no changes.
+// Reduces a result of server/discover to the capability `tools`, without change notifications.
 std::string with_only_tools(const JsonObject& discovered);
 
+// Removes the tools that the caller may not use from a result of tools/list.
 std::string with_allowed_tools(const JsonObject& page, const FleetCaller& caller,
                                std::string_view server);
 
-// Recognises how Apps since release 0.5.0 reject a tool that they lack. Other errors of this code
-// could follow a call that has run, for example at a bridge that shares the server's name.
+// Returns whether an "invalid params" error is an App's rejection of a tool that it lacks. Other
+// errors with that code could follow a call that has run, for example at a bridge that shares the
+// server's name.
 bool says_unknown_tool(Json error);
 
 // Completes one replica's list with the tools that only other replicas have.

@@ -1,5 +1,6 @@
-// How the gateway finds the keys of its issuer (RFC 8414, in the order of MCP's chapter on
-// authorization), and how clients find that issuer (RFC 9728). No sockets; any thread.
+// Finds the OAuth issuer's keys (RFC 8414, in the order of MCP's chapter on authorization), and
+// tells clients who that issuer is (RFC 9728). There are no sockets here. Any thread may use this
+// file.
 #pragma once
 
 #include <cstdint>
@@ -15,10 +16,12 @@
 namespace sluice::gateway {
 
 struct KeyRequest {
-  std::uint64_t number = 0;  // rises
+  // The number increases with each request, so that stale answers are ignored.
+  std::uint64_t number = 0;
   std::string issuer;
   std::string ca_file = {};
-  std::string keys_url = {};  // or a file; empty: the issuer's metadata has it
+  // This is the URL or file of the keys. If it is empty, it is read from the issuer's metadata.
+  std::string keys_url = {};
 };
 
 struct FetchedKeys {
@@ -31,7 +34,8 @@ using Download = std::function<Result<std::string>(const std::string& url)>;
 
 Result<FetchedKeys> fetch_keys(const KeyRequest& request, const Download& download);
 
-// The document for a request's path; nothing if that is not the path of one.
+// Returns the protected resource metadata that the request's path names. Returns nullopt for other
+// paths, and if sign-in is off.
 std::optional<std::string> resource_metadata(const config::Gateway& settings,
                                              const HttpRequest& request);
 // Returns the URL of the document that leads the client of this request to the issuer.

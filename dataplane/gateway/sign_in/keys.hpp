@@ -1,5 +1,6 @@
-// The public keys of an issuer (RFC 7517), and the check of a signature with one. libcjose does the
-// mathematics, and gets only what has been checked here. Any thread, one at a time for each set.
+// Parses an issuer's public keys (RFC 7517), and verifies signatures with them. libcjose does the
+// cryptography, and gets only input that has been validated here. Any thread may use a key set, but
+// only one at a time.
 #pragma once
 
 #include <cstddef>
@@ -15,28 +16,29 @@
 namespace sluice::gateway {
 
 struct IssuerKey {
-  std::optional<std::string> id;
-  std::string type;       // "RSA" or "EC"; a key of another is not kept
-  std::string algorithm;  // empty: any of its type. A curve has only one
-  std::string flaw;       // not empty: why it cannot be used
+  std::optional<std::string> id;  // This is the key's `kid`.
+  std::string type;               // The type is "RSA" or "EC". Other keys are ignored.
+  // If this is empty, every algorithm of the type is allowed. A curve has only one.
+  std::string algorithm;
+  std::string flaw;  // If the key cannot be used, this text says why.
   std::size_t signature_bytes = 0;
-  std::shared_ptr<void> parsed;
-  Id digest;  // of its numbers
+  std::shared_ptr<void> parsed;  // This is libcjose's key object.
+  Id digest;                     // This is a hash of the key's public parameters.
 
-  // For one of the algorithms that is_accepted().
+  // Returns whether the key suits this algorithm, for which is_accepted() must be true.
   bool fits(std::string_view wanted) const noexcept;
-  // Whether the compact JWS has a signature of this key, by the algorithm in its header.
+  // Returns whether this key has signed the compact JWS, with the algorithm in its header.
   bool has_signed(std::string_view token) const;
 };
 
 struct KeySet {
   static constexpr std::size_t kMostKeys = 64;
 
-  // Keeps the keys for signatures. Errors: kInvalidArgument.
+  // Parses a JWKS, and keeps only the signing keys. Fails with kInvalidArgument.
   static Result<KeySet> parse(std::string_view json);
 
   std::vector<IssuerKey> keys;
-  Id digest;  // of the text
+  Id digest;  // This is a hash of the JWKS text.
 };
 
 constexpr bool is_accepted(std::string_view algorithm) noexcept {

@@ -1,6 +1,6 @@
-// What a gateway knows for the people who sign in: the settings, their one pass, the issuer's keys,
-// and the tokens that it has accepted. It decides when keys are fetched, but has no socket. One
-// thread.
+// Holds the state for users who sign in with OAuth: the settings, the pass that all users share,
+// the issuer's keys, and a cache of accepted tokens. It decides when keys are fetched, but has no
+// socket. Use it from one thread only.
 #pragma once
 
 #include <algorithm>
@@ -25,7 +25,8 @@
 namespace sluice::gateway {
 
 struct UsersPass {
-  // `file`: its text, which may be that of an agent's credentials. No error has a part of it.
+  // Finds the pass in the content of a file, which may be an agent's credentials file. An error
+  // never quotes the content.
   static Result<UsersPass> parse(std::string file);
 
   std::string text;
@@ -40,36 +41,40 @@ class SignIn {
  public:
   static constexpr std::size_t kMostTokens = 20'000;
 
-  // Both must outlive it.
+  // Both arguments must outlive this object.
   SignIn(Clock& clock, CheckLimits& limits);
 
-  // Must not wait; the answer goes to take_keys(). A later request makes this one needless.
+  // This callback starts a download, and must not block. A later request supersedes an earlier one.
   std::function<void(const KeyRequest&)> fetch;
+  // Takes the result for the KeyRequest with this number. A superseded one is ignored.
   void take_keys(std::uint64_t number, Result<FetchedKeys> fetched);
 
   // Runs soon after a change of settings, pass or keys, to review the tokens in use.
   std::function<void()> review;
 
   void configure(const config::Gateway& settings, UsersPass pass);
+  // Replaces the users' pass. If it differs, all tokens are checked again.
   void use(UsersPass pass);
   const UsersPass& pass() const noexcept { return pass_; }
-  // Call this when the router has decided about a user's agent. `refusal`: nullptr if it has none.
+  // Records whether the router accepts the users' pass. `refusal` is null if it does.
   void note_verdict(std::uint64_t pass_id, const Failure* refusal);
   bool pass_is_refused() const noexcept {
     return refused_pass_ == pass_.claims.id || now_s() >= pass_.claims.expires_s;
   }
   bool is_on() const noexcept { return !settings_.issuer.empty(); }
+  // Returns whether this bearer credential is to be checked as a token, and not as a pass.
   bool takes(std::string_view bearer) const noexcept {
     return is_on() && !bearer.starts_with(agent::kPassPrefix);
   }
 
-  // Returns null while the token waits for a key; `again` then runs within a few seconds. A token
-  // with Token::user_refusal is returned, so that the refusal can be recorded with its user.
+  // Verifies a token for a request to `path`, or finds it in the cache. Returns null while the
+  // token waits for a key; `again` then runs within a few seconds. A token with Token::user_refusal
+  // is returned, so that the refusal can be recorded with its user.
   std::expected<std::shared_ptr<const Token>, Failure> check(std::string_view text,
                                                              std::string_view path,
                                                              const IpAddress& from,
                                                              const std::shared_ptr<Timer>& again);
-  // Whether check() would return this token once more.
+  // Returns whether an accepted token is still valid at this path, without another check().
   bool holds(const Token& token, std::string_view path) const {
     return token.generation == generation_ && !token.refusal(now_s(), path);
   }
@@ -88,6 +93,7 @@ class SignIn {
   }
   // Returns true if the issuer's key set has arrived, but no key in it can verify a token.
   bool keys_are_unusable() const noexcept;
+  // Returns whether the last download of the keys has failed.
   bool issuer_is_away() const noexcept { return !problem_.empty(); }
   std::size_t keys() const noexcept { return keys_.keys.size(); }
   std::size_t tokens() const noexcept { return tokens_.size(); }
@@ -98,37 +104,43 @@ class SignIn {
   TokenRequirements trust() const noexcept {
     return {settings_, url_, pass_.claims.service, keys_, now_s()};
   }
+  // Does the work of check() for a token that is not in the cache.
   std::expected<std::shared_ptr<const Token>, Failure> read(std::string_view text,
                                                             const IpAddress& from,
                                                             const std::shared_ptr<Timer>& again);
   void log_refusal(const Failure& refusal);
+  // Starts a download if the rate limit allows one. Returns true if `again` will run when a
+  // download ends or has taken too long.
   bool waits_for_keys(const std::shared_ptr<Timer>& again);
   void begin_fetch(std::string keys_url);
+  // Runs the timers of the tokens that wait for keys.
   void wake();
   void remember(const Id& digest, std::shared_ptr<const Token> token);
+  // Empties the cache, starts a new generation, and schedules `review`.
   void forget_tokens();
 
   Clock& clock_;
   CheckLimits& limits_;
   config::GatewaySignIn settings_;
-  std::string url_;
+  std::string url_;  // This is gateway.url.
   UsersPass pass_;
-  std::uint64_t refused_pass_ = 0;  // its id
+  std::uint64_t refused_pass_ = 0;  // The router has rejected the pass with this id.
   RateLimit refusal_lines_{5, 10 * kNsPerSecond};
   std::uint64_t generation_ = 1;
-  std::unordered_map<Id, std::shared_ptr<const Token>, IdHash> tokens_;  // by their digests
-  std::deque<Id> order_;                                                 // the oldest first
+  // The key is a hash of the token's text.
+  std::unordered_map<Id, std::shared_ptr<const Token>, IdHash> tokens_;
+  std::deque<Id> order_;  // The hashes are evicted in this order, oldest first.
 
   KeySet keys_;
   std::string keys_url_;
-  std::uint64_t keys_until_ns_ = 0;
-  std::string problem_;        // of the last fetch
-  std::uint64_t fetches_ = 0;  // the number of the last request
+  std::uint64_t keys_until_ns_ = 0;  // After this time, a failed download discards the keys.
+  std::string problem_;              // This is the error of the last download, or empty.
+  std::uint64_t fetches_ = 0;        // This is the number of the latest KeyRequest.
   bool is_fetching_ = false;
-  std::uint64_t wait_until_ns_ = 0;    // for that request
-  std::uint64_t next_for_key_ns_ = 0;  // from then on, an unknown key may cause a request
+  std::uint64_t wait_until_ns_ = 0;    // Tokens wait for that request until this time.
+  std::uint64_t next_for_key_ns_ = 0;  // From this time, an unknown key may cause another download.
   std::vector<std::weak_ptr<Timer>> waiting_;
-  Timer fetch_timer_;
+  Timer fetch_timer_;  // This timer refreshes the keys, or retries a failed download.
   Timer wait_timer_;
   Timer review_timer_;
 };

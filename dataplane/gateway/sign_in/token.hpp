@@ -1,6 +1,6 @@
-// An access token in the form of a JWT (RFC 7519): its checks, and what a good one says about its
-// user. All of it is untrusted. No text that is returned has the token or its signature. Any
-// thread.
+// Checks an OAuth access token in the form of a JWT (RFC 7519), and extracts its user and rights.
+// The token is untrusted. No returned text contains the token or its signature. Any thread may use
+// this file.
 #pragma once
 
 #include <array>
@@ -20,30 +20,34 @@
 namespace sluice::gateway {
 
 struct Token {
-  static constexpr std::uint32_t kLeewayS = 30;   // for the issuer's clock
-  static constexpr std::size_t kNameDigits = 16;  // at the end of the name of a user's agent
+  static constexpr std::uint32_t kLeewayS = 30;  // The issuer's clock may differ by this much.
+  // The name of a user's agent ends with this many random hex digits.
+  static constexpr std::size_t kNameDigits = 16;
 
   std::string user;
-  std::string client;
-  std::uint32_t expires_s = 0;           // since 1970
-  std::vector<std::string> only_at;      // paths; empty: it holds at all
-  agent::PassClaims rights;              // only `call` and `tools`, in order
-  std::uint64_t generation = 0;          // of the settings and keys that have accepted it
-  Id key = {};                           // the digest of the one that has signed it
-  std::vector<std::string> scopes = {};  // those that have matched a grant
-  // Set if only the check of the user has failed. It then has no rights.
+  std::string client;           // This is the id of the OAuth client.
+  std::uint32_t expires_s = 0;  // This is the claim `exp`, a Unix time.
+  // The audience limits the token to these paths. If there are none, it is valid everywhere.
+  std::vector<std::string> only_at;
+  // Only `call` and `tools` are set, from the matching grants, and both are sorted.
+  agent::PassClaims rights;
+  std::uint64_t generation = 0;  // This was SignIn::generation() when the token was accepted.
+  Id key = {};                   // This is the IssuerKey::digest of the signing key.
+  std::vector<std::string> scopes = {};  // These scopes have matched a grant.
+  // This is set if the token is genuine, but its user is rejected. The token then has no rights.
   std::optional<Failure> user_refusal = std::nullopt;
 
   bool has_rights() const noexcept { return agent::limits_calls(rights); }
   // Returns why its user may call nothing at all.
   std::optional<Failure> denial() const;
   std::uint64_t ends_s() const noexcept { return std::uint64_t{expires_s} + kLeewayS; }
-  // Whether the gateway could have given this name to an instance of the user.
+  // Returns whether the gateway could have given this instance name to an agent of the user.
   bool owns(std::string_view instance) const;
-  // Why it cannot be used now, at this path.
+  // Returns a refusal if the token has expired, or is not valid at this path.
   std::optional<Failure> refusal(std::uint64_t now_s, std::string_view path) const;
 };
 
+// These two functions return the refusals for an expired token and for changed rights.
 Failure token_has_ended(const Token& token);
 Failure rights_have_changed();
 
@@ -57,38 +61,38 @@ inline constexpr std::array kChecks{Check::kForm,     Check::kTime, Check::kIssu
                                     Check::kUser};
 std::string_view name_of(Check check) noexcept;
 
-// What tokens are held against.
+// Holds the settings, keys and time against which tokens are checked.
 struct TokenRequirements {
   const config::GatewaySignIn& settings;
-  std::string_view url;      // of the gateway
-  std::string_view service;  // of the users' pass
+  std::string_view url;      // The gateway's URL is the expected audience.
+  std::string_view service;  // This is the service of the users' pass.
   const KeySet& keys;
   std::uint64_t now_s = 0;
 };
 
 class TokenReader {
  public:
-  // Both must outlive it.
+  // Both arguments must outlive the reader.
   TokenReader(std::string_view text, const TokenRequirements& trust) : text_(text), trust_(trust) {}
   TokenReader(const TokenReader&) = delete;
   TokenReader& operator=(const TokenReader&) = delete;
 
-  // Returns the refusal, whose detail begins with the name of the check. The form comes first, and
-  // the key before the signature.
+  // Runs one check. If it fails, the refusal's detail begins with the check's name. Run kForm
+  // first, and kKey before kSignature.
   std::optional<Failure> check(Check which);
-  // What a check has found that has passed, for people.
+  // Describes what a successful check has found, for an operator.
   std::string finding_of(Check which) const;
-  // What the token has in the claim of a grant.
+  // Describes the token's value of the claim that a grant tests.
   std::string finding_of(const config::Grant& grant) const;
-  // Whether the check of the key has failed for want of one that the issuer may have by now.
+  // Returns whether kKey has failed because the key is unknown, so that a new download may help.
   bool lacks_key() const noexcept { return lacks_key_; }
-  // The positions of the grants that fit, after the check of the user.
+  // Returns the indexes of the matching grants in the settings, after the check kUser.
   const std::vector<std::size_t>& grants() const noexcept { return grants_; }
 
-  Token token;
+  Token token;  // The checks fill in this result.
 
  private:
-  // These return why the check fails, or nothing.
+  // These functions return why their check fails, or "" if it succeeds.
   std::string check_form();
   std::string check_time();
   std::string check_issuer() const;
@@ -96,7 +100,9 @@ class TokenReader {
   std::string check_key();
   std::string check_user();
 
+  // Returns the first value of a claim. The name may be a path with dots.
   Json claim(std::string_view name) const;
+  // Returns whether this claim holds an email address that the issuer marks as unverified.
   bool is_unverified_address(const std::string& name) const;
   bool fits(const config::Grant& grant) const;
 
@@ -104,7 +110,8 @@ class TokenReader {
   const TokenRequirements& trust_;
   std::string header_text_;
   std::string claims_text_;
-  JsonObject header_;  // these two view those
+  // These two objects point into the decoded texts above.
+  JsonObject header_;
   JsonObject claims_;
   const IssuerKey* key_ = nullptr;
   bool lacks_key_ = false;

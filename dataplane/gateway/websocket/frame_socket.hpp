@@ -1,6 +1,6 @@
-// The WebSocket's side of a connection: the handshake at /connect, and then the way between the
-// codec's messages and a FrameClient. It has no socket and no buffer; the connection lends it its
-// output. One thread.
+// Performs the WebSocket handshake at /connect, and then passes messages between the codec and a
+// FrameClient. It has no socket, and writes into the connection's output buffer. Use it from one
+// thread only.
 #pragma once
 
 #include <cstddef>
@@ -15,17 +15,19 @@
 
 namespace sluice::gateway {
 
-// The connection, as its WebSocket sees it. No function calls back or destroys the WebSocket.
+// A WebSocket uses its connection through this interface. No function calls back or destroys the
+// WebSocket.
 class WebSocketTransport {
  public:
-  // False once it is closing or was dropped, which can happen at any time.
+  // Returns false once the connection is closing or was dropped, which can happen at any time.
   virtual bool is_upgraded() const = 0;
+  // Returns false while too much output waits for the client.
   virtual bool has_room() const = 0;
-  // The output has grown.
+  // Reports that bytes were appended to the output.
   virtual void wrote() = 0;
-  // The client has shown a good pass.
+  // Reports that the client is authenticated, so that its output is charged to this account.
   virtual void admit(const std::shared_ptr<Account>& account) = 0;
-  // The output has its end.
+  // Closes the connection once the output has been sent.
   virtual void close() = 0;
 
  protected:
@@ -34,7 +36,8 @@ class WebSocketTransport {
 
 class FrameSocket final : private WebSocket::Sink, private FrameSink {
  public:
-  // Why a request for /connect is no handshake. `is_plain`: it is of HTTP/1.1 and has no body.
+  // Returns why a request for /connect is not a valid handshake. `is_plain` says that it uses
+  // HTTP/1.1 and has no body.
   static std::optional<Failure> check(const HttpRequest& request, bool is_plain);
 
   FrameSocket(Services& services, WebSocketTransport& transport, const IpAddress& from);
@@ -42,17 +45,17 @@ class FrameSocket final : private WebSocket::Sink, private FrameSink {
   FrameSocket(const FrameSocket&) = delete;
   FrameSocket& operator=(const FrameSocket&) = delete;
 
-  // Appends the response to `output`, and later all that is to be sent. If it returns false, the
-  // response is a refusal, and nothing else may be called.
+  // Appends the handshake response to `output`, where the frames are later written too. If it
+  // returns false, the handshake was rejected, and nothing else may be called.
   bool accept(Codec& codec, const HttpRequest& request, std::string& output);
   void take(std::string_view input) { socket_->read(input); }
   FrameClient& client() noexcept { return client_; }
 
  private:
-  // WebSocket::Sink
+  // These functions implement WebSocket::Sink.
   void on_piece(std::string_view bytes, bool is_text, bool ends_message) override;
   void on_end(WebSocket::End end) override;
-  // FrameSink
+  // These functions implement FrameSink.
   void send(std::string_view head, std::string_view payload) override;
   void close(CloseCode code) override;
   bool has_room() const override { return transport_.has_room(); }

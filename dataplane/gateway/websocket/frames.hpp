@@ -1,6 +1,7 @@
-// The protocol sluice.1 of one WebSocket, as the page protocols/gateway.md describes it: a client's
-// agent with its calls, offers and credit. It takes the bytes of messages and the time, and has no
-// socket. All that the client sends is untrusted. One thread.
+// Implements the protocol sluice.1 for one WebSocket (protocols/gateway.md in the manual): the
+// client's agent with its calls, offers and flow-control credit. The client's own calls have odd
+// ids, and the calls that it serves have even ids. There is no socket here, and everything that the
+// client sends is untrusted. Use it from one thread only.
 #pragma once
 
 #include <algorithm>
@@ -25,22 +26,23 @@
 namespace sluice::gateway {
 
 inline constexpr std::string_view kSubprotocol = "sluice.1";
+// This revision of the protocol adds pings, pass renewal, warnings and moves between gateways.
 inline constexpr std::uint32_t kRevision = 2;
 inline constexpr std::size_t kFrameHeaderBytes = 8;
 
 enum class Kind : std::uint8_t {
-  kHello = 1,
-  kOffer,
-  kReady,
+  kHello = 1,  // The client presents or renews its credential.
+  kOffer,      // The client replaces its set of capabilities.
+  kReady,      // The gateway confirms a hello or an offer.
   kCall,
-  kPart,
+  kPart,  // The frame has the next part of a message or of a reply.
   kFail,
   kCancel,
-  kCredit,
-  kAlive,
+  kCredit,  // The receiver allows more bytes for one call.
+  kAlive,   // This keep-alive can also carry signals, such as pings and warnings.
 };
 
-// Points into the message from which it was read.
+// The JSON and the payload point into the message from which the frame was read.
 struct ClientFrame {
   Kind kind = Kind::kAlive;
   bool is_last = false;
@@ -48,16 +50,17 @@ struct ClientFrame {
   JsonObject json;
   std::string_view payload;
 };
-// Nothing if the message is no frame.
+// Returns nullopt if the message is not a valid frame.
 std::optional<ClientFrame> read_frame(std::string_view message);
-// A missing member is 0.
+// Returns an integer from 0 to `most`, or nullopt for any other value. A missing or null value is
+// 0.
 std::optional<std::uint64_t> number_up_to(Json value, std::uint64_t most);
-// All of a frame but its payload.
+// Encodes a frame's header and JSON, which precede its payload.
 std::string frame_head(Kind kind, bool is_last, std::uint32_t call, std::string_view json);
-// Writes who has sent a message. `caller` nullptr: it came in clear.
+// Writes the fields `from` and `caller`. `caller` is null for a plaintext message.
 void write_sender(JsonWriter& json, const Id& from, const sluice_caller* caller);
 
-// Codes of RFC 6455, section 7.4.1.
+// These codes are defined in RFC 6455, section 7.4.1.
 enum class CloseCode : std::uint16_t {
   kGoingAway = 1001,
   kProtocol = 1002,
@@ -65,14 +68,15 @@ enum class CloseCode : std::uint16_t {
   kTooLarge = 1009,
 };
 
-// The WebSocket. No function calls back.
+// A FrameClient writes to its WebSocket through this interface. No function calls back.
 class FrameSink {
  public:
   virtual void send(std::string_view head, std::string_view payload) = 0;
   // Nothing is sent or received afterwards.
   virtual void close(CloseCode code) = 0;
+  // Returns false while too much output waits for the client.
   virtual bool has_room() const = 0;
-  // The pass is good; messages may have so many bytes from now on.
+  // Reports that the client is authenticated, and raises the message size limit to `most_bytes`.
   virtual void admit(const std::shared_ptr<Account>& account, std::size_t most_bytes) = 0;
 
  protected:
@@ -97,8 +101,8 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
     state_ = State::kClosed;
     authentication_.stop();
   }
-  // The gateway stops. Lets the client move, or else leaves all capabilities, and closes when no
-  // call is open.
+  // Call this when the gateway is stopping. It lets the client move to another gateway, or else
+  // withdraws all capabilities, and closes when no call is open.
   void drain();
   // Tells the client whether the gateway is out of service.
   void service_changed();
@@ -112,48 +116,54 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
 
   enum class State : std::uint8_t { kAwaitingHello, kAuthenticating, kOpen, kClosed };
 
-  // The credit of one call, in both directions.
+  // Tracks the credit of one call in both directions, in the units of cost_of().
   struct Flow {
-    std::int64_t send_credit = kFirstCredit;
-    std::int64_t receive_credit = kFirstCredit;
-    std::int64_t owed = 0;  // for parts that have gone on
+    std::int64_t send_credit = kFirstCredit;     // The gateway may still send this much.
+    std::int64_t receive_credit = kFirstCredit;  // The client may still send this much.
+    std::int64_t owed = 0;  // The client has used this much since it last got credit.
   };
+  // Describes a call that the client has made.
   struct OutgoingCall : Flow {
     std::unique_ptr<CallHandle> call;
-    std::string to;  // as in Ask
+    std::string to;  // This is the call's address.
     Mode mode = Mode::kRequest;
-    bool is_logged = false;  // as a running call
-    bool has_answer = false;
-    bool is_whole = false;          // the client has sent the last part
-    std::list<std::string> unsent;  // parts for which the engine has no room
+    bool is_logged = false;         // The audit log has a line that says that the call is running.
+    bool has_answer = false;        // The client has got a part of the reply.
+    bool is_whole = false;          // The client has sent the last part.
+    std::list<std::string> unsent;  // The engine has no room for these parts yet.
     std::unique_ptr<CallRecord> record;
   };
+  // Describes a call that the client is handling.
   struct IncomingCall : Flow {
-    std::uint64_t request = 0;  // 0: a whole message without reply, which has only these:
+    // This is the engine's id of the request, or 0 for a complete one-way message.
+    std::uint64_t request = 0;
+    // These three fields identify a one-way message to the engine when it is done: its handler's
+    // slot, its size, and the key of the capability that it was sent to.
     std::uint32_t place = 0;
     std::size_t size = 0;
     std::uint64_t sent_to = 0;
     std::optional<TraceContext> context;
     std::uint8_t priority = SLUICE_NORMAL_PRIORITY;
     bool wants_reply = false;
-    bool is_whole = false;  // the client has got the last part
-    bool has_answer = false;
+    bool is_whole = false;    // The client has got the last part.
+    bool has_answer = false;  // The client has sent a part of the reply.
   };
-  // Consecutive copies that have become consecutive calls. The client has not been told yet.
+  // Describes `count` consecutive backlog copies, from the number `copy`, that have become
+  // consecutive calls, from the id `call`. The client has not been told yet.
   struct Starts {
     std::uint64_t copy = 0;
     std::uint32_t call = 0;
     std::uint32_t count = 0;
   };
 
-  // Authentication::Listener
+  // These functions implement Authentication::Listener.
   void on_admitted() override;
   void on_rejected(const Failure& failure) override { on_end(failure); }
   void on_end(const Failure& failure) override;
   void on_access_changed() override;
   void on_renewed(const std::optional<Failure>& refusal) override;
   CallRecord attempt() override;
-  // AgentOwner
+  // These functions implement AgentOwner.
   bool has_room() const override { return sink_.has_room(); }
   void on_event(agentlib::Event& event) override;
   void on_turn() override;
@@ -161,68 +171,117 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   bool is_open() const noexcept { return state_ == State::kOpen; }
   bool is_closed() const noexcept { return state_ == State::kClosed; }
 
-  // frames.cpp
+  // The following functions are defined in frames.cpp.
+
   void send(Kind kind, std::uint32_t call, std::string_view json = {}, bool is_last = false,
             std::string_view payload = {});
   void send_ready(std::uint32_t call);
+  // Sends a fail frame, and counts the failure if it is a refusal.
   void refuse(std::uint32_t call, const Failure& failure);
   void close_for_violation(std::string_view what);
+  // Appends to `message_`. At a memory limit, it keeps only the header and sets `no_memory_`.
   void collect(std::string_view piece);
+  // Fails the call of a frame that was discarded for lack of memory.
   void skip(std::string_view header_bytes, const Failure& refusal);
+  // Fails an open call of either direction, and tells both sides.
   void abandon(std::uint32_t call, Failure refusal);
+  // Checks that a new call's id is odd and increasing. Otherwise, it closes and returns false.
   bool check_call_id(std::uint32_t call);
   void take_frame(const ClientFrame& frame);
   void take_credit(const ClientFrame& frame);
+  // Deducts a frame from the client's credit. Without credit, it closes and returns false.
   bool charge(Flow& flow, const ClientFrame& frame);
+  // Returns the used credit to the client once it reaches 256 KiB. Call this only when none of the
+  // client's parts is queued.
   void return_credit(Flow& flow, std::uint32_t call);
 
-  // frames_life.cpp
+  // The following functions are defined in frames_life.cpp.
+
   void take_hello(const ClientFrame& frame);
+  // Returns the Unix time at which the client's pass or token expires.
   std::uint32_t expires_s() const noexcept;
+  // Reports a newly accepted credential to the sink, and schedules the request to renew it.
   void admit();
   void take_renewal(const ClientFrame& frame);
+  // Asks the client to renew its credential, and repeats that at growing intervals.
   void ask_for_pass(std::string_view warning);
+  // Forwards a warning from the agent to the client.
   void take_warning(const agentlib::Event& event);
+  // Handles the fields of an alive frame: `pong`, `backlog`, `hand_over` and `moved`.
   void take_signal(const ClientFrame& frame);
+  // Sends an alive frame after 10 s without output, and closes after 30 s without input.
   void keep_alive();
+  // Drains the agent of a stopping gateway if the client has not begun a handover in time.
   void stop_waiting();
+  // Warns a client with subscriptions that it may have missed records.
   void warn_of_gap();
   void advance_handover();
 
-  // frames_asking.cpp
+  // The following functions are defined in frames_asking.cpp.
+
   void take_call(const ClientFrame& frame);
+  // Lets a call inherit from the incoming call in its field `parent`, including the priority and
+  // trace context. Fails if the parent is invalid, or has ended and the call is a request.
   std::optional<Failure> follow_parent(const ClientFrame& frame, Ask& ask) const;
+  // Queues the next part of the client's streamed message.
   void take_upload(OutgoingCall& asked, const ClientFrame& frame);
+  // Writes the queued parts to the engine while it has room.
   void upload(std::uint32_t call);
+  // Sends a part of the reply, or the failure, to the client.
   void forward_reply(std::uint32_t call, const std::expected<Part, Failure>& part);
+  // Logs and destroys one of the client's calls, which cancels it if it is still open.
   void forget(std::uint32_t call);
   void log_running_calls();
+  // Returns null if the call gets neither an audit line nor a span.
   std::unique_ptr<CallRecord> record_of(const ClientFrame& frame, const Ask& ask,
                                         const CallTrace& trace) const;
 
-  // frames_serving.cpp
+  // The following functions are defined in frames_serving.cpp.
+
+  // Frees the concurrency slot of a cancelled request whose handler is not running.
   void release_slot(std::uint64_t request);
   static IncomingCall served_of(const agentlib::Message& message) noexcept;
+  // Returns the JSON of the call frame that delivers this message.
   JsonWriter fields_of(const agentlib::Message& message);
+  // Returns whether the pacer, or a handover, allows another message to go to the client.
   bool may_send() const noexcept;
+  // Queues a message until may_send() is true.
   void hold(agentlib::MessagePtr message);
+  // Delivers the held messages that may go now, and pings the client if some remain.
   void release_held();
+  // Stops delivering to an unresponsive client until its pong, and returns held requests to their
+  // callers where possible, so that other replicas can take them.
   void stall();
   void deliver(agentlib::Message& message);
+  // Forwards the next parts of a streamed message to the client, as far as credit and room allow.
   void download(std::uint32_t call);
+  // Passes a part of the client's reply, or its failure, to the caller.
   void take_answer(IncomingCall& served, const ClientFrame& frame);
   void take_failure(const IncomingCall& served, const ClientFrame& frame);
+  // Reports the outcome of a one-way message to the engine, which frees its slot.
   void done(const IncomingCall& served, bool has_failed, std::uint16_t code = 0);
+  // Ends a call that the disconnected client will not answer. Unless `has_begun` is set, a request
+  // is returned to its caller for another replica where possible.
   void give_up(const IncomingCall& served, bool has_begun, std::string_view why);
 
-  // frames_backlog.cpp
+  // The following functions are defined in frames_backlog.cpp.
+
+  // The backlog consists of one-way messages whose senders already have a confirmation. The client
+  // gets a numbered copy of each at once, so that they outlive the connection, and the gateway says
+  // later when each one starts. This function sets how many messages the client has queued on its
+  // own.
   void set_backlog(std::uint64_t count);
   void send_copy(agentlib::Message& message);
+  // Sends copies of the waiting one-way messages that have none yet, while the sink has room.
   void copy_backlog();
+  // Adds the message to `starts_`. Returns false if the client has no copy of it.
   bool start_copy(const agentlib::Message& message, std::uint32_t call);
   void send_starts();
+  // Tells the client, during a handover, to schedule its one-way messages itself from now on.
   void release_backlog();
+  // Gives the client a one-way message after release_backlog().
   void release(agentlib::Message& message);
+  // Frees a one-way message's slot in the engine, and counts it in the client's backlog instead.
   void leave_to_client(const IncomingCall& served);
 
   AgentPool& pool_;
@@ -232,48 +291,55 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   Authentication authentication_;
   OfferSet offers_;
   ClientHandover handover_;
-  std::optional<MemoryCharge> memory_;  // of message_ and the unsent parts
+  std::optional<MemoryCharge> memory_;  // This charge covers `message_` and the unsent parts.
   std::size_t unsent_bytes_ = 0;
-  std::string message_;               // while it is incomplete
-  std::optional<Failure> no_memory_;  // for that message, of which only the header is kept
+  std::string message_;               // An incomplete WebSocket message is collected here.
+  std::optional<Failure> no_memory_;  // This is set if that message has exceeded a memory limit.
   State state_ = State::kAwaitingHello;
-  bool supports_revision_ = false;  // the client knows kRevision
+  bool supports_revision_ = false;  // The client supports kRevision.
+  // The client reports when a cancelled handler has ended, and its slot stays taken until then.
   bool confirms_cancel_ = false;
+  // This connection serves under a temporary name while the client moves between gateways.
   bool is_stand_in_ = false;
-  bool has_moved_ = false;
-  bool keeps_backlog_ = false;
-  std::uint64_t first_backlog_ = 0;  // as stated in the hello
-  std::uint64_t copies_ = 0;
-  std::uint64_t visited_ = 0;  // the received messages that copy_backlog() has seen
+  bool has_moved_ = false;      // The client has reported that it is connected to another gateway.
+  bool keeps_backlog_ = false;  // The client accepts copies of the backlog.
+  std::uint64_t first_backlog_ = 0;  // The hello frame has stated a backlog of this size.
+  std::uint64_t copies_ = 0;         // This is the number of the latest copy.
+  std::uint64_t visited_ = 0;        // copy_backlog() has seen this many received messages.
   Starts starts_;
-  std::uint64_t calls_until_ns_ = kNever;  // set while the gateway drains
-  std::uint32_t parallel_ = 0;
+  // While the gateway drains, new calls are refused from this time unless a handler is running.
+  std::uint64_t calls_until_ns_ = kNever;
+  std::uint32_t parallel_ = 0;  // The client handles this many messages at once by default.
+  // These are the latest call ids that the client and the gateway have chosen.
   std::uint32_t last_client_call_ = 0;
   std::uint32_t last_gateway_call_ = 0;
-  std::uint64_t heard_ns_ = 0;
+  std::uint64_t heard_ns_ = 0;  // The latest input and output happened at these times.
   std::uint64_t sent_ns_ = 0;
   Timer alive_timer_;
   std::unordered_map<std::uint32_t, OutgoingCall> asked_;
   std::unordered_map<std::uint32_t, IncomingCall> served_;
+  // Maps the engine's request ids to the keys of `served_`.
   std::unordered_map<std::uint64_t, std::uint32_t> served_by_request_;
   // Maps each cancelled call whose handler is still running to its request.
   std::unordered_map<std::uint32_t, std::uint64_t> cancelled_;
-  std::vector<std::uint32_t> awaiting_room_;  // served calls whose parts wait for room in the sink
-  Timer long_call_timer_;
+  // The next parts of these incoming calls wait for room in the sink.
+  std::vector<std::uint32_t> awaiting_room_;
+  Timer long_call_timer_;  // This timer runs log_running_calls().
   CallPacer pacer_;
-  std::list<agentlib::MessagePtr> held_;  // until the pacer lets them go
+  std::list<agentlib::MessagePtr> held_;  // These messages wait for the pacer.
   std::optional<MemoryCharge> held_memory_;
   Timer stall_timer_;
-  Timer stop_timer_;
-  std::uint32_t renewal_ = 0;  // the hello that has no answer yet
-  Timer renewal_timer_;
-  Timer ask_timer_;  // for the next request for a new pass
+  Timer stop_timer_;           // This timer runs stop_waiting().
+  std::uint32_t renewal_ = 0;  // This is the id of the renewing hello that has no answer yet, or 0.
+  Timer renewal_timer_;        // This timer fails a renewal that the router does not answer.
+  Timer ask_timer_;            // This timer runs ask_for_pass(), at the interval below.
   std::uint64_t ask_pause_ns_ = 0;
+  // The client has been told of this many dropped messages and subscription gaps.
   std::uint64_t told_dropped_ = 0;
   std::uint64_t told_gaps_ = 0;
 };
 
-// What a call or part costs of the credit.
+// Returns how much credit a call frame or part frame uses.
 constexpr std::int64_t cost_of(std::string_view payload, bool is_last) noexcept {
   return payload.empty() && is_last ? 0 : std::max<std::int64_t>(std::ssize(payload), 1024);
 }

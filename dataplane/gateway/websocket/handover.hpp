@@ -1,6 +1,7 @@
-// The gateway's side of a planned move: it winds up a connection whose client is ready elsewhere,
-// without losing or reordering a message. The manual's gateway protocol page has the states. One
-// thread.
+// Runs the gateway's side of a planned move. It winds down a connection whose client is ready at
+// another gateway, without losing or reordering a message. The successor is the agent that takes
+// over the name there. The manual's gateway protocol page describes the states. Use it from one
+// thread only.
 #pragma once
 
 #include <cstdint>
@@ -27,20 +28,21 @@ class ClientHandover {
   ClientHandover(Clock& clock, std::function<void()> wake)
       : clock_(clock), timer_(clock, std::move(wake)) {}
 
-  // A stand-in's name has no successor.
+  // A stand-in serves under a temporary name, which no successor takes over.
   void begin(bool is_stand_in) noexcept;
-  // The name should have moved in so much time. In its second half, new requests wait at their
-  // senders, because overlapping ones would hold the name here.
+  // Aims to finish within `ns`. In the second half of that time, new requests wait at their
+  // senders, because overlapping requests would keep the name here.
   void hurry(std::uint64_t ns) noexcept;
-  // Like hurry(), but the gateway stops afterwards.
+  // Works like hurry(), for a gateway that stops after `ns`. Shortly before then, the handover
+  // stops waiting for open calls.
   void limit(std::uint64_t ns) noexcept;
-  // Takes at most one step, and returns whether it has. `has_calls`: the client works on a request,
-  // or waits for an answer.
+  // Moves to the next state if possible, and returns whether it has. `has_calls` says that the
+  // client is handling a request or waiting for a reply.
   bool advance(ClientAgent& agent, bool has_calls);
 
   State state() const noexcept { return state_; }
   bool has_begun() const noexcept { return state_ != State::kNone; }
-  // Whether the client schedules the one-way messages itself.
+  // Returns whether the client now schedules the one-way messages itself.
   bool has_released() const noexcept { return state_ >= State::kReleasing; }
 
  private:
@@ -50,9 +52,12 @@ class ClientHandover {
   Timer timer_;
   State state_ = State::kNone;
   bool is_stand_in_ = false;
+  // New requests wait at their senders between these two times.
   std::uint64_t defers_from_ns_ = kNever;
   std::uint64_t defers_until_ns_ = kNever;
-  std::uint64_t calls_until_ns_ = kNever;  // An endless call must not cost other messages.
+  // Open calls delay the handover until this time, so that an endless one cannot cost other
+  // messages.
+  std::uint64_t calls_until_ns_ = kNever;
 };
 
 }  // namespace sluice::gateway

@@ -1,5 +1,6 @@
 // Describes whether a router's rules and policies depend on a capability being the destination of a
-// message. A gateway asks before it sends a tool call anywhere but to mcp/NAME. Any thread.
+// message. A gateway asks before it sends a tool call anywhere but to mcp/NAME. Any thread may use
+// this file.
 #pragma once
 
 #include <cstddef>

@@ -1,7 +1,8 @@
-// What an agent tells its router about the calls since its last report. The agent counts in these
-// rows, and the router reads them back. All figures can be added, also those of several rows with
-// one key. agent.proto defines the bytes (CallReport), and sluice/wire/heartbeat.hpp the exchange.
-// Plain values; any thread.
+// Defines what an agent reports to its router about the calls since its last report. The agent
+// counts in these rows, and the router reads them back. All figures can be added, also those of
+// several rows with one key. agent.proto defines the encoding (CallReport), and
+// sluice/wire/heartbeat.hpp the exchange. A member is a replica of a service. Any thread may use
+// this file.
 #pragma once
 
 #include <algorithm>
@@ -21,36 +22,37 @@ namespace sluice {
 // The numbers of these three enumerations are on the wire, so they only grow at their ends.
 enum class CallKind : std::uint8_t {
   kRequest = 0,
-  kSend = 1,     // ends when the other agent has the message
-  kPost = 2,     // only counted: nothing is known of its failures, times and members
-  kToAll = 3,    // a request to all members; it lasts until its deadline, so no times and members
+  kSend = 1,   // The call ends when the other agent has the message.
+  kPost = 2,   // Posts are only counted, because their outcomes and receivers are unknown.
+  kToAll = 3,  // A request to all replicas lasts until its deadline, so it has no times or members.
   kHandled = 4,  // The reporter is a replica. The row has its one-way messages and open requests.
 };
-inline constexpr std::size_t kCallKinds = 4;  // that callers report
+// Callers report this many kinds, which excludes kHandled.
+inline constexpr std::size_t kCallKinds = 4;
 
-// What the name of a row is.
+// Says what kind of destination CallRow::name contains.
 enum class CallTarget : std::uint8_t {
   kCapability = 0,
-  kExpression = 1,  // or a pattern, as the program wrote it
-  kService = 2,     // of agents that were called by name: organisation/namespace/service
-  kId = 3,          // all calls by bare id; no name
-  kOther = 4,       // calls for whose destinations the caller had no more rows; no name
+  kExpression = 1,  // The name is an expression or pattern, as the program wrote it.
+  kService = 2,     // Calls to agents by name are grouped as organisation/namespace/service.
+  kId = 3,          // All calls by id share one row without a name.
+  kOther = 4,       // This unnamed row has the calls for which the caller had no more rows.
 };
 inline constexpr std::size_t kCallTargets = 5;
 
 enum class CallFailure : std::uint8_t {
-  kOther = 0,        // also the reasons of later releases
-  kNoMember = 1,     // routers know no member of the capability that they can reach
-  kUnreachable = 2,  // a certain agent, or no router answers
+  kOther = 0,        // This includes the reasons that later releases add.
+  kNoMember = 1,     // The routers know no reachable replica of the capability.
+  kUnreachable = 2,  // A specific agent is unreachable, or no router answers.
   kHandlerError = 3,
-  kToolError = 4,  // the result of an MCP tool has `isError`
+  kToolError = 4,  // The result of an MCP tool has `isError`.
   kBusy = 5,
   kTimeout = 6,
   kLostContact = 7,
   kRestarted = 8,
   kTooLarge = 9,
   kDenied = 10,
-  kCancelled = 11,  // by the caller, so it says nothing against the service
+  kCancelled = 11,  // The caller has cancelled, which is not the service's fault.
 };
 inline constexpr std::size_t kCallFailures = 12;
 
@@ -71,20 +73,21 @@ constexpr std::string_view to_string(CallFailure failure) noexcept {
   return kNames[static_cast<std::size_t>(failure)];
 }
 
-inline constexpr std::size_t kMaxReportBytes = 1100;  // of payload; fits into an MTU of 1280
+// A payload of this size fits into an MTU of 1280.
+inline constexpr std::size_t kMaxReportBytes = 1100;
 inline constexpr std::size_t kMaxReportRows = 64;
 inline constexpr std::size_t kMaxRowNameBytes = 255;
 inline constexpr std::size_t kMaxToolBytes = 128;
 inline constexpr std::size_t kMaxErrorTextBytes = 160;
 
-// Whether the handler has blamed the request.
+// Returns whether the handler has blamed the request, with a code from 400 to 499.
 constexpr bool is_client_error(CallFailure reason, std::uint16_t code) noexcept {
   return (reason == CallFailure::kHandlerError || reason == CallFailure::kToolError) &&
          code / 100 == 4;
 }
 
-// The one rule for whose fault a failed call is. Only the service's faults decide its health, its
-// error rate and the status of a server span. The caller's faults are counted separately.
+// Decides whose fault a failed call is. Only the service's faults affect its health, its error rate
+// and the status of a server span. The caller's faults are counted separately.
 constexpr bool is_caller_fault(CallFailure reason, std::uint16_t code = 0) noexcept {
   return is_client_error(reason, code) || reason == CallFailure::kDenied ||
          reason == CallFailure::kTooLarge || reason == CallFailure::kCancelled;
@@ -93,23 +96,24 @@ constexpr bool is_caller_fault(CallFailure reason, std::uint16_t code = 0) noexc
 inline constexpr std::uint64_t kAbandonedAfterUs = 1'000'000;
 inline constexpr std::uint64_t kOverdueAfterUs = 10'000'000;
 
-// How the calls to a service or to one replica have fared.
+// Counts the outcomes of the calls to a service or to one replica.
 template <class Count>
 struct Outcomes {
-  Count calls = 0;          // that have ended
-  Count failed = 0;         // excluding the cancelled calls
-  Count caller_faults = 0;  // among the failed calls
+  Count calls = 0;          // This many calls have ended.
+  Count failed = 0;         // Cancelled calls do not count as failed.
+  Count caller_faults = 0;  // This many of the failed calls were the caller's fault.
   Count cancelled = 0;
-  Count abandoned = 0;  // were cancelled after kAbandonedAfterUs, without having lost a race
-  Count timed = 0;      // requests that were answered, cancelled or timed out
-  // The sum of the time_bucket() of their times at the replica. It yields a geometric mean, which a
-  // few long calls hardly change.
+  // These calls were cancelled after kAbandonedAfterUs, and not because a parallel call had won.
+  Count abandoned = 0;
+  Count timed = 0;  // Counts the requests that were answered, were cancelled or timed out.
+  // Sums the time_bucket() of the timed requests' durations at the replica. It yields a geometric
+  // mean, which a few long calls hardly change.
   Count bucket_sum = 0;
-  Count round_trips_ms = 0;  // sums the network round trip of the timed requests
+  Count round_trips_ms = 0;  // Sums the network round trips of the timed requests.
   // Each report counts these two again while the calls last.
   Count open = 0;
-  Count overdue = 0;  // are open without any reply after kOverdueAfterUs
-  // Only a replica knows the outcome of a one-way message.
+  Count overdue = 0;  // These open calls have had no reply for kOverdueAfterUs.
+  // These two count one-way messages, whose outcome only the replica knows.
   Count handled = 0;
   Count handler_failures = 0;
 
@@ -125,7 +129,7 @@ struct Outcomes {
     for (std::size_t i = 0; i < kFields.size(); ++i)
       add_saturating(this->*kFields[i], other.*Outcomes<Other>::kFields[i]);
   }
-  // The failures that are the service's fault.
+  // Counts the failures that are the service's fault.
   std::uint64_t errors() const noexcept {
     return std::uint64_t{failed} - std::min(failed, caller_faults) + handler_failures;
   }
@@ -137,10 +141,10 @@ struct MemberCalls : Outcomes<std::uint32_t> {
 
 struct LastError {
   CallFailure reason = CallFailure::kOther;
-  std::uint16_t code = 0;  // the handler's own
-  Id member = {};          // nil: none had the call
-  std::string text = {};   // empty if it may be from a sealed or encrypted reply
-  Id trace = {};           // nil: the call had no trace context
+  std::uint16_t code = 0;  // This is the handler's error code.
+  Id member = {};          // The id is nil if no replica had the call.
+  std::string text = {};   // The text is empty if it could come from an encrypted reply.
+  Id trace = {};           // The trace id is nil if the call had no trace context.
 };
 
 // At a router, texts are valid UTF-8 without control characters, but otherwise the reporter's
@@ -150,32 +154,34 @@ struct LastError {
 struct CallRow {
   static constexpr std::size_t kMostMembers = 32;
 
-  CallKind kind = CallKind::kRequest;  // with the next three: the key
+  // The kind, target, name and tool together form the row's key.
+  CallKind kind = CallKind::kRequest;
   CallTarget target = CallTarget::kCapability;
   std::string name = {};
-  std::string tool = {};  // of an MCP server; such calls are in no other row
+  std::string tool = {};  // Calls of an MCP tool are counted only in the row with its name.
 
-  std::uint32_t calls = 0;  // with the failed ones
-  std::array<std::uint32_t, kCallFailures> failed{};
-  std::uint32_t client_errors = 0;  // among the handler errors and tool errors
+  std::uint32_t calls = 0;                            // The count includes the failed calls.
+  std::array<std::uint32_t, kCallFailures> failed{};  // The index is the CallFailure.
+  std::uint32_t client_errors = 0;  // This many handler errors and tool errors had a 4xx code.
   std::uint32_t abandoned = 0;      // See Outcomes for these three.
   std::uint32_t open = 0;
   std::uint32_t overdue = 0;
-  // The time that the row covers. Agents before release 0.5.0 send 0 here and in the four counts
+  // The row covers this much time. Agents before release 0.5.0 send 0 here and in the four counts
   // above.
   std::uint32_t period_ms = 0;
-  std::uint32_t delay_ms = 0;  // from the end of that time until the report was sent
-  Histogram<std::uint32_t> waited =
-      {};  // until a member took the call, or until its end if none did
-  Histogram<std::uint32_t> taken = {};  // from its begin to its end, so with the wait
+  std::uint32_t delay_ms = 0;  // The report was sent this long after the end of that period.
+  // Measures the time until a replica accepted the call, or until its end if none did.
+  Histogram<std::uint32_t> waited = {};
+  Histogram<std::uint32_t> taken = {};  // Measures the whole duration, including that wait.
   std::vector<MemberCalls> members = {};
-  std::uint32_t calls_at_other_members = 0;  // for which the caller had no more room
-  std::optional<LastError> last_error = {};  // never kCancelled
+  // These calls went to replicas that did not fit into `members`.
+  std::uint32_t calls_at_other_members = 0;
+  std::optional<LastError> last_error = {};  // A cancellation is never recorded here.
 
   std::uint32_t failed_as(CallFailure reason) const noexcept {
     return failed[static_cast<std::size_t>(reason)];
   }
-  // Returns nullptr if there is no room for this one.
+  // Finds or adds the counts of this replica. Returns nullptr if `members` is full.
   MemberCalls* member(const Id& id) {
     for (MemberCalls& known : members)
       if (known.id == id) return &known;

@@ -1,5 +1,5 @@
-// The limits on the capabilities of one agent, and the encoding of a list that is too long for a
-// registration (LongList in agent.proto). Plain functions; any thread.
+// Defines the limits on the capabilities of one agent, and the encoding of a list that is too long
+// for a registration (LongList in agent.proto). Any thread may call these functions.
 #pragma once
 
 #include <algorithm>
@@ -16,6 +16,7 @@ namespace sluice::agent {
 inline constexpr std::size_t kMaxCapabilities = 1000;
 // This applies to all names together, so that an agent fits into one record of the store.
 inline constexpr std::size_t kMaxCapabilityBytes = 60'000;
+// An encoded list also has a line feed after each name.
 inline constexpr std::size_t kMaxListBytes = kMaxCapabilityBytes + kMaxCapabilities;
 // Routers of every release accept this many in Register.capabilities.
 inline constexpr std::size_t kMaxInlineCapabilities = 32;

@@ -1,6 +1,7 @@
-// SHA-256 and HMAC-SHA-256 (RFC 2104) for the path of a request. They use the functions that
-// OpenSSL 3 calls deprecated, because only their state is a plain value: every other way allocates
-// or looks up the algorithm for each digest, which costs more than the digest. Any thread.
+// Computes SHA-256 and HMAC-SHA-256 (RFC 2104) without allocating. It uses the functions that
+// OpenSSL 3 has deprecated, because only their state is a plain value: every other API allocates or
+// looks up the algorithm for each digest, which costs more than the digest. Any thread may use this
+// file.
 #pragma once
 
 #include <openssl/sha.h>
@@ -44,7 +45,7 @@ class Sha256State {
 };
 #pragma GCC diagnostic pop
 
-// A key with its two padded blocks already hashed.
+// Holds a key with its two padded blocks already hashed.
 class HmacKey {
  public:
   explicit HmacKey(std::span<const std::uint8_t> key) noexcept {
@@ -74,12 +75,13 @@ class HmacKey {
   Sha256State outer_;
 };
 
-// make_token() and make_mac() of auth.hpp without allocations, for the sender of a request.
+// Derives the token of the request's sender, like make_token() in auth.hpp.
 inline HmacKey token_of_sender(const HmacKey& tenant_key, const Envelope& request) noexcept {
   Sha256State message = tenant_key.begin();
   message.add("sluice-token-1").add_bytes_of(request.tenant).add_bytes_of(request.source);
   return HmacKey(tenant_key.finish(message));
 }
+// Computes the MAC that authenticates a request to the router, like make_mac() in auth.hpp.
 inline Sha256Digest mac_of_request(const HmacKey& secret, const Envelope& request,
                                    std::string_view body) noexcept {
   Sha256State message = secret.begin();

@@ -1,5 +1,5 @@
-// A router that is given by its host name, with or without a UDP port. Resolves nothing. Plain
-// values; any thread.
+// Parses a router's host name with an optional UDP port, but does not resolve it. Any thread may
+// use this file.
 #pragma once
 
 #include <algorithm>

@@ -1,5 +1,6 @@
-// The protocol between sluice-jobs and its clients (config/manual/protocols/pubsub-and-jobs.md).
-// A message is one line in URL query syntax, followed by the user's bytes. Any thread.
+// Defines the protocol between sluice-jobs and its clients
+// (config/manual/protocols/pubsub-and-jobs.md). A message is one line in URL query syntax, followed
+// by the user's bytes. Any thread may use this file.
 #pragma once
 
 #include <algorithm>
@@ -17,30 +18,33 @@ namespace sluice::jobs {
 
 inline constexpr std::string_view kCapability = "sluice/jobs";
 inline constexpr std::string_view kDaemonService = "sluice/jobs/daemon";
+// A pass of this service may manage the jobs of all services in its tenant.
 inline constexpr std::string_view kOperatorService = "sluice/jobs/operator";
-inline constexpr std::string_view kInstancePrefix = "job-";  // of the agents that make attempts
+// The agents that make the attempts of jobs have instance names with this prefix.
+inline constexpr std::string_view kInstancePrefix = "job-";
 
-inline constexpr std::size_t kMaxLineBytes = 4096;  // of a request
+inline constexpr std::size_t kMaxLineBytes = 4096;  // This limits the first line of a request.
 inline constexpr std::size_t kMaxPayloadBytes = 15 << 20;
 inline constexpr std::size_t kMaxCheckpointBytes = 1 << 20;
-inline constexpr std::uint32_t kLongestPollMs = 20'000;  // of one request for a result
+// The daemon holds one request for a result for at most this long.
+inline constexpr std::uint32_t kLongestPollMs = 20'000;
 inline constexpr std::array<std::string_view, 5> kStateNames = {"waiting", "running", "done",
                                                                 "failed", "cancelled"};
 
-// The codes with which the daemon rejects a request.
+// The daemon rejects requests with these codes, which follow HTTP.
 enum class Code : std::uint16_t {
   kInvalid = 400,
   kDenied = 403,
   kNotFound = 404,
-  kConflict = 409,
+  kConflict = 409,  // The attempt has ended, or the stored job is damaged.
   kTooLarge = 413,
-  kKeyReused = 422,
+  kKeyReused = 422,  // The idempotency key belongs to a different job.
   kLimit = 429,
-  kResend = 503,
+  kResend = 503,  // The problem is temporary, so the client should send the request again.
   kStoreFailing = 507,
 };
 
-// Whether a tenant with jobs reserves this capability, service or agent name.
+// Returns whether a tenant with jobs reserves this capability, service or agent name.
 constexpr bool is_reserved(std::string_view name) noexcept {
   return name.starts_with(kCapability) &&
          (name.size() == kCapability.size() || name[kCapability.size()] == '/');

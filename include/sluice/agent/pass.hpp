@@ -1,6 +1,6 @@
 // A pass is the credential of all instances of a service; agent.proto specifies it. This file
 // writes and reads passes, and says what one allows. Reading proves nothing: only a router has the
-// key to check the secret. No error contains any part of the text. Plain values; any thread.
+// key to check the secret. No error contains any part of the text. Any thread may use this file.
 #pragma once
 
 #include <unistd.h>
@@ -27,45 +27,54 @@
 namespace sluice::agent {
 
 inline constexpr std::string_view kPassPrefix = "sluice-pass1.";
-inline constexpr std::string_view kPassContext = "sluice-pass-1";  // of the secret's HMAC
-inline constexpr std::string_view kAllShards = "shard";            // as an entry of `offer`
-// Begins the entries of `offer` that stand for `want`: see agent.proto.
+// The HMAC that derives a pass's secret covers this text and then the claims.
+inline constexpr std::string_view kPassContext = "sluice-pass-1";
+// This entry of `offer` allows every capability that begins with "shard:".
+inline constexpr std::string_view kAllShards = "shard";
+// The patterns of `want` are encoded as entries of `offer` with this prefix (see agent.proto).
 inline constexpr std::string_view kWantEntry = "weight:want:";
 inline constexpr const char* kPassVariable = "SLUICE_PASS";
 inline constexpr std::size_t kMaxClaimsBytes = 400;
-inline constexpr std::size_t kMaxServiceBytes = 200;  // leaves room for an instance in a name
+// The limit leaves room for the instance in an agent's name.
+inline constexpr std::size_t kMaxServiceBytes = 200;
 inline constexpr std::uint32_t kMaxPassWeight = 1000;
 inline constexpr std::uint32_t kDefaultInstances = 1000;
 inline constexpr std::uint32_t kLongestPassWarningS = 14 * 86'400;
-// The field numbers of claims that a reader may ignore if it does not know them: see agent.proto.
+// A reader may ignore unknown claims whose field numbers are in this range (see agent.proto).
 inline constexpr std::uint32_t kFirstOptionalClaim = 1024;
 inline constexpr std::uint32_t kLastOptionalClaim = 2047;
 
-// The message Claims of agent.proto.
+// Holds the decoded message Claims of agent.proto.
 struct PassClaims {
   std::uint16_t tenant = 0;
   std::string service;
   std::uint64_t id = 0;
-  std::uint32_t issued_s = 0;  // since the Unix epoch
+  std::uint32_t issued_s = 0;  // Both times are Unix times.
   std::uint32_t expires_s = 0;
+  // The holder may offer the capabilities that match these patterns.
   std::vector<std::string> offer;
-  std::uint32_t weight = 1;
-  std::uint32_t instances = kDefaultInstances;
-  std::uint32_t key = 0;               // key_id() of the tenant's key; 0: not stated
-  bool has_unknown = false;            // it has a mandatory claim of a later release
-  std::vector<std::string> call = {};  // empty: all that its tenant may call, or only `tools`
-  // The selectors that it may name: see fits_want(). nullopt: all, as with passes of release 0.3.0.
+  std::uint32_t weight = 1;  // This is the highest load-balancing weight that it may offer.
+  std::uint32_t instances = kDefaultInstances;  // This many agents may use the pass at one router.
+  std::uint32_t key = 0;     // This is the key_id() of the signing key, or 0 if it is not stated.
+  bool has_unknown = false;  // The pass has a mandatory claim of a later release.
+  // The holder may call the capabilities that match these patterns. If both `call` and `tools` are
+  // empty, it may call everything that its tenant may.
+  std::vector<std::string> call = {};
+  // The holder may subscribe to the selectors that match these patterns (see fits_want()). With
+  // nullopt, as in passes of release 0.3.0, it may subscribe to all.
   std::optional<std::vector<std::string>> want = std::nullopt;
-  bool sealed = false;                  // its holders take nothing in clear
-  bool users = false;                   // its instances are people: see user_instance()
-  std::vector<std::string> tools = {};  // as SERVER/TOOL
+  bool sealed = false;  // The holder accepts no plaintext messages.
+  bool users = false;   // The instances are signed-in users, named by user_instance().
+  // The holder may call these MCP tools, given as SERVER/TOOL.
+  std::vector<std::string> tools = {};
 
   friend bool operator==(const PassClaims&, const PassClaims&) = default;
 };
 
 struct Pass {
   PassClaims claims;
-  std::string bytes;  // the claims as they were issued
+  // These are the encoded claims, exactly as they were issued.
+  std::string bytes;
   Token secret{};
 
   friend bool operator==(const Pass&, const Pass&) = default;
@@ -97,13 +106,14 @@ inline std::uint32_t key_id(std::span<const std::uint8_t> tenant_key) {
   return std::max(load<Big32>(detail::hmac_sha256(tenant_key, "sluice-key-1").data()).get(), 1U);
 }
 
-// Returns when warnings of the end begin: for the last fifth of the time, and 14 days at most.
+// Returns the Unix time at which expiry warnings begin. They cover the last fifth of the pass's
+// lifetime, but at most 14 days.
 constexpr std::uint32_t pass_warning_s(std::uint32_t issued_s, std::uint32_t expires_s) noexcept {
   const std::uint32_t lasts_s = expires_s - std::min(issued_s, expires_s);
   return expires_s - std::min(lasts_s / 5, kLongestPassWarningS);
 }
 
-// Returns what a program should be told about the end of its pass; empty while that is far.
+// Returns a warning that the pass expires soon or has expired, or "" before pass_warning_s().
 inline std::string pass_warning(const PassClaims& claims, std::uint64_t epoch_s) {
   if (epoch_s < pass_warning_s(claims.issued_s, claims.expires_s)) return {};
   return "pass " + pass_id_text(claims.id) + " of " + claims.service +
@@ -136,7 +146,7 @@ inline std::unexpected<Error> bad_pass(std::string why) {
   return fail(ErrorCode::kInvalidArgument, std::move(why));
 }
 
-// Base64 with the alphabet for URLs and without padding (RFC 4648, section 5).
+// Encodes base64 with the URL alphabet and without padding (RFC 4648, section 5).
 inline std::string to_base64url(std::string_view bytes) {
   std::string text = to_base64(bytes);
   std::erase(text, '=');
@@ -153,7 +163,8 @@ inline std::optional<std::string> from_base64url(std::string_view digits) {
   return from_base64(text.append((4 - text.size() % 4) % 4, '='));
 }
 
-// Whether a valid name fits an entry of `offer` or `call`.
+// Returns whether a valid name matches a pattern of `offer` or `call`. "*" matches one segment, and
+// a final "**" matches the rest.
 inline bool fits_offer(std::string_view pattern, std::string_view name) noexcept {
   while (pattern != "**") {
     const std::size_t in_pattern = pattern.find('/');
@@ -169,7 +180,7 @@ inline bool fits_offer(std::string_view pattern, std::string_view name) noexcept
   return true;
 }
 
-// A pattern is a whole selector, a field with any value, or the beginning of fields and a star.
+// Returns whether a selector matches a pattern of `want`, which is FIELD=VALUE, FIELD or PREFIX*.
 inline bool fits_want(std::string_view pattern, std::string_view selector) noexcept {
   if (pattern.contains('=')) return pattern == selector;
   const std::string_view field = selector.substr(0, selector.find('='));
@@ -177,6 +188,7 @@ inline bool fits_want(std::string_view pattern, std::string_view selector) noexc
                                 : field == pattern;
 }
 
+// Adds an encoded entry of `offer` to the claims, either as an offer or as a pattern of `want`.
 inline void take_offer(PassClaims& claims, std::string_view entry) {
   if (!entry.starts_with(kWantEntry)) return void(claims.offer.emplace_back(entry));
   if (!claims.want) claims.want.emplace();
@@ -315,7 +327,7 @@ inline Result<PassClaims> read_claims(std::string_view bytes) {
   return claims;
 }
 
-// Returns the pass with these claims, as they are written.
+// Returns the text of a pass with these encoded claims, which it does not check.
 inline std::string sign_claims(std::span<const std::uint8_t> tenant_key, std::string_view bytes) {
   const Mac secret = detail::hmac_sha256(tenant_key, std::string(kPassContext).append(bytes));
   return std::string(kPassPrefix) + detail::to_base64url(bytes) + '.' +
@@ -352,7 +364,7 @@ inline Result<Pass> parse_pass(std::string_view text) {
   return Pass{std::move(*claims), std::move(*bytes), load<Token>(secret->data())};
 }
 
-// What a pass lacks for a capability.
+// Says which permission a pass lacks for offering a capability.
 enum class Lacks : std::uint8_t { kNothing, kOffer, kWeight, kShard };
 
 inline Lacks lacks_for(const PassClaims& claims, std::string_view capability) noexcept {
@@ -378,14 +390,14 @@ inline bool limits_calls(const PassClaims& claims) noexcept {
   return !claims.call.empty() || !claims.tools.empty();
 }
 
-// Whether the pass allows any call to the capability with this valid name.
+// Returns whether the pass allows every call to the capability with this valid name.
 inline bool may_call(const PassClaims& claims, std::string_view capability) noexcept {
   return !limits_calls(claims) || std::ranges::any_of(claims.call, [&](const std::string& call) {
     return detail::fits_offer(call, capability);
   });
 }
 
-// Whether an entry of `tools` allows this tool of an MCP server.
+// Returns whether an entry of `tools` allows this tool of an MCP server.
 inline bool fits_tool(std::string_view pattern, std::string_view server,
                       std::string_view tool) noexcept {
   const std::size_t slash = pattern.find('/');
@@ -395,7 +407,7 @@ inline bool fits_tool(std::string_view pattern, std::string_view server,
                                 : tool == pattern;
 }
 
-// Like may_call(), but also true for an MCP server of which it allows some tools.
+// Works like may_call(), but is also true for an MCP server of which some tools are allowed.
 inline bool may_reach(const PassClaims& claims, std::string_view capability) noexcept {
   constexpr std::string_view kMcp = "mcp/";
   return may_call(claims, capability) ||
@@ -411,7 +423,7 @@ inline bool may_want(const PassClaims& claims, std::string_view selector) noexce
   });
 }
 
-// Returns the last part of an agent's name if the name is one of this service; else nothing.
+// Returns the last part of an agent's name, or "" if the name belongs to another service.
 inline std::string_view instance_of(std::string_view service, std::string_view name) noexcept {
   const bool fits =
       name.size() > service.size() && name.starts_with(service) && name[service.size()] == '/';
@@ -420,7 +432,7 @@ inline std::string_view instance_of(std::string_view service, std::string_view n
 
 // Returns by how much the pass makes each request of this agent longer, at most.
 inline std::size_t pass_bytes(const std::optional<Pass>& pass, std::string_view name) noexcept {
-  constexpr std::size_t kHeads = 6;  // of the two fields
+  constexpr std::size_t kHeads = 6;  // The two fields each have a tag and a length.
   return pass ? kHeads + pass->bytes.size() + instance_of(pass->claims.service, name).size() : 0;
 }
 
@@ -449,7 +461,8 @@ inline std::string new_instance_name(std::string_view service) {
 // With the claim `users`, an instance is named user_instance(), this mark, and random digits.
 inline constexpr std::string_view kUserMark = ".gw-";
 
-// Writes each byte that a name cannot have, and the colon, as a colon and two hexadecimal digits.
+// Escapes a user's name for an instance name. A colon, and each byte that names do not allow,
+// becomes a colon and two hexadecimal digits.
 inline std::string user_instance(std::string_view user) {
   constexpr std::string_view kDigits = "0123456789abcdef";
   std::string text;
@@ -464,7 +477,7 @@ inline std::string user_instance(std::string_view user) {
   return text;
 }
 
-// Returns the user after whom an instance is named; nothing if it is no such name.
+// Returns the user after whom an instance is named, or "" for any other instance.
 inline std::string user_of_instance(std::string_view instance) {
   const std::size_t mark = instance.rfind(kUserMark);
   if (mark == std::string_view::npos) return {};
@@ -482,7 +495,8 @@ inline std::string user_of_instance(std::string_view instance) {
   return user;
 }
 
-// Returns the error for a refusal with BAD_TOKEN that lacks RegisterReply.knows_passes.
+// Returns the error for a router that is too old for passes. Such a router refuses with BAD_TOKEN,
+// and does not set RegisterReply.knows_passes.
 inline Error passes_unknown() {
   return {
       ErrorCode::kPermissionDenied,

@@ -1,11 +1,12 @@
-// The field numbers of CallReport in agent.proto, for programs that write reports without the
-// protobuf library. Constants only.
+// Lists the field numbers of CallReport in agent.proto, for programs that write reports without the
+// protobuf library.
 #pragma once
 
 #include <cstdint>
 
 namespace sluice::report_field {
-enum : std::uint8_t { kRow = 1, kDelay };  // of CallReport
+// These are the fields of CallReport.
+enum : std::uint8_t { kRow = 1, kDelay };
 // These are the fields of CallRow.
 enum : std::uint8_t {
   kKind = 1,
@@ -27,5 +28,6 @@ enum : std::uint8_t {
   kOpen,
   kOverdue
 };
+// These are the fields of the message in kError.
 enum : std::uint8_t { kErrorReason = 1, kErrorCode, kErrorMember, kErrorText, kErrorTrace };
 }  // namespace sluice::report_field

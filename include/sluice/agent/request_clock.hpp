@@ -1,6 +1,7 @@
-// The timestamps of an agent's requests. Routers accept only rising ones within 30 s of their own
-// clock, so timestamps keep rising when the clock is set back, but a time that the router cannot
-// have accepted is forgotten. Does no I/O and has no clock. One thread.
+// Chooses the timestamps of an agent's requests. Routers accept only increasing ones within 30 s of
+// their own clock, so timestamps keep increasing when the clock is set back, but a time that the
+// router cannot have accepted is forgotten. It does no I/O and reads no clock. Use it from one
+// thread only.
 #pragma once
 
 #include <algorithm>
@@ -12,7 +13,7 @@ namespace sluice::agent {
 
 class RequestClock {
  public:
-  // `clock_ns`: this host's time since 1970.
+  // Returns the timestamp for the next request. `clock_ns` is this host's Unix time.
   std::uint64_t stamp(std::uint64_t clock_ns) noexcept {
     clock_ns_ = clock_ns;
     return last_ns_ = std::max(last_ns_ + 1, clock_ns);
@@ -20,8 +21,8 @@ class RequestClock {
 
   std::uint64_t last_ns() const noexcept { return last_ns_; }
 
-  // Call this for each reply with BAD_TIME. `router_ns`: the timestamp of the reply; `accepted_ns`:
-  // its field of that name. Returns whether the request can succeed if it is repeated now.
+  // Call this for each reply with BAD_TIME, with the reply's timestamp and its field `accepted_ns`.
+  // Returns whether the request can succeed if it is repeated now.
   bool refused(std::uint64_t router_ns, std::uint64_t accepted_ns) noexcept {
     // Replies have no MAC, so none may make the agent sign a time far in the future.
     if (accepted_ns != 0 && accepted_ns <= clock_ns_ + 2 * kTimestampWindowNs) {
@@ -39,7 +40,7 @@ class RequestClock {
   }
 
   std::uint64_t last_ns_ = 0;
-  std::uint64_t clock_ns_ = 0;  // at the last request
+  std::uint64_t clock_ns_ = 0;  // This was the host's time at the last request.
 };
 
 }  // namespace sluice::agent

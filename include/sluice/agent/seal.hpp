@@ -1,5 +1,5 @@
-// Whether the agents of a tenant seal their calls: `tenants[].seal`. The numbers are those of
-// SealMode in agent.proto, and never change. Any thread.
+// Says whether the agents of a tenant encrypt (seal) their calls, as set by `tenants[].seal`. The
+// numbers are those of SealMode in agent.proto, and never change. Any thread may use this file.
 #pragma once
 #include <cstdint>
 

@@ -1,5 +1,5 @@
-// The durations of calls, as agents count them and routers add them up. The bucket numbers are part
-// of the wire protocol. Plain values; any thread.
+// Counts the durations of calls in histograms, which agents fill and routers add up. The bucket
+// numbers are part of the wire protocol. Any thread may use this file.
 #pragma once
 
 #include <algorithm>
@@ -13,7 +13,7 @@
 namespace sluice {
 
 // Times are counted in microseconds, in four buckets for each power of two, so the middle of a
-// bucket is within 12.5 % of all times in it. The last one also has all above 71 minutes.
+// bucket is within 12.5 % of all times in it. The last bucket also has all times above 71 minutes.
 inline constexpr std::size_t kTimeBuckets = 124;
 
 constexpr std::uint8_t time_bucket(std::uint64_t time_us) noexcept {
@@ -21,8 +21,8 @@ constexpr std::uint8_t time_bucket(std::uint64_t time_us) noexcept {
   const auto shift = static_cast<std::uint32_t>(29 - std::countl_zero(us | 4U));
   return static_cast<std::uint8_t>(4 * shift + (us >> shift));
 }
-// The shortest time in a bucket, which is also where the one before ends. `bucket` may be
-// kTimeBuckets. For every fourth bucket from 4 on, it is a power of two.
+// Returns the shortest time in a bucket, which is also where the previous one ends. `bucket` may be
+// kTimeBuckets. For every fourth bucket from 4 on, the result is a power of two.
 constexpr std::uint64_t bucket_begin_us(std::size_t bucket) noexcept {
   return bucket < 4 ? bucket : std::uint64_t{4 + bucket % 4} << (bucket / 4 - 1);
 }
@@ -43,7 +43,7 @@ constexpr void add_saturating(Count& to, std::uint64_t count) noexcept {
 template <class Count>
 struct Histogram {
   std::vector<Count> counts;
-  std::size_t first = 0;  // is the bucket of counts[0]
+  std::size_t first = 0;  // This is the bucket of counts[0].
   std::uint64_t sum_us = 0;
 
   void add(std::uint64_t time_us) {

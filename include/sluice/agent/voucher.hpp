@@ -1,6 +1,7 @@
 // A voucher is a router's signed statement that a Diffie-Hellman key belongs to a pass with these
 // claims; agent.proto specifies it. Routers make vouchers, and agents check each other's. All keys
-// are derived from the tenant's key or the pass, so nothing is stored. Plain values; any thread.
+// are derived from the tenant's key or the pass, so nothing is stored. Any thread may use this
+// file.
 #pragma once
 
 #include <openssl/evp.h>
@@ -19,14 +20,14 @@
 
 namespace sluice::agent {
 
-using PublicKey = std::array<std::uint8_t, 32>;  // of X25519 or Ed25519
+using PublicKey = std::array<std::uint8_t, 32>;  // This is an X25519 or Ed25519 key.
 
 inline constexpr std::size_t kSignatureBytes = 64;
 
-// Views of a voucher's bytes.
+// The views point into the encoded voucher.
 struct Voucher {
-  std::uint64_t until_s = 0;
-  std::uint32_t key = 0;  // key_id() of the tenant's key whose signer has signed
+  std::uint64_t until_s = 0;  // The voucher expires at this Unix time.
+  std::uint32_t key = 0;      // The signing key derives from the tenant key with this key_id().
   std::string_view signature;
   std::string_view claims;
 };
@@ -51,6 +52,7 @@ inline KeyPtr signer_of(std::span<const std::uint8_t> tenant_key) noexcept {
   return private_key(EVP_PKEY_ED25519, hmac_sha256(tenant_key, "sluice-signer-1"));
 }
 
+// Returns the bytes that a voucher's signature covers.
 inline std::string vouched_text(std::uint64_t until_s, const PublicKey& key,
                                 std::string_view claims) {
   std::string text = "sluice-voucher-1";
@@ -70,18 +72,18 @@ inline Token static_secret(const Token& pass_secret) noexcept {
   return detail::hmac_sha256(pass_secret, "sluice-static-1");
 }
 
-// Returns the key that checks the vouchers of this tenant's key; nullopt if libcrypto fails.
+// Returns the public key that verifies this tenant key's vouchers, or nullopt if libcrypto fails.
 inline std::optional<PublicKey> signer_key(std::span<const std::uint8_t> tenant_key) noexcept {
   return detail::public_key_of(detail::signer_of(tenant_key));
 }
 
-// Returns when a voucher ends that is made now. It is the same for a whole hour.
+// Returns the expiry for a voucher that is made now. It stays the same for a whole hour.
 constexpr std::uint64_t voucher_until_s(std::uint64_t now_s, std::uint64_t pass_end_s) noexcept {
   constexpr std::uint64_t kHourS = 3600;
   return std::min((now_s / kHourS + 3) * kHourS, pass_end_s);
 }
 
-// `claims`: as they were issued. Returns nullopt if libcrypto fails.
+// `claims` must be encoded exactly as they were issued. Returns nullopt if libcrypto fails.
 inline std::optional<std::string> make_voucher(std::span<const std::uint8_t> tenant_key,
                                                std::string_view claims, std::uint64_t until_s) {
   const Token secret = detail::hmac_sha256(tenant_key, std::string(kPassContext).append(claims));
@@ -116,7 +118,7 @@ inline std::optional<Voucher> read_voucher(std::string_view bytes) noexcept {
                  .claims = bytes.substr(kClaimsAt)};
 }
 
-// Whether the signer has made this voucher for the holder of `key`.
+// Returns whether the signer has made this voucher for the holder of `key`.
 inline bool is_signed(const Voucher& voucher, const PublicKey& signer, const PublicKey& key) {
   const detail::KeyPtr checker(
       EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, nullptr, signer.data(), signer.size()),
@@ -129,10 +131,11 @@ inline bool is_signed(const Voucher& voucher, const PublicKey& signer, const Pub
                           voucher.signature.size(), detail::unsigned_data(text), text.size()) == 1;
 }
 
-// Returns ResolveReply.trust_mac.
+// Returns ResolveReply.trust_mac, which proves to the holder of a pass that `trust` is its router's
+// answer to this request.
 inline Mac trust_mac(const Token& pass_secret, std::string_view request_mac,
                      std::string_view trust) {
-  const HmacKey key(pass_secret);  // works while exit() frees libcrypto's state
+  const HmacKey key(pass_secret);  // HmacKey still works while exit() frees libcrypto's state.
   return key.finish(Sha256State(key.begin()).add("sluice-trust-1").add(request_mac).add(trust));
 }
 

@@ -1,5 +1,5 @@
-// The percent-encoding of URLs (RFC 3986, section 2.1). Percent signs that begin no escape are
-// decoded as themselves. Any thread.
+// Implements the percent-encoding of URLs (RFC 3986, section 2.1). Percent signs that begin no
+// escape are decoded as themselves. Any thread may use this file.
 #pragma once
 
 #include <cctype>

@@ -1,6 +1,6 @@
 // A client that moves between gateways serves through a second agent for a moment: its stand-in.
 // The stand-in's name extends the client's name, so routers can give both the same routing keys,
-// and only a credential for the same service can create one. Plain functions; any thread.
+// and only a credential for the same service can create one. Any thread may call these functions.
 #pragma once
 
 #include <cstddef>

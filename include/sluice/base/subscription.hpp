@@ -1,6 +1,6 @@
 // A subscription is a selector, such as "topic=orders", or a selector in a subscriber group, such
-// as "=billing=topic=orders". No selector begins with '=', so the two forms cannot be confused.
-// Plain functions; any thread.
+// as "=billing=topic=orders". No selector begins with '=', so the two forms cannot be confused. Any
+// thread may call these functions.
 #pragma once
 
 #include <cstddef>
@@ -11,7 +11,7 @@
 namespace sluice {
 
 struct Subscription {
-  std::string_view group;  // is empty without a group
+  std::string_view group;  // The group is empty for a plain selector.
   std::string_view selector;
 };
 

@@ -1,8 +1,7 @@
-// The one way in for files that people write: every program and the agents' library read them
-// here. InputFile gives bytes, TextFile gives UTF-8 whatever the encoding and the line ends were.
-// Each file has a limit. A regular file beyond it is refused before it is read, a pipe when it has
-// given that much, and what is not text at its first zero byte. Errors name the file. One thread
-// per object.
+// Reads the files that people write, for every program and the SDK. InputFile returns bytes, and
+// TextFile returns UTF-8, whatever the file's encoding. Each file has a size limit, which is
+// checked before a regular file is read, and while a pipe is read. A text file is rejected at its
+// first zero byte. Errors name the file. Use each object from one thread only.
 #pragma once
 
 #include <fcntl.h>
@@ -44,7 +43,7 @@ class InputFile {
     return of(UniqueFd(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY)), path, max_bytes);
   }
 
-  // Takes the result of a call that opens the file; errno says why if there is none.
+  // Wraps a descriptor that has just been opened. If it is invalid, the error comes from errno.
   static Result<InputFile> of(UniqueFd descriptor, std::string_view name, std::uint64_t max_bytes) {
     const int error = errno;
     InputFile file(std::move(descriptor), without_controls(name), max_bytes);
@@ -57,8 +56,10 @@ class InputFile {
     return file;
   }
 
-  const std::string& name() const noexcept { return name_; }  // safe to print
-  std::uint64_t size() const noexcept { return size_; }       // 0: empty or unknown
+  // The name has no control characters, so it is safe to print.
+  const std::string& name() const noexcept { return name_; }
+  // Returns 0 if the file is empty or its size is unknown.
+  std::uint64_t size() const noexcept { return size_; }
   std::uint64_t bytes_read() const noexcept { return bytes_read_; }
 
   // Appends the next piece. Returns false at the end of the file.
@@ -100,7 +101,7 @@ class InputFile {
   std::uint64_t bytes_read_ = 0;
 };
 
-// If a file begins like an archive or a workbook, returns what it is; otherwise nothing.
+// Describes the format if a file begins like an archive or a workbook, and otherwise returns "".
 inline std::string_view packed_format(std::string_view start) noexcept {
   constexpr std::pair<std::string_view, std::string_view> kFormats[] = {
       {"\x1f\x8b", "compressed with gzip"},
@@ -114,12 +115,12 @@ inline std::string_view packed_format(std::string_view start) noexcept {
   return {};
 }
 
-// A text of which the reader holds only the part that it has not yet used. Lines end with LF or
+// Reads a text in pieces, and keeps only the part that has not been skipped. Lines end with LF or
 // with CR LF.
 class TextFile {
  public:
   explicit TextFile(InputFile file) : name_(file.name()), file_(std::move(file)) {}
-  // For a text that was read before; it must outlive the object.
+  // Wraps a text that is already in memory, and must outlive the object.
   TextFile(std::string name, std::string_view text) : name_(std::move(name)), whole_(text) {}
 
   static Result<TextFile> open(const std::string& path, std::uint64_t max_bytes) {
@@ -130,7 +131,7 @@ class TextFile {
 
   const std::string& name() const noexcept { return name_; }
   std::uint64_t bytes_read() const noexcept { return file_ ? file_->bytes_read() : whole_.size(); }
-  // The text that was read and not yet skipped. Valid until read_more().
+  // Returns the text that was read and not yet skipped. It is valid until read_more().
   std::string_view ahead() const noexcept {
     return (file_ ? std::string_view(text_) : whole_).substr(skipped_);
   }
@@ -155,7 +156,7 @@ class TextFile {
   Result<std::string> rest() && {
     if (!file_) return std::string(ahead());
     const std::uint64_t size = file_->size();
-    Result<bool> more = read_more();  // the first piece shows whether it is text at all
+    Result<bool> more = read_more();  // The first piece shows whether it is text at all.
     if (more) text_.reserve(size + 1);
     while (more && *more)
       more = read_more();
@@ -165,7 +166,7 @@ class TextFile {
 
  private:
   Status decode(const InputFile& file) {
-    constexpr std::size_t kTellsFormat = 6;  // bytes
+    constexpr std::size_t kTellsFormat = 6;  // This many bytes identify the format.
     if (!has_begun_) {
       if (raw_.size() < kTellsFormat && !has_ended_) return {};
       if (const auto format = packed_format(raw_); !format.empty())
@@ -191,15 +192,15 @@ class TextFile {
 
   std::string name_;
   std::optional<InputFile> file_;
-  std::string_view whole_;  // if there is no file
-  std::string raw_;         // read, but not yet decoded
+  std::string_view whole_;  // This is the text if there is no file.
+  std::string raw_;         // These bytes have not been decoded yet.
   std::string text_;
   std::size_t skipped_ = 0;
   std::uint64_t lines_ = 0;
   Encoding encoding_;
   bool has_begun_ = false;
   bool has_ended_ = false;
-  bool holds_cr_ = false;
+  bool holds_cr_ = false;  // A final CR is held back until the next piece.
 };
 
 // Returns the whole text of a file or a pipe; "-" is standard input.
@@ -209,7 +210,7 @@ inline Result<std::string> read_text(const std::string& path, std::size_t max_by
   return std::move(*file).rest();
 }
 
-// Like read_text(), but returns the bytes as they are.
+// Works like read_text(), but returns the bytes unchanged.
 inline Result<std::string> read_data(const std::string& path, std::size_t max_bytes) {
   auto file = InputFile::open(path, max_bytes);
   if (!file) return std::unexpected(file.error());
@@ -220,7 +221,7 @@ inline Result<std::string> read_data(const std::string& path, std::size_t max_by
   }
 }
 
-// For files with keys, tokens and passes.
+// This limit applies to files with keys, tokens and passes.
 inline constexpr std::size_t kMaxSecretFileBytes = std::size_t{1} << 20;
 
 // Returns the key, token or pass that a file has: its first word that is not in a comment.

@@ -1,5 +1,5 @@
 // Short heartbeats: an agent renews its lease with one bare envelope, which a worker of the router
-// answers. This header states the whole protocol. Plain functions; any thread.
+// answers. This header states the whole protocol. Any thread may call these functions.
 //
 // 1. Ask. The agent sets `message_type` of its signed registrations to kKnowsHeartbeats. A router
 //    that can take short heartbeats from it adds `ticket` and `ticket_s` to RegisterReply. Without
@@ -33,16 +33,17 @@ namespace sluice {
 
 inline constexpr std::uint16_t kKnowsHeartbeats = 0x4842;
 
+// Returns whether this is a registration whose sender accepts the answer kBusy.
 inline bool understands_busy(const Envelope& request) noexcept {
   return request.type == static_cast<std::uint8_t>(MessageType::kRegister) &&
          request.message_type.get() == kKnowsHeartbeats;
 }
 
-// Has no meaning for the agent. Takes the place of the destination in a heartbeat.
+// A ticket is opaque to the agent. It takes the place of the destination in a heartbeat.
 using Ticket = Id;
 
-// What a heartbeat says about the agent's selectors, from the last SelectorState that the router
-// has sent. 0: the agent has none.
+// Returns the digest of the agent's selectors for a heartbeat, from the last SelectorState that the
+// router has sent. It is 0 if the agent has no selectors.
 constexpr std::uint16_t selectors_digest(std::uint32_t count, std::uint32_t sum) noexcept {
   return count == 0 ? 0 : static_cast<std::uint16_t>((std::uint64_t{sum} + count) % 0xffff + 1);
 }
@@ -62,10 +63,11 @@ inline Envelope make_heartbeat(const Id& agent, std::uint16_t tenant, const Tick
   return e;
 }
 
-inline constexpr std::uint16_t kReportNumbers = 16383;  // they go from 1 to this, and round
+// Report numbers run from 1 to this value, and then wrap around.
+inline constexpr std::uint16_t kReportNumbers = 16383;
 inline constexpr std::uint32_t kMostReportIntervalS = 300;
 
-// `last`: the number of the last report that was counted; 0: none.
+// `last` is the number of the last report that was counted, or 0 if there was none.
 constexpr bool is_later_report(std::uint16_t number, std::uint16_t last) noexcept {
   const int ahead = (number + kReportNumbers - last) % kReportNumbers;
   return last == 0 || (ahead != 0 && ahead <= kReportNumbers / 2);
@@ -74,8 +76,9 @@ constexpr bool is_later_report(std::uint16_t number, std::uint16_t last) noexcep
 struct ReportHead {
   std::uint32_t sequence = 0;
   std::uint16_t number = 0;
-  std::uint32_t interval_s = 0;  // at which the agent reports; 0: it ends, and waits for the answer
-  std::size_t bytes = 0;         // of the payload
+  // The agent reports at this interval. With 0, it is exiting and waits for the answer.
+  std::uint32_t interval_s = 0;
+  std::size_t bytes = 0;  // This is the size of the payload.
 };
 
 inline Envelope make_report(const Id& agent, std::uint16_t tenant, const Ticket& ticket,
@@ -92,8 +95,8 @@ inline bool is_report(const Envelope& e) noexcept {
 }
 
 enum class HeartbeatState : std::uint8_t {
-  // The lease goes on. If `wait_ms` is not 0, the router has got another name: the ticket ends
-  // after this time, so register at a random time before.
+  // The lease continues. If `wait_ms` is not 0, the router has been renamed and the ticket expires
+  // after that time, so register at a random time before then.
   kRenewed = 0,
   // The ticket has ended, or the router does not know the agent at this address: register now.
   kRegister = 1,
@@ -102,13 +105,13 @@ enum class HeartbeatState : std::uint8_t {
   kNoControlPlane = 2,
   // Send the registration again after `wait_ms`. A ticket remains valid meanwhile.
   kBusy = 3,
-  // Only for a report: it need not be repeated. `wait_ms` is the interval for the next ones.
+  // The report has arrived, and need not be repeated. `wait_ms` is the interval for the next ones.
   kReported = 4,
 };
 
 struct HeartbeatReply {
   HeartbeatState state = HeartbeatState::kRenewed;
-  bool leaving = false;  // the router is out of service: register at another one
+  bool leaving = false;  // The router is out of service, so register at another one.
   std::uint32_t wait_ms = 0;
 
   friend bool operator==(const HeartbeatReply&, const HeartbeatReply&) = default;

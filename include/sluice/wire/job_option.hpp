@@ -1,5 +1,5 @@
-// The option that marks a request as an attempt of a durable job. Any sender can add it, so it is
-// only as trustworthy as the request's caller. Plain values; any thread.
+// Defines the option that marks a request as an attempt of a durable job. Any sender can add it, so
+// it is only as trustworthy as the request's caller. Any thread may use this file.
 #pragma once
 
 #include <cstdint>
@@ -13,10 +13,10 @@ namespace sluice {
 
 struct JobOption {
   OptionKind kind = OptionKind::kJob;
-  std::uint8_t units = 2;
+  std::uint8_t units = 2;  // This is the option's length in units of kHeaderUnitBytes.
   Big16 zero{};
-  Big32 attempt{};  // from 1
-  Big64 token{};    // identifies this run when its handler loads or saves a checkpoint
+  Big32 attempt{};  // The first attempt has the number 1.
+  Big64 token{};    // The token identifies this run when its handler loads or saves a checkpoint.
   Id id{};
 };
 static_assert(sizeof(JobOption) == 2 * kHeaderUnitBytes && alignof(JobOption) == 1);

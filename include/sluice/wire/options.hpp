@@ -1,6 +1,6 @@
 // Options lie between the envelope and the payload, and the envelope's header length counts them.
 // Each begins with its kind and its length in units of 16 bytes. Routers forward them unchanged.
-// Every agent depends on these layouts. Any thread.
+// Every agent depends on these layouts. Any thread may use this file.
 #pragma once
 
 #include <array>
@@ -15,21 +15,21 @@
 namespace sluice {
 
 enum class OptionKind : std::uint8_t {
-  kSeal = 1,     // the datagram belongs to a channel
-  kHello = 2,    // the payload behind the frame is the first message of the handshake
-  kWelcome = 3,  // the second one
-  kTrace = 4,    // see trace_context.hpp
+  kSeal = 1,     // The datagram is encrypted, and belongs to a channel.
+  kHello = 2,    // The payload after the frame is the first message of a channel's handshake.
+  kWelcome = 3,  // It is the second message of that handshake.
+  kTrace = 4,    // See trace_context.hpp.
   kTraceState = 5,
-  kJob = 6,  // see job_option.hpp
+  kJob = 6,  // See job_option.hpp.
 };
 
-// A hello or a welcome, and the first half of a seal.
+// This is the layout of kHello and kWelcome, and of the first half of kSeal.
 struct ChannelOption {
   OptionKind kind{};
   std::uint8_t units = 1;
   Big16 zero{};
-  Big32 channel{};  // the receiver's number for it; 0 in a hello
-  Big64 counter{};  // of the sender's sealed datagrams in it, from 0
+  Big32 channel{};  // This is the receiver's number for the channel, or 0 in a hello.
+  Big64 counter{};  // The sender numbers its encrypted datagrams in the channel from 0.
 };
 struct SealOption {
   ChannelOption head{.kind = OptionKind::kSeal, .units = 2};
@@ -38,8 +38,8 @@ struct SealOption {
 static_assert(sizeof(ChannelOption) == kHeaderUnitBytes && alignof(ChannelOption) == 1);
 static_assert(sizeof(SealOption) == 2 * kHeaderUnitBytes);
 
-// Returns the first option of this kind; nothing if there is none. `header`: envelope and options.
-// Unknown kinds are skipped, and a length of 0 or beyond the header ends the search.
+// Returns the first option of this kind, or an empty span. `header` is the envelope with its
+// options. Unknown kinds are skipped, and a length of 0 or beyond the header ends the search.
 inline std::span<const std::byte> find_option(std::span<const std::byte> header,
                                               OptionKind kind) noexcept {
   for (std::size_t at = kEnvelopeBytes; at + kHeaderUnitBytes <= header.size();) {

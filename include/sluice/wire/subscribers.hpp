@@ -1,5 +1,5 @@
-// The binary fields in a router's answer to a publisher that caches subscribers: see Selected in
-// sluice/agent/agent.proto. Plain values; any thread.
+// Defines the binary fields in a router's answer to a publisher that caches subscribers (Selected
+// in sluice/agent/agent.proto). Any thread may use this file.
 #pragma once
 
 #include <array>
@@ -12,7 +12,7 @@
 
 namespace sluice {
 
-// FNV-1a with 32 bits.
+// Computes the 32-bit FNV-1a hash.
 constexpr std::uint32_t short_hash(std::string_view text) noexcept {
   std::uint32_t hash = 0x811c9dc5;
   for (const char c : text)
@@ -24,7 +24,7 @@ constexpr std::uint32_t field_hash(std::string_view selector) noexcept {
   return short_hash(selector.substr(0, selector.find('=')));
 }
 
-// A Bloom filter with 512 bits, of which each hash sets two.
+// This Bloom filter has 512 bits, of which each hash sets two.
 class SmallFilter {
  public:
   static SmallFilter full() noexcept {
@@ -71,8 +71,8 @@ class SmallFilter {
 struct SubscriberMatch {
   Id agent;
   Big64 selectors;  // Bit n stands for the query's selector n.
-  Big64 group;      // is 0 without a group
-  Big32 router;     // short_hash() of the name of the agent's router
+  Big64 group;      // This is 0 for plain subscriptions.
+  Big32 router;     // This is the short_hash() of the name of the agent's router.
   std::uint8_t is_available;
 };
 static_assert(sizeof(SubscriberMatch) == 37);

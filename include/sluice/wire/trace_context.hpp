@@ -1,6 +1,6 @@
-// The context of a distributed trace: as the texts `traceparent` and `tracestate` of W3C Trace
-// Context, and as the options that carry them in a message. An invalid one is left out, and is
-// never an error. Plain values; any thread.
+// Converts the context of a distributed trace between the W3C headers `traceparent` and
+// `tracestate`, and the options that carry it in a message. An invalid context is omitted, and is
+// never an error. Any thread may use this file.
 #pragma once
 
 #include <algorithm>
@@ -19,7 +19,7 @@
 
 namespace sluice {
 
-// A valid `tracestate` of bounded length. Copies share the text.
+// Holds a valid `tracestate` of bounded length. Copies share the text.
 class TraceState {
  public:
   // This is the space that the longest header has left beside a seal and a trace option.
@@ -58,11 +58,12 @@ class TraceState {
 };
 
 struct TraceContext {
-  static constexpr std::uint8_t kSampled = 1;   // a bit of `flags`
-  static constexpr std::uint8_t kRandomId = 2;  // the only other bit that W3C defines
+  // These two are the bits of `flags` that W3C defines.
+  static constexpr std::uint8_t kSampled = 1;
+  static constexpr std::uint8_t kRandomId = 2;
 
   std::array<std::uint8_t, 16> trace_id{};
-  std::array<std::uint8_t, 8> parent_id{};  // the sender's span
+  std::array<std::uint8_t, 8> parent_id{};  // This is the id of the sender's span.
   std::uint8_t flags = 0;
   TraceState state = {};
 
@@ -115,7 +116,7 @@ inline std::optional<TraceContext> parse_traceparent(std::string_view text,
   return context;
 }
 
-// Returns the text with a zero byte behind it.
+// Returns the `traceparent` as a zero-terminated text.
 inline std::array<char, kTraceparentBytes + 1> traceparent_chars(
     const TraceContext& context) noexcept {
   std::array<char, kTraceparentBytes + 1> text{'0', '0'};
@@ -174,7 +175,7 @@ inline void write_trace_options(std::span<std::byte> to, const TraceContext& con
   std::memcpy(&state[kTraceStateOffset], context.state.c_str(), context.state.text().size());
 }
 
-// `header`: envelope and options. A later release may make the option longer.
+// `header` is the envelope with its options. A later release may make the option longer.
 inline std::optional<TraceContext> find_trace(std::span<const std::byte> header) {
   const std::span<const std::byte> bytes = find_option(header, OptionKind::kTrace);
   if (bytes.size() < sizeof(TraceOption)) return std::nullopt;
