@@ -36,7 +36,8 @@ std::string percent_of(const RecentOutcomes& calls,
   const double minute =
       calls.minute.calls == 0 && calls.streak != 0 ? 1 : measure(calls.minute).share();
   const double latest = measure(calls.latest).share();
-  return fmt::format("{:.0f} %", 100 * (latest > 1.5 * minute ? latest : minute));
+  return fmt::format("{:.0f} %",
+                     100 * (latest > HealthTuning::kRisingFactor * minute ? latest : minute));
 }
 
 std::string main_reason(const Figures& figures) {
@@ -66,8 +67,9 @@ std::string main_reason(const Figures& figures) {
 bool mostly_fails(const RecentOutcomes& calls, bool was_active) {
   const Ratio latest = error_ratio(calls.latest);
   if (latest.all == 0 && calls.streak != 0) return true;
-  return (latest.all >= kLeastAbsences ? latest : error_ratio(calls.minute)).share() >
-         (was_active ? 0.25 : 0.5);
+  return (latest.all >= HealthTuning::kLeastLatestCalls ? latest : error_ratio(calls.minute))
+             .share() > (was_active ? HealthTuning::kMajorityShare / HealthTuning::kHysteresis
+                                    : HealthTuning::kMajorityShare);
 }
 
 Verdict verdict_of(Health health, std::string problem, bool is_incident) {
@@ -77,9 +79,10 @@ Verdict verdict_of(Health health, std::string problem, bool is_incident) {
 std::optional<Verdict> judge_absence(const ServiceSums& service) {
   const bool was_active = service.before.health == Health::kMissing;
   const auto missing = [&](const char* problem, const RecentOutcomes& calls) {
-    return verdict_of(Health::kMissing, problem,
-                      calls.is_fresh && (was_active || std::max(calls.minute.errors(),
-                                                                calls.streak) >= kLeastAbsences));
+    return verdict_of(
+        Health::kMissing, problem,
+        calls.is_fresh && (was_active || std::max(calls.minute.errors(), calls.streak) >=
+                                             HealthTuning::kLeastAbsences));
   };
   if (service.member_count == 0U &&
       (service.absences.minute.failed != 0 || mostly_fails(service.judged, false)))
@@ -156,9 +159,10 @@ Verdict judge_present(const ServiceSums& service, const KnownAgents& known) {
 // counts only what callers see, so it leaves out the handlers of one-way messages.
 bool has_outage(const ServiceSums& service) {
   const auto fails_most = [](const RecentOutcomes& calls) {
-    const auto& sums = calls.latest.calls >= kLeastFaults ? calls.latest : calls.minute;
-    return std::max(calls.minute.errors(), calls.streak) >= kLeastFaults &&
-           2 * (sums.errors() - sums.handler_failures) > sums.calls;
+    const auto& sums =
+        calls.latest.calls >= HealthTuning::kLeastFaults ? calls.latest : calls.minute;
+    return std::max(calls.minute.errors(), calls.streak) >= HealthTuning::kLeastFaults &&
+           HealthTuning::kOutageOneIn * (sums.errors() - sums.handler_failures) > sums.calls;
   };
   const auto& latest = service.judged.latest;
   return fails_most(service.judged) || (latest.calls != 0 && latest.cancelled == latest.calls) ||
@@ -201,7 +205,7 @@ std::set<std::size_t> sources_of_delay(std::span<const JudgedService> services, 
     const ServiceSums& caller = services[next.back()].sums;
     next.pop_back();
     for (std::size_t i = 0; i < services.size(); ++i) {
-      if (4 * calls_between(caller, services[i].sums).minute.calls >
+      if (HealthTuning::kDependencyOneIn * calls_between(caller, services[i].sums).minute.calls >
               services[first].sums.judged.minute.calls &&
           reached.insert(i).second)
         next.push_back(i);
@@ -234,15 +238,15 @@ bool explains(const JudgedService& callee, const JudgedService& caller) {
   const std::uint64_t lost =
       std::max(made.streak, made.minute.errors()) + made.minute.cancelled + made.minute.overdue;
   const auto& own = caller.sums.judged.minute;
-  // Each handler error needs a lost call, but a few stuck calls can make many others time out. The
-  // margin allows for reports that arrive at different times.
-  constexpr std::uint64_t kMargin = 25;
+  // Each handler error needs a lost call, but a few stuck calls can make many others time out.
   const Figures& figures = caller.sums.recent;
   const std::uint64_t of_handlers =
       std::min(own.errors(), figures.failed[std::to_underlying(CallFailure::kHandlerError)] +
                                  figures.handler_failures);
-  return lost != 0 && (2 * lost) + kMargin >= of_handlers &&
-         20 * lost >= own.errors() + own.abandoned + own.overdue;
+  return lost != 0 &&
+         (HealthTuning::kHandlerErrorsPerLostCall * lost) + HealthTuning::kHandlerErrorMargin >=
+             of_handlers &&
+         HealthTuning::kBadCallsPerLostCall * lost >= own.errors() + own.abandoned + own.overdue;
 }
 
 }  // namespace
@@ -265,7 +269,6 @@ std::map<Id, ReplicaFault> find_outliers(const ServiceSums& service) {
 // lasts until the service has been better for a minute. Meanwhile it is only partial, so that the
 // alert continues but `sluice doctor` succeeds.
 Verdict judge(const ServiceSums& service, const KnownAgents& known) {
-  constexpr std::uint32_t kRecurring = 3;
   const Incident& before = service.before;
   Verdict verdict = judge_present(service, known);
   // sluice-jobs has its own problems. Its long polls and requests to resend are not faults.
@@ -283,7 +286,7 @@ Verdict judge(const ServiceSums& service, const KnownAgents& known) {
   if (now.health >= before.health || !service.incident_changed || before.health < now.worst)
     return verdict;
   now.episodes = std::exchange(now.worst, before.health) == before.health ? before.episodes + 1 : 1;
-  if (now.episodes < kRecurring) return verdict;
+  if (now.episodes < HealthTuning::kRecurringEpisodes) return verdict;
   now = before;
   now.is_cooling_down = true;
   return {before.health, "keeps becoming unhealthy, although it is better at the moment", now,

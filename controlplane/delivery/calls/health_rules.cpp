@@ -10,14 +10,6 @@ namespace {
 using Sums = Outcomes<std::uint64_t>;
 using Measure = Ratio (*)(const Sums&);
 
-constexpr std::uint64_t kLeastSamples = 10;
-constexpr double kOutlierFactor = 4;  // times the other replicas' share of bad calls
-constexpr double kHangFactor = 10;    // times the service's median duration
-// These numbers of standard deviations rule out chance. Many replicas give chance many attempts.
-constexpr double kServiceDeviations = 3;
-constexpr double kReplicaDeviations = 6;
-constexpr double kLatencyDeviations = 4;
-
 double real(std::uint64_t count) {
   return static_cast<double>(count);
 }
@@ -30,7 +22,8 @@ std::uint64_t answered(const Sums& sums) {
 // A distant replica must not look slow.
 std::uint64_t time_without_travel_ns(const Sums& sums) {
   const std::uint64_t time_ns = typical_time_ns(sums);
-  return time_ns - std::min(time_ns, 2 * sums.round_trips_ms * kNsPerMs / sums.timed);
+  return time_ns - std::min(time_ns, HealthTuning::kDeductedRoundTrips * sums.round_trips_ms *
+                                         kNsPerMs / sums.timed);
 }
 
 // Nor must the distance of the others hide a slow replica, so the factor applies only to this share
@@ -42,23 +35,26 @@ double share_without_travel(const Sums& sums) {
 // Whether chance is an unlikely explanation for so many bad calls at this true share.
 bool is_clearly_above(Ratio ratio, double share, double deviations) {
   const double expected = share * real(ratio.all);
-  return ratio.bad >= kLeastFaults &&
+  return ratio.bad >= HealthTuning::kLeastFaults &&
          real(ratio.bad) > expected + (deviations * std::sqrt(expected * (1 - share)));
 }
 
 bool exceeds(const RecentOutcomes& calls, Measure measure, double limit, bool was_active) {
-  constexpr double kMissedErrors = 8;
   const Ratio minute = measure(calls.minute);
   const Ratio latest = measure(calls.latest);
+  const double lower_limit = limit / HealthTuning::kHysteresis;
   if (was_active) {
     // The errors need not leave the minute if they have stopped abruptly, or if the calls have.
     const bool has_stopped =
-        !calls.is_fresh && (latest.all == 0 ? minute.share() > 0.5
-                                            : real(latest.all) * minute.share() >= kMissedErrors);
-    return !has_stopped && std::max(minute.share(), latest.share()) >= limit / 2;
+        !calls.is_fresh &&
+        (latest.all == 0 ? minute.share() > HealthTuning::kMajorityShare
+                         : real(latest.all) * minute.share() >= HealthTuning::kMissedErrors);
+    return !has_stopped && std::max(minute.share(), latest.share()) >= lower_limit;
   }
-  return (latest.share() >= limit && is_clearly_above(latest, limit / 2, kServiceDeviations)) ||
-         (minute.share() >= limit && minute.bad >= kLeastFaults && latest.share() >= limit / 2);
+  return (latest.share() >= limit &&
+          is_clearly_above(latest, lower_limit, HealthTuning::kServiceDeviations)) ||
+         (minute.share() >= limit && minute.bad >= HealthTuning::kLeastFaults &&
+          latest.share() >= lower_limit);
 }
 
 bool stands_out(const RecentOutcomes& replica, const RecentOutcomes& others, Measure measure,
@@ -66,11 +62,13 @@ bool stands_out(const RecentOutcomes& replica, const RecentOutcomes& others, Mea
   const auto in = [&](Sums RecentOutcomes::* window) {
     const Ratio own = measure(replica.*window);
     const Ratio rest = measure(others.*window);
-    if (was_active) return rest.all != 0 && own.share() > kOutlierFactor / 2 * rest.share();
+    if (was_active)
+      return rest.all != 0 &&
+             own.share() > HealthTuning::kOutlierFactor / HealthTuning::kHysteresis * rest.share();
     // The others need enough calls to show the same problem.
-    return own.share() >= kOutlierFactor * rest.share() &&
-           is_clearly_above(own, rest.share(), kReplicaDeviations) &&
-           real(rest.all) * own.share() >= 3;
+    return own.share() >= HealthTuning::kOutlierFactor * rest.share() &&
+           is_clearly_above(own, rest.share(), HealthTuning::kReplicaDeviations) &&
+           real(rest.all) * own.share() >= HealthTuning::kLeastExpectedFaults;
   };
   return in(&RecentOutcomes::minute) || in(&RecentOutcomes::latest);
 }
@@ -104,9 +102,9 @@ RecentOutcomes without(RecentOutcomes whole, const RecentOutcomes& part) {
 HealthRules::HealthRules(Thresholds thresholds, const Histogram<std::uint64_t>& times)
     : thresholds_(thresholds),
       median_ns_(times.quantile_ns(0.5)),
-      fastest_ns_(times.quantile_ns(0.001)),
-      is_quick_(times.total() >= kLeastSamples &&
-                times.quantile_ns(0.99) / 1000 < kOverdueAfterUs / 2) {
+      fastest_ns_(times.quantile_ns(HealthTuning::kFastestQuantile)),
+      is_quick_(times.total() >= HealthTuning::kLeastSamples &&
+                times.quantile_ns(HealthTuning::kQuickQuantile) / 1000 < HealthTuning::kQuickUs) {
   double sum = 0;
   double squares = 0;
   for (std::size_t i = 0; i < times.counts.size(); ++i) {
@@ -120,21 +118,23 @@ HealthRules::HealthRules(Thresholds thresholds, const Histogram<std::uint64_t>& 
 bool HealthRules::fails(const RecentOutcomes& calls, bool was_active) const {
   const double limit = thresholds_.error_percent / 100.0;
   const bool is_rare_and_failing =
-      calls.streak >= kLeastFaults &&
-      (answered(calls.minute) == 0 || error_ratio(calls.minute).share() > std::max(limit, 0.5));
+      calls.streak >= HealthTuning::kLeastFaults &&
+      (answered(calls.minute) == 0 ||
+       error_ratio(calls.minute).share() > std::max(limit, HealthTuning::kMajorityShare));
   return limit > 0 && (is_rare_and_failing || exceeds(calls, error_ratio, limit, was_active));
 }
 
 bool HealthRules::hangs(const RecentOutcomes& calls, bool was_active) const {
-  // Callers also abandon calls for reasons of their own.
-  const double limit = std::max(0.4, thresholds_.error_percent / 100.0);
+  const double limit = std::max(HealthTuning::kAbandonedShare, thresholds_.error_percent / 100.0);
   const Sums& latest = calls.latest;
   const bool is_waited_for =
-      was_active ? latest.overdue != 0 ||
-                       is_much_slower(typical_time_ns(latest), fastest_ns_, kHangFactor / 2)
-                 : (is_quick_ && latest.overdue >= kLeastSamples) ||
-                       (latest.cancelled >= kLeastSamples &&
-                        is_much_slower(typical_time_ns(latest), median_ns_, kHangFactor));
+      was_active
+          ? latest.overdue != 0 ||
+                is_much_slower(typical_time_ns(latest), fastest_ns_,
+                               HealthTuning::kHangFactor / HealthTuning::kHysteresis)
+          : (is_quick_ && latest.overdue >= HealthTuning::kLeastSamples) ||
+                (latest.cancelled >= HealthTuning::kLeastSamples &&
+                 is_much_slower(typical_time_ns(latest), median_ns_, HealthTuning::kHangFactor));
   return thresholds_.error_percent != 0 && ((is_waited_for && answered(latest) == 0) ||
                                             exceeds(calls, abandoned_ratio, limit, was_active));
 }
@@ -153,7 +153,7 @@ ReplicaFault HealthRules::fault_of(const RecentOutcomes& replica, std::uint64_t 
       answered(replica.latest) == 0 &&
       (was_active
            ? open + replica.latest.overdue != 0 && answered(others.minute) != 0
-           : is_quick_ && answered(others.latest) >= kLeastSamples &&
+           : is_quick_ && answered(others.latest) >= HealthTuning::kLeastSamples &&
                  (replica.latest.overdue != 0 ||
                   (open != 0 && replica.minute.errors() + replica.minute.abandoned >= open)));
   if (thresholds_.error_percent != 0 && (is_abandoned || is_stuck)) return ReplicaFault::kHangs;
@@ -166,16 +166,19 @@ bool HealthRules::is_slow(const RecentOutcomes& replica, const RecentOutcomes& o
   if (thresholds_.slow_factor == 0) return false;
   const auto is_slower = [&](const Sums& own, const Sums& rest) {
     return own.timed != 0 && rest.timed != 0 &&
-           is_much_slower(2 * time_without_travel_ns(own), typical_time_ns(rest),
-                          std::max(thresholds_.slow_factor * share_without_travel(rest), 3.0));
+           is_much_slower(HealthTuning::kHysteresis * time_without_travel_ns(own),
+                          typical_time_ns(rest),
+                          std::max(thresholds_.slow_factor * share_without_travel(rest),
+                                   HealthTuning::kLeastPersistingSlowFactor));
   };
   const auto is_clearly_slow = [&](const Sums& own, const Sums& rest) {
-    if (std::min(own.timed, rest.timed) < kLeastSamples) return false;
+    if (std::min(own.timed, rest.timed) < HealthTuning::kLeastSamples) return false;
     const double excess =
         (real(own.bucket_sum) / real(own.timed)) - (real(rest.bucket_sum) / real(rest.timed));
     return is_much_slower(time_without_travel_ns(own), typical_time_ns(rest),
-                          std::max(thresholds_.slow_factor * share_without_travel(rest), 2.0)) &&
-           excess >= kLatencyDeviations * spread_ *
+                          std::max(thresholds_.slow_factor * share_without_travel(rest),
+                                   HealthTuning::kLeastSlowFactor)) &&
+           excess >= HealthTuning::kLatencyDeviations * spread_ *
                          std::sqrt((1 / real(own.timed)) + (1 / real(rest.timed)));
   };
   const bool is_slower_now = is_slower(replica.latest, others.latest);
@@ -193,9 +196,9 @@ bool may_be_unhealthy(const RecentOutcomes& calls, Thresholds thresholds) {
          (calls.latest.overdue + calls.latest.cancelled != 0 && answered(calls.latest) == 0);
 }
 
-// Scheduling alone causes differences of several milliseconds.
 bool is_much_slower(std::uint64_t time_ns, std::uint64_t others_ns, double factor) {
-  return real(time_ns) >= factor * real(others_ns) && time_ns >= others_ns + (20 * kNsPerMs);
+  return real(time_ns) >= factor * real(others_ns) &&
+         time_ns >= others_ns + HealthTuning::kLeastSlowdownNs;
 }
 
 }  // namespace sluice::calls

@@ -9,17 +9,14 @@
 #include <string>
 
 #include "controlplane/delivery/calls/figures.hpp"
+#include "controlplane/delivery/calls/health_tuning.hpp"
 
 namespace sluice::calls {
 
-// Fewer failures than these can be a typing error.
-inline constexpr std::uint64_t kLeastAbsences = 3;
-inline constexpr std::uint64_t kLeastFaults = 5;
-
-// A threshold of 0 turns its rules off.
+// An operator can set these thresholds for a capability. A threshold of 0 turns its rules off.
 struct Thresholds {
-  std::uint32_t error_percent = 10;
-  std::uint32_t slow_factor = 4;
+  std::uint32_t error_percent = HealthTuning::kDefaultErrorPercent;
+  std::uint32_t slow_factor = HealthTuning::kDefaultSlowFactor;
 
   friend bool operator==(const Thresholds&, const Thresholds&) = default;
 };
