@@ -1,5 +1,5 @@
-// How a failure is written for a client of HTTP. A request of JSON-RPC gets an error of JSON-RPC
-// with its id, because the clients of MCP and A2A read nothing else. Plain values; any thread.
+// Formats failures for HTTP clients. A JSON-RPC request gets a JSON-RPC error with its id, because
+// MCP and A2A clients read nothing else. Any thread may use this file.
 #pragma once
 
 #include <string>
@@ -12,17 +12,18 @@
 
 namespace sluice::gateway {
 
-// The body of a response of the type application/problem+json.
-std::string problem_for(const Request& request, const Failure& failure);
+// Returns the body of an application/problem+json response.
+std::string problem_for(const HttpRequest& request, const Failure& failure);
 
 struct LastEvent {
   std::string_view name;
   std::string data;
 };
-LastEvent last_event_for(const Request& request, const Failure& failure);
+// Returns the server-sent event that ends a stream with this failure.
+LastEvent last_event_for(const HttpRequest& request, const Failure& failure);
 
-// The value of WWW-Authenticate (RFC 6750, 3). `scopes` are those that the client should request.
-std::string challenge_for(const config::Gateway& settings, const Request& request,
+// Returns the value of WWW-Authenticate (RFC 6750, 3). The client should request these `scopes`.
+std::string challenge_for(const config::Gateway& settings, const HttpRequest& request,
                           const Failure& failure, const std::vector<std::string>& scopes);
 
 }  // namespace sluice::gateway

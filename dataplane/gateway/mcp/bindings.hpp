@@ -1,6 +1,6 @@
 // Asks one agent's router whether rules or policies apply to mcp/NAME. An answer is valid for only
 // 100 ms, so that a new rule takes effect promptly, and covers all recently used servers, so that a
-// busy caller needs ten queries per second. One thread.
+// busy caller needs ten queries per second. Use it from one thread only.
 #pragma once
 
 #include <cstdint>
@@ -14,11 +14,12 @@
 
 namespace sluice::gateway::mcp {
 
+// The map says, for each server name, how far rules and policies restrict its calls.
 using AwaitedBindings = Awaited<std::map<std::string, agent::Binding>>;
 
 class Bindings {
  public:
-  Bindings(Caller& caller, Clock& clock) : caller_(caller), clock_(clock) {}
+  Bindings(FleetCaller& caller, Clock& clock) : caller_(caller), clock_(clock) {}
 
   // The result contains the server and never fails. If the router is silent or too old, no rule can
   // be excluded, so every server counts as steered.
@@ -27,7 +28,7 @@ class Bindings {
  private:
   class Query;
 
-  Caller& caller_;
+  FleetCaller& caller_;
   Clock& clock_;
   std::vector<std::string> recent_;  // The most recently used server is the last.
   std::vector<std::shared_ptr<Query>> queries_;
