@@ -2,17 +2,19 @@
 import {ignoredOptions, optionsOf, type Operation, type Source} from './arguments.js';
 import {Arrivals} from './arrivals.js';
 import {Asking, LONGEST_TIMER_MS, closed, later, type CallOptions, type PostOptions} from './asking.js';
-import {Message} from './call.js';
 import type {Connection} from './connection.js';
 import {State} from './departure.js';
 import {SluiceError, withoutPasses} from './error.js';
 import {Kind, errorOf, type Frame} from './frames.js';
 import {Gateways} from './gateways.js';
 import {Job, JobClient, type JobOptions} from './jobs.js';
-import type {Options, Platform} from './options.js';
+import {Message} from './message.js';
+import type {Options} from './options.js';
 import type {Payload} from './payload.js';
+import type {Platform} from './platform.js';
+import type {Reporter} from './reporter.js';
 import {Selectors, type Recipients, type RecordOptions, type SelectorOptions, type WantOptions} from './selectors.js';
-import {Service, type Handler, type Reporter, type ServeOptions} from './service.js';
+import {Service, type Handler, type ServeOptions} from './service.js';
 import {Spans} from './traces.js';
 
 const MOST_JOINED = 128 << 20;

@@ -6,7 +6,7 @@ import {EMPTY, Kind, MOST_PAYLOAD} from './frames.js';
 import type {Gateways} from './gateways.js';
 import type {Lane, Passage} from './lane.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
-import type {Reporter} from './service.js';
+import type {Reporter} from './reporter.js';
 import {parseContext, type Spans, type Step, type TraceContext} from './traces.js';
 
 interface MessageOptions {

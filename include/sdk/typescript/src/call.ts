@@ -1,64 +1,14 @@
 // One call, of this agent or to it: its parts in both directions, and their credit.
-import {callerOf, type Caller} from './callers.js';
-import type {Connection} from './connection.js';
 import type {SluiceError} from './error.js';
 import {EMPTY, Kind, type Fields, type Frame} from './frames.js';
-import type {JobAttempt} from './jobs.js';
+import type {JobAttempt} from './job-attempt.js';
+import {Message} from './message.js';
 import {Pacer} from './pacer.js';
 import {parseContext, type TraceContext} from './traces.js';
 
 export const NORMAL_PRIORITY = 3;
 const FIRST_CREDIT = 1 << 20;
 const cost = (payload: Uint8Array) => Math.max(payload.length, 1024);
-const decoder = new TextDecoder('utf-8', {ignoreBOM: true});
-
-/** A received message, a reply, or a part of either. */
-export class Message {
-  /** The payload. */
-  readonly data: Uint8Array;
-  /** The id of the sender, to which messages can be sent. */
-  readonly sender: string;
-  /** Who has sent it; undefined if it came in clear. */
-  readonly caller: Caller | undefined;
-  readonly type: number;
-  /** The sender's trace context, as in W3C's header; undefined if it has given none, and in a reply. */
-  readonly traceparent: string | undefined;
-  /** The vendor-specific part of that context, as in W3C's header. */
-  readonly tracestate?: string | undefined;
-  readonly #chunkEnds: readonly number[] | undefined;
-
-  /** @internal */
-  constructor(data: Uint8Array, fields: Fields, chunkEnds?: readonly number[], context?: TraceContext) {
-    this.#chunkEnds = chunkEnds;
-    this.traceparent = context?.traceparent;
-    this.tracestate = context?.tracestate;
-    this.data = data;
-    this.sender = fields.from ?? '';
-    this.caller = callerOf(fields);
-    this.type = fields.type ?? 0;
-  }
-
-  get text(): string {
-    return decoder.decode(this.data);
-  }
-
-  /** Parses the payload. A stream that is not one JSON document, but has one in each chunk, becomes an array. */
-  json<T = unknown>(): T {
-    try {
-      return JSON.parse(this.text) as T;
-    } catch (error) {
-      if ((this.#chunkEnds?.length ?? 0) < 2) throw error;
-      return this.jsonItems() as T;
-    }
-  }
-
-  /** Parses each chunk of a streamed payload. The result is an array even if there is only one item, or none. */
-  jsonItems<T = unknown>(): T[] {
-    const ends = this.#chunkEnds ?? [this.data.length];
-    return ends.map((end, index) => decoder.decode(this.data.subarray(ends[index - 1] ?? 0, end)))
-      .filter((text) => text.trim() !== '').map((text) => JSON.parse(text) as T);
-  }
-}
 
 /** A message for a handler. With `parts: true`, `for await` yields its parts, beginning with this one. */
 export class Input extends Message {
@@ -109,9 +59,18 @@ export class Input extends Message {
   }
 }
 
+/** @internal What a call needs from the connection that carries it. */
+export interface Channel {
+  send(kind: number, last: boolean, call: number, fields?: object, payload?: Uint8Array): void;
+  /** Removes a call that has ended. */
+  forget(call: number): void;
+  /** Resolves after the event loop has run. */
+  nextTurn(): Promise<void>;
+}
+
 /** @internal */
 export class Call {
-  connection: Pick<Connection, 'send' | 'forget' | 'nextTurn'> | undefined;
+  connection: Channel | undefined;
   /** On the connection; 0 before and after. */
   number = 0;
   priority = NORMAL_PRIORITY;

@@ -1,9 +1,10 @@
 // One WebSocket to a gateway: its hello, its signs of life, the numbers of its calls, and its orderly end.
-import type {Call} from './call.js';
+import type {Call, Channel} from './call.js';
 import {State, nextState} from './departure.js';
 import {SluiceError, textOf} from './error.js';
 import {EMPTY, Kind, REVISION, decode, errorOf, header, longOffer, type Frame} from './frames.js';
-import type {Options, Platform, Socket} from './options.js';
+import type {Options} from './options.js';
+import type {Platform, Socket} from './platform.js';
 
 export const PROTOCOL = 'sluice.1';
 const TICK_MS = 2000;
@@ -37,7 +38,7 @@ export interface Role {
 }
 
 /** @internal */
-export class Connection {
+export class Connection implements Channel {
   /** The open calls, by their numbers. */
   readonly calls = new Map<number, Call>();
   /** The numbers of the latest posts. */

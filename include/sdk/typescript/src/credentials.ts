@@ -1,7 +1,8 @@
 // The pass and the URLs of an agent: follows its file or function, and keeps the old pass while a new one is refused.
 import {DEV_ADVICE} from './arguments.js';
 import {SluiceError, textOf} from './error.js';
-import type {Options, Platform} from './options.js';
+import type {Options} from './options.js';
+import type {Platform} from './platform.js';
 
 const REFUSED_MS = 30_000; // until a pass is tried again
 

@@ -6,7 +6,8 @@ import {State} from './departure.js';
 import {SluiceError, textOf} from './error.js';
 import {Kind, type Frame} from './frames.js';
 import {MoveSchedule} from './move-schedule.js';
-import type {Options, Platform} from './options.js';
+import type {Options} from './options.js';
+import type {Platform} from './platform.js';
 
 const FIRST_PAUSE_MS = 100;
 const LONGEST_PAUSE_MS = 10_000;

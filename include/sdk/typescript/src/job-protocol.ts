@@ -1,6 +1,6 @@
 // The client's side of the manual's jobs protocol, without I/O. It has the same rules as the C library's client.
-import {Message} from './call.js';
 import {SluiceError, type Delivered, type Reason} from './error.js';
+import {Message} from './message.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
 
 export interface JobStatus {

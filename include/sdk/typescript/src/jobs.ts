@@ -1,9 +1,11 @@
 // Durable jobs as submitters and handlers see them.
 import {check, type Asking, type CallOptions} from './asking.js';
-import {Input, Message} from './call.js';
+import {Input} from './call.js';
 import {SluiceError} from './error.js';
 import {EMPTY, Kind, MOST_PAYLOAD, type Fields} from './frames.js';
+import type {JobAttempt} from './job-attempt.js';
 import {Answer, JobOperation, conversationKey, seconds, wholeBytes, type JobStatus} from './job-protocol.js';
+import {Message} from './message.js';
 import type {Payload} from './payload.js';
 
 export interface ResultOptions {
@@ -27,17 +29,6 @@ export interface JobOptions extends ResultOptions,
   lifetimeMs?: number;
   /** How long the submission waits for sluice-jobs. Default: 20,000. */
   waitMs?: number;
-}
-
-/** The job that a handler works on. Trust it only as far as the message's caller. */
-export interface JobAttempt {
-  readonly id: string;
-  /** Counts from 1. */
-  readonly attempt: number;
-  /** Returns the job's last checkpoint, if there is one. */
-  load(): Promise<Message | undefined>;
-  /** Replaces the checkpoint, which is encoded like a payload, and returns when it is on disk. */
-  save(checkpoint: Payload): Promise<void>;
 }
 
 /** Refers to a stored job, which continues without this object. */

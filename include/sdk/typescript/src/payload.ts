@@ -1,7 +1,7 @@
 // What programs give as payloads, as bytes or in parts.
-import {Message} from './call.js';
 import {SluiceError} from './error.js';
 import {EMPTY, MOST_PAYLOAD} from './frames.js';
+import {Message} from './message.js';
 
 /**
  * Bytes, a text (UTF-8), a Message, or anything that JSON can hold. An iterator, an asynchronous iterable, a

@@ -1,10 +1,10 @@
 // Publish/subscribe by content: an agent's selectors, which each new connection gets again, and records.
 import type {Asking} from './asking.js';
-import {Message} from './call.js';
 import type {Connection} from './connection.js';
 import {SluiceError, textOf} from './error.js';
 import {EMPTY, Kind, errorOf, type Fields} from './frames.js';
 import {Lane} from './lane.js';
+import {Message} from './message.js';
 import {bytesOf, type Payload} from './payload.js';
 import {RecordQueue} from './record-queue.js';
 

@@ -1,7 +1,6 @@
 // The answering half of an agent: its handlers, their places, and their orderly end.
-import type {Operation} from './arguments.js';
 import {Backlog} from './backlog.js';
-import {Call, Input, Message, NORMAL_PRIORITY} from './call.js';
+import {Call, Input, NORMAL_PRIORITY} from './call.js';
 import {checkedCallers, refusalBy} from './callers.js';
 import type {Connection} from './connection.js';
 import {HandlerError, SluiceError, refusalOf, textOf} from './error.js';
@@ -9,8 +8,10 @@ import {Kind, MOST_PAYLOAD, type Frame} from './frames.js';
 import type {Gateways} from './gateways.js';
 import {HandlerTable} from './handlers.js';
 import type {JobClient} from './jobs.js';
+import {Message} from './message.js';
 import {Offers, type Terms} from './offers.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
+import type {Reporter} from './reporter.js';
 import type {Spans} from './traces.js';
 
 /**
@@ -57,13 +58,6 @@ interface Served extends Terms {
   running: number;
   /** Calls that wait for a place, and what begins each. */
   queue: Map<Call, () => void>;
-}
-
-/** @internal */
-export interface Reporter {
-  count(name: string, times?: number): void;
-  warn(text: string, cause?: unknown): void;
-  checkOptions(operation: Operation, options: unknown): void;
 }
 
 const STUCK_MS = 1000;

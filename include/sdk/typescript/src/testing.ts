@@ -2,11 +2,12 @@
 //
 //     const reply = await handle(translate, message('Good morning'));
 //     assert.equal(reply.text, 'Bonjour');
-import {Call, Input, Message, NORMAL_PRIORITY} from './call.js';
+import {Call, Input, NORMAL_PRIORITY} from './call.js';
 import {HandlerError, SluiceError, refusalOf} from './error.js';
 import {EMPTY, Kind, type Fields} from './frames.js';
+import type {JobAttempt} from './job-attempt.js';
 import {wholeBytes} from './job-protocol.js';
-import type {JobAttempt} from './jobs.js';
+import {Message} from './message.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
 import {answer, type Handler} from './service.js';
 

@@ -1,6 +1,6 @@
 // Serves the capability mcp/NAME with MCP 2026-07-28. The gateway translates for clients of earlier revisions.
-import type {Message} from './call.js';
 import {HandlerError, SluiceError} from './error.js';
+import type {Message} from './message.js';
 import {bytesOf} from './payload.js';
 import {isRecord} from './schema.js';
 import type {Route} from './service.js';

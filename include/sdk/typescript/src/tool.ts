@@ -1,8 +1,9 @@
 // Presents one typed function as an MCP tool: its definition, its arguments and its result.
-import {Input, Message} from './call.js';
+import {Input} from './call.js';
 import {SluiceError, textOf} from './error.js';
 import {MOST_PAYLOAD} from './frames.js';
 import {asObjectSchema, objectSchemaOf, type ObjectSchema} from './json-schema.js';
+import {Message} from './message.js';
 import {bytesOf, isBinary, jsonOf, partsOf} from './payload.js';
 import type {JsonSchema} from './schema.js';
 import {ToolResult, binaryBlock, isResult, mediaIn, textBlock} from './tool-content.js';

@@ -7,8 +7,9 @@ import type {Socket as Stream} from 'node:net';
 import {PROTOCOL} from './connection.js';
 import {textOf} from './error.js';
 import {EMPTY, MOST_FRAME} from './frames.js';
-import type {Listener, Options, Socket} from './options.js';
+import type {Options} from './options.js';
 import {BATCH_MS} from './pacer.js';
+import type {Listener, Socket} from './platform.js';
 
 const Opcode = {more: 0, binary: 2, close: 8, ping: 9, pong: 10} as const;
 const NORMAL_END = Uint8Array.of(1000 >> 8, 1000 & 0xff);
