@@ -7,7 +7,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Collection
 
 import aiohttp
 import sluice
-from sluice._callers import Callers, fits
+from sluice.bridging import caller_matches
 from sluice_bridge_common import callers, logs
 from sluice_bridge_common.client import HEADERS, bodies, read
 
@@ -114,7 +114,7 @@ class Outgoing:
     that requesters may set. `allowed`: those of --callers; the agent also admits its own service."""
 
     def __init__(self, servers: dict[str | None, Server], peers: dict[str, Peers], passed: Collection[str],
-                 allowed: Callers) -> None:
+                 allowed: callers.Callers) -> None:
         self._peers = peers
         self._servers = servers
         self._passed = [name for name in passed if not callers.is_own_header(name)]
@@ -129,7 +129,7 @@ class Outgoing:
             return
         caller = message.caller
         # The agent has compared the tenants.
-        if self._allowed and not (caller and any(fits(one, caller, caller.tenant) for one in self._allowed)):
+        if self._allowed and not (caller and caller_matches(caller, self._allowed, caller.tenant)):
             raise sluice.HandlerError(403, "the bridge's own service is not among its --callers")
         is_framed = message.type == framing.FRAMED
         head, body = framing.unpack(bytes(message)) if is_framed else ({}, bytes(message))

@@ -4,11 +4,14 @@ client sends under a name that any server could take for the same."""
 import argparse
 import re
 import unicodedata
+from typing import Optional
 
 import sluice
-from sluice._callers import Callers, checked_callers
+from sluice.bridging import checked_callers
 
 from .headers import header_value
+
+Callers = Optional[tuple[str, ...]]  # None admits all callers.
 
 HELP = "accept only sealed (encrypted) calls from these services, such as acme/prod/web,acme/tools/*"
 _OWN_HEADERS = ("sluicecaller", "sluicetenant", "sluiceuser")

@@ -3,7 +3,7 @@
 import dataclasses
 
 import sluice
-from sluice._trace_context import parse_context
+from sluice.bridging import trace_headers
 from sluice_bridge_common import callers
 
 from .messages import Json, Message
@@ -25,7 +25,7 @@ def without_claims(message: Message, place: str) -> Message:
 
 def with_trace(request: Message, traceparent: str | None, tracestate: str | None) -> Message:
     """A valid context of the request itself stays. A `tracestate` beside an invalid one is of another trace."""
-    if traceparent is None or parse_context(request.get("params", "_meta", "traceparent")):
+    if traceparent is None or trace_headers(request.get("params", "_meta", "traceparent")):
         return request
     return request.patched({"params": {"_meta": {"traceparent": traceparent, "tracestate": tracestate}}})
 
@@ -38,5 +38,5 @@ def meta_for(caller: sluice.Caller | None) -> Json:
 def headers_of(message: Message) -> dict[str, str]:
     found = message.get("params", "_meta", KEY)
     headers = {} if found is None else callers.headers_for(found["name"], found["tenant"], found.get("user"))
-    context = parse_context(message.get("params", "_meta", "traceparent"), message.get("params", "_meta", "tracestate"))
-    return headers | (context.fields() if context else {})
+    context = trace_headers(message.get("params", "_meta", "traceparent"), message.get("params", "_meta", "tracestate"))
+    return headers | context

@@ -10,9 +10,9 @@ from collections.abc import Collection
 from typing import Any
 
 import sluice
-from sluice._callers import Callers, checked_callers
+from sluice.bridging import checked_callers
 from sluice_bridge_common import headers
-from sluice_bridge_common.callers import bare
+from sluice_bridge_common.callers import Callers, bare
 
 from . import jsonc, variables
 from .description import Description

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 
 import sluice
-from sluice._identity import lines_of
+from sluice.bridging import read_credentials
 from sluice_bridge_common.command import LAST_S
 
 from .bridge import Bridge
@@ -42,7 +42,7 @@ def reusable_pass(agent_file: str | None) -> str:
     """Returns nothing if a second agent with these credentials would replace the first, as with a token."""
     if agent_file is not None and os.path.exists(agent_file) and not os.path.isfile(agent_file):
         return ""  # a pipe can be read only once
-    values = {key: value for _, key, value in lines_of(agent_file)} if agent_file else {}
+    values = read_credentials(agent_file) if agent_file else {}
     secret = (values.get("pass") or values.get("token") or os.environ.get("SLUICE_PASS") or "").strip()
     return secret if "name" not in values and secret.startswith("sluice-pass") else ""
 

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 import sluice
-from sluice._callers import Callers
+from sluice_bridge_common.callers import Callers
 from sluice_bridge_common.command import LAST_S
 
 from . import report, server_list

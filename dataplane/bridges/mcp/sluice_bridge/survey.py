@@ -10,7 +10,7 @@ from collections.abc import AsyncGenerator
 from typing import Any
 
 import aiohttp
-from sluice._identity import identity_of, routers_of
+from sluice.bridging import find_gateway
 from sluice_bridge_common import client
 
 from .description import is_server_name
@@ -55,10 +55,8 @@ def gateway_and_pass(file: str | None, url: str | None) -> tuple[str, str]:
         if not os.access(FIRST_PASS, os.R_OK):
             raise Failed("--list needs a pass that may call 'mcp/*': specify its file, or set SLUICE_PASS")
         file = FIRST_PASS
-    routers = routers_of(file, {})[1]
-    url = url or (routers if "://" in routers else os.environ.get("SLUICE_URL") or USUAL_URL)
-    identity = identity_of(file, {"routers": url})
-    return identity.urls[0].removesuffix("/connect").removesuffix("/mcp"), identity.pass_
+    found, pass_ = find_gateway(file, url=url, default_url=USUAL_URL)
+    return found.removesuffix("/mcp"), pass_
 
 
 async def survey(url: str, pass_: str) -> Survey:
