@@ -1,5 +1,5 @@
 """The records that an agent publishes through a gateway. Queued records travel in batches, which grow while the gateway
-has not answered the earlier ones."""
+has not answered the earlier ones. tests/golden/gateway/record_queue.tsv has the rules."""
 
 from __future__ import annotations
 

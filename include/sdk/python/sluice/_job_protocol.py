@@ -1,4 +1,5 @@
-"""The client's side of the manual's jobs protocol, without I/O. It has the same rules as the C library's client."""
+"""The client's side of the manual's jobs protocol, without I/O. All SDKs are tested against the tables
+tests/golden/gateway/job_*.tsv."""
 
 from __future__ import annotations
 
@@ -114,6 +115,10 @@ class Operation:
             raise Error("an agent other than sluice-jobs has answered for 'sluice/jobs'; enable jobs for this tenant, "
                         "which reserves that name", "denied", "unknown")
         line, _, data = bytes(reply).partition(b"\n")
+        pairs = line.split(b"&") if line else []
+        # Each field needs an equals sign and a name of its own.
+        if len({pair.partition(b"=")[0] for pair in pairs if b"=" in pair}) != len(pairs):
+            raise Error("the reply of sluice-jobs is malformed", "system", "unknown")
         fields = dict(urllib.parse.parse_qsl(line.decode()))
         asks_again = self.op == "result" and fields["state"] in _OPEN and time.monotonic() < self._deadline
         return None if asks_again else Answer(fields, data)

@@ -1,4 +1,5 @@
-"""Decides when a gateway client looks for a better gateway."""
+"""Decides when a gateway client looks for a better gateway. All SDKs are tested against
+tests/golden/gateway/failback.tsv."""
 
 from __future__ import annotations
 
@@ -15,7 +16,7 @@ class MoveSchedule:
         self._pause = _FIRST_PAUSE_S
         self._due = 0.0
         self._returns = 0
-        self._away_at = 0.0
+        self._returned_at = 0.0
 
     def restart(self) -> None:
         """Call this when the gateway's state has changed."""
@@ -24,9 +25,6 @@ class MoveSchedule:
     def take_attempt(self) -> bool:
         """Returns whether an attempt is due. Call this while there is a gateway that might be better."""
         now = time.monotonic()
-        if now >= self._away_at + _STABLE_S:
-            self._returns = 0
-        self._away_at = now
         if now < self._due:
             return False
         self._due = now + random.uniform(self._pause, 2 * self._pause)
@@ -35,7 +33,10 @@ class MoveSchedule:
 
     def failback_s(self) -> int:
         """Returns how long the first gateway must have been in service. The time doubles with each recent return."""
+        if time.monotonic() >= self._returned_at + _STABLE_S:
+            self._returns = 0
         return _FAILBACK_S << min(self._returns, 4)
 
     def note_return(self) -> None:
         self._returns += 1
+        self._returned_at = time.monotonic()

@@ -1,4 +1,5 @@
-// The client's side of the manual's jobs protocol, without I/O. It has the same rules as the C library's client.
+// The client's side of the manual's jobs protocol, without I/O. All SDKs are tested against the tables
+// tests/golden/gateway/job_*.tsv.
 import {SluiceError, type Delivered, type Reason} from './error.js';
 import {Message} from './message.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
@@ -30,6 +31,7 @@ const REASONS: Record<number, Reason> = {1: 'invalid', 2: 'unreachable', 3: 'ref
 const DELIVERED: Delivered[] = ['no', 'yes'];
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
+const malformed = () => new SluiceError('the reply of sluice-jobs is malformed', 'system', 'unknown');
 
 /** @internal */
 export const seconds = (ms?: number) => (ms ?? undefined) === undefined ? undefined : (Number(ms) / 1000).toFixed(3);
@@ -84,13 +86,20 @@ export class Answer {
   readonly data: Uint8Array;
   readonly #fields: URLSearchParams;
 
-  constructor(reply: Uint8Array, sender: string | undefined, allowsPlaintext: boolean) {
-    const end = reply.indexOf(10);
-    if (!(sender === undefined ? allowsPlaintext : sender === 'sluice/jobs/daemon') || end < 0) {
+  /** `reply` is undefined if it was too long to receive. */
+  constructor(reply: Uint8Array | undefined, sender: string | undefined, allowsPlaintext: boolean) {
+    if (!(sender === undefined ? allowsPlaintext : sender === 'sluice/jobs/daemon')) {
       throw new SluiceError("an agent other than sluice-jobs has answered for 'sluice/jobs'; enable jobs for this " +
         'tenant, which reserves that name', 'denied', 'unknown');
     }
-    this.#fields = new URLSearchParams(decoder.decode(reply.subarray(0, end)));
+    if (!reply) throw malformed();
+    const end = reply.includes(10) ? reply.indexOf(10) : reply.length;
+    const line = decoder.decode(reply.subarray(0, end));
+    const pairs = line ? line.split('&') : [];
+    // Each field needs an equals sign and a name of its own.
+    const names = new Set(pairs.filter((pair) => pair.includes('=')).map((pair) => pair.split('=')[0]));
+    if (names.size !== pairs.length) throw malformed();
+    this.#fields = new URLSearchParams(line);
     this.data = reply.subarray(end + 1);
   }
 

@@ -2,7 +2,7 @@
 import {check, type Asking, type CallOptions} from './asking.js';
 import {Input} from './call.js';
 import {SluiceError} from './error.js';
-import {EMPTY, Kind, MOST_PAYLOAD, type Fields} from './frames.js';
+import {Kind, MOST_PAYLOAD, type Fields} from './frames.js';
 import type {JobAttempt} from './job-attempt.js';
 import {Answer, JobOperation, conversationKey, seconds, wholeBytes, type JobStatus} from './job-protocol.js';
 import {Message} from './message.js';
@@ -119,7 +119,7 @@ export class JobClient {
           {timeoutMs, waitMs, signal, parent, traceparent, tracestate});
         const reply = await call.whole(MOST_PAYLOAD);
         if (!reply) call.end(Kind.cancel);
-        const answer = new Answer(reply ?? EMPTY, call.fields.caller?.service, operation.allowsPlaintext);
+        const answer = new Answer(reply, call.fields.caller?.service, operation.allowsPlaintext);
         if (operation.endsWith(answer)) return this.#noted(answer);
       } catch (error) {
         if (!(error instanceof SluiceError) || this.asking.isClosed) throw error;

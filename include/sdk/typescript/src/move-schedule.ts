@@ -1,4 +1,4 @@
-// Decides when an agent looks for a better gateway.
+// Decides when an agent looks for a better gateway. All SDKs are tested against tests/golden/gateway/failback.tsv.
 const FIRST_PAUSE_MS = 1000;
 const LONGEST_PAUSE_MS = 16_000;
 const FAILBACK_S = 10;

@@ -1,5 +1,5 @@
 // Records that are published in the background. They travel in batches, which grow while the gateway has not answered
-// the earlier ones.
+// the earlier ones. tests/golden/gateway/record_queue.tsv has the rules.
 import type {Asking} from './asking.js';
 import {SluiceError, textOf} from './error.js';
 import {EMPTY} from './frames.js';
