@@ -37,7 +37,7 @@ Result<std::uint64_t> Session::serve_all(std::span<const std::string> capabiliti
     ++changes_;
     encode_capabilities();
   }
-  if (confirmed_ != changes_) failover_.renew(now_ns);
+  if (confirmed_ != changes_) selection_.renew(now_ns);
   return changes_;
 }
 
@@ -83,7 +83,7 @@ bool Session::take_list_reply(std::size_t router, RegisterReply& reply, std::uin
   tickets_.forget(router);
   // Without progress, Failover repeats the registration later, and finally tries another router.
   if (long_list_->request(router, reply.wanted_list, reply.wanted_offset))
-    failover_.come_back(router, 0, now_ns);
+    selection_.come_back(router, 0, now_ns);
   return true;
 }
 
@@ -98,7 +98,7 @@ Status Session::end_trial(std::uint64_t now_ns) {
   const std::optional<Trial> trial = std::exchange(trial_, std::nullopt);
   if (!trial || (!trial->refusal && confirmed_ >= trial->change)) return {};
   withdraw_all(trial->capabilities, now_ns);
-  return std::unexpected(trial->refusal.value_or(error_.value_or(unconfirmed())));
+  return std::unexpected(trial->refusal.value_or(error().value_or(unconfirmed())));
 }
 
 Error Session::unconfirmed() {

@@ -36,7 +36,6 @@ constexpr std::uint64_t kSelectorsSilenceNs = kNsPerSecond;
 
 Session::Session(Identity identity, std::size_t datagram_bytes)
     : identity_(std::move(identity)),
-      failover_(identity_.routers.size()),
       datagram_bytes_(datagram_bytes),
       sequence_(load<std::uint32_t>(random_bytes<4>().data())),
       incarnation_(load<std::uint64_t>(random_bytes<8>().data()) | 1) {
@@ -46,18 +45,10 @@ Session::Session(Identity identity, std::size_t datagram_bytes)
 
 void Session::set_routers(const RouterList& list, std::uint64_t now_ns) {
   identity_.routers = list.routers;
-  preferred_router_ = list.preferred;
   standing_.renumber(list);
-  failover_ = agent::Failover(list.routers.size());
-  spread();
+  selection_.set_routers(list, seed(), is_registered(), now_ns);
   tickets_.reset(list.routers.size());
   if (long_list_) encode_capabilities();  // The uploads refer to the old numbers.
-  move_.reset();
-  switching_to_.reset();
-  if (!list.leaves_first) return;
-  failover_.try_next_target(now_ns);
-  if (is_registered_ && standing_.unanswered(0) <= 1) prepare_move(now_ns, now_ns);
-  if (move_) move_->is_forced = true;
 }
 
 Status Session::offer_pass(agent::Pass pass, std::uint64_t now_ns) {
@@ -86,13 +77,13 @@ std::optional<Session::Request> Session::next(const Time& now) {
     Envelope e = envelope_of(MessageType::kEcho, 0);
     e.flags = message_flag::kNotify;
     e.timestamp_ns.set(now.epoch_ns);
-    return Request{failover_.first(), {reinterpret_cast<const char*>(&e), sizeof e}, true};
+    return Request{selection_.first(), {reinterpret_cast<const char*>(&e), sizeof e}, true};
   }
   if (check == ReturnPath::Due::kRegistration || now.steady_ns >= renew_ns_) {
     renew_ns_ = UINT64_MAX;
-    failover_.renew(now.steady_ns);
+    selection_.renew(now.steady_ns);
   }
-  advance_move(now.steady_ns);
+  selection_.advance(sequence_, now.steady_ns);
   if (auto request = next_list_part(now)) return request;
   if (auto request = next_registration(now)) return request;
   if (auto request = next_for_copy(now)) return request;
@@ -102,7 +93,7 @@ std::optional<Session::Request> Session::next(const Time& now) {
 }
 
 std::optional<Session::Request> Session::next_registration(const Time& now) {
-  const auto due = registers_ ? failover_.next(now.steady_ns) : std::nullopt;
+  const auto due = registers_ ? selection_.next_registration(now.steady_ns) : std::nullopt;
   if (!due) return std::nullopt;
   standing_.asked(due->router);
   if (const auto ticket = tickets_.send(*due, ++sequence_, now.steady_ns)) {
@@ -116,6 +107,16 @@ std::optional<Session::Request> Session::next_registration(const Time& now) {
     asked_sequence_ = sequence_;
   }
   return Request{due->router, std::move(bytes)};
+}
+
+std::optional<Session::Request> Session::next_for_copy(const Time& now) {
+  SelectorCopy* copy = selection_.due_copy(now.steady_ns);
+  if (copy == nullptr) return std::nullopt;
+  const std::string body = registration(copy->router(), true);
+  const Selectors::Request& part = copy->next(room_beside(body), sequence_, now.steady_ns);
+  standing_.asked(copy->router());
+  return Request{copy->router(),
+                 signed_request(MessageType::kRegister, body + part.fields, part.sequence, now)};
 }
 
 std::size_t Session::room_beside(const std::string& registration) const noexcept {
@@ -132,18 +133,18 @@ std::optional<Session::Request> Session::next_for_trust(const Time& now) {
   ProtobufReader fields(std::string_view(bytes).substr(kEnvelopeBytes));
   while (const auto field = fields.next())
     if (field->number == kMac) trust_.asked(*tenant, sequence_, std::string(field->bytes), *pass);
-  return Request{failover_.first(), std::move(bytes)};
+  return Request{selection_.first(), std::move(bytes)};
 }
 
 // Changes of selectors travel with registrations: protobuf reads two messages in a row as one.
 std::optional<Session::Request> Session::next_for_selectors(const Time& now) {
   if (const Error* error = denial()) selectors_.fail_all(*error);
-  selectors_.hold_changes(move_ && move_->holds_changes);
+  selectors_.hold_changes(selection_.holds_changes());
   if (now.steady_ns < selectors_.next_ns()) return std::nullopt;
-  const std::size_t router = failover_.first();
+  const std::size_t router = selection_.first();
   const std::string body = registration(router, false);
   const std::size_t room = room_beside(body);
-  const bool may_ask = !registers_ || (is_registered_ && target() == router);
+  const bool may_ask = !registers_ || (is_registered() && target() == router);
   const auto due =
       selectors_.next(may_ask ? std::optional(room) : std::nullopt, sequence_, now.steady_ns);
   if (!due) return std::nullopt;
@@ -166,16 +167,14 @@ std::optional<Session::Request> Session::next_question(const Time& now) {
   // All repetitions have the same number, so that an answer to any of them is accepted.
   if (std::exchange(due->is_answered, false)) due->sequence = ++sequence_;
   const std::string body = ProtobufWriter().bytes(3, due->expression).take();
-  return Request{failover_.first(),
+  return Request{selection_.first(),
                  signed_request(MessageType::kResolve, body, due->sequence, now)};
 }
 
 std::uint64_t Session::next_ns() const noexcept {
   if (long_list_ && long_list_->has_parts()) return 0;
-  const std::uint64_t registration_ns =
-      std::min(move_ ? move_->next_ns() : UINT64_MAX, failover_.next_ns());
-  std::uint64_t next = std::min({registers_ ? registration_ns : UINT64_MAX, return_path_.next_ns(),
-                                 selectors_.next_ns(), renew_ns_});
+  std::uint64_t next = std::min({registers_ ? selection_.next_ns() : UINT64_MAX,
+                                 return_path_.next_ns(), selectors_.next_ns(), renew_ns_});
   for (const Address& address : addresses_)
     next = std::min(next, address.due_ns);
   return std::min({next, credential_.next_ns(), trust_.next_ns()});
@@ -201,7 +200,7 @@ std::size_t Session::signed_bytes() const noexcept {
 void Session::note_change(std::uint64_t now_ns) {
   selectors_.set_pass_bytes(credential_.pass_bytes());
   ++changes_;
-  failover_.renew(now_ns);
+  selection_.renew(now_ns);
 }
 
 std::string Session::signed_request(MessageType type, const std::string& body,
@@ -224,9 +223,7 @@ std::string Session::registration(std::size_t router, bool standby) const {
   body.bytes(4, {reinterpret_cast<const char*>(address.data()), address.size()});
   std::string text = body.number(5, standby).take();
   if (long_list_) text.insert(0, long_list_->reference());
-  const bool is_arriving = !standby && (is_arriving_ || router != failover_.first());
-  const bool is_moving =
-      is_moving_ || (move_ && move_->is_announced && router == failover_.first());
+  const auto [is_moving, is_arriving] = selection_.announcement(router, standby);
   // Capabilities that filled the datagram in an earlier release must still fit.
   for (const std::string& more :
        {ProtobufWriter().number(7, seals()).take(),
@@ -264,11 +261,11 @@ void Session::input(std::size_t router, const Envelope& envelope, std::string_vi
       return;
     }
     const auto [early, late] = std::minmax({envelope.timestamp_ns.get(), clock_.last_ns()});
-    has_other_time_ = late - early > agent::kTimestampWindowNs;
+    const bool clocks_differ = late - early > agent::kTimestampWindowNs;
     const IpAddress& sent_to = identity_.routers[router].address;
     const bool is_translated = source && (reply->seen_from.value_or(*source) != *source ||
                                           reply->seen_to.value_or(sent_to) != sent_to);
-    take_registration(router, sequence, *reply, is_translated, now_ns);
+    take_registration({std::move(*reply), router, sequence, is_translated, clocks_differ}, now_ns);
   } else if (type == MessageType::kResolveReply) {
     const auto reply = read_resolve_reply(payload);
     if (!reply || corrects_clock(envelope, *reply)) return;  // the question is repeated
@@ -289,10 +286,10 @@ void Session::take_notice(std::size_t router, const Envelope& notice, const Enve
       about.source != identity_.id) {
     return;
   }
-  if (router == failover_.first()) standing_.source_denied();
+  if (router == selection_.first()) standing_.source_denied();
   // While the router refuses the agent or is being replaced, Failover decides when to ask.
-  if (is_registered_ && router == failover_.target()) {
-    is_denied_ = true;
+  if (is_registered() && router == selection_.target()) {
+    state_.note_denied_message();
     return_path_.denied(now_ns);
   }
 }
@@ -312,93 +309,116 @@ bool Session::tries_otherwise(const RegisterReply& reply, std::uint64_t now_ns) 
   return true;
 }
 
-void Session::take_refusal(std::size_t router, const RegisterReply& reply, std::uint64_t now_ns) {
+void Session::take_registration(const ReceivedReply& reply, std::uint64_t now_ns) {
+  standing_.answered(reply.from);
+  if (selection_.take_copy_reply(reply, reply.sequence, now_ns)) return;
+  store_ticket(reply, now_ns);
+  if (reply.is_ok()) selection_.take_router_status(reply.from, reply, is_leaving_);
+  if (reply.standby || reply.from != target()) {
+    take_standby_reply(reply, now_ns);
+  } else if (reply.is_ok()) {
+    take_acceptance(reply, now_ns);
+  } else {
+    take_refusal(reply, now_ns);
+  }
+}
+
+// Only the first router decides about the capabilities or the credential on trial.
+void Session::take_standby_reply(const ReceivedReply& reply, std::uint64_t now_ns) {
+  if (reply.is_ok() || (is_current(reply) && is_trial_decided() && !credential_.is_on_trial()))
+    note_answer(reply.from, answer_in(reply), now_ns);
+}
+
+void Session::take_acceptance(const ReceivedReply& reply, std::uint64_t now_ns) {
+  if (is_current(reply)) credential_.accepted(reply.previous_key, now_ns);
+  if (answers_last_sent(reply)) confirmed_ = asked_changes_;
+  const std::size_t previous_first = router();
+  note_answer(reply.from, answer_in(reply), now_ns);
+  if (asked_changes_ != changes_) renew(now_ns);  // The last change has not been sent yet.
+  standing_.accepted();
+  state_.note_acceptance();
+  store_terms(reply, now_ns);
+  selection_.take_acceptance(reply, reply.sequence, sequence_, previous_first, now_ns);
+  watch_return_path(now_ns);
+}
+
+void Session::take_refusal(const ReceivedReply& reply, std::uint64_t now_ns) {
+  // The router may still accept a registration that differs from the refused one.
+  if (!is_current(reply) || tries_otherwise(reply, now_ns)) return;
+  note_answer(reply.from, answer_in(reply), now_ns);
+  // If the next router is draining too, the first one still serves the agent.
+  const bool is_unavailable = reply.status == std::to_underlying(agent::Refusal::kUnavailable);
+  if (is_unavailable && reply.leaving && is_registered() && reply.from != router()) return;
   const bool is_too_old =
       reply.status == kBadToken && credential_.has_pass() && !reply.knows_passes;
   const Error error = is_too_old ? agent::passes_unknown() : reply.error();
   // To a router with a wrong clock, a good pass has ended or is from the future.
-  standing_.refused(router, has_other_time_ ? kBadTime : reply.status, error);
-  error_ = error;
-  is_outdated_ = reply.status == kBadTime && !has_other_time_;
-  ++refusals_;
-  is_registered_ = false;
-  tickets_.forget(failover_.first());
+  standing_.refused(reply.from, reply.clocks_differ ? kBadTime : reply.status, error);
+  state_.note_refusal(error, reply.status == kBadTime && !reply.clocks_differ);
+  tickets_.forget(router());
   return_path_.set_silence(0);
   if (reply.status == kBadTime) renew_ns_ = std::min(renew_ns_, now_ns + kWrongClockNs);
 }
 
-void Session::take_registration(std::size_t router, std::uint32_t sequence,
-                                const RegisterReply& reply, bool is_translated,
-                                std::uint64_t now_ns) {
-  standing_.answered(router);
-  if (move_ && move_->copy.take(reply, sequence, now_ns)) return;
-  // Only heartbeats keep the mapping to a standby router.
-  const bool keeps_mapping = is_translated && identity_.routers.size() > 1;
-  // Only a full registration tells whether the agent may return to its preferred router.
-  const bool delays_return = reply.standby && router == preferred_router_ &&
-                             (reply.leaving || (reply.alone && !failover_.is_first_leaving()));
-  const agent::Failover::Answer answer{
-      .accepted = reply.is_ok(),
-      .standby = reply.standby,
-      .leaving = reply.leaving || delays_return,
-      .heartbeat_ns =
-          std::min(reply.heartbeat_s * kNsPerSecond, keeps_mapping ? kMappingNs : UINT64_MAX)};
-  const bool is_about_standby = answer.standby || router != failover_.target();
-  const bool is_about_latest = static_cast<std::int32_t>(sequence - asked_sequence_) >= 0;
-  // Only the reply to a registration brings the state of the selectors, if it was missing.
+// Returns whether the reply is about the capabilities and the credential that were sent last.
+bool Session::answers_last_sent(const ReceivedReply& reply) const noexcept {
+  return static_cast<std::int32_t>(reply.sequence - asked_sequence_) >= 0;
+}
+
+// Returns whether the reply is about the capabilities and the credential that the agent has now.
+bool Session::is_current(const ReceivedReply& reply) const noexcept {
+  return answers_last_sent(reply) && asked_changes_ == changes_;
+}
+
+RouterSelection::Answer Session::answer_in(const ReceivedReply& reply) const noexcept {
+  // Only heartbeats keep the NAT mapping to a standby router.
+  const bool keeps_mapping = reply.is_translated && identity_.routers.size() > 1;
+  return {.accepted = reply.is_ok(),
+          .standby = reply.standby,
+          .leaving = reply.leaving || selection_.delays_return(reply.from, reply),
+          .heartbeat_ns =
+              std::min(reply.heartbeat_s * kNsPerSecond, keeps_mapping ? kMappingNs : UINT64_MAX)};
+}
+
+void Session::note_answer(std::size_t router, const RouterSelection::Answer& answer,
+                          std::uint64_t now_ns) {
+  selection_.take_answer(router, answer, now_ns);
+  if (answer.accepted && !answer.standby && router == target() && tickets_.is_superseded(router))
+    renew(now_ns);
+}
+
+// The ticket is dropped while the agent waits for something that no heartbeat reports: the state of
+// its selectors, or that it may return to its preferred router.
+void Session::store_ticket(const ReceivedReply& reply, std::uint64_t now_ns) {
   const bool lacks_selectors = !reply.standby && selectors_.wants_any() && !reply.selectors;
-  tickets_.registered(
-      router, sequence,
-      {.ticket = reply.is_ok() && !lacks_selectors && !delays_return ? reply.ticket : std::nullopt,
-       .ticket_ns = reply.ticket_s * kNsPerSecond,
-       .standby = reply.standby},
-      now_ns);
-  const bool is_current = is_about_latest && asked_changes_ == changes_;
-  if (answer.accepted) {
-    if (!is_about_standby) {
-      is_pinned_ = reply.pinned;
-      const bool was_cut_off = std::exchange(is_cut_off_, reply.leaving && reply.alone);
-      if (is_cut_off_ && !was_cut_off) selectors_.note_gap();
-    }
-    const bool may_return = reply.failback && !is_pinned_ && !is_leaving_ && !move_;
-    failover_.prefer(may_return ? std::optional(preferred_router_) : std::nullopt);
-    if (is_current && !is_about_standby) credential_.accepted(reply.previous_key, now_ns);
-  } else if (!is_current) {
-    return;  // the router may accept the changed registration
-  } else if (is_about_standby ? !is_trial_decided() || credential_.is_on_trial()
-                              : tries_otherwise(reply, now_ns)) {
-    return;  // only the first router decides about what is on trial
-  }
-  const std::size_t first_before = failover_.first();
-  note_answer(router, answer, now_ns);
-  if (is_about_standby) return;
-  if (asked_changes_ != changes_) failover_.renew(now_ns);  // the router does not know the last one
-  // If the next router is draining too, the first one still serves the agent.
-  const bool is_unavailable = reply.status == std::to_underlying(agent::Refusal::kUnavailable);
-  if (is_unavailable && reply.leaving && is_registered_ && router != first_before) return;
-  if (!answer.accepted) return take_refusal(router, reply, now_ns);
-  standing_.accepted();
-  error_.reset();
-  is_registered_ = true;
-  is_arriving_ = false;
+  const bool is_usable =
+      reply.is_ok() && !lacks_selectors && !selection_.delays_return(reply.from, reply);
+  tickets_.registered(reply.from, reply.sequence,
+                      {.ticket = is_usable ? reply.ticket : std::nullopt,
+                       .ticket_ns = reply.ticket_s * kNsPerSecond,
+                       .standby = reply.standby},
+                      now_ns);
+}
+
+// Stores the settings with which the first router has accepted the agent.
+void Session::store_terms(const ReceivedReply& reply, std::uint64_t now_ns) {
   trust_.registered(sealing_pass(), reply.seal, reply.ticket.has_value(), now_ns);
   report_terms_ = {reply.report_ticket, reply.router, reply.report_s, report_terms_.replies + 1,
                    reply.error_texts};
-  is_translated_ = is_translated;
-  invites_return_ = reply.failback && !reply.alone;
+  is_translated_ = reply.is_translated;
   cluster_round_trip_ns_ = reply.cluster_round_trip_ms * kNsPerMs;
-  heartbeat_ns_ = answer.heartbeat_ns;
+  heartbeat_ns_ = answer_in(reply).heartbeat_ns;
   selectors_digest_ = reply.selectors
                           ? selectors_digest(reply.selectors->count, reply.selectors->sum)
                           : std::uint16_t{0};
-  if (is_about_latest) confirmed_ = asked_changes_;
-  is_repaired_ = std::exchange(is_denied_, false) || is_repaired_;
-  follow_first_router(reply, sequence, failover_.first() != first_before, now_ns);
+}
+
+void Session::watch_return_path(std::uint64_t now_ns) {
   return_path_.heard(now_ns);
   const bool watches = selectors_.wants_any() && identity_.routers.size() > 1;
-  return_path_.set_silence(watches         ? kSelectorsSilenceNs
-                           : is_translated ? kTranslatedSilenceNs
-                                           : 0);
+  return_path_.set_silence(watches          ? kSelectorsSilenceNs
+                           : is_translated_ ? kTranslatedSilenceNs
+                                            : 0);
 }
 
 void Session::take_heartbeat_reply(std::size_t router, const Envelope& envelope,
@@ -412,7 +432,7 @@ void Session::take_heartbeat_reply(std::size_t router, const Envelope& envelope,
   }
   const bool is_open = tickets_.answered(router, sequence);
   if (reply.state == HeartbeatState::kRegister && (is_open || sequence == 0)) {
-    if (tickets_.forget(router)) failover_.come_back(router, 0, now_ns);
+    if (tickets_.forget(router)) selection_.come_back(router, 0, now_ns);
     return;
   }
   if (!is_open) return;
@@ -431,17 +451,18 @@ void Session::take_heartbeat_reply(std::size_t router, const Envelope& envelope,
 
 // Short heartbeats keep the lease while the registration waits, if there is a ticket.
 void Session::take_busy(std::size_t router, std::uint64_t wait_ns, std::uint64_t now_ns) {
-  wait_ns = failover_.between(std::clamp(wait_ns, kLeastBusyNs, kMostBusyNs), 100, 110);
+  wait_ns = selection_.between(std::clamp(wait_ns, kLeastBusyNs, kMostBusyNs), 100, 110);
   tickets_.register_at(router, now_ns + wait_ns);
-  const bool is_standby = router != failover_.target();
+  const bool is_standby = router != selection_.target();
   const bool beats = tickets_.is_valid(router, now_ns) && tickets_.is_standby(router) == is_standby;
-  if (!is_registered_ && !is_standby) {
-    error_ = Error(ErrorCode::kUnavailable,
-                   "the router is overloaded with registrations; this agent will retry in " +
-                       std::to_string(wait_ns / kNsPerMs) + " ms",
-                   ErrorSource::kRemote, true);
+  if (!is_standby) {
+    state_.note_overload(
+        Error(ErrorCode::kUnavailable,
+              "the router is overloaded with registrations; this agent will retry in " +
+                  std::to_string(wait_ns / kNsPerMs) + " ms",
+              ErrorSource::kRemote, true));
   }
-  failover_.come_back(router, beats ? 0 : wait_ns, now_ns);
+  selection_.come_back(router, beats ? 0 : wait_ns, now_ns);
 }
 
 std::optional<Result<Id>> Session::address_of(const std::string& expression, std::uint64_t now_ns) {

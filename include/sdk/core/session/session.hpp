@@ -15,15 +15,15 @@
 #include "sdk/core/session/credential_keeper.hpp"
 #include "sdk/core/session/identity.hpp"
 #include "sdk/core/session/long_list.hpp"
+#include "sdk/core/session/registration_state.hpp"
 #include "sdk/core/session/replies.hpp"
 #include "sdk/core/session/return_path.hpp"
 #include "sdk/core/session/router_list.hpp"
-#include "sdk/core/session/selector_copy.hpp"
+#include "sdk/core/session/router_selection.hpp"
 #include "sdk/core/session/selectors.hpp"
 #include "sdk/core/session/standing.hpp"
 #include "sdk/core/session/tickets.hpp"
 #include "sdk/core/session/trust.hpp"
-#include "sluice/agent/failover.hpp"
 #include "sluice/agent/request_clock.hpp"
 #include "sluice/wire/envelope.hpp"
 
@@ -57,13 +57,13 @@ class Session {
   Session& operator=(const Session&) = delete;
 
   // See Failover::spread().
-  void spread() noexcept { failover_.spread(load<std::uint64_t>(identity_.id.bytes.data())); }
+  void spread() noexcept { selection_.spread(seed()); }
 
   // For an agent that the operator has defined on the router: it only asks questions. Call this
   // before next().
   void forgo_registration() {
     registers_ = false;
-    move_.reset();
+    selection_.cancel_copy();
     selectors_.abandon();
   }
 
@@ -85,10 +85,10 @@ class Session {
              std::uint64_t now_ns, const std::optional<Endpoint>& source = std::nullopt);
   // Call this for each message that a router forwards to the agent.
   void heard(std::size_t router, std::uint64_t now_ns) noexcept {
-    if (router == failover_.first()) return_path_.heard(now_ns);
+    if (router == selection_.first()) return_path_.heard(now_ns);
   }
   // Whether the agent has registered again since the last call, after its messages were denied.
-  bool take_repaired() noexcept { return std::exchange(is_repaired_, false); }
+  bool take_repaired() noexcept { return state_.take_repaired(); }
   // Once the agent is registered, this is later than any request of an earlier program.
   std::uint64_t last_request_ns() const noexcept { return clock_.last_ns(); }
   const ReportTerms& report_terms() const noexcept { return report_terms_; }
@@ -127,14 +127,11 @@ class Session {
   // are on their way.
   void remember_offers() { remembered_ = capabilities_; }
   // Makes a draining router wait for this agent, whose name will follow a stand-in.
-  void announce_move(std::uint64_t now_ns) {
-    is_moving_ = true;
-    renew(now_ns);
-  }
+  void announce_move(std::uint64_t now_ns) { selection_.announce_departure(now_ns); }
   // Whether error() says only that a router has seen a later request under this name.
-  bool is_outdated() const noexcept { return is_outdated_; }
+  bool is_outdated() const noexcept { return state_.is_outdated(); }
   // Call this before next() if another session has just given up this name.
-  void announce_arrival() noexcept { is_arriving_ = true; }
+  void announce_arrival() noexcept { selection_.announce_arrival(); }
   // Takes the agent out of all subscriptions and capabilities; capability_of() still knows these.
   void leave(std::uint64_t now_ns);
   bool has_left() const noexcept { return is_leaving_ && confirmed_ == changes_; }
@@ -161,42 +158,40 @@ class Session {
   // Call this when another router has become the first one.
   void renew_addresses(std::uint64_t now_ns);
 
-  bool is_registered() const noexcept { return is_registered_; }
+  bool is_registered() const noexcept { return state_.is_registered(); }
   // Whether it is registered, and does not wait for its first voucher.
   bool is_ready(std::uint64_t now_ns) const noexcept {
-    return is_registered_ && !trust_.is_pending(now_ns);
+    return is_registered() && !trust_.is_pending(now_ns);
   }
   // Whether NAT lies between the agent and its first router.
   bool is_translated() const noexcept { return is_translated_; }
   // Whether agents that prefer the first router should return to it.
-  bool invites_return() const noexcept { return invites_return_; }
-  std::size_t preferred_router() const noexcept { return preferred_router_; }
+  bool invites_return() const noexcept { return selection_.invites_return(); }
+  std::size_t preferred_router() const noexcept { return selection_.preferred(); }
   // Why the last registration failed.
-  const std::optional<Error>& error() const noexcept { return error_; }
+  const std::optional<Error>& error() const noexcept { return state_.error(); }
   // Why the agent's calls must fail; nullptr if they may succeed. See Standing.
-  const Error* denial() const noexcept { return standing_.denial(failover_.first()); }
+  const Error* denial() const noexcept { return standing_.denial(selection_.first()); }
   // Whether all routers refuse a credential that cannot be replaced.
   bool is_refused_for_good() const noexcept {
     return !credential_.follows_file() && standing_.all_refuse_credential();
   }
   // How many registrations have failed because a router refused them.
-  std::uint64_t refusals() const noexcept { return refusals_; }
-  std::size_t router() const noexcept { return failover_.first(); }
-  std::optional<std::size_t> standby() const noexcept { return failover_.standby(); }
+  std::uint64_t refusals() const noexcept { return state_.refusals(); }
+  std::size_t router() const noexcept { return selection_.first(); }
+  std::optional<std::size_t> standby() const noexcept { return selection_.standby(); }
   // router(), or the one that will replace it.
-  std::size_t target() const noexcept { return failover_.target(); }
+  std::size_t target() const noexcept { return selection_.target(); }
   // Whether the agent neither changes its router nor prepares to do so.
-  bool is_settled() const noexcept { return target() == router() && !move_; }
+  bool is_settled() const noexcept { return selection_.is_settled(); }
   // Whether a planned move waits only for the answer of the next router.
-  bool is_switching() const noexcept { return switching_to_ == target() && target() != router(); }
+  bool is_switching() const noexcept { return selection_.is_switching(); }
   // Something indicates that the first router is down, or that the host has another address.
-  void suspect(std::uint64_t now_ns) { failover_.suspect_first(now_ns); }
-  void renew(std::uint64_t now_ns) { failover_.renew(now_ns); }
+  void suspect(std::uint64_t now_ns) { selection_.suspect_first(now_ns); }
+  void renew(std::uint64_t now_ns) { selection_.renew(now_ns); }
   // The first router is not responding: registers at the next one, unless that has begun.
-  void leave_router(std::uint64_t now_ns) {
-    if (failover_.target() == failover_.first()) failover_.try_next_target(now_ns);
-  }
-  void forget_error() noexcept { error_.reset(); }
+  void leave_router(std::uint64_t now_ns) { selection_.fail_over(now_ns); }
+  void forget_error() noexcept { state_.forget_error(); }
   // Number of consecutive registrations at this router without an answer.
   std::uint32_t unanswered(std::size_t router) const noexcept {
     return standing_.unanswered(router);
@@ -229,19 +224,15 @@ class Session {
     std::optional<Error> refusal;
   };
 
-  // The planned move of a subscriber.
-  struct Move {
-    SelectorCopy copy;
-    // Is set when the copy is complete. The first router must then accept a later request, whose
-    // answer shows whether it has kept the selectors until now.
-    std::optional<std::uint32_t> check_sequence = std::nullopt;
-    bool is_forced = false;  // The agent moves even if the copy fails.
-    bool is_announced = false;
-    bool holds_changes = false;
-
-    std::uint64_t next_ns() const noexcept { return check_sequence ? UINT64_MAX : copy.next_ns(); }
+  // A reply to a registration, with what the session has learned from its datagram.
+  struct ReceivedReply : RegisterReply {
+    std::size_t from = 0;  // The number of the router.
+    std::uint32_t sequence = 0;
+    bool is_translated = false;  // NAT lies between the agent and this router.
+    bool clocks_differ = false;  // The router's clock is too far from the agent's.
   };
 
+  std::uint64_t seed() const noexcept { return load<std::uint64_t>(identity_.id.bytes.data()); }
   const agent::Pass* sealing_pass() const noexcept {
     return seals() ? credential_.proven_pass() : nullptr;
   }
@@ -251,11 +242,6 @@ class Session {
   std::optional<Request> next_registration(const Time& now);
   std::optional<Request> next_for_copy(const Time& now);
   std::size_t room_beside(const std::string& registration) const noexcept;
-  void note_answer(std::size_t router, const agent::Failover::Answer& answer, std::uint64_t now_ns);
-  void prepare_move(std::uint64_t renew_ns, std::uint64_t now_ns);
-  void advance_move(std::uint64_t now_ns);
-  void follow_first_router(const RegisterReply& reply, std::uint32_t sequence, bool is_new,
-                           std::uint64_t now_ns);
   std::optional<Request> next_for_trust(const Time& now);
   std::optional<Request> next_question(const Time& now);
   std::optional<Request> next_for_selectors(const Time& now);
@@ -266,21 +252,31 @@ class Session {
   void note_change(std::uint64_t now_ns);
   void note_credential(std::uint64_t now_ns);
   bool tries_otherwise(const RegisterReply& reply, std::uint64_t now_ns);
-  void take_refusal(std::size_t router, const RegisterReply& reply, std::uint64_t now_ns);
   bool corrects_clock(const Envelope& envelope, const RouterReply& reply);
   void take_notice(std::size_t router, const Envelope& notice, const Envelope& about,
                    std::uint64_t now_ns);
-  void take_registration(std::size_t router, std::uint32_t sequence, const RegisterReply& reply,
-                         bool is_translated, std::uint64_t now_ns);
+  void take_registration(const ReceivedReply& reply, std::uint64_t now_ns);
+  void take_standby_reply(const ReceivedReply& reply, std::uint64_t now_ns);
+  void take_acceptance(const ReceivedReply& reply, std::uint64_t now_ns);
+  void take_refusal(const ReceivedReply& reply, std::uint64_t now_ns);
+  bool answers_last_sent(const ReceivedReply& reply) const noexcept;
+  bool is_current(const ReceivedReply& reply) const noexcept;
+  RouterSelection::Answer answer_in(const ReceivedReply& reply) const noexcept;
+  void note_answer(std::size_t router, const RouterSelection::Answer& answer, std::uint64_t now_ns);
+  void store_ticket(const ReceivedReply& reply, std::uint64_t now_ns);
+  void store_terms(const ReceivedReply& reply, std::uint64_t now_ns);
+  void watch_return_path(std::uint64_t now_ns);
   void take_heartbeat_reply(std::size_t router, const Envelope& envelope, std::uint64_t now_ns);
   void take_busy(std::size_t router, std::uint64_t wait_ns, std::uint64_t now_ns);
   void take_address(std::uint32_t sequence, const ResolveReply& reply, std::uint64_t now_ns);
 
   Identity identity_;
   CredentialKeeper credential_{identity_};
-  agent::Failover failover_;
-  std::size_t preferred_router_ = 0;
-  Tickets tickets_{identity_.routers.size(), failover_};
+  RegistrationState state_;
+  Standing standing_{identity_.routers.size()};
+  Selectors selectors_;
+  RouterSelection selection_{identity_.routers.size(), selectors_, standing_};
+  Tickets tickets_{identity_.routers.size(), selection_};
   std::uint64_t heartbeat_ns_ = 0;      // as the first router has granted it
   std::uint16_t selectors_digest_ = 0;  // of its last reply
   ReportTerms report_terms_;
@@ -291,17 +287,9 @@ class Session {
   std::unique_ptr<LongList> long_list_;  // This is null if the names fit into a registration.
   std::vector<Address> addresses_;
   std::optional<Trial> trial_;
-  Standing standing_{identity_.routers.size()};
-  std::optional<Error> error_;
-  std::uint64_t refusals_ = 0;
   bool registers_ = true;
-  bool is_registered_ = false;
   bool is_leaving_ = false;
-  bool is_moving_ = false;
-  bool is_arriving_ = false;
   bool is_translated_ = false;
-  bool invites_return_ = false;
-  bool has_other_time_ = false;  // the router of the last reply
   std::uint64_t changes_ = 0;    // of the capabilities or the credential
   std::uint64_t confirmed_ = 0;  // changes that the first router knows
   std::uint64_t asked_changes_ = 0;
@@ -311,16 +299,7 @@ class Session {
   agent::RequestClock clock_;
   std::uint64_t renew_ns_ = UINT64_MAX;  // when to register again after a refusal of the time
   ReturnPath return_path_;
-  bool is_denied_ = false;  // by the first router, since it last registered the agent
-  bool is_repaired_ = false;
-  bool is_outdated_ = false;
-  Selectors selectors_;
-  std::optional<Move> move_;
-  std::optional<std::size_t> switching_to_;
-  bool is_cut_off_ = false;  // The first router is out of service, and reaches no other router.
-  bool is_pinned_ = false;   // by the first router
-  TrustKeeper trust_{identity_.tenant, load<std::uint64_t>(identity_.id.bytes.data()),
-                     sealing_pass()};
+  TrustKeeper trust_{identity_.tenant, seed(), sealing_pass()};
 };
 
 }  // namespace sluice::agentlib

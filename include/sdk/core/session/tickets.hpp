@@ -1,6 +1,6 @@
 // Decides whether a lease is renewed with a short heartbeat or with a signed registration, and
-// keeps the tickets of the routers (sluice/wire/heartbeat.hpp). Failover decides when. Has no
-// clock; one thread.
+// keeps the tickets of the routers (sluice/wire/heartbeat.hpp). RouterSelection decides when. Has
+// no clock; one thread.
 #pragma once
 
 #include <algorithm>
@@ -10,20 +10,20 @@
 #include <utility>
 #include <vector>
 
-#include "sluice/agent/failover.hpp"
+#include "sdk/core/session/router_selection.hpp"
 #include "sluice/wire/heartbeat.hpp"
 
 namespace sluice::agentlib {
 
 class Tickets {
  public:
-  Tickets(std::size_t routers, agent::Failover& failover) : of_(routers), failover_(failover) {}
-  // Call this when the Failover begins anew.
+  Tickets(std::size_t routers, RouterSelection& selection) : of_(routers), selection_(selection) {}
+  // Call this when the RouterSelection begins anew.
   void reset(std::size_t routers) { of_.assign(routers, {}); }
 
   // Returns the ticket if a short heartbeat will do for this request, which is then sent with this
   // sequence number.
-  std::optional<Ticket> send(const agent::Failover::Request& due, std::uint32_t sequence,
+  std::optional<Ticket> send(const RouterSelection::Request& due, std::uint32_t sequence,
                              std::uint64_t now_ns) noexcept {
     Router& router = of_[due.router];
     const std::uint32_t tries = router.open++;
@@ -34,7 +34,7 @@ class Tickets {
     const bool is_signed = now_ns >= router.register_ns ? tries % 2 == 0 : tries % 3 == 2;
     if (!is_signed && is_valid(due.router, now_ns) && router.standby == due.standby)
       return router.ticket;
-    if (std::exchange(router.asked_changes, failover_.changes()) != failover_.changes())
+    if (std::exchange(router.asked_changes, selection_.changes()) != selection_.changes())
       router.asked_sequence = sequence;
     for (Router& other : of_)
       if (!due.standby && &other != &router) other.superseded_by = sequence;
@@ -62,7 +62,7 @@ class Tickets {
     router.standby = granted.standby;
     router.changes = router.asked_changes;
     router.until_ns = now_ns + granted.ticket_ns;
-    router.register_ns = now_ns + failover_.between(granted.ticket_ns, 50, 90);
+    router.register_ns = now_ns + selection_.between(granted.ticket_ns, 50, 90);
     router.is_ending = false;
   }
 
@@ -75,7 +75,7 @@ class Tickets {
   // Whether there is a ticket for the agent as it is now.
   bool is_valid(std::size_t index, std::uint64_t now_ns) const noexcept {
     const Router& router = of_[index];
-    return router.ticket && router.changes == failover_.changes() && now_ns < router.until_ns;
+    return router.ticket && router.changes == selection_.changes() && now_ns < router.until_ns;
   }
   // Whether another router may have a later registration than this one has answered. That router
   // would take the agent over, because routers compare only the times of signed registrations.
@@ -92,7 +92,7 @@ class Tickets {
   void ends_in(std::size_t index, std::uint64_t wait_ns, std::uint64_t now_ns) noexcept {
     Router& router = of_[index];
     if (std::exchange(router.is_ending, true)) return;
-    router.register_ns = std::min(router.register_ns, now_ns + failover_.between(wait_ns, 0, 90));
+    router.register_ns = std::min(router.register_ns, now_ns + selection_.between(wait_ns, 0, 90));
   }
   void register_at(std::size_t index, std::uint64_t time_ns) noexcept {
     of_[index].register_ns = time_ns;
@@ -105,7 +105,7 @@ class Tickets {
     bool is_ending = false;
     std::uint64_t until_ns = 0;
     std::uint64_t register_ns = 0;  // the first renewal from then on is signed
-    std::uint64_t changes = 0;      // Failover::changes() that the router knew when it gave it
+    std::uint64_t changes = 0;  // RouterSelection::changes() that the router knew when it gave it
     std::uint64_t asked_changes = UINT64_MAX;  // those of the last registration
     std::uint32_t asked_sequence = 0;          // first registration with asked_changes
     std::uint32_t open = 0;                    // requests since the last answer
@@ -120,7 +120,7 @@ class Tickets {
   }
 
   std::vector<Router> of_;
-  agent::Failover& failover_;
+  RouterSelection& selection_;
 };
 
 }  // namespace sluice::agentlib
